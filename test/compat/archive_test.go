@@ -18,7 +18,7 @@ func archiving(archive string) string {
 	if archive != "" {
 		archive = "retention: {published: 1s, busy_percent: 100, max_latency: unlimited, archive: {" + archive + "}}"
 	}
-	return "\nrelay: {settle_timeout: 1m}\nsources:\n  - name: native\n    DATABASE\n    " + archive + "\ndestinations: [{name: native, WEBHOOK}]\n"
+	return "\nsources:\n  - name: native\n    DATABASE\n    " + archive + "\ndestinations: [{name: native, WEBHOOK}]\n"
 }
 
 // Both before and after a migration, the current build reads the release's archives,
@@ -179,13 +179,8 @@ func readArchives(d *deployment, released *build) (r releasedArchives) {
 
 // cleanUp runs cleanup until every event has expired and is archived.
 func cleanUp(d *deployment, b *build) {
-	await(d.t, func() string {
+	testkit.Until(d.t, "the cleanup of all events", func() bool {
 		d.operate(b, "native", "cleanup", "run")
-		var left int
-		d.check(d.db.QueryRowContext(d.t.Context(), "select count(*) from outbox_events").Scan(&left))
-		if left > 0 {
-			return fmt.Sprint("the cleanup of ", left, " events")
-		}
-		return ""
+		return d.count("select 1 from outbox_events") == 0
 	})
 }

@@ -23,10 +23,11 @@ type build struct {
 }
 
 var (
-	firstRelease  = newRelease("f607456")
-	secondRelease = newRelease("ee3bd76") // adds the ops tables, capture, archives and the admin API
-	thirdRelease  = newRelease("e627a29") // adds MySQL's stream layout, delivery records, copies and archive format 2
-	releases      = []*build{firstRelease, secondRelease, thirdRelease}
+	firstRelease  = newRelease("f607456") // 0.1.0
+	secondRelease = newRelease("ee3bd76") // 0.2.0 adds the ops tables, capture, archives and the admin API
+	thirdRelease  = newRelease("e627a29") // 0.3.0 adds MySQL's stream layout, delivery records, copies and archive format 2
+	fourthRelease = newRelease("514a691") // 0.4.0 adds stored IDs on MySQL, and task groups, priorities and schedules
+	releases      = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease}
 	current       = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
 )
 
@@ -56,6 +57,14 @@ func since(first *build) []*build { return releases[slices.Index(releases, first
 // upgradesSince is like since, but returns only the newest release in the short form. Use it in tests that run a release.
 func upgradesSince(first *build) []*build {
 	return testkit.Form(releases[len(releases)-1:], since(first))
+}
+
+// olderSchema is the newest release that lacks a migration of the working tree.
+var olderSchema = thirdRelease
+
+// migrationsSince is like upgradesSince, but returns olderSchema in the short form. Use it in tests that need a pending migration.
+func migrationsSince(first *build) []*build {
+	return testkit.Form([]*build{olderSchema}, since(first))
 }
 
 // before reports whether b is an earlier release than other.

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
 
 const capturing = `
-relay: {settle_timeout: 1m}
 sources:
   - name: native
     DATABASE
@@ -24,7 +24,7 @@ destinations: [{name: native, WEBHOOK}]
 // The release installs capture. Each row is then copied once, whichever build runs when it is inserted.
 func TestUpgradeCapture(t *testing.T) {
 	t.Parallel()
-	onReleases(t, upgradesSince(secondRelease), testUpgradeCapture)
+	onReleases(t, migrationsSince(secondRelease), testUpgradeCapture)
 }
 
 func testUpgradeCapture(t *testing.T, released *build) {
@@ -96,10 +96,10 @@ func awaitCapture(d *deployment, state string) {
 	type status struct {
 		Sources []struct{ Capture ops.CaptureStatus }
 	}
-	await(d.t, func() string {
+	testkit.Eventually(d.t, func() error {
 		if c := query[status](d, current, "native", "status").Sources[0].Capture; c.State != state {
-			return fmt.Sprintf("capture to be %s: %s, %+v", state, c.State, c.Problem)
+			return fmt.Errorf("capture is %s, want %s: %+v", c.State, state, c.Problem)
 		}
-		return ""
+		return nil
 	})
 }

@@ -12,13 +12,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "modernc.org/sqlite"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
 )
@@ -38,7 +39,7 @@ type deployment struct {
 
 // bothTables is the default configuration. See configure for its placeholders.
 const bothTables = `
-relay: {grace: 5s, settle_timeout: 1m}
+relay: {grace: 5s}
 sources:
   - name: native
     DATABASE
@@ -112,7 +113,8 @@ func (d *deployment) configFile(template, dsn string) string {
 	}
 	webhook := fmt.Sprintf("to: %q, from: earliest, http: {allow: [127.0.0.1/32]}, retry: {immediate: 0, base: 10h, cap: 10h}", d.webhookURL)
 	file := filepath.Join(d.t.TempDir(), "outrider.yaml")
-	writeFile(d.t, file, "listen: "+d.listen+strings.NewReplacer("DATABASE", database, "WEBHOOK", webhook).Replace(template))
+	text := strings.NewReplacer("DATABASE", database, "WEBHOOK", webhook).Replace(template)
+	writeFile(d.t, file, patient.YAML("listen: "+d.listen+text))
 	return file
 }
 
@@ -221,13 +223,14 @@ func requireSameEntries[T any](t *testing.T, released *build, before, after T) {
 	if released.before(thirdRelease) {
 		options = append(options, cmpopts.IgnoreFields(entry{}, "Delivery"))
 	}
-	// Releases up to the third report an event as not delivered after a server error.
-	options = append(options, cmpopts.AcyclicTransformer("corrected", func(e entry) entry {
-		if e.Delivery == "not_delivered" && strings.Contains(e.Message, "returned 500") {
-			e.Delivery = "unknown"
-		}
-		return e
-	}))
+	if released.before(fourthRelease) { // reports an event as not delivered after a server error
+		options = append(options, cmpopts.AcyclicTransformer("corrected", func(e entry) entry {
+			if e.Delivery == "not_delivered" && strings.Contains(e.Message, "returned 500") {
+				e.Delivery = "unknown"
+			}
+			return e
+		}))
+	}
 	if diff := cmp.Diff(before, after, options); diff != "" {
 		t.Errorf("list differs (-released +current):\n%s", diff)
 	}
@@ -237,47 +240,48 @@ func requireSameEntries[T any](t *testing.T, released *build, before, after T) {
 // those states in every source, and all other events are PUBLISHED.
 func (d *deployment) awaitStates(b *build, want map[string]string) {
 	d.t.Helper()
-	await(d.t, func() string {
+	// A query is much cheaper than the commands of list, so wait for the adopted table first.
+	unfinished := "select 1 from shop_outbox where status = 'NEW'"
+	for name, state := range want {
+		if strings.HasPrefix(state, "PENDING") {
+			unfinished += " and event_type <> 'adopted-" + name + "'"
+		}
+	}
+	d.awaitCount(0, unfinished)
+	testkit.Eventually(d.t, func() error {
 		wrong := d.list(b)
 		maps.DeleteFunc(wrong, func(name string, e entry) bool {
 			_, name, _ = strings.Cut(name, "-")
 			state, listed := want[name]
 			return e.State == state || e.State+": "+e.Reason == state || !listed && e.State == "PUBLISHED"
 		})
-		if len(wrong) == 0 {
-			return ""
+		if len(wrong) > 0 {
+			return fmt.Errorf("want the states %v, got %+v", want, wrong)
 		}
-		return fmt.Sprintf("states %v, got %+v", want, wrong)
+		return nil
 	})
+}
+
+// count returns the number of rows of a query.
+func (d *deployment) count(query string) (n int) {
+	d.t.Helper()
+	d.check(d.db.QueryRowContext(d.t.Context(), "select count(*) from ("+query+") q").Scan(&n))
+	return n
 }
 
 // awaitRow waits until a query returns a row.
 func (d *deployment) awaitRow(query string) {
 	d.t.Helper()
-	await(d.t, func() string {
-		var count int
-		d.check(d.db.QueryRowContext(d.t.Context(), "select count(*) from ("+query+") q").Scan(&count))
-		if count == 0 {
-			return query
-		}
-		return ""
-	})
+	testkit.Until(d.t, "a row of "+query, func() bool { return d.count(query) > 0 })
 }
 
-// await polls until pending returns "". It fails if pending reports nothing new
-// for two minutes. The interval grows, because many conditions start the program.
-func await(t *testing.T, pending func() string) {
-	t.Helper()
-	seen := map[string]bool{}
-	for changed, interval := time.Now(), 125*time.Millisecond; ; time.Sleep(interval) {
-		interval = min(2*interval, 2*time.Second)
-		switch what := pending(); {
-		case what == "":
-			return
-		case !seen[what]:
-			seen[what], changed = true, time.Now()
-		case time.Since(changed) > 2*time.Minute:
-			t.Fatalf("still waiting for %s", what)
+// awaitCount waits until a query returns exactly want rows.
+func (d *deployment) awaitCount(want int, query string) {
+	d.t.Helper()
+	testkit.Eventually(d.t, func() error {
+		if n := d.count(query); n != want {
+			return fmt.Errorf("%s returns %d rows, want %d", query, n, want)
 		}
-	}
+		return nil
+	})
 }

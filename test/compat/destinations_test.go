@@ -11,7 +11,7 @@ import (
 // of the adopted rows and delivery records with different outcomes. On MySQL, it uses the stream layout.
 func TestUpgradeSeveralDestinations(t *testing.T) {
 	t.Parallel()
-	onReleases(t, upgradesSince(thirdRelease), func(t *testing.T, released *build) {
+	onReleases(t, migrationsSince(thirdRelease), func(t *testing.T, released *build) {
 		for _, database := range []string{"Postgres", "MySQL"} {
 			t.Run(database, func(t *testing.T) {
 				t.Parallel()

@@ -2,7 +2,8 @@
 // the names that programs depend on, and the databases and archives that it wrote.
 //
 // The interfaces of each release are recorded in testdata/COMMIT, so comparing them builds no release.
-// The upgrade tests use the newest release in the short form, and all releases in the full form.
+// In the full form, the upgrade tests use all releases. In the short form, they use the newest one,
+// or the newest one with an older schema if they test a migration.
 // To add a release, create its archive, append it to releases, and run the tests with -record.
 // Also record the clients' APIs, as described in clients/README.md.
 //
@@ -20,4 +21,5 @@
 //		':!*_test.go' ':!*/testdata/*.go' ':!*/testdata/*.sql' ':!test' ':!bench' ':!examples' ':!deploy'
 //
 // For e627a29, add internal/buildinfo/archive.txt and ':!clients' to the second command.
+// For 514a691, also replace internal/completion with internal/cli/completion.
 package compat

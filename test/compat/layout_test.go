@@ -11,7 +11,7 @@ import (
 // The first two releases then refuse that outbox, and later ones continue to deliver from it.
 func TestConversion(t *testing.T) {
 	t.Parallel()
-	onReleases(t, upgradesSince(firstRelease), func(t *testing.T, released *build) {
+	onReleases(t, migrationsSince(firstRelease), func(t *testing.T, released *build) {
 		d := newDeployment(t, "MySQL")
 		populate(d, released)
 		stopReleased := resume(d, released)

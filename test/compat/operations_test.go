@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -22,6 +22,7 @@ var failedKeys = []string{"a", "b", "c", "d", "e"}
 
 // The release leaves a row in each of the ops tables, and operations in each unfinished state.
 func TestUpgradeOperations(t *testing.T) {
+	testkit.Timed(t, "the takeover of an operation after its lease expires")
 	t.Parallel()
 	short := []string{"Postgres/NotMigrated"} // this variant also checks the rollback
 	onReleases(t, upgradesSince(secondRelease), func(t *testing.T, released *build) {
@@ -84,12 +85,7 @@ func interruptOperations(d *deployment, b *build) map[string]string {
 	}
 	crash := func(source, token string, flags ...string) string {
 		stop := d.start(b, append([]string{"redrive", "--token", token, "--reason", "repaired", "-c", d.config, "--source", source}, flags...)...)
-		await(d.t, func() string {
-			if op := query[ops.Operation](d, b, source, "ops", "show", token); op.Progress.Released == 0 {
-				return "the first event of " + token
-			}
-			return ""
-		})
+		d.awaitRow("select 1 from outbox_operations where released > 0 and id = '" + token + "'")
 		_ = stop(os.Kill) // The error only reports the signal.
 		return token
 	}
@@ -148,12 +144,10 @@ func finishOperations(d *deployment, b *build, operations map[string]string) {
 		for _, key := range failedKeys[1:] {
 			want = append(want, source+"-"+key+"-failed")
 		}
-		await(d.t, func() string {
-			if op := query[ops.Operation](d, b, source, "ops", "show", operations[source]); op.State != ops.OperationDone || op.Progress.Succeeded != int64(len(failedKeys)-1) {
-				return fmt.Sprintf("the redrive of %s to succeed: %s, %+v", source, op.State, op.Progress)
-			}
-			return ""
-		})
+		d.awaitRow("select 1 from outbox_operations where finished_at > 0 and id = '" + operations[source] + "'")
+		if op := query[ops.Operation](d, b, source, "ops", "show", operations[source]); op.State != ops.OperationDone || op.Progress.Succeeded != int64(len(failedKeys)-1) {
+			d.t.Fatalf("the redrive of %s did not succeed: %s, %+v", source, op.State, op.Progress)
+		}
 		awaitDelivered(d, want...)
 	}
 	d.operate(b, "task", "ops", "approve", operations["task"])

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // TestOutputs repeats a scenario that was recorded with each release, and compares what scripts
@@ -113,17 +115,17 @@ func jsonShape(path, text string) (facts []string) {
 // get waits until a route responds with 200 and a body that contains want.
 func get(d *deployment, route, want string) (body string) {
 	d.t.Helper()
-	await(d.t, func() string {
+	testkit.Eventually(d.t, func() error {
 		response, err := http.Get("http://" + d.listen + route)
 		if err != nil {
-			return route + ": " + err.Error()
+			return err
 		}
 		defer response.Body.Close()
 		data, err := io.ReadAll(response.Body)
 		if body = string(data); err != nil || response.StatusCode != http.StatusOK || !strings.Contains(body, want) {
-			return fmt.Sprintf("%s to contain %q: %s", route, want, response.Status)
+			return fmt.Errorf("%s does not contain %q: %s", route, want, response.Status)
 		}
-		return ""
+		return nil
 	})
 	return body
 }

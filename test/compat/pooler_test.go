@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
 // A released relay finds no advisory lock of a relay behind a pooler. It must wait for the lease
 // to expire anyway, because that relay can still be sending.
 func TestReleasedRelayWaitsForPooledRelay(t *testing.T) {
+	testkit.Timed(t, "the expiry of a pooled relay's lease")
 	t.Parallel()
 	onReleases(t, upgradesSince(firstRelease), func(t *testing.T, released *build) {
 		d := &deployment{t: t, dsn: testdb.Postgres(t), listen: `"off"`}

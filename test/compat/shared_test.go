@@ -33,7 +33,7 @@ func (l *steadyLoad) write(n int) {
 
 // awaitDelivery accepts duplicates, but no event before its predecessor.
 func (l *steadyLoad) awaitDelivery() {
-	await(l.t, func() string {
+	testkit.Eventually(l.t, func() error {
 		for _, payload := range l.webhook.take() {
 			var key string
 			var number int
@@ -48,9 +48,9 @@ func (l *steadyLoad) awaitDelivery() {
 			}
 		}
 		if missing := 2*l.written - l.delivered; missing > 0 {
-			return fmt.Sprint(missing, " events")
+			return fmt.Errorf("%d events were not delivered", missing)
 		}
-		return ""
+		return nil
 	})
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
 // jsonValues lists the path and value of every scalar in a sequence of JSON documents.
@@ -49,12 +51,12 @@ func storedValues(d *deployment, b *build, source string, commands ...string) (f
 func awaitDelivered(d *deployment, want ...string) {
 	d.t.Helper()
 	var got []string
-	await(d.t, func() string {
+	testkit.Eventually(d.t, func() error {
 		got = append(got, d.webhook.take()...)
 		if absent := missing(want, got); len(absent) > 0 {
-			return fmt.Sprintf("the delivery of %q", absent)
+			return fmt.Errorf("%q were not delivered", absent)
 		}
-		return ""
+		return nil
 	})
 	if others := slices.Compact(missing(got, want)); len(others) > 0 {
 		d.t.Errorf("delivered %q in addition to %q", others, want)

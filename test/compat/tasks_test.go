@@ -7,7 +7,6 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -34,12 +33,7 @@ func (e *taskEndpoint) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 
 func (d *deployment) awaitTasks(want int, where string) {
 	d.t.Helper()
-	for n, deadline := -1, time.Now().Add(time.Minute); n != want; <-time.After(20 * time.Millisecond) {
-		d.check(d.db.QueryRowContext(d.t.Context(), `select count(*) from outbox_tasks where `+where).Scan(&n))
-		if time.Now().After(deadline) {
-			d.t.Fatalf("%d tasks have %s, want %d", n, where, want)
-		}
-	}
+	d.awaitCount(want, "select 1 from outbox_tasks where "+where)
 }
 
 // A released worker that keeps running through the migration shares the table, and cannot complete a replacement.

@@ -32,8 +32,11 @@ var undelivered = map[string]string{"failed": "FAILED", "blocked": "PENDING: hel
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	migrations := []string{"NotMigrated", "MigratedFirst", "MigratedWhileRunning"}
-	short := []string{"Postgres/MigratedFirst", "MySQL/MigratedWhileRunning", "MySQLStream/NotMigrated", "SQLite/MigratedFirst"}
-	onReleases(t, upgradesSince(firstRelease), func(t *testing.T, released *build) {
+	onReleases(t, testkit.Form(since(olderSchema), releases), func(t *testing.T, released *build) {
+		short := []string{"MySQLStream/NotMigrated"}
+		if released == olderSchema {
+			short = append(short, "Postgres/MigratedFirst", "MySQL/MigratedWhileRunning", "SQLite/MigratedFirst")
+		}
 		layouts := databases
 		if !released.before(thirdRelease) {
 			layouts = append([]string{"MySQLStream"}, databases...)
@@ -97,12 +100,7 @@ func populate(d *deployment, b *build) {
 	d.awaitStates(b, undelivered)
 
 	d.enqueue(b, "a", "inflight")
-	await(d.t, func() string {
-		if d.webhook.hanging.Load() < 2 {
-			return "one request from each source"
-		}
-		return ""
-	})
+	testkit.Until(d.t, "one request from each source", func() bool { return d.webhook.hanging.Load() >= 2 })
 	_ = stop(os.Kill) // The error only reports the signal.
 	requireDelivered(d, "published")
 	d.enqueue(b, "a", "pending")
