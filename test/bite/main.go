@@ -2,7 +2,7 @@
 // table/invariants.txt with go build -overlay, leaving the source tree unchanged,
 // and checks that the named test fails for the expected reason.
 //
-// Run make bite before a release. make test only checks that each patch still
+// Run make bite before a release. make test-ci only checks that each patch still
 // applies. An entry has this format:
 //
 //	== name
