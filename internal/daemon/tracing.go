@@ -20,7 +20,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/relayotel"
 	"github.com/outrider-dev/outrider/sink"
@@ -82,7 +81,7 @@ func (d *Daemon) newTracerProvider(ctx context.Context, t *config.Tracing) (*sdk
 		sdktrace.WithResource(resource.NewSchemaless(
 			attribute.String("service.name", name), attribute.String("service.version", d.version))))
 	d.cleanups.add("tracing", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(spanFlushTimeout))
+		ctx, cancel := context.WithTimeout(ctx, spanFlushTimeout)
 		defer cancel()
 		logged.report(provider.Shutdown(ctx))
 		_ = exporter.Shutdown(ctx) // cancels an export that outlasted the timeout, which has been reported
