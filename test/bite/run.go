@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// limit is how long a test may take that is not expected to hang.
-const limit = 3 * time.Minute
+// limit is how long a test may take that is not expected to hang. It exceeds testkit.Patience.
+const limit = 5 * time.Minute
 
 // buildLimit is how long the building around it may take.
 const buildLimit = 10 * time.Minute
