@@ -62,7 +62,7 @@ test: $(if $(CORE),test-core,test-all) ## run the core tests on PostgreSQL, MySQ
 
 .PHONY: test-ci
 test-ci: test ## run make test, and then lint and every other check in its short form
-	+@$(if $(CORE),$(SUBMAKE) test-all)
+	+@$(if $(CORE),AFTER_CORE=1 $(SUBMAKE) test-all)
 
 .PHONY: test-full
 test-full: test-ci ## run every check of test-ci on every variant
