@@ -40,7 +40,7 @@ EVERYDAY = demo test test-ci check test-short lint fmt test-clients test-browser
 help:
 	@describe() { for name; do printf '  %-21s %s\n' $$name "$$(sed -n "s/^$$name:.*## //p" Makefile)"; done; }; \
 		echo 'Everyday targets:'; describe $(EVERYDAY); \
-		echo; echo 'Other targets (test/README.md says when to run them):'; \
+		echo; echo 'Other targets (see also test/README.md):'; \
 		describe $$(sed -n 's/^\([a-z-]*\):.*## .*/\1/p' Makefile | grep -vx $(EVERYDAY:%=-e %) | sort)
 
 .PHONY: check

@@ -16,7 +16,8 @@
 #   export OUTRIDER_TEST_S3=http://outrider:outrider-secret@127.0.0.1:28333
 #   export OUTRIDER_TEST_SQS=http://127.0.0.1:29324
 #   export OUTRIDER_TEST_SNS=http://127.0.0.1:25000
-#   make test-env
+#   make test       # needs only postgres, mysql and kafka
+#   make test-env   # all Go tests
 name: outrider-tests
 
 services:
