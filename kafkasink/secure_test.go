@@ -152,11 +152,7 @@ func TestPasswordIsMended(t *testing.T) {
 	want(t, "with another password", publish(s, message(topic, "1", "k"))[0], sink.NotSent, sink.ClassAuth)
 	set("the one")
 	testkit.Until(t, "the broker to let it in", func() bool { return publish(s, message(topic, "1", "k"))[0].Status == sink.Delivered })
-	t.Cleanup(func() {
-		cl := plainClient(t, plain)
-		defer cl.Close()
-		_, _ = kadm.NewClient(cl).AlterUserSCRAMs(context.Background(), []kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramSha256}}, nil)
-	})
+	// The user is not deleted. When Kafka 4.1 replays a deletion at its next start, it can lose all users of that mechanism.
 }
 
 func TestTLS(t *testing.T) {
