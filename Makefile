@@ -49,7 +49,7 @@ check: fmt-check ## lint and test what the current change affects: make check BA
 
 .PHONY: demo
 demo: ## build the program and run its demo, without servers: make demo ARGS='--for 10s'
-	@echo 'Building Outrider. On two cores, this takes about 5 minutes the first time, and then a few seconds.'
+	@echo 'Building Outrider. On two cores, this takes 2 to 5 minutes the first time, and then a few seconds.'
 	@$(BUILD_DEMO)
 	@bin/demo/outrider demo $(ARGS)
 
@@ -78,7 +78,7 @@ test-short: ## run the core tests that need no server; with PKG, such tests of t
 
 .PHONY: test-all
 test-all: fmt-check
-	@$(if $(EVERYTHING),echo 'Running lint and all checks on optimized code. On two cores this takes about 25 minutes; 45 the first time.')
+	@$(if $(EVERYTHING),echo 'Running lint and all checks on optimized code. On two cores this takes about 25 minutes; 40 or more the first time.')
 	@scripts/report run $(SUBMAKE) test-phases
 
 .PHONY: test-stall
