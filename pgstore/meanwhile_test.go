@@ -60,7 +60,7 @@ func (x *sole) locked(rows string) *sql.Tx {
 // awaitLocks waits until n others wait for a lock.
 func (x *sole) awaitLocks(n int) {
 	x.t.Helper()
-	testkit.Until(x.t, "somebody to wait for a lock", func() bool {
+	testkit.Until(x.t, "a session to wait for a lock", func() bool {
 		var got int
 		err := x.db.QueryRowContext(x.ctx, `select count(*) from pg_stat_activity
 			where datname = current_database() and wait_event_type = 'Lock'`).Scan(&got)

@@ -195,7 +195,7 @@ func TestReconnectBesideAnAcquire(t *testing.T) {
 	if len(l) == 1 && len(r.Lost) == 0 {
 		return
 	}
-	testkit.Until(t, "somebody to have the lanes", func() bool { return len(p.acquire(64)) == 1 })
+	testkit.Until(t, "a relay to acquire the lanes", func() bool { return len(p.acquire(64)) == 1 })
 }
 
 // A claim is forgotten while the next one is read: what it held comes again.
