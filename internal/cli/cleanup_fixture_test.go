@@ -9,10 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
@@ -204,7 +202,6 @@ func (r *retentionDB) publish(t *testing.T, n int) {
 	enqueue(t, r.owner, n)
 	p := startRetentionRelay(t, r.config(t, ""))
 	p.waitForMetric(t, "events_total", float64(n))
-	ctxtime.Sleep(t.Context(), time.Second) // saves the dry runs that would find nothing
 	waitForExpiry(t, r.config(t, "published: 1s"), n)
 	p.stop(t)
 }
