@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -145,8 +147,8 @@ func (v retentionView) removePartition(ctx context.Context, seg store.Segment) e
 func (v retentionView) lockPartition(ctx context.Context, part partition, snapshot string) error {
 	_, err := v.q.Exec(ctx, `
 		set local lock_timeout = `+itoa(v.retention.dropWait.Milliseconds())+`;
-		set local statement_timeout = '10s';
-		set local idle_in_transaction_session_timeout = '5s';
+		set local statement_timeout = `+itoa(ctxtime.Limit(10*time.Second).Milliseconds())+`;
+		set local idle_in_transaction_session_timeout = `+itoa(ctxtime.Limit(5*time.Second).Milliseconds())+`;
 		lock table only outbox_events, `+part.name+` in access exclusive mode`)
 	if err != nil {
 		v.retention.contended.Store(max(v.retention.contended.Load(), part.to))

@@ -3,9 +3,12 @@ package partition
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -77,7 +80,7 @@ func (s mysql) alter(ctx context.Context, f func(*sqldb.Tx) error) error {
 	}
 	defer sqldb.DiscardConn(c) // releases the lock
 	t := s.Background.On(ctx, c)
-	if err = t.Control(`set session lock_wait_timeout = 1, wait_timeout = 5`); err == nil {
+	if err = t.Control(fmt.Sprintf(`set session lock_wait_timeout = 1, wait_timeout = %.0f`, ctxtime.Limit(5*time.Second).Seconds())); err == nil {
 		err = t.Control(`lock tables ` + s.Quoted + ` write`)
 	}
 	if err == nil {

@@ -117,9 +117,11 @@ func (s postgres) readPartitions(t *sqldb.Tx, l *layout) error {
 // briefly, and lets them run before it retries.
 func (s postgres) alter(ctx context.Context, f func(*sqldb.Tx) error) error {
 	const attempts, pause = 3, 300 * time.Millisecond
+	limits := fmt.Sprintf(`set local lock_timeout = '200ms'; set local statement_timeout = %d; set local idle_in_transaction_session_timeout = %d`,
+		ctxtime.Limit(2*time.Second).Milliseconds(), ctxtime.Limit(5*time.Second).Milliseconds())
 	for attempt := 1; ; attempt++ {
 		err := s.DB.WriteOnce(ctx, func(t *sqldb.Tx) error {
-			if err := t.Control(`set local lock_timeout = '200ms'; set local statement_timeout = '2s'; set local idle_in_transaction_session_timeout = '5s'`); err != nil {
+			if err := t.Control(limits); err != nil {
 				return err
 			}
 			return f(t)
