@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/secret"
@@ -106,16 +107,16 @@ func open(ctx context.Context, cfg Config, set migrate.Set, rc rowstore.Config) 
 	if err != nil {
 		return nil, err
 	}
-	pool, err := connect(cfg, cfg.MaxConns)
+	pool, err := mylogin.OpenPool(cfg.DSN, cfg.DSNSource, cfg.MaxConns, 0)
 	if err != nil {
 		return nil, err
 	}
-	aside, err := connect(cfg, 0)
+	aside, err := mylogin.OpenPool(cfg.DSN, cfg.DSNSource, 0, 0)
 	if err != nil {
 		return nil, errors.Join(err, pool.Close())
 	}
-	rc.Dialect, rc.Pool, rc.Aside, rc.Errors = outrider.MySQL, pool, aside, serverErrors{}
-	rc.Pipeline, rc.BusyPoll, rc.IdlePoll, rc.Logger = pipeline, cfg.BusyPoll, cfg.IdlePoll, cfg.Logger
+	rc.Dialect, rc.Pool, rc.Aside, rc.Errors = outrider.MySQL, pool, aside, mylogin.Errors{}
+	rc.Pipeline, rc.BusyPoll, rc.IdlePoll, rc.Logger = mylogin.Pipeline, cfg.BusyPoll, cfg.IdlePoll, cfg.Logger
 	var s *rowstore.Store
 	if err = check(ctx, pool, set); err == nil {
 		s, err = rowstore.Open(ctx, rc)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
 	"github.com/outrider-dev/outrider/internal/stream/logstore"
 	"github.com/outrider-dev/outrider/internal/stream/mystream"
 	"github.com/outrider-dev/outrider/migrate"
@@ -50,7 +51,7 @@ func OpenStream(ctx context.Context, cfg Config) (_ *Stream, err error) {
 		conns       int
 		idleTimeout time.Duration
 	}{{(cfg.MaxConns + 1) / 2, 0}, {max(1, cfg.MaxConns/2), abandonedAfter}, {0, 0}} {
-		pool, err := connectWith(cfg, p.conns, p.idleTimeout)
+		pool, err := mylogin.OpenPool(cfg.DSN, cfg.DSNSource, p.conns, p.idleTimeout)
 		if err != nil {
 			return nil, err
 		}
@@ -62,7 +63,7 @@ func OpenStream(ctx context.Context, cfg Config) (_ *Stream, err error) {
 		}
 	}
 	outbox := mystream.New(mystream.Config{
-		Readers: pools[0], Writers: pools[1], Control: pools[2], Errors: serverErrors{}, Pipeline: pipeline, Send: sendAll,
+		Readers: pools[0], Writers: pools[1], Control: pools[2], Errors: mylogin.Errors{}, Pipeline: mylogin.Pipeline, Send: mylogin.SendAll,
 		BusyPoll: cmp.Or(cfg.BusyPoll, 2*time.Millisecond), IdlePoll: cmp.Or(cfg.IdlePoll, 50*time.Millisecond),
 		Logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	})

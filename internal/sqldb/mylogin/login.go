@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"context"
@@ -11,9 +11,8 @@ import (
 	"github.com/outrider-dev/outrider/secret"
 )
 
-// OpenRotatingDB is OpenDB for credentials that change. See Config.DSNSource for the
-// meaning of source, which may be nil.
-func OpenRotatingDB(dsn string, source secret.Source) (*sql.DB, error) {
+// OpenDB implements mystore.OpenRotatingDB.
+func OpenDB(dsn string, source secret.Source) (*sql.DB, error) {
 	c, err := parseRotating(dsn, source)
 	if err != nil {
 		return nil, err

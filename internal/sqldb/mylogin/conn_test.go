@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"database/sql"
@@ -19,14 +19,14 @@ func TestStatementsDoNotRunOnAnotherServer(t *testing.T) {
 		}
 	}
 	ctx := t.Context()
-	pool, err := connect(Config{DSN: testdb.MariaDB(t)}, 1)
+	pool, err := OpenPool(testdb.MariaDB(t), nil, 1, 0)
 	check(pool, err)
 	defer pool.Close()
 	check(pool.Exec(`create table t (n int)`))
 	const insert = `insert into t values (1)`
 	for name, run := range map[string]func(*sql.Conn) error{
 		"empty result": func(c *sql.Conn) error { return c.QueryRowContext(ctx, `select n from t`).Scan(new(int)) },
-		"pipeline":     func(c *sql.Conn) error { return pipeline(ctx, c, []string{insert}, nil) },
+		"pipeline":     func(c *sql.Conn) error { return Pipeline(ctx, c, []string{insert}, nil) },
 		"transaction": func(c *sql.Conn) error {
 			tx, err := c.BeginTx(ctx, nil)
 			check(tx, err)

@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"crypto/tls"

@@ -1,7 +1,7 @@
-package mystore
+package mylogin
 
 // NeedsReconnect implements rowstore.ConnectionErrors.
-func (serverErrors) NeedsReconnect(err error) bool {
+func (Errors) NeedsReconnect(err error) bool {
 	c := code(err)
 	return c == codeReadOnly || c == codeReadOnlyToo || c == codeReadOnlyDB
 }

@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"strings"
@@ -25,7 +25,7 @@ func TestErrorsOfProxies(t *testing.T) {
 		{1290, "HY000", "read-only", true},
 	} {
 		err := &mysql.MySQLError{Number: test.number, SQLState: [5]byte([]byte(test.state))}
-		if hint, answered := outrider.Hint(Explain(err)), (serverErrors{}).Answered(err); !strings.Contains(hint, test.hint) || answered != test.rolledBack {
+		if hint, answered := outrider.Hint(Explain(err)), (Errors{}).Answered(err); !strings.Contains(hint, test.hint) || answered != test.rolledBack {
 			t.Errorf("error %d: hint %q, known to be rolled back: %v", test.number, hint, answered)
 		}
 	}

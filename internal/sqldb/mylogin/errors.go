@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"errors"
@@ -50,12 +50,12 @@ func code(err error) uint16 {
 	return 0
 }
 
-// serverErrors implements rowstore.Errors.
-type serverErrors struct{}
+// Errors implements rowstore.Errors.
+type Errors struct{}
 
 // Answered is false for the errors that can follow a commit: those of a proxy, and those with which
 // the server interrupts a statement or ends a connection.
-func (serverErrors) Answered(err error) bool {
+func (Errors) Answered(err error) bool {
 	var e *mysql.MySQLError
 	if !errors.As(err, &e) || fromProxy(e.Number) {
 		return false
@@ -71,12 +71,14 @@ func (serverErrors) Answered(err error) bool {
 // forward when they lose the server, and those of ProxySQL.
 func fromProxy(number uint16) bool { return number/1000 == 2 || number/1000 == 9 }
 
-func (serverErrors) InTheWay(err error) bool {
+// InTheWay reports a deadlock or a lock timeout.
+func (Errors) InTheWay(err error) bool {
 	c := code(err)
 	return c == codeDeadlock || c == codeLockTimeout
 }
 
-func (serverErrors) Explain(err error) error { return Explain(err) }
+// Explain calls the function Explain.
+func (Errors) Explain(err error) error { return Explain(err) }
 
 // explainConnect adds a hint to errors whose cause is known only while connecting, when
 // the only statements are those that the driver makes from the DSN's parameters.
@@ -93,8 +95,7 @@ func explainConnect(err error) error {
 	return err
 }
 
-// Explain adds to an error of MySQL's what usually helps, as a hint
-// (outrider.Hint), unless it has one. The relay's store does so itself.
+// Explain adds the usual fix to an error as a hint, unless it has one.
 func Explain(err error) error {
 	if err == nil || outrider.Hint(err) != "" {
 		return err

@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"context"
@@ -82,7 +82,7 @@ func (c *trackedConn) finish(err error) error {
 	case isOtherServer(err):
 		c.tracker.Expire()
 		return fmt.Errorf("%w: %w", dbserver.ErrChanged, driver.ErrBadConn) // the statement has not run
-	case serverErrors{}.NeedsReconnect(err):
+	case Errors{}.NeedsReconnect(err):
 		c.tracker.Expire()
 	case c.link.Err() != nil && !errors.Is(err, driver.ErrSkip):
 		return fmt.Errorf("%w: %w", c.link.Err(), err)

@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ const (
 )
 
 // RowRejected reports whether the contents of a row can have caused err.
-func (serverErrors) RowRejected(err error) bool {
+func (Errors) RowRejected(err error) bool {
 	var e *mysql.MySQLError
 	if !errors.As(err, &e) {
 		return false

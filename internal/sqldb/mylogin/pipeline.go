@@ -1,4 +1,4 @@
-package mystore
+package mylogin
 
 import (
 	"context"
@@ -13,11 +13,11 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// pipeline implements rowstore.Config.Pipeline with one multi-statement query. The server stops at
+// Pipeline implements rowstore.Config.Pipeline with one multi-statement query. The server stops at
 // the first error and leaves the transaction open.
-func pipeline(ctx context.Context, conn *sql.Conn, statements []string, args [][]any) error {
+func Pipeline(ctx context.Context, conn *sql.Conn, statements []string, args [][]any) error {
 	statements = slices.Concat([]string{`begin`}, statements, []string{`commit`})
-	_, err := sendAll(ctx, conn, statements, slices.Concat(args...))
+	_, err := SendAll(ctx, conn, statements, slices.Concat(args...))
 	if err != nil {
 		if _, rollbackErr := conn.ExecContext(ctx, `rollback`); rollbackErr != nil {
 			sqldb.DiscardConn(conn)
@@ -26,8 +26,8 @@ func pipeline(ctx context.Context, conn *sql.Conn, statements []string, args [][
 	return err
 }
 
-// sendAll runs statements in one round trip, and returns the number of rows that each has matched.
-func sendAll(ctx context.Context, conn *sql.Conn, statements []string, args []any) (matched []int64, err error) {
+// SendAll runs statements in one round trip, and returns the number of rows that each has matched.
+func SendAll(ctx context.Context, conn *sql.Conn, statements []string, args []any) (matched []int64, err error) {
 	err = conn.Raw(func(driverConn any) (err error) {
 		matched, err = execAll(ctx, driverConn, statements, args)
 		return err
