@@ -30,6 +30,7 @@ type claimer struct {
 	reuse      *history.Reuse
 	watcher    *watch.Watcher
 	readsHolds bool
+	contention contention
 }
 
 // selection is the tasks that a search has locked.
@@ -48,6 +49,15 @@ func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, ti
 	if len(batch.Claimed) == 0 {
 		n := min(max(batch.Size, 1), maxBatch)
 		claimed, wait, err := c.claim(ctx, p, n)
+		contended := errors.Is(err, errContended)
+		if contended {
+			wait, err = c.contention.delay(p.Type), nil
+		} else {
+			c.contention.end(p.Type)
+		}
+		if p.Batch != nil {
+			p.Batch.Contended = contended
+		}
 		if c.watcher.Claimed(0, len(claimed) == n); len(claimed) == 0 {
 			return nil, wait, err
 		}
@@ -73,16 +83,27 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 	for {
 		var tasks []*store.Task
 		var wait time.Duration
-		var isolated bool
+		var isolated, contended bool
 		err := c.o.Isolation.Write(ctx, c.o.DB, func(t *state.Tx) (err error) {
 			if isolated = c.isolation.classifyRejected(t); !isolated {
 				tasks, wait, err = c.claimNext(t, p, n)
 			}
+			if contended = errors.Is(err, errContended); contended {
+				return nil // the search may have promoted tasks of other types
+			}
 			return err
 		})
+		if missing, ok := errors.AsType[missingRateError](err); ok {
+			if err = c.o.DB.Read(ctx, missing.create); err == nil {
+				continue
+			}
+		}
 		if err != nil {
 			c.o.Steering.Forget()
 			return nil, 0, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
+		}
+		if contended {
+			return nil, 0, errContended
 		}
 		if !isolated {
 			return tasks, wait, nil

@@ -1,6 +1,8 @@
 package tasks
 
 import (
+	"cmp"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -89,10 +91,11 @@ func (f *fairFinder) lockReady(t *state.Tx, allowed filter, n int) ([]mapping.So
 	if allowed.onlyType != "" {
 		return f.lockOfType(f.index.of(t, allowed.onlyType, allowed.isolated), allowed, n)
 	}
+	var contended error
 	for after, seen := f.lastType.Load(), map[string]bool{}; ; {
 		name, ok, err := f.index.typeAfter(t, after)
 		if err != nil || ok && seen[name] || !ok && after == nil {
-			return nil, err
+			return nil, cmp.Or(err, contended)
 		}
 		if !ok {
 			after = nil
@@ -102,7 +105,9 @@ func (f *fairFinder) lockReady(t *state.Tx, allowed filter, n int) ([]mapping.So
 			continue
 		}
 		f.lastType.Store(after)
-		if keys, err := f.lockOfType(f.index.of(t, name, allowed.isolated), allowed, n); err != nil || len(keys) > 0 {
+		if keys, err := f.lockOfType(f.index.of(t, name, allowed.isolated), allowed, n); errors.Is(err, errContended) {
+			contended = err
+		} else if err != nil || len(keys) > 0 {
 			return keys, err
 		}
 	}
@@ -115,8 +120,8 @@ func (f *fairFinder) lockOfType(r readyTasks, allowed filter, n int) (keys []map
 			return keys, err
 		}
 	}
-	f.grouped.set(r.taskType, false)
 	free, err := f.slots.read(r.t, r.taskType, allowed)
+	f.grouped.set(r.taskType, err != nil)
 	for limit := math.MaxInt16; err == nil && len(keys) == 0 && limit >= math.MinInt16; limit-- {
 		var ok bool
 		if limit, ok, err = r.highestPriority(limit); !ok {

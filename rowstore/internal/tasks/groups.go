@@ -37,7 +37,7 @@ func (g groupSlots) read(t *state.Tx, taskType string, allowed filter) (s freeSl
 	o := g.o
 	s = freeSlots{taskType: taskType, limit: allowed.groupLimit, running: map[string]int{}}
 	if s.limit > 0 {
-		if err := state.LockRate(t, "groups of "+o.Source, taskType); err != nil {
+		if err := tryLockRate(t, "groups of "+o.Source, taskType); err != nil {
 			return s, err
 		}
 		where, args := allowed.where(o.Mapping)

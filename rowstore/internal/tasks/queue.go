@@ -81,7 +81,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	outcomes.batches.run = func(ctx context.Context, all []*settlement) { outcomes.settle(ctx, all, false) }
 	return &Queue{
 		claimer: &claimer{o, finder, newFairFinder(o, finder), attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
-			watcher.Of(finder.watchedTasks()), sharesHolds},
+			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
 		renewer:       newRenewer(o),
 		recorder:      outcomes,
 		cleaner:       &cleaner{o, security},

@@ -48,7 +48,7 @@ func (s sharedRate) next(t *state.Tx, rates []store.Rate) (slot, error) {
 // rates until the transaction ends.
 func (s sharedRate) reserve(t *state.Tx, rates []store.Rate) (slot, error) {
 	for _, r := range rates {
-		if err := state.LockRate(t, s.source, r.Name); err != nil {
+		if err := tryLockRate(t, s.source, r.Name); err != nil {
 			return slot{}, err
 		}
 	}
