@@ -24,6 +24,12 @@ func (s Server) mysqlRules(ctx context.Context) []Rule {
 		{"connections-low", fmt.Sprintf(`select concat(variable_value, ' of ', @@max_connections, ' connections are in use'),
 			'raise max_connections, or reduce the clients'' pools'
 			from %s where variable_name = 'Threads_connected' and variable_value > %f * @@max_connections`, status, s.Limits.ConnectionShare)},
+		// The session's value is the account's limit if it has one, and otherwise the server's limit for each user.
+		{"connections-low", fmt.Sprintf(`select concat(used, ' of ', @@max_user_connections, ' connections of user ', current_user(), ' are in use'),
+			'raise MAX_USER_CONNECTIONS with ALTER USER, or lower max_conns and reduce the clients'' pools'
+			from (select count(*) as used from information_schema.processlist
+			      where user = (select user from information_schema.processlist where id = connection_id())) c
+			where @@max_user_connections > 0 and used > %f * @@max_user_connections`, s.Limits.ConnectionShare)},
 		// trx_started is in the server's time zone, whatever the session's is.
 		{"old-transaction", fmt.Sprintf(`select concat('the transaction of connection ', id, ' has been open for ', age, ' seconds and prevents purge'),
 			concat('end the transaction, or its connection: kill ', id)

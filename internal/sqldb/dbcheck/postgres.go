@@ -20,6 +20,15 @@ func postgresRules(l Limits) []Rule {
 		{"connections-low", fmt.Sprintf(`select used || ' of ' || most || ' connections are in use', 'raise max_connections, or reduce the clients'' pools'
 			from (select sum(numbackends) as used, current_setting('max_connections')::int as most from pg_stat_database) c
 			where used > %f * most`, l.ConnectionShare)},
+		// Neither limit applies to a superuser.
+		{"connections-low", fmt.Sprintf(`select used || ' of ' || most || ' connections of ' || what || ' are in use',
+			'raise the limit with ALTER ' || what || ' CONNECTION LIMIT, or lower max_conns and reduce the clients'' pools'
+			from (select 'role ' || quote_ident(rolname) as what, rolconnlimit as most, (select count(*) from pg_stat_activity where usesysid = r.oid) as used
+			      from pg_roles r where rolname = session_user
+			      union all
+			      select 'database ' || quote_ident(datname), datconnlimit, (select count(*) from pg_stat_activity where datid = d.oid and usesysid is not null)
+			      from pg_database d where datname = current_database()) c
+			where most > 0 and used > %f * most and current_setting('is_superuser') = 'off' limit 1`, l.ConnectionShare)},
 		{"old-transaction", fmt.Sprintf(`select what || ' has been open for ' || date_trunc('second', clock_timestamp() - since) || ' and prevents vacuum', fix
 			from (select 'the transaction of pid ' || pid || ' (application_name ' || quote_nullable(application_name) || ')' as what, xact_start as since,
 			             'end the transaction, or its session: select pg_terminate_backend(' || pid || ')' as fix
