@@ -1,10 +1,12 @@
 package mystore
 
 import (
+	"context"
 	"database/sql"
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
 	"github.com/outrider-dev/outrider/secret"
 )
@@ -34,9 +36,20 @@ func OpenDB(dsn string) (*sql.DB, error) { return OpenRotatingDB(dsn, nil) }
 // OpenRotatingDB is OpenDB for credentials that change. See Config.DSNSource for the
 // meaning of source, which may be nil.
 func OpenRotatingDB(dsn string, source secret.Source) (*sql.DB, error) {
-	return mylogin.OpenDB(dsn, source)
+	return mylogin.OpenDB(dsn, source, false)
 }
 
 // Explain adds to an error of MySQL's what usually helps, as a hint
 // (outrider.Hint), unless it has one. The relay's store does so itself.
 func Explain(err error) error { return mylogin.Explain(err) }
+
+// connect returns the connections of a store: those of the process's pool if ctx has one, or else its own.
+func connect(ctx context.Context, cfg Config) (_ *sql.DB, err error) {
+	pool := connpool.From(ctx)
+	if pool == nil {
+		if pool, err = mylogin.NewPool(cfg.DSN, cfg.DSNSource, connpool.Size{Limit: cfg.MaxConns}); err != nil {
+			return nil, err
+		}
+	}
+	return mylogin.OpenClient(pool, connpool.ClassOf(ctx, connpool.Delivery), cfg.DSN, true)
+}

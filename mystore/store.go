@@ -34,9 +34,8 @@ type Config struct {
 	// as DSN. Certificate files are read for each connection even without a DSNSource.
 	DSNSource secret.Source
 
-	// MaxConns bounds the connections for claims, commits and people. Two more are
-	// there for renewals and for looking whether something was committed.
-	// Default: 8.
+	// MaxConns limits the connections for claims, commits, polls and operators. There is one more for
+	// renewals, one for each relay's lock, and one for the sequencer of the stream layout. Default: 8.
 	MaxConns int
 
 	// BusyPoll is the shortest interval between polls for new events. The interval
@@ -107,22 +106,18 @@ func open(ctx context.Context, cfg Config, set migrate.Set, rc rowstore.Config) 
 	if err != nil {
 		return nil, err
 	}
-	pool, err := mylogin.OpenPool(cfg.DSN, cfg.DSNSource, cfg.MaxConns, 0)
+	pool, err := connect(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	aside, err := mylogin.OpenPool(cfg.DSN, cfg.DSNSource, 0, 0)
-	if err != nil {
-		return nil, errors.Join(err, pool.Close())
-	}
-	rc.Dialect, rc.Pool, rc.Aside, rc.Errors = outrider.MySQL, pool, aside, mylogin.Errors{}
+	rc.Dialect, rc.Pool, rc.Aside, rc.Errors = outrider.MySQL, pool, pool, mylogin.Errors{}
 	rc.Pipeline, rc.BusyPoll, rc.IdlePoll, rc.Logger = mylogin.Pipeline, cfg.BusyPoll, cfg.IdlePoll, cfg.Logger
 	var s *rowstore.Store
 	if err = check(ctx, pool, set); err == nil {
 		s, err = rowstore.Open(ctx, rc)
 	}
 	if err != nil {
-		return nil, errors.Join(err, pool.Close(), aside.Close())
+		return nil, errors.Join(err, pool.Close())
 	}
 	return &Store{s, pool}, nil
 }

@@ -3,7 +3,6 @@ package mystore
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"log/slog"
 	"time"
@@ -28,42 +27,23 @@ var (
 	_ store.Maintainer = (*Stream)(nil)
 )
 
-// abandonedAfter is the time after which the server closes a silent connection that may be in a
-// transaction. A frozen process therefore cannot keep its locks on the leases.
-const abandonedAfter = time.Minute
-
 // OpenStream connects to a database that has the stream layout; see migrate.Positions. The user of
 // a relay needs the PROCESS privilege.
-//
-// Half of Config.MaxConns is for transactions and half for queries, but at least one for each. The
-// sequencer, each relay's lock and renewals use further connections.
 func OpenStream(ctx context.Context, cfg Config) (_ *Stream, err error) {
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
-	var pools []*sql.DB
-	defer func() {
-		for i := 0; err != nil && i < len(pools); i++ {
-			err = errors.Join(err, pools[i].Close())
-		}
-	}()
-	for _, p := range []struct {
-		conns       int
-		idleTimeout time.Duration
-	}{{(cfg.MaxConns + 1) / 2, 0}, {max(1, cfg.MaxConns/2), abandonedAfter}, {0, 0}} {
-		pool, err := mylogin.OpenPool(cfg.DSN, cfg.DSNSource, p.conns, p.idleTimeout)
-		if err != nil {
-			return nil, err
-		}
-		pools = append(pools, pool)
+	pool, err := connect(ctx, cfg)
+	if err != nil {
+		return nil, err
 	}
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Positions} {
-		if err := check(ctx, pools[0], set); err != nil {
-			return nil, err
+		if err := check(ctx, pool, set); err != nil {
+			return nil, errors.Join(err, pool.Close())
 		}
 	}
 	outbox := mystream.New(mystream.Config{
-		Readers: pools[0], Writers: pools[1], Control: pools[2], Errors: mylogin.Errors{}, Pipeline: mylogin.Pipeline, Send: mylogin.SendAll,
+		Pool: pool, Errors: mylogin.Errors{}, Pipeline: mylogin.Pipeline, Send: mylogin.SendAll,
 		BusyPoll: cmp.Or(cfg.BusyPoll, 2*time.Millisecond), IdlePoll: cmp.Or(cfg.IdlePoll, 50*time.Millisecond),
 		Logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	})

@@ -103,7 +103,7 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 // delays reports whether a reason can keep a destination's rows of a type waiting.
 func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 	switch f.Code {
-	case "destination-renamed", "pause-unconfirmed", "relays-differ", "operation-stopped", "capture-inactive", "capture-lag":
+	case "destination-renamed", "pause-unconfirmed", "relays-differ", "operation-stopped", "capture-inactive", "capture-lag", "connections-refused":
 		return false
 	case "failed-events":
 		return f.Destination == d.Name && d.BlockedKeys.N > 0

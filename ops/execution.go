@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
@@ -87,22 +88,31 @@ func (e *execution) explainRefusal(ctx context.Context) error {
 // cleanWithLease renews the lease while it cleans, and stops when a renewal is
 // refused. Other renewal errors are harmless because every change is fenced.
 func (e *execution) cleanWithLease(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var renewals sync.WaitGroup
-	defer renewals.Wait()
-	defer cancel(nil)
-	renewals.Go(func() {
-		for sleep(ctx, e.cfg.LeaseTTL/3) == nil {
-			if err := e.lease.Renew(ctx); errors.Is(err, opsdb.ErrRefused) {
-				cancel(err)
-			}
-		}
-	})
+	ctx, stop := keepRenewing(ctx, e.cfg.LeaseTTL, opsdb.ErrRefused, e.lease.Renew)
+	defer stop()
 	e.auditPeriods(ctx)
 	if err := e.clean(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return nil
+}
+
+// keepRenewing calls renew at each third of ttl until stop is called, with a connection that other work
+// cannot occupy. It cancels the returned context if renew returns lost.
+func keepRenewing(ctx context.Context, ttl time.Duration, lost error, renew func(context.Context) error) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var renewals sync.WaitGroup
+	renewals.Go(func() {
+		for sleep(ctx, ttl/3) == nil {
+			if err := renew(connpool.As(ctx, connpool.Renewal)); errors.Is(err, lost) {
+				cancel(err)
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		renewals.Wait()
+	}
 }
 
 // finish records the outcome of a run that ended with err, and returns the error to report.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -37,6 +38,19 @@ func (r *operationRun) run(ctx context.Context) error {
 	if err := r.acquire(ctx); err != nil {
 		return err
 	}
+	// Each step renews the lease too, but it can wait for a connection.
+	owned := &opsdb.Operation{ID: r.op.ID, Epoch: r.op.Epoch}
+	ctx, stop := keepRenewing(ctx, r.cfg.LeaseTTL, opsdb.ErrFenced, func(ctx context.Context) error {
+		return r.ops.db.Items.Renew(ctx, owned, r.cfg.LeaseTTL)
+	})
+	defer stop()
+	if err := r.work(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+func (r *operationRun) work(ctx context.Context) error {
 	if err := r.restore(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,10 @@
 package pgstore
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
 
 func TestCommitDetector(t *testing.T) {
 	var d commitDetector
@@ -41,7 +45,7 @@ func TestWriterStateCoversAnOpenWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx, err := s.pool.Begin(t.Context())
+	tx, err := s.pool.BeginTx(t.Context(), pgx.TxOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

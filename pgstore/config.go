@@ -31,8 +31,8 @@ type Config struct {
 	// Retirer and Rebaser; Join is refused.
 	Inspect bool
 
-	// MaxConns bounds the connections that carry claims and commits. Each
-	// session has one more for its renewals, and a doorbell one. 0: 6.
+	// MaxConns limits the connections for claims, commits, polls and operators. There is one more for
+	// renewals, one for each relay's lock, and one for the doorbell. 0: 6.
 	MaxConns int
 
 	// BusyPoll is the shortest interval between polls for new events. The interval

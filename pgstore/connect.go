@@ -1,6 +1,7 @@
 package pgstore
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
 
@@ -56,19 +58,41 @@ func localParameters(settings string, path searchPath) []string {
 	return statements
 }
 
-// applySettings makes each new connection use settings for all its statements, with or without a pooler.
-func applySettings(c *pgx.ConnConfig, settings string, path searchPath, mode pglogin.Mode) {
-	if c.DefaultQueryExecMode == pgx.QueryExecModeExec || c.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol {
-		// A pooler's DSN often asks for these modes, but the queries need the types of their parameters.
-		c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
-	}
-	pglogin.Settings{Session: settings + flushCommits(false) + path.statement(false), Local: localParameters(settings, path),
-		ReadCommitted: true, Mode: mode}.Apply(c)
+// sessionSettings returns settings for all statements of a connection, with or without a pooler.
+func sessionSettings(settings string, path searchPath) pglogin.Settings {
+	return pglogin.Settings{Session: settings + flushCommits(false) + path.statement(false), Local: localParameters(settings, path), ReadCommitted: true}
 }
 
-// setSession configures a connection of a stream store's relay.
-func setSession(c *pgx.ConnConfig, cfg Config, mode pglogin.Mode) {
-	applySettings(c, streamSettings, cfg.streamPath(), mode)
+// inspectUsage is for a store with Config.Inspect, which applies its settings to each transaction. Its
+// statements are described inside their transaction, and none is kept.
+func inspectUsage(path searchPath) pglogin.Usage {
+	if path.adopted {
+		path.schema = "" // each transaction adds it to the application's search path
+	}
+	return pglogin.Usage{Settings: pglogin.Plain(path.schema), ExecMode: pgx.QueryExecModeDescribeExec}
+}
+
+// openPool returns the process's pool if ctx has one, or else a new one, and its mode.
+func openPool(ctx context.Context, cfg Config) (*connpool.Pool, pglogin.Mode, error) {
+	pool := connpool.From(ctx)
+	if pool == nil {
+		conn, err := parseDSN(cfg.DSN)
+		if err != nil {
+			return nil, 0, err
+		}
+		mode := pglogin.ModeProbe
+		if cfg.TransactionMode {
+			mode = pglogin.ModeTransaction
+		} else if cfg.Inspect {
+			mode = pglogin.ModeDetect
+		}
+		pool = pglogin.New(cfg.DSN, cfg.DSNSource).NewPool(conn, mode, connpool.Size{Limit: cfg.MaxConns})
+	}
+	mode, err := pglogin.ModeOf(ctx, pool)
+	if err != nil {
+		return nil, 0, connectError(err)
+	}
+	return pool, mode, nil
 }
 
 // parseDSN returns the configuration of a connection without session settings, or ErrDSN.

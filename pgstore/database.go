@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
 )
 
 // database has the connections and statements that all parts of a Store share.
 type database struct {
-	cfg   Config
-	login *pglogin.Login
-	mode  pglogin.Mode // of all connections of a relay
-	pool  *pgxpool.Pool
+	cfg    Config
+	shared *connpool.Pool
+	mode   pglogin.Mode // of all connections of a relay
+	pool   *pglogin.Client
 
 	sql         statements
 	deliveryLog *deliverylog.Table
@@ -30,29 +30,12 @@ type database struct {
 }
 
 func openDatabase(ctx context.Context, cfg Config) (*database, error) {
-	pc, err := pgxpool.ParseConfig(cfg.DSN)
-	if err != nil || pglogin.HasUnescapedPassword(cfg.DSN) {
-		return nil, ErrDSN
+	shared, mode, err := openPool(ctx, cfg)
+	if err != nil {
+		return nil, err
 	}
-	pc.MaxConns = int32(cfg.MaxConns)
-	pglogin.SetDefaults(pc.ConnConfig)
-	login := pglogin.New(cfg.DSN, cfg.DSNSource)
-	var mode pglogin.Mode
-	if cfg.Inspect {
-		// Statements are described inside their transaction, and none is kept.
-		pc.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec
-	} else {
-		if mode, err = detectMode(ctx, cfg, login); err != nil {
-			return nil, err
-		}
-		setSession(pc.ConnConfig, cfg, mode)
-		pc.PrepareConn = renewPlans
-	}
-	db := &database{cfg: cfg, login: login, mode: mode, deliveryLog: deliverylog.Stream(outrider.Postgres), oldTx: oldTransaction}
-	pc.AfterConnect = db.checkConnection
-	if db.pool, err = login.OpenPool(ctx, pc); err != nil {
-		return nil, fmt.Errorf("pgstore: %w", err)
-	}
+	db := &database{cfg: cfg, shared: shared, mode: mode, deliveryLog: deliverylog.Stream(outrider.Postgres), oldTx: oldTransaction}
+	db.pool = pglogin.NewClient(shared, connpool.ClassOf(ctx, connpool.Delivery), db.usage())
 	if cfg.Inspect {
 		err = db.inTx(ctx, func(tx pgx.Tx) error { return db.detect(ctx, tx) })
 	} else {
@@ -63,6 +46,27 @@ func openDatabase(ctx context.Context, cfg Config) (*database, error) {
 		return nil, err
 	}
 	return db, nil
+}
+
+func (db *database) usage() pglogin.Usage {
+	if db.cfg.Inspect {
+		return inspectUsage(db.cfg.streamPath())
+	}
+	return pglogin.Usage{Settings: sessionSettings(streamSettings, db.cfg.streamPath()), Prepare: func(ctx context.Context, conn *pgx.Conn) error {
+		if err := renewPlans(ctx, conn); err != nil {
+			return err
+		}
+		return db.checkConnection(ctx, conn)
+	}}
+}
+
+// dedicated opens a connection that does not count toward Config.MaxConns. The caller must close it.
+func (db *database) dedicated(ctx context.Context) (*pgx.Conn, error) {
+	conn, err := db.pool.Acquire(connpool.As(ctx, connpool.Dedicated))
+	if err != nil {
+		return nil, err
+	}
+	return conn.Conn, nil
 }
 
 // detect checks the server, and selects the statements for the type of the payload column.
@@ -150,19 +154,19 @@ const liftTransactionTimeout = `select set_config(name, '0', true) from pg_setti
 const planAge = 10 * time.Second
 
 // renewPlans is called for a connection that is about to be used.
-func renewPlans(ctx context.Context, c *pgx.Conn) (ok bool, err error) {
+func renewPlans(ctx context.Context, c *pgx.Conn) (err error) {
 	if pglogin.Pooled(c.PgConn()) {
-		return true, nil // it keeps no plans
+		return nil // it keeps no plans
 	}
 	const key = "plans"
 	data, now := c.PgConn().CustomData(), time.Now() //nolint:forbidigo // an age in this process
 	made, known := data[key].(time.Time)
 	if known && now.Sub(made) < planAge {
-		return true, nil
+		return nil
 	}
 	data[key] = now
 	if known { // otherwise it is new
 		_, err = c.Exec(ctx, `discard plans`)
 	}
-	return err == nil, nil // a broken one is replaced
+	return err
 }

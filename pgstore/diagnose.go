@@ -21,7 +21,17 @@ var (
 
 // CheckPooler returns ErrTransactionPooler if dsn leads to a transaction pooler.
 func CheckPooler(ctx context.Context, dsn string) error {
-	return checkPooler(ctx, dsn, pglogin.New(dsn, nil))
+	conn, err := parseDSN(dsn)
+	if err != nil {
+		return err
+	}
+	switch shared, err := pglogin.New(dsn, nil).SharesProcesses(ctx, conn); {
+	case err != nil:
+		return connectError(err)
+	case shared:
+		return ErrTransactionPooler
+	}
+	return nil
 }
 
 // Diagnose implements store.Diagnoser.

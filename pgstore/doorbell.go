@@ -43,12 +43,7 @@ func (d doorbell) watch(ctx context.Context) error {
 // sleepUntilRung sets the flag that makes writers notify, and waits for a notification. It
 // first polls until the running transactions have ended, because they may have missed the flag.
 func (d doorbell) sleepUntilRung(ctx context.Context) error {
-	cfg, err := parseDSN(d.db.cfg.DSN)
-	if err != nil {
-		return err
-	}
-	setSession(cfg, d.db.cfg, d.db.mode)
-	conn, err := d.db.login.Connect(ctx, cfg)
+	conn, err := d.db.dedicated(ctx)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -32,8 +31,8 @@ func Occupy(t testing.TB, s *Store) (free func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	var all []*pgxpool.Conn
-	for range s.pool.Config().MaxConns {
+	var all []*pglogin.Conn
+	for range s.cfg.MaxConns {
 		c, err := s.pool.Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)

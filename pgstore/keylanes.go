@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -55,7 +55,7 @@ type keyLanes struct {
 
 // prepare reports whether a page of up to limit rows with IDs in (from, top] is cheaper to read
 // with the lists. It takes a new sample if necessary.
-func (k *keyLanes) prepare(ctx context.Context, pool *pgxpool.Pool, lanes store.LaneSet, from, top int64, limit int) (bool, error) {
+func (k *keyLanes) prepare(ctx context.Context, pool *pglogin.Client, lanes store.LaneSet, from, top int64, limit int) (bool, error) {
 	if lanes == store.AllLanes {
 		return false, nil
 	}
@@ -78,7 +78,7 @@ func (k *keyLanes) prepare(ctx context.Context, pool *pgxpool.Pool, lanes store.
 
 // sampleKeyLanes lists the frequent keys after an ID. The lists are empty if they would cover less
 // than a fifth of the sample, because the other rows pay for both the lookups and MD5.
-func sampleKeyLanes(ctx context.Context, pool *pgxpool.Pool, lanes store.LaneSet, from int64) (keyLanes, error) {
+func sampleKeyLanes(ctx context.Context, pool *pglogin.Client, lanes store.LaneSet, from int64) (keyLanes, error) {
 	rows, err := pool.Query(ctx, frequentKeysSQL, from, from+keySampleIDs, keySampleIDs/5, maxListedBytes, maxListedKeys)
 	if err != nil {
 		return keyLanes{}, fmt.Errorf("sample keys: %w", err)

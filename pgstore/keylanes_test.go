@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
@@ -72,7 +73,14 @@ func lanesInGo(t *testing.T, s *Store) map[string]int {
 // customPlans counts the custom plans that the store's connections made for a statement.
 func customPlans(t *testing.T, s *Store, sql string) (total int) {
 	t.Helper()
-	for _, conn := range s.pool.AcquireAllIdle(t.Context()) {
+	conns := make([]*pglogin.Conn, s.cfg.MaxConns)
+	for i := range conns {
+		var err error
+		if conns[i], err = s.pool.Acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, conn := range conns {
 		var n int
 		var mode string
 		err := conn.QueryRow(t.Context(), `select coalesce(sum(custom_plans), 0), current_setting('plan_cache_mode')

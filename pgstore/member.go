@@ -39,18 +39,9 @@ type disconnection struct {
 // the server, their positions in memory are invalid, so it leaves them to be acquired again. The
 // caller holds connMu.
 func (m *member) connect(ctx context.Context) error {
-	cfg, err := parseDSN(m.db.cfg.DSN)
-	if err != nil {
-		return err
-	}
-	setSession(cfg, m.db.cfg, m.db.mode)
-	conn, err := m.db.login.Connect(ctx, cfg)
+	conn, err := m.db.dedicated(ctx)
 	if err != nil {
 		return connectError(err)
-	}
-	if err := m.db.checkConnection(ctx, conn); err != nil {
-		_ = conn.Close(context.WithoutCancel(ctx))
-		return err
 	}
 	old := m.lock
 	run, err := serverRun(ctx, conn)

@@ -3,10 +3,10 @@ package pgstore
 import (
 	"context"
 	"database/sql"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
 
 // pipeline implements rowstore.Config.Pipeline. The statements before a Sync message form an
@@ -17,10 +17,10 @@ func pipeline(ctx context.Context, conn *sql.Conn, statements []string, args [][
 		batch.Queue(statement, args[i]...)
 	}
 	return conn.Raw(func(driverConn any) error {
-		c, ok := driverConn.(*stdlib.Conn)
-		if !ok {
-			return fmt.Errorf("a connection of type %T has no pipeline", driverConn)
+		c, err := pglogin.Underlying(driverConn)
+		if err != nil {
+			return err
 		}
-		return c.Conn().SendBatch(ctx, &batch).Close()
+		return c.SendBatch(ctx, &batch).Close()
 	})
 }

@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -29,45 +27,8 @@ const neverDisconnected = 100 * 365 * 24 * time.Hour
 // DetectPooler reports whether dsn leads to a transaction pooler. Unlike CheckPooler, it needs
 // only one connection if there is no pooler.
 func DetectPooler(ctx context.Context, dsn string) (bool, error) {
-	mode, err := detectMode(ctx, Config{DSN: dsn}, pglogin.New(dsn, nil))
+	_, mode, err := openPool(ctx, Config{DSN: dsn})
 	return mode == pglogin.ModeTransaction, err
-}
-
-// detectMode returns the mode of a relay's connections. Without a pooler, each connection still
-// checks for one, because the address can lead to a pooler later. ModeTransaction is permanent,
-// because the relay then relies on keeping its leases until they expire.
-func detectMode(ctx context.Context, cfg Config, login *pglogin.Login) (pglogin.Mode, error) {
-	if cfg.TransactionMode {
-		return pglogin.ModeTransaction, nil
-	}
-	if pooled, err := hasPooler(ctx, cfg.DSN, login); err != nil || !pooled {
-		return pglogin.ModeDetect, err
-	}
-	switch err := checkPooler(ctx, cfg.DSN, login); {
-	case errors.Is(err, ErrTransactionPooler):
-		return pglogin.ModeTransaction, nil
-	case err != nil:
-		return pglogin.ModeDetect, err
-	}
-	return pglogin.ModeSession, nil
-}
-
-// hasPooler reports whether dsn leads to a pooler in any mode.
-func hasPooler(ctx context.Context, dsn string, login *pglogin.Login) (bool, error) {
-	c, err := parseDSN(dsn)
-	if err != nil {
-		return false, err
-	}
-	conn, err := login.Connect(ctx, c)
-	if err != nil {
-		return false, connectError(err)
-	}
-	defer conn.Close(context.WithoutCancel(ctx))
-	_, pooled, err := pglogin.Detect(ctx, conn.PgConn())
-	if err != nil {
-		return false, connectError(err)
-	}
-	return pooled, nil
 }
 
 // pooledSessionSQL detects what would have broken a direct connection: a crash of the server, or
@@ -108,40 +69,6 @@ func (m *member) identify(ctx context.Context, conn *pgx.Conn, previous int64) (
 		return previous, neverDisconnected, nil
 	}
 	return ^randomLock(), neverDisconnected, nil
-}
-
-// checkPooler fails unless two connections each keep a server process of their
-// own. It changes no session state, and must run before anything that does.
-func checkPooler(ctx context.Context, dsn string, login *pglogin.Login) error {
-	cfg, err := parseDSN(dsn)
-	if err != nil {
-		return err
-	}
-	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec
-	var conns [2]*pgx.Conn
-	for i := range conns {
-		c, err := login.Connect(ctx, cfg)
-		if err != nil {
-			return connectError(err)
-		}
-		defer c.Close(context.WithoutCancel(ctx))
-		conns[i] = c
-	}
-	// Alternating detects a pooler that reuses the most recent server connection.
-	// Repeating detects one that rotates them. A busy pooler assigns them almost at random,
-	// so the sequence is long enough that it does not pass by chance.
-	var pids [2]int
-	for _, i := range slices.Repeat([]int{0, 1, 1, 0, 0, 1, 0, 1}, 4) {
-		var pid int
-		if err := conns[i].QueryRow(ctx, `select pg_backend_pid()`).Scan(&pid); err != nil {
-			return fmt.Errorf("pgstore: %w", err)
-		}
-		if pid == pids[1-i] || pids[i] != 0 && pid != pids[i] {
-			return ErrTransactionPooler
-		}
-		pids[i] = pid
-	}
-	return nil
 }
 
 // randomLock returns a key for an advisory lock that no other relay has.

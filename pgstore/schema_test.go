@@ -9,7 +9,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -40,7 +39,7 @@ func TestDoorbellIgnoresOtherSchemas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	setSession(cfg, Config{Schema: "Own"}, pglogin.ModeDetect)
+	sessionSettings(streamSettings, searchPath{schema: "Own"}).Apply(cfg)
 	conn, err := pgx.ConnectConfig(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -66,7 +66,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 
 // checkSchema verifies the version of the tables, and the trigger of the doorbell.
 func (db *database) checkSchema(ctx context.Context) error {
-	conns := stdlib.OpenDBFromPool(db.pool)
+	conns := db.shared.Client(connpool.Delivery, db.usage().Session()).OpenDB()
 	defer conns.Close()
 	if err := migrate.Check(ctx, conns, migrate.Options{Dialect: outrider.Postgres, Schema: db.cfg.Schema}); err != nil {
 		return fmt.Errorf("pgstore: %w", err)

@@ -63,13 +63,19 @@ func (v view) checkSource(ctx context.Context, record bool) error {
 	return nil
 }
 
-// checkConnection refuses a relay's new connection if the address now leads to a copy of the
+// checkConnection refuses a connection at its first use by a relay if the address now leads to a copy of the
 // cluster, in which transaction IDs have another meaning.
 func (db *database) checkConnection(ctx context.Context, conn *pgx.Conn) error {
-	if !db.joined.Load() {
+	const key = "checked for"
+	data := conn.PgConn().CustomData()
+	if !db.joined.Load() || data[key] == db {
 		return nil
 	}
-	return view{db, conn}.checkSource(ctx, false)
+	err := view{db, conn}.checkSource(ctx, false)
+	if err == nil {
+		data[key] = db
+	}
+	return err
 }
 
 // raiseSeenSQL records the current IDs. Without new events it writes rarely, because each write uses a transaction ID itself.

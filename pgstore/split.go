@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
@@ -36,7 +34,7 @@ func (p partitioner) makeAhead(ctx context.Context) error {
 		return err
 	}
 	tried := false
-	err = p.exclusively(ctx, func(conn *pgxpool.Conn) error {
+	err = p.exclusively(ctx, func(conn *pglogin.Conn) error {
 		if end, border, err = (view{p.database, conn}).due(ctx); err != nil || end == nil {
 			return err // another was faster
 		}
@@ -98,7 +96,7 @@ func (v view) due(ctx context.Context) (end *partition, border int64, err error)
 // the strong lock is held for an instant; who is in its way makes it give up and
 // try again at the next round. Where the partition has rows a check that is
 // validated beforehand makes attaching it free of a scan.
-func splitLast(ctx context.Context, conn *pgxpool.Conn, last *partition, border int64) error {
+func splitLast(ctx context.Context, conn *pglogin.Conn, last *partition, border int64) error {
 	var far *int64
 	var used bool
 	var schema string
@@ -159,7 +157,7 @@ const splitUnchangedSQL = `
 	   and ($2::bigint = 0 or exists (select from pg_constraint where conrelid = to_regclass($1) and conname = $3::text::name
 	        and (convalidated or $4) and pg_get_constraintdef(oid) ~ ('[^0-9]' || $2::bigint || '[^0-9]')))`
 
-func (s splitStep) run(ctx context.Context, conn *pgxpool.Conn, last *partition) error {
+func (s splitStep) run(ctx context.Context, conn *pglogin.Conn, last *partition) error {
 	return withPartitionsLock(ctx, conn, func() error {
 		var unchanged bool
 		if err := conn.QueryRow(ctx, splitUnchangedSQL, last.name, s.border, splitCheck, s.unvalidated).Scan(&unchanged); err != nil {
@@ -175,12 +173,12 @@ func (s splitStep) run(ctx context.Context, conn *pgxpool.Conn, last *partition)
 
 // withPartitionsLock calls f in a transaction that holds partitionsLock. f sends COMMIT together
 // with its statements, so that writers do not wait for a round trip. Otherwise it is rolled back.
-func withPartitionsLock(ctx context.Context, conn *pgxpool.Conn, f func() error) error {
+func withPartitionsLock(ctx context.Context, conn *pglogin.Conn, f func() error) error {
 	if _, err := conn.Exec(ctx, `begin`); err != nil {
 		return err
 	}
 	defer func() {
-		if conn.Conn().PgConn().TxStatus() != 'I' {
+		if conn.PgConn().TxStatus() != 'I' {
 			_, _ = conn.Exec(ctx, `rollback`) // after a failure, the pool closes the connection
 		}
 	}()
@@ -200,7 +198,7 @@ var errInTheWay = errors.New("a long transaction holds a lock on the last partit
 
 // inTheWay reports who holds the last partition now and did so some time ago.
 // Others' statements end within that time, as a rule.
-func inTheWay(ctx context.Context, conn *pgxpool.Conn, last *partition) error {
+func inTheWay(ctx context.Context, conn *pglogin.Conn, last *partition) error {
 	// A relation's number means another one in another database.
 	const held = ` from pg_locks where database = (select oid from pg_database where datname = current_database())
 		and relation = any(array[to_regclass($1), to_regclass('outbox_events')]) and granted `
@@ -234,7 +232,7 @@ const heldFor = time.Second
 func (p partitioner) dropCheck(ctx context.Context, last *partition) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	err := p.exclusively(ctx, func(conn *pgxpool.Conn) (err error) {
+	err := p.exclusively(ctx, func(conn *pglogin.Conn) (err error) {
 		for range 3 {
 			var bound bool
 			if err = conn.QueryRow(ctx, `select exists (select from pg_constraint
@@ -259,13 +257,13 @@ func (p partitioner) dropCheck(ctx context.Context, last *partition) error {
 
 // exclusively calls f unless another relay is changing the partitions. Concurrent splits would drop
 // each other's constraint, and then scan the partition under an exclusive lock.
-func (p partitioner) exclusively(ctx context.Context, f func(*pgxpool.Conn) error) error {
+func (p partitioner) exclusively(ctx context.Context, f func(*pglogin.Conn) error) error {
 	conn, err := p.pool.Acquire(ctx)
 	if err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	defer conn.Release() // one in an open transaction is closed by it
-	if pglogin.Pooled(conn.Conn().PgConn()) {
+	if pglogin.Pooled(conn.PgConn()) {
 		return f(conn) // see splitStep
 	}
 	var mine bool
@@ -273,7 +271,7 @@ func (p partitioner) exclusively(ctx context.Context, f func(*pgxpool.Conn) erro
 		return err
 	}
 	err = f(conn)
-	if conn.Conn().IsClosed() || conn.Conn().PgConn().TxStatus() != 'I' {
+	if conn.IsClosed() || conn.PgConn().TxStatus() != 'I' {
 		return err // it is closed, and the lock with it
 	}
 	_, unlocked := conn.Exec(ctx, `select pg_advisory_unlock(`+partitionsLock+`)`)

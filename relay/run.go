@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -214,7 +215,7 @@ func (r *Relay) maintainLoop(ctx context.Context) {
 	}
 	logged := false
 	for ctx.Err() == nil {
-		err := w.Maintain(ctx)
+		err := w.Maintain(connpool.As(ctx, connpool.Background))
 		if ctx.Err() != nil {
 			return
 		}

@@ -125,7 +125,7 @@ func (s *schema) alsoTasks(a *app, src config.Source) bool {
 // existing is open for what makes no sense on a file that is not there: SQLite
 // would make an empty one.
 func (s *schema) existing(a *app, f func(src config.Source, o migrate.Options, db migrateDB) error) error {
-	return s.open(a, drivers.OpenExistingDB, func(src config.Source, o migrate.Options, db migrateDB) error {
+	return s.open(a, drivers.OpenMigrationDB, func(src config.Source, o migrate.Options, db migrateDB) error {
 		if src.SQLite != nil {
 			if _, err := os.Stat(string(src.SQLite.Path)); err != nil {
 				return &ended{outrider.WithHint(err, "create the database: outrider migrate up"+s.flags()), s.absent}

@@ -38,7 +38,7 @@ func (c *migrateTruncateCmd) Run(a *app) error {
 		return outrider.WithHint(errors.New("this would delete all events, tasks, inbox entries, delivery state, operations and audit entries; nothing was changed"),
 			"if this is a test database, run: outrider migrate truncate"+c.flags()+" --yes")
 	}
-	db, dialect, err := drivers.OpenExistingDB(src)
+	db, dialect, err := drivers.OpenMigrationDB(src)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -204,6 +205,9 @@ type Source struct {
 	// Copies is set for a source that SplitDestinations has derived.
 	Copies *Copies
 
+	// Pool is set if the components of a process share the source's connections; see drivers.SharePools.
+	Pool *connpool.Pool
+
 	missingDestination   string // is registered for the adopted table, but not configured
 	tasksOnly, secondary bool
 	severalDestinations  bool
@@ -239,7 +243,8 @@ type Postgres struct {
 	// An unqualified `table.name` still refers to the connection's search_path.
 	Schema string `yaml:"schema" means:"the connection's search_path"`
 
-	// Maximum number of connections for claims and commits. Lease renewal uses one more.
+	// Maximum number of connections of one process for this source. There is one more for renewals, and
+	// one for each relay's lock and the doorbell. Log capture has two of its own.
 	MaxConns int `yaml:"max_conns" default:"6" min:"2" max:"1000"`
 
 	// Minimum polling interval. The interval grows as events become less frequent.
@@ -270,8 +275,8 @@ type MySQL struct {
 	// Logs in to Amazon RDS or Aurora with IAM tokens. It requires TLS, and a DSN without a password.
 	AWS *AWSLogin `yaml:"aws" means:"no IAM authentication"`
 
-	// Maximum number of connections for claims and commits. Lease renewal and polling use two
-	// more.
+	// Maximum number of connections of one process for this source. There is one more for renewals, and
+	// one for each relay's lock and the sequencer of the stream layout.
 	MaxConns int `yaml:"max_conns" default:"8" min:"2" max:"1000"`
 
 	// Minimum polling interval. The interval grows as events become less frequent.

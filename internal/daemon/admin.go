@@ -15,12 +15,13 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
 )
 
-// serveAdmin starts the admin API and the console if they are configured. They have
-// their own database connections, so they cannot exhaust those of the relays.
+// serveAdmin starts the admin API and the console if they are configured. Their
+// queries are background work, which cannot exhaust the connections of the relays.
 func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	c := o.Config.Admin
 	if c == nil {
@@ -88,6 +89,7 @@ func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
 // ServeConsole serves o.Config.Admin and runs bulk operations until ctx ends. It
 // delivers no events. ready is called with the console's address.
 func ServeConsole(ctx context.Context, o Options, ready func(url string) error) (err error) {
+	o.Config = drivers.SharePools(o.Config)
 	d := &Daemon{log: o.Logger, endpoints: newEndpoints()}
 	defer func() { err = errors.Join(err, d.Close(ctx)) }()
 	if err := checkConsoleSources(ctx, o); err != nil {

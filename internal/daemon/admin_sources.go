@@ -21,7 +21,6 @@ import (
 const (
 	adminOpenTimeout = 10 * time.Second
 	adminReopenAfter = 3 * time.Second
-	adminConnections = 4 // to the ops tables, for each table of events or tasks
 )
 
 // adminSources returns the events and tasks of each source. They connect on first use.
@@ -50,9 +49,6 @@ func openAdminService(ctx context.Context, c *config.Config, src config.Source, 
 	} else if err != nil {
 		return nil, err
 	}
-	s.Config().DB.SetMaxOpenConns(adminConnections)
-	s.Config().DB.SetMaxIdleConns(adminConnections)
-	s.Config().DB.SetConnMaxIdleTime(time.Minute)
 	return s, nil
 }
 

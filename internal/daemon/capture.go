@@ -16,6 +16,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 )
 
 // captureService runs a source's log capture, and observes either mode. It is
@@ -36,8 +37,6 @@ func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Re
 	if err != nil {
 		return err
 	}
-	db.SetMaxIdleConns(1)
-	db.SetConnMaxLifetime(time.Minute) // new replication connections copy the credentials of a pooled one
 	d.cleanups.add("capture "+s.conf.Name, func(context.Context) error { return db.Close() })
 	host, _ := os.Hostname() // empty if it is unknown
 	service := &captureService{metrics: newCaptureMetrics(s.conf.Name), interval: cmp.Or(max(c.Metrics.DatabaseEvery, 0), time.Minute)}
@@ -59,7 +58,7 @@ func (s *captureService) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	if s.config.Spec.Mode == capture.Log {
-		running.Go(func() { pgcdc.Run(ctx, s.config) })
+		running.Go(func() { pgcdc.Run(connpool.As(ctx, connpool.Delivery), s.config) })
 	}
 	reported := ""
 	for again := true; again; again = ctxtime.Sleep(ctx, s.interval) {

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -96,6 +97,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err := checkBeforeStart(ctx, o); err != nil {
 		return nil, err
 	}
+	o.Config = drivers.SharePools(o.Config) // a reload has new pools, so it does not wait for the limit
 	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact,
 		converted: make(chan struct{}), options: o}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
@@ -223,7 +225,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	for i, s := range d.sources {
 		if s.gauges != nil {
-			running.Go(func() { s.gauges.run(ctx) })
+			running.Go(func() { s.gauges.run(connpool.As(ctx, connpool.Background)) })
 		}
 		if s.conf.IsMySQLOutbox() {
 			running.Go(func() { s.watchLayout(ctx, d.converted) })

@@ -16,7 +16,7 @@ import (
 )
 
 // databaseGauges show what a database says of itself. It is asked at a cadence
-// of its own and over connections of its own: a scrape never asks, and a slow
+// of its own, as background work: a scrape never asks, and a slow
 // answer holds up no event.
 //
 // The values are omitted once the next collection is overdue; see overdue.

@@ -18,8 +18,8 @@ import (
 // monitorTimeout bounds one round of monitoring queries.
 const monitorTimeout = 30 * time.Second
 
-// monitor runs a source's chart samples, operational gauges and heartbeat. It shares
-// no connection with the relay, and its failures affect neither delivery nor readiness.
+// monitor runs a source's chart samples, operational gauges and heartbeat. It is
+// background work, and its failures affect neither delivery nor readiness.
 type monitor struct {
 	config *config.Config
 	source *source
@@ -65,7 +65,7 @@ func (m *monitor) run(ctx context.Context) {
 
 // serve runs until ctx ends, or returns the reason why it cannot start.
 func (m *monitor) serve(ctx context.Context) error {
-	service, err := drivers.OpenService(ctx, m.config, drivers.WithSmallPool(m.source.conf), m.source.log)
+	service, err := drivers.OpenService(ctx, m.config, m.source.conf, m.source.log)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"sync"
 	"time"
@@ -22,11 +23,10 @@ const operationsRecheck = 10 * time.Second
 var operationVersions = map[migrate.Set]int{migrate.Ops: 6, migrate.Tasks: 1}
 
 // RunOperations executes the bulk operations on a source's events and tasks until
-// ctx ends. It shares no connection with the relay, and keeps none open for a table
-// until the required migrations are applied.
+// ctx ends. It waits until the required migrations are applied.
 func RunOperations(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) {
-	events := operationService{c, drivers.WithSmallPool(src), []migrate.Set{migrate.Ops}, log}
-	tasks := operationService{c, drivers.WithSmallPool(src), []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
+	events := operationService{c, src, []migrate.Set{migrate.Ops}, log}
+	tasks := operationService{c, src, []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
 	tasks.source.OfTasks()
 	var running sync.WaitGroup
 	running.Go(func() { events.run(ctx) })
@@ -45,9 +45,14 @@ type operationService struct {
 }
 
 func (s operationService) run(ctx context.Context) {
+	db, _, err := drivers.OpenExistingDB(s.source)
+	if err != nil {
+		return // the relay or the console reports an invalid DSN
+	}
+	defer db.Close()
 	reported := ""
 	for again := true; again; again = ctxtime.Sleep(ctx, operationsRecheck) {
-		if !s.migrated(ctx) {
+		if !s.migrated(ctx, db) {
 			continue
 		}
 		if err := s.serve(ctx); err != nil && ctx.Err() == nil && err.Error() != reported {
@@ -58,16 +63,11 @@ func (s operationService) run(ctx context.Context) {
 }
 
 // migrated is also false if the database is unavailable, which the relay reports.
-func (s operationService) migrated(ctx context.Context) bool {
-	db, dialect, err := drivers.OpenExistingDB(s.source)
-	if err != nil {
-		return false
-	}
-	defer db.Close()
+func (s operationService) migrated(ctx context.Context, db *sql.DB) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for _, set := range s.requires {
-		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: dialect, Set: set})
+		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: s.source.Dialect(), Set: set})
 		if err != nil || state.Version < operationVersions[set] {
 			return false
 		}

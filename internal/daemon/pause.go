@@ -6,6 +6,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/relay"
 )
 
@@ -39,7 +40,7 @@ func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused f
 	for _, each := range s.settings {
 		settings = append(settings, pauses.Settings(each))
 	}
-	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(pauses.WithSettings(ctx, settings), self, s.log, setPaused)
+	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(pauses.WithSettings(connpool.As(ctx, connpool.Delivery), settings), self, s.log, setPaused)
 	defer stop()
 	if ctx.Err() != nil {
 		return nil // it was stopped before it could start

@@ -14,8 +14,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/drivers"
 )
 
-// retentionService runs a cleanup job in the background. It shares no connection with the
-// relay, and its failures affect neither delivery nor readiness.
+// retentionService runs a cleanup job in the background. Its failures
+// affect neither delivery nor readiness.
 type retentionService struct {
 	job         drivers.CleanupJob
 	source      *source

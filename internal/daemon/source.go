@@ -55,10 +55,10 @@ func (s *source) open(ctx context.Context) error {
 	return nil
 }
 
-// openFigures opens the source once more, so that its figures have connections
-// of their own.
+// openFigures opens the source once more, so that its figures do not depend on
+// the relay's store.
 func (s *source) openFigures(ctx context.Context) (figures, error) {
-	st, err := drivers.OpenStore(ctx, drivers.WithSmallPool(s.conf), s.log)
+	st, err := drivers.OpenStore(ctx, s.conf, s.log)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/migrate"
@@ -23,16 +24,31 @@ type database interface {
 	// openStore opens a mapped table, or the native outbox if table is nil. With inspect, the
 	// store runs no relay.
 	openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error)
-	// openDB does not connect. With create, the first connection creates a missing SQLite file.
-	openDB(create bool) (*sql.DB, error)
+	// openDB does not connect.
+	openDB(purpose) (*sql.DB, error)
+	// newPool returns the pool for a process, or nil if the database needs none.
+	newPool(resident int) (*connpool.Pool, error)
 	// names returns the database and the schema that the DSN selects. Either can be empty.
 	names() (database, schema string, err error)
 	// locateTable identifies the server, database and schema of a table, regardless of how the DSN spells them.
 	locateTable(ctx context.Context, db *sql.DB, schema, table string) (string, error)
 }
 
+// purpose is what a *sql.DB is opened for.
+type purpose int
+
+const (
+	// forOperations uses the process's pool if there is one, and makes the server end idle transactions.
+	forOperations purpose = iota
+	// forMigrations has connections of its own, without that limit.
+	forMigrations
+	// forCreation is forMigrations, but also creates a missing SQLite file.
+	forCreation
+)
+
 // OpenStore checks the schema and the privileges of a source, and opens its store for a relay.
 func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
+	ctx = withPool(ctx, s, connpool.Delivery)
 	if err := checkLogCaptureSession(ctx, s); err != nil {
 		return nil, explainLogin(s, err)
 	}
@@ -42,7 +58,7 @@ func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.St
 // OpenInspector is OpenStore for operator commands. It does not wait for a locked table or a
 // server that does not respond.
 func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (st store.Store, err error) {
-	err = guard(ctx, s, func(ctx context.Context) (err error) {
+	err = guard(withPool(ctx, s, connpool.Background), s, func(ctx context.Context) (err error) {
 		st, err = openStore(ctx, s, ToInspect, true, log)
 		return err
 	})
@@ -123,13 +139,20 @@ func tableName(src config.Source) string { return cmp.Or(src.TableName(), "outbo
 
 // OpenDB opens a source's database for migrations and plain statements. It creates a missing SQLite file.
 func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
-	db, err := databaseOf(s).openDB(true)
+	db, err := databaseOf(s).openDB(forCreation)
 	return db, s.Dialect(), err
 }
 
-// OpenExistingDB is like OpenDB, but neither creates a SQLite file nor changes its journal mode.
+// OpenMigrationDB is like OpenDB, but neither creates a SQLite file nor changes its journal mode.
+func OpenMigrationDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
+	db, err := databaseOf(s).openDB(forMigrations)
+	return db, s.Dialect(), err
+}
+
+// OpenExistingDB is like OpenMigrationDB, but for all other work. The server ends its idle
+// transactions, and it borrows from the source's pool as connpool.Background.
 func OpenExistingDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
-	db, err := databaseOf(s).openDB(false)
+	db, err := databaseOf(s).openDB(forOperations)
 	return db, s.Dialect(), err
 }
 
@@ -144,19 +167,6 @@ func openTableDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
 		return OpenApplicationDB(s)
 	}
 	return OpenExistingDB(s)
-}
-
-// WithSmallPool returns a copy of a source with the smallest connection pool, for background work.
-func WithSmallPool(s config.Source) config.Source {
-	if s.Postgres != nil {
-		s.Postgres = new(*s.Postgres)
-		s.Postgres.MaxConns = 2
-	}
-	if s.MySQL != nil {
-		s.MySQL = new(*s.MySQL)
-		s.MySQL.MaxConns = 2
-	}
-	return s
 }
 
 // OwnSchema returns the MySQL database of a source, or its PostgreSQL schema setting.

@@ -43,9 +43,9 @@ func sinkDriverOf(d config.Destination, stdout io.Writer, log *slog.Logger) sink
 func databaseOf(s config.Source) database {
 	switch {
 	case s.MySQL != nil:
-		return mysqlDatabase{s.MySQL}
+		return mysqlDatabase{s.MySQL, s.Pool}
 	case s.SQLite != nil:
 		return sqliteDatabase{s.SQLite}
 	}
-	return postgresDatabase{s.Postgres}
+	return postgresDatabase{s.Postgres, s.Pool}
 }

@@ -32,7 +32,7 @@ func EnsureStreamLayout(ctx context.Context, db *sql.DB, destinations []config.D
 
 // ReadLayout connects to a MySQL source and returns the layout of its native outbox.
 func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {
-	return mysqlDatabase{s.MySQL}.readLayout(ctx)
+	return mysqlDatabase{s.MySQL, s.Pool}.readLayout(ctx)
 }
 
 // requireStreamLayout refuses an outbox that migrate up has not converted yet.

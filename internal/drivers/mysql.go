@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -15,7 +17,10 @@ import (
 )
 
 // mysqlDatabase is MySQL or MariaDB.
-type mysqlDatabase struct{ *config.MySQL }
+type mysqlDatabase struct {
+	*config.MySQL
+	pool *connpool.Pool // may be nil
+}
 
 func (c mysqlDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.Store, error) {
 	dsn, source, err := c.login()
@@ -36,7 +41,7 @@ func (c mysqlDatabase) openStore(ctx context.Context, table *rowstore.Table, _ b
 }
 
 func (c mysqlDatabase) readLayout(ctx context.Context) (migrate.Layout, error) {
-	db, err := c.openDB(false)
+	db, err := c.openDB(forOperations)
 	if err != nil {
 		return "", err
 	}
@@ -44,13 +49,25 @@ func (c mysqlDatabase) readLayout(ctx context.Context) (migrate.Layout, error) {
 	return migrate.ReadLayout(ctx, db)
 }
 
-func (c mysqlDatabase) openDB(bool) (*sql.DB, error) {
+func (c mysqlDatabase) openDB(p purpose) (*sql.DB, error) {
+	if p == forOperations && c.pool != nil {
+		db, err := mylogin.OpenClient(c.pool, connpool.Background, c.EffectiveDSN(), false)
+		return db, Explain(err)
+	}
 	dsn, source, err := c.login()
 	if err != nil {
 		return nil, err
 	}
-	db, err := mystore.OpenRotatingDB(dsn, source)
+	db, err := mylogin.OpenDB(dsn, source, p == forOperations)
 	return db, Explain(err)
+}
+
+func (c mysqlDatabase) newPool(resident int) (*connpool.Pool, error) {
+	dsn, source, err := c.login()
+	if err != nil {
+		return nil, err
+	}
+	return mylogin.NewPool(dsn, source, connpool.Size{Limit: c.MaxConns, Resident: resident})
 }
 
 // login returns the DSN of a pool, and the source of the DSN of each new connection.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/pgstore"
 )
@@ -19,7 +21,12 @@ func checkLogCaptureSession(ctx context.Context, s config.Source) error {
 	if s.Postgres == nil || s.Captured == nil || s.Capture != "log" {
 		return nil
 	}
-	dsn, err := postgresDatabase{s.Postgres}.currentDSN(ctx)
+	if s.Pool != nil { // it has tested this already, and another test needs two more connections
+		if mode, err := pglogin.ModeOf(ctx, s.Pool); err != nil || mode != pglogin.ModeTransaction {
+			return Explain(err)
+		}
+	}
+	dsn, err := postgresDatabase{Postgres: s.Postgres}.currentDSN(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,11 +50,11 @@ func (s sourceChecks) pooler(ctx context.Context) ([]ops.Finding, error) {
 	}
 	cause := "transaction_mode is set"
 	if !c.TransactionMode {
-		dsn, err := postgresDatabase{c}.currentDSN(ctx)
+		dsn, err := postgresDatabase{Postgres: c}.currentDSN(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if pooled, err := pgstore.DetectPooler(ctx, dsn); err != nil || !pooled {
+		if pooled, err := pgstore.DetectPooler(connpool.With(ctx, s.source.Pool), dsn); err != nil || !pooled {
 			return nil, err
 		}
 		cause = "the DSN points to a transaction pooler"

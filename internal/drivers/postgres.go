@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -18,7 +19,10 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-type postgresDatabase struct{ *config.Postgres }
+type postgresDatabase struct {
+	*config.Postgres
+	pool *connpool.Pool // may be nil
+}
 
 func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error) {
 	source, err := c.dsnSource()
@@ -34,21 +38,52 @@ func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, 
 	return pgstore.Open(ctx, cfg)
 }
 
-func (c postgresDatabase) openDB(bool) (*sql.DB, error) {
-	if pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
-		return nil, pgstore.ErrDSN
+func (c postgresDatabase) openDB(p purpose) (*sql.DB, error) {
+	if p == forOperations && c.pool != nil {
+		return c.pool.Client(connpool.Background, pglogin.PlainUsage(c.Schema).Session()).OpenDB(), nil
 	}
-	cfg, err := pgx.ParseConfig(c.DSN.Reveal())
-	if err != nil {
-		return nil, Explain(err)
-	}
-	source, err := c.dsnSource()
+	login, cfg, err := c.login()
 	if err != nil {
 		return nil, err
 	}
-	pglogin.SetDefaults(cfg)
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeExec // a transaction pooler may not support prepared statements
-	return pglogin.New(c.DSN.Reveal(), source).OpenSchema(*cfg, c.Schema), nil
+	if p != forOperations {
+		return login.OpenSchema(*cfg, c.Schema), nil
+	}
+	settings := pglogin.Plain(c.Schema)
+	if c.TransactionMode {
+		settings.Mode = pglogin.ModeTransaction
+	}
+	settings.Apply(cfg)
+	return login.OpenDB(*cfg), nil
+}
+
+func (c postgresDatabase) newPool(resident int) (*connpool.Pool, error) {
+	login, cfg, err := c.login()
+	if err != nil {
+		return nil, err
+	}
+	mode := pglogin.ModeProbe
+	if c.TransactionMode {
+		mode = pglogin.ModeTransaction
+	}
+	return login.NewPool(cfg, mode, connpool.Size{Limit: c.MaxConns, Resident: resident}), nil
+}
+
+func (c postgresDatabase) login() (*pglogin.Login, *pgx.ConnConfig, error) {
+	if pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
+		return nil, nil, pgstore.ErrDSN
+	}
+	cfg, err := pgx.ParseConfig(c.DSN.Reveal())
+	if err != nil {
+		return nil, nil, Explain(err)
+	}
+	source, err := c.dsnSource()
+	if err != nil {
+		return nil, nil, err
+	}
+	pglogin.SetDefaults(cfg)
+	return pglogin.New(c.DSN.Reveal(), source), cfg, nil
 }
 
 // dsnSource provides the DSN of each new connection. It is nil if the DSN cannot change.

@@ -158,7 +158,7 @@ func ExplainPrivileges(ctx context.Context, s config.Source, want Privileges, er
 	if s.Postgres == nil || !errors.As(err, &pg) || pg.Code != "42501" { // insufficient_privilege
 		return err
 	}
-	db, _, oerr := OpenDB(s)
+	db, _, oerr := OpenExistingDB(s)
 	if oerr != nil {
 		return err
 	}

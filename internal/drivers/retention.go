@@ -84,7 +84,6 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 	if err != nil {
 		return nil, err
 	}
-	db.SetMaxIdleConns(1)
 	c := &Cleaner{db: db}
 	defer func() {
 		if err != nil {
@@ -103,7 +102,7 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		c.Cleaner, err = ops.NewInboxCleaner(j.inbox, cfg)
 		return c, err
 	}
-	if c.store, err = OpenInspector(ctx, WithSmallPool(j.Source), log); err != nil {
+	if c.store, err = OpenInspector(ctx, j.Source, log); err != nil {
 		return nil, err
 	}
 	if !c.store.Capabilities().FanOut { // MySQL's row layout

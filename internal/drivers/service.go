@@ -61,7 +61,6 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 			cfg.DB.Close()
 		}
 	}()
-	cfg.DB.SetMaxIdleConns(1)
 	cfg.Policy = src.Operations.Policy()
 	if r := src.Retention; r != nil && r.Archive != nil {
 		switch opened, err := OpenArchive(src, r.Archive, cfg.DB); {

@@ -11,6 +11,7 @@ import (
 	_ "modernc.org/sqlite" // database/sql's "sqlite"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
@@ -27,14 +28,16 @@ func (c sqliteDatabase) openStore(ctx context.Context, table *rowstore.Table, _ 
 }
 
 // openDB uses the settings that the manual recommends for applications.
-func (c sqliteDatabase) openDB(create bool) (*sql.DB, error) {
+func (c sqliteDatabase) openDB(p purpose) (*sql.DB, error) {
 	query := url.Values{"_txlock": {"immediate"}, "_pragma": {"synchronous(full)", fmt.Sprintf("busy_timeout(%d)", c.BusyTimeout.Milliseconds())}}
 	mode := "&mode=rw"
-	if create {
+	if p == forCreation {
 		mode = "&mode=rwc&_pragma=journal_mode(wal)"
 	}
 	return sql.Open("sqlite", "file:"+(&url.URL{Path: string(c.Path)}).EscapedPath()+"?"+query.Encode()+mode)
 }
+
+func (sqliteDatabase) newPool(int) (none *connpool.Pool, _ error) { return none, nil }
 
 func (sqliteDatabase) names() (database, schema string, err error) { return "", "", nil }
 

@@ -8,12 +8,14 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 )
 
 // pollEvery is how often a follower reads the pauses.
@@ -104,9 +106,30 @@ func (f *follower) poll(ctx context.Context) error {
 		}
 		f.apply(slices.Sorted(maps.Keys(next.Applied)))
 	}
-	if !f.reported || next.Forbidden != f.report.Forbidden || next.Failing != f.report.Failing || !maps.Equal(next.Applied, f.report.Applied) {
+	next.Refused = f.refusal()
+	if !f.reported || !reflect.DeepEqual(next, f.report) {
 		f.report, f.reported = next, true
 		f.reporter.change(next)
 	}
 	return err
+}
+
+// refusalAge is how long a refused connection is reported. A process that still needs one tries again sooner.
+const refusalAge = 2 * time.Minute
+
+// refusal returns Report.Refused, and logs a new one.
+func (f *follower) refusal() *Refusal {
+	client := connpool.Of(f.table.DB)
+	if client == nil {
+		return nil
+	}
+	r := client.Refusal()
+	if time.Since(r.At) > refusalAge {
+		return nil
+	}
+	if f.report.Refused == nil {
+		f.log.Warn("the database server refuses further connections; continuing with the open ones", "open", r.Open, "error", r.Err,
+			"hint", "raise the connection limit of the server or the role, or lower max_conns")
+	}
+	return &Refusal{r.Open}
 }

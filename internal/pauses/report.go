@@ -44,8 +44,15 @@ type Report struct {
 	Forbidden bool `json:"forbidden,omitempty"`
 	// Settings is empty if the process does not report them.
 	Settings []Settings `json:"settings,omitempty"`
+	// Refused is set if the server has recently refused a connection because of a limit.
+	Refused *Refusal `json:"refused,omitempty"`
 
 	Age time.Duration `json:"-"`
+}
+
+// Refusal has the number of connections with which a process continues.
+type Refusal struct {
+	Open int `json:"open"`
 }
 
 // Settings is the stored form of ops.DeliverySettings.

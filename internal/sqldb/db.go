@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/internal/storekit"
 )
@@ -261,6 +262,9 @@ func DiscardConn(c *sql.Conn) {
 // DiscardIdle closes the idle connections of d and its siblings. A connection that is used only
 // for reading would otherwise stay connected to a former primary.
 func (d *DB) DiscardIdle(ctx context.Context) {
+	if c := connpool.Of(d.Pool); c != nil {
+		c.Reset()
+	}
 	for _, pool := range *d.pools {
 		for n := pool.Stats().Idle; n > 0 && pool.Stats().Idle > 0; n-- {
 			c, err := pool.Conn(ctx)

@@ -1,6 +1,7 @@
 package pgcdc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
@@ -27,12 +27,12 @@ func connect(ctx context.Context, db capture.DB, settings map[string]string) (*p
 	var config *pgconn.Config
 	var major int
 	err = pooled.Raw(func(driverConn any) error {
-		conn, ok := driverConn.(interface{ Conn() *pgx.Conn })
-		if !ok {
-			return errors.New("log capture requires the pgx driver")
+		conn, err := pglogin.Underlying(driverConn)
+		if err != nil {
+			return err
 		}
-		major = majorVersion(conn.Conn().PgConn())
-		config, err = pglogin.CurrentConfig(ctx, conn.Conn())
+		major = majorVersion(conn.PgConn())
+		config, err = pglogin.CurrentConfig(ctx, conn)
 		return err
 	})
 	if err = errors.Join(err, pooled.Close()); err != nil {
@@ -41,7 +41,7 @@ func connect(ctx context.Context, db capture.DB, settings map[string]string) (*p
 	settings["application_name"], settings["client_encoding"] = "outrider-capture", "UTF8"
 	// Creating a slot waits for locks, and a large source transaction takes any time to copy.
 	for _, name := range []string{"statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout", "idle_session_timeout"} {
-		settings[name] = "0"
+		settings[name] = cmp.Or(settings[name], "0")
 	}
 	if major >= 17 {
 		settings["transaction_timeout"] = "0"

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 )
 
 // session is one period in which this relay holds the slot. The server grants a slot to
@@ -36,7 +37,9 @@ func (s *session) open(ctx context.Context, status *capture.Status) error {
 		return err
 	}
 	// Commits need not wait for the disk: see writer.confirmDurable.
-	s.output, err = connect(ctx, s.DB, map[string]string{"synchronous_commit": "off", "default_transaction_isolation": "read committed"})
+	// Within a large source transaction, the writer sends a statement at each Interval.
+	s.output, err = connect(ctx, s.DB, map[string]string{"synchronous_commit": "off", "default_transaction_isolation": "read committed",
+		"idle_in_transaction_session_timeout": fmt.Sprint(connpool.AbandonedAfter.Milliseconds())})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 )
 
 // Together, these limit the time to a finding to five seconds.
@@ -61,9 +62,12 @@ func (s Server) probe(ctx context.Context, table string) error {
 	if pool := s.DB.Stats(); pool.MaxOpenConnections > 0 && pool.InUse >= pool.MaxOpenConnections {
 		return nil // it would wait for the pool, not for the server
 	}
-	limited, cancel := context.WithTimeout(ctx, ctxtime.Limit(probeTimeout))
+	// The work that is being guarded can hold the only connection for background work.
+	limited, cancel := context.WithTimeout(connpool.As(ctx, connpool.Delivery), ctxtime.Limit(probeTimeout))
 	defer cancel()
-	if err := s.DB.PingContext(limited); err != nil && limited.Err() != nil && ctx.Err() == nil {
+	if err := s.DB.PingContext(limited); errors.Is(err, connpool.ErrBusy) {
+		return nil
+	} else if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		return outrider.WithHint(&Obstacle{Unreachable, fmt.Sprintf("the database server did not respond within %v", ctxtime.Limit(probeTimeout)), true},
 			"check that the server is running and can be reached; relays and workers reconnect automatically")
 	}

@@ -20,7 +20,10 @@ type Link struct {
 	ctx    context.Context // ends when the link is retired or closed
 	cancel context.CancelCauseFunc
 
-	sockets map[*socket]struct{} // guarded by tracker.mu
+	// These are guarded by tracker.mu.
+	sockets  map[*socket]struct{}
+	inquiry  Inquiry
+	inquired int64 // by clock
 }
 
 // A Probe opens a new connection, has it admitted, and closes it.

@@ -55,6 +55,7 @@ func (t *Tracker) watch() {
 			}
 		}
 	}
+	t.startInquiry()
 	t.schedule()
 }
 

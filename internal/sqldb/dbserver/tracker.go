@@ -50,6 +50,7 @@ type Tracker struct {
 	replicas  bool   // a read-only server was admitted, because no primary was found
 	links     map[*Link]struct{}
 	watching  bool          // a call of watch is scheduled or running
+	inquiring bool          // a call of inquire is running
 	loginTime time.Duration // of the last admitted connection
 }
 

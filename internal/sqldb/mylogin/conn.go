@@ -5,24 +5,15 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
-// driverConn has the methods of the driver's connection that database/sql uses.
-type driverConn interface {
-	driver.Conn
-	driver.ConnBeginTx
-	driver.ConnPrepareContext
-	driver.ExecerContext
-	driver.QueryerContext
-	driver.NamedValueChecker
-	driver.Pinger
-	driver.SessionResetter
-	driver.Validator
-}
+type driverConn = connpool.Conn
 
 // trackedConn is a connection that is used only while it leads to the server that was admitted.
 //
@@ -35,13 +26,17 @@ type trackedConn struct {
 	link      *dbserver.Link
 	assertion string // "" if statements are sent unchanged
 
+	// These belong to the current user of a pool's connection.
+	database   string
+	unverified bool // the assertion is omitted
+
 	inTx     bool
 	verified bool // the assertion has succeeded in the current transaction
 }
 
 // prefix returns the text to send before a statement.
 func (c *trackedConn) prefix(query string) string {
-	if c.assertion == "" || c.verified || query == `show warnings` { // the assertion would clear the warnings
+	if c.assertion == "" || c.unverified || c.verified || query == `show warnings` { // the assertion would clear the warnings
 		return ""
 	}
 	return c.assertion + `; `
@@ -72,6 +67,12 @@ func (c *trackedConn) PrepareContext(ctx context.Context, query string) (driver.
 		}
 	}
 	return c.driverConn.PrepareContext(ctx, query)
+}
+
+// setIdleTimeout sets the time after which the server closes the connection if it receives nothing.
+func (c *trackedConn) setIdleTimeout(ctx context.Context, d time.Duration) error {
+	_, err := c.driverConn.ExecContext(ctx, fmt.Sprintf(`set session wait_timeout = %.0f`, d.Seconds()), nil)
+	return err
 }
 
 // finish examines the result of a statement.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -19,7 +20,10 @@ func TestStatementsDoNotRunOnAnotherServer(t *testing.T) {
 		}
 	}
 	ctx := t.Context()
-	pool, err := OpenPool(testdb.MariaDB(t), nil, 1, 0)
+	dsn := testdb.MariaDB(t)
+	shared, err := NewPool(dsn, nil, connpool.Size{Limit: 1})
+	check(shared, err)
+	pool, err := OpenClient(shared, connpool.Delivery, dsn, true)
 	check(pool, err)
 	defer pool.Close()
 	check(pool.Exec(`create table t (n int)`))

@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/secret"
 )
@@ -70,8 +70,12 @@ func tlsSettingsError(err error) error {
 // connectTimeout bounds a connection of which the DSN says nothing.
 const connectTimeout = 10 * time.Second
 
-func openDB(connector connector) (*sql.DB, error) {
-	c := connector.config
+// newConnector completes the configuration of a DSN. source provides later versions of it, and may be nil.
+func newConnector(dsn string, source secret.Source) (connector, error) {
+	c, err := parseRotating(dsn, source)
+	if err != nil {
+		return connector{}, err
+	}
 	if c.Timeout == 0 {
 		c.Timeout = connectTimeout
 	}
@@ -79,44 +83,22 @@ func openDB(connector connector) (*sql.DB, error) {
 	c.ClientFoundRows = true      // an update that changes nothing has found its row
 	c.InterpolateParams = true    // one round trip for a statement
 	if err := c.Apply(mysql.Charset("utf8mb4", "utf8mb4_bin")); err != nil {
-		return nil, err
+		return connector{}, err
 	}
-	if _, err := mysql.NewConnector(c); err != nil { // validates c
-		return nil, err
-	}
-	return connector.tracker.Register(sql.OpenDB(connector)), nil
+	_, err = mysql.NewConnector(c) // validates c
+	return connector{config: c, tracker: dbserver.For(dsn)}, err
 }
 
-// answerTimeout bounds the wait for a server that has gone without a word. No
-// statement of ours takes as long.
-const answerTimeout = 30 * time.Second
-
-// OpenPool returns a pool of a store. conns is its limit, and idleTimeout is the time after which the
-// server closes an idle connection. 0 means none.
-func OpenPool(dsn string, source secret.Source, conns int, idleTimeout time.Duration) (*sql.DB, error) {
-	c, err := parseRotating(dsn, source)
+// OpenDB implements mystore.OpenRotatingDB. With limited, the server ends idle transactions; see connpool.AbandonedAfter.
+func OpenDB(dsn string, source secret.Source, limited bool) (*sql.DB, error) {
+	c, err := newConnector(dsn, source)
 	if err != nil {
 		return nil, err
 	}
-	if c.ReadTimeout == 0 {
-		c.ReadTimeout = answerTimeout
+	c.limited = limited
+	db := c.tracker.Register(sql.OpenDB(c))
+	if limited {
+		db.SetConnMaxIdleTime(connpool.AbandonedAfter / 2)
 	}
-	if c.WriteTimeout == 0 {
-		c.WriteTimeout = answerTimeout
-	}
-	if idleTimeout > 0 {
-		if c.Params == nil {
-			c.Params = map[string]string{}
-		}
-		c.Params["wait_timeout"] = strconv.Itoa(int(idleTimeout.Seconds()))
-	}
-	c.MultiStatements = true // for pipeline; sqldb.ParseFragment keeps semicolons out of a mapping's SQL
-	pool, err := openDB(connector{config: c, tracker: dbserver.For(dsn), verify: true})
-	if err != nil {
-		return nil, err
-	}
-	pool.SetConnMaxIdleTime(idleTimeout / 2)
-	pool.SetMaxOpenConns(conns)
-	pool.SetMaxIdleConns(max(2, conns))
-	return pool, nil
+	return db, nil
 }

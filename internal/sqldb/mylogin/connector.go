@@ -12,6 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
@@ -21,6 +22,8 @@ type connector struct {
 	tracker *dbserver.Tracker
 	// verify makes each statement prove its server. It requires config.MultiStatements.
 	verify bool
+	// limited makes the server close a connection that is idle for connpool.AbandonedAfter.
+	limited bool
 }
 
 var settings = []string{
@@ -74,7 +77,7 @@ func (c connector) login(ctx context.Context, lastAttempt bool) (driver.Conn, er
 	if !ok {
 		return nil, errors.Join(fmt.Errorf("mystore: unsupported connection type %T", opened), opened.Close())
 	}
-	conn := &trackedConn{driverConn: raw, tracker: c.tracker, link: link}
+	conn := &trackedConn{driverConn: raw, tracker: c.tracker, link: link, database: config.DBName}
 	if err := c.setUp(ctx, conn, lastAttempt); err != nil {
 		_ = opened.Close() // err is the error to report
 		return nil, Explain(err)
@@ -85,6 +88,11 @@ func (c connector) login(ctx context.Context, lastAttempt bool) (driver.Conn, er
 func (c connector) setUp(ctx context.Context, conn *trackedConn, lastAttempt bool) error {
 	for _, statement := range settings {
 		if _, err := conn.ExecContext(ctx, statement, nil); err != nil {
+			return err
+		}
+	}
+	if c.limited {
+		if err := conn.setIdleTimeout(ctx, connpool.AbandonedAfter); err != nil {
 			return err
 		}
 	}

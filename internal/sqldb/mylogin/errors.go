@@ -33,6 +33,9 @@ const (
 	codeTLSRequired = 3159
 	codeOutOfRange  = 1690
 
+	codeServerFull      = 1040
+	codeUserFull        = 1203
+	codeUserLimit       = 1226 // also other resources than connections
 	codeUnspecified     = 1105
 	codeDuringCommit    = 1180
 	codeInterrupted     = 1317
@@ -117,6 +120,10 @@ func Explain(err error) error {
 		hint = "the server is read-only and may be a replica: use the DSN of the primary"
 	case codeDiskFull, codeTableFull:
 		hint = "the disk is full: free some space; no events are lost, and delivery resumes automatically"
+	case codeServerFull, codeUserFull:
+		hint = "the server has too many connections: raise max_connections or max_user_connections, or lower max_conns"
+	case codeUserLimit:
+		hint = "raise the user's limit with ALTER USER; if it is max_user_connections, you can also lower max_conns"
 	case codeLockTimeout:
 		hint = "another transaction holds locks on outbox rows: check information_schema.innodb_trx for long transactions"
 	case codeHostgroupLocked:

@@ -2,23 +2,12 @@ package mylogin
 
 import (
 	"context"
-	"database/sql"
 	"sync/atomic"
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/secret"
 )
-
-// OpenDB implements mystore.OpenRotatingDB.
-func OpenDB(dsn string, source secret.Source) (*sql.DB, error) {
-	c, err := parseRotating(dsn, source)
-	if err != nil {
-		return nil, err
-	}
-	return openDB(connector{config: c, tracker: dbserver.For(dsn)})
-}
 
 // parseRotating returns a configuration that refreshes its login for each connection.
 func parseRotating(dsn string, source secret.Source) (*mysql.Config, error) {

@@ -4,15 +4,13 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
@@ -49,10 +47,12 @@ func (l *Login) prepare(ctx context.Context, c *pgx.ConnConfig, lastAttempt bool
 				return err
 			}
 		}
-		row, err := queryPair(ctx, conn, `select `+serverIdentity+`, pg_catalog.current_setting('transaction_read_only')`)
+		row, err := queryRow(ctx, conn, serverIdentity, `pg_catalog.current_setting('transaction_read_only')`,
+			`session_user`, `pg_catalog.current_setting('application_name')`)
 		if err != nil {
 			return err
 		}
+		link.SetInquiry(func(ctx context.Context) (bool, error) { return l.isRunning(ctx, base, row[2], row[3]) })
 		conn.CustomData()[originKey] = origin{l, base, link}
 		return link.Admit(dbserver.Identity{Run: row[0], ReadOnly: row[1] == "on"}, lastAttempt)
 	}
@@ -63,6 +63,26 @@ func (l *Login) prepare(ctx context.Context, c *pgx.ConnConfig, lastAttempt bool
 		return base.OnPgError == nil || base.OnPgError(conn, err)
 	}
 	return nil
+}
+
+// isRunning implements dbserver.Inquiry. A pooler hides the session of a connection, so any session with
+// its user and name counts. A statement that was in a pooler's queue has begun when this login ends.
+func (l *Login) isRunning(ctx context.Context, c *pgx.ConnConfig, user, name string) (running bool, err error) {
+	conn, err := l.Connect(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	defer conn.Close(ctx)
+	if !ctxtime.Sleep(ctx, 2*time.Second) {
+		return false, ctx.Err()
+	}
+	// The state is NULL for the session of another user, as after a change of the credentials.
+	err = conn.QueryRow(ctx, `select exists (select from pg_catalog.pg_stat_activity
+		where datname = pg_catalog.current_database() and usename = $1 and application_name = $2 and pid <> pg_catalog.pg_backend_pid()
+		  and backend_type is distinct from 'walsender' and wait_event_type is distinct from 'Client'
+		  and coalesce(state not like 'idle%', true) and coalesce(xact_start < pg_catalog.now() - interval '1 s', true))`,
+		pgx.QueryExecModeExec, user, name).Scan(&running)
+	return running, err
 }
 
 // Reusable reports whether a connection of a Login may begin further work.
@@ -112,43 +132,8 @@ func (n connector) Connect(ctx context.Context) (driver.Conn, error) {
 	})
 }
 
-// shouldPing is the default rule of pgx's pools, except for a connection that will be discarded: its server may hang.
+// shouldPing is the default rule of pgx, except for a connection that will be discarded: its server may hang.
 func shouldPing(conn *pgx.Conn, idle time.Duration) bool { return idle > time.Second && Reusable(conn) }
-
-// OpenPool is OpenDB for a pool of pgx. It ignores c.BeforeConnect and c.ShouldPing.
-func (l *Login) OpenPool(ctx context.Context, c *pgxpool.Config) (*pgxpool.Pool, error) {
-	// The pool connects again only if PrepareConn rejects a connection, and only MaxConns times.
-	var refusals atomic.Int32
-	tracked := c.Copy()
-	tracked.BeforeConnect = func(ctx context.Context, config *pgx.ConnConfig) error {
-		lastAttempt := refusals.Load() >= c.MaxConns
-		err := l.prepare(ctx, config, lastAttempt)
-		admit := config.AfterConnect
-		config.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-			if err := admit(ctx, conn); lastAttempt || !errors.Is(err, dbserver.ErrReplica) {
-				refusals.Store(0)
-				return err
-			}
-			refusals.Add(1)
-			return nil
-		}
-		return err
-	}
-	tracked.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		if c.AfterConnect == nil || !Reusable(conn) {
-			return nil
-		}
-		return c.AfterConnect(ctx, conn)
-	}
-	tracked.ShouldPing = func(_ context.Context, p pgxpool.ShouldPingParams) bool { return shouldPing(p.Conn, p.IdleDuration) }
-	tracked.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
-		if ok := Reusable(conn); !ok || c.PrepareConn == nil {
-			return ok, nil
-		}
-		return c.PrepareConn(ctx, conn)
-	}
-	return pgxpool.NewWithConfig(ctx, tracked)
-}
 
 // CurrentConfig returns the configuration for one more connection like conn. If conn came from a
 // Login, it has the current credentials, because those of conn may have expired.

@@ -8,7 +8,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-const codeReadOnly = "25006"
+const (
+	codeReadOnly           = "25006"
+	codeTooManyConnections = "53300"
+)
 
 // HintPooler is the hint for an error that a pooler has generated.
 const HintPooler = "check the pooler's log, its pool size and its connection to the server; it must use transaction mode or session mode"

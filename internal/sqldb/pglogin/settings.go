@@ -4,9 +4,11 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"io"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"weak"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pgschema"
 )
 
@@ -43,6 +46,8 @@ const (
 	ModeSession
 	// ModeTransaction keeps no state, even on a direct connection.
 	ModeTransaction
+	// ModeProbe makes a pool call ProbeMode before its first connection.
+	ModeProbe
 )
 
 // Apply makes the connections of c use the settings.
@@ -66,23 +71,33 @@ func buildFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend {
 }
 
 func (s Settings) afterConnect(ctx context.Context, conn *pgconn.PgConn) error {
-	if s.Mode != ModeSession {
-		found, _ := unclaimed.LoadAndDelete(weak.Make(conn.Frontend()))
-		t, ok := found.(*transport)
-		if !ok {
-			return errors.New("the connection does not support the detection of a pooler")
-		}
-		server, pooled, err := Detect(ctx, conn)
-		if err != nil {
-			return err
-		}
-		if pooled || s.Mode == ModeTransaction {
-			t.start(s, server)
-			conn.CustomData()[pooledKey] = true
-			return nil
-		}
+	switch t, err := startTransport(ctx, conn, s.Mode); {
+	case err != nil:
+		return err
+	case t != nil:
+		t.use(s)
+		return nil
 	}
 	return conn.Exec(ctx, s.Session).Close()
+}
+
+// startTransport starts the transport of a new connection, or returns nil if it can keep state in its session.
+func startTransport(ctx context.Context, conn *pgconn.PgConn, mode Mode) (t *transport, _ error) {
+	if mode == ModeSession {
+		return t, nil
+	}
+	found, _ := unclaimed.LoadAndDelete(weak.Make(conn.Frontend()))
+	t, ok := found.(*transport)
+	if !ok {
+		return nil, errors.New("the connection does not support the detection of a pooler")
+	}
+	server, pooled, err := Detect(ctx, conn)
+	if err != nil || !pooled && mode != ModeTransaction {
+		return nil, err
+	}
+	t.start(server)
+	conn.CustomData()[pooledKey] = true
+	return t, nil
 }
 
 // serverIdentity differs after a restart, on another server and in another database.
@@ -93,21 +108,26 @@ const serverIdentity = `pg_catalog.concat(extract(epoch from pg_catalog.pg_postm
 // announces a process ID of its own, because it has to route cancel requests. It does so in every
 // mode, so the result does not depend on its load, and an error is always on the safe side.
 func Detect(ctx context.Context, conn *pgconn.PgConn) (server string, pooled bool, err error) {
-	row, err := queryPair(ctx, conn, `select pg_catalog.pg_backend_pid(), `+serverIdentity)
-	return row[1], err == nil && row[0] != strconv.FormatUint(uint64(conn.PID()), 10), err
+	row, err := queryRow(ctx, conn, `pg_catalog.pg_backend_pid()`, serverIdentity)
+	if err != nil {
+		return "", false, err
+	}
+	return row[1], row[0] != strconv.FormatUint(uint64(conn.PID()), 10), nil
 }
 
-// queryPair runs a query that returns one row with two values.
-func queryPair(ctx context.Context, conn *pgconn.PgConn, query string) (pair [2]string, err error) {
-	results, err := conn.Exec(ctx, query).ReadAll()
+// queryRow returns the values of some expressions.
+func queryRow(ctx context.Context, conn *pgconn.PgConn, expressions ...string) (row []string, _ error) {
+	results, err := conn.Exec(ctx, `select `+strings.Join(expressions, `, `)).ReadAll()
 	if err != nil {
-		return pair, err
+		return nil, err
 	}
-	if len(results) != 1 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) != 2 {
-		return pair, errors.New("the server did not identify itself")
+	if len(results) != 1 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) != len(expressions) {
+		return nil, errors.New("the server did not identify itself")
 	}
-	row := results[0].Rows[0]
-	return [2]string{string(row[0]), string(row[1])}, nil
+	for _, value := range results[0].Rows[0] {
+		row = append(row, string(value))
+	}
+	return row, nil
 }
 
 const pooledKey = "outrider.pooled"
@@ -123,6 +143,17 @@ func (l *Login) OpenSchema(c pgx.ConnConfig, schema string) *sql.DB {
 		Settings{Session: "set search_path = " + pgschema.Quote(schema), Local: []string{pgschema.SetLocal(schema)}}.Apply(&c)
 	}
 	return l.OpenDB(c)
+}
+
+// Plain returns the settings for operations: the limit on idle transactions, and a schema as in OpenSchema.
+func Plain(schema string) Settings {
+	limit := fmt.Sprintf("idle_in_transaction_session_timeout = '%.0fs'", connpool.AbandonedAfter.Seconds())
+	s := Settings{Session: "set " + limit, Local: []string{"set local " + limit}}
+	if schema != "" {
+		s.Session += "; set search_path = " + pgschema.Quote(schema)
+		s.Local = append(s.Local, pgschema.SetLocal(schema))
+	}
+	return s
 }
 
 var errServerChanged = outrider.WithHint(errors.New("the server behind the pooler was restarted or replaced"),

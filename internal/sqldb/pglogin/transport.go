@@ -28,6 +28,7 @@ type transport struct {
 	w io.Writer
 
 	setup         []string // the statements that follow BEGIN; nil until start
+	assertion     string   // fails on another server
 	readCommitted bool
 	statements    map[string][]byte // by name: the body of the Parse message after the name
 	out           []byte            // reused by Write
@@ -62,10 +63,15 @@ const (
 var errUnsupported = errors.New("the request is not supported through a pooler")
 
 // start must be called between requests, outside a transaction. server is the result of Detect.
-func (t *transport) start(s Settings, server string) {
-	t.setup = slices.Concat([]string{pgschema.MarkPooled}, s.Local, []string{
-		`select (case when ` + serverIdentity + ` <> ` + pgschema.Literal(server) + ` then '` + serverChanged + `' end)::int`})
-	t.readCommitted, t.idle = s.ReadCommitted, true
-	t.statements = map[string][]byte{}
+func (t *transport) start(server string) {
+	t.assertion = `select (case when ` + serverIdentity + ` <> ` + pgschema.Literal(server) + ` then '` + serverChanged + `' end)::int`
+	t.idle, t.statements = true, map[string][]byte{}
 	t.in = bufio.NewReaderSize(t.r, bufferSize)
+	t.use(Settings{})
+}
+
+// use selects the settings of the following transactions.
+func (t *transport) use(s Settings) {
+	t.setup = slices.Concat([]string{pgschema.MarkPooled}, s.Local, []string{t.assertion})
+	t.readCommitted = s.ReadCommitted
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
@@ -172,7 +173,7 @@ func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) erro
 }
 
 func (s *Sequencer) connect(ctx context.Context) error {
-	conn, err := s.db.Pool.Conn(ctx)
+	conn, err := s.db.Pool.Conn(connpool.As(ctx, connpool.Dedicated))
 	if err != nil {
 		return err
 	}

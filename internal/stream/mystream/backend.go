@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/stream/logstore"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
 	"github.com/outrider-dev/outrider/store"
@@ -16,43 +17,39 @@ import (
 
 // backend implements logstore.Backend.
 type backend struct {
-	cfg                       Config
-	readers, writers, control *sqldb.DB
-	sequencer                 *myorder.Sequencer
-	opened                    time.Time
+	cfg       Config
+	db        *sqldb.DB
+	sequencer *myorder.Sequencer
+	opened    time.Time
 }
 
-func (b *backend) Reader() logstore.Reader  { return reader{b.readers} }
-func (b *backend) Control() logstore.Reader { return reader{b.control} }
-
-func (b *backend) Write(ctx context.Context, f func(logstore.Tx) error) error {
-	return b.write(ctx, b.writers, f)
-}
+func (b *backend) Reader() logstore.Reader  { return reader{db: b.db} }
+func (b *backend) Control() logstore.Reader { return reader{db: b.db, renewal: true} }
 
 func (b *backend) WriteControl(ctx context.Context, f func(logstore.Tx) error) error {
-	return b.write(ctx, b.control, f)
+	return b.Write(connpool.As(ctx, connpool.Renewal), f)
 }
 
 // retryPeriod limits the repetition of a transaction after deadlocks. A lock timeout takes longer.
 const retryPeriod = 5 * time.Second
 
-func (b *backend) write(ctx context.Context, db *sqldb.DB, f func(logstore.Tx) error) error {
+func (b *backend) Write(ctx context.Context, f func(logstore.Tx) error) error {
 	began := time.Now()
 	for backoff := 5 * time.Millisecond; ; backoff += 5 * time.Millisecond {
-		err := b.writeOnce(ctx, db, f)
-		if !db.IsLockConflict(err) || time.Since(began) > ctxtime.Limit(retryPeriod) || !ctxtime.Sleep(ctx, rand.N(backoff)) {
-			return db.Explain(err)
+		err := b.writeOnce(ctx, f)
+		if !b.db.IsLockConflict(err) || time.Since(began) > ctxtime.Limit(retryPeriod) || !ctxtime.Sleep(ctx, rand.N(backoff)) {
+			return b.db.Explain(err)
 		}
 	}
 }
 
-func (b *backend) writeOnce(ctx context.Context, db *sqldb.DB, f func(logstore.Tx) error) error {
-	conn, err := db.Pool.Conn(ctx)
+func (b *backend) writeOnce(ctx context.Context, f func(logstore.Tx) error) error {
+	conn, err := b.db.Pool.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close() //nolint:errcheck // the commit reports the result
-	t := &tx{ctx: ctx, db: db, conn: conn, send: b.cfg.Send}
+	t := &tx{ctx: ctx, db: b.db, conn: conn, send: b.cfg.Send}
 	return t.run(f)
 }
 
@@ -78,15 +75,25 @@ func (b *backend) Storage(ctx context.Context) (s store.Storage, err error) {
 	return s, b.Explain(err)
 }
 
-func (b *backend) Explain(err error) error       { return b.readers.Explain(err) }
-func (b *backend) IsLockConflict(err error) bool { return b.readers.IsLockConflict(err) }
+func (b *backend) Explain(err error) error       { return b.db.Explain(err) }
+func (b *backend) IsLockConflict(err error) bool { return b.db.IsLockConflict(err) }
 
 // reader implements logstore.Reader. It sends queries unchanged.
-type reader struct{ db *sqldb.DB }
+type reader struct {
+	db      *sqldb.DB
+	renewal bool
+}
+
+func (r reader) read(ctx context.Context, f func(*sqldb.Tx) error) error {
+	if r.renewal {
+		ctx = connpool.As(ctx, connpool.Renewal)
+	}
+	return r.db.Read(ctx, f)
+}
 
 func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), query string, args ...any) error {
-	return r.db.Read(ctx, func(t *sqldb.Tx) error {
-		rows, err := t.Conn.QueryContext(ctx, query, args...)
+	return r.read(ctx, func(t *sqldb.Tx) error {
+		rows, err := t.Conn.QueryContext(t.Ctx, query, args...)
 		if err != nil {
 			return err
 		}
@@ -101,5 +108,5 @@ func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), q
 }
 
 func (r reader) Row(ctx context.Context, dest []any, query string, args ...any) error {
-	return r.db.Read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(ctx, query, args...).Scan(dest...) })
+	return r.read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(t.Ctx, query, args...).Scan(dest...) })
 }

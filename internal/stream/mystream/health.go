@@ -21,7 +21,7 @@ const healthTimeout = 10 * time.Second
 type Health struct{ db *sqldb.DB }
 
 // Health returns the Health of o.
-func (o *Outbox) Health() Health { return Health{o.backend.readers} }
+func (o *Outbox) Health() Health { return Health{o.backend.db} }
 
 // AddStatus adds the state of the order to s. While gaps are open, s.OldestTransaction is the age of
 // the server's oldest transaction that has written rows, if the role has the PROCESS privilege.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/stream/logstore"
 )
 
@@ -49,7 +50,7 @@ func (l *namedLock) Refresh(ctx context.Context) (err error) {
 		}
 		l.disconnect()
 	}
-	if l.conn, err = l.db.Pool.Conn(ctx); err != nil {
+	if l.conn, err = l.db.Pool.Conn(connpool.As(ctx, connpool.Dedicated)); err != nil {
 		return err
 	}
 	if err = l.lock(ctx); err != nil {

@@ -5,7 +5,6 @@ package mystream
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -17,12 +16,10 @@ import (
 
 // Config configures an Outbox. All fields are required.
 type Config struct {
-	// The pools must be set up like those of mystore.OpenDB, and allow multiple statements.
-	// Transactions read through Readers while they are open, so Writers is a separate pool. Control
-	// must be unlimited: it serves renewals, and the sequencer and each relay keep one connection.
-	Readers, Writers, Control *sql.DB
-	Errors                    sqldb.Errors
-	Pipeline                  sqldb.Pipeline
+	// Pool must be a result of mylogin.OpenClient.
+	Pool     *sql.DB
+	Errors   sqldb.Errors
+	Pipeline sqldb.Pipeline
 	// Send runs statements in one round trip. It returns the number of rows that each has matched.
 	Send func(ctx context.Context, conn *sql.Conn, statements []string, args []any) ([]int64, error)
 	// BusyPoll and IdlePoll are the shortest and the longest interval between polls.
@@ -43,26 +40,25 @@ type Outbox struct {
 // resolveTimeout exceeds innodb_lock_wait_timeout of the connections.
 const resolveTimeout = 15 * time.Second
 
-// New returns an Outbox that owns the pools of cfg. It does not access the database.
+// New returns an Outbox that owns the pool of cfg. It does not access the database.
 func New(cfg Config) *Outbox {
-	readers := sqldb.New(cfg.Readers, outrider.MySQL, sqldb.Options{Errors: cfg.Errors, Pipeline: cfg.Pipeline})
-	b := &backend{cfg: cfg, readers: readers, writers: readers.Sibling(cfg.Writers), control: readers.Sibling(cfg.Control), opened: time.Now()}
-	b.sequencer = myorder.New(b.control, myorder.Config{Logger: cfg.Logger})
+	db := sqldb.New(cfg.Pool, outrider.MySQL, sqldb.Options{Errors: cfg.Errors, Pipeline: cfg.Pipeline})
+	b := &backend{cfg: cfg, db: db, sequencer: myorder.New(db, myorder.Config{Logger: cfg.Logger}), opened: time.Now()}
 	o := &Outbox{cfg: cfg, backend: b, order: &order{Sequencer: b.sequencer}}
 	o.Engine = logstore.New(b, logstore.Config{
-		Name: "mystore", Dialect: outrider.MySQL, Order: o.order, Presence: namedLocks{b.control},
-		Server: readers.Server, ResolveTimeout: resolveTimeout, Logger: cfg.Logger,
+		Name: "mystore", Dialect: outrider.MySQL, Order: o.order, Presence: namedLocks{db},
+		Server: db.Server, ResolveTimeout: resolveTimeout, Logger: cfg.Logger,
 	})
 	return o
 }
 
-// Pools returns the pools for queries and for transactions. It is for tests.
-func (o *Outbox) Pools() (readers, writers *sql.DB) { return o.cfg.Readers, o.cfg.Writers }
+// Pool returns Config.Pool. It is for tests.
+func (o *Outbox) Pool() *sql.DB { return o.cfg.Pool }
 
 // Close closes all connections.
 func (o *Outbox) Close() error {
 	o.order.Close()
-	return errors.Join(o.cfg.Readers.Close(), o.cfg.Writers.Close(), o.cfg.Control.Close())
+	return o.cfg.Pool.Close()
 }
 
 // Maintain implements store.Maintainer.

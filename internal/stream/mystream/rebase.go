@@ -22,7 +22,7 @@ func (o *Outbox) Rebase(ctx context.Context, dry bool) (store.RebaseReport, erro
 				"stop all relays, and run the command again")
 		}
 	}
-	rebased, err := myorder.Rebase(ctx, o.backend.control, dry)
+	rebased, err := myorder.Rebase(ctx, o.backend.db, dry)
 	if err != nil {
 		return store.RebaseReport{}, fmt.Errorf("mystore: rebase: %w", err)
 	}

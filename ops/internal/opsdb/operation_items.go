@@ -194,6 +194,11 @@ func (d Items) Save(ctx context.Context, tx outrider.Execer, o *Operation, ttl t
 	return nil
 }
 
+// Renew is Save without changes, in its own transaction.
+func (d Items) Renew(ctx context.Context, o *Operation, ttl time.Duration) error {
+	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error { return d.Save(ctx, tx, o, ttl, nil) })
+}
+
 func (d Items) changeItems(ctx context.Context, tx outrider.Execer, c ItemChange, items []Item) error {
 	set, args := `state = ?, detail = ?, archived = null`, []any{c.To, c.Detail, c.From}
 	if c.From == ItemQueued && (c.To == ItemReleased || c.To == ItemSucceeded) {

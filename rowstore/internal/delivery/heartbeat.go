@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -108,7 +109,7 @@ func (h *heartbeat) connect(ctx context.Context) (*sqldb.Tx, error) {
 		h.conn = nil
 	}
 	if h.conn == nil {
-		conn, err := h.o.Background.Pool.Conn(ctx)
+		conn, err := h.o.Background.Pool.Conn(connpool.As(ctx, connpool.Dedicated))
 		if err != nil {
 			return nil, err
 		}

@@ -127,10 +127,9 @@ func (l *lease) writeOverlapping(ctx context.Context, w *storekit.Write, first, 
 			locked = true
 		}
 	}
-	select {
-	case l.ses.svc.overlapping <- struct{}{}:
-		defer func() { <-l.ses.svc.overlapping }()
-	default:
+	if l.ses.svc.mayOverlap() {
+		defer l.ses.svc.overlapping.Add(-1)
+	} else {
 		lock()
 	}
 	err := l.o.Isolation.Write(ctx, l.o.DB, func(t *state.Tx) error {

@@ -11,8 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -31,18 +33,27 @@ type Service struct {
 	records *history.Records
 	reuse   *history.Reuse
 
-	// overlapping limits the transactions that may wait for other transactions, which need
-	// connections to finish, to half of the pool. It is nil on SQLite, which has one writer.
-	overlapping chan struct{}
+	// overlapping counts the transactions that may wait for other transactions; see mayOverlap.
+	overlapping atomic.Int64
+}
+
+// mayOverlap admits a transaction that may wait for others, which need connections to finish. Such
+// transactions get half of the pool, and none on SQLite, which has one writer. After a result of
+// true, the caller must decrement overlapping.
+func (s *Service) mayOverlap() bool {
+	if s.o.Kind() == outrider.SQLite {
+		return false
+	}
+	admitted := s.overlapping.Add(1) <= int64(connpool.Capacity(s.o.DB.Pool)/2)
+	if !admitted {
+		s.overlapping.Add(-1)
+	}
+	return admitted
 }
 
 // New returns the Service of a table. moved is rowstore.Config.Moved, and may be nil.
 func New(o *state.Outbox, moved func() error, watcher *watch.Watcher, survey *tablecheck.Survey, records *history.Records, reuse *history.Reuse) *Service {
-	s := &Service{o: o, moved: moved, watcher: watcher, table: mappedTable{o}, survey: survey, records: records, reuse: reuse}
-	if o.Kind() != outrider.SQLite {
-		s.overlapping = make(chan struct{}, o.DB.Pool.Stats().MaxOpenConnections/2)
-	}
-	return s
+	return &Service{o: o, moved: moved, watcher: watcher, table: mappedTable{o}, survey: survey, records: records, reuse: reuse}
 }
 
 // Join implements store.Store.

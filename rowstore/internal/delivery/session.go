@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -75,7 +76,7 @@ func (s *session) Leave(ctx context.Context) error {
 		return nil
 	}
 	defer s.heartbeat.disconnect()
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	ctx, cancel := context.WithTimeout(connpool.As(ctx, connpool.Renewal), leaveTimeout)
 	defer cancel()
 	err := s.o.Background.Write(ctx, func(t *state.Tx) error {
 		_, err := t.Exec(`delete from {relays} where relay = ?`, s.relay)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -55,7 +56,7 @@ func (r *renewer) renewAll(ctx context.Context, calls []*renewal) {
 	for i, call := range calls {
 		claims[i] = call.claim
 	}
-	rejected, err := o.Background.WriteRows(ctx, func(t *state.Tx) error {
+	rejected, err := o.Background.WriteRows(connpool.As(ctx, connpool.Renewal), func(t *state.Tx) error {
 		locked, err := r.owners.current(t, claims, o.SkipLocked())
 		if err != nil {
 			return err

@@ -1,0 +1,320 @@
+// Package connpool owns the connections of one process to one source. Each component has a [Client],
+// which borrows a connection for a statement or a transaction.
+//
+// A caller must never need a second connection while it holds one, or a full pool would deadlock.
+// README.md has the design.
+package connpool
+
+import (
+	"context"
+	"database/sql/driver"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+)
+
+// AbandonedAfter is the time after which the server ends an idle transaction, so that a process which
+// is frozen or disconnected does not keep its locks.
+const AbandonedAfter = time.Minute
+
+// Conn is a connection with all methods that database/sql uses. IsValid must not block.
+type Conn interface {
+	driver.Conn
+	driver.ConnBeginTx
+	driver.ConnPrepareContext
+	driver.ExecerContext
+	driver.QueryerContext
+	driver.NamedValueChecker
+	driver.Pinger
+	driver.SessionResetter
+	driver.Validator
+}
+
+// Server opens the connections of a Pool.
+type Server interface {
+	Connect(context.Context) (Conn, error)
+	// IsFull reports whether Connect has failed because of a limit on connections.
+	IsFull(error) bool
+	Tracker() *dbserver.Tracker
+}
+
+// Size has the numbers of connections of a Pool.
+type Size struct {
+	// Limit is the most connections for Delivery and Background together. There is one more for Renewal.
+	Limit int
+	// Resident is the number that stay open without load. Default: 3.
+	Resident int
+}
+
+// DefaultResident is one connection for each set of session settings in a process with a relay and a
+// worker: those of events, of tasks, and of operations.
+const DefaultResident = 3
+
+const (
+	// The pool grows at once while more than busyMisses deliveries per second find no idle connection
+	// with their settings.
+	busyMisses = 20
+	// refusalPause is the time after a refused login in which the pool does not try to grow.
+	refusalPause = 30 * time.Second
+)
+
+// A Pool is safe for concurrent use. It closes its connections when its last Client is closed.
+type Pool struct {
+	server Server
+	size   Size
+
+	mu       sync.Mutex
+	slots    []*slot // oldest first
+	inUse    [Dedicated]int
+	waiting  []*request // renewals, and then the others in the order of arrival
+	clients  int
+	sweeping bool // a call of sweep is scheduled
+
+	misses      int
+	missesSince time.Time
+	refusal     Refusal
+}
+
+// A slot is the place of one connection. Its user owns conn while inUse is true.
+type slot struct {
+	conn  Conn   // nil during the login
+	key   string // of the last Session
+	class Class
+	inUse bool
+	since time.Time // the last change of inUse
+
+	obsolete bool // it is closed when it is released
+	doubtful bool // another connection has failed since its last use
+
+	// These are reset by each sweep.
+	uses int
+	busy time.Duration
+}
+
+// A request is one caller's wait for a slot.
+type request struct {
+	class     Class
+	key       string
+	impatient bool // it has waited for longer than class.patience
+	granted   chan *slot
+}
+
+// Refusal describes a login that the server has refused because of a limit on connections.
+type Refusal struct {
+	// At is zero if there was none, or if the pool has grown since.
+	At time.Time
+	// Open is the number of connections that the pool had.
+	Open int
+	Err  error
+}
+
+// New returns a Pool. It does not connect.
+func New(server Server, size Size) *Pool {
+	if size.Resident == 0 {
+		size.Resident = DefaultResident
+	}
+	return &Pool{server: server, size: size}
+}
+
+// Server returns the argument of New.
+func (p *Pool) Server() Server { return p.server }
+
+// maxOpen is the most connections that the pool may have now. The caller holds mu.
+func (p *Pool) maxOpen(now time.Time) int {
+	if now.Sub(p.refusal.At) < refusalPause {
+		return p.refusal.Open
+	}
+	return p.size.Limit + 1
+}
+
+// capacity is the most connections for other work than renewals. The caller holds mu.
+func (p *Pool) capacity(now time.Time) int { return max(1, p.maxOpen(now)-1) }
+
+// reserve waits for a slot.
+func (p *Pool) reserve(ctx context.Context, class Class, key string) (*slot, error) {
+	p.mu.Lock()
+	now, r := time.Now(), request{class: class, key: key}
+	if class == Delivery && p.idleWith(key) == nil {
+		p.countMiss(now)
+	}
+	if len(p.waiting) == 0 {
+		if s := p.grant(&r, now); s != nil {
+			p.mu.Unlock()
+			return s, nil
+		}
+	}
+	queued, position := &request{class: class, key: key, granted: make(chan *slot, 1)}, len(p.waiting)
+	if i := slices.IndexFunc(p.waiting, func(r *request) bool { return r.class != Renewal }); class == Renewal && i >= 0 {
+		position = i
+	}
+	p.waiting = slices.Insert(p.waiting, position, queued)
+	p.dispatch()
+	p.mu.Unlock()
+	return p.await(ctx, queued)
+}
+
+func (p *Pool) await(ctx context.Context, r *request) (*slot, error) {
+	patience := time.NewTimer(r.class.patience())
+	defer patience.Stop()
+	for {
+		select {
+		case s := <-r.granted:
+			return s, nil
+		case <-patience.C:
+			p.mu.Lock()
+			r.impatient = true
+			p.dispatch()
+			p.mu.Unlock()
+			patience.Reset(time.Second) // refusalPause ends without an event
+		case <-ctx.Done():
+			p.mu.Lock()
+			p.waiting = slices.DeleteFunc(p.waiting, func(other *request) bool { return other == r })
+			p.mu.Unlock()
+			if len(r.granted) > 0 {
+				s := <-r.granted
+				p.release(s, s.conn != nil)
+			}
+			return nil, busyError(ctx.Err())
+		}
+	}
+}
+
+// dispatch grants slots to the waiting requests. The caller holds mu.
+func (p *Pool) dispatch() {
+	if len(p.waiting) == 0 {
+		return
+	}
+	now := time.Now()
+	p.waiting = slices.DeleteFunc(p.waiting, func(r *request) bool {
+		s := p.grant(r, now)
+		if s != nil {
+			r.granted <- s
+		}
+		return s != nil
+	})
+}
+
+// grant returns a slot, or nil if r has to wait. The caller holds mu.
+func (p *Pool) grant(r *request, now time.Time) *slot {
+	if !p.admits(r, now) {
+		return nil
+	}
+	s := p.idleWith(r.key)
+	if s == nil {
+		s = p.longestIdle()
+		needed := len(p.slots) < p.size.Resident || r.class == Delivery && p.underLoad(now) || s == nil && r.impatient
+		if needed && len(p.slots) < p.maxOpen(now) {
+			s = &slot{}
+			p.slots = append(p.slots, s)
+			p.scheduleSweep()
+		}
+	}
+	if s != nil {
+		s.key = r.key
+		s.uses++
+		p.occupy(s, r.class, now)
+	}
+	return s
+}
+
+func (p *Pool) occupy(s *slot, class Class, now time.Time) {
+	s.inUse, s.class, s.since = true, class, now
+	p.inUse[class]++
+}
+
+// admits applies the limits of a class. Quick background work takes turns, so that the pool of an
+// idle process does not grow when several periodic jobs coincide. The caller holds mu.
+func (p *Pool) admits(r *request, now time.Time) bool {
+	capacity := p.capacity(now)
+	switch {
+	case r.class == Renewal:
+		return true
+	case p.inUse[Delivery]+p.inUse[Background] >= capacity:
+		return false
+	case r.class == Delivery:
+		return true
+	}
+	mayEndSoon := func(s *slot) bool {
+		return s.inUse && s.class == Background && now.Sub(s.since) < Background.patience()
+	}
+	return p.inUse[Background] < max(1, capacity/2) && (r.impatient || !slices.ContainsFunc(p.slots, mayEndSoon))
+}
+
+// idleWith prefers the oldest connection, so that the newest ones become idle when the load falls.
+func (p *Pool) idleWith(key string) *slot {
+	for _, s := range p.slots {
+		if !s.inUse && s.key == key {
+			return s
+		}
+	}
+	return nil
+}
+
+func (p *Pool) longestIdle() (found *slot) {
+	for _, s := range p.slots {
+		if !s.inUse && (found == nil || s.since.Before(found.since)) {
+			found = s
+		}
+	}
+	return found
+}
+
+func (p *Pool) countMiss(now time.Time) {
+	if now.Sub(p.missesSince) >= time.Second {
+		p.misses, p.missesSince = 0, now
+	}
+	p.misses++
+}
+
+func (p *Pool) underLoad(now time.Time) bool {
+	return p.misses > busyMisses && now.Sub(p.missesSince) < time.Second
+}
+
+// release ends the use of a slot. Unless it is kept, its connection is closed before another can be opened.
+func (p *Pool) release(s *slot, keep bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !keep || s.obsolete {
+		if conn := s.conn; conn != nil {
+			p.mu.Unlock()
+			_ = conn.Close() // its user has had the result of every statement
+			p.mu.Lock()
+		}
+		p.remove(s)
+		return
+	}
+	now := time.Now()
+	s.busy += now.Sub(s.since)
+	s.inUse, s.since = false, now
+	p.inUse[s.class]--
+	p.dispatch()
+}
+
+// remove frees a slot that is in use, without closing its connection. The caller holds mu.
+func (p *Pool) remove(s *slot) {
+	p.slots = slices.DeleteFunc(p.slots, func(other *slot) bool { return other == s })
+	p.inUse[s.class]--
+	p.dispatch()
+}
+
+// connect opens the connection of a new slot, or frees the slot. retry is true if the server is full,
+// and the caller can wait for one of the other connections.
+func (p *Pool) connect(ctx context.Context, s *slot) (retry bool, err error) {
+	began := time.Now()
+	conn, err := p.server.Connect(ctx)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil {
+		if s.conn = conn; len(p.slots) > p.refusal.Open && began.After(p.refusal.At) {
+			p.refusal = Refusal{}
+		}
+		return false, nil
+	}
+	if retry = p.server.IsFull(err) && len(p.slots) > 1; retry {
+		p.refusal = Refusal{time.Now(), len(p.slots) - 1, err}
+	}
+	p.remove(s)
+	return retry, err
+}
