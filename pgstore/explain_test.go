@@ -95,7 +95,7 @@ func TestPlans(t *testing.T) {
 				if _, err := conn.Exec(ctx, `set plan_cache_mode = `+mode); err != nil {
 					t.Fatal(err)
 				}
-				plan, pages := explain(t, conn.Conn(), c.sql, c.args)
+				plan, pages := explain(t, conn.Conn, c.sql, c.args)
 				if wholeTable.MatchString(plan) {
 					t.Errorf("%s walks the whole table:\n%s", c.what, plan)
 				}
@@ -124,7 +124,7 @@ func TestPlansOfExceptions(t *testing.T) {
 		{"delete", `delete from outbox_exceptions x using ` + named + ` and not pass`, `1, 1, 1, 'd', '{1,2,3}'`},
 		{"operate on rows", lockRowsSQL, `'d', '{1,2,3}', '{FAILED}'`},
 	} {
-		if plan, _ := explain(t, conn.Conn(), q.sql, q.args); strings.Contains(plan, "id = ANY") || !strings.Contains(plan, "ids.n") {
+		if plan, _ := explain(t, conn.Conn, q.sql, q.args); strings.Contains(plan, "id = ANY") || !strings.Contains(plan, "ids.n") {
 			t.Errorf("%s compares rows with a list:\n%s", q.what, plan)
 		}
 	}

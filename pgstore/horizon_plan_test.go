@@ -134,8 +134,8 @@ func pagesAfter(t *testing.T, s *Store, rounds int) map[string]int {
 				fmt.Sprintf(`1, %d, %d`, l.Epoch, l.writes.Count())},
 			{"a renewal", heldSQL, fmt.Sprintf(`'{1}', '{%d}', 1, 1000`, l.writes.Count()>>5)},
 		} {
-			_, pages := explain(t, conn.Conn(), c.sql, c.args)
-			if _, again := explain(t, conn.Conn(), c.sql, c.args); again < pages {
+			_, pages := explain(t, conn.Conn, c.sql, c.args)
+			if _, again := explain(t, conn.Conn, c.sql, c.args); again < pages {
 				pages = again // the first had to find room for a new version, or opened an index
 			}
 			out[c.what] = max(out[c.what], pages)

@@ -38,7 +38,7 @@ func TestRetentionPlans(t *testing.T) {
 			{deleteRowsSQL, `'{3,19002}'`},
 			{fmt.Sprintf(partitionChangedSQL, "outbox_events_p0"), `'4:4:'`},
 		} {
-			if plan, pages := explain(t, conn.Conn(), c.sql, c.args); pages > 80 || wholeTable.MatchString(plan) {
+			if plan, pages := explain(t, conn.Conn, c.sql, c.args); pages > 80 || wholeTable.MatchString(plan) {
 				t.Errorf("%s\ntouches %d pages:\n%s", c.sql, pages, plan)
 			}
 		}

@@ -40,7 +40,7 @@ func TestScanPlans(t *testing.T) {
 	defer conn.Release()
 	check := func(sql, args string, limit int) {
 		t.Helper()
-		if plan, pages := explain(t, conn.Conn(), sql, args); pages > limit || wholeTable.MatchString(plan) {
+		if plan, pages := explain(t, conn.Conn, sql, args); pages > limit || wholeTable.MatchString(plan) {
 			t.Errorf("%s\nwith %s touches %d pages:\n%s", sql, args, pages, plan)
 		}
 	}
@@ -109,7 +109,7 @@ func TestBlockedPageProbesOldestKeys(t *testing.T) {
 	}
 	l := streamscan.Lookup{Index: streamscan.Blocked, Destination: "d", From: 1, To: 10_000}
 	sql, _ := lookupSQL(l)
-	if plan, pages := explain(t, conn.Conn(), l.Ordered(sql), `1, 10000, 20, 'd'`); pages > failed/2 {
+	if plan, pages := explain(t, conn.Conn, l.Ordered(sql), `1, 10000, 20, 'd'`); pages > failed/2 {
 		t.Errorf("the first page touches %d pages:\n%s", pages, plan)
 	}
 	want := []int64{12, 14, 16, 18, 20, 32, 34, 36, 38, 40, 42, 44}

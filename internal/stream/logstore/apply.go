@@ -22,7 +22,7 @@ func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.App
 	return s.writeRecorded(ctx, "apply", record, func(t *tx) (_ []string, err error) {
 		var changed []int64
 		if p.Action == store.Restore || p.Action == store.Replay {
-			changed, err = s.revive(ctx, t, p, ids)
+			changed, err = s.revive(t.ctx, t, p, ids)
 		} else {
 			changed, err = resolveFailed(t, p, ids)
 		}
@@ -61,8 +61,8 @@ func resolveFailed(t *tx, p store.ApplyParams, ids []int64) (changed []int64, er
 	return selected.ids(), selected.redrive(t)
 }
 
-// revive restores or replays finished events. t excludes other writers, so the reading connections
-// see the current state.
+// revive restores or replays finished events. t excludes other writers, so its queries see
+// the current state.
 func (s *Store) revive(ctx context.Context, t *tx, p store.ApplyParams, ids []int64) ([]int64, error) {
 	v, err := s.readView(ctx, p.Destination)
 	if err != nil {

@@ -36,7 +36,7 @@ type Tx interface {
 
 // Backend is the database of a Store.
 type Backend interface {
-	// Reader serves claims and operators. It can be used while a transaction is open.
+	// Reader serves claims and operators. On SQLite, it is also used while a transaction is open.
 	Reader() Reader
 	// Control serves renewals, which must not wait for claims or operators.
 	Control() Reader

@@ -3,6 +3,7 @@ package logstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -20,12 +21,46 @@ type reader struct {
 
 func (r *reader) query(ctx context.Context, scan func(*sql.Rows) (more bool, err error), query string, args ...any) error {
 	query, args = r.dialect.bind(query, args)
-	return r.explain(r.from.Query(ctx, scan, query, args...))
+	return r.explain(r.within(ctx).Query(ctx, scan, query, args...))
 }
 
 func (r *reader) row(ctx context.Context, dest []any, query string, args ...any) error {
 	query, args = r.dialect.bind(query, args)
-	return r.explain(r.from.Row(ctx, dest, query, args...))
+	return r.explain(r.within(ctx).Row(ctx, dest, query, args...))
+}
+
+// txKey is the key of the Tx in tx.ctx on MySQL.
+type txKey struct{}
+
+// within returns the transaction of ctx, if it has one, so that a caller needs only one connection.
+func (r *reader) within(ctx context.Context) Reader {
+	if in, ok := ctx.Value(txKey{}).(Tx); ok {
+		return txReader{in}
+	}
+	return r.from
+}
+
+// txReader implements Reader.
+type txReader struct{ in Tx }
+
+var errEnough = errors.New("no more rows are needed")
+
+func (r txReader) Query(_ context.Context, scan func(*sql.Rows) (bool, error), query string, args ...any) error {
+	err := r.in.Rows(func(rows *sql.Rows) error {
+		more, err := scan(rows)
+		if err == nil && !more {
+			return errEnough
+		}
+		return err
+	}, query, args...)
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
+func (r txReader) Row(_ context.Context, dest []any, query string, args ...any) error {
+	return r.in.Row(dest, query, args...)
 }
 
 // database runs the statements of this package on a Backend.
@@ -59,6 +94,10 @@ func (db *database) errorf(format string, args ...any) error {
 
 // time returns the database's time in microseconds since 1970.
 func (db *database) time(ctx context.Context) (int64, error) {
+	if in, ok := ctx.Value(txKey{}).(Tx); ok {
+		now, err := in.Now()
+		return now, db.explain(err)
+	}
 	now, err := db.backend.Now(ctx)
 	return now, db.explain(err)
 }
@@ -142,6 +181,7 @@ func (db *database) inTx(ctx context.Context, f func(*tx) error) func(Tx) error 
 	return func(in Tx) error {
 		t := &tx{ctx: ctx, in: in, dialect: db.dialect}
 		if t.dialect.kind == outrider.MySQL {
+			t.ctx = context.WithValue(ctx, txKey{}, in)
 			return f(t)
 		}
 		t.ctx = context.WithoutCancel(ctx) // SQLite completes a transaction that has begun
@@ -151,7 +191,7 @@ func (db *database) inTx(ctx context.Context, f func(*tx) error) func(Tx) error 
 
 // tx binds statements for a Tx.
 type tx struct {
-	ctx     context.Context
+	ctx     context.Context // for every query while the transaction is open; see reader.within
 	in      Tx
 	dialect *dialect
 	now     int64 // microseconds since 1970, by the database's clock

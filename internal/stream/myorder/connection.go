@@ -28,11 +28,6 @@ type connection struct {
 
 // start verifies the server, and compares the stored order with the one that this process knew.
 func (c *connection) start(t *sqldb.Tx) error {
-	// After a conflict, outbox_stream can stay locked until the rollback arrives. If this process is
-	// suspended or cut off at that moment, the timeout frees the row for the other relays.
-	if err := t.Control(`set session wait_timeout = 20`); err != nil {
-		return err
-	}
 	if err := c.checkServer(t); err != nil {
 		return err
 	}

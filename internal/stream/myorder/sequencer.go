@@ -46,11 +46,12 @@ type Sequencer struct {
 
 	turn   chan struct{} // holds a value while a call uses the fields below
 	conn   *connection
+	keeps  bool // conn is dedicated, and stays open between calls
 	closed bool
 }
 
-// New returns a Sequencer, which keeps one connection of db from its first use until Close. The
-// connections must be set up like those of mystore.OpenDB. If db has a Pipeline, every write takes
+// New returns a Sequencer, which keeps one connection of db from its first call other than Check until Close.
+// The connections must be set up like those of mystore.OpenDB. If db has a Pipeline, every write takes
 // one round trip.
 func New(db *sqldb.DB, cfg Config) *Sequencer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
@@ -126,7 +127,7 @@ func (s *Sequencer) Advance(ctx context.Context) (end int64, err error) {
 
 // Check returns an error if no event can get a position: the server is read-only or one of several
 // primaries, or row IDs have gone backward. In the last case it halts the order; see ErrHalted.
-func (s *Sequencer) Check(ctx context.Context) error { return s.use(ctx, (*connection).check) }
+func (s *Sequencer) Check(ctx context.Context) error { return s.run(ctx, false, (*connection).check) }
 
 // Retire closes the gaps that are certain to stay empty. Inspect reports if it lacks the means.
 func (s *Sequencer) Retire(ctx context.Context) error { return s.use(ctx, (*connection).retire) }
@@ -143,8 +144,13 @@ func (s *Sequencer) Close() {
 	s.disconnect()
 }
 
-// use runs f on the connection of s, one call at a time.
-func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) error) (err error) {
+func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) error) error {
+	return s.run(ctx, true, f)
+}
+
+// run runs f on the connection of s, one call at a time. Until a call has keep, as in a store that only
+// inspects or cleans, each call borrows a connection of the pool.
+func (s *Sequencer) run(ctx context.Context, keep bool, f func(*connection, *sqldb.Tx) error) (err error) {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -157,7 +163,7 @@ func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) erro
 	if s.conn != nil && !sqldb.Reusable(ctx, s.conn.conn) {
 		s.disconnect()
 	}
-	if s.conn == nil {
+	if s.keeps = s.keeps || keep; s.conn == nil {
 		err = s.connect(ctx)
 	}
 	if err == nil {
@@ -165,6 +171,8 @@ func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) erro
 	}
 	if err != nil {
 		s.disconnect()
+	} else if !s.keeps {
+		err, s.conn = s.conn.conn.Close(), nil
 	}
 	if errors.Is(err, errReconnect) {
 		return nil
@@ -173,12 +181,23 @@ func (s *Sequencer) use(ctx context.Context, f func(*connection, *sqldb.Tx) erro
 }
 
 func (s *Sequencer) connect(ctx context.Context) error {
-	conn, err := s.db.Pool.Conn(connpool.As(ctx, connpool.Dedicated))
+	if s.keeps {
+		ctx = connpool.As(ctx, connpool.Dedicated)
+	}
+	conn, err := s.db.Pool.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	s.conn = &connection{order: &s.order, conn: conn}
-	return s.conn.start(s.db.On(ctx, conn))
+	t := s.db.On(ctx, conn)
+	if s.keeps {
+		// After a conflict, outbox_stream can stay locked until the rollback arrives. If this process is
+		// suspended or cut off at that moment, the timeout frees the row for the other relays.
+		if err := t.Control(`set session wait_timeout = 20`); err != nil {
+			return err
+		}
+	}
+	return s.conn.start(t)
 }
 
 func (s *Sequencer) disconnect() {

@@ -116,6 +116,9 @@ func (l *lease) fenced(steps []func(*state.Tx) error) func(*state.Tx) error {
 	}
 }
 
+// errUnresolved rolls back a transaction that has met an ambiguous write, whose resolution needs a connection.
+var errUnresolved = errors.New("the result of the previous write is unknown")
+
 // writeOverlapping is like write, but its first step can run concurrently with the lease's other
 // writes, so it must not change what they change. The fence and the second step wait for them.
 // It is called without writing, and returns with writing held.
@@ -132,20 +135,26 @@ func (l *lease) writeOverlapping(ctx context.Context, w *storekit.Write, first, 
 	} else {
 		lock()
 	}
-	err := l.o.Isolation.Write(ctx, l.o.DB, func(t *state.Tx) error {
+	steps := func(t *state.Tx) error {
 		if err := first(t); err != nil {
 			return err
 		}
 		lock()
-		if err := l.resolve(ctx); err != nil {
-			return err
+		if pending := l.writes.Pending(); pending != nil && pending != w { // w is pending after a rollback
+			return errUnresolved
 		}
 		if err := l.fence(t); err != nil {
 			return err
 		}
 		l.writes.Begin(w)
 		return second(t)
-	})
+	}
+	err := l.o.Isolation.Write(ctx, l.o.DB, steps)
+	if errors.Is(err, errUnresolved) {
+		if err = l.resolve(ctx); err == nil {
+			err = l.o.Isolation.Write(ctx, l.o.DB, steps)
+		}
+	}
 	if lock(); l.writes.Pending() != w { // the transaction failed before Begin
 		return fmt.Errorf("rowstore: lease %d: %w", l.ID, err)
 	}

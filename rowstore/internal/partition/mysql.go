@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -74,7 +75,7 @@ func (s mysql) readLayout(ctx context.Context) (l *layout, err error) {
 // alter runs f with the table locked, on a connection that is closed afterwards. It waits one
 // second for the lock, which is MySQL's minimum.
 func (s mysql) alter(ctx context.Context, f func(*sqldb.Tx) error) error {
-	c, err := s.Background.Pool.Conn(ctx)
+	c, err := s.Background.Pool.Conn(connpool.As(ctx, connpool.Dedicated))
 	if err != nil {
 		return err
 	}
