@@ -175,3 +175,19 @@ func TestNewPrimaryDoesNotAbandonACancelRequest(t *testing.T) {
 	request.respond()
 	wantError(t, <-result, nil)
 }
+
+func TestLostConnectionIsClosedWhileOthersWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker, answers := newTracker(), func(context.Context) error { return nil }
+		slow, lost, unknown := login(t, tracker, primaryA, answers), login(t, tracker, primaryA, answers), login(t, tracker, primaryA, answers)
+		slow.SetInquiry(func(context.Context) (bool, error) { return true, nil })
+		lost.SetInquiry(func(context.Context) (bool, error) { return false, nil })
+		unknown.SetInquiry(func(context.Context) (bool, error) { return false, io.EOF })
+		slowResult, lostResult, unknownResult := slow.query(), lost.query(), unknown.query()
+		time.Sleep(time.Minute)
+		wantError(t, <-lostResult, ErrUnresponsive)
+		slow.respond()
+		unknown.respond()
+		wantError(t, errors.Join(<-slowResult, <-unknownResult), nil)
+	})
+}

@@ -40,7 +40,7 @@ admin:
         region: {{.Region}}
         assume_role: {arn: "arn:aws:iam::123456789012:role/relay", external_id: {{.ExternalID}}, endpoint: "{{.Services}}"}
     {{- else}}
-    {{.Dialect}}: {dsn: "{{.DSN}}"}
+    {{.Dialect}}: {dsn: "{{.DSN}}", max_conns: 2}
     {{- end}}
     operations:
       approval: {above: 1000, verbs: [discard]}
