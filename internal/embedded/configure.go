@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -65,6 +66,7 @@ func configure(s Settings, files *certificateFiles, l *login) (*config.Draft, er
 			return nil, err
 		}
 	}
+	c.limitConnections()
 	draft.Default("listen", config.Off)
 	if s.Console != "" {
 		draft.From("outrider.embedded.console").Map("admin").Set("listen", s.Console)
@@ -120,6 +122,20 @@ func (c *configurer) connect(source config.Block) {
 	source.Map(key).SetSecret("dsn", dsnVariable, purpose, dsn)
 	if key == "postgres" && c.Schema != "" {
 		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
+	}
+}
+
+// limitConnections sets max_conns of each source that has a server. Parse checks the value.
+func (c *configurer) limitConnections() {
+	if c.MaxConns == nil {
+		return
+	}
+	for _, source := range c.draft.Items("sources") {
+		for _, key := range []string{"postgres", "mysql"} {
+			if source.Has(key) {
+				source.From("outrider.embedded.max-conns").Map(key).Set("max_conns", strconv.Itoa(*c.MaxConns))
+			}
+		}
 	}
 }
 

@@ -158,6 +158,22 @@ func TestMappingIsCombinedWithTheApplication(t *testing.T) {
 	}
 }
 
+func TestMaxConnsOverridesEachSource(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.FileText = strings.Replace(ownTable, `dev"}`, `dev", max_conns: 9}`, 1)
+	s.Properties, s.Tasks.Handlers = nil, []Handler{{Type: ""}, {Type: "Mail"}} // Mail needs a second source
+	check := func(own, added int) {
+		t.Helper()
+		if c := separateRelay(t, s).Sources; c[0].Postgres.MaxConns != own || c[1].Postgres.MaxConns != added {
+			t.Errorf("max_conns is %d and %d, want %d and %d", c[0].Postgres.MaxConns, c[1].Postgres.MaxConns, own, added)
+		}
+	}
+	check(9, 6)
+	s.MaxConns = new(3)
+	check(3, 3)
+}
+
 func TestRefusalsNameTheSetting(t *testing.T) {
 	t.Parallel()
 	kafka := func(pairs ...string) func(*Settings) {
@@ -171,6 +187,7 @@ func TestRefusalsNameTheSetting(t *testing.T) {
 		"socketFactory":                         func(s *Settings) { s.Database.URL += "&socketFactory=x.Y" },
 		"sslhostnameverifier":                   func(s *Settings) { s.Database.Properties = map[string]string{"sslhostnameverifier": "x.Y"} },
 		"jdbc:h2:mem... is not supported":       func(s *Settings) { s.Database.URL = "jdbc:h2:mem:test;PASSWORD=" + password },
+		"outrider.embedded.max-conns: ":         func(s *Settings) { s.MaxConns = new(0) },
 		"several hosts":                         func(s *Settings) { s.Database.URL = "jdbc:mysql://a,b/shop" },
 		"partitioner.class":                     kafka("partitioner.class", "x.Y"),
 		"key.serializer":                        kafka("key.serializer", "x.JsonSerializer"),

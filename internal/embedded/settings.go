@@ -39,6 +39,8 @@ type Settings struct {
 	Properties map[string]string `json:"properties"`
 	// Console is the address of the console, or empty.
 	Console string `json:"console"`
+	// MaxConns replaces max_conns of the sources. If it is absent, they keep their own.
+	MaxConns *int `json:"max_conns"`
 	// FileName and FileText are an optional configuration file.
 	FileName string `json:"file_name"`
 	FileText string `json:"file_text"`

@@ -31,6 +31,9 @@ public class OutriderEmbeddedProperties {
   /** Password of that login. */
   private String password = "";
 
+  /** The max_conns setting of each source, from 2 to 1000. Default: that of the source. */
+  private @Nullable Integer maxConns;
+
   /** Time that the child has to become ready. */
   private Duration startTimeout = Duration.ofSeconds(60);
 
@@ -96,6 +99,14 @@ public class OutriderEmbeddedProperties {
 
   public void setPassword(String password) {
     this.password = password;
+  }
+
+  public @Nullable Integer getMaxConns() {
+    return maxConns;
+  }
+
+  public void setMaxConns(@Nullable Integer maxConns) {
+    this.maxConns = maxConns;
   }
 
   public Duration getStartTimeout() {

@@ -102,6 +102,9 @@ public final class ChildSettings {
         "properties", properties,
         "console", embedded.getConsole(),
         "directory", embedded.getDirectory()));
+    if (embedded.getMaxConns() != null) {
+      settings.put("max_conns", embedded.getMaxConns());
+    }
     if (!listener.handlers().isEmpty()) {
       settings.put("tasks", Map.of("url", "http://" + taskAddress(mode) + "/outrider/tasks",
           "secret", listener.secret(), "handlers", listener.handlers()));

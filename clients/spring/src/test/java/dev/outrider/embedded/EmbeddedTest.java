@@ -110,6 +110,17 @@ class EmbeddedTest extends Applications {
   }
 
   @Test
+  void limitsTheConnectionsOfTheChild() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      var application = application(db.dataSource()).withBean(Jobs.class);
+      application.withPropertyValues("outrider.embedded.max-conns=3").run(context ->
+          assertThat(context.getBean(EmbeddedOutrider.class).configuration()).contains("max_conns: 3"));
+      application.withPropertyValues("outrider.embedded.max-conns=1").run(context ->
+          assertThat(context.getStartupFailure()).hasStackTraceContaining("outrider.embedded.max-conns: "));
+    }
+  }
+
+  @Test
   void namesTheMissingGrantsAndFollowsANewPassword() {
     String user = "u" + UUID.randomUUID().toString().substring(0, 8);
     try (var db = TestDatabase.empty(Server.MARIADB); var pool = new HikariDataSource()) {
