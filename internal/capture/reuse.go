@@ -26,6 +26,21 @@ const (
 // ContentIDs reports whether a derived event ID depends on the aggregate ID, type and payload.
 func (p *Plan) ContentIDs() bool { return strings.HasPrefix(p.Namespace, contentPrefix) }
 
+// IDNamespace returns the value that is hashed with a row ID to make an event ID. It returns "" before
+// installation, and if event IDs also depend on the rows' content.
+func (db DB) IDNamespace(ctx context.Context, spec Spec) (string, error) {
+	p := &Plan{Spec: spec, DB: db, Columns: map[string]Column{}}
+	for _, step := range []func(context.Context) error{p.readColumns, p.readOutbox, p.readNamespace} {
+		if err := step(ctx); err != nil {
+			return "", err
+		}
+	}
+	if p.ContentIDs() {
+		return "", nil
+	}
+	return p.Namespace, nil
+}
+
 // useContentIDs takes effect when the trigger is replaced, or when a relay next acquires the slot.
 func (p *Plan) useContentIDs(ctx context.Context) error {
 	p.Namespace = contentPrefix + p.eventSQL().namespace

@@ -125,7 +125,7 @@ func (k startupChecker) fanOut(i int) {
 func (k startupChecker) sharedTable(path string, s Source, earlier []Source) {
 	for _, other := range earlier {
 		switch {
-		case s.IsTasks() || other.IsTasks() || !s.sameDatabase(other):
+		case s.IsTasks() || other.IsTasks() || !s.SameDatabase(other):
 		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name && s.PostgresSchema() == other.PostgresSchema():
 			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
 				"keep one, and let the relay poll the other table", other.Name)
@@ -227,7 +227,8 @@ func (s *Source) TableName() string {
 	return s.Table.Name
 }
 
-func (s *Source) sameDatabase(other Source) bool {
+// SameDatabase reports whether two sources have an identical DSN or path.
+func (s *Source) SameDatabase(other Source) bool {
 	switch {
 	case s.Dialect() != other.Dialect():
 		return false

@@ -50,7 +50,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(s.source.Postgres != nil, "pooler", s.pooler)
 	add(isPostgresStream(s.source) && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
 	add(storeOpen && s.isRelay() && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
-	add(storeOpen, "event IDs", func(ctx context.Context) ([]ops.Finding, error) { return checkEventIDs(ctx, s.source) })
+	add(storeOpen, "event IDs", s.eventIDs)
 	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
 	add(s.source.Captured != nil, "capture setup", s.captureSetup)
 	return checks
