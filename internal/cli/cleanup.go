@@ -77,8 +77,7 @@ func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(
 	if err != nil {
 		return err
 	}
-	var failures []string
-	var hint string
+	var failed sourceFailures
 	for _, job := range jobs {
 		err := action(job)
 		if err == nil {
@@ -87,14 +86,30 @@ func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(
 		if a.ctx.Err() != nil {
 			return a.ctx.Err()
 		}
-		failures = append(failures, fmt.Sprintf("source %s, table %s: %v", job.Source.Name, job.Table, err))
 		flags := s.database().of(job.Source.Name, len(a.config.Sources) > 1).flags()
-		hint = cmp.Or(hint, runnable(outrider.Hint(drivers.Explain(err)), flags))
+		failed.add(fmt.Sprintf("source %s, table %s", job.Source.Name, job.Table), err, flags)
 	}
-	if len(failures) > 0 {
-		return outrider.WithHint(errors.New(printable(strings.Join(failures, "; "))), hint)
+	return failed.err()
+}
+
+// sourceFailures collects the errors of a command that continues with its other sources.
+type sourceFailures struct {
+	messages []string
+	hint     string
+}
+
+// add records the error of a subject. The flags select its source in the hint.
+func (f *sourceFailures) add(subject string, err error, flags string) {
+	f.messages = append(f.messages, fmt.Sprintf("%s: %v", subject, err))
+	f.hint = cmp.Or(f.hint, runnable(outrider.Hint(drivers.Explain(err)), flags))
+}
+
+// err returns all errors as one, with the first hint, or nil.
+func (f *sourceFailures) err() error {
+	if len(f.messages) == 0 {
+		return nil
 	}
-	return nil
+	return outrider.WithHint(errors.New(printable(strings.Join(f.messages, "; "))), f.hint)
 }
 
 // cleanupProgress returns a function that reports a run's totals every two seconds.

@@ -165,14 +165,18 @@ func (v *copiesView) write(w io.Writer) {
 	}
 }
 
-// sourceNeedingMigration returns the derived source of src if only its tables are missing or outdated.
-func (c *migrateStatusCmd) sourceNeedingMigration(a *app) string {
+// selectOutdatedCopies selects the derived source if only its tables are missing or outdated.
+func (c *migrateStatusCmd) selectOutdatedCopies(a *app) {
 	src, err := c.one(a)
 	if err != nil || c.Set != "" { // the command reports the error
-		return c.Source
+		return
 	}
-	if copies, ok := a.config.CopiesOf(src); ok && drivers.CheckTables(a.ctx, src) == nil && drivers.CheckTables(a.ctx, copies) != nil {
-		return copies.Name
+	copies, ok := a.config.CopiesOf(src)
+	switch {
+	case !ok || drivers.CheckTables(a.ctx, src) != nil || drivers.CheckTables(a.ctx, copies) == nil:
+	case a.table != nil: // one of several sources
+		a.table.Source = copies
+	default:
+		c.Source = copies.Name
 	}
-	return c.Source
 }

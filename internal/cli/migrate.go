@@ -101,7 +101,7 @@ func (s *schema) flags() string {
 // served is what comes next when tables are there and as they should be: command is
 // the one for the outbox's own. Beside a table of somebody else's, a file has to say
 // which of its columns is what.
-func (s *schema) served(command string) string {
+func (s *schema) served(a *app, command string) string {
 	if s.Set == string(migrate.Ops) && s.File == "" {
 		return "add a `retention` block to the source in your configuration file, then: outrider cleanup run --dry-run -c FILE"
 	}
@@ -109,10 +109,10 @@ func (s *schema) served(command string) string {
 		return "outrider run -c FILE, with your table's mapping in the source's `table` setting"
 	}
 	if s.Set == string(migrate.Inbox) {
-		return "deduplicate messages with the Go package inbox, or with the INSERT printed by: outrider migrate sql" + s.flags()
+		return "deduplicate messages with the Go package inbox, or with the INSERT printed by: " + s.sqlCommand(a)
 	}
 	if s.Set == string(migrate.Tasks) || s.Tasks {
-		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: outrider migrate sql" + s.flags() + "; run them with `workers` in a configuration file, or the Go package task"
+		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: " + s.sqlCommand(a) + "; run them with `workers` in a configuration file, or the Go package task"
 	}
 	return command
 }
@@ -231,7 +231,8 @@ type migrateStatusCmd struct {
 }
 
 func (*migrateStatusCmd) Help() string {
-	return "Exit status: 0 if this version of the relay can use the tables; 3 if they are missing or too old (run migrate up); 4 if they are too new or were modified outside migrations; 1 for other errors, such as an unreachable database."
+	return "Exit status: 0 if this version of the relay can use the tables; 3 if they are missing or too old (run migrate up); 4 if they are too new or were modified outside migrations; 1 for other errors, such as an unreachable database. " +
+		"Without --source or --to, it checks all sources of the file, and exits with the first of 1, 4 and 3 that applies to any of them."
 }
 
 // The exit codes of migrate status alone.
@@ -251,7 +252,20 @@ type migrateStatusView struct {
 }
 
 func (c *migrateStatusCmd) Run(a *app) error {
-	c.absent, c.Source = exitMigrate, c.sourceNeedingMigration(a)
+	c.absent = exitMigrate
+	sources, err := c.severalSources(a)
+	if err != nil {
+		return err
+	}
+	if sources != nil {
+		return c.eachSource(a, sources, c.check)
+	}
+	return c.check(a)
+}
+
+// check reports on one source.
+func (c *migrateStatusCmd) check(a *app) error {
+	c.selectOutdatedCopies(a)
 	return c.existing(a, func(src config.Source, o migrate.Options, db migrateDB) error {
 		tasks := migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks}
 		if c.alsoTasks(a, src) && migrate.Check(a.ctx, db, o) == nil && migrate.Check(a.ctx, db, tasks) != nil {
@@ -288,7 +302,7 @@ func (c *migrateStatusCmd) statusOf(a *app, db migrateDB, o migrate.Options) (se
 	case problem == nil && s.Version < s.Newest:
 		view.State, code, next = "ok", exitOK, "upgrade all relays, then: outrider migrate up"+c.flags()
 	case problem == nil:
-		view.State, code, next = "ok", exitOK, c.served("outrider status"+c.selection.flags())
+		view.State, code, next = "ok", exitOK, c.served(a, "outrider status"+c.selection.flags())
 	case errors.Is(problem, migrate.ErrMissing) && s.Version == 0:
 		view.State, code = "missing", exitMigrate
 		if strings.Contains(next, "outrider migrate up") { // otherwise an existing table prevents it

@@ -22,7 +22,8 @@ type migrateUpCmd struct {
 }
 
 func (*migrateUpCmd) Help() string {
-	return "If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
+	return "Without --source or --to, it migrates all sources of the file. If one fails, it continues with the others, and exits with 1. " +
+		"If the source has a retention or operations block, the ops set is also migrated, unless --set or --to is given. " +
 		"The same applies to the tasks set if it has destinations and workers. " +
 		"A MySQL outbox with several destinations or `layout: stream` is converted to the stream layout. " +
 		"If the source has capture, the slot or trigger is also created, and existing rows are copied. " +
@@ -30,17 +31,49 @@ func (*migrateUpCmd) Help() string {
 }
 
 func (c *migrateUpCmd) Run(a *app) error {
-	checked := func(src config.Source) (*sql.DB, outrider.Dialect, error) {
-		warnings, err := drivers.Check(a.ctx, a.config, config.ToMigrate)
-		if err != nil {
+	sources, err := c.severalSources(a)
+	if err != nil {
+		return err
+	}
+	if sources != nil {
+		return c.migrateAll(a, sources)
+	}
+	return c.migrate(a, func(src config.Source) (*sql.DB, outrider.Dialect, error) {
+		if err := checkBeforeMigration(a); err != nil {
 			return nil, 0, err
 		}
-		for _, w := range warnings {
-			a.say("warning: %s", w)
-		}
 		return drivers.OpenDB(src)
+	})
+}
+
+func checkBeforeMigration(a *app) error {
+	warnings, err := drivers.Check(a.ctx, a.config, config.ToMigrate)
+	if err != nil {
+		return err
 	}
-	return c.open(a, checked, func(src config.Source, o migrate.Options, db migrateDB) error {
+	for _, w := range warnings {
+		a.say("warning: %s", w)
+	}
+	return nil
+}
+
+func (c *migrateUpCmd) migrateAll(a *app, sources []config.Source) error {
+	if err := checkBeforeMigration(a); err != nil {
+		return err
+	}
+	err := c.eachSource(a, sources, func(a *app) error {
+		a.say("migrating source %s", a.table.Name) // the notices that follow do not name it
+		return c.migrate(a, drivers.OpenDB)
+	})
+	for _, warning := range drivers.SharedIDWarnings(a.ctx, a.config) {
+		a.say("warning: %s; for the fix, run: outrider doctor%s", warning, c.selection.flags())
+	}
+	return err
+}
+
+// migrate applies the migrations of one source.
+func (c *migrateUpCmd) migrate(a *app, openDB func(config.Source) (*sql.DB, outrider.Dialect, error)) error {
+	return c.open(a, openDB, func(src config.Source, o migrate.Options, db migrateDB) error {
 		plan := c.plan(a, src, o)
 		done, err := plan.Apply(a.ctx, db)
 		if errors.Is(err, migrate.ErrNoVersion) {
@@ -128,7 +161,7 @@ func (c *migrateUpCmd) view(plan drivers.Migration, done drivers.Migrated) migra
 func (c *migrateUpCmd) report(a *app, plan drivers.Migration, done drivers.Migrated) error {
 	v, next := c.view(plan, done), c.afterUp()
 	if !c.severalSets() {
-		next = c.served(next)
+		next = c.served(a, next)
 	}
 	return a.print(v, func(w io.Writer) {
 		for _, set := range v.Sets {

@@ -115,12 +115,14 @@ func printResults(a *app, results []tableResult) error {
 	urgent := slices.IndexFunc(results, func(r tableResult) bool {
 		return !strings.HasPrefix(r.next, "outrider status") && !strings.HasPrefix(r.next, "outrider trace ")
 	})
-	return a.print(results[0].fields, func(w io.Writer) {
-		for i, r := range results {
-			if i > 0 {
-				fmt.Fprintln(w)
-			}
-			fmt.Fprintf(w, "%s\n%s", printable(r.heading), r.text)
+	return a.print(results[0].fields, func(w io.Writer) { writeResults(w, results) }, results[max(urgent, 0)].next)
+}
+
+func writeResults(w io.Writer, results []tableResult) {
+	for i, r := range results {
+		if i > 0 {
+			fmt.Fprintln(w)
 		}
-	}, results[max(urgent, 0)].next)
+		fmt.Fprintf(w, "%s\n%s", printable(r.heading), r.text)
+	}
 }
