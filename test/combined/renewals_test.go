@@ -134,10 +134,15 @@ func (s saturated) renewCleanup() {
 
 func (s saturated) renewOperation() {
 	ctx, actor, await := s.t.Context(), ops.Actor{Name: "operator"}, s.awaitRenewal("outbox_operations")
-	service, err := drivers.OpenService(ctx, s.config, s.source, s.log)
+	source, table := s.source, s.table()
+	if s.hasWorker() {
+		source, table = source.TaskTable(), "outbox_tasks"
+	}
+	s.db.exec(superuser, "update %s set status = 'FAILED'", table)
+	service, err := drivers.OpenService(ctx, s.config, source, s.log)
 	check(s.t, err)
 	defer service.Close()
-	preview, err := service.Preview(ctx, actor, ops.PreviewRequest{Verb: "discard", Where: "state:pending"})
+	preview, err := service.Preview(ctx, actor, ops.PreviewRequest{Verb: "discard", Where: "state:failed"})
 	check(s.t, err)
 	op, err := service.StartOperation(ctx, actor, ops.StartRequest{Token: preview.Token, Reason: "test"})
 	check(s.t, err)

@@ -29,7 +29,7 @@ sources:
       payload: payload
       created_at: created_at
       published_at: published_at
-      status: {failed: FAILED}
+      status: {failed: FAILED, discarded: DROPPED}
     {{- end}}
     operations: {max_failure_percent: 100}
     retention:
