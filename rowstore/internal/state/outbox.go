@@ -22,7 +22,7 @@ const MaintenanceBatch = 1000
 type Outbox struct {
 	*mapping.Mapping
 	// DB is for claims, commits and operators. Background is for renewals, polling and
-	// maintenance, which must not wait for a connection of DB.
+	// maintenance. Both are one pool if it comes from package connpool, where the context selects the class.
 	DB, Background *DB
 	Log            *slog.Logger
 
