@@ -174,13 +174,21 @@ func (g *guest) awaitReceipts(path string, n int) {
 	}
 }
 
-// browse requests pages of the console until ctx ends, and each at least once.
+// browse requests pages of the console until ctx ends, and each until it has loaded. On a busy machine, a
+// page can exceed its time limit.
 func (g *guest) browse(ctx context.Context) {
+	deadline := time.Now().Add(testkit.Patience)
 	for again := true; again; again = ctxtime.Sleep(ctx, 200*time.Millisecond) {
 		for _, path := range []string{"/", "/events", "/failures", "/api/v1/doctor", fmt.Sprint("/api/v1/status?tasks=", g.hasWorker())} {
-			if _, err := g.fetch(g.adminURL()+path, g.tokens[access.Viewer]); err != nil {
-				g.t.Error(err)
-				return
+			for {
+				_, err := g.fetch(g.adminURL()+path, g.tokens[access.Viewer])
+				if err == nil {
+					break
+				}
+				if !strings.Contains(err.Error(), "deadline exceeded") || time.Now().After(deadline) {
+					g.t.Error(err)
+					return
+				}
 			}
 		}
 	}

@@ -52,7 +52,9 @@ func (l *Login) prepare(ctx context.Context, c *pgx.ConnConfig, lastAttempt bool
 		if err != nil {
 			return err
 		}
-		link.SetInquiry(func(ctx context.Context) (bool, error) { return l.isRunning(ctx, base, row[2], row[3]) })
+		if c.RuntimeParams["replication"] == "" { // a stream can be silent, and has its own timeout
+			link.SetInquiry(func(ctx context.Context) (bool, error) { return l.isRunning(ctx, base, row[2], row[3]) })
+		}
 		conn.CustomData()[originKey] = origin{l, base, link}
 		return link.Admit(dbserver.Identity{Run: row[0], ReadOnly: row[1] == "on"}, lastAttempt)
 	}
@@ -80,7 +82,7 @@ func (l *Login) isRunning(ctx context.Context, c *pgx.ConnConfig, user, name str
 	err = conn.QueryRow(ctx, `select exists (select from pg_catalog.pg_stat_activity
 		where datname = pg_catalog.current_database() and usename = $1 and application_name = $2 and pid <> pg_catalog.pg_backend_pid()
 		  and backend_type is distinct from 'walsender' and wait_event_type is distinct from 'Client'
-		  and coalesce(state not like 'idle%', true) and coalesce(xact_start < pg_catalog.now() - interval '1 s', true))`,
+		  and coalesce(state not like 'idle%', true) and coalesce(least(xact_start, query_start) < pg_catalog.now() - interval '1 s', true))`,
 		pgx.QueryExecModeExec, user, name).Scan(&running)
 	return running, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 )
@@ -28,7 +29,7 @@ func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
 	}
 	var n int
-	rejected, err := o.DB.WriteRows(ctx, func(t *state.Tx) error {
+	rejected, err := o.DB.WriteRows(connpool.As(ctx, connpool.Background), func(t *state.Tx) error {
 		keys, err := o.Keys.Select(t, o.Quoted+` where (`+o.Where.StatusIs(o.Status.Published)+` or `+o.Where.StatusIs(o.Status.Discarded)+`)
 			and `+o.Times.OldestBefore(o.PublishedAt, keep)+` limit `+strconv.Itoa(state.MaintenanceBatch)+o.SkipLocked())
 		if n = len(keys); err != nil || n == 0 {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -121,7 +122,7 @@ func checkMapping(s *mapping.Spec) error {
 
 // Warnings reports conditions that need an operator, such as rows with an unmapped status.
 func (q *Queue) Warnings(ctx context.Context) ([]string, error) {
-	return q.survey.TaskWarnings(ctx, q.finder.dueColumn)
+	return q.survey.TaskWarnings(connpool.As(ctx, connpool.Background), q.finder.dueColumn)
 }
 
 // FollowPause calls apply every second with whether an operator has paused the destination, until
