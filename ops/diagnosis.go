@@ -10,9 +10,9 @@ import (
 // for the codes that are not listed.
 var reasonOrder = []string{
 	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing",
-	"privileges-missing", "database-failing", "", "gap-limit", "rows-missed",
+	"privileges-missing", "old-transaction", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
-	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "old-transaction", "times-in-future", "cause-unknown",
+	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-filtered", "rows-discarded",

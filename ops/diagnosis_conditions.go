@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/store"
@@ -55,12 +56,29 @@ func (q *Queries) checkLocks(ctx context.Context, s store.Status) ([]Finding, er
 	if errors.As(err, new(*dbcheck.Obstacle)) {
 		return []Finding{ErrorFinding(dbcheck.TableLocked, err)}, nil
 	}
-	// PostgreSQL's native outbox is read without locks.
-	if err != nil || q.cfg.Table == "outbox_events" || !slices.ContainsFunc(s.Destinations, isLate) {
+	if err != nil {
 		return nil, err
 	}
-	found, err := q.cfg.server().CheckIdleWriters(ctx, q.cfg.Table)
+	found, err := q.cfg.server().CheckIdleTransactions(ctx, q.cfg.Table, q.delayOf(s))
 	return storeFindings(found), err
+}
+
+// delayOf returns the strongest sign of a lock in the state of the destinations.
+func (q *Queries) delayOf(s store.Status) (delay dbcheck.Delay) {
+	adopted := q.cfg.Table != "outbox_events" && !s.Workers
+	for _, d := range s.Destinations {
+		unheld := slices.ContainsFunc(d.Leases, func(l store.LeaseStatus) bool { return !l.Held() })
+		missed := slices.ContainsFunc(d.Schedules, func(r store.ScheduleStatus) bool {
+			return !r.NextAt.IsZero() && time.Since(r.NextAt) > unexplainedAge
+		})
+		switch {
+		case missed, isLate(d) && (adopted || unheld && !s.Workers):
+			return dbcheck.Stalled
+		case isLate(d):
+			delay = dbcheck.Late
+		}
+	}
+	return delay
 }
 
 // checkWritable is silent while relays renew their leases, because this connection can be to a replica.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // lock is a lasting lock on a table or one of its rows.
@@ -27,12 +26,12 @@ type lock struct {
 // own tables. Any other error means that the check failed.
 func (s Server) CheckLocks(ctx context.Context, table string) error {
 	var l lock
-	err, end, unknown := sql.ErrNoRows, "select pg_terminate_backend(%d)", "look for it in pg_prepared_xacts"
+	err, unknown := sql.ErrNoRows, "look for it in pg_prepared_xacts"
 	switch s.Dialect {
 	case outrider.Postgres:
 		l, err = s.postgresLock(ctx, table)
 	case outrider.MySQL:
-		end, unknown = "kill %d", "look for LOCK TABLES, ALTER TABLE, a backup or an old transaction in SHOW FULL PROCESSLIST"
+		unknown = "look for LOCK TABLES, ALTER TABLE, a backup or an old transaction in SHOW FULL PROCESSLIST"
 		l, err = s.mysqlLock(ctx, table)
 	}
 	if errors.Is(err, sql.ErrNoRows) {
@@ -42,7 +41,7 @@ func (s Server) CheckLocks(ctx context.Context, table string) error {
 	}
 	holder, fix := "a session that this role cannot identify", "end that session; "+unknown
 	if l.session != 0 {
-		holder, fix = fmt.Sprintf("session %d (%s)", l.session, l.client), "let that session finish, or end it: "+fmt.Sprintf(end, l.session)
+		holder, fix = fmt.Sprintf("session %d (%s)", l.session, l.client), s.endSession(l.session)
 	}
 	message := fmt.Sprintf("%s is locked by %s; statements have waited for %v", l.subject, holder, time.Duration(l.seconds)*time.Second)
 	return outrider.WithHint(&Obstacle{TableLocked, message, l.blocksReads}, fix)
@@ -70,45 +69,6 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 		where seconds >= case when abandoned then 0 when blocks_reads then 1 else 3 end order by blocks_reads desc, seconds desc limit 1`,
 		sqldb.For(s.Dialect).QuoteTable(table), name).Scan(&l.subject, &l.blocksReads, &l.seconds, &l.session, &l.client)
 	return l, err
-}
-
-// CheckIdleWriters reports a session that may have locked rows of table, and is idle. Such a lock need
-// not have a waiter, because claims skip locked rows. Seeing other roles requires pg_read_all_stats or PROCESS.
-func (s Server) CheckIdleWriters(ctx context.Context, table string) ([]store.Finding, error) {
-	switch s.Dialect {
-	case outrider.Postgres:
-		return s.postgresIdleWriters(ctx, table)
-	case outrider.MySQL:
-		return s.mysqlIdleWriters(ctx)
-	}
-	return nil, nil
-}
-
-func (s Server) mysqlIdleWriters(ctx context.Context) ([]store.Finding, error) {
-	rule := Rule{"old-transaction", `select concat('session ', p.id, ' (user ', p.user, ') has been idle for ', p.time,
-			's in a transaction that has locked rows in this database; delivery waits if they are rows of this table'),
-			concat('let that session finish, or end it: kill ', p.id)
-		from information_schema.innodb_trx t join information_schema.processlist p on p.id = t.trx_mysql_thread_id
-		where p.db = database() and p.command = 'Sleep' and p.time >= 5 and t.trx_rows_locked > 0 order by p.time desc limit 1`}
-	return Apply([]Rule{rule}, func(query string, message, fix *string) error {
-		err := s.DB.QueryRowContext(ctx, query).Scan(message, fix)
-		if sqldb.IsDenied(err) { // as on PostgreSQL, a role sees only what it may
-			return sql.ErrNoRows
-		}
-		return err
-	})
-}
-
-func (s Server) postgresIdleWriters(ctx context.Context, table string) ([]store.Finding, error) {
-	rule := Rule{"old-transaction", `select format('session %s (user %s, application_name %L) has been idle for %s in a transaction that has locked or written rows of %s; locked rows are not claimed',
-			pid, usename, application_name, date_trunc('second', clock_timestamp() - state_change), relation::regclass),
-			format('let that session finish, or end it: select pg_terminate_backend(%s)', pid)
-		from pg_locks join pg_stat_activity using (pid)
-		where database = datid and datname = current_database() and relation = to_regclass($1) and mode in ('RowShareLock', 'RowExclusiveLock')
-		  and state like 'idle in%' and state_change < clock_timestamp() - interval '5 s' order by state_change limit 1`}
-	return Apply([]Rule{rule}, func(query string, message, fix *string) error {
-		return s.DB.QueryRowContext(ctx, query, sqldb.For(s.Dialect).QuoteTable(table)).Scan(message, fix)
-	})
 }
 
 // mysqlTableWaits matches the states of a statement that waits for a table, or for a lock on all
