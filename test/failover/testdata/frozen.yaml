@@ -1,0 +1,52 @@
+listen: 127.0.0.1:0
+relay: {lease_ttl: {{.LeaseTTL}}, grace: {{.Grace}}, soft_timeout: 1s, due_poll: 200ms}
+sources:
+  - name: shop
+    {{if eq .Engine "postgres"}}postgres{{else}}mysql{{end}}: {dsn: "{{.DSN}}", busy_poll: 50ms, idle_poll: 100ms}
+    {{- if eq .Table "orders"}}
+    table:
+      name: orders
+      event_id: event_id
+      type: event_type
+      payload: payload
+      created_at: created_at
+      attempts: attempts
+      {{- if eq .Kind "adopted-tasks"}}
+      status: {publishing: RUNNING, failed: FAILED}
+      claimed_by: claimed_by
+      claimed_at: claimed_at
+      stuck_after: 2s
+      {{- else}}
+      key: event_key
+      status: {failed: FAILED}
+      {{- end}}
+    {{- end}}
+    {{- if eq .Work "cleanup"}}
+    retention:
+      {{if .HasWorker}}tasks: {done: 1s}{{else}}published: 1s{{end}}
+      every: 1s
+      lease_ttl: 2s
+      busy_percent: 100
+      max_latency: unlimited
+      max_replication_lag: unlimited
+    {{- else if eq .Work "redrive"}}
+    operations: {lease_ttl: 2s, max_replays: unlimited}
+    {{- end}}
+{{- if .HasWorker}}
+workers:
+  - name: first
+    url: "{{.Receiver}}"
+    http: {allow: [127.0.0.1/32]}
+    concurrency: 4
+    retry_delay: 100ms
+    max_attempts: 100
+    {{- if and (eq .Kind "tasks") (ne .Work "unlisted")}}
+    types: [Placed, {name: Rated, rate: 100/s}, {name: Grouped, group_concurrency: 1}]
+    {{- end}}
+    {{- if eq .Work "schedule"}}
+    schedules: [{type: Placed, every: 1s, payload: "0"}]
+    {{- end}}
+{{- else}}
+destinations:
+  - {name: first, from: earliest, to: "{{.Receiver}}", http: {allow: [127.0.0.1/32]}}
+{{- end}}
