@@ -167,7 +167,7 @@ func (p *Pool) dedicate(ctx context.Context, _ Class, key string) (l *Lease, reu
 	p.mu.Lock()
 	spare := p.server.IsFull(refusal) && len(p.slots) > 1
 	if spare {
-		p.refusal = Refusal{time.Now(), len(p.slots), refusal}
+		p.refusal = Refusal{time.Now(), len(p.slots), refusal.Error()}
 	}
 	p.mu.Unlock()
 	if !spare {
@@ -179,7 +179,7 @@ func (p *Pool) dedicate(ctx context.Context, _ Class, key string) (l *Lease, reu
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.refusal = Refusal{time.Now(), max(1, len(p.slots)-1), refusal}
+	p.refusal = Refusal{time.Now(), max(1, len(p.slots)-1), refusal.Error()}
 	p.remove(l.slot)
 	return &Lease{Conn: l.Conn}, reused, nil
 }

@@ -107,7 +107,8 @@ type Refusal struct {
 	At time.Time
 	// Open is the number of connections that the pool had.
 	Open int
-	Err  error
+	// Message is that of the error.
+	Message string
 }
 
 // New returns a Pool. It does not connect.
@@ -313,7 +314,7 @@ func (p *Pool) connect(ctx context.Context, s *slot) (retry bool, err error) {
 		return false, nil
 	}
 	if retry = p.server.IsFull(err) && len(p.slots) > 1; retry {
-		p.refusal = Refusal{time.Now(), len(p.slots) - 1, err}
+		p.refusal = Refusal{time.Now(), len(p.slots) - 1, err.Error()}
 	}
 	p.remove(s)
 	return retry, err

@@ -170,7 +170,7 @@ func TestPoolFollowsTheLoad(t *testing.T) {
 	withPool(t, 6, func(f fixture) {
 		events, tasks, pauses, ops := f.client(Delivery, "events"), f.client(Delivery, "tasks"), f.client(Delivery, "ops"), f.client(Background, "ops")
 		var running sync.WaitGroup
-		const period = time.Hour
+		const period = 10 * time.Minute
 		running.Go(func() { f.work(events, period, 25*time.Millisecond, 2*time.Millisecond) })
 		running.Go(func() { f.work(tasks, period, 50*time.Millisecond, 2*time.Millisecond) })
 		for range 2 {
@@ -202,7 +202,7 @@ func TestFullServer(t *testing.T) {
 		for _, l := range f.take(c, 99) {
 			l.Release()
 		}
-		if r := c.Refusal(); r.Open != 4 || !errors.Is(r.Err, errFull) || c.Capacity() != 3 {
+		if r := c.Refusal(); r.Open != 4 || r.Message != errFull.Error() || c.Capacity() != 3 {
 			f.Errorf("refusal = %+v, capacity = %d", r, c.Capacity())
 		}
 		lock, work, renewals := f.take(f.client(Dedicated, ""), 1), f.take(c, 99), f.take(f.client(Renewal, ""), 99)

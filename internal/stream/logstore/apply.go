@@ -22,7 +22,7 @@ func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.App
 	return s.writeRecorded(ctx, "apply", record, func(t *tx) (_ []string, err error) {
 		var changed []int64
 		if p.Action == store.Restore || p.Action == store.Replay {
-			changed, err = s.revive(t.ctx, t, p, ids)
+			changed, err = s.revive(t.bind(ctx), t, p, ids)
 		} else {
 			changed, err = resolveFailed(t, p, ids)
 		}

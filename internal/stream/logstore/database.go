@@ -29,10 +29,10 @@ func (r *reader) row(ctx context.Context, dest []any, query string, args ...any)
 	return r.explain(r.within(ctx).Row(ctx, dest, query, args...))
 }
 
-// txKey is the key of the Tx in tx.ctx on MySQL.
+// txKey is the key of the Tx in a result of tx.bind.
 type txKey struct{}
 
-// within returns the transaction of ctx, if it has one, so that a caller needs only one connection.
+// within returns the transaction of ctx, if it has one.
 func (r *reader) within(ctx context.Context) Reader {
 	if in, ok := ctx.Value(txKey{}).(Tx); ok {
 		return txReader{in}
@@ -181,7 +181,7 @@ func (db *database) inTx(ctx context.Context, f func(*tx) error) func(Tx) error 
 	return func(in Tx) error {
 		t := &tx{ctx: ctx, in: in, dialect: db.dialect}
 		if t.dialect.kind == outrider.MySQL {
-			t.ctx = context.WithValue(ctx, txKey{}, in)
+			t.ctx = t.bind(ctx)
 			return f(t)
 		}
 		t.ctx = context.WithoutCancel(ctx) // SQLite completes a transaction that has begun
@@ -191,10 +191,19 @@ func (db *database) inTx(ctx context.Context, f func(*tx) error) func(Tx) error 
 
 // tx binds statements for a Tx.
 type tx struct {
-	ctx     context.Context // for every query while the transaction is open; see reader.within
+	ctx     context.Context
 	in      Tx
 	dialect *dialect
 	now     int64 // microseconds since 1970, by the database's clock
+}
+
+// bind returns the context for all queries while t is open, as t.ctx is. On MySQL they run inside t,
+// because a full pool has no second connection.
+func (t *tx) bind(ctx context.Context) context.Context {
+	if t.dialect.kind != outrider.MySQL {
+		return ctx
+	}
+	return context.WithValue(ctx, txKey{}, t.in)
 }
 
 // exec runs a statement and returns the number of rows that it matched.

@@ -156,11 +156,12 @@ func (s *Store) changeSegment(ctx context.Context, seg store.Segment, payloads b
 	}
 	return s.writeExclusive(ctx, func(t *tx) error {
 		// t excludes operators and new destinations, and no lease makes a finished event unfinished.
-		v, err := s.readView(t.ctx, "")
+		ctx := t.bind(ctx)
+		v, err := s.readView(ctx, "")
 		if err != nil {
 			return err
 		}
-		events, err := v.expiryEvents(t.ctx, ids)
+		events, err := v.expiryEvents(ctx, ids)
 		if err != nil {
 			return err
 		}
