@@ -204,8 +204,11 @@ func (p *Pool) grant(r *request, now time.Time) *slot {
 	}
 	s := p.idleWith(r.key)
 	if s == nil {
-		s = p.longestIdle()
-		needed := len(p.slots) < p.size.Resident || r.class == Delivery && p.underLoad(now) || s == nil && r.impatient
+		urgent := r.class == Delivery && p.underLoad(now)
+		if urgent || r.impatient || !p.mayReturnSoon(r) {
+			s = p.longestIdle()
+		}
+		needed := urgent || len(p.slots) < p.size.Resident || s == nil && r.impatient
 		if needed && len(p.slots) < p.maxOpen(now) {
 			s = &slot{}
 			p.slots = append(p.slots, s)
@@ -251,6 +254,14 @@ func (p *Pool) idleWith(key string) *slot {
 		}
 	}
 	return nil
+}
+
+// mayReturnSoon reports that r should wait for a connection with its settings, which is cheaper than
+// changing those of another one and changing them back. A delivery does not wait for background work.
+func (p *Pool) mayReturnSoon(r *request) bool {
+	return r.class != Renewal && slices.ContainsFunc(p.slots, func(s *slot) bool {
+		return s.key == r.key && (s.class != Background || r.class == Background)
+	})
 }
 
 func (p *Pool) longestIdle() (found *slot) {

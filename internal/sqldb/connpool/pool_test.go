@@ -20,7 +20,7 @@ var errFull = errors.New("too many connections")
 type fakeServer struct {
 	mu                        sync.Mutex
 	limit, open, most, logins int
-	restarts                  atomic.Int64
+	restarts, changes         atomic.Int64 // changes: of a connection's settings
 }
 
 func (*fakeServer) IsFull(err error) bool      { return errors.Is(err, errFull) }
@@ -48,6 +48,7 @@ type fakeConn struct {
 	Conn
 	server *fakeServer
 	run    int64
+	key    string
 	used   time.Time
 }
 
@@ -96,7 +97,13 @@ func withPool(t *testing.T, limit int, test func(fixture)) {
 }
 
 func (f fixture) client(class Class, key string) *Client {
-	c := f.pool.Client(class, Session{Key: key, Prepare: func(context.Context, Conn, Class) error { return nil }})
+	c := f.pool.Client(class, Session{Key: key, Prepare: func(_ context.Context, conn Conn, _ Class) error {
+		if c, _ := conn.(*fakeConn); c.key != key {
+			c.key = key
+			f.server.changes.Add(1)
+		}
+		return nil
+	}})
 	f.Cleanup(c.Close)
 	return c
 }
@@ -186,7 +193,11 @@ func TestPoolFollowsTheLoad(t *testing.T) {
 		if open != DefaultResident || most < 6 || most > 7 {
 			f.Errorf("%d connections under load, and %d afterwards", most, open)
 		}
+		changes := f.server.changes.Load()
 		running.Wait()
+		if changes = f.server.changes.Load() - changes; changes > int64(period/(10*time.Second)) {
+			f.Errorf("%d changes of settings without load", changes)
+		}
 		time.Sleep(period) // without any use
 		f.take(events, DefaultResident)
 		if _, _, later := f.server.counts(); later != logins {

@@ -32,10 +32,12 @@ func (p *Pool) sweep() {
 	p.mu.Lock()
 	var surplus, quiet []*slot
 	now := time.Now()
-	for i, s := range p.slots {
+	for i, s := range slices.Backward(p.slots) {
+		// The oldest connection with each key gets most of the work.
+		spare := s.uses == 0 || slices.ContainsFunc(p.slots[:i], func(older *slot) bool { return older.key == s.key })
 		switch {
 		case s.inUse:
-		case i >= p.size.Resident && s.uses < minUses && s.busy < minBusy:
+		case spare && s.uses < minUses && s.busy < minBusy && len(p.slots)-len(surplus) > p.size.Resident:
 			surplus = append(surplus, s)
 		case now.Sub(s.since) >= keepAlive:
 			quiet = append(quiet, s)
