@@ -37,7 +37,8 @@ var advice = map[string]string{
 	"53":    "the server has insufficient resources: check its log; no events are lost, and relays resume automatically",
 	"53100": "the server's disk is full: free some space; no events are lost, and relays resume automatically",
 	"53200": "the server is out of memory: add memory, or lower work_mem and the number of connections; no events are lost, and relays resume automatically",
-	"53300": "the server has too many connections: raise max_connections, or lower max_conns",
+	"53300": "raise the CONNECTION LIMIT of the role or database that the error names, or else max_connections; or lower max_conns; " +
+		"a command with --server needs no connection of its own",
 	"53400": "a server configuration limit was exceeded: raise the limit named in the error; no events are lost, and relays resume automatically",
 	"57P":   adviceReach,
 	"58":    "the server reported a disk or file system error: check the server log and the kernel log",

@@ -124,9 +124,9 @@ func (f fixture) take(c *Client, most int) (leases []*Lease) {
 	return leases
 }
 
-// work uses a connection for busy at each interval, until the period has passed.
+// work uses a connection for busy at each interval, for a period plus its waits.
 func (f fixture) work(c *Client, period, interval, busy time.Duration) {
-	for end := time.Now().Add(period); time.Now().Before(end); time.Sleep(interval) {
+	for range period / (interval + busy) {
 		l, err := c.Acquire(f.Context())
 		if err != nil {
 			f.Error(err)
@@ -134,6 +134,7 @@ func (f fixture) work(c *Client, period, interval, busy time.Duration) {
 		}
 		time.Sleep(busy)
 		l.Release()
+		time.Sleep(interval)
 	}
 }
 
@@ -186,7 +187,7 @@ func TestPoolFollowsTheLoad(t *testing.T) {
 			running.Go(func() { f.work(ops, period, time.Minute, 30*time.Millisecond) })
 		}
 		for range 20 {
-			running.Go(func() { f.work(events, 10*time.Second, 0, 5*time.Millisecond) })
+			running.Go(func() { f.work(events, 3*time.Second, 0, 5*time.Millisecond) })
 		}
 		time.Sleep(time.Minute)
 		open, most, logins := f.server.counts()

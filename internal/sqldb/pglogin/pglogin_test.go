@@ -34,8 +34,8 @@ func serveLogin(conn net.Conn, encryption *tls.Config) {
 		backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 		_ = backend.Flush()
 		_, _ = backend.Receive() // the query for the server's identity
-		backend.Send(&pgproto3.RowDescription{Fields: make([]pgproto3.FieldDescription, 2)})
-		backend.Send(&pgproto3.DataRow{Values: [][]byte{[]byte("mock"), []byte("off")}})
+		backend.Send(&pgproto3.RowDescription{Fields: make([]pgproto3.FieldDescription, 4)})
+		backend.Send(&pgproto3.DataRow{Values: [][]byte{[]byte("mock"), []byte("off"), []byte("relay"), []byte("outrider")}})
 		backend.Send(&pgproto3.CommandComplete{})
 		backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 		_ = backend.Flush()
