@@ -137,6 +137,7 @@ func (s *site) rescue() *relay {
 }
 
 func testTakeover(t *testing.T) {
+	t.Helper()
 	if testkit.Full() {
 		freezeAtEachStatement(t)
 		return
@@ -178,6 +179,7 @@ func freezeAtEachStatement(t *testing.T) {
 }
 
 func testStatusNamesTheSession(t *testing.T) {
+	t.Helper()
 	concurrently(t, selectPoints(t, "mariadb-rows-acquire", "postgres-tasks-group"), func(t *testing.T, p point) {
 		s := newSite(t, p.scenario)
 		at := p.reached

@@ -60,6 +60,7 @@ const (
 )
 
 func testOtherTypesStart(t *testing.T) {
+	t.Helper()
 	var listed, rotating []scenario
 	for _, e := range testkit.Form([]engine{mySQL}, []engine{postgres, mySQL, mariaDB}) {
 		listed, rotating = append(listed, scenario{source{e, tasks}, deliver}), append(rotating, scenario{source{e, tasks}, unlisted})
@@ -83,6 +84,7 @@ func testOtherTypesStart(t *testing.T) {
 }
 
 func testOtherTypesStartInGo(t *testing.T) {
+	t.Helper()
 	concurrently(t, testkit.Variants(t, scenario{source{postgres, tasks}, deliver}, scenario{source{mariaDB, tasks}, deliver}), func(t *testing.T, c scenario) {
 		s := newSite(t, c)
 		var log strings.Builder
@@ -135,6 +137,7 @@ func (s *site) startGoWorker(log io.Writer) (stop func()) {
 
 // MySQL's limit applies to any idle connection, and the one with the lock is idle between renewals.
 func testLockOutlastsTheLimit(t *testing.T) {
+	t.Helper()
 	concurrently(t, testkit.Variants(t, scenario{source{mySQL, rowLayout}, deliver}, scenario{source{mariaDB, stream}, deliver}), func(t *testing.T, c scenario) {
 		s := newSite(t, c)
 		s.LeaseTTL, s.Grace = time.Minute, time.Minute
@@ -149,6 +152,7 @@ func testLockOutlastsTheLimit(t *testing.T) {
 }
 
 func testPoolerKeepsNoSetting(t *testing.T) {
+	t.Helper()
 	s := newSite(t, scenario{source{postgres, adopted}, cleanup})
 	pooler := testdb.NewPgBouncer(t, s.dsn, "default_pool_size = 1")
 	application := postgres.open(t, testdb.WithParams(pooler.DSN, "default_query_exec_mode=simple_protocol"))
