@@ -96,9 +96,6 @@ type TaskBatch struct {
 	Size int
 	// Claimed is set by the store.
 	Claimed []*Task
-	// Contended is set by the store if Take has returned a wait only because another worker is claiming
-	// the same type. The caller can ask for other types meanwhile.
-	Contended bool
 }
 
 // Rate is how often tasks may begin, over all workers.

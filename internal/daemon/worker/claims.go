@@ -130,17 +130,14 @@ func (c *claims) takeInRotation(ctx context.Context, p store.TakeParams) (*store
 		c.types, c.listedAt = types, time.Now()
 	}
 	c.types = slices.DeleteFunc(c.types, func(name string) bool { return name != "" && slices.Contains(p.Except, name) })
-	var retry time.Duration
 	for free := cmp.Or(p.Batch, &store.TaskBatch{}).Size; len(c.types) > 0; {
 		i := max(0, slices.IndexFunc(c.types, func(name string) bool { return name > c.lastType }))
 		p.Type = c.types[i]
 		if p.Batch != nil { // each type gets a share of the free slots
-			p.Batch.Size, p.Batch.Contended = (free+len(c.types)-1)/len(c.types), false
+			p.Batch.Size = (free + len(c.types) - 1) / len(c.types)
 		}
 		t, wait, err := c.take(ctx, p)
-		if t == nil && p.Batch != nil && p.Batch.Contended {
-			retry = min(cmp.Or(retry, wait), wait)
-		} else if t == nil && wait > 0 { // rate-limited, so the type keeps its turn
+		if t == nil && wait > 0 { // rate-limited, so the type keeps its turn
 			return nil, wait, err
 		}
 		if c.lastType = p.Type; t != nil || err != nil {
@@ -148,5 +145,5 @@ func (c *claims) takeInRotation(ctx context.Context, p store.TakeParams) (*store
 		}
 		c.types = slices.Delete(c.types, i, i+1)
 	}
-	return nil, retry, nil
+	return nil, 0, nil
 }

@@ -49,14 +49,10 @@ func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, ti
 	if len(batch.Claimed) == 0 {
 		n := min(max(batch.Size, 1), maxBatch)
 		claimed, wait, err := c.claim(ctx, p, n)
-		contended := errors.Is(err, errContended)
-		if contended {
+		if errors.Is(err, errContended) {
 			wait, err = c.contention.delay(p.Type), nil
 		} else {
 			c.contention.end(p.Type)
-		}
-		if p.Batch != nil {
-			p.Batch.Contended = contended
 		}
 		if c.watcher.Claimed(0, len(claimed) == n); len(claimed) == 0 {
 			return nil, wait, err
