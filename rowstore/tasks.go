@@ -31,7 +31,12 @@ type Tasks struct {
 // openTable promotes the fields and methods of Table to Tasks, with the defaults filled in.
 type openTable struct{ Table }
 
-var _ store.Tasks = (*Tasks)(nil)
+var (
+	_ store.Tasks         = (*Tasks)(nil)
+	_ store.TaskDelayer   = (*Tasks)(nil)
+	_ store.TaskWarner    = (*Tasks)(nil)
+	_ store.PauseFollower = (*Tasks)(nil)
+)
 
 // Tasks returns the table's tasks for a destination. rest is the minimum delay before a failed task
 // is retried.

@@ -3,14 +3,19 @@ package store
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 )
 
-// Tasks hands out records one by one, each to one worker at a time: those first that were
-// never tried, then the one whose last try is longest ago. Nothing is in order by key. Its
-// methods may be called from any goroutine, and by any number of processes.
+// Tasks is a queue in which each task is claimed by one worker at a time. Its methods may be
+// called from any goroutine, and by any number of processes.
+//
+// It promises no order of starts. A table with priorities prefers the higher ones within a type,
+// and lets groups take turns, as types do if the caller names none. Otherwise a table prefers
+// tasks that have never been attempted, and then those that have been due longest, unless its
+// mapping has a claim order. docs/internals/tasks.md has the invariants.
 type Tasks interface {
 	// Take hands out the next task that is due. nil: there is none, or it is not its turn
 	// for so long. A try whose worker dies counts like any other.
@@ -55,6 +60,24 @@ type TaskCanceler interface {
 type TaskGrouper interface {
 	// StoresGroups reports whether tasks can have a group, now or after a migration.
 	StoresGroups() bool
+}
+
+// TaskDelayer is a Tasks that reports whether it stores Outcome.Due. Other Tasks are assumed to store it.
+type TaskDelayer interface {
+	// StoresDelays reports whether a task can wait for longer than the retry delay.
+	StoresDelays() bool
+}
+
+// TaskWarner is a Tasks that detects conditions which need an operator.
+type TaskWarner interface {
+	// Warnings describes the current ones. Workers call it every minute, and log the changes.
+	Warnings(ctx context.Context) ([]string, error)
+}
+
+// PauseFollower is a Tasks that knows whether an operator has paused its workers.
+type PauseFollower interface {
+	// FollowPause calls apply with the current state, until stop is called or ctx ends.
+	FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func())
 }
 
 // ErrCompleted says that a task's own transaction has ended it.

@@ -35,7 +35,7 @@ func (b Backoff) validate(tasks store.Tasks) error {
 	if b.Base <= 0 || b.Cap < b.Base {
 		return fmt.Errorf("task: Config.Backoff has Base %v and Cap %v; Base must be positive, and Cap at least Base", b.Base, b.Cap)
 	}
-	if table, ok := tasks.(interface{ StoresDelays() bool }); ok && !table.StoresDelays() {
+	if table, ok := tasks.(store.TaskDelayer); ok && !table.StoresDelays() {
 		return outrider.WithHint(errors.New("task: Config.Backoff needs NextAttempt or Workers in the table's mapping"),
 			"map NextAttempt, or set Workers to store the delay by advancing ClaimedAt")
 	}

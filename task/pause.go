@@ -2,15 +2,9 @@ package task
 
 import (
 	"context"
-	"log/slog"
 
 	"github.com/outrider-dev/outrider/internal/pauses"
 )
-
-// pauseFollower is a store.Tasks that knows whether an operator has paused its workers.
-type pauseFollower interface {
-	FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func())
-}
 
 // withSettings lets operators see which types the worker runs.
 func (w *Worker) withSettings(ctx context.Context) context.Context {

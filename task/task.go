@@ -227,7 +227,7 @@ func (w *Worker) Wake() {
 // If Config.Tasks comes from package rowstore, it starts no task while an operator has paused the
 // table's destination; see rowstore.Tasks.FollowPause.
 func (w *Worker) Run(ctx context.Context) {
-	if from, ok := w.cfg.Tasks.(pauseFollower); ok {
+	if from, ok := w.cfg.Tasks.(store.PauseFollower); ok {
 		stop := from.FollowPause(w.withSettings(ctx), w.cfg.Logger, w.setPaused)
 		defer stop()
 	}
@@ -236,7 +236,7 @@ func (w *Worker) Run(ctx context.Context) {
 		go func() { defer close(cleaned); w.clean(ctx) }()
 		defer func() { <-cleaned }()
 	}
-	if from, ok := w.cfg.Tasks.(warner); ok {
+	if from, ok := w.cfg.Tasks.(store.TaskWarner); ok {
 		logged := make(chan struct{})
 		go func() { defer close(logged); w.logWarnings(ctx, from) }()
 		defer func() { <-logged }()

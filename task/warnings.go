@@ -4,18 +4,15 @@ import (
 	"context"
 	"slices"
 	"time"
-)
 
-// warner is a store.Tasks that reports conditions which need an operator.
-type warner interface {
-	Warnings(ctx context.Context) ([]string, error)
-}
+	"github.com/outrider-dev/outrider/store"
+)
 
 // warnEvery is how often a worker asks the store for warnings.
 const warnEvery = time.Minute
 
 // logWarnings logs the store's warnings when they appear or change, until ctx ends.
-func (w *Worker) logWarnings(ctx context.Context, from warner) {
+func (w *Worker) logWarnings(ctx context.Context, from store.TaskWarner) {
 	var logged []string
 	for running := true; running; running = pause(ctx, warnEvery) {
 		asking, cancel := context.WithTimeout(ctx, storeTimeout)
