@@ -8,44 +8,35 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
 var errNoReason = errors.New("unspecified error")
 
-// failure is an error that says more than that a try has failed.
-type failure struct {
-	err   error
-	class sink.Class    // empty: it has not failed
-	final bool          // no other try will do better
-	free  bool          // it was not the task's fault
-	after time.Duration // when to try again, at the earliest
-}
-
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
-
 // Reject makes an error final: the task is given up at once, until a person has looked.
-func Reject(err error) error { return &failure{err: err, class: sink.ClassRefused, final: true} }
+func Reject(err error) error {
+	return &taskfail.Failure{Err: err, Class: sink.ClassRefused, Final: true}
+}
 
 // RetryAfter is an error that costs an attempt like any other. after is when to try again at
 // the earliest, for tables that can keep it.
 func RetryAfter(err error, after time.Duration) error {
-	return &failure{err: err, class: sink.ClassOther, after: after}
+	return &taskfail.Failure{Err: err, Class: sink.ClassOther, After: after}
 }
 
 // Postpone makes an error one that is not the task's fault, as when the other side is not
 // there: it costs no attempt, up to Config.MaxPostponements. after is as in RetryAfter.
 func Postpone(err error, after time.Duration) error {
-	return &failure{err: err, class: sink.ClassUnreachable, free: true, after: after}
+	return &taskfail.Failure{Err: err, Class: sink.ClassUnreachable, Free: true, After: after}
 }
 
 // Throttle reports that a rate limit, such as HTTP status 429, has refused the task. Like Postpone, it
 // uses no attempt. If the task has a group, no worker starts a task of that type and group until after
 // has passed, for at most one hour. Otherwise the type is held once three tasks in a row are throttled.
 func Throttle(err error, after time.Duration) error {
-	return &failure{err: err, class: sink.ClassThrottled, free: true, after: after}
+	return &taskfail.Failure{Err: err, Class: sink.ClassThrottled, Free: true, After: after}
 }
 
 // minSnooze keeps a task that always snoozes from occupying the worker and the database.
@@ -55,7 +46,7 @@ const minSnooze = 100 * time.Millisecond
 // tables that can keep it. It costs no attempt. The delay is at least 100 ms.
 func Snooze(after time.Duration) error {
 	after = max(after, minSnooze)
-	return &failure{err: fmt.Errorf(cause.Snoozed+"%v", after), free: true, after: after}
+	return &taskfail.Failure{Err: fmt.Errorf(cause.Snoozed+"%v", after), Free: true, After: after}
 }
 
 // Send is a Handler that sends tasks to a sink; to is the place there.
@@ -85,24 +76,24 @@ func ErrorOf(r sink.Result) error {
 		err = errNoReason
 	}
 	free := r.Status == sink.NotSent || r.Class == sink.ClassThrottled
-	return &failure{err: err, class: cmp.Or(r.Class, sink.ClassOther), final: r.Status == sink.Reject, free: free, after: r.RetryAfter}
+	return &taskfail.Failure{Err: err, Class: cmp.Or(r.Class, sink.ClassOther), Final: r.Status == sink.Reject, Free: free, After: r.RetryAfter}
 }
 
 // ResultOf is what an error of a Handler means where events are handled, as package tasksink
 // does it.
 func ResultOf(err error) sink.Result {
-	var why *failure
+	var why *taskfail.Failure
 	switch {
 	case err == nil:
 		return sink.Result{Status: sink.Delivered}
 	case !errors.As(err, &why):
 		return sink.Result{Status: sink.Retry, Class: sink.ClassOther, RetryAfter: soon, Err: err}
-	case why.final:
-		return sink.Result{Status: sink.Reject, Class: why.class, Err: err}
-	case why.free && why.class != "":
-		return sink.Result{Status: sink.NotSent, Class: why.class, RetryAfter: why.after, Err: err}
+	case why.Final:
+		return sink.Result{Status: sink.Reject, Class: why.Class, Err: err}
+	case why.Free && why.Class != "":
+		return sink.Result{Status: sink.NotSent, Class: why.Class, RetryAfter: why.After, Err: err}
 	}
-	return sink.Result{Status: sink.Retry, Class: cmp.Or(why.class, sink.ClassOther), RetryAfter: max(soon, why.after), Err: err}
+	return sink.Result{Status: sink.Retry, Class: cmp.Or(why.Class, sink.ClassOther), RetryAfter: max(soon, why.After), Err: err}
 }
 
 // soon is no wish but that the event is not tried again at once, several times, as messages to a

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -179,19 +180,19 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}
 	}
 	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(sink.ClassOther), Message: err.Error()}
-	var why *failure
+	var why *taskfail.Failure
 	if errors.As(err, &why) {
-		o.Class, o.Due = string(why.class), why.after
-		if why.class == sink.ClassThrottled && h.Group != "" {
-			o.GroupHold = min(max(why.after, minGroupHold), maxGroupHold)
+		o.Class, o.Due = string(why.Class), why.After
+		if why.Class == sink.ClassThrottled && h.Group != "" {
+			o.GroupHold = min(max(why.After, minGroupHold), maxGroupHold)
 		}
 	}
 	switch {
 	case h.canceled.Load():
 		o.State = store.Discarded
-	case errors.Is(err, errStopped), why != nil && why.free && !w.usesAttempt(h.Task, why):
+	case errors.Is(err, errStopped), why != nil && why.Free && !w.usesAttempt(h.Task, why):
 		o.Attempts--
-	case why != nil && why.final, h.Attempts >= j.MaxAttempts:
+	case why != nil && why.Final, h.Attempts >= j.MaxAttempts:
 		o.State = store.Failed
 	default:
 		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))
@@ -201,16 +202,16 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 
 // usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
 // Repeated throttling also holds back the task's type.
-func (w *Worker) usesAttempt(t *store.Task, f *failure) bool {
-	if f.class == "" { // Snooze
+func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
+	if f.Class == "" { // Snooze
 		return false
 	}
-	if f.class == sink.ClassThrottled && t.Group != "" { // the store holds the group
+	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group
 		return w.throttledGroups.Refused(refusal.Refusal{Row: t.Row, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
 	}
 	return w.refusals.Refused(refusal.Refusal{
-		Row: t.Row, Group: t.Type, Result: sink.Result{Class: f.class, RetryAfter: f.after, Err: f},
-		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.class == sink.ClassThrottled,
+		Row: t.Row, Group: t.Type, Result: sink.Result{Class: f.Class, RetryAfter: f.After, Err: f},
+		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.Class == sink.ClassThrottled,
 	}).Counts
 }
 

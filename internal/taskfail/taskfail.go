@@ -1,0 +1,21 @@
+// Package taskfail has the error with which a handler tells its worker how to treat a task. Package
+// task creates it for Go handlers, and the daemon for the responses of an endpoint.
+package taskfail
+
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// Failure is the error of an attempt, with its consequences.
+type Failure struct {
+	Err   error
+	Class sink.Class    // empty: the attempt has not failed
+	Final bool          // the task is not retried
+	Free  bool          // the task is not the cause, so this normally uses no attempt
+	After time.Duration // the shortest delay before the next attempt
+}
+
+func (f *Failure) Error() string { return f.Err.Error() }
+func (f *Failure) Unwrap() error { return f.Err }
