@@ -39,13 +39,10 @@ func Throttle(err error, after time.Duration) error {
 	return &taskfail.Failure{Err: err, Class: sink.ClassThrottled, Free: true, After: after}
 }
 
-// minSnooze keeps a task that always snoozes from occupying the worker and the database.
-const minSnooze = 100 * time.Millisecond
-
 // Snooze is no error: it is too early for the task, which is to come again after a while, for
 // tables that can keep it. It costs no attempt. The delay is at least 100 ms.
 func Snooze(after time.Duration) error {
-	after = max(after, minSnooze)
+	after = max(after, taskfail.MinDelay)
 	return &taskfail.Failure{Err: fmt.Errorf(cause.Snoozed+"%v", after), Free: true, After: after}
 }
 

@@ -191,7 +191,9 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 	case h.canceled.Load():
 		o.State = store.Discarded
 	case errors.Is(err, errStopped), why != nil && why.Free && !w.usesAttempt(h.Task, why):
-		o.Attempts--
+		if o.Attempts--; why != nil && why.Deferred {
+			o.Class, o.Message = taskfail.ClassDeferred, why.Error()
+		}
 	case why != nil && why.Final, h.Attempts >= j.MaxAttempts:
 		o.State = store.Failed
 	default:
@@ -203,7 +205,7 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 // usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
 // Repeated throttling also holds back the task's type.
 func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
-	if f.Class == "" { // Snooze
+	if f.Class == "" { // Snooze, or a deferral
 		return false
 	}
 	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group

@@ -8,6 +8,12 @@ import (
 	"github.com/outrider-dev/outrider/sink"
 )
 
+// ClassDeferred is the value of rowstore.ClassDeferred.
+const ClassDeferred = "deferred"
+
+// MinDelay keeps a task that is always deferred from occupying the worker and the database.
+const MinDelay = 100 * time.Millisecond
+
 // Failure is the error of an attempt, with its consequences.
 type Failure struct {
 	Err   error
@@ -15,6 +21,10 @@ type Failure struct {
 	Final bool          // the task is not retried
 	Free  bool          // the task is not the cause, so this normally uses no attempt
 	After time.Duration // the shortest delay before the next attempt
+
+	// Deferred records Err under ClassDeferred if no attempt is used, so that the task counts as
+	// waiting instead of scheduled, and After can be shorter than the retry delay.
+	Deferred bool
 }
 
 func (f *Failure) Error() string { return f.Err.Error() }

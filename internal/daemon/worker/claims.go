@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,10 +26,8 @@ type claims struct {
 	*rowstore.Tasks
 	breaker *breaker
 	// rateName separates this worker's shared rate from those of the table's other workers.
-	rateName string
-	poll     time.Duration
-	// inProcess is set for Go handlers, whose task.Snooze schedules a task.
-	inProcess bool
+	rateName  string
+	poll      time.Duration
 	schedules *declarations
 
 	paused  atomic.Bool
@@ -94,18 +91,8 @@ func (c *claims) FollowPause(context.Context, *slog.Logger, func(bool)) (stop fu
 	return func() {}
 }
 
-// End implements store.Tasks. It records why a task was deferred, so that the task counts as
-// waiting instead of scheduled.
+// End implements store.Tasks. It shares the breaker's hold of a throttled type with other workers.
 func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error {
-	if o.State == store.Waiting && o.Class == "" && !c.inProcess {
-		o.Class = rowstore.ClassDeferred
-		if _, cause, ok := strings.Cut(o.Message, ": "); ok { // see deferral
-			o.Message = cause
-		}
-	}
-	if o.State == store.Waiting && o.GroupHold > 0 && o.Attempts < t.Attempts && !c.inProcess {
-		o.Class = rowstore.ClassDeferred
-	}
 	if o.State == store.Waiting && c.SharesHolds() {
 		o.Hold = max(o.Hold, c.breaker.types.Share(t.Type))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -35,7 +36,7 @@ type worker struct {
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, poll: e.Poll, inProcess: e.Handlers != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, poll: e.Poll, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -91,7 +92,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	case errors.Is(r.Err, httpsink.ErrTaskRunning):
 		return deferral(r, w.RetryDelay)
 	case r.Class == sink.ClassThrottled && t.Group != "":
-		return task.Throttle(r.Err, cmp.Or(r.RetryAfter, w.RetryDelay))
+		return &taskfail.Failure{Err: r.Err, Class: r.Class, Free: true, Deferred: true, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
 		return w.refused(ctx, t, r)
 	case r.Status == sink.Unknown:
@@ -148,6 +149,6 @@ func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) erro
 }
 
 // deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.
-func deferral(r sink.Result, delay time.Duration) error {
-	return fmt.Errorf("%w: %s", task.Snooze(cmp.Or(r.RetryAfter, delay)), r.Err.Error())
+func deferral(r sink.Result, delay time.Duration) *taskfail.Failure {
+	return &taskfail.Failure{Err: r.Err, Free: true, Deferred: true, After: max(cmp.Or(r.RetryAfter, delay), taskfail.MinDelay)}
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // ClassDeferred is the value of rowstore.ClassDeferred.
-const ClassDeferred = "deferred"
+const ClassDeferred = taskfail.ClassDeferred
 
 // Change builds the SET clause of an update of event rows. Each method returns the Change, and
 // adds nothing for a column that is not mapped.
