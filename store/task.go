@@ -117,6 +117,9 @@ type TaskBatcher interface {
 type TaskBatch struct {
 	// Size is the number of tasks that the caller can start now.
 	Size int
+	// Singly, if set, reports whether only one task of a type may be claimed, because its handler
+	// has an outage. The empty name stands for any type.
+	Singly func(taskType string) bool
 	// Claimed is set by the store.
 	Claimed []*Task
 }

@@ -184,7 +184,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			wait = min(wait, d)
 			continue
 		}
-		s.batch.Size, s.batchKind = s.batchSize(i), k
+		s.batch.Size, s.batch.Singly, s.batchKind = s.batchSize(i), s.refusals.Paced, k
 		t, later, err := s.take(ctx, k, held)
 		s.logAvailability(ctx, k, err)
 		switch {
@@ -220,7 +220,7 @@ func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Dura
 // slots to each kind of the same priority whose turn follows.
 func (s *scheduler) batchSize(i int) int {
 	k, sharing := s.kinds[i], 1
-	if !s.batching || s.cfg.Rate > 0 || s.refusals.Paced(k.name) {
+	if !s.batching || s.cfg.Rate > 0 {
 		return 1
 	}
 	for i+sharing < len(s.kinds) && s.kinds[i+sharing].Priority == k.Priority {

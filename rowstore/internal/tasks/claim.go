@@ -22,6 +22,7 @@ type claimer struct {
 	o          *state.Outbox
 	finder     *finder
 	fair       *fairFinder
+	types      *typeTurns
 	attempts   attemptLog
 	rate       sharedRate
 	isolation  *isolation
@@ -157,7 +158,9 @@ func (c *claimer) allowedTypes(t *state.Tx, p store.TakeParams) (allowed filter,
 		held, err = c.o.Holds.Read(t)
 	}
 	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(held))
-	allowed, ok = typeFilter(c.o.Spec, p)
+	if allowed, ok = typeFilter(c.o.Spec, p); p.Batch != nil {
+		allowed.singly = p.Batch.Singly
+	}
 	return allowed, ok && (p.Type == "" || held[p.Type] == 0), err
 }
 
@@ -195,12 +198,27 @@ func (c *claimer) find(t *state.Tx, allowed filter, n int) (found selection, err
 	return c.search(t, allowed, n)
 }
 
-func (c *claimer) search(t *state.Tx, allowed filter, n int) (found selection, err error) {
-	if c.o.Steering.Detected() {
-		return c.fair.next(t, allowed, n)
+func (c *claimer) search(t *state.Tx, allowed filter, n int) (selection, error) {
+	o := c.o
+	ordered := func(allowed filter, n int) (found selection, err error) {
+		found.keys, found.expired, err = c.finder.next(t, allowed, n)
+		return found, err
 	}
-	found.keys, found.expired, err = c.finder.next(t, allowed, n)
-	return found, err
+	takesTurns := o.NativeTasks && allowed.onlyType == ""
+	if !takesTurns {
+		n = allowed.limit(allowed.onlyType, n)
+	}
+	switch {
+	case o.Steering.Detected():
+		return c.fair.next(t, allowed, n)
+	case !takesTurns:
+		return ordered(allowed, n)
+	}
+	where, args := allowed.where(o.Mapping)
+	if expired, err := c.finder.lockExpired(t, where, args); err != nil || len(expired.keys) > 0 {
+		return selection{keys: expired.keys, expired: true}, err
+	}
+	return c.types.lock(t, o.ByStatus+` where `+o.Where.Pending, allowed, n, ordered)
 }
 
 // endExpired records that the attempt of an expired claim has failed. It discards the task if its cancellation was

@@ -1,12 +1,8 @@
 package tasks
 
 import (
-	"cmp"
-	"errors"
 	"math"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -26,8 +22,8 @@ type fairFinder struct {
 	index  readyIndex
 	finder *finder
 	slots  groupSlots
+	types  *typeTurns
 
-	lastType  atomic.Pointer[string]       // the type whose turn it was, if the worker runs all types
 	lastGroup sharedMap[lane, string]      // the group whose turn it was
 	grouped   sharedMap[string, bool]      // whether the last search of a type met a group
 	recovered sharedMap[string, time.Time] // when a type last had no expired claim
@@ -50,8 +46,8 @@ type lane struct {
 	priority int
 }
 
-func newFairFinder(o *state.Outbox, finder *finder) *fairFinder {
-	return &fairFinder{index: newReadyIndex(o), finder: finder, slots: groupSlots{o}}
+func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinder {
+	return &fairFinder{index: newReadyIndex(o), finder: finder, slots: groupSlots{o}, types: types}
 }
 
 // next is like finder.next.
@@ -88,29 +84,16 @@ func (f *fairFinder) lockExpired(t *state.Tx, allowed filter) ([]mapping.SortKey
 
 // lockReady locks up to n tasks of one type. If the filter allows several, they take turns.
 func (f *fairFinder) lockReady(t *state.Tx, allowed filter, n int) ([]mapping.SortKey, error) {
+	search := func(allowed filter, n int) (s selection, err error) {
+		s.keys, err = f.lockOfType(f.index.of(t, allowed.onlyType, allowed.isolated), allowed, n)
+		return s, err
+	}
 	if allowed.onlyType != "" {
-		return f.lockOfType(f.index.of(t, allowed.onlyType, allowed.isolated), allowed, n)
+		s, err := search(allowed, n)
+		return s.keys, err
 	}
-	var contended error
-	for after, seen := f.lastType.Load(), map[string]bool{}; ; {
-		name, ok, err := f.index.typeAfter(t, after)
-		if err != nil || ok && seen[name] || !ok && after == nil {
-			return nil, cmp.Or(err, contended)
-		}
-		if !ok {
-			after = nil
-			continue
-		}
-		if seen[name], after = true, &name; slices.Contains(allowed.exceptTypes, name) {
-			continue
-		}
-		f.lastType.Store(after)
-		if keys, err := f.lockOfType(f.index.of(t, name, allowed.isolated), allowed, n); errors.Is(err, errContended) {
-			contended = err
-		} else if err != nil || len(keys) > 0 {
-			return keys, err
-		}
-	}
+	s, err := f.types.lock(t, f.index.ready, allowed, n, search)
+	return s.keys, err
 }
 
 // lockOfType needs one query unless the first tasks have groups.

@@ -16,6 +16,22 @@ type filter struct {
 	exceptTypes []string // ignored if onlyType is set
 	isolated    []mapping.SortKey
 	groupLimit  int // see store.TakeParams; where ignores it
+
+	singly func(taskType string) bool // see store.TaskBatch; it can be nil
+}
+
+// only returns the filter for one of the allowed types.
+func (f filter) only(taskType string) filter {
+	f.onlyType = taskType
+	return f
+}
+
+// limit returns how many of n tasks of a type one claim may take.
+func (f filter) limit(taskType string, n int) int {
+	if f.singly != nil && f.singly(taskType) {
+		return 1
+	}
+	return n
 }
 
 // constantType returns the type of all tasks, if no column is mapped for it.

@@ -76,12 +76,12 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 		return nil, fmt.Errorf("rowstore: tasks: %w", err)
 	}
 	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping, o.Steering}, contentGuard{o.Mapping}
-	finder, attempts := newFinder(o.Mapping, retryDelay), newAttemptLog(o)
+	finder, types, attempts := newFinder(o.Mapping, retryDelay), &typeTurns{}, newAttemptLog(o)
 	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, attempts: attempts, reuse: reuse,
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
 	outcomes.batches.run = func(ctx context.Context, all []*settlement) { outcomes.settle(ctx, all, false) }
 	return &Queue{
-		claimer: &claimer{o, finder, newFairFinder(o, finder), attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
+		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
 			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
 		renewer:       newRenewer(o),
 		recorder:      outcomes,

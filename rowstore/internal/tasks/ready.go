@@ -60,16 +60,6 @@ func (x readyIndex) promote(t *state.Tx, isolated []mapping.SortKey) (more bool,
 	return len(keys) == maxBatch, err
 }
 
-// typeAfter returns the first type with a ready task that follows a name, or the first of all if after is nil.
-func (x readyIndex) typeAfter(t *state.Tx, after *string) (name string, ok bool, err error) {
-	where, args := ``, []any{}
-	if after != nil {
-		where, args = ` and task_type > ?`, []any{*after}
-	}
-	ok, err = found(t.Row([]any{&name}, `select task_type from `+x.ready+where+` order by task_type limit 1`, args...))
-	return name, ok, err
-}
-
 func found(err error) (bool, error) {
 	if errors.Is(err, sql.ErrNoRows) {
 		return false, nil
