@@ -118,9 +118,9 @@ func (w *Worker) work(ctx context.Context, j *job) {
 		o = store.Outcome{State: store.Published, Attempts: t.Attempts, Message: h.result}
 	}
 	if o.State == store.Published || o.State == store.Failed {
-		w.refusals.Responded(refusal.Response{Row: t.Row, Group: t.Type, Began: began, Success: o.State == store.Published})
+		w.refusals.Responded(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: o.State == store.Published})
 		if t.Group != "" {
-			w.throttledGroups.Responded(refusal.Response{Row: t.Row, Group: groupOf(t), Began: began, Success: o.State == store.Published})
+			w.throttledGroups.Responded(refusal.Response{Row: t.ID, Group: groupOf(t), Began: began, Success: o.State == store.Published})
 		}
 	}
 	w.tell(t, o)
@@ -209,10 +209,10 @@ func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
 		return false
 	}
 	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group
-		return w.throttledGroups.Refused(refusal.Refusal{Row: t.Row, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
+		return w.throttledGroups.Refused(refusal.Refusal{Row: t.ID, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
 	}
 	return w.refusals.Refused(refusal.Refusal{
-		Row: t.Row, Group: t.Type, Result: sink.Result{Class: f.Class, RetryAfter: f.After, Err: f},
+		Row: t.ID, Group: t.Type, Result: sink.Result{Class: f.Class, RetryAfter: f.After, Err: f},
 		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.Class == sink.ClassThrottled,
 	}).Counts
 }

@@ -98,7 +98,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	case r.Status == sink.Unknown:
 		return task.ErrorOf(r)
 	}
-	if types.Responded(refusal.Response{Row: t.Row, Group: t.Type, Began: began, Success: r.Status == sink.Delivered}) {
+	if types.Responded(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: r.Status == sink.Delivered}) {
 		w.log.Info("the endpoint accepts tasks again", "type", t.Type)
 	}
 	if r.Status == sink.Delivered {
@@ -132,7 +132,7 @@ func (w *worker) refusesType(ctx context.Context, t *store.Task) bool {
 // refused defers a task, unless the endpoint keeps refusing it while it completes others.
 func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) error {
 	certain := r.Status == sink.NotSent && w.refusesType(ctx, t)
-	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.Row, Group: t.Type, Result: r,
+	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.ID, Group: t.Type, Result: r,
 		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain})
 	if v.Began {
 		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))

@@ -23,6 +23,7 @@ type claimer struct {
 	finder     *finder
 	fair       *fairFinder
 	types      *typeTurns
+	recovery   recovery
 	attempts   attemptLog
 	rate       sharedRate
 	isolation  *isolation
@@ -37,8 +38,9 @@ type claimer struct {
 // selection is the tasks that a search has locked.
 type selection struct {
 	keys    []mapping.SortKey
-	expired bool // keys is one task whose claim has expired
-	again   bool // another search can find more at once
+	expired bool        // keys is one task whose claim has expired
+	stored  storedClaim // that claim, once findSelected has read it
+	again   bool        // another search can find more at once
 }
 
 // Take implements store.Tasks. Under a rate, tasks start at different times, so it claims one.
@@ -133,7 +135,7 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 		claims, err = c.stillAllowed(t, claims, allowed)
 	}
 	if err == nil && found.expired && len(claims) > 0 {
-		claims, err = c.endExpired(t, claims[0])
+		err = c.recovery.resume(t, claims[0], found.stored)
 	}
 	if err == nil && len(claims) > 0 {
 		err = c.mark(t, claims, found.expired, p.MaxAttempts)
@@ -164,19 +166,15 @@ func (c *claimer) allowedTypes(t *state.Tx, p store.TakeParams) (allowed filter,
 	return allowed, ok && (p.Type == "" || held[p.Type] == 0), err
 }
 
-// findSelected is find, except that it releases an expired claim instead of returning it if the task
-// has expired or does not match. The task can then match as a pending one.
+// findSelected is find, except that it ends an expired claim instead of returning it if the attempt
+// must not be repeated. The row can then match as a pending one.
 func (c *claimer) findSelected(t *state.Tx, allowed filter, n int) (found selection, err error) {
-	o := c.o
 	for {
-		if found, err = c.find(t, allowed, n); err != nil || !found.expired || o.Where.Selected() == `` {
+		if found, err = c.find(t, allowed, n); err != nil || !found.expired {
 			return found, err
 		}
-		change, before := o.Rows.Change().Status(store.Pending), t.Affected
-		if !o.CountsClaims() {
-			change.Set(o.Attempts, state.Increment(o.Mapping, o.Attempts, o.Quote(o.Attempts)))
-		}
-		switch err := o.Rows.Update(t, found.keys, change, mapping.Unless(o.Where.Selected())); {
+		before := t.Affected
+		switch found.stored, err = c.recovery.endObsolete(t, found.keys[0]); {
 		case len(t.Rejected.Rows) > 0:
 			return selection{}, state.ErrRestart
 		case err != nil, t.Affected == before:
@@ -219,26 +217,6 @@ func (c *claimer) search(t *state.Tx, allowed filter, n int) (selection, error) 
 		return selection{keys: expired.keys, expired: true}, err
 	}
 	return c.types.lock(t, o.ByStatus+` where `+o.Where.Pending, allowed, n, ordered)
-}
-
-// endExpired records that the attempt of an expired claim has failed. It discards the task if its cancellation was
-// requested, and otherwise returns it.
-func (c *claimer) endExpired(t *state.Tx, expired *claim) ([]*claim, error) {
-	o, change, claims := c.o, c.o.Rows.Change(), []*claim{expired}
-	if !o.Steering.Detected() {
-		return claims, nil
-	}
-	stored, err := c.owners.read(t, claims, ``)
-	if err == nil {
-		err = c.attempts.addCrash(t, expired, change)
-	}
-	if stored[o.Keys.IDKey(expired.row.Key)].canceled {
-		change, claims = change.Finish(store.Discarded), nil
-	}
-	if err != nil || change.Empty() {
-		return claims, err
-	}
-	return claims, o.Rows.Update(t, expired.keys(), change, `1 = 1`)
 }
 
 // read reads tasks in the order of keys, and applies their overrides. It rejects those that are unreadable.

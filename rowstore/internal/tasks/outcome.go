@@ -51,7 +51,7 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	unchanged, args := r.contents.unchanged(c)
 	err = r.finish(t, r.qualified, c.keys(), result, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
 	if err == nil && t.Affected == 0 && r.o.NativeTasks {
-		err = r.qualified.Update(t, c.keys(), r.releaseReplacement(), r.owners.owned(), fmt.Sprint(c.fence, replacedMark))
+		err = r.qualified.Update(t, c.keys(), releaseReplacement(r.o), r.owners.owned(), fmt.Sprint(c.fence, replacedMark))
 		c.replaced.Store(t.Affected > 0)
 	}
 	if err == nil && t.Affected == 0 {
@@ -95,7 +95,7 @@ func (r *recorder) writeOther(t *state.Tx, s *settlement) error {
 	}
 	o, outcome := r.o, s.outcome
 	if s.stored.replaced {
-		return o.Rows.Update(t, s.keys(), r.releaseReplacement(), o.Where.Claimed)
+		return o.Rows.Update(t, s.keys(), releaseReplacement(o), o.Where.Claimed)
 	}
 	change := r.unfinished(outcome)
 	if s.stored.canceled || outcome.State == store.Discarded {
@@ -127,8 +127,7 @@ func (r *recorder) writeHolds(t *state.Tx, s *settlement) (err error) {
 }
 
 // releaseReplacement ends the claim of a row that already holds the next run, whatever the outcome of this one.
-func (r *recorder) releaseReplacement() *state.Change {
-	o := r.o
+func releaseReplacement(o *state.Outbox) *state.Change {
 	if !o.Steering.Detected() {
 		return o.Rows.Change().Release()
 	}

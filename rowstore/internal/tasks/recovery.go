@@ -1,0 +1,52 @@
+package tasks
+
+import (
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// recovery decides what follows a claim that has expired. Its methods need the row's lock.
+type recovery struct {
+	o        *state.Outbox
+	owners   ownership
+	attempts attemptLog
+}
+
+// endObsolete ends the claim, as its worker would have, if the task was replaced or canceled, or if
+// the mapping no longer selects it. Otherwise it writes nothing.
+func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey) (stored storedClaim, err error) {
+	o, expired := r.o, &claim{}
+	if expired.row.Key = key; o.NativeTasks {
+		all, err := r.owners.read(t, []*claim{expired}, ``)
+		if stored = all[o.Keys.IDKey(key)]; err != nil {
+			return stored, err
+		}
+	}
+	change, where := o.Rows.Change(), o.Where.Claimed
+	switch {
+	case stored.replaced:
+		change = releaseReplacement(o)
+	case stored.canceled:
+		err = r.attempts.addCrash(t, expired, change.Finish(store.Discarded))
+	case o.Where.Selected() == ``:
+		return stored, nil
+	default:
+		if change, where = change.Status(store.Pending), mapping.Unless(o.Where.Selected()); !o.CountsClaims() {
+			change.Set(o.Attempts, state.Increment(o.Mapping, o.Attempts, o.Quote(o.Attempts)))
+		}
+	}
+	if err != nil {
+		return stored, err
+	}
+	return stored, o.Rows.Update(t, expired.keys(), change, where)
+}
+
+// resume records the crash of the previous attempt, before a task is claimed again.
+func (r recovery) resume(t *state.Tx, c *claim, stored storedClaim) error {
+	change := r.o.Rows.Change()
+	if err := r.attempts.addCrash(t, c, change); err != nil || change.Empty() {
+		return err
+	}
+	return r.o.Rows.Update(t, c.keys(), change, `1 = 1`)
+}
