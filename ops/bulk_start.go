@@ -130,6 +130,8 @@ func (o *Operations) checkEligible(ctx context.Context, verb Verb, items []opsdb
 	for _, i := range items {
 		if e, found := entries[i.Row]; !found {
 			return staleToken(i, "was deleted")
+		} else if isReplaced(i, e) {
+			return staleToken(i, "was replaced")
 		} else if !verb.accepts(e) {
 			return staleToken(i, "became "+displayState(e))
 		}

@@ -47,7 +47,7 @@ func (c directChange) requestCancel(ctx context.Context, policy OperationPolicy,
 	if applier == nil {
 		return 0, nil
 	}
-	p := store.ApplyParams{Action: store.RequestCancel, Destination: e.Destination, Rows: []string{e.Row}}
+	p := store.ApplyParams{Action: store.RequestCancel, Destination: e.Destination, Rows: []string{e.Row}, Holds: holdsEntries([]store.Entry{e})}
 	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		if !audited || len(changed) == 0 {
 			return nil

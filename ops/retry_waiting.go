@@ -60,7 +60,7 @@ func (s *Service) RetryWaiting(ctx context.Context, by Actor, r RetryWaitingRequ
 		selected := result.selectFrom(events, r.Class)
 		for _, destination := range slices.Sorted(maps.Keys(selected)) {
 			entries := selected[destination]
-			p := store.ApplyParams{Action: store.Redrive, Named: true, Destination: destination,
+			p := store.ApplyParams{Action: store.Redrive, Named: true, Destination: destination, Holds: holdsEntries(entries),
 				Rows: convertAll(entries, func(e store.Entry) string { return e.Row })}
 			changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 				if !result.Audited || len(changed) == 0 {

@@ -97,6 +97,8 @@ func (r *operationRun) outcomes(q *releaseQueue, items []opsdb.Item, entries map
 	for _, i := range items {
 		e, found := entries[i.Row]
 		switch v := finished[i.Row]; {
+		case found && isReplaced(i, e):
+			changes.Add(i, opsdb.ItemSkipped, replacedBy(e))
 		case v != nil && v.sinceRelease(store.DeliveryFiltered):
 			const message = "the relay's match filtered the event out; correct the match and reload the relay"
 			changes.Add(i, opsdb.ItemFailed, message)
@@ -186,7 +188,7 @@ func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides 
 	if err != nil {
 		return err
 	}
-	return r.settleUnchanged(ctx, unchanged, opsdb.ItemSkipped, "the event changed after the operation started")
+	return r.skipUnchanged(ctx, unchanged)
 }
 
 // applyAction changes events and their items in one transaction, and returns the items that are still queued.
@@ -197,7 +199,7 @@ func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p st
 	} else if len(batch) == 0 {
 		return nil, nil
 	}
-	p.Destination, p.Rows = batch[0].Destination, itemRows(batch)
+	p.Destination, p.Rows, p.Holds = batch[0].Destination, itemRows(batch), holdsItems(batch)
 	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		changes, _ := applied(p.Action, batch, changed)
 		return r.ops.db.Items.Save(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)

@@ -14,6 +14,8 @@ func (r *operationRun) observeCancellations(ctx context.Context, q *releaseQueue
 		switch e, found := entries[i.Row]; {
 		case !found:
 			changes.Add(i, opsdb.ItemSkipped, "the task was deleted, so its outcome is unknown")
+		case isReplaced(i, e):
+			changes.Add(i, opsdb.ItemSkipped, replacedBy(e))
 		case cancelRequested(e):
 			q.waitingFor = "the cancellation of row " + e.Row + " is requested, but its handler has not ended"
 		case e.State == store.Discarded:

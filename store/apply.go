@@ -45,6 +45,10 @@ type ApplyParams struct {
 	Destination string
 	// Rows are at most MaxRows row IDs.
 	Rows []string
+	// Holds, if set, reports whether a row with an event ID still holds what the caller has selected.
+	// A store in which a row can get another event, as by the replacement of a task, calls it
+	// under the row's lock, and leaves the row unchanged if it returns false.
+	Holds func(row, eventID string) bool
 	// Named extends Redrive and Discard to all states that Operator.Retry and
 	// Operator.Skip accept for a Target.ID, with the same effect.
 	Named bool

@@ -143,6 +143,7 @@ func (op *operation) findID(ctx context.Context, id string) error {
 
 func (op *operation) selectRows(keys []mapping.SortKey) {
 	if len(keys) == 0 {
+		op.keys, op.where = nil, ""
 		return
 	}
 	accepted := `state = 'FAILED'`
@@ -214,6 +215,9 @@ func (op *operation) change(t *state.Tx) ([]mapping.SortKey, error) {
 	if ok, err := op.destinationMatches(t); err != nil || !ok || op.where == "" {
 		return nil, err
 	}
+	if err := op.omitReplaced(t); err != nil || op.where == "" {
+		return nil, err
+	}
 	switch op.Action {
 	case store.Redrive:
 		retried, err := op.redrive(t)
@@ -229,6 +233,26 @@ func (op *operation) change(t *state.Tx) ([]mapping.SortKey, error) {
 		return op.requestCancel(t)
 	}
 	return op.replay(t)
+}
+
+// omitReplaced locks the rows, and deselects those that now hold another event or task. Without
+// a column for it, the event ID follows from the row.
+func (op *operation) omitReplaced(t *state.Tx) error {
+	if op.Holds == nil || op.o.EventID == "" {
+		return nil
+	}
+	rows, err := op.o.States.Lock(t, op.keys)
+	if err != nil {
+		return err
+	}
+	var replaced []mapping.SortKey
+	for _, r := range rows {
+		if r.StoredID != "" && !op.Holds(r.Record.Row, r.Record.ID) {
+			replaced = append(replaced, r.Key)
+		}
+	}
+	op.selectRows(mapping.Without(op.keys, replaced))
+	return nil
 }
 
 // destinationMatches reports whether the table is delivered to op.Destination. "" matches any.
