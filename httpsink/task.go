@@ -21,6 +21,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -39,7 +40,7 @@ const (
 
 // ErrTaskRunning is the error of a task that the endpoint did not start, because it is still
 // running an earlier attempt.
-var ErrTaskRunning = errors.New("the endpoint is still running an earlier attempt; raise timeout if the handler needs more time")
+var ErrTaskRunning = taskfail.ErrRunning
 
 // TaskConfig sets up a TaskSink.
 type TaskConfig struct {

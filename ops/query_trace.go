@@ -52,7 +52,7 @@ func (t *EventTrace) addTaskAttempts(e store.Entry) {
 		first, _, _ := strings.Cut(strings.TrimSpace(a.Message), "\n")
 		t.Steps = append(t.Steps, TraceStep{
 			At: a.EndedAt, Kind: "attempt", Destination: e.Destination, Attempts: a.Attempt, Class: a.Class, Message: a.Message, Relay: a.Worker,
-			Text: fmt.Sprintf("attempt %d failed%s: %s", a.Attempt, onWorker(a.Worker), classAndMessage(a.Class, first)),
+			Text: fmt.Sprintf("attempt %d %s%s: %s", a.Attempt, a.Verb(), onWorker(a.Worker), classAndMessage(a.Class, first)),
 		})
 	}
 	if !task.StartedAt.IsZero() && (e.State == store.InHand || e.State == store.Published) {

@@ -374,6 +374,14 @@ type Outcome struct {
 	Hold time.Duration
 	// GroupHold is the same for the tasks of its type and group.
 	GroupHold time.Duration
+
+	// Interrupted, for a task, reports that the worker has stopped waiting for the handler, and
+	// that this uses no attempt.
+	Interrupted bool
+	// KeepSlot, if positive, reports that a handler of the task may still be running. If that run was
+	// interrupted, the task keeps its slot under TakeParams.GroupLimit: it stays claimed, and is soon
+	// claimed again. Once outcomes without Interrupted have done so for this long, it loses the slot.
+	KeepSlot time.Duration
 }
 
 // MaxMessage is how much of an error's text is kept.

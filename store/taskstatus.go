@@ -5,7 +5,7 @@ import "time"
 // MaxAttemptErrors is the number of failed attempts that a task keeps. Older ones are dropped.
 const MaxAttemptErrors = 25
 
-// AttemptError is a failed attempt of a task. The column outbox_tasks.errors has one on each line,
+// AttemptError is a failed or interrupted attempt of a task. The column outbox_tasks.errors has one on each line,
 // as JSON, with the oldest first.
 type AttemptError struct {
 	Attempt int    `json:"attempt"`
@@ -16,6 +16,16 @@ type AttemptError struct {
 	Class     string    `json:"class"`
 	// Message can quote the payload.
 	Message string `json:"error"`
+	// Interrupted reports a run that ended with its worker's shutdown. It has not used the attempt.
+	Interrupted bool `json:"interrupted,omitempty"`
+}
+
+// Verb is "failed" or "was interrupted".
+func (a AttemptError) Verb() string {
+	if a.Interrupted {
+		return "was interrupted"
+	}
+	return "failed"
 }
 
 // TaskDetails is what a table stores about a task in addition to its Entry. A field is zero if

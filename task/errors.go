@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
@@ -73,7 +74,11 @@ func ErrorOf(r sink.Result) error {
 		err = errNoReason
 	}
 	free := r.Status == sink.NotSent || r.Class == sink.ClassThrottled
-	return &taskfail.Failure{Err: err, Class: cmp.Or(r.Class, sink.ClassOther), Final: r.Status == sink.Reject, Free: free, After: r.RetryAfter}
+	f := &taskfail.Failure{Err: err, Class: cmp.Or(r.Class, sink.ClassOther), Final: r.Status == sink.Reject, Free: free, After: r.RetryAfter}
+	if r.Class == sink.ClassStopped || errors.Is(err, taskfail.ErrRunning) {
+		f.KeepSlot = math.MaxInt64
+	}
+	return f
 }
 
 // ResultOf is what an error of a Handler means where events are handled, as package tasksink

@@ -179,22 +179,28 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 	if err == nil {
 		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}
 	}
-	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(sink.ClassOther), Message: err.Error()}
-	var why *taskfail.Failure
-	if errors.As(err, &why) {
-		o.Class, o.Due = string(why.Class), why.After
-		if why.Class == sink.ClassThrottled && h.Group != "" {
-			o.GroupHold = min(max(why.After, minGroupHold), maxGroupHold)
-		}
+	return w.failed(h, j.kind, err)
+}
+
+// failed returns the outcome of a handler's error.
+func (w *Worker) failed(h *hand, k *kind, err error) store.Outcome {
+	f, ok := errors.AsType[*taskfail.Failure](err)
+	if !ok {
+		f = &taskfail.Failure{Err: err, Class: sink.ClassOther}
 	}
-	switch {
+	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
+	if f.Class == sink.ClassThrottled && h.Group != "" && f.KeepSlot == 0 {
+		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
+	}
+	switch stopped := errors.Is(err, errStopped); {
 	case h.canceled.Load():
 		o.State = store.Discarded
-	case errors.Is(err, errStopped), why != nil && why.Free && !w.usesAttempt(h.Task, why):
-		if o.Attempts--; why != nil && why.Deferred {
-			o.Class, o.Message = taskfail.ClassDeferred, why.Error()
+	case stopped, f.Free && !w.usesAttempt(h.Task, f):
+		if o.Attempts--; f.Deferred {
+			o.Class, o.Message = taskfail.ClassDeferred, f.Error()
 		}
-	case why != nil && why.Final, h.Attempts >= j.MaxAttempts:
+		o.Interrupted, o.KeepSlot = f.Interrupted || stopped && !f.Free, min(f.KeepSlot, k.Timeout)
+	case f.Final, h.Attempts >= k.MaxAttempts:
 		o.State = store.Failed
 	default:
 		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))
@@ -205,7 +211,7 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
 // usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
 // Repeated throttling also holds back the task's type.
 func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
-	if f.Class == "" { // Snooze, or a deferral
+	if f.Class == "" || f.KeepSlot > 0 { // a snooze, a deferral, or a task that is still running
 		return false
 	}
 	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group

@@ -55,7 +55,7 @@ func taskRows(t *ops.TaskDetails) (rows [][]string) {
 // error from looking like other output.
 func writeAttemptErrors(w io.Writer, t *ops.TaskDetails) {
 	for _, a := range t.Errors {
-		fmt.Fprintf(w, "attempt %d failed", a.Attempt)
+		fmt.Fprintf(w, "attempt %d %s", a.Attempt, a.Verb())
 		if !a.EndedAt.IsZero() {
 			fmt.Fprint(w, " at ", stamp(a.EndedAt))
 		}

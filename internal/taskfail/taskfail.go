@@ -3,6 +3,7 @@
 package taskfail
 
 import (
+	"errors"
 	"time"
 
 	"github.com/outrider-dev/outrider/sink"
@@ -13,6 +14,9 @@ const ClassDeferred = "deferred"
 
 // MinDelay keeps a task that is always deferred from occupying the worker and the database.
 const MinDelay = 100 * time.Millisecond
+
+// ErrRunning is httpsink.ErrTaskRunning.
+var ErrRunning = errors.New("the endpoint is still running an earlier attempt; raise timeout if the handler needs more time")
 
 // Failure is the error of an attempt, with its consequences.
 type Failure struct {
@@ -25,6 +29,11 @@ type Failure struct {
 	// Deferred records Err under ClassDeferred if no attempt is used, so that the task counts as
 	// waiting instead of scheduled, and After can be shorter than the retry delay.
 	Deferred bool
+
+	// Interrupted and KeepSlot become the fields of store.Outcome if no attempt is used. The
+	// type's timeout limits KeepSlot.
+	Interrupted bool
+	KeepSlot    time.Duration
 }
 
 func (f *Failure) Error() string { return f.Err.Error() }

@@ -2,8 +2,8 @@ package worker
 
 import (
 	"context"
-	"fmt"
 
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -26,7 +26,7 @@ func (w *worker) call(ctx context.Context, do task.Handler, t *store.Task) error
 	defer done()
 	err := do(ctx, t)
 	if err != nil && w.pool.canceled.Err() != nil {
-		return fmt.Errorf("%w: %s", task.Snooze(0), err.Error())
+		return &taskfail.Failure{Err: err, Free: true, Interrupted: true, After: taskfail.MinDelay}
 	}
 	return err
 }

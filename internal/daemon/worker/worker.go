@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -85,12 +86,12 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	began := time.Now()
 	r := w.send(ctx, t)
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
-		return deferral(r, 0)
+		return w.mayBeRunning(t, r, 0)
 	}
 	w.claims.breaker.record(r)
 	switch {
 	case errors.Is(r.Err, httpsink.ErrTaskRunning):
-		return deferral(r, w.RetryDelay)
+		return w.mayBeRunning(t, r, w.RetryDelay)
 	case r.Class == sink.ClassThrottled && t.Group != "":
 		return &taskfail.Failure{Err: r.Err, Class: r.Class, Free: true, Deferred: true, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
@@ -146,6 +147,17 @@ func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) erro
 		return deferral(r, min(w.RetryDelay, probeInterval))
 	}
 	return deferral(r, w.RetryDelay)
+}
+
+// mayBeRunning defers a task whose handler may be running, after a shutdown has canceled its request
+// or the endpoint has said so.
+func (w *worker) mayBeRunning(t *store.Task, r sink.Result, delay time.Duration) error {
+	f := deferral(r, delay)
+	f.Interrupted, f.KeepSlot = r.Status == sink.Unknown, w.Timeout
+	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
+		f.KeepSlot = cmp.Or(w.Types[i].Timeout, w.Timeout)
+	}
+	return f
 }
 
 // deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.

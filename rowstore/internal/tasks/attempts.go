@@ -39,21 +39,27 @@ func (l attemptLog) addStart(change *state.Change, limit int) {
 
 // addFailure adds the error of the attempt that has just ended.
 func (l attemptLog) addFailure(t *state.Tx, c *claim, change *state.Change, class, message string) error {
-	return l.add(t, c, change, l.o.Now(), class, message)
+	return l.add(t, c, change, l.o.Now(), store.AttemptError{Class: class, Message: message})
+}
+
+// addInterruption adds the run that the worker's shutdown has just ended.
+func (l attemptLog) addInterruption(t *state.Tx, c *claim, change *state.Change) error {
+	return l.add(t, c, change, l.o.Now(), store.AttemptError{Class: string(sink.ClassStopped), Interrupted: true,
+		Message: "the worker stopped before the handler had ended; this used no attempt"})
 }
 
 // addCrash adds the attempt whose claim has expired.
 func (l attemptLog) addCrash(t *state.Tx, c *claim, change *state.Change) error {
-	return l.add(t, c, change, l.o.Times.Micros(l.o.ClaimedAt), string(sink.ClassWorkerDied), "the worker crashed or its claim expired")
+	return l.add(t, c, change, l.o.Times.Micros(l.o.ClaimedAt), store.AttemptError{Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired"})
 }
 
 // add appends to the errors of a locked row. ended is an expression for microseconds.
-func (l attemptLog) add(t *state.Tx, c *claim, change *state.Change, ended, class, message string) error {
+func (l attemptLog) add(t *state.Tx, c *claim, change *state.Change, ended string, entry store.AttemptError) error {
 	o := l.o
 	if !o.Steering.Detected() {
 		return nil
 	}
-	entry := store.AttemptError{Class: class, Message: state.Truncate(store.CleanText(message), store.MaxMessage)}
+	entry.Message = state.Truncate(store.CleanText(entry.Message), store.MaxMessage)
 	var earlier string
 	var from, to sql.NullInt64
 	in, args := o.Keys.In(c.keys())

@@ -147,6 +147,7 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 		err = c.contents.afterClaim(t, claims)
 	}
 	for _, claimed := range claims {
+		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
 		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired,
 			Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
 	}

@@ -97,17 +97,25 @@ func (r *recorder) writeOther(t *state.Tx, s *settlement) error {
 	if s.stored.replaced {
 		return o.Rows.Update(t, s.keys(), releaseReplacement(o), o.Where.Claimed)
 	}
-	change := r.unfinished(outcome)
-	if s.stored.canceled || outcome.State == store.Discarded {
+	change, err := s.slot.keep(t, o, outcome)
+	switch {
+	case err != nil:
+		return err
+	case s.stored.canceled || outcome.State == store.Discarded:
 		outcome.State = store.Discarded
 		if change = o.Rows.Change().Finish(store.Discarded).Attempts(outcome.Attempts); outcome.Class != "" {
 			change.Failure(&outcome)
 		}
+	case change == nil:
+		change = r.unfinished(outcome)
 	}
-	if outcome.Attempts == s.row.Record.Attempts && outcome.Class != "" { // a deferral is not an attempt
-		if err := r.attempts.addFailure(t, s.claim, change, outcome.Class, outcome.Message); err != nil {
-			return err
-		}
+	if outcome.Interrupted {
+		err = r.attempts.addInterruption(t, s.claim, change)
+	} else if outcome.Attempts == s.row.Record.Attempts && outcome.Class != "" { // a deferral is not an attempt
+		err = r.attempts.addFailure(t, s.claim, change, outcome.Class, outcome.Message)
+	}
+	if err != nil {
+		return err
 	}
 	return o.Rows.Update(t, s.keys(), change, o.Where.Claimed)
 }

@@ -16,6 +16,7 @@ import (
 type claim struct {
 	row        state.Row
 	group      string
+	slot       groupSlot
 	fence      any         // the value of ownership.fence while the worker owns the task: a string or an int64
 	ambiguous  atomic.Bool // an outcome may have been committed
 	abandoned  atomic.Bool // a call of End has returned without the result of its batch

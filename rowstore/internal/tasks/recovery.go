@@ -28,7 +28,7 @@ func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey) (stored storedCl
 	case stored.replaced:
 		change = releaseReplacement(o)
 	case stored.canceled:
-		err = r.attempts.addCrash(t, expired, change.Finish(store.Discarded))
+		err = r.addCrash(t, expired, stored, change.Finish(store.Discarded))
 	case o.Where.Selected() == ``:
 		return stored, nil
 	default:
@@ -42,11 +42,20 @@ func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey) (stored storedCl
 	return stored, o.Rows.Update(t, expired.keys(), change, where)
 }
 
-// resume records the crash of the previous attempt, before a task is claimed again.
+// resume prepares the claim that succeeds an expired one.
 func (r recovery) resume(t *state.Tx, c *claim, stored storedClaim) error {
+	c.slot.recovered = true
+	c.slot.until, _ = stored.interrupted()
 	change := r.o.Rows.Change()
-	if err := r.attempts.addCrash(t, c, change); err != nil || change.Empty() {
+	if err := r.addCrash(t, c, stored, change); err != nil || change.Empty() {
 		return err
 	}
 	return r.o.Rows.Update(t, c.keys(), change, `1 = 1`)
+}
+
+func (r recovery) addCrash(t *state.Tx, c *claim, stored storedClaim, change *state.Change) error {
+	if _, interrupted := stored.interrupted(); interrupted {
+		return nil
+	}
+	return r.attempts.addCrash(t, c, change)
 }
