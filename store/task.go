@@ -100,6 +100,11 @@ type TakeParams struct {
 	// GroupLimit is the number of tasks of Type in one group that all workers together can have claimed. 0: any number.
 	GroupLimit int
 
+	// YieldTo has the types with a higher priority that share the first of Rates, and that the caller
+	// could start now. Their Rates omit that one. If a task of theirs waits only for it, Take
+	// claims nothing, and returns a short wait. A store may ignore it.
+	YieldTo []TakeParams
+
 	// MaxAttempts is the worker's limit, which a store can record for operators. 0: unknown.
 	MaxAttempts int
 }

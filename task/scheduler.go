@@ -177,7 +177,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		wait = min(wait, d)
 	}
 	for i, k := range s.kinds {
-		if k.busy >= k.Concurrency || k.name != "" && held[k.name] > 0 || len(s.batch.Claimed) > 0 && k != s.batchKind {
+		if !k.canStart(held) || len(s.batch.Claimed) > 0 && k != s.batchKind {
 			continue
 		}
 		if d := time.Until(k.later); d > 0 {
@@ -203,10 +203,19 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 	return nil, wait
 }
 
+func (k *kind) canStart(held map[string]time.Duration) bool {
+	return k.busy < k.Concurrency && (k.name == "" || held[k.name] == 0)
+}
+
 func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Duration) (*store.Task, time.Duration, error) {
 	p := store.TakeParams{Type: k.name, Rates: k.rates, Batch: &s.batch, GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts}
 	if len(held) > 0 {
 		p.Except = slices.Sorted(maps.Keys(held))
+	}
+	for _, higher := range s.kinds {
+		if s.cfg.SharedRate > 0 && higher.Priority > k.Priority && higher.canStart(held) && !higher.away {
+			p.YieldTo = append(p.YieldTo, store.TakeParams{Type: higher.name, Rates: higher.rates[1:], GroupLimit: higher.GroupConcurrency})
+		}
 	}
 	if len(s.batch.Claimed) == 0 { // otherwise the call needs no database
 		var cancel context.CancelFunc

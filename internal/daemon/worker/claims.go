@@ -46,6 +46,7 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		return nil, min(wait, c.poll), nil
 	}
 	p.Except = slices.Concat(p.Except, slices.Sorted(maps.Keys(held)))
+	p.YieldTo = slices.DeleteFunc(p.YieldTo, func(higher store.TakeParams) bool { return held[higher.Type] > 0 })
 	if len(p.Rates) > 0 && p.Rates[0].Name == "" {
 		p.Rates = slices.Clone(p.Rates)
 		p.Rates[0].Name = c.rateName

@@ -127,6 +127,9 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 	if err != nil || len(found.keys) == 0 {
 		return nil, wait, err
 	}
+	if err := c.yield(t, p.YieldTo); err != nil {
+		return nil, 0, err
+	}
 	if start, err = c.rate.reserve(t, p.Rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
 		return nil, start.wait(), err
 	}

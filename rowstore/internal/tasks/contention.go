@@ -16,7 +16,7 @@ const (
 	maxContentionDelay = 100 * time.Millisecond
 )
 
-// errContended reports that another transaction has locked a rate or the groups of a type.
+// errContended reports that another transaction has locked a rate or the groups of a type, or that a claim yields.
 var errContended = errors.New("another worker is claiming these tasks")
 
 // missingRateError reports that a row of {rates} does not exist. It is created outside the claim's
@@ -54,7 +54,15 @@ func (c *contention) delay(taskType string) time.Duration {
 	if c.since.get(taskType).IsZero() {
 		c.since.set(taskType, time.Now())
 	}
-	return min(max(minContentionDelay, time.Since(c.since.get(taskType))/4), maxContentionDelay)
+	return min(max(minContentionDelay, c.age(taskType)/4), maxContentionDelay)
+}
+
+// age is 0 if the last claim of a type has met no lock.
+func (c *contention) age(taskType string) time.Duration {
+	if since := c.since.get(taskType); !since.IsZero() {
+		return time.Since(since)
+	}
+	return 0
 }
 
 func (c *contention) end(taskType string) { c.since.m.Delete(taskType) }

@@ -110,13 +110,13 @@ func (f *fairFinder) lockOfType(r readyTasks, allowed filter, n int) (keys []map
 		if limit, ok, err = r.highestPriority(limit); !ok {
 			break
 		}
-		keys, err = f.lockInTurn(r, limit, free, n)
+		keys, err = f.lockInTurn(r, limit, free, n, allowed.keepsTurn)
 	}
 	return keys, err
 }
 
 // lockInTurn visits each group of a priority at most once, from the one after the last turn, until it has n tasks.
-func (f *fairFinder) lockInTurn(r readyTasks, priority int, free freeSlots, n int) (keys []mapping.SortKey, _ error) {
+func (f *fairFinder) lockInTurn(r readyTasks, priority int, free freeSlots, n int, keepsTurn bool) (keys []mapping.SortKey, _ error) {
 	turn := lane{r.taskType, priority}
 	for after, seen := f.lastGroup.get(turn), map[string]bool{}; ; {
 		groups, err := r.groupsAfter(priority, after, groupPage)
@@ -135,7 +135,9 @@ func (f *fairFinder) lockInTurn(r readyTasks, priority int, free freeSlots, n in
 			if size <= 0 {
 				continue
 			}
-			f.lastGroup.set(turn, group)
+			if !keepsTurn {
+				f.lastGroup.set(turn, group)
+			}
 			locked, err := r.lockInGroup(priority, group, size)
 			free.take(group, len(locked))
 			if keys = append(keys, locked...); err != nil || len(keys) == n {
