@@ -65,7 +65,7 @@ type TaskConfig struct {
 // from Sink as follows:
 //
 //   - Requests also have the headers Idempotency-Key, Outrider-Attempt, Outrider-Deadline and
-//     Outrider-Row.
+//     Outrider-Row, and Outrider-Max-Attempts if the message has that limit.
 //   - A signed request in the Webhook format also has Outrider-Signature, which covers the type
 //     and the aggregate ID.
 //   - An aggregate ID that a header cannot carry is sent in Outrider-Aggregate-Id-Encoded.
@@ -223,6 +223,9 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	}
 	setLowercase(req.Header, "idempotency-key", m.ID)
 	setLowercase(req.Header, "outrider-attempt", strconv.Itoa(m.Attempts))
+	if m.MaxAttempts > 0 {
+		setLowercase(req.Header, "outrider-max-attempts", strconv.Itoa(m.MaxAttempts))
+	}
 	setLowercase(req.Header, "outrider-row", escape(m.Row))
 	if deadline, ok := ctx.Deadline(); ok {
 		setLowercase(req.Header, "outrider-deadline", strconv.FormatInt(deadline.UnixMilli(), 10))

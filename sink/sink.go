@@ -121,6 +121,9 @@ type Message struct {
 
 	// Redelivery: the event may have been delivered before, as after a crash.
 	Redelivery bool
+
+	// MaxAttempts is the limit on the attempts of a task. It is 0 for an event.
+	MaxAttempts int
 }
 
 // Status is what became of a message.

@@ -146,6 +146,9 @@ type Task struct {
 	// been done.
 	Again bool
 
+	// MaxAttempts is the limit of its type. A task.Worker sets it; 0 means unknown.
+	MaxAttempts int
+
 	// Start is when it is its turn, under the rates that it was taken with.
 	Start time.Time
 
@@ -155,3 +158,6 @@ type Task struct {
 	// Driver is the driver's own.
 	Driver any
 }
+
+// LastAttempt reports whether the task becomes FAILED if this attempt fails. It is false if the limit is unknown.
+func (t *Task) LastAttempt() bool { return t.MaxAttempts > 0 && t.Attempts >= t.MaxAttempts }

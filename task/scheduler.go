@@ -114,7 +114,7 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		if j, wait = s.claim(ctx); j == nil {
 			break
 		}
-		if j.Again && j.Attempts == j.MaxAttempts+1 {
+		if j.Again && j.Attempts == j.kind.MaxAttempts+1 {
 			s.alone, j.free = j, make(chan struct{})
 		}
 		s.occupy(j)
@@ -197,6 +197,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			s.endTurn(i)
 			s.refusals.Claimed(t.Type)
 			s.applyRate(t)
+			t.MaxAttempts = k.MaxAttempts
 			return &job{Task: t, kind: k}, wait
 		}
 	}

@@ -168,9 +168,9 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 
 // try does a task, and tells what is to be noted of it.
 func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
-	if h.Again && h.Attempts > j.MaxAttempts && j.free == nil {
+	if h.Again && h.Attempts > h.MaxAttempts && j.free == nil {
 		// Whoever had it last has died with it alone, or was given no more time.
-		return store.Outcome{State: store.Failed, Attempts: j.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}
+		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}
 	}
 	err := w.do(ctx, h, j.kind)
 	if err == nil && h.completed {

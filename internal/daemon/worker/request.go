@@ -33,7 +33,7 @@ func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
 		}
 	})()
 	w.Sink.Publish(request, sink.Batch{ //nolint:contextcheck // ctx ends it through abort
-		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1}},
+		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1, MaxAttempts: t.MaxAttempts}},
 		Report:   func(_ int, r sink.Result) { result = r },
 	})
 	return result
