@@ -236,7 +236,7 @@ const maxThrottleBackoff = 30 * time.Second
 func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 	own, cancel := context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), handKey{}, h))
 	defer cancel(nil)
-	defer time.AfterFunc(k.Timeout, func() { cancel(errTimeout) }).Stop()
+	defer time.AfterFunc(k.Timeout, func() { cancel(fmt.Errorf("%w (Timeout: %v)", errTimeout, k.Timeout)) }).Stop()
 	defer context.AfterFunc(ctx, func() {
 		if pause(own, w.cfg.Grace) {
 			cancel(errStopped)
@@ -298,7 +298,7 @@ func (h *hand) keep(ctx context.Context, cancel context.CancelCauseFunc) {
 	for {
 		left := time.Until(h.until) - early
 		if left <= 0 {
-			cancel(errTimeout)
+			cancel(fmt.Errorf("%w, because its claim could not be extended (stuck_after)", errTimeout))
 			return
 		}
 		if !pause(ctx, min(left, max(left/3, early))) {

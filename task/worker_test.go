@@ -153,8 +153,8 @@ func TestTimeout(t *testing.T) {
 		}
 		return nil
 	}, func(c *Config) { c.Timeout, c.MaxAttempts = 10*time.Second, 2 })
-	q.want(t, "slow PENDING 1 the task timed out", "quick PUBLISHED 1",
-		"slow FAILED 2 the task timed out")
+	q.want(t, "slow PENDING 1 the task timed out (Timeout: 10s)", "quick PUBLISHED 1",
+		"slow FAILED 2 the task timed out (Timeout: 10s)")
 }
 
 // executor is a transaction that writes nothing.
