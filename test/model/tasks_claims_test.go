@@ -1,0 +1,214 @@
+package model
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// take returns all tasks that one call claims.
+func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Task, wait time.Duration, err error) {
+	at := m.timed(func() {
+		var first *store.Task
+		if first, wait, err = in.queue.Take(m.db.ctx, p); first != nil {
+			claimed = append([]*store.Task{first}, p.Batch.Claimed...)
+		}
+	})
+	m.must(err)
+	stored := m.read()
+	m.releaseExpired(stored, claimed, at)
+	for _, t := range claimed {
+		m.claim(in, t, at)
+	}
+	for _, t := range claimed {
+		m.checkOrder(t, at)
+	}
+	if len(claimed) > 0 {
+		m.checkRates(p.Rates, len(claimed), at)
+	} else if r := m.startable(p.Type, at); r != nil && wait == 0 {
+		m.violate("T1: a claim found nothing, although %v can start", r)
+	}
+	if n := len(m.rowsWhere(func(r *taskRow) bool { return r.claim != nil && r.claim.owner == in })); n > m.concurrency {
+		m.violate("T2: a worker has %d claims", n)
+	}
+	m.compare("T1", stored)
+	return claimed, wait, err
+}
+
+// releaseExpired applies what a claim may do on its way: it ends the expired claims of replaced and canceled tasks.
+func (m *taskModel) releaseExpired(stored map[string]storedTask, claimed []*store.Task, at span) {
+	for _, r := range m.rows {
+		if r.claim == nil || !r.replaced() && !r.claim.canceled || r.claim.expires.from.After(at.to) {
+			continue
+		}
+		if stored[r.row].status != runningTask || slices.ContainsFunc(claimed, func(t *store.Task) bool { return t.Row == r.row }) {
+			m.logf("release %v", r)
+			r.release(at)
+		}
+	}
+}
+
+func (r *taskRow) release(at span) {
+	canceled := r.claim.canceled
+	if r.status, r.claim = pendingTask, nil; canceled {
+		r.cancel(at)
+	}
+}
+
+func (m *taskModel) claim(in *instance, t *store.Task, at span) {
+	r := m.rowWhere(func(r *taskRow) bool { return r.ID == t.ID })
+	m.logf("claim %v again=%t attempt=%d", r, t.Again, t.Attempts)
+	switch {
+	case r == nil || r.status != pendingTask && r.status != runningTask:
+		m.violate("T3: task %s was claimed, although it is replaced or finished: %v", t.ID, r)
+		return
+	case r.claim != nil && r.claim.expires.from.After(at.to):
+		m.violate("T2: %v was claimed twice", r)
+	case r.claim == nil && r.due.from.After(at.to):
+		m.violate("T3: %v was claimed %v early", r, r.due.from.Sub(at.to))
+	case t.Again != (r.claim != nil) || t.Attempts != r.attempts+1:
+		m.violate("T5: %v has used %d attempts, but was claimed as attempt %d with Again=%t", r, r.attempts, t.Attempts, t.Again)
+	case r.claim == nil && !m.hasSlot(r):
+		m.violate("T6: %v was claimed in a full group", r)
+	}
+	r.status, r.attempts = runningTask, r.attempts+1
+	r.claim = &taskClaim{task: t, owner: in, expires: at.plus(rowstore.OutboxTasks.StuckAfter)}
+}
+
+func (m *taskModel) hasSlot(r *taskRow) bool {
+	claims := m.rowsWhere(func(other *taskRow) bool { return other.claim != nil && other.Type == r.Type && other.Group == r.Group })
+	return r.Group == "" || m.groupLimit == 0 || len(claims) < m.groupLimit
+}
+
+// startable returns the task of a type that certainly could have been claimed and has the highest priority, or nil.
+func (m *taskModel) startable(taskType string, at span) (best *taskRow) {
+	for _, r := range m.rows {
+		if r.Type == taskType && r.status == pendingTask && r.due.to.Before(at.from) && m.hasSlot(r) && (best == nil || r.Priority > best.Priority) {
+			best = r
+		}
+	}
+	return best
+}
+
+func (m *taskModel) checkOrder(t *store.Task, at span) {
+	r := m.rowWhere(func(r *taskRow) bool { return r.ID == t.ID })
+	if other := m.startable(t.Type, at); r != nil && !t.Again && other != nil && other.Priority > r.Priority {
+		m.violate("T7: %v was claimed before %v", r, other)
+	}
+	if other := m.startable(highType, at); m.sharedRate && t.Type == lowType && other != nil {
+		m.violate("T7: %v took the shared rate from %v", r, other)
+	}
+}
+
+// checkRates allows each task to be claimed one second before its start.
+func (m *taskModel) checkRates(rates []store.Rate, n int, at span) {
+	for _, rate := range rates {
+		starts := append(m.starts[rate.Name], slices.Repeat([]span{at}, n)...)
+		for i, earlier := range starts {
+			if since := len(starts) - 1 - i; at.to.Add(time.Second).Sub(earlier.from) < time.Duration(since)*rate.Every {
+				m.violate("T6: %d further tasks were claimed in %v under the rate %q", since, at.to.Sub(earlier.from), rate.Name)
+			}
+		}
+		m.starts[rate.Name] = starts
+	}
+}
+
+// claimedRow returns nil if the claim is no longer current.
+func (m *taskModel) claimedRow(t *store.Task) *taskRow {
+	return m.rowWhere(func(r *taskRow) bool { return r.claim != nil && r.claim.task == t && r.claim.owner != nil })
+}
+
+func (m *taskModel) checkFence(what string, r *taskRow, err error) {
+	if r == nil && !errors.Is(err, store.ErrFenced) || r != nil && err != nil {
+		m.violate("T2: %s of %v returned %v", what, r, err)
+	}
+}
+
+func (m *taskModel) renew(in *instance, t *store.Task) (until time.Time, err error) {
+	at := m.timed(func() { until, err = in.queue.Renew(m.db.ctx, t) })
+	r := m.claimedRow(t)
+	if m.checkFence("a renewal", r, err); r != nil {
+		r.claim.expires = at.plus(rowstore.OutboxTasks.StuckAfter)
+	}
+	return until, err
+}
+
+// started checks the handlers of a group, including those whose worker has ended.
+func (m *taskModel) started(t *store.Task, others []string) {
+	m.logf("start %s", shortID(t.ID))
+	running := m.rowsWhere(func(r *taskRow) bool {
+		return slices.Contains(others, r.ID) && r.Type == t.Type && r.Group == t.Group && !r.gaveUpSlot
+	})
+	if r := m.claimedRow(t); r != nil && !r.replaced() && t.Group != "" && m.groupLimit > 0 && len(running) >= m.groupLimit {
+		m.violate("T6: task %s started while the handler of %v was running", shortID(t.ID), running[0])
+	}
+}
+
+func (m *taskModel) returned(t *store.Task, err error) {
+	m.logf("return %s: %v", shortID(t.ID), err)
+	if r := m.claimedRow(t); r != nil {
+		r.claim.returned = &err
+	}
+}
+
+func (m *taskModel) end(in *instance, t *store.Task, o store.Outcome) (err error) {
+	at := m.timed(func() { err = in.queue.End(m.db.ctx, t, o) })
+	stored, r := m.read(), m.claimedRow(t)
+	if m.checkFence("the outcome", r, err); r != nil {
+		m.settle(r, o, stored[r.row].status == runningTask, at)
+	}
+	m.compare("T5", stored)
+	return err
+}
+
+// settle applies an outcome. passedOn reports that the row is still claimed, which only a task with a slot may be.
+func (m *taskModel) settle(r *taskRow, o store.Outcome, passedOn bool, at span) {
+	m.logf("end %v: %v attempts=%d %s", r, o.State, o.Attempts, o.Message)
+	c := r.claim
+	m.checkOutcome(c, o)
+	if r.replaced() {
+		r.release(at)
+		return
+	}
+	switch r.attempts = o.Attempts; {
+	case o.State == store.Published:
+		r.status, r.claim, r.finished = doneTask, nil, at
+	case passedOn && c.returned == nil && r.Group != "" && m.groupLimit > 0:
+		c.owner, c.expires = nil, at
+	case o.State == store.Failed && !c.canceled:
+		r.status, r.claim, r.gaveUpSlot = failedTask, nil, c.returned == nil
+	case o.State == store.Waiting && o.Class != "":
+		o.Due = max(o.Due, taskRetryDelay)
+		fallthrough
+	case o.State == store.Waiting:
+		r.due = at.plus(o.Due)
+		fallthrough
+	default:
+		r.release(at)
+	}
+}
+
+// checkOutcome compares an outcome with what the handler has returned.
+func (m *taskModel) checkOutcome(c *taskClaim, o store.Outcome) {
+	attempt := c.task.Attempts
+	want := store.Outcome{State: store.Waiting, Attempts: attempt}
+	switch {
+	case c.returned == nil && o.State == store.Failed && attempt > taskAttempts+1:
+		want = store.Outcome{State: store.Failed, Attempts: taskAttempts}
+	case c.returned == nil && o.State == store.Pending:
+		want = store.Outcome{State: store.Pending, Attempts: attempt - 1}
+	case c.returned == nil, *c.returned != nil && o.Class == "":
+		want.Attempts--
+	case *c.returned == nil:
+		want.State = store.Published
+	case o.Class == string(sink.ClassRefused), attempt >= taskAttempts:
+		want.State = store.Failed
+	}
+	if o.State != want.State || o.Attempts != want.Attempts {
+		m.violate("T5: attempt %d of task %s ended as %v with %d attempts, want %v with %d", attempt, shortID(c.task.ID), o.State, o.Attempts, want.State, want.Attempts)
+	}
+}

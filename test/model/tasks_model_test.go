@@ -1,0 +1,159 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const pendingTask, runningTask, doneTask, failedTask, discardedTask = "PENDING", "RUNNING", "DONE", "FAILED", "DISCARDED"
+
+// taskModel is what the table should hold. Its methods act on the database, and compare the result.
+// tasks_changes_test.go has those of the application and the operator, and tasks_claims_test.go those of workers.
+type taskModel struct {
+	taskSetup
+	db      *taskDB
+	rows    []*taskRow
+	lastID  int
+	elapsed time.Duration // how far the stored times have been moved
+
+	starts     map[string][]span // the claims under each rate
+	discard    *bulkDiscard
+	occurrence struct {
+		count    int
+		due      bool
+		previous *taskRow
+	}
+
+	log       []string
+	violation string
+}
+
+// span is a period in which the database has read its clock. The checks assume the favorable end,
+// so that a slow machine does not fail them.
+type span struct{ from, to time.Time }
+
+func (s span) plus(d time.Duration) span { return span{s.from.Add(d), s.to.Add(d)} }
+
+// taskRow is a row, with the task that it holds.
+type taskRow struct {
+	outrider.Task
+	row, status   string
+	attempts      int
+	due, finished span
+	claim         *taskClaim // set while the status is RUNNING
+	gaveUpSlot    bool       // the task has ended while a handler could be running
+}
+
+// taskClaim is an attempt. After a replacement, its task is not the row's.
+type taskClaim struct {
+	task     *store.Task
+	owner    *instance // nil after the worker has passed the claim on
+	expires  span
+	canceled bool
+	returned *error // the result of the handler
+}
+
+func (r *taskRow) unfinished() bool { return r.status != doneTask && r.status != discardedTask }
+func (r *taskRow) replaced() bool   { return r.claim != nil && r.claim.task.ID != r.ID }
+
+func (r *taskRow) String() string {
+	return fmt.Sprintf("row %s (task %s %s key=%q group=%q priority=%d %s)", r.row, shortID(r.ID), r.Type, r.Unique, r.Group, r.Priority, r.status)
+}
+
+func shortID(id string) string { return id[max(0, len(id)-4):] }
+
+func newTaskModel(db *taskDB, setup taskSetup) *taskModel {
+	m := &taskModel{taskSetup: setup, db: db, starts: map[string][]span{}}
+	m.must(db.empty())
+	return m
+}
+
+func (m *taskModel) now() time.Time { return time.Now().Add(m.elapsed) }
+
+// timed runs a call of the database.
+func (m *taskModel) timed(call func()) span {
+	from := m.now()
+	call()
+	return span{from.Add(-time.Millisecond), m.now().Add(time.Millisecond)}
+}
+
+func (m *taskModel) advanceTo(elapsed time.Duration) {
+	if by := (elapsed - m.elapsed).Truncate(time.Microsecond); by > 0 {
+		m.must(m.db.advance(by))
+		m.elapsed += by
+	}
+}
+
+func (m *taskModel) logf(format string, args ...any) {
+	if m.violation == "" {
+		m.log = append(m.log, fmt.Sprintf("%6.1fs ", m.elapsed.Seconds())+fmt.Sprintf(format, args...))
+	}
+}
+
+func (m *taskModel) violate(format string, args ...any) {
+	if m.violation == "" {
+		m.violation = fmt.Sprintf(format, args...)
+	}
+}
+
+func (m *taskModel) must(err error) {
+	if err != nil {
+		m.violate("unexpected error: %v", err)
+	}
+}
+
+func (m *taskModel) openQueue() *rowstore.Tasks {
+	queue, err := m.db.table.Tasks(m.db.ctx, "tasks", taskRetryDelay)
+	m.must(err)
+	return queue
+}
+
+func (m *taskModel) rowsWhere(accept func(*taskRow) bool) []*taskRow {
+	return slices.DeleteFunc(slices.Clone(m.rows), func(r *taskRow) bool { return !accept(r) })
+}
+
+// rowWhere returns nil if no row matches.
+func (m *taskModel) rowWhere(accept func(*taskRow) bool) *taskRow {
+	if i := slices.IndexFunc(m.rows, accept); i >= 0 {
+		return m.rows[i]
+	}
+	return nil
+}
+
+func (m *taskModel) read() map[string]storedTask {
+	stored, err := m.db.read()
+	m.must(err)
+	return stored
+}
+
+// adopt adds the one row of the table that the model lacks.
+func (m *taskModel) adopt(stored map[string]storedTask, t outrider.Task, due span) *taskRow {
+	added := &taskRow{Task: t, status: pendingTask, due: due}
+	for row, s := range stored {
+		if m.rowWhere(func(r *taskRow) bool { return r.row == row }) == nil && (t.ID == "" || t.ID == s.id) {
+			added.row, added.ID = row, s.id
+		}
+	}
+	m.rows = append(m.rows, added)
+	return added
+}
+
+// compare checks that the table holds exactly the model's tasks. invariant names what a difference violates.
+func (m *taskModel) compare(invariant string, stored map[string]storedTask) {
+	stored = maps.Clone(stored)
+	for _, r := range m.rows {
+		if want := (storedTask{r.ID, r.status, r.attempts}); stored[r.row] != want {
+			m.violate("%s: %v is stored as %v, want %v", invariant, r, stored[r.row], want)
+		}
+		delete(stored, r.row)
+	}
+	if len(stored) > 0 {
+		m.violate("%s: the table has unexpected rows: %v", invariant, stored)
+	}
+}
