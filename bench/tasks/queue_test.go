@@ -27,8 +27,6 @@ import (
 	"github.com/outrider-dev/outrider/task"
 )
 
-const concurrency = 200
-
 // queue is one side of a comparison.
 type queue struct {
 	name string
@@ -47,10 +45,12 @@ type database struct {
 	pool    *sql.DB
 	dsn     string
 	dialect outrider.Dialect
+
+	concurrency int
 }
 
 func newDatabase(b *testing.B, dialect outrider.Dialect) *database {
-	d := &database{B: b, dialect: dialect}
+	d := &database{B: b, dialect: dialect, concurrency: 200}
 	var err error
 	if dialect == outrider.Postgres {
 		d.dsn = testdb.Postgres(b)
@@ -142,7 +142,7 @@ func (d *database) goHandlers(name string) queue {
 		table := d.openTable()
 		tasks, err := table.Tasks(d.Context(), "tasks", time.Minute)
 		d.check(err)
-		worker, err := task.New(task.Config{Tasks: tasks, Concurrency: concurrency, Logger: slog.New(slog.DiscardHandler),
+		worker, err := task.New(task.Config{Tasks: tasks, Concurrency: d.concurrency, Logger: slog.New(slog.DiscardHandler),
 			Types: map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}})
 		d.check(err)
 		stop := background(d.Context(), worker.Run)
@@ -169,7 +169,7 @@ func (d *database) runHTTPWorker(handle func()) (pid int, stop func()) {
 		}
 	}))
 	pid, stopWorker := d.run(fmt.Sprintf("workers: [{name: tasks, url: %q, concurrency: %d, types: [job], http: {allow: [127.0.0.1/32], secrets: [whsec_%s]}}]",
-		server.URL, concurrency, strings.Repeat("a", 32)))
+		server.URL, d.concurrency, strings.Repeat("a", 32)))
 	return pid, func() { stopWorker(); server.Close() }
 }
 
@@ -206,7 +206,7 @@ func (d *database) runBatch(ctx context.Context, handle func()) error {
 	}
 	defer tx.Rollback() //nolint:errcheck // it has no effect after the commit
 	rows, err := tx.QueryContext(ctx, fmt.Sprintf(`select id, payload from outbox_tasks force index (outbox_tasks_next_idx)
-		where status = 'PENDING' and task_type = 'job' and available_at is null order by id limit %d for update skip locked`, concurrency/2))
+		where status = 'PENDING' and task_type = 'job' and available_at is null order by id limit %d for update skip locked`, d.concurrency/2))
 	if err != nil {
 		return err
 	}

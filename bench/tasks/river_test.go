@@ -45,7 +45,7 @@ func (d *database) river(cooldown time.Duration) queue {
 			workers := river.NewWorkers()
 			river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[job]) error { handle(); return nil }))
 			client, err := river.NewClient(driver, &river.Config{FetchCooldown: cooldown, Workers: workers, Logger: logger,
-				Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: concurrency}}})
+				Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: d.concurrency}}})
 			d.check(err)
 			d.check(client.Start(d.Context()))
 			return func() { d.check(client.Stop(d.Context())) }

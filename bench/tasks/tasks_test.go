@@ -95,6 +95,13 @@ func BenchmarkHTTP(b *testing.B) {
 	compareDrains(b, d.httpWorker(), d.river(tunedCooldown))
 }
 
+// BenchmarkTenSlots runs at concurrency 10, where commits limit the rate.
+func BenchmarkTenSlots(b *testing.B) {
+	d := newDatabase(b, outrider.Postgres)
+	d.concurrency = 10
+	compareDrains(b, d.goHandlers("go"), d.httpWorker())
+}
+
 func BenchmarkMySQL(b *testing.B) {
 	d := newDatabase(b, outrider.MySQL)
 	compareDrains(b, d.goHandlers("go"), d.plainSQL())
