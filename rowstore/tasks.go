@@ -75,6 +75,9 @@ func (q *Tasks) CancelRequested(ctx context.Context, task *store.Task) (bool, er
 // AcceptsBatch implements store.TaskBatcher.
 func (q *Tasks) AcceptsBatch(called store.Tasks) bool { return called == store.Tasks(q) }
 
+// AcceptsSuccesses implements store.TaskExchanger.
+func (q *Tasks) AcceptsSuccesses(called store.Tasks) bool { return called == store.Tasks(q) }
+
 // Renew implements store.Tasks.
 func (q *Tasks) Renew(ctx context.Context, task *store.Task) (time.Time, error) {
 	return q.queue.Renew(ctx, task)

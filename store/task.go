@@ -127,6 +127,24 @@ type TaskBatch struct {
 	Singly func(taskType string) bool
 	// Claimed is set by the store.
 	Claimed []*Task
+
+	// Successes is empty unless the store is a TaskExchanger. Size includes their slots.
+	Successes []*TaskSuccess
+}
+
+// TaskExchanger is a TaskBatcher whose Take records TaskBatch.Successes in the transaction of its claim.
+// For each one that it does not record, it claims one task less.
+type TaskExchanger interface {
+	// AcceptsSuccesses is like AcceptsBatch. End is not called for a success that Take has recorded.
+	AcceptsSuccesses(called Tasks) bool
+}
+
+// TaskSuccess is a task whose handler has succeeded.
+type TaskSuccess struct {
+	Task    *Task
+	Outcome Outcome
+	// Recorded is set by the store. Otherwise the caller must End the task.
+	Recorded bool
 }
 
 // Rate is how often tasks may begin, over all workers.

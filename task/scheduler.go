@@ -35,27 +35,35 @@ type scheduler struct {
 	batch     store.TaskBatch
 	batchKind *kind
 	claimed   []*job // taken from the batch, and not yet started
+
+	exchanging bool // claims record successes
+	offers     []*offer
 }
 
 // job is a claimed task.
 type job struct {
 	*store.Task
 	*kind
-	free     chan struct{} // if not nil, the task runs alone, after this is closed
-	begun    bool          // free is closed
-	unwanted bool          // the task is released instead of run
+	free      chan struct{} // if not nil, the task runs alone, after this is closed
+	begun     bool          // free is closed
+	unwanted  bool          // the task is released instead of run
+	exchanged bool          // a claim has recorded its success, and has freed its slot
 }
 
-// jobEvent reports that a task was settled, that its slot is free, or both.
+// jobEvent reports that a task was settled, that its slot is free, or both; or that it has succeeded.
 type jobEvent struct {
 	*job
 	settled, freed bool
+	offer          *offer
 }
 
 func newScheduler(w *Worker) *scheduler {
-	s := &scheduler{Worker: w, events: make(chan jobEvent, min(w.cfg.Concurrency, maxQueuedEvents))}
+	s := &scheduler{Worker: w, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
 		s.batching = b.AcceptsBatch(w.cfg.Tasks)
+	}
+	if x, ok := w.cfg.Tasks.(store.TaskExchanger); ok && s.batching && w.cfg.Every == 0 && w.cfg.Concurrency <= minBatchLimit {
+		s.exchanging = x.AcceptsSuccesses(w.cfg.Tasks)
 	}
 	for _, k := range w.kinds {
 		s.kinds = append(s.kinds, &k)
@@ -68,7 +76,7 @@ func (s *scheduler) run(ctx context.Context) {
 	stop := ctx.Done()
 	poll := time.NewTimer(0)
 	defer poll.Stop()
-	for stopping := false; !stopping || s.busy > 0; s.beginAlone() {
+	for stopping := false; !stopping || s.busy > 0 || s.working > 0; s.beginAlone() {
 		select {
 		case <-stop:
 			stop, stopping = nil, true
@@ -86,6 +94,9 @@ func (s *scheduler) run(ctx context.Context) {
 
 // apply records an event, and reports whether it can allow another task to start.
 func (s *scheduler) apply(e jobEvent) bool {
+	if e.offer != nil {
+		return s.accept(e.offer)
+	}
 	if e.freed {
 		s.busy--
 		e.busy--
@@ -119,6 +130,7 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		}
 		s.occupy(j)
 	}
+	s.answerOffers()
 	for _, t := range s.batch.Claimed {
 		s.occupy(&job{Task: t, kind: s.batchKind, unwanted: true})
 	}
@@ -147,11 +159,11 @@ func (s *scheduler) occupy(j *job) {
 func (s *scheduler) startClaimed(ctx context.Context) {
 	for _, j := range s.claimed {
 		go func() {
-			s.work(ctx, j)
-			s.events <- jobEvent{j, true, s.cfg.Every == 0}
+			s.work(ctx, j, func(o store.Outcome) bool { return s.exchanging && s.offerSuccess(j, o) })
+			s.events <- jobEvent{job: j, settled: true, freed: s.cfg.Every == 0 && !j.exchanged}
 			if s.cfg.Every > 0 {
 				pause(ctx, s.cfg.Every)
-				s.events <- jobEvent{j, false, true}
+				s.events <- jobEvent{job: j, freed: true}
 			}
 		}()
 	}
@@ -184,21 +196,32 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			wait = min(wait, d)
 			continue
 		}
+		if s.givesWay(k) {
+			wait = 0
+			continue
+		}
 		s.batch.Size, s.batch.Singly, s.batchKind = s.batchSize(i), s.refusals.Paced, k
 		t, later, err := s.take(ctx, k, held)
 		s.logAvailability(ctx, k, err)
+		recorded := s.answerOffers()
 		switch {
 		case err != nil: // it may concern only this type
 			k.later = time.Now().Add(s.cfg.Poll)
 		case t == nil && later > 0:
 			k.later = time.Now().Add(later)
 			wait = min(wait, later)
+		case t == nil && recorded:
+			k.idleAt = time.Now()
 		case t != nil:
+			k.idleAt = time.Time{}
 			s.endTurn(i)
 			s.refusals.Claimed(t.Type)
 			s.applyRate(t)
 			t.MaxAttempts = k.MaxAttempts
 			return &job{Task: t, kind: k}, wait
+		}
+		if !recorded { // fewer slots are free than were assumed
+			return nil, 0
 		}
 	}
 	return nil, wait

@@ -125,11 +125,12 @@ type Config struct {
 // kind is a type of tasks as one Run sees it.
 type kind struct {
 	Type
-	name  string
-	rates []store.Rate
-	busy  int       // how many of it are being done
-	later time.Time // before when it is of no use to ask for one
-	away  bool      // the store has given an error
+	name   string
+	rates  []store.Rate
+	busy   int       // how many of it are being done
+	later  time.Time // before when it is of no use to ask for one
+	idleAt time.Time // when its last claim found nothing; zero if it found a task
+	away   bool      // the store has given an error
 }
 
 // Worker does tasks.

@@ -89,8 +89,8 @@ func Result(ctx context.Context, text string) error {
 	return nil
 }
 
-// work does a task, and notes what became of it.
-func (w *Worker) work(ctx context.Context, j *job) {
+// work does a task, and notes what became of it, unless exchange has recorded its success.
+func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) bool) {
 	t := j.Task
 	h := &hand{tasks: w.cfg.Tasks, Task: t, until: t.Until}
 	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() {
@@ -111,7 +111,7 @@ func (w *Worker) work(ctx context.Context, j *job) {
 	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
 		o.Hold = w.refusals.Share(t.Type)
 	}
-	if !w.end(ctx, h, o) {
+	if recorded := o.State == store.Published && exchange(o); !recorded && !w.end(ctx, h, o) {
 		return
 	}
 	if h.completed {

@@ -20,6 +20,14 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	})
 	m.must(err)
 	stored := m.read()
+	free := p.Batch.Size
+	for _, s := range p.Batch.Successes {
+		if r := m.claimedRow(s.Task); !s.Recorded {
+			free--
+		} else if m.checkFence("a success", r, nil); r != nil {
+			m.settle(r, s.Outcome, false, at)
+		}
+	}
 	m.releaseExpired(stored, claimed, at)
 	for _, t := range claimed {
 		m.claim(in, t, at)
@@ -29,7 +37,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	}
 	if len(claimed) > 0 {
 		m.checkRates(p.Rates, len(claimed), at)
-	} else if r := m.startable(p.Type, at); r != nil && wait == 0 {
+	} else if r := m.startable(p.Type, at); r != nil && wait == 0 && free > 0 {
 		m.violate("T1: a claim found nothing, although %v can start", r)
 	}
 	if n := len(m.rowsWhere(func(r *taskRow) bool { return r.claim != nil && r.claim.owner == in })); n > m.concurrency {

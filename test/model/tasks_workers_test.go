@@ -157,6 +157,7 @@ func (*instance) Complete(context.Context, outrider.Execer, *store.Task, string)
 }
 func (*instance) Clean(context.Context, time.Duration) (int, error) { return 0, nil }
 func (*instance) AcceptsBatch(store.Tasks) bool                     { return true }
+func (*instance) AcceptsSuccesses(store.Tasks) bool                 { return true }
 func (*instance) StoresGroups() bool                                { return true }
 func (*instance) StoresSchedules() bool                             { return true }
 func (*instance) ValidateSchedule(store.Schedule) error             { return nil }

@@ -64,6 +64,9 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 // AcceptsBatch implements store.TaskBatcher.
 func (c *claims) AcceptsBatch(store.Tasks) bool { return true }
 
+// AcceptsSuccesses implements store.TaskExchanger.
+func (c *claims) AcceptsSuccesses(store.Tasks) bool { return true }
+
 // FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
 func (c *claims) FollowPause(context.Context, *slog.Logger, func(bool)) (stop func()) {
 	return func() {}

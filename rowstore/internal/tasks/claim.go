@@ -24,6 +24,7 @@ type claimer struct {
 	fair       *fairFinder
 	types      *typeTurns
 	recovery   recovery
+	recorder   *recorder
 	attempts   attemptLog
 	rate       sharedRate
 	isolation  *isolation
@@ -45,12 +46,15 @@ type selection struct {
 
 // Take implements store.Tasks. Under a rate, tasks start at different times, so it claims one.
 func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
-	batch := p.Batch
-	if batch == nil || len(p.Rates) > 0 {
-		batch = &store.TaskBatch{}
+	if p.Batch == nil {
+		p.Batch = &store.TaskBatch{}
 	}
+	batch := p.Batch
 	if len(batch.Claimed) == 0 {
 		n := min(max(batch.Size, 1), maxBatch)
+		if len(p.Rates) > 0 {
+			n = 1
+		}
 		claimed, wait, err := c.claim(ctx, p, n)
 		if errors.Is(err, errContended) {
 			wait, err = c.contention.delay(p.Type), nil
@@ -83,15 +87,21 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		var tasks []*store.Task
 		var wait time.Duration
 		var isolated, contended bool
-		err := c.o.Isolation.Write(ctx, c.o.DB, func(t *state.Tx) (err error) {
-			if isolated = c.isolation.classifyRejected(t); !isolated {
-				tasks, wait, err = c.claimNext(t, p, n)
+		successes := exchange{recorder: c.recorder, successes: p.Batch.Successes}
+		err := c.o.Isolation.Write(ctx, c.o.DB, func(t *state.Tx) error {
+			tasks, wait, contended = nil, 0, false
+			left, err := successes.write(t)
+			free := min(n, max(p.Batch.Size, 1)-left)
+			if isolated = c.isolation.classifyRejected(t); isolated || err != nil || free <= 0 {
+				return err
 			}
+			tasks, wait, err = c.claimNext(t, p, free)
 			if contended = errors.Is(err, errContended); contended {
 				return nil // the search may have promoted tasks of other types
 			}
 			return err
 		})
+		successes.ended(ctx, err)
 		if missing, ok := errors.AsType[missingRateError](err); ok {
 			if err = c.o.DB.Read(ctx, missing.create); err == nil {
 				continue

@@ -81,7 +81,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
 	outcomes.batches.run = func(ctx context.Context, all []*settlement) { outcomes.settle(ctx, all, false) }
 	return &Queue{
-		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
+		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
 			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
 		renewer:       newRenewer(o),
 		recorder:      outcomes,

@@ -50,20 +50,7 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 
 // settle records outcomes in one transaction. Unless wait is set, it skips the tasks that it cannot lock.
 func (r *recorder) settle(ctx context.Context, all []*settlement, wait bool) {
-	err := r.o.Isolation.Write(ctx, r.o.DB, func(t *state.Tx) error {
-		for _, s := range all {
-			s.skipped, s.changed, s.err = false, nil, nil
-		}
-		owned, err := r.lock(t, all, wait)
-		if err != nil || len(owned) == 0 {
-			return err
-		}
-		before := t.Affected
-		if err := r.write(t, owned); err != nil {
-			return err
-		}
-		return r.checkWritten(t, owned, t.Affected-before >= int64(len(owned)))
-	})
+	err := r.o.Isolation.Write(ctx, r.o.DB, func(t *state.Tx) error { return r.lockAndWrite(t, all, wait) })
 	if err != nil { // the migration may have been reverted, and no claim may follow to notice it
 		r.o.Steering.Forget()
 		_, _ = r.o.Steering.Present(ctx) // the next claim reports an error
@@ -81,6 +68,22 @@ func (r *recorder) settle(ctx context.Context, all []*settlement, wait bool) {
 	if err == nil {
 		r.report(ctx, all)
 	}
+}
+
+// lockAndWrite sets the error of each settlement that it does not write.
+func (r *recorder) lockAndWrite(t *state.Tx, all []*settlement, wait bool) error {
+	for _, s := range all {
+		s.skipped, s.changed, s.err = false, nil, nil
+	}
+	owned, err := r.lock(t, all, wait)
+	if err != nil || len(owned) == 0 {
+		return err
+	}
+	before := t.Affected
+	if err := r.write(t, owned); err != nil {
+		return err
+	}
+	return r.checkWritten(t, owned, t.Affected-before >= int64(len(owned)))
 }
 
 // lock locks the tasks that the worker still owns, and returns them.

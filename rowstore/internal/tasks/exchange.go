@@ -1,0 +1,57 @@
+package tasks
+
+import (
+	"context"
+	"errors"
+
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// exchange records successes in the transaction that claims their successors, which saves a commit.
+// It handles only the ordinary case, and leaves locked, lost and rejected rows to End.
+type exchange struct {
+	recorder  *recorder
+	successes []*store.TaskSuccess
+	written   []*settlement // by the last run of the transaction
+}
+
+// write returns the number of successes that it has not written.
+func (x *exchange) write(t *state.Tx) (left int, err error) {
+	if x.written = nil; len(x.successes) == 0 || t.Rejected.Searching || len(t.Rejected.Rows) > 0 {
+		return len(x.successes), nil
+	}
+	all := make([]*settlement, len(x.successes))
+	for i, s := range x.successes {
+		all[i] = &settlement{outcome: s.Outcome}
+		if all[i].claim, err = claimOf(s.Task); err != nil {
+			return 0, err
+		}
+	}
+	x.written, err = all, x.recorder.lockAndWrite(t, all, false)
+	for _, s := range all {
+		if s.err != nil {
+			left++
+		}
+	}
+	return left, err
+}
+
+// ended receives the result of the transaction.
+func (x *exchange) ended(ctx context.Context, err error) {
+	var recorded []*settlement
+	for i, s := range x.written {
+		if s.err != nil {
+			continue
+		}
+		if x.successes[i].Recorded = err == nil; err == nil {
+			recorded = append(recorded, s)
+		} else if errors.Is(err, storekit.ErrAmbiguous) {
+			s.ambiguous.Store(true)
+		}
+	}
+	if len(recorded) > 0 {
+		x.recorder.report(ctx, recorded)
+	}
+}
