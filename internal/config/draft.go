@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/secret"
 )
@@ -138,6 +139,19 @@ func (b Block) SinkKey() string {
 		}
 	}
 	return ""
+}
+
+// ClaimLimit returns how long a claim lasts in the table of a source, if it cannot be renewed
+// because claimed_by is not mapped. Otherwise it returns 0. Parse reports an invalid mapping.
+func (b Block) ClaimLimit() time.Duration {
+	d, n := newDecoder(b.draft.file, b.draft.lookup), child(b.n, "table")
+	if n == nil || d.variableBytes(n) > maxVariableBytes {
+		return 0
+	}
+	if t := d.table(new(converter).clone(n), "table"); t.ClaimedBy == "" {
+		return t.StuckAfter
+	}
+	return 0
 }
 
 // Define gives a variable a value that overrides the environment.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/config/dburl"
@@ -131,6 +132,7 @@ workers:
       allow: "127.0.0.1/32, ::1/128"
       secrets: {env: WEBHOOK_SECRET}
     retry_delay: 10m
+    timeout: 1h0m0s
 listen: off
 relay:
   max_bytes: 2MiB
@@ -172,6 +174,53 @@ func TestMaxConnsOverridesEachSource(t *testing.T) {
 	check(9, 6)
 	s.MaxConns = new(3)
 	check(3, 3)
+}
+
+func TestDefaultTimeout(t *testing.T) {
+	t.Setenv("TEST_STUCK_AFTER", "20m")
+	for _, c := range []struct {
+		table, worker, property string
+		want                    time.Duration
+	}{
+		{want: 4*time.Minute + 50*time.Second},
+		{table: "claimed_by: owner,", want: time.Hour},
+		{table: `claimed_by: "${TEST_UNSET:-}",`, want: 4*time.Minute + 50*time.Second},
+		{table: "stuck_after: 1s,", want: 875 * time.Millisecond},
+		{table: "stuck_after: PT3H,", want: 3*time.Hour - 10*time.Second},
+		{table: "stuck_after: 7d,", want: 24 * time.Hour},
+		{table: `stuck_after: "${TEST_STUCK_AFTER}",`, want: 20*time.Minute - 10*time.Second},
+		{worker: "timeout: 30s,", want: 30 * time.Second},
+		{worker: "timeout: 30s,", property: "2m", want: 2 * time.Minute},
+	} {
+		s := application()
+		s.FileText = strings.NewReplacer("table: {", "table: {"+c.table, "url: ,", "url: ,"+c.worker).Replace(ownTable)
+		s.Properties, s.Tasks.Handlers = map[string]string{}, []Handler{{Type: ""}, {Type: "Mail"}} // Mail is in outbox_tasks
+		if c.property != "" {
+			s.Properties["worker.timeout"] = c.property
+		}
+		if w := separateRelay(t, s).Workers; w[0].Timeout != c.want || w[1].Timeout != time.Hour {
+			t.Errorf("%+v: the timeouts are %v and %v", c, w[0].Timeout, w[1].Timeout)
+		}
+	}
+}
+
+func TestTimeoutOfAType(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.Tasks.Handlers = append(s.Tasks.Handlers, Handler{Type: "Export"})
+	s.Properties["worker.types.Export.timeout"] = "3h"
+	if w := separateRelay(t, s).Workers[0]; w.Timeout != time.Hour || w.Types[0].Timeout != 0 || w.Types[1].Timeout != 3*time.Hour {
+		t.Errorf("the timeout is %v, and the types are %+v", w.Timeout, w.Types)
+	}
+}
+
+func TestInvalidStuckAfterIsTheOnlyError(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.FileText, s.Properties = strings.Replace(ownTable, "table: {", "table: {stuck_after: soon,", 1), nil
+	if got, all := printed(t, s, "failed"); !strings.Contains(got, "stuck_after") || strings.Contains(got, "timeout") {
+		t.Error(all)
+	}
 }
 
 func TestRefusalsNameTheSetting(t *testing.T) {

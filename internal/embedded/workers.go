@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 )
@@ -41,7 +42,23 @@ func (c *configurer) workers() error {
 			w.Map("http").SetSecret("secrets", "WEBHOOK_SECRET", "the application's outrider.tasks.secrets", c.Tasks.Secret)
 		}
 	}
-	return c.workerProperties()
+	if err := c.workerProperties(); err != nil {
+		return err
+	}
+	for _, w := range c.draft.Items("workers") {
+		w.Default("timeout", defaultTimeout(c.sourceOf(w)).String())
+	}
+	return nil
+}
+
+// defaultTimeout is longer than that of a separate worker, because no proxy or network lies between
+// the worker and the handler. Without claimed_by, the request must end before the worker gives up
+// the claim, which it does up to a tenth of stuck_after early.
+func defaultTimeout(source config.Block) time.Duration {
+	if limit := source.ClaimLimit(); limit > 0 && isAdopted(source) {
+		return min(limit-min(limit/8, 10*time.Second), 24*time.Hour) // the maximum of timeout
+	}
+	return time.Hour
 }
 
 func (c *configurer) addWorker(source config.Block) config.Block {

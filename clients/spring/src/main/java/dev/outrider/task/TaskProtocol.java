@@ -4,6 +4,7 @@ import dev.outrider.internal.Json;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
@@ -79,6 +80,9 @@ final class TaskProtocol {
     if (outcome.kind() == TaskOutcome.Kind.RETRY || outcome.kind() == TaskOutcome.Kind.FAIL) {
       LOG.warn(task + " failed: " + outcome.message(), outcome.cause());
     }
+    task.deadline().filter(Instant.now()::isAfter).ifPresent(deadline -> LOG.warn(task
+        + " ended after its deadline of " + deadline + ", when the worker stops waiting for the"
+        + " outcome; raise the worker's timeout (in embedded mode, outrider.worker.timeout)"));
     return TaskResponse.of(outcome);
   }
 
