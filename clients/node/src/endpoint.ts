@@ -32,6 +32,10 @@ export interface Task<Payload = unknown> extends Delivery<Payload> {
   schemaVersion: string | undefined;
   /** Starts at 1. */
   attempt: number;
+  /** The number of attempts after which the task fails. Workers of earlier releases send none. */
+  maxAttempts?: number | undefined;
+  /** Whether the task becomes FAILED if this attempt fails. It is false if `maxAttempts` is unknown. */
+  lastAttempt?: boolean;
   /** When the worker stops waiting for the response, by its clock. Workers of earlier releases send none. */
   deadline?: Date | undefined;
 }
@@ -95,7 +99,10 @@ export function taskEndpoint<Tasks = AnyTasks>(
     running.set(id, controller);
     try {
       const attempt = Number(headers.get("outrider-attempt")) || 1;
-      return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt });
+      const limit = textHeader(headers, "outrider-max-attempts");
+      const maxAttempts = (/^\d{1,9}$/.test(limit) && Number(limit)) || undefined;
+      const lastAttempt = maxAttempts !== undefined && attempt >= maxAttempts;
+      return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt, maxAttempts, lastAttempt });
     } finally {
       request.signal.removeEventListener("abort", disconnect);
       running.delete(id);

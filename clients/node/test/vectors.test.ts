@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { idGenerator } from "../src/id.js";
 import * as outrider from "../src/index.js";
+import { runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
 import { probeRequest, SECRET, taskRequest } from "./request.js";
 
@@ -229,7 +230,7 @@ describe("signatures.json", () => {
 });
 
 describe("responses.json", () => {
-  const { outcomes, refusals, probes, deadlines } = load("responses");
+  const { outcomes, refusals, probes, deadlines, attempts } = load("responses");
   for (const c of probes) {
     test(`probe: ${c.name}`, async () => {
       const handlers = Object.fromEntries(c.types.map((type: string) => [type, () => undefined]));
@@ -261,6 +262,16 @@ describe("responses.json", () => {
       const endpoint = taskEndpoint({ secrets: SECRET, handlers: { T: (task) => task.deadline?.toISOString() } });
       const response = await endpoint(taskRequest({ headers: c.header ? { "outrider-deadline": c.header } : {} }));
       assert.equal(await response.text(), c.deadline ?? "");
+    });
+  }
+  for (const c of attempts) {
+    test(`last attempt: ${c.name}`, async () => {
+      const handlers: outrider.TaskHandlers = { T: (task) => JSON.stringify([task.maxAttempts, task.lastAttempt]) };
+      const headers = { "outrider-attempt": String(c.attempt), ...(c.header && { "outrider-max-attempts": c.header }) };
+      const response = await taskEndpoint({ secrets: SECRET, handlers })(taskRequest({ headers }));
+      const result = JSON.stringify([c.maxAttempts, c.last]);
+      assert.equal(await response.text(), result);
+      assert.deepEqual(await runTask(handlers, { type: "T" }, c.attempt, c.maxAttempts), { outcome: "complete", result });
     });
   }
   for (const { name, handler, response: expected } of outcomes) {

@@ -241,6 +241,22 @@ def test_deadline(case: dict) -> None:
     assert seen == [datetime.fromisoformat(case["deadline"].replace("Z", "+00:00")) if "deadline" in case else None]
 
 
+@cases("responses", "attempts")
+def test_last_attempt(case: dict) -> None:
+    tasks = Tasks(SECRET)
+
+    @tasks.handler("T")
+    def handle(task: TaskRequest) -> str:
+        return f"{task.max_attempts} {task.last_attempt}"
+
+    headers = signed("T", b"") | {"outrider-attempt": str(case["attempt"])}
+    if "header" in case:
+        headers["outrider-max-attempts"] = case["header"]
+    expected = f"{case.get('maxAttempts')} {case['last']}"
+    assert call_flask(tasks, "POST", headers, b"")[2] == expected
+    assert run_task(tasks, Task("T"), attempt=case["attempt"], max_attempts=case.get("maxAttempts")).message == expected
+
+
 @cases("signatures", "tasks")
 def test_signed_request(call, case, monkeypatch):
     monkeypatch.setattr(time, "time", lambda: case["now"])

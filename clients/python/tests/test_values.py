@@ -159,11 +159,11 @@ async def test_enqueued_task_runs_once():
 
     @tasks.handler("T")
     async def handle(payload, task: TaskRequest):
-        raise Defer(f"{payload} {task.unique_key} {task.attempt}", after=0.2)
+        raise Defer(f"{payload} {task.unique_key} {task.attempt} {task.last_attempt}", after=0.2)
 
     assert await outbox.add_tasks(None, [Task("T", unique_key=1)] * 2) == 1
-    outcome = await run_task_async(tasks, assert_enqueued(outbox.tasks, "T"), attempt=2)
-    assert (outcome.kind, outcome.message, outcome.retry_after) == ("defer", "{} 1 2", 1)
+    outcome = await run_task_async(tasks, assert_enqueued(outbox.tasks, "T"), attempt=2, max_attempts=2)
+    assert (outcome.kind, outcome.message, outcome.retry_after) == ("defer", "{} 1 2 True", 1)
 
 
 async def test_fake_inboxes():

@@ -19,12 +19,13 @@ const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fa
  * Runs the handler of a task once, through the same code as a worker's request. Throws if the type has no handler.
  *
  * @param task a new task, or one from a FakeOutbox or a recording
+ * @param maxAttempts the worker's limit, from which the handler's `lastAttempt` follows
  */
-export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1): Promise<TaskOutcome> {
+export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1, maxAttempts?: number): Promise<TaskOutcome> {
   const stored = "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
   const key = randomBytes(32);
   const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError: () => undefined });
-  const response = await endpoint(signedRequest(key, stored, attempt));
+  const response = await endpoint(signedRequest(key, stored, attempt, maxAttempts));
   if (response.ok) {
     const result = await response.text();
     return result === "" ? { outcome: "complete" } : { outcome: "complete", result };
@@ -36,7 +37,7 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
   return seconds === null ? { outcome, message } : { outcome, message, afterMs: Number(seconds) * 1000 };
 }
 
-function signedRequest(key: Buffer, task: StoredTask, attempt: number): Request {
+function signedRequest(key: Buffer, task: StoredTask, attempt: number, maxAttempts: number | undefined): Request {
   const uniqueKey = task.uniqueKey ?? "";
   const fields = {
     ...task.headers,
@@ -48,6 +49,7 @@ function signedRequest(key: Buffer, task: StoredTask, attempt: number): Request 
     ...(!isHeaderValue(uniqueKey) && { "outrider-aggregate-id-encoded": encodeURIComponent(uniqueKey) }),
     "outrider-schema-version": task.headers["schema_version"] ?? "",
     "outrider-attempt": String(attempt),
+    ...(maxAttempts !== undefined && { "outrider-max-attempts": String(maxAttempts) }),
   };
   const headers = new Headers();
   for (const [name, value] of Object.entries(fields)) {

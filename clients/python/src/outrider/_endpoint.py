@@ -49,6 +49,10 @@ def _deadline(millis: bytes) -> datetime | None:
     return datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=int(millis))
 
 
+def _max_attempts(number: bytes) -> int | None:
+    return (int(number) or None) if number.isdigit() and len(number) <= 9 else None
+
+
 class Endpoint:
     """Header names are in lower case, and their values are the bytes on the wire."""
 
@@ -113,6 +117,7 @@ class Endpoint:
             unique_key=unique_key or None,
             schema_version=text.get("outrider-schema-version") or None,
             attempt=int(attempt[:18]) if attempt.isdigit() else 1,
+            max_attempts=_max_attempts(headers.get("outrider-max-attempts", b"")),
             deadline=_deadline(headers.get("outrider-deadline", b"")),
             headers=text,
         )

@@ -32,12 +32,19 @@ class TaskRequest:
     """The unique key, or an adopted table's aggregate ID."""
     schema_version: str | None = None
     attempt: int
+    max_attempts: int | None = None
+    """The number of attempts after which the task fails. Workers of earlier releases send none."""
     deadline: datetime | None = None
     """When the worker stops waiting for the response, by its clock. Workers of earlier releases send none."""
     headers: Mapping[str, str]
     """The request's headers, with names in lower case."""
     canceled: bool = field(default=False, compare=False)
     """Becomes True when the worker asks the handler to stop. Raising then cancels the task; returning completes it."""
+
+    @property
+    def last_attempt(self) -> bool:
+        """Whether the task becomes FAILED if this attempt fails. It is False if max_attempts is unknown."""
+        return self.max_attempts is not None and self.attempt >= self.max_attempts
 
 
 def _seconds(after: timedelta | float) -> int:

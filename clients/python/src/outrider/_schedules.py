@@ -19,6 +19,8 @@ def schedule(cron: str | None, zone: str | None, every: timedelta | None) -> Sch
         if not isinstance(every, timedelta) or every < _SECOND or every % _SECOND:
             raise ConfigurationError("every must be a timedelta of whole seconds, and at least one second")
         return {"every_seconds": every // _SECOND}
+    if isinstance(cron, str) and cron.strip() == "-":
+        return {}
     members: Schedule = {name: value for name, value in (("cron", cron), ("zone", zone)) if value is not None}
     for name, value in members.items():
         if not isinstance(value, str) or not value.strip():

@@ -298,7 +298,9 @@ class FakeAsyncInbox(AsyncInbox):
         self.handled.discard(inbox_key(consumer, event_id))
 
 
-def _attempt(tasks: Tasks, task: Task | EnqueuedTask, attempt: int) -> tuple[Handler, TaskRequest]:
+def _attempt(
+    tasks: Tasks, task: Task | EnqueuedTask, attempt: int, max_attempts: int | None
+) -> tuple[Handler, TaskRequest]:
     if isinstance(task, Task):
         outbox = FakeOutbox(limits=Limits(max_payload=None))
         outbox.add_task(None, task)
@@ -312,13 +314,14 @@ def _attempt(tasks: Tasks, task: Task | EnqueuedTask, attempt: int) -> tuple[Han
         unique_key=task.unique_key,
         schema_version=task.headers.get("schema_version"),
         attempt=attempt,
+        max_attempts=max_attempts,
         headers={"content-type": task.content_type} | {name.lower(): value for name, value in task.headers.items()},
     )
 
 
-def run_task(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
+def run_task(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1, max_attempts: int | None = None) -> Outcome:
     """Call the task's handler once, with the payload encoded and decoded as in production."""
-    handler, request = _attempt(tasks, task, attempt)
+    handler, request = _attempt(tasks, task, attempt, max_attempts)
     return handler.run(request, _wait_in_thread)
 
 
@@ -331,9 +334,11 @@ def _wait_in_thread(awaitable: Awaitable[object]) -> object:
     return _wait(awaitable)
 
 
-async def run_task_async(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1) -> Outcome:
+async def run_task_async(
+    tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1, max_attempts: int | None = None
+) -> Outcome:
     """run_task for a test that has an event loop."""
-    handler, request = _attempt(tasks, task, attempt)
+    handler, request = _attempt(tasks, task, attempt, max_attempts)
     return await handler.run_async(request)
 
 

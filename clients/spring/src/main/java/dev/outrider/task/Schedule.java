@@ -9,12 +9,12 @@ import org.springframework.boot.convert.DurationStyle;
 /** When a recurring task runs. The worker parses the cron expression and the time zone. */
 record Schedule(String type, String cron, String zone, long everySeconds) {
   /**
-   * Checks the attributes of a {@link TaskHandler}. Returns null if all are empty.
+   * Checks the attributes of a {@link TaskHandler}. Returns null if they declare no schedule.
    *
    * @throws IllegalArgumentException if they are not one cron expression or one interval
    */
   static @Nullable Schedule of(String type, String cron, String zone, String every) {
-    if ((cron + zone + every).isEmpty()) {
+    if (every.isEmpty() && (cron.isEmpty() || cron.strip().equals("-"))) {
       return null;
     }
     require(!type.isEmpty(), "it needs a task type");

@@ -3,6 +3,8 @@ package dev.outrider.task;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.TreeMap;
 import java.util.UUID;
 
 /**
@@ -16,6 +18,8 @@ import java.util.UUID;
  */
 public record TaskContext(
     String id, String type, String aggregateId, int attempt, Map<String, String> headers) {
+  private static final String MAX_ATTEMPTS = "Outrider-Max-Attempts";
+
   /** Copies the headers. */
   public TaskContext {
     headers = headers instanceof AttemptHeaders ? headers : new AttemptHeaders(headers);
@@ -29,6 +33,33 @@ public record TaskContext(
   /** Returns a copy with another aggregate ID. */
   public TaskContext withAggregateId(String aggregateId) {
     return new TaskContext(id, type, aggregateId, attempt, headers);
+  }
+
+  /** Returns a copy with another attempt number and limit, for {@link TaskHandlers#run}. */
+  public TaskContext withAttempt(int attempt, int maxAttempts) {
+    var changed = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
+    changed.putAll(headers);
+    changed.put(MAX_ATTEMPTS, Integer.toString(maxAttempts));
+    return new TaskContext(id, type, aggregateId, attempt, changed);
+  }
+
+  /**
+   * Returns the number of attempts after which the task fails. Workers of earlier releases send
+   * none.
+   */
+  public OptionalInt maxAttempts() {
+    String number = headers.getOrDefault(MAX_ATTEMPTS, "");
+    int limit = number.matches("[0-9]{1,9}") ? Integer.parseInt(number) : 0;
+    return limit > 0 ? OptionalInt.of(limit) : OptionalInt.empty();
+  }
+
+  /**
+   * Reports whether the task becomes FAILED if this attempt fails. It is false if {@link
+   * #maxAttempts} is unknown.
+   */
+  public boolean isLastAttempt() {
+    OptionalInt limit = maxAttempts();
+    return limit.isPresent() && attempt >= limit.getAsInt();
   }
 
   /** Returns the payload's schema version, or an empty string if the task has none. */

@@ -27,11 +27,12 @@ public @interface TaskHandler {
   /**
    * Returns the cron expression of a recurring task: five fields, or six with seconds first. Each
    * occurrence has the payload {@code {}}. The worker enqueues them only if its configuration has
-   * {@code endpoint_schedules: true}. This attribute and the next two accept placeholders.
+   * {@code endpoint_schedules: true}. An empty value or "-" declares no schedule. This attribute
+   * and the next two accept placeholders.
    */
   String cron() default "";
 
-  /** Returns the IANA time zone of {@link #cron}. The default is UTC. */
+  /** Returns the IANA time zone of {@link #cron}. The default is UTC, not the JVM's zone. */
   String zone() default "";
 
   /** Returns the interval of a recurring task in whole seconds, such as "5m". Excludes cron. */

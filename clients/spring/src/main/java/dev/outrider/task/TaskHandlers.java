@@ -4,6 +4,8 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
 import dev.outrider.inbox.CurrentMessage;
 import java.lang.reflect.Method;
+import java.time.ZoneId;
+import java.time.ZoneOffset;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -43,6 +45,20 @@ public final class TaskHandlers implements SmartInitializingSingleton {
   public void afterSingletonsInstantiated() {
     byType.obtain();
     started = true;
+    warnAboutDefaultZone();
+  }
+
+  /** Spring's own scheduler would use the JVM's zone for the same expression. */
+  private void warnAboutDefaultZone() {
+    ZoneId local = ZoneId.systemDefault();
+    List<String> types = schedules().stream()
+        .filter(schedule -> !schedule.cron().isEmpty() && schedule.zone().isEmpty())
+        .map(Schedule::type)
+        .toList();
+    if (!types.isEmpty() && !local.normalized().equals(ZoneOffset.UTC)) {
+      LOG.warn("The cron expressions of the task types " + types + " are in UTC, not in the JVM's"
+          + " time zone " + local + "; set zone in @TaskHandler to choose one");
+    }
   }
 
   /**

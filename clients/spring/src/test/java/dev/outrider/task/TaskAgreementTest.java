@@ -13,7 +13,9 @@ import dev.outrider.autoconfigure.OutriderTaskAutoConfiguration;
 import dev.outrider.json.PayloadCodecs;
 import java.time.Instant;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.TimeZone;
 import org.junit.jupiter.api.Test;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
@@ -95,7 +97,7 @@ class TaskAgreementTest {
       runner.withBean(Recurring.class)
           .withInitializer(context -> context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("vector", properties)))
           .run(context -> {
-            if (vector.has("refused")) {
+            if (vector.has("refused") && !vector.has("offIfEmpty")) {
               assertThat(context).getFailure().hasMessageContaining("first has an invalid schedule");
               return;
             }
@@ -103,7 +105,7 @@ class TaskAgreementTest {
             assertThat(answer.getStatus()).isEqualTo(200);
             assertThat(answer.getHeader("Outrider-Probe")).isEqualTo("1");
             assertThat(answer.getContentType()).isEqualTo("application/json");
-            assertThat(answer.getContentAsString(UTF_8)).isEqualTo(vector.get("body").toString());
+            assertThat(answer.getContentAsString(UTF_8)).isEqualTo(vector.has("offIfEmpty") ? "{\"schedules\":[]}" : vector.get("body").toString());
             assertThat(send(context, "OPTIONS", "other", "Outrider-Probe", "schedules").getStatus()).isEqualTo(401);
             assertThat(context.getBean(TaskHandlers.class).run(TaskContext.of("X")).isComplete()).isTrue();
           });
@@ -140,25 +142,81 @@ class TaskAgreementTest {
             .isEqualTo(503));
   }
 
-  @Test
-  void logsTheContextPath() {
-    var logger = (Logger) LoggerFactory.getLogger(TaskEndpoint.class);
+  private static List<String> logOf(Class<?> source, Runnable action) {
+    var logger = (Logger) LoggerFactory.getLogger(source);
     var log = new ListAppender<ILoggingEvent>();
     Level level = logger.getLevel();
     log.start();
     logger.addAppender(log);
     logger.setLevel(Level.INFO);
     try {
-      runner
-          .withInitializer(context ->
-              ((MockServletContext) context.getServletContext()).setContextPath("/api"))
-          .run(context -> assertThat(log.list)
-              .extracting(ILoggingEvent::getMessage)
-              .contains("Serving the task types [] at /api/outrider/tasks"));
+      action.run();
     } finally {
       logger.setLevel(level);
       logger.detachAppender(log);
     }
+    return log.list.stream().map(ILoggingEvent::getMessage).toList();
+  }
+
+  @Test
+  void logsTheContextPath() {
+    var inContext = runner.withInitializer(context ->
+        ((MockServletContext) context.getServletContext()).setContextPath("/api"));
+    assertThat(logOf(TaskEndpoint.class, () -> inContext.run(context -> assertThat(context).hasNotFailed())))
+        .contains("Serving the task types [] at /api/outrider/tasks");
+  }
+
+  private List<String> startupLog(String jvmZone, String... properties) {
+    TimeZone before = TimeZone.getDefault();
+    TimeZone.setDefault(TimeZone.getTimeZone(jvmZone));
+    try {
+      return logOf(TaskHandlers.class, () -> runner.withBean(Recurring.class).withPropertyValues(properties)
+          .run(context -> assertThat(context).hasNotFailed()));
+    } finally {
+      TimeZone.setDefault(before);
+    }
+  }
+
+  @Test
+  void warnsOnceIfCronIsNotInTheZoneOfTheJvm() {
+    assertThat(startupLog("Asia/Seoul", "cronX=0 0 3 * * *", "cronY=@daily", "every3=5m"))
+        .singleElement().asString().contains("[X, Y] are in UTC", "Asia/Seoul");
+    assertThat(startupLog("Europe/London", "cronX=0 0 3 * * *")).hasSize(1);
+    assertThat(startupLog("Etc/UTC", "cronX=0 0 3 * * *")).isEmpty();
+    assertThat(startupLog("Asia/Seoul", "cronX=0 0 3 * * *", "zoneX=UTC", "cronY=-")).isEmpty();
+  }
+
+  static class Attempts {
+    @TaskHandler
+    TaskOutcome run(TaskContext task) {
+      return TaskOutcome.complete(task.maxAttempts().orElse(0) + " " + task.isLastAttempt());
+    }
+  }
+
+  @Test
+  void knowsTheLastAttempt() {
+    runner.withBean(Attempts.class).run(context -> {
+      for (JsonNode vector : TaskEndpointTest.vectors("attempts").toList()) {
+        int attempt = vector.get("attempt").asInt();
+        int limit = vector.path("maxAttempts").asInt();
+        String expected = limit + " " + vector.get("last");
+        var response = send(context, "POST", "outrider-task\n1\n%d\n\n\n\n", "Outrider-Attempt", Integer.toString(attempt),
+            vector.has("header") ? "outrider-max-attempts" : "Other", vector.path("header").asText());
+        assertThat(response.getContentAsString()).isEqualTo(expected);
+        assertThat(context.getBean(TaskHandlers.class).run(TaskContext.of("").withAttempt(attempt, limit)).message()).isEqualTo(expected);
+      }
+    });
+  }
+
+  @Test
+  void namesTheTimeoutIfAHandlerEndsAfterItsDeadline() {
+    List<String> log = logOf(TaskEndpoint.class, () -> runner.withBean(Attempts.class).run(context -> {
+      for (long deadline : new long[] {1000, Instant.now().plusSeconds(3600).toEpochMilli()}) {
+        assertThat(send(context, "POST", "outrider-task\n1\n%d\n\n\n\n", "Outrider-Deadline", Long.toString(deadline)).getStatus()).isEqualTo(200);
+      }
+    }));
+    assertThat(log).filteredOn(line -> line.contains("deadline"))
+        .singleElement().asString().contains("1970-01-01T00:00:01Z", "outrider.worker.timeout");
   }
 
   @Test
