@@ -109,6 +109,8 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 		return f.Destination == d.Name && d.BlockedKeys.N > 0
 	case "type-unserved", "type-held", "group-held":
 		return rowType == "" || rowType == f.Type
+	case "task-running-long":
+		return f.Severity != SeverityInfo && (rowType == "" || rowType == f.Type)
 	}
 	// The pause of a task worker has that worker's name.
 	return reasonRank(f.Code) < reasonRank("sla-exceeded") && (f.Destination == "" || f.Destination == d.Name || o.Status.Tasks)

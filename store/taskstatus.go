@@ -39,6 +39,8 @@ type TaskDetails struct {
 	// ClaimedBy identifies its claim. ClaimedAt is when the claim was made, renewed or ended.
 	ClaimedBy string
 	ClaimedAt time.Time
+	// ClaimExpired reports that the claim of a running task is old enough for another worker to take it over.
+	ClaimExpired bool
 
 	DueAt, StartedAt, FinishedAt time.Time
 

@@ -79,6 +79,7 @@ func (s *snapshot) taskDetails(r *entryRow, stored *taskRow) *store.TaskDetails 
 	switch e.State {
 	case store.InHand:
 		d.CancelRequestedAt = timeOf(stored.cancelRequestedAt)
+		d.ClaimExpired = stored.claimedAt.Valid && stored.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()
 		if s.o.NativeTasks {
 			d.ClaimedBy, d.Replaced = strings.CutSuffix(d.ClaimedBy, "+")
 		}
