@@ -46,7 +46,8 @@ type Worker struct {
 	// Maximum rate for each instance, with the syntax of `rate`.
 	InstanceRate Rate `yaml:"instance_rate" means:"no limit"`
 
-	// Timeout for one attempt, from connecting to the end of the response.
+	// Timeout for one attempt, from connecting to the end of the response. Embedded mode has
+	// [another default](tasks.md#timeouts).
 	Timeout time.Duration `yaml:"timeout" default:"30s" min:"10ms" max:"24h"`
 
 	// Delay after a failed attempt, unless `backoff` is set, and after a deferral without
