@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -274,5 +275,17 @@ func TestContextWithoutEnd(t *testing.T) {
 	case <-done:
 	case <-returned:
 		t.Error("it has returned")
+	}
+}
+
+func TestHandlerKnowsItsLastAttempt(t *testing.T) {
+	q, last := &queue{}, ""
+	q.add("a")
+	runFor(t, q, time.Hour, func(_ context.Context, x *store.Task) error {
+		last += fmt.Sprint(x.Attempts, "/", x.MaxAttempts, " ", x.LastAttempt(), ";")
+		return errors.New("failed")
+	}, func(c *Config) { c.MaxAttempts = 2 })
+	if last != "1/2 false;2/2 true;" || (&store.Task{Record: &outrider.Record{}}).LastAttempt() {
+		t.Errorf("the handler saw %s", last)
 	}
 }

@@ -98,14 +98,15 @@ func TestRequestOfEachAttempt(t *testing.T) {
 	q, requests := newQueue(t, "a/b? c"), make(chan string, 10)
 	q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		requests <- fmt.Sprintln(r.RequestURI, r.Header["Idempotency-Key"], r.Header.Get("Outrider-Row"), r.Header.Get("Outrider-Attempt"), string(body))
+		requests <- fmt.Sprintln(r.RequestURI, r.Header["Idempotency-Key"], r.Header.Get("Outrider-Row"), r.Header.Get("Outrider-Attempt"),
+			r.Header.Get("Outrider-Max-Attempts"), string(body))
 		w.WriteHeader(500)
 	})+"/{type}", "retry_delay: 10ms, max_attempts: 3")
 	q.await(1, `status = 'FAILED' and attempts = 3`)
 	var id string
 	q.must(q.db.QueryRow(`select task_id from outbox_tasks`).Scan(&id))
 	for attempt := 1; attempt <= 3; attempt++ {
-		if got, want := <-requests, fmt.Sprintln("/a%2Fb%3F%20c", []string{id}, 1, attempt, "{}"); got != want {
+		if got, want := <-requests, fmt.Sprintln("/a%2Fb%3F%20c", []string{id}, 1, attempt, 3, "{}"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -138,6 +140,9 @@ func (op *operation) findID(ctx context.Context, id string) error {
 	}
 	keys, err := o.Keys.Select(o.DB.With(ctx), o.Quoted+` where `+where+` limit 1000`, args...)
 	op.selectRows(slices.Compact(keys))
+	if named, isUUID := rowid.ParseUUID(id); isUUID && o.NativeTasks {
+		op.Holds = func(_, taskID string) bool { return strings.EqualFold(taskID, rowid.FormatUUID(named[:])) }
+	}
 	return err
 }
 
