@@ -281,9 +281,9 @@ race: servers ## run all tests with the race detector
 
 # Random walks over the store seam: a bounded number is part of the tests, this is the long run.
 .PHONY: model
-model: servers ## run long model tests on each store: make model CHECKS=20000 ARGS='-run Postgres'
+model: servers ## run long model tests on each store: make model CHECKS=20000 SEEDS=5000 ARGS='-run Postgres'
 	@eval "$$(scripts/servers env)" && OUTRIDER_MODEL_CHECKS=$(or $(CHECKS),3000) \
-		$(GO) test -count=1 -timeout=4h -parallel=5 $(ARGS) ./test/model
+		$(GO) test -count=1 -timeout=4h -parallel=5 $(ARGS) ./test/model -tasks.seeds=$(or $(SEEDS),1000)
 	@eval "$$(scripts/servers env)" && OUTRIDER_WALKS=$(or $(WALKS),20) \
 		$(GO) test -count=1 -timeout=4h -run '^Test(Store|Stream)$$' ./memstore ./pgstore ./sqlitestore ./mystore ./rowstore
 
