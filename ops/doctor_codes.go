@@ -41,7 +41,7 @@ var findingCodes = map[Severity][]string{
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
 		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table", "copies-unused",
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
-		"adopted-not-except", "adopted-no-payload", "adopted-large-object",
+		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit",
 		"aws-refresh-failing",
 		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid",
 	},

@@ -32,7 +32,13 @@ type Report struct {
 
 	Assumptions []Assumption // empty for a configured mapping
 
+	// Changes are the statements that must run before a worker can use Table.
+	Changes []string
+	// Missing lists the keys for which Changes add a column or a status value.
+	Missing []string
+
 	questions []Question
+	present   *rowstore.Table   // see Present
 	reasons   map[string]string // the comment for each key
 	table     *sample.Table
 	facts     Facts // including the answers so far
@@ -69,10 +75,8 @@ func Infer(ctx context.Context, db *sql.DB, dialect outrider.Dialect, name strin
 	switch {
 	case err != nil:
 		return nil, err
-	case !r.HasMessages() && r.Table.Status == nil:
+	case !r.HasMessages() && r.Present().Status == nil && (!facts.Tasks || r.Table.PublishedAt == "" && !r.asksForMarker()):
 		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s: no payload, event type or status column was recognized", name), "check the table name; if its rows are messages, pass --to URL and adopt asks for their body; see docs/guides/adopting.md")
-	case facts.Tasks && r.Table.Status == nil && !r.asksForMarker():
-		return nil, outrider.WithHint(fmt.Errorf("cannot adopt table %s for a worker: no status column was recognized", name), "omit --tasks to send the rows to an http destination")
 	}
 	return r, nil
 }
@@ -90,8 +94,8 @@ func LookTasks(ctx context.Context, db *sql.DB, dialect outrider.Dialect, table 
 // propose infers and reviews a mapping from a sample that was already read.
 func propose(table *sample.Table, facts Facts) (*Report, error) {
 	r, in := infer(table, facts)
-	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
-	return r, reviewReport(r, in.evidence, in.exclusions)
+	r.Lines = r.lines()
+	return r, reviewReport(r, newEvidence(table, cmp.Or(r.present, &r.Table)), in.exclusions)
 }
 
 // infer returns a report that has no lines and was not reviewed.
@@ -107,11 +111,12 @@ func infer(table *sample.Table, facts Facts) (*Report, *inference) {
 
 // Judge reports the risks of a configured mapping, whose defaults must be filled in.
 func Judge(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore.Table) (*Report, error) {
-	return JudgeWithState(ctx, db, dialect, t, "")
+	return JudgeWithState(ctx, db, dialect, t, "", 0)
 }
 
 // JudgeWithState is like Judge for a table whose delivery state is in the PostgreSQL schema stateSchema.
-func JudgeWithState(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore.Table, stateSchema string) (*Report, error) {
+// maxAttempts is the highest limit of the table's workers or destinations, or 0.
+func JudgeWithState(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t rowstore.Table, stateSchema string, maxAttempts int) (*Report, error) {
 	table, err := sample.Open(ctx, db, dialect, t.Name)
 	if err != nil {
 		return nil, err
@@ -122,7 +127,7 @@ func JudgeWithState(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t
 	if err := table.ReadRows(t.ID); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", t.Name, err)
 	}
-	r := &Report{table: table, Table: t, Tasks: t.Workers}
+	r := &Report{table: table, Table: t, Tasks: t.Workers, facts: Facts{MaxAttempts: maxAttempts}}
 	e := newEvidence(table, &r.Table)
 	e.configured, e.stateSchema = true, stateSchema
 	t.Except = nil // these columns are reviewed as exclusions
@@ -153,6 +158,15 @@ func Same(ctx context.Context, pool *sql.DB, dialect outrider.Dialect, one, othe
 // HasMessages reports whether the rows have a payload or an event type to send.
 func (r *Report) HasMessages() bool {
 	return r.Table.Payload != "" || r.Table.Type != "" || r.Table.NoPayload || r.asks("payload") || r.asks("type")
+}
+
+// MaxAttempts returns the limit of the query or the configuration, or else the default of a worker.
+// It is 0 for messages whose limit is unknown.
+func (r *Report) MaxAttempts() int {
+	if r.Tasks {
+		return cmp.Or(r.facts.MaxAttempts, 5)
+	}
+	return r.facts.MaxAttempts
 }
 
 // Configured reports whether the mapping came from a configuration instead of being inferred.

@@ -15,6 +15,7 @@ type limitChoices struct {
 	evidence   string
 	conditions []string
 	best       string // as in stateConditions
+	retried    bool   // a row at the limit has a planned retry
 	guessed    bool   // the limit in best is only the highest count in the sample
 }
 
@@ -24,13 +25,13 @@ func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
 	if counter == "" && len(f.evidence.counters) > 0 {
 		counter = f.evidence.counters[0]
 	}
-	if name := cmp.Or(counter, t.Error); name != "" && mentions(t.Where, name) { // the query has the limit
+	if name := cmp.Or(counter, t.Error); name != "" && mentions(t.Where, name) || f.draft.facts.MaxAttempts > 0 { // the query has the limit
 		return limitChoices{}
 	}
 	if counter == "" {
 		if n := overtaken.CountSet(t.Error); n > 0 {
-			return limitChoices{f.table.Column(t.Error), t.Error + " is set in " + countRows(int64(n)) + " that newer rows have overtaken",
-				[]string{f.db.Identifier(t.Error) + " IS NULL"}, undecided, false}
+			return limitChoices{column: f.table.Column(t.Error), evidence: t.Error + " is set in " + countRows(int64(n)) + " that newer rows have overtaken",
+				conditions: []string{f.db.Identifier(t.Error) + " IS NULL"}, best: undecided}
 		}
 		return limitChoices{}
 	}
@@ -54,6 +55,9 @@ func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
 	if len(spent) > 0 || len(final) == 0 {
 		x.best = x.conditions[0]
 	}
+	if planned := f.evidence.plannedRetries(spent); len(planned) > 0 { // the limit in the row speaks for the condition, and the retry against it
+		x.best = undecided
+	}
 	return x
 }
 
@@ -72,8 +76,12 @@ func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waitin
 	if !reached && (!possible || f.draft.report.Tasks || !f.draft.report.HasMessages()) {
 		return limitChoices{}
 	}
+	setting := "the destination's retry.max_attempts"
+	if f.draft.report.Tasks {
+		setting = "the worker's max_attempts"
+	}
 	x := limitChoices{column: c, best: undecided,
-		evidence: fmt.Sprintf("%s is at most %d in the rows that may be sent%s; if your publisher has a limit, also set it as the destination's retry.max_attempts", c.Name, most, f.table.Scope())}
+		evidence: fmt.Sprintf("%s is at most %d in the rows that may be sent%s; if your publisher has a limit, also set it as %s", c.Name, most, f.table.Scope(), setting)}
 	for _, limit := range []int64{most, usualAttempts, 5} {
 		if condition := fmt.Sprintf("%s < %d", attempts, limit); limit > 1 && limit >= most && !slices.Contains(x.conditions, condition) {
 			x.conditions = append(x.conditions, condition)
@@ -82,7 +90,13 @@ func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waitin
 	if !reached && !f.draft.mayRetry && !slices.ContainsFunc(f.mapping.AlsoPending, isFailure) { // no row suggests a limit
 		x.best = ""
 	}
-	if reached && !f.sentAtLimit(c.Name, most) {
+	atLimit := waiting.Where(func(r sample.Row) bool { return r.Integer(c.Name) == most })
+	if planned := e.plannedRetries(atLimit); reached && len(planned) > 0 {
+		x.evidence += fmt.Sprintf("; %s plans a further attempt for %s at %d", e.retryTimeColumn(), countRows(int64(len(planned))), most)
+		if x.retried = true; len(planned) == len(atLimit) {
+			x.best = ""
+		}
+	} else if reached && !f.sentAtLimit(c.Name, most) {
 		x.best = x.conditions[0]
 		x.guessed = len(abandoned) == 0 || slices.ContainsFunc(abandoned, func(r sample.Row) bool { return r.Integer(c.Name) != most }) ||
 			slices.ContainsFunc(f.unmapped, func(other rowstore.Column) bool { return f.isState(other) && f.distinguishes(other, abandoned) })

@@ -56,7 +56,8 @@ func (f *filterQuestions) askForCondition() {
 	q := &conditionQuestion{known: t.Where,
 		Question: Question{Key: "where", Text: "Does your publisher send only those undelivered rows that meet a condition? Join several with AND.", routine: true}}
 	selected := f.profile.pending // the rows that are known to meet the likely conditions
-	var possible []Choice         // for the columns that divide the rows but raise no question
+	planned := f.evidence.plannedRetries(selected)
+	var possible []Choice // for the columns that divide the rows but raise no question
 	for _, c := range f.table.Columns {
 		unmapped := slices.ContainsFunc(f.unmapped, func(x rowstore.Column) bool { return x.Name == c.Name })
 		describes := unmapped || slices.Contains([]string{t.Type, t.AggregateType, f.draft.report.Target.Topic}, c.Name)
@@ -78,11 +79,23 @@ func (f *filterQuestions) askForCondition() {
 		case !describes, f.profile.empty(c), t.Status == nil && slices.Contains(f.draft.considered[c.Name], "status.column") && f.draft.report.asksForMarker():
 		case unmapped && f.isState(c) && !f.mirrorsMarker(c):
 			conditions, best := f.stateConditions(c)
+			if f.table.HasNull(c.Name) {
+				conditions = append(conditions, f.flagConditions(c)...)
+			}
+			if best != "" && slices.ContainsFunc(planned, func(r sample.Row) bool { return f.compare(c, "=", r.Status(c.Name)) != best }) {
+				best = undecided
+			}
 			q.add(c, f.profile.describeByState(c), conditions, best)
 			q.routine = false
 			selected = selected.Where(func(r sample.Row) bool { return best == "" || f.compare(c, "=", r.Status(c.Name)) == best })
 		case unmapped && f.table.InPredicate(c) && len(f.draft.considered[c.Name]) == 0 && !f.isState(c) && !f.isBookkeeping(c):
 			q.add(c, f.profile.describeByState(c)+"; the condition of a partial index refers to it", groups, undecided)
+		case unmapped && len(f.flagConditions(c)) > 0:
+			best := undecided
+			if f.profile.delivered.CountSet(c.Name) > 0 { // such rows were sent before
+				best = ""
+			}
+			q.add(c, f.profile.describeByState(c), f.flagConditions(c), best)
 		case len(groups) > 0:
 			possible = append(possible, Choice{Answer: q.answer(groups[0])})
 		}
@@ -92,6 +105,7 @@ func (f *filterQuestions) askForCondition() {
 		if q.add(limit.column, limit.evidence, limit.conditions, limit.best); limit.best != "" {
 			selected = f.evidence.unattempted(selected)
 		}
+		q.routine = q.routine && !limit.retried
 	}
 	if !slices.Contains(q.likely, undecided) {
 		if q.Default = q.answer(); len(q.likely) > 0 && (len(selected) > 0 || len(f.profile.pending) == 0) {

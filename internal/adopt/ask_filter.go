@@ -85,6 +85,21 @@ func (f *filterQuestions) isFlag(c rowstore.Column) bool {
 	return (c.Is("truth") || isNumber(c)) && !counts && !c.Unique && f.profile.distinct(c) == 2 && f.table.AllMatch(c, flagValue)
 }
 
+// flagConditions returns the conditions that a column is unset and that it is set, if it holds only
+// 0, 1 and NULL and divides the undelivered rows. Its name and type do not matter.
+func (f *filterQuestions) flagConditions(c rowstore.Column) []string {
+	set := f.profile.pending.Where(func(r sample.Row) bool { return r[c.Name] == "1" || r[c.Name] == "true" })
+	if len(set) == 0 || len(set) == len(f.profile.pending) || c.Unique || slices.Contains(f.evidence.counters, c.Name) || !f.table.AllMatch(c, flagValue) {
+		return nil
+	}
+	value := set[0][c.Name]
+	unset := f.compare(c, "=", map[string]string{"1": "0", "true": "false"}[value])
+	if f.table.HasNull(c.Name) {
+		unset = f.compare(c, "<>", value)
+	}
+	return []string{unset, f.compare(c, "=", value)}
+}
+
 // isState reports whether a column may hold a second state.
 func (f *filterQuestions) isState(c rowstore.Column) bool {
 	if f.isFlag(c) {

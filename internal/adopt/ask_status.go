@@ -62,7 +62,11 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 }
 
 func (si *statusInference) retriedChoice(s *rowstore.Status) Choice {
-	return Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
+	c := Choice{Answer: si.pendingWith(s, s.Failed), Label: "failed rows are retried", inFile: "also remove status.failed"}
+	if si.draft.report.Tasks {
+		c.inFile = "also set status.failed to another value"
+	}
+	return c
 }
 
 // pendingWith returns the pending list with further values.
@@ -151,7 +155,7 @@ func (si *statusInference) askForPublished(s *rowstore.Status, assumed bool, evi
 	q := Question{Key: "status.published", Text: "Which status does your publisher set when it has sent a row?", Evidence: evidence}
 	q.Choices, q.Default = si.valueChoices(s, s.Published, func(value string) bool { return mayBePending(value) || stateOf(value) == "published" })
 	for _, value := range slices.Concat(si.unmappedValues(s), si.table.Column(s.Column).Words, si.table.CheckValues(s.Column)) {
-		if !mayBeSent(value) || si.names(s, value) || si.draft.facts.Exact {
+		if !mayBeSent(value) || si.namesStatus(s, value) || si.draft.facts.Exact {
 			continue
 		}
 		if assumed, q.Default = true, ""; !slices.Contains(q.Choices, Choice{Answer: yamlValue(value)}) {
@@ -169,11 +173,13 @@ func (si *statusInference) askForPublished(s *rowstore.Status, assumed bool, evi
 	}
 }
 
+func mayBeFailed(value string) bool {
+	return value != "NULL" && !slices.Contains(heldBack, plain(value)) && !mayBeSent(value)
+}
+
 func (si *statusInference) askForFailed(s *rowstore.Status, evidence []string) {
 	q := Question{Key: "status.failed", Text: "Which status do rows have that your publisher has given up on?", Evidence: evidence}
-	q.Choices, _ = si.valueChoices(s, "", func(value string) bool {
-		return value != "NULL" && !slices.Contains(heldBack, plain(value)) && !mayBeSent(value)
-	})
+	q.Choices, _ = si.valueChoices(s, "", mayBeFailed)
 	if s.Failed != "" || s.Pending == "" || s.Published == "" || len(q.Choices) == 0 {
 		return
 	}
@@ -204,9 +210,9 @@ func (si *statusInference) askForValuesOf(columns []rowstore.Column) {
 	si.draft.ask(Question{Key: "status.published", Text: "Which value does your publisher set in that column when it has sent a row?", Choices: choices})
 }
 
-// names reports whether the mapping gives a status value a meaning.
-func (si *statusInference) names(s *rowstore.Status, value string) bool {
-	return slices.Contains(slices.Concat([]string{s.Pending, s.Publishing, s.Published, s.Failed, s.Discarded}, si.mapping.AlsoPending, si.mapping.IgnoreStatus), value)
+// namesStatus reports whether the mapping gives a status value a meaning.
+func (s subject) namesStatus(status *rowstore.Status, value string) bool {
+	return slices.Contains(slices.Concat([]string{status.Pending, status.Publishing, status.Published, status.Failed, status.Discarded}, s.mapping.AlsoPending, s.mapping.IgnoreStatus), value)
 }
 
 // onlyAssumed reports whether a remark marks a value that needs confirmation. The usual values need
@@ -227,7 +233,7 @@ func (si *statusInference) unmappedValues(s *rowstore.Status) (values []string) 
 	}
 	var others []string
 	for _, value := range values {
-		if simpleValue.MatchString(value) && !si.names(s, value) && !slices.Contains(others, value) && len(others) < maxStates {
+		if simpleValue.MatchString(value) && !si.namesStatus(s, value) && !slices.Contains(others, value) && len(others) < maxStates {
 			others = append(others, value)
 		}
 	}
@@ -245,7 +251,11 @@ func (in *inference) askForDelivered() {
 	if len(in.table.Rows) >= sample.MaxRows { // a publisher that deletes keeps the table small
 		likely = ""
 	}
-	in.draft.ask(Question{Key: "delivered", Text: "What happens to a row once it is sent?", Default: likely,
+	q := Question{Key: "delivered", Text: "What happens to a row once it is sent?", Default: likely,
 		Evidence: []string{"no column records delivery, and the table has " + countRows(int64(len(in.table.Rows))) + in.table.Scope()},
-		Choices:  []Choice{{Answer: "delete", Label: "the relay deletes it"}, {Answer: "note", Label: "it stays, and the relay stores its id in its own table"}}})
+		Choices:  []Choice{{Answer: "delete", Label: "the relay deletes it"}, {Answer: "note", Label: "it stays, and the relay stores its id in its own table"}}}
+	if in.worker.wanted {
+		q.Evidence, q.Choices = append(q.Evidence, "every row that is in the table will run"), q.Choices[:1]
+	}
+	in.draft.ask(q)
 }

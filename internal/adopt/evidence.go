@@ -27,7 +27,7 @@ type evidence struct {
 func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
 	e := &evidence{subject: subject{table.DB, table, mapping}}
 	for _, c := range table.Columns {
-		if isNumber(c) && attemptsRole.names(c.Name) {
+		if IsCounter(c) {
 			e.counters = append(e.counters, c.Name)
 		}
 	}
@@ -37,6 +37,9 @@ func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
 	}
 	return e
 }
+
+// IsCounter reports whether a column may count attempts.
+func IsCounter(c rowstore.Column) bool { return isNumber(c) && attemptsRole.names(c.Name) }
 
 // conventional reports whether the table has the complete layout of the outbox pattern: a typed
 // aggregate, an event type, a unique event ID or a key, a status, attempts and published_at. Its

@@ -14,15 +14,7 @@ import (
 func (e *evidence) sendConditions() (conditions []string) {
 	t := e.mapping
 	if s := t.Status; s != nil {
-		var pending []string
-		for _, value := range append([]string{s.Pending}, t.AlsoPending...) {
-			if value == "NULL" {
-				pending = append(pending, e.db.Quote(s.Column)+" is null")
-			} else {
-				pending = append(pending, e.db.Quote(s.Column)+" = "+e.statusLiteral(value))
-			}
-		}
-		conditions = append(conditions, "("+strings.Join(pending, " or ")+")")
+		conditions = append(conditions, e.hasStatus(append([]string{s.Pending}, t.AlsoPending...)...))
 	} else if t.PublishedAt != "" {
 		conditions = append(conditions, e.pendingSQL())
 	}
@@ -34,6 +26,20 @@ func (e *evidence) sendConditions() (conditions []string) {
 		}
 	}
 	return conditions
+}
+
+// hasStatus returns the condition that a row has one of the status values, in a form that an index supports.
+func (e *evidence) hasStatus(values ...string) string {
+	column := e.db.Quote(e.mapping.Status.Column)
+	var tests []string
+	for _, value := range values {
+		if value == "NULL" {
+			tests = append(tests, column+" is null")
+		} else {
+			tests = append(tests, column+" = "+e.statusLiteral(value))
+		}
+	}
+	return "(" + strings.Join(tests, " or ") + ")"
 }
 
 // statusLiteral returns a status value as SQL.

@@ -94,6 +94,11 @@ func (e *evidence) retryScheduled(rows sample.Rows) bool {
 	})
 }
 
+// plannedRetries returns the rows that were attempted, and whose next attempt is in the future.
+func (e *evidence) plannedRetries(rows sample.Rows) sample.Rows {
+	return e.awaitingRetry(rows).Where(func(r sample.Row) bool { return len(e.unattempted(sample.Rows{r})) == 0 })
+}
+
 // awaitingRetry returns the rows whose next attempt is in the future.
 func (e *evidence) awaitingRetry(rows sample.Rows) sample.Rows {
 	column, current := e.retryTimeColumn(), float64(time.Now().Unix())

@@ -31,6 +31,9 @@ type Facts struct {
 
 	Library string // the library that owns the table
 	Tasks   bool   // the rows are tasks for a worker
+	// MaxAttempts is the limit on a task's attempts, or 0. Counter is the column that the query compares with it.
+	MaxAttempts int
+	Counter     string
 	// HasDestination means that the user wants the rows sent, even if no column looks like a message.
 	HasDestination bool
 

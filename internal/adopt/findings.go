@@ -28,8 +28,14 @@ func reviewReport(r *Report, e *evidence, exclusions []exclusion) error {
 	if err := rv.run(); err != nil {
 		return fmt.Errorf("inspect table %s: %w", r.Table.Name, err)
 	}
-	r.Notes = slices.Concat(r.Notes, rv.notes(), rv.discardNote(), rv.renamedHeaderNote())
+	r.Notes = slices.Concat(r.Notes, rv.afterChanges().notes(), rv.afterChanges().discardNote(), rv.renamedHeaderNote())
 	return nil
+}
+
+// afterChanges returns a review of the mapping as it is written, which must not query the new columns.
+func (rv *review) afterChanges() *review {
+	e := newEvidence(rv.table, &rv.report.Table)
+	return &review{subject: e.subject, evidence: e, report: rv.report}
 }
 
 // NullPayloads names the finding for rows without a payload, which may stand for deletions.
@@ -54,6 +60,7 @@ func (rv *review) run() error {
 		return err
 	}
 	rv.findApplicationData()
+	rv.report.Finding = append(rv.report.Finding, rv.report.capacity().findings(t)...)
 	rv.findLargeObjects()
 	if err := rv.findLibraryRisks(); err != nil {
 		return err
@@ -61,14 +68,14 @@ func (rv *review) run() error {
 	rv.findTasks()
 	rv.findNullPayloads()
 	rv.findBinaryKey()
-	rv.findIndex()
+	rv.afterChanges().findIndex()
 	rv.findDuplicateIDs()
 	rv.findReusedIDs()
-	if t.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !rv.report.asksForMarker() {
+	if rv.report.Table.Status == nil && t.PublishedAt == "" && t.Delivered != "delete" && !rv.report.asksForMarker() {
 		rv.add("no-state", "no column records delivery, so every poll scans all rows", "columns: "+rv.table.ColumnList(), rv.insertOnlyAdvice())
 	}
 	rv.findHistory(rows)
-	if t.Attempts == "" {
+	if rv.report.Table.Attempts == "" {
 		rv.add("no-attempts", "no attempt counter is mapped; the relay counts attempts in its own table", "columns: "+rv.table.ColumnList(), "")
 	}
 	if err := rv.findUnknownValues(); err != nil {
@@ -77,7 +84,11 @@ func (rv *review) run() error {
 	rv.findAmbiguousFailed()
 	rv.findAbandoned()
 	rv.findExcept()
-	rv.findStuck()
+	if missing := rv.report.Missing; len(missing) > 0 {
+		rv.add("no-task-state", "the table lacks columns or status values that a worker needs", "missing: "+strings.Join(missing, ", "), "run the statements that adopt prints before the mapping")
+	} else {
+		rv.findStuck()
+	}
 	rv.findHeldBack()
 	if err := rv.findJobs(); err != nil {
 		return err
@@ -282,7 +293,7 @@ func (rv *review) findTasks() {
 		return
 	}
 	fix := "process them with a workers section or the Go package task, not with a destination; see docs/guides/tasks.md"
-	if t.Status.Failed == "" || t.ClaimedAt == "" {
+	if rv.evidence.configured && (t.Status.Failed == "" || t.ClaimedAt == "") {
 		fix += "; the mapping must include status.failed and claimed_at"
 	}
 	rv.add("tasks", "the rows are tasks, not messages; "+what, "no payload or event type among the columns "+rv.table.ColumnList(), fix)

@@ -87,7 +87,7 @@ func (rv *review) insertOnlyAdvice() string {
 // already recorded deliveries in its own table.
 func (rv *review) findHistory(rows int64) {
 	t := rv.mapping
-	if rv.report.asksForMarker() || t.Status != nil || t.PublishedAt != "" || t.Delivered == "delete" || rows == 0 ||
+	if rv.report.asksForMarker() || rv.report.Table.Status != nil || t.PublishedAt != "" || t.Delivered == "delete" || rows == 0 ||
 		rv.relayWrote("outbox_row_done") {
 		return
 	}

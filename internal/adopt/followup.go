@@ -22,7 +22,7 @@ func (r *Report) AddFollowUps() {
 	r.questions, r.Assumptions, r.Columns = slices.Clone(r.questions), slices.Clone(r.Assumptions), slices.Clone(r.Columns)
 	f.explore(&start, nil, true, false)
 	r.Assumptions = slices.DeleteFunc(r.Assumptions, func(a Assumption) bool { return r.asks(a.Key) && !start.asks(a.Key) })
-	r.Lines = mappingLines(&r.Table, r.reasons, r.questions)
+	r.Lines = r.lines()
 }
 
 // followUps tries the choices of a report's questions, and adds what they reveal to the report.

@@ -16,6 +16,7 @@ type inference struct {
 	draft      *draft
 	report     *Report
 	exclusions []exclusion
+	worker     workerNeeds
 }
 
 func newInference(r *Report) *inference {
@@ -66,7 +67,8 @@ func (in *inference) run() {
 	in.takeWritten("version", "optimistic lock; the relay increments it with each update", versionRole, func(c rowstore.Column) bool {
 		return isNumber(c) && !strings.HasPrefix(plain(c.Name), "event") && !strings.HasPrefix(plain(c.Name), "message")
 	})
-	in.askForTaskState()
+	in.inferFailedStatus()
+	in.keepFinishedRows()
 	if in.report.HasMessages() || in.report.Tasks {
 		in.askForDelivered()
 	}
@@ -75,7 +77,9 @@ func (in *inference) run() {
 	in.inferFallbackZone()
 	in.inferUnordered()
 	in.draft.sortQuestions()
+	in.countExcluded()
 	in.report.Assumptions = in.assumptions()
+	in.planChanges()
 }
 
 // set maps a key that names a column, unless the key is known or the value is empty.
@@ -170,7 +174,7 @@ func (in *inference) inferState() {
 	}
 	status := &statusInference{subject: in.subject, evidence: in.evidence, picker: in.picker, draft: in.draft}
 	in.inferDeliveryTime(status.run())
-	in.askForRunningStatus()
+	in.inferRunningStatus()
 	in.takeWritten("attempts", "the relay writes the attempt count", attemptsRole, isNumber)
 	delivered := in.evidence.deliveredRows()
 	if in.report.marksClaims() && strings.Contains(plain(t.Attempts), "attempt") && delivered.CountSet(t.Attempts) == len(delivered) && in.draft.open("attempts_count") {
@@ -186,6 +190,7 @@ func (in *inference) inferState() {
 	}
 	in.take("available_at", "earliest delivery time", availableRole, in.picker.asSchedule)
 	if in.report.marksClaims() {
+		in.dropUnfitOwner()
 		in.takeWritten("claimed_by", "the relay writes its lease id when it claims a row", claimedByRole, isText)
 		in.takeWritten("claimed_at", "the relay writes the claim time", claimedAtRole, in.table.CanHoldTime)
 	}
@@ -198,6 +203,9 @@ func (in *inference) inferExcept(statusFails bool) {
 		return
 	}
 	for _, x := range findExclusions(in.picker, statusFails, in.report.marksClaims() || slices.ContainsFunc(in.mapping.AlsoPending, IsClaimedStatus)) {
+		if in.replaceMark(x) {
+			continue
+		}
 		// A publisher can leave a lock or a failure mark set, and still retry the row.
 		transient := x.claim || nameHas(x.Name, "fail") && in.evidence.needsConfirmation()
 		untested := slices.Contains(in.draft.facts.Partial, "except") // by the publisher's query

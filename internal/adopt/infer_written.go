@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -21,12 +20,21 @@ func (in *inference) takeWritten(key, why string, r role, fits func(rowstore.Col
 
 // setWritten maps a column that the relay writes, and reports whether the evidence allowed that.
 func (in *inference) setWritten(key string, c rowstore.Column, why string) bool {
-	if reason := cmp.Or(in.evidence.applicationData(key, c), in.missingEvidence(key, c)); reason != "" {
+	if reason := cmp.Or(in.unfit(key, c), in.evidence.applicationData(key, c), in.missingEvidence(key, c)); reason != "" {
 		in.draft.omit(key, c.Name, reason)
 		return false
 	}
 	in.set(key, c.Name, why)
 	return true
+}
+
+// dropUnfitOwner removes a claimed_by that comes from the query, if the column cannot hold a claim.
+func (in *inference) dropUnfitOwner() {
+	const key = "claimed_by"
+	if reason := in.unfit(key, in.table.Column(in.mapping.ClaimedBy)); reason != "" && in.draft.reasons[key] != yourAnswer {
+		in.draft.omit(key, in.mapping.ClaimedBy, reason)
+		in.mapping.ClaimedBy = ""
+	}
 }
 
 // inferDeliveryTime maps the delivery time of a table that also has a status column.
@@ -47,16 +55,15 @@ func (in *inference) missingEvidence(role string, c rowstore.Column) string {
 			return "nothing shows that it is an optimistic lock"
 		}
 	case "attempts":
+		if c.Name == in.draft.facts.Counter {
+			break
+		}
 		if !slices.Contains(in.evidence.counters, c.Name) {
 			return "it is 0 in no row, unlike " + in.evidence.counters[0]
 		}
 		pending := in.evidence.pendingRows()
 		if len(pending) > 0 && in.table.Rows.CountSet(c.Name) == len(in.table.Rows) && in.evidence.columnFor(errorRole)+in.evidence.columnFor(nextAttemptRole) == "" {
 			return "it is 0 in no row, and no other column records failures"
-		}
-	case "error":
-		if sample.IsJSON(c) {
-			return "its type is JSON, and the relay writes plain text"
 		}
 	case "claimed_by", "claimed_at":
 		if !in.evidence.recordsClaim(c, in.mapping.Status, true) {

@@ -42,7 +42,10 @@ type Choice struct {
 	Label string `json:"label,omitempty"`
 	// Mapping is the line that the choice yields.
 	Mapping string `json:"mapping"`
+	// Excludes is the number of unfinished rows in the sample that are not sent with this answer, if it was counted.
+	Excludes *int64 `json:"excludes,omitempty"`
 
+	scope  string // of Excludes
 	inFile string // a further edit that the choice needs in a configuration file
 }
 
@@ -105,7 +108,7 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 // keepMarker makes the inferred column that records delivery a fact. A column that a condition reads
 // is otherwise not given a role that the relay writes.
 func (r *Report) keepMarker(facts *Facts) {
-	t, known := &r.Table, &facts.Table
+	t, known := r.Present(), &facts.Table
 	switch {
 	case r.asksForMarker():
 	case t.Status != nil && mentions(known.Where, t.Status.Column):

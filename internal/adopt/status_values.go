@@ -94,17 +94,22 @@ func stateOf(value string) string {
 // another value, or "".
 func usualValue(state, like string, length int) string {
 	for _, value := range usualValues[state] {
-		switch {
-		case length > 0 && len(value) > length:
-		case like == strings.ToUpper(like):
-			return strings.ToUpper(value)
-		case like[:1] == strings.ToLower(like[:1]):
-			return value
-		default:
-			return strings.ToUpper(value[:1]) + value[1:]
+		if length == 0 || len(value) <= length {
+			return spellLike(value, like)
 		}
 	}
 	return ""
+}
+
+// spellLike returns a lowercase value in the letter case of another.
+func spellLike(value, like string) string {
+	switch {
+	case like == strings.ToUpper(like):
+		return strings.ToUpper(value)
+	case like[:1] == strings.ToLower(like[:1]):
+		return value
+	}
+	return strings.ToUpper(value[:1]) + value[1:]
 }
 
 // assignValues assigns the existing values to states. first is the column's default, which is

@@ -16,32 +16,37 @@ func TestIdleTaskTable(t *testing.T) {
 	}
 }
 
-func TestTasksAskForWhatWorkersNeed(t *testing.T) {
+func TestTasksAskForValuesThatMayExist(t *testing.T) {
+	t.Parallel()
 	db, dialect := open(t, "postgres")
-	for _, x := range []struct{ columns, rows, want string }{
-		{"state text, attempts int, started_at timestamptz", "(1,'[]','succeeded',1,now()), (2,'[]','queued',0,null)", "status.publishing"},
-		{"state text check (state in ('queued','running','done'))", "(1,'[]','queued')", "status.failed attempts claimed_at"},
+	for _, x := range []struct{ columns, rows, asked, missing string }{
+		{"state text, attempts int, started_at timestamptz", "(1,'[]','succeeded',1,now()), (2,'[]','queued',0,null)", "status.publishing=processing", ""},
+		{"state text check (state in ('queued','running','done'))", "(1,'[]','queued')", "", "status.failed attempts claimed_at"},
+		{"state text check (state in ('queued','working','done','failed'))", "(1,'[]','queued')", "status.publishing=", "status.publishing attempts claimed_at"},
 	} {
 		execScript(t, db, "drop table if exists t;\ncreate table t (id int primary key, args json, "+x.columns+");\ninsert into t values "+x.rows)
 		r, err := LookTasks(t.Context(), db, dialect, "t")
 		if err != nil {
 			t.Fatal(err)
 		}
-		var keys []string
+		var asked []string
 		for _, question := range r.Questions() {
-			keys = append(keys, strings.TrimSpace(question.Key))
+			asked = append(asked, question.Key+"="+question.Default)
 		}
-		if strings.Join(keys, " ") != x.want || len(r.Table.Except) > 0 {
-			t.Errorf("want questions for %s, and no except: %v", x.want, r.Lines)
+		if strings.Join(asked, " ") != x.asked || strings.Join(r.Missing, " ") != x.missing || len(r.Table.Except) > 0 {
+			t.Errorf("%s: asks for %v and adds %v:\n%s", x.columns, asked, r.Missing, mappingText(r))
 		}
 	}
-	execScript(t, db, "alter table t drop state")
-	if _, err := LookTasks(t.Context(), db, dialect, "t"); err == nil || !strings.Contains(err.Error(), "no status column") {
-		t.Errorf("without a status: %v", err)
+	r, err := LookTasks(t.Context(), db, dialect, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Answer("status.publishing", "working"); err != nil || strings.Contains(strings.Join(r.Changes, ";"), "constraint") {
+		t.Errorf("an existing value needs no new constraint: %v, %v", r.Changes, err)
 	}
 }
 
-func TestTasksAskAboutLocks(t *testing.T) {
+func TestTasksUseTheirLock(t *testing.T) {
 	t.Parallel()
 	db, dialect := open(t, "sqlite")
 	execScript(t, db, "create table t (id int primary key, args json, state text, attempts int, locked_at timestamp);\n"+
@@ -53,7 +58,7 @@ func TestTasksAskAboutLocks(t *testing.T) {
 	if err := r.Answer("status.publishing", None); err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Table.Except) > 0 || !r.asks("where") || !strings.Contains(mappingText(r), "locked_at IS NULL") {
-		t.Errorf("want a question about locked_at, and no except:\n%s", mappingText(r))
+	if len(r.Table.Except)+len(r.Changes) > 0 || r.Table.Status.Publishing != "processing" || r.Table.ClaimedAt != "locked_at" {
+		t.Errorf("want a new status value, locked_at as the claim time, and no except:\n%s", mappingText(r))
 	}
 }

@@ -24,6 +24,16 @@ type Line struct {
 // required begins the comment of a line that the user must complete.
 const required = "required: "
 
+// lines returns the lines of the report's mapping. Beside a new status column, the file has no key
+// that could take the answers about the previous one.
+func (r *Report) lines() []Line {
+	questions := r.Questions()
+	if slices.Contains(r.Missing, "status.column") {
+		questions = slices.DeleteFunc(questions, isStatusQuestion)
+	}
+	return mappingLines(&r.Table, r.reasons, questions)
+}
+
 // mappingLines returns the lines of a mapping. The key of a question has no value, which makes
 // the configuration invalid until the user completes it.
 func mappingLines(t *rowstore.Table, reasons map[string]string, questions []Question) (lines []Line) {
@@ -61,7 +71,7 @@ func (q Question) line() Line {
 	details := slices.Clone(q.Evidence)
 	for _, c := range q.Choices {
 		text := "- " + c.Answer
-		if label := strings.Trim(c.Label+"; "+c.inFile, "; "); label != "" {
+		if label := strings.Trim(c.Effect()+"; "+c.inFile, "; "); label != "" {
 			text += "  (" + label + ")"
 		}
 		if c.Answer == q.Default && q.Likely {

@@ -35,6 +35,7 @@ type adoptView struct {
 	Library   string             `json:"library,omitempty"`
 	Mapping   []mappingView      `json:"mapping,omitempty"`
 	Config    string             `json:"config,omitempty"`
+	Changes   []string           `json:"changes,omitempty"`
 	Notes     []string           `json:"notes,omitempty"`
 	Assumed   []adopt.Assumption `json:"assumptions,omitempty"`
 	Rows      int64              `json:"rows_seen,omitempty"`
@@ -135,14 +136,19 @@ func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Q
 	}
 	dialect := src.Dialect()
 	if (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table) {
-		return adopt.JudgeWithState(a.ctx, db, dialect, *src.Table, src.PostgresSchema())
+		return adopt.JudgeWithState(a.ctx, db, dialect, *src.Table, src.PostgresSchema(), a.config.MaxAttemptsOf(src))
 	}
 	return c.infer(a, db, dialect, q)
 }
 
 func (c *adoptCmd) next(r *adopt.Report) string {
-	start := "outrider adopt --verify -c FILE while your publisher runs; stop your publisher; " +
-		"outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	start := "outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	if len(r.Changes) > 0 {
+		start = "run the statements above; " + start
+	}
+	if start = "stop your publisher; " + start; len(r.Missing) == 0 { // the publisher does not write what is missing
+		start = "outrider adopt --verify -c FILE while your publisher runs; " + start
+	}
 	if change := r.RequiredChange(); change != "" { // --verify also refuses the table without it
 		start = "make the ID unique, which --verify and migrate up require: " + adopt.Comment(change) + "; " + start
 	}
@@ -162,7 +168,7 @@ func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section con
 	if !c.Check {
 		var text strings.Builder
 		c.writeAdopted(&text, src, r, section)
-		view.Notes, view.Config = r.Notes, text.String()
+		view.Notes, view.Config, view.Changes = r.Notes, text.String(), r.Changes
 		view.Questions, view.Columns, view.Assumed = r.Questions(), r.Columns, r.Assumptions
 		for _, x := range r.Lines {
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})

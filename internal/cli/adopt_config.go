@@ -20,8 +20,10 @@ const (
 func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) {
 	switch {
 	case r.Tasks:
-		section, err = config.WorkerSection(adoptedSource, c.To)
-		r.Lines = append(r.Lines, adopt.Line{Key: "stuck_after", Value: "5m", Why: "when an abandoned task runs again; use your scheduler's processing timeout"})
+		section, err = config.WorkerSection(adoptedSource, c.To, r.MaxAttempts())
+		if r.Table.StuckAfter == 0 {
+			r.Lines = append(r.Lines, adopt.Line{Key: "stuck_after", Value: "5m", Why: "when an abandoned task runs again; use your scheduler's processing timeout"})
+		}
 	case c.To != "":
 		to := r.Target.Complete(c.To)
 		kafka := r.KafkaSettings()
@@ -51,6 +53,12 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 		fmt.Fprintf(w, "# The columns match the schema of %s.\n", r.Preset)
 	}
 	fmt.Fprintln(w, "# This mapping was inferred from the table's definition and rows. Review every line before using it.")
+	if len(r.Changes) > 0 {
+		fmt.Fprintln(w, "# Before you start the worker, stop your scheduler and run these statements, each in its own transaction:")
+	}
+	for _, statement := range r.Changes {
+		fmt.Fprintf(w, "#   %s;\n", adopt.Comment(statement))
+	}
 	if r.Tasks || r.HasMessages() {
 		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), c.adoptedAddress(src, section.Text != ""))
 		if key := src.SchemaKey(); key != "" {
@@ -82,7 +90,11 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 		fmt.Fprintf(w, "#   %s (%s)\n", adopt.Comment(x.Text), x.Key)
 		var others []string
 		for _, choice := range x.Choices {
-			if choice.Answer != x.Value {
+			switch {
+			case choice.Answer == x.Value:
+			case choice.Excludes != nil:
+				others = append(others, choice.Answer+" ("+choice.Effect()+")")
+			default:
 				others = append(others, choice.Answer)
 			}
 		}

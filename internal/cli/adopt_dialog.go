@@ -149,8 +149,8 @@ func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Tabl
 	label := q.Key
 	for i, choice := range q.Choices {
 		text := choice.Answer
-		if choice.Label != "" {
-			text += "  (" + choice.Label + ")"
+		if effect := choice.Effect(); effect != "" {
+			text += "  (" + effect + ")"
 		}
 		d.printf("  %d) %s", i+1, text)
 	}
@@ -169,7 +169,7 @@ func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Tabl
 			return err
 		}
 		// The mapping can still be incomplete, so only an error about this key counts.
-		if err := check(revised.Table); err != nil && answer != adopt.None && (strings.Contains(err.Error(), q.Key+": ") || strings.Contains(err.Error(), q.Key+` "`)) {
+		if err := check(revised.Present()); err != nil && answer != adopt.None && (strings.Contains(err.Error(), q.Key+": ") || strings.Contains(err.Error(), q.Key+` "`)) {
 			return err
 		}
 		*r = revised

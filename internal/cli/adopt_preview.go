@@ -57,7 +57,7 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	if err != nil {
 		return err
 	}
-	p, err := rowstore.PreviewTable(a.ctx, db, src.Dialect(), r.Table, c.Limit)
+	p, err := rowstore.PreviewTable(a.ctx, db, src.Dialect(), r.Present(), c.Limit)
 	if err != nil {
 		return drivers.Explain(err)
 	}

@@ -35,7 +35,7 @@ func DestinationSection(to, keyFormat, partitioner string) (Section, error) {
 }
 
 // WorkerSection returns the workers section for an HTTP endpoint. If to is "", the URL is left empty.
-func WorkerSection(source, to string) (Section, error) {
+func WorkerSection(source, to string, maxAttempts int) (Section, error) {
 	var section Section
 	url, allow := "# required: the endpoint that runs one task, such as http://127.0.0.1:8080/tasks", networksOf("http://localhost")
 	if to != "" {
@@ -63,8 +63,8 @@ func WorkerSection(source, to string) (Section, error) {
     every: 1s
     # The delay after a failed attempt, and the attempts until a task is FAILED. Use your scheduler's values.
     retry_delay: 30s
-    max_attempts: 5
-`, source, url, yamlList(allow))
+    max_attempts: %d
+`, source, url, yamlList(allow), maxAttempts)
 	return section, nil
 }
 

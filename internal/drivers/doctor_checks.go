@@ -167,7 +167,7 @@ func (s sourceChecks) mapping(ctx context.Context) (findings []ops.Finding, _ er
 		return nil, err
 	}
 	defer db.Close()
-	report, err := adopt.JudgeWithState(ctx, db, dialect, *s.source.Table, s.source.PostgresSchema())
+	report, err := adopt.JudgeWithState(ctx, db, dialect, *s.source.Table, s.source.PostgresSchema(), s.config.MaxAttemptsOf(s.source))
 	if err != nil {
 		return nil, err
 	}

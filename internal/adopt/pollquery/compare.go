@@ -69,7 +69,7 @@ func (q *Query) Compare(ctx context.Context, pool *sql.DB, r *adopt.Report) *Com
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := rowstore.CompareCondition(ctx, pool, q.table.Dialect, r.Table, q.Condition())
+	c, err := rowstore.CompareCondition(ctx, pool, q.table.Dialect, r.Present(), q.Condition())
 	if err != nil {
 		report("query-unchecked", unchecked, err.Error(), "correct the cause, and "+again)
 		return nil

@@ -18,6 +18,7 @@ const fromQuery = "from the query: "
 type translation struct {
 	*Query
 	guess rowstore.Table // inferred without the query; it tells which role a column has
+	tasks bool           // the rows are tasks
 	facts adopt.Facts
 	where []tokens // the conditions that no other key expresses
 }
@@ -25,7 +26,7 @@ type translation struct {
 // Facts returns what the query shows about the publisher. guess is the report that was inferred
 // without the query. All placeholders must have values.
 func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
-	tr := &translation{Query: q, guess: guess.Table, facts: adopt.Facts{Why: map[string]string{}}}
+	tr := &translation{Query: q, guess: guess.Present(), tasks: guess.Tasks, facts: adopt.Facts{Why: map[string]string{}}}
 	if guess.Preset == "" {
 		tr.facts.Partial = []string{"status.pending", "where", "except", "order"}
 	}
@@ -33,7 +34,7 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 		tr.facts.Table.Delivered, tr.facts.Why["delivered"] = "delete", "the query deletes the rows that it takes"
 	}
 	for _, condition := range tr.translateMarker(guess.Questions()) {
-		if !tr.translateTime(condition) && !tr.translateExclusion(condition) {
+		if !tr.translateTime(condition) && !tr.translateExclusion(condition) && !tr.translateLimit(condition) {
 			tr.keep(condition)
 		}
 	}

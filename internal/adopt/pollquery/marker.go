@@ -170,7 +170,7 @@ func (tr *translation) translateBranches(marker *rowstore.Column, condition toke
 		pending.values = appendNew(pending.values, b.values...)
 		b.others = slices.DeleteFunc(b.others, func(c tokens) bool {
 			test, ok := tr.table.timeTest(c)
-			return ok && test.past && test.column.Name == tr.guess.NextAttempt && tr.translateTime(c)
+			return ok && test.past && test.column.Name == tr.guess.NextAttempt && tr.translateTime(c) || tr.translateLimit(c)
 		})
 		exact = exact && len(b.others) == 0
 		operands = append(operands, joinConditions(append([]tokens{b.status}, b.others...)))

@@ -11,17 +11,11 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// check matches the check constraints in a CREATE TABLE statement.
-var check = regexp.MustCompile(`(?i)\bcheck\s*\((?:[^()]|\([^()]*\))*\)`)
-
 var (
 	quotedForm = regexp.MustCompile(`^'([^']+)'`)
 	numberForm = regexp.MustCompile(`^-?\d+$`)
 	bareForm   = regexp.MustCompile(`^[\w -]+$`)
 )
-
-// literal matches a string in a check constraint, whose quotes MySQL escapes.
-var literal = regexp.MustCompile(`'([^'\\]+)\\?'`)
 
 // CanHoldTime reports whether a column can store a time. SQLite has no time type.
 func (t *Table) CanHoldTime(c rowstore.Column) bool {
@@ -122,22 +116,6 @@ func (t *Table) Jobs() ([]string, error) {
 	return t.DB.Strings(`select sql from sqlite_master where type = 'trigger'`)
 }
 
-// checks returns the definitions of the table's check constraints.
-func (t *Table) checks() ([]string, error) {
-	switch t.DB.Dialect {
-	case outrider.Postgres:
-		return t.DB.Strings(`select pg_get_constraintdef(oid) from pg_constraint where contype = 'c' and conrelid = to_regclass(` + t.DB.Literal(t.Quoted) + `) order by conname`)
-	case outrider.MySQL: // constraint names are unique per schema, and in MariaDB per table
-		return t.DB.Strings(`select check_clause from information_schema.check_constraints natural join information_schema.table_constraints
-			where constraint_schema = ` + t.Schema + ` and table_name = ` + t.DB.Literal(t.BareName) + ` order by constraint_name`)
-	}
-	tables, err := t.DB.Strings(`select sql from sqlite_master where type = 'table' and name = ` + t.DB.Literal(t.BareName))
-	if err != nil {
-		return nil, err
-	}
-	return check.FindAllString(strings.Join(tables, "\n"), -1), nil
-}
-
 // ForeignKeys describes the foreign keys from and to the table.
 func (t *Table) ForeignKeys() ([]string, error) {
 	name := t.DB.Literal(t.BareName)
@@ -174,22 +152,4 @@ func (t *Table) DefaultValue(column string) string {
 		return value // MariaDB writes quotes
 	}
 	return ""
-}
-
-// CheckValues returns the strings in the check constraints on a column.
-func (t *Table) CheckValues(column string) (words []string) {
-	checks, err := t.checks()
-	if err != nil {
-		return nil // old servers have none
-	}
-	named := regexp.MustCompile(`(?i)\b` + regexp.QuoteMeta(column) + `\b`)
-	for _, check := range checks {
-		if !named.MatchString(check) {
-			continue
-		}
-		for _, w := range literal.FindAllStringSubmatch(check, -1) {
-			words = append(words, w[1])
-		}
-	}
-	return words
 }

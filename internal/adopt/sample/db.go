@@ -110,6 +110,21 @@ func (d *DB) read(ctx context.Context, query string, f func(*sql.Rows) error) er
 	return sqldb.Query(ctx, d.Pool, scan, query)
 }
 
+// readOnlyRow scans one row in a read-only transaction, and counts a timeout in Canceled.
+func (d *DB) readOnlyRow(ctx context.Context, query string, dest []any) error {
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(Timeout))
+	defer cancel()
+	tx, err := d.Pool.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // there is nothing to commit
+	if err = tx.QueryRowContext(ctx, query).Scan(dest...); err != nil && ctx.Err() != nil {
+		d.Canceled++
+	}
+	return err
+}
+
 // Strings returns the first column of a query's rows. It runs each query only once.
 func (d *DB) Strings(query string) (out []string, err error) {
 	if known, ok := d.cached[query]; ok {

@@ -136,6 +136,36 @@ func (t *Table) FrequentValues(column string) []string {
 	return words
 }
 
+// Prefixes returns the beginnings of up to 100 distinct values of a text column. It does not need ReadRows.
+func (t *Table) Prefixes(column string) []string {
+	if !t.Readable(column) {
+		return nil
+	}
+	values, _ := t.DB.Strings(`select distinct w from ` + t.Subquery(t.sampleTerm(t.Column(column))+" as w") + ` where w is not null order by w limit 100`) // DB counts the failure
+	return values
+}
+
+// Count returns for each condition the number of sampled rows that meet it, or nil if that fails.
+// A condition can contain the user's SQL, so the transaction is read-only.
+func (t *Table) Count(conditions []string) []int64 {
+	counts := make([]int64, len(conditions))
+	var terms, totals []string
+	var dest []any
+	for i, condition := range conditions {
+		name := "meets_" + strconv.Itoa(i)
+		terms, totals, dest = append(terms, "case when "+condition+" then 1 end as "+name), append(totals, "count("+name+")"), append(dest, &counts[i])
+	}
+	query := `select ` + strings.Join(totals, ", ") + ` from ` + t.Subquery(strings.Join(terms, ", "))
+	if known, ok := t.counts[query]; ok || len(conditions) == 0 || t.DB.Canceled > 0 {
+		return known
+	}
+	if t.DB.readOnlyRow(t.DB.Context, query, dest) != nil {
+		counts = nil
+	}
+	t.counts[query] = counts
+	return counts
+}
+
 // ValueSQL quotes a column, and converts MySQL's BIT(1) from a byte to a number.
 func (t *Table) ValueSQL(column string) string {
 	if c := t.Column(column); c.Is("truth") && t.DB.Dialect == outrider.MySQL {

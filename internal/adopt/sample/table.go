@@ -26,8 +26,9 @@ type Table struct {
 	Rows     Rows // empty until ReadRows is called
 
 	definitions map[string]sqldb.Column
-	denied      []string // columns that the user cannot read
-	id          string   // the column by which the sample is selected
+	counts      map[string][]int64 // results of Count, by query
+	denied      []string           // columns that the user cannot read
+	id          string             // the column by which the sample is selected
 }
 
 // Open reads the definition of a table. All later queries also use ctx.
@@ -42,7 +43,7 @@ func Open(ctx context.Context, pool *sql.DB, dialect outrider.Dialect, name stri
 	db := NewDB(ctx, pool, dialect)
 	db.table = db.QuoteTable(name)
 	schema, bare := rowstore.CutName(name)
-	t := &Table{DB: db, Name: name, BareName: bare, Quoted: db.table, Schema: "database()", Columns: columns}
+	t := &Table{DB: db, Name: name, BareName: bare, Quoted: db.table, Schema: "database()", Columns: columns, counts: map[string][]int64{}}
 	if schema != "" {
 		t.Schema = db.Literal(schema)
 	}
