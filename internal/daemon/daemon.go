@@ -149,7 +149,7 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 	errs := make([]error, len(tables))
 	var wg sync.WaitGroup
 	for i, conf := range tables {
-		s := &source{conf: conf, log: d.log.With("source", conf.Label()), settings: c.DeliverySettings(conf)}
+		s := &source{conf: conf, log: d.log.With("source", conf.Label()), settings: c.DeliverySettings(conf), maxAttempts: c.MaxAttemptsOf(conf)}
 		d.sources = append(d.sources, s)
 		d.cleanups.add("source "+conf.Name, s.close)
 		wg.Go(func() { errs[i] = s.open(ctx) })

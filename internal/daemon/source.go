@@ -34,6 +34,8 @@ type source struct {
 	workers sourceWorkers
 	// settings are reported to operators.
 	settings []ops.DeliverySettings
+	// maxAttempts is the highest limit of the workers or destinations.
+	maxAttempts int
 
 	store store.Store // nil: not open
 	relay atomic.Pointer[relay.Relay]
@@ -52,6 +54,7 @@ func (s *source) open(ctx context.Context) error {
 	s.store = st
 	s.rowLayout.Store(s.conf.IsMySQLOutbox() && !st.Capabilities().FanOut)
 	drivers.WarnOfLibraryRows(ctx, s.conf, s.log)
+	drivers.WarnOfUnfitColumns(ctx, s.conf, s.maxAttempts, s.log)
 	return nil
 }
 
