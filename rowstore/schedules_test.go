@@ -107,6 +107,37 @@ func TestScheduleOccurrences(t *testing.T) {
 	}, "Postgres", "MySQL", "SQLite")
 }
 
+func TestOccurrenceIDs(t *testing.T) {
+	t.Parallel()
+	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
+		status := db.scheduleStatus(t)
+		p := declare(store.Schedule{Name: "a", Type: "report", Every: decade}, store.Schedule{Name: "b", Type: "report", Every: decade})
+		runSchedules(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), p, 0)
+		// occur runs an occurrence in a new worker, as after a restore of the schedules' rows.
+		occur := func(outbox, day, enqueued int) string {
+			t.Helper()
+			db.exec(t, fmt.Sprint(`update outbox_task_sources set number = `, outbox))
+			db.exec(t, `update outbox_task_schedules set last_at = null, last_task_id = null`)
+			db.makeDue(t, day)
+			runSchedules(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), p, enqueued)
+			s := status()
+			if _, err := outrider.ParseID(s["a"].LastTask); err != nil || s["a"].LastTask == s["b"].LastTask {
+				t.Fatalf("the schedules are %+v: %v", s, err)
+			}
+			return s["a"].LastTask
+		}
+		const want = "016f5e66-e800-7efe-b7cb-aa909627e859"
+		first, existing := occur(7, 1, 2), occur(7, 1, 0)
+		db.exec(t, `delete from outbox_tasks`)
+		if restored := occur(7, 1, 2); first != want || existing != want || restored != want {
+			t.Errorf("one occurrence has the IDs %s, %s and %s, want %s", first, existing, restored, want)
+		}
+		if occur(7, 2, 2) == want || occur(8, 1, 2) == want {
+			t.Error("another time or outbox has the same ID")
+		}
+	}, "Postgres", "MySQL", "SQLite")
+}
+
 func TestSchedulesWithConcurrentWorkers(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {

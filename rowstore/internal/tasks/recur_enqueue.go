@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"context"
+	"crypto/sha256"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -33,14 +34,14 @@ func (w scheduleWriter) write(ctx context.Context, name string, step scheduleSte
 		return out, err
 	}
 	w.o.Log.Warn("the database rejects a recurring task", "schedule", name, "error", errtext.Logged(err.Error()))
-	return w.transact(ctx, name, step, create, func(_ *state.Tx, r *state.ScheduleRow, _ int64) error {
-		r.Problem = "the database rejected the task of the last occurrence; the worker's log has the error" // it can quote the payload
+	return w.transact(ctx, name, step, create, func(_ *state.Tx, out *scheduleOutcome, _ int64) error {
+		out.row.Problem = "the database rejected the task of the last occurrence; the worker's log has the error" // it can quote the payload
 		return nil
 	})
 }
 
 func (w scheduleWriter) transact(ctx context.Context, name string, step scheduleStep, create bool,
-	enqueue func(*state.Tx, *state.ScheduleRow, int64) error) (out scheduleOutcome, err error) {
+	enqueue func(*state.Tx, *scheduleOutcome, int64) error) (out scheduleOutcome, err error) {
 	err = w.o.DB.Write(ctx, func(t *state.Tx) error {
 		out = scheduleOutcome{missed: true}
 		if create {
@@ -53,32 +54,75 @@ func (w scheduleWriter) transact(ctx context.Context, name string, step schedule
 			return err
 		}
 		row, occurrence := step.apply(rows[0])
-		if occurrence != 0 {
-			if err := enqueue(t, &row, occurrence); err != nil {
+		if out = (scheduleOutcome{row: row}); occurrence != 0 {
+			if err := enqueue(t, &out, occurrence); err != nil {
 				return err
 			}
 		}
-		if out = (scheduleOutcome{row: row, enqueued: row.LastTask != rows[0].LastTask}); row == rows[0] {
+		if out.row == rows[0] {
 			return nil
 		}
-		return state.SaveSchedule(t, rows[0], row)
+		return state.SaveSchedule(t, rows[0], out.row)
 	})
 	return out, err
 }
 
-// enqueue inserts the task of an occurrence and records it in r, unless the previous task is pending or running.
-func (w scheduleWriter) enqueue(t *state.Tx, r *state.ScheduleRow, occurrence int64) error {
-	o, id := w.o, state.TextAs(t.Dialect, "uuid")
+// enqueue inserts the task of an occurrence and records it in out, unless the previous task is unfinished.
+func (w scheduleWriter) enqueue(t *state.Tx, out *scheduleOutcome, occurrence int64) error {
+	r := &out.row
+	if unfinished, err := w.lastUnfinished(t, *r); err != nil || unfinished {
+		return err
+	}
+	var number int64
+	if err := t.Row([]any{&number}, `select number from {sources} where source = ?`, w.o.Source); err != nil {
+		return err
+	}
+	r.LastAt, r.LastTask = occurrence, occurrenceID(number, r.Name, occurrence)
+	// The task can exist if the schedule's row was replaced or reset. The index on task_id is not unique.
+	if status, err := w.taskStatus(t, r.LastTask); err != nil || status != "" {
+		return err
+	}
+	out.enqueued = true
+	return w.insertLast(t, *r)
+}
+
+// occurrenceID returns a UUID of version 7 that has the time of the occurrence, and a hash in place of
+// the random bits. Workers of all releases must compute the same value.
+func occurrenceID(outbox int64, schedule string, micros int64) string {
+	h := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", outbox, micros, schedule))
+	h[0], h[2] = h[0]&0x0f|0x70, h[2]&0x3f|0x80
+	millis := micros / 1000
+	return fmt.Sprintf("%08x-%04x-%x-%x-%x", uint32(millis>>16), uint16(millis), h[:2], h[2:4], h[4:10])
+}
+
+// lastUnfinished reports whether the last task of a schedule is pending or running.
+func (w scheduleWriter) lastUnfinished(t *state.Tx, r state.ScheduleRow) (bool, error) {
+	if r.LastTask == "" {
+		return false, nil
+	}
+	status, err := w.taskStatus(t, r.LastTask)
+	return status == w.o.Status.Pending || status == w.o.Status.Publishing, err
+}
+
+// taskStatus returns "" if the task does not exist.
+func (w scheduleWriter) taskStatus(t *state.Tx, id string) (status string, err error) {
+	err = t.Row([]any{&status}, `select status from `+w.o.Quoted+` where task_id = `+taskIDArgument(t), id)
+	if errors.Is(err, sql.ErrNoRows) {
+		return "", nil
+	}
+	return status, err
+}
+
+func taskIDArgument(t *state.Tx) string {
 	if t.Kind() == outrider.MySQL {
-		id = `unhex(replace(?, '-', ''))`
+		return `unhex(replace(?, '-', ''))`
 	}
-	if r.LastTask != "" {
-		var status string
-		err := t.Row([]any{&status}, `select status from `+o.Quoted+` where task_id = `+id, r.LastTask)
-		if err != nil && !errors.Is(err, sql.ErrNoRows) || status == o.Status.Pending || status == o.Status.Publishing {
-			return err
-		}
-	}
+	return state.TextAs(t.Dialect, "uuid")
+}
+
+// insertLast inserts the task that r.LastTask and r.LastAt describe.
+func (w scheduleWriter) insertLast(t *state.Tx, r state.ScheduleRow) error {
+	o, id := w.o, taskIDArgument(t)
 	var payload any
 	placeholder := `?`
 	switch column := o.Columns[o.Payload]; {
@@ -88,8 +132,7 @@ func (w scheduleWriter) enqueue(t *state.Tx, r *state.ScheduleRow, occurrence in
 	default:
 		payload = []byte(r.Payload)
 	}
-	r.LastAt, r.LastTask = occurrence, outrider.NewID()
-	headers := fmt.Sprintf(`{%q:%q}`, store.HeaderScheduledAt, time.UnixMicro(occurrence).UTC().Format(time.RFC3339))
+	headers := fmt.Sprintf(`{%q:%q}`, store.HeaderScheduledAt, time.UnixMicro(r.LastAt).UTC().Format(time.RFC3339))
 	_, err := t.Exec(`insert into `+o.Quoted+` (task_id, task_type, payload, headers) values (`+id+`, ?, `+placeholder+`, `+state.TextAs(t.Dialect, "json")+`)`,
 		r.LastTask, r.Type, payload, headers)
 	return err
