@@ -27,7 +27,7 @@ type zonedCron struct {
 }
 
 func (r Rule) parseCron() (Next, error) {
-	spec, err := parseExpression(r.Cron)
+	spec, err := parseExpression(Portable(r.Cron))
 	if err != nil {
 		return nil, &Error{"cron", fmt.Sprintf("is %.100q; %.200s", r.Cron, err)}
 	}

@@ -24,7 +24,10 @@ type Rule struct {
 	Every      time.Duration
 }
 
-// Next returns the first occurrence after a time.
+// Off reports whether the expression is "-", which has no occurrences. Its zone is ignored.
+func (r Rule) Off() bool { return strings.TrimSpace(r.Cron) == "-" && r.Every == 0 }
+
+// Next returns the first occurrence after a time, or the zero time if the rule is off.
 type Next func(after time.Time) time.Time
 
 // Error describes an invalid Rule.
@@ -41,6 +44,8 @@ func (r Rule) Parse() (Next, error) {
 	switch {
 	case (r.Cron == "") == (r.Every == 0):
 		return nil, &Error{"", "exactly one of a cron expression and an interval is required"}
+	case r.Off():
+		return func(time.Time) time.Time { return time.Time{} }, nil
 	case r.Cron != "":
 		return r.parseCron()
 	case r.Zone != "":
@@ -52,8 +57,25 @@ func (r Rule) Parse() (Next, error) {
 	return func(after time.Time) time.Time { return time.Unix((after.Unix()/seconds+1)*seconds, 0) }, nil
 }
 
+// NextRuns describes the next three occurrences in the rule's zone. It returns none if the rule is invalid or off.
+func (r Rule) NextRuns(after time.Time) (runs []string) {
+	next, err := r.Parse()
+	if err != nil || r.Off() {
+		return nil
+	}
+	zone, _ := time.LoadLocation(r.Zone) // Parse has checked it
+	for range 3 {
+		after = next(after)
+		runs = append(runs, after.In(zone).Format("Mon 2006-01-02 15:04:05 MST"))
+	}
+	return runs
+}
+
 // String describes the rule for display.
 func (r Rule) String() string {
+	if r.Off() {
+		return "off"
+	}
 	if r.Cron != "" {
 		return r.Cron + " (" + cmp.Or(r.Zone, "UTC") + ")"
 	}

@@ -64,7 +64,7 @@ func TestInvalidRules(t *testing.T) {
 	for key, rules := range map[string][]recurrence.Rule{
 		"": {{}, {Cron: "@daily", Every: time.Hour}},
 		"cron": {{Cron: " "}, {Cron: "* * * *"}, {Cron: "61 * * * *"}, {Cron: "0 0 30 2 *"}, {Cron: ", * * * * *"}, {Cron: "0 0 , * *"},
-			{Cron: "@every 1h"}, {Cron: "@manual"}, {Cron: "TZ=UTC 0 3 * * *"}, {Cron: "*/0 * * * *"}},
+			{Cron: "@every 1h"}, {Cron: "@manual"}, {Cron: "TZ=UTC 0 3 * * *"}, {Cron: "*/0 * * * *"}, {Cron: "60/60 * * * *"}, {Cron: "--"}},
 		"zone": {{Cron: "@daily", Zone: "Mars/Base"}, {Cron: "@daily", Zone: "Local"}, {Every: time.Hour, Zone: "UTC"}},
 		"every": {{Every: -time.Second}, {Every: 1500 * time.Millisecond}, {Every: recurrence.Interval(1.5)},
 			{Every: recurrence.Interval(1e18)}},
@@ -90,13 +90,16 @@ func TestRuleString(t *testing.T) {
 }
 
 func FuzzCron(f *testing.F) {
-	for _, cron := range []string{"0 3 * * *", "@daily", "* * * 31 2 *", "0 0 0 29 2 FRIL", testkit.Fill("1,", 1000) + "1 * * * *", testkit.Fill("1L,", 256<<10) + " * * * 1L"} {
+	for _, cron := range []string{"0 3 * * *", "@daily", "* * * 31 2 *", "0 0 0 29 2 FRIL", "-", "0 0 0 ? * */2,6L", testkit.Fill("0/60,", 1000) + "1 * * * *", testkit.Fill("1,", 1000) + "1 * * * *", testkit.Fill("1L,", 256<<10) + " * * * 1L"} {
 		f.Add(cron)
 	}
 	f.Fuzz(func(t *testing.T, cron string) {
 		testkit.LimitCost(t)
 		after := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
-		if next, err := (recurrence.Rule{Cron: cron, Zone: "Europe/Berlin"}).Parse(); err == nil && !next(after).After(after) {
+		rule := recurrence.Rule{Cron: cron, Zone: "Europe/Berlin"}
+		if next, err := rule.Parse(); rule.Ambiguity() != nil && err != nil {
+			t.Errorf("%q is invalid, and has a warning", cron)
+		} else if err == nil && !rule.Off() && !next(after).After(after) {
 			t.Errorf("%q occurs at %v", cron, next(after))
 		}
 	})
