@@ -9,7 +9,10 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.ScheduleRunner = (*Tasks)(nil)
+var (
+	_ store.ScheduleRunner   = (*Tasks)(nil)
+	_ store.ScheduleOperator = (*Store)(nil)
+)
 
 // StoresSchedules implements store.ScheduleRunner. It is true only for OutboxTasks.
 func (q *Tasks) StoresSchedules() bool { return q.Set() == OutboxTasks.Set() }
@@ -31,3 +34,13 @@ func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store
 // CheckSchedules returns an error with a hint if the table is adopted, or if the migration or the
 // privileges for recurring tasks are missing. It changes nothing.
 func (s *Store) CheckSchedules(ctx context.Context) error { return tasks.CheckSchedules(ctx, s.outbox) }
+
+// HasSchedule implements store.ScheduleOperator.
+func (s *Store) HasSchedule(ctx context.Context, name string) (bool, error) {
+	return tasks.HasSchedule(ctx, s.outbox, name)
+}
+
+// StartSchedule implements store.ScheduleOperator.
+func (s *Store) StartSchedule(ctx context.Context, name string, record store.ApplyFunc) (taskID string, err error) {
+	return tasks.StartSchedule(ctx, s.outbox, name, record)
+}

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"time"
 )
 
@@ -30,8 +32,9 @@ type ScheduleRunner interface {
 	ValidateSchedule(s Schedule) error
 
 	// RunSchedules records the caller's declarations, and enqueues the occurrences that are due.
-	// Each is enqueued once, also with concurrent callers and after an error. Without declarations,
-	// a missing migration or privilege is not an error. The result is valid also with an error.
+	// Each is enqueued once, also with concurrent callers and after an error, unless an operator has
+	// paused its schedule. Without declarations, a missing migration or privilege is not an error.
+	// The result is valid also with an error.
 	RunSchedules(ctx context.Context, p ScheduleParams) (ScheduleResult, error)
 }
 
@@ -46,6 +49,8 @@ type ScheduleParams struct {
 	Paused bool
 	// Prune deletes schedules that workers no longer declare. Set it only if Declared is complete.
 	Prune bool
+	// Logger receives the next runs of each new declaration, and skipped occurrences. Default: that of the store.
+	Logger *slog.Logger
 }
 
 // ScheduleResult is the result of RunSchedules.
@@ -56,4 +61,21 @@ type ScheduleResult struct {
 	Wait time.Duration
 	// Problems has, by name, the problems of the declared schedules and those that the call found in others.
 	Problems map[string]string
+}
+
+// Errors of a ScheduleOperator.
+var (
+	ErrUnknownSchedule = errors.New("the schedule does not exist")
+	ErrScheduleBusy    = errors.New("the schedule's last task is unfinished")
+)
+
+// ScheduleOperator is a Store whose schedules an operator can start.
+type ScheduleOperator interface {
+	// HasSchedule reports whether a schedule is stored.
+	HasSchedule(ctx context.Context, name string) (bool, error)
+
+	// StartSchedule enqueues a task with a random ID, also if the schedule is paused or off, and makes
+	// it the schedule's last task. It calls record with that ID in the same transaction. With
+	// ErrScheduleBusy, it returns the ID of the task that is pending or running.
+	StartSchedule(ctx context.Context, name string, record ApplyFunc) (taskID string, err error)
 }

@@ -70,10 +70,18 @@ type ScheduleStatus struct {
 	Type string `json:"type"`
 	// Rule is the cron expression with its time zone, or the interval, for display.
 	Rule string `json:"rule"`
-	// LastAt is the last occurrence that was enqueued, and LastTask is the ID of its task.
+	// Off reports that the rule is "-".
+	Off bool `json:"off,omitempty"`
+	// LastAt is the last occurrence that was enqueued, or a later manual start. LastTask is the ID of its task.
 	LastAt   time.Time `json:"last_at,omitzero"`
 	LastTask string    `json:"last_task,omitempty"`
-	// NextAt is zero if no worker has computed it.
+	// LastUnfinished reports that LastTask is pending or running, so that occurrences are skipped.
+	LastUnfinished bool `json:"last_unfinished,omitempty"`
+	// SkippingSince is the first occurrence that was skipped because of LastTask, until that task has finished.
+	SkippingSince time.Time `json:"skipping_since,omitzero"`
+	// Skipped counts all occurrences that were skipped because of an unfinished task.
+	Skipped int64 `json:"skipped,omitempty"`
+	// NextAt is zero if no worker has computed it, or if the rule is off.
 	NextAt time.Time `json:"next_at,omitzero"`
 	// Undeclared reports that no worker has declared it for a minute. Its NextAt is then zero until it is overdue.
 	Undeclared bool `json:"undeclared,omitempty"`

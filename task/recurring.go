@@ -21,12 +21,14 @@ const pruneDelay = 5 * time.Minute
 //
 // Each occurrence is enqueued once, however many workers declare the schedule. The task has no
 // payload, and its header store.HeaderScheduledAt holds the time of the occurrence. Occurrences that
-// are missed while no worker runs, or during a pause, result in one task. An occurrence is skipped
-// while the previous task is pending or running.
+// are missed while no worker runs, or while it is paused, result in one task. An occurrence is skipped
+// while the previous task is pending or running, and dropped while an operator has paused the schedule.
+// The ID of its task derives from the table, the schedule and the time, so a restore does not change it.
 type Schedule struct {
 	// Cron has five fields as in "0 3 * * *", six with the seconds first, or is a name such as @daily.
 	// A time that daylight saving time skips occurs at the end of the gap, and a repeated one occurs
-	// once. An expression that matches every hour follows elapsed time instead.
+	// once. An expression that matches every hour follows elapsed time instead. The weekdays are
+	// numbered from Monday as 1, and Sunday is 0 or 7. "-" turns the schedule off.
 	Cron string
 
 	// Zone is the IANA time zone of Cron, such as "Asia/Seoul". Default: UTC.
@@ -80,6 +82,7 @@ func (w *Worker) startSchedules(ctx context.Context) (wait func()) {
 
 func (w *Worker) runSchedules(ctx context.Context, runner store.ScheduleRunner) {
 	p, started, log := w.scheduleParams(), time.Now(), w.cfg.Logger
+	p.Logger = log
 	var last store.ScheduleResult
 	var lastErr error
 	for pause(ctx, last.Wait) {

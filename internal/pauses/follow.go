@@ -42,6 +42,7 @@ type follower struct {
 func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply func(names []string)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	self.Name, self.Version = cmp.Or(self.Name, processName()), buildinfo.Version()
+	self.SchedulePauses = self.Worker
 	self.Settings, _ = ctx.Value(settingsKey{}).([]Settings)
 	f := &follower{table: t, log: log, apply: apply, reporter: newReporter(t, log), report: self}
 	var running sync.WaitGroup

@@ -42,6 +42,8 @@ type Report struct {
 	// missing privilege or table.
 	Failing   bool `json:"failing,omitempty"`
 	Forbidden bool `json:"forbidden,omitempty"`
+	// SchedulePauses reports that the worker reads the pauses of schedules before it enqueues an occurrence.
+	SchedulePauses bool `json:"schedule_pauses,omitempty"`
 	// Settings is empty if the process does not report them.
 	Settings []Settings `json:"settings,omitempty"`
 	// Refused is set if the server has recently refused a connection because of a limit.

@@ -22,7 +22,11 @@ type Table struct {
 	Name    string
 }
 
-// Pause is a paused destination or worker.
+// Schedules is the Table.Name of the pauses of schedules. Processes of earlier releases do not read
+// them, and so cannot mistake one for the pause of a worker.
+const Schedules = "outbox_task_schedules"
+
+// Pause is a paused destination, worker or schedule.
 type Pause struct {
 	Destination, By, Reason string
 	At                      time.Time

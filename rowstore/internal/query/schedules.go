@@ -2,8 +2,10 @@ package query
 
 import (
 	"context"
+	"database/sql"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -15,10 +17,28 @@ func readSchedules(ctx context.Context, o *state.Outbox) (schedules []store.Sche
 	if present, err := o.Steering.Present(ctx); !present {
 		return nil, err
 	}
-	var rows []state.ScheduleRow
-	err = o.DB.Read(ctx, func(t *state.Tx) (err error) {
-		rows, err = state.ReadSchedules(t, `order by problem is null, name limit 1000`)
-		return err
+	const skips = `coalesce((select k.next_at from {rates} k where k.source = ? and k.name = s.name), 0)`
+	lastTask := `s.last_task_id`
+	if o.Kind() == outrider.MySQL {
+		lastTask = `unhex(replace(s.last_task_id, '-', ''))`
+	}
+	err = o.DB.Read(ctx, func(t *state.Tx) error {
+		schedules = nil
+		return t.Rows(func(result *sql.Rows) error {
+			var r state.ScheduleRow
+			var skipped, firstSkip int64
+			var lastStatus string
+			err := result.Scan(append(r.Fields(), &skipped, &firstSkip, &lastStatus)...)
+			s := scheduleStatus(r)
+			s.Skipped, s.LastUnfinished = skipped, lastStatus == o.Status.Pending || lastStatus == o.Status.Publishing
+			if s.LastUnfinished && firstSkip > r.LastAt {
+				s.SkippingSince = timeOrZero(firstSkip)
+			}
+			schedules = append(schedules, s)
+			return err
+		}, `select `+state.ScheduleColumns(t)+`, `+skips+`, `+skips+`,
+				coalesce((select x.status from `+o.Quoted+` x where x.task_id = `+lastTask+` limit 1), '')
+			from {schedules} s order by problem is null, name limit 1000`, state.SkipCounts, state.FirstSkips)
 	})
 	if sqldb.IsTableDenied(err) {
 		return nil, nil
@@ -26,22 +46,24 @@ func readSchedules(ctx context.Context, o *state.Outbox) (schedules []store.Sche
 		o.Steering.Forget()
 		return nil, err
 	}
-	for _, r := range rows {
-		s := store.ScheduleStatus{Name: r.Name, Type: r.Type, Rule: r.Rule().String(), LastAt: timeOrZero(r.LastAt), LastTask: r.LastTask}
-		switch {
-		case r.Lapsed() && r.Due():
-			s.NextAt = timeOrZero(r.NextAt)
-			s.Problem = "no running worker declares this schedule; start its worker, or delete the row from outbox_task_schedules"
-		case r.Lapsed():
-		case r.PlannedRule == r.RuleKey():
-			s.NextAt, s.Problem = timeOrZero(r.NextAt), r.Problem
-		default:
-			s.Problem = "no worker has read this rule yet; that needs a running worker of its type, with the privileges that outrider migrate grants --with schedules prints"
-		}
-		s.Undeclared = r.Lapsed()
-		schedules = append(schedules, s)
-	}
 	return schedules, nil
+}
+
+func scheduleStatus(r state.ScheduleRow) store.ScheduleStatus {
+	s := store.ScheduleStatus{Name: r.Name, Type: r.Type, Rule: r.Rule().String(), Off: r.Rule().Off(),
+		LastAt: timeOrZero(r.LastAt), LastTask: r.LastTask, Undeclared: r.Lapsed()}
+	switch {
+	case s.Off: // a worker of an earlier release can have recorded a problem
+	case r.Lapsed() && r.Due():
+		s.NextAt = timeOrZero(r.NextAt)
+		s.Problem = "no running worker declares this schedule; start its worker, or delete the row from outbox_task_schedules"
+	case r.Lapsed():
+	case r.PlannedRule == r.RuleKey():
+		s.NextAt, s.Problem = timeOrZero(r.NextAt), r.Problem
+	default:
+		s.Problem = "no worker has read this rule yet; that needs a running worker of its type, with the privileges that outrider migrate grants --with schedules prints"
+	}
+	return s
 }
 
 func timeOrZero(micros int64) time.Time {

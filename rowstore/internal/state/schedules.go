@@ -18,6 +18,9 @@ const declarationTTL = time.Minute
 // It corresponds to ScheduleDefinition.RuleKey.
 const ScheduleRuleChanged = `coalesce(planned_rule, '') <> concat(coalesce(cron, ''), '|', coalesce(zone, ''), '|', coalesce(every_seconds, 0))`
 
+// ScheduleStepRefused is the condition that a worker of an earlier release has refused an oversized step.
+const ScheduleStepRefused = `problem like '%` + recurrence.OversizedStep + `%'`
+
 // ScheduleRow is a row of {schedules}. Times are microseconds since 1970, and zero values stand for NULL.
 type ScheduleRow struct {
 	ScheduleDefinition
@@ -33,9 +36,10 @@ type ScheduleDefinition struct {
 	EverySeconds                    int64
 }
 
-// DefinitionOf converts a declaration. An invalid rule stays invalid.
+// DefinitionOf converts a declaration. An invalid rule stays invalid, and a valid one is spelled so
+// that workers of earlier releases parse it.
 func DefinitionOf(s store.Schedule) ScheduleDefinition {
-	return ScheduleDefinition{s.Name, s.Type, s.Cron, s.Zone, s.Payload, int64(recurrence.Interval(s.Every.Seconds()) / time.Second)}
+	return ScheduleDefinition{s.Name, s.Type, recurrence.Portable(s.Cron), s.Zone, s.Payload, int64(recurrence.Interval(s.Every.Seconds()) / time.Second)}
 }
 
 // Rule returns the rule, which can be invalid.
@@ -61,23 +65,54 @@ func (r ScheduleRow) Lapsed() bool {
 	return r.DeclaredAt != 0 && r.Now-r.DeclaredAt > declarationTTL.Microseconds()
 }
 
-// ReadSchedules returns rows of {schedules}. clauses is the part of the query after the table.
-func ReadSchedules(t *Tx, clauses string, args ...any) (rows []ScheduleRow, err error) {
+// ScheduleColumns returns the select list for ScheduleRow.Fields.
+func ScheduleColumns(t *Tx) string {
 	text := ``
 	if t.Kind() == outrider.Postgres {
 		text = `::text`
 	}
+	return `name, task_type, coalesce(cron, ''), coalesce(zone, ''), coalesce(every_seconds, 0), coalesce(payload` + text + `, ''),
+		coalesce(declared_at, 0), coalesce(planned_rule, ''), coalesce(next_at, 0), coalesce(last_at, 0),
+		coalesce(last_task_id` + text + `, ''), coalesce(problem, ''), ` + t.Now()
+}
+
+// Fields returns the destinations for ScheduleColumns.
+func (r *ScheduleRow) Fields() []any {
+	return []any{&r.Name, &r.Type, &r.Cron, &r.Zone, &r.EverySeconds, &r.Payload,
+		&r.DeclaredAt, &r.PlannedRule, &r.NextAt, &r.LastAt, &r.LastTask, &r.Problem, &r.Now}
+}
+
+// ReadSchedules returns rows of {schedules}. clauses is the part of the query after the table.
+func ReadSchedules(t *Tx, clauses string, args ...any) (rows []ScheduleRow, err error) {
 	err = t.Rows(func(result *sql.Rows) error {
 		var r ScheduleRow
-		err := result.Scan(&r.Name, &r.Type, &r.Cron, &r.Zone, &r.EverySeconds, &r.Payload,
-			&r.DeclaredAt, &r.PlannedRule, &r.NextAt, &r.LastAt, &r.LastTask, &r.Problem, &r.Now)
+		err := result.Scan(r.Fields()...)
 		rows = append(rows, r)
 		return err
-	}, `select name, task_type, coalesce(cron, ''), coalesce(zone, ''), coalesce(every_seconds, 0), coalesce(payload`+text+`, ''),
-			coalesce(declared_at, 0), coalesce(planned_rule, ''), coalesce(next_at, 0), coalesce(last_at, 0),
-			coalesce(last_task_id`+text+`, ''), coalesce(problem, ''), `+t.Now()+`
-		from {schedules} `+clauses, args...)
+	}, `select `+ScheduleColumns(t)+` from {schedules} `+clauses, args...)
 	return rows, err
+}
+
+// Like holds, skipped occurrences are rows of {rates} under other sources, which need no migration.
+// The name is that of the schedule, and next_at has the value.
+const (
+	// SkipCounts has the number of skipped occurrences.
+	SkipCounts = "skips of schedules"
+	// FirstSkips has the first occurrence that was skipped after a run, for the latest such run.
+	FirstSkips = "first skips of schedules"
+)
+
+// RecordSkip counts a skipped occurrence, and reports whether it is the first since the last run.
+func RecordSkip(t *Tx, r ScheduleRow, occurrence int64) (first bool, err error) {
+	_, err = t.Exec(`insert into {rates} (source, name, next_at) values (?, ?, 0), (?, ?, 0)`+t.Upsert(`source, name`, `source`), SkipCounts, r.Name, FirstSkips, r.Name)
+	if err != nil {
+		return false, err
+	}
+	if _, err := t.Exec(`update {rates} set next_at = next_at + 1 where source = ? and name = ?`, SkipCounts, r.Name); err != nil {
+		return false, err
+	}
+	n, err := t.Exec(`update {rates} set next_at = ? where source = ? and name = ? and next_at <= ?`, occurrence, FirstSkips, r.Name, r.LastAt)
+	return n > 0, err
 }
 
 // SaveSchedule writes the changes to a row that the transaction has locked.

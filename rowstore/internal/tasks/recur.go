@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/pauses"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -87,7 +90,7 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 	}
 	declared, args := inOr(o, `name`, names, `1 = 0`)
 	runs, types := inOr(o, `task_type`, p.Types, `1 = 1`)
-	wanted := state.ScheduleRuleChanged
+	wanted := state.ScheduleRuleChanged + ` or ` + state.ScheduleStepRefused
 	if !p.Paused {
 		wanted += ` or next_at <= ` + nowPlus(o, schedulePoll)
 	}
@@ -112,7 +115,7 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 
 // run applies a step to each declaration and each other row. A row that fails does not stop the others.
 func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state.ScheduleRow, result *store.ScheduleResult) (err error) {
-	pass := schedulePass{writer: c.writer, result: result, readAt: time.Now()}
+	pass := schedulePass{writer: c.writer, result: result, log: cmp.Or(p.Logger, c.writer.o.Log), readAt: time.Now()}
 	for _, s := range p.Declared {
 		var found *state.ScheduleRow
 		if i := slices.IndexFunc(rows, func(r state.ScheduleRow) bool { return r.Name == s.Name }); i >= 0 {
@@ -120,7 +123,10 @@ func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state
 			rows = slices.Delete(rows, i, i+1)
 		}
 		d := state.DefinitionOf(s)
-		applied, failure := pass.visit(ctx, s.Name, found, scheduleStep{declared: &d, fresh: !c.recorded[d], paused: p.Paused})
+		applied, failure := pass.visit(ctx, s.Name, found, scheduleStep{declared: &d, fresh: !c.recorded[d], postpone: p.Paused})
+		if applied && !c.recorded[d] && result.Problems[s.Name] == "" {
+			pass.logDeclaration(ctx, d)
+		}
 		c.recorded[d], err = c.recorded[d] || applied, cmp.Or(err, failure)
 	}
 	for _, r := range rows {
@@ -128,7 +134,7 @@ func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state
 			err = cmp.Or(err, c.prune(ctx, r))
 			continue
 		}
-		_, failure := pass.visit(ctx, r.Name, &r, scheduleStep{paused: p.Paused})
+		_, failure := pass.visit(ctx, r.Name, &r, scheduleStep{postpone: p.Paused})
 		err = cmp.Or(err, failure)
 	}
 	if pass.wrote && len(rows) >= scheduleBatch {
@@ -143,8 +149,10 @@ func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state
 type schedulePass struct {
 	writer scheduleWriter
 	result *store.ScheduleResult
+	log    *slog.Logger
 	readAt time.Time
 	wrote  bool
+	paused map[string]bool // nil until it has been read
 }
 
 // visit applies a step to a row, which is nil if it does not exist. It starts a transaction only
@@ -156,14 +164,14 @@ func (p *schedulePass) visit(ctx context.Context, name string, found *state.Sche
 		out.row, _ = step.apply(*found)
 	}
 	if found == nil || out.row != *found {
-		if out, err = p.writer.write(ctx, name, step, found == nil); err != nil {
+		if out, err = p.write(ctx, name, found, step); err != nil {
 			return false, err
 		}
 		elapsed, p.wrote = time.Since(p.readAt), p.wrote || !out.missed
 	}
 	if out.missed {
 		p.result.Wait = min(p.result.Wait, elapsed+lockedSchedulePoll)
-	} else if out.row.NextAt != 0 && !step.paused {
+	} else if out.row.NextAt != 0 && !step.postpone {
 		p.result.Wait = min(p.result.Wait, elapsed+mapping.Duration(out.row.NextAt-out.row.Now))
 	}
 	if out.enqueued {
@@ -175,6 +183,69 @@ func (p *schedulePass) visit(ctx context.Context, name string, found *state.Sche
 		p.result.Problems[name] = "the declaration is ignored, because the application has inserted a schedule of this name; rename or delete one of them"
 	}
 	return !out.missed, nil
+}
+
+// write applies a step in a transaction. It reads the pauses only for an occurrence that is due.
+func (p *schedulePass) write(ctx context.Context, name string, found *state.ScheduleRow, step scheduleStep) (out scheduleOutcome, err error) {
+	if found == nil || !found.Due() {
+		step.postpone = true // one that becomes due meanwhile is left for the next call
+	}
+	if !step.postpone {
+		if step.drop, err = p.isPaused(ctx, name); err != nil {
+			return out, err
+		}
+	}
+	if out, err = p.writer.write(ctx, name, step, found == nil); err == nil && out.skipped != 0 {
+		p.countSkip(ctx, out)
+	}
+	return out, err
+}
+
+// isPaused is false for a role that cannot read the pauses. The worker's report shows that to operators.
+func (p *schedulePass) isPaused(ctx context.Context, name string) (bool, error) {
+	if o := p.writer.o; p.paused == nil {
+		list, err := pauses.Table{DB: o.Background.Pool, Dialect: o.Kind(), Name: pauses.Schedules}.List(ctx)
+		if err != nil && !sqldb.IsTableDenied(err) {
+			return false, fmt.Errorf("read outbox_pauses: %w", err)
+		}
+		p.paused = map[string]bool{}
+		for _, pause := range list {
+			p.paused[pause.Destination] = true
+		}
+	}
+	return p.paused[name], nil
+}
+
+// countSkip has its own transaction, so that a missing privilege cannot stop the schedule. It logs
+// the first skip that each task causes.
+func (p *schedulePass) countSkip(ctx context.Context, out scheduleOutcome) {
+	var first bool
+	err := p.writer.o.DB.Write(ctx, func(t *state.Tx) (err error) {
+		first, err = state.RecordSkip(t, out.row, out.skipped)
+		return err
+	})
+	log := p.log.With("schedule", out.row.Name, "occurrence", time.UnixMicro(out.skipped).UTC(), "task", out.row.LastTask)
+	if err != nil {
+		log.Warn("an occurrence of a recurring task was skipped, and cannot be counted", "error", err)
+	} else if first {
+		log.Warn("occurrences of a recurring task are skipped until its last task has finished")
+	}
+}
+
+func (p *schedulePass) logDeclaration(ctx context.Context, d state.ScheduleDefinition) {
+	rule := d.Rule()
+	log := p.log.With("schedule", d.Name, "rule", rule.String())
+	switch paused, _ := p.isPaused(ctx, d.Name); { // an occurrence reports the error
+	case rule.Off():
+		log.Info("recurring task is off")
+	case paused:
+		log.Info("recurring task is paused")
+	default:
+		log.Info("recurring task declared", "next_runs", strings.Join(rule.NextRuns(time.Now()), ", "))
+	}
+	if a := rule.Ambiguity(); a != nil {
+		log.Warn("the cron expression "+a.Message, "hint", a.Fix)
+	}
 }
 
 // prune deletes a row, unless a worker has declared it since it was read.

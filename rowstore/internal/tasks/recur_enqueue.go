@@ -23,6 +23,8 @@ type scheduleWriter struct{ o *state.Outbox }
 type scheduleOutcome struct {
 	row      state.ScheduleRow
 	enqueued bool
+	// skipped is the occurrence that was skipped because of an unfinished task, or 0.
+	skipped int64
 	// missed means that the row is locked by another transaction, or was deleted.
 	missed bool
 }
@@ -71,6 +73,7 @@ func (w scheduleWriter) transact(ctx context.Context, name string, step schedule
 func (w scheduleWriter) enqueue(t *state.Tx, out *scheduleOutcome, occurrence int64) error {
 	r := &out.row
 	if unfinished, err := w.lastUnfinished(t, *r); err != nil || unfinished {
+		out.skipped = occurrence
 		return err
 	}
 	var number int64

@@ -3,6 +3,7 @@ package tasks
 import (
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/recurrence"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -14,8 +15,11 @@ type scheduleStep struct {
 	// declared is nil unless the worker declares the row's name.
 	declared *state.ScheduleDefinition
 	// fresh means that the worker has not yet recorded this declaration.
-	fresh  bool
-	paused bool
+	fresh bool
+	// postpone leaves a due occurrence for a later step, as a paused worker does.
+	postpone bool
+	// drop advances past a due occurrence without a task, because the schedule is paused.
+	drop bool
 }
 
 // apply returns the new row, and the occurrence to enqueue or 0.
@@ -24,6 +28,7 @@ type scheduleStep struct {
 // rolling deployment, all instances therefore follow the newest rule.
 func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrence int64) {
 	from := r.Now
+	r.Cron = recurrence.Portable(r.Cron) // a worker of an earlier release would otherwise stop the schedule
 	switch {
 	case s.declared == nil:
 		if r.DeclaredAt != 0 {
@@ -39,7 +44,10 @@ func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrenc
 	case r.Lapsed(): // an instance that keeps crashing must not hide the occurrences of this rule
 		from, r.ScheduleDefinition, r.DeclaredAt = r.DeclaredAt, *s.declared, r.Now
 	}
-	if r.PlannedRule == r.RuleKey() && (!r.Due() || s.paused) {
+	if r.Rule().Off() { // a worker of an earlier release does not parse a rule that is planned and never due
+		r.PlannedRule, r.NextAt, r.Problem = r.RuleKey(), 0, ""
+	}
+	if r.PlannedRule == r.RuleKey() && (!r.Due() || s.postpone) {
 		return r, 0
 	}
 	r.PlannedRule, r.Problem = r.RuleKey(), ""
@@ -48,8 +56,10 @@ func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrenc
 	case err != nil:
 		r.NextAt, r.Problem = 0, err.Error()
 		return r, 0
-	case r.Due() && s.paused: // a change of the rule does not drop an occurrence that is already due
+	case r.Due() && s.postpone: // a change of the rule does not drop an occurrence that is already due
 		return r, 0
+	case r.Due() && s.drop:
+		from = r.Now
 	case r.Due() && r.NextAt > r.LastAt:
 		from, occurrence = r.Now, r.NextAt
 	}
