@@ -15,6 +15,7 @@ var reasonOrder = []string{
 	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
+	"schedule-paused", "schedule-skipping",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-filtered", "rows-discarded",
 }
 
@@ -37,6 +38,7 @@ func (o Overview) allReasons() []Finding {
 	reasons := slices.Concat(o.tableReasons(), o.relayReasons(), o.pauseReasons(), o.errorReasons(), o.operationReasons())
 	for _, d := range o.Status.Destinations {
 		reasons = append(reasons, o.backlogReasons(d)...)
+		reasons = append(reasons, scheduleStateReasons(d)...)
 	}
 	if err := o.incomplete(); err != nil {
 		reasons = append(reasons, Finding{Code: "check-failed", Message: "the diagnosis is incomplete: " + err.Error(),

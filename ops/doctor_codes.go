@@ -34,7 +34,7 @@ var findingCodes = map[Severity][]string{
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
 		"task-running-long", "rows-expired", "row-ids-reused", "ids-shared", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "type-held", "endpoint-not-found", "operation-stopped", "times-in-future",
-		"group-held", "schedule-failing", "schedule-overdue",
+		"group-held", "schedule-failing", "schedule-overdue", "schedule-paused", "schedule-ambiguous",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"destination-unordered", "destination-unsubscribed", "config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archive-unwritable", "archives-unrecorded", "event-schemas-unavailable",
@@ -49,7 +49,7 @@ var findingCodes = map[Severity][]string{
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
 		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
-		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered",
+		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping",
 	},
 }
 

@@ -23,6 +23,7 @@ type optionalInterfaces struct {
 	reinserter       store.Reinserter
 	retirer          store.Retirer
 	scanner          store.Scanner
+	scheduleOperator store.ScheduleOperator
 	timePartitioner  store.TimePartitioner
 }
 
@@ -42,6 +43,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.reinserter, _ = s.(store.Reinserter)
 	o.retirer, _ = s.(store.Retirer)
 	o.scanner, _ = s.(store.Scanner)
+	o.scheduleOperator, _ = s.(store.ScheduleOperator)
 	o.timePartitioner, _ = s.(store.TimePartitioner)
 	db, _ := opsdb.New(c.DB, c.Dialect) // NewService reports the error
 	return (&maskedStore{o, db, c.Table}).interfaces()

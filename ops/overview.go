@@ -66,6 +66,7 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	o.SLA, slaErr = s.SLAOf(ctx, status)
 	o.Breakers, breakersErr = s.Breakers(ctx)
 	o.Pauses, pausesErr = s.PausedDestinations(ctx)
+	pausesErr = cmp.Or(pausesErr, s.markPausedSchedules(ctx, &o.Status))
 	o.Status.Capture, captureErr = s.Capture(ctx)
 	unfinished, operationsErr := s.ListOperations(ctx, ListOperationsRequest{Unfinished: true})
 	o.Operations = unfinished.Operations

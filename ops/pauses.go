@@ -89,20 +89,29 @@ func (p *Pauses) ResumeDestination(ctx context.Context, by Actor, r PauseRequest
 
 // change validates a request, and commits write together with its audit entry.
 func (p *Pauses) change(ctx context.Context, by Actor, action string, r PauseRequest, write func(context.Context, *sql.Tx) (bool, error)) (changed bool, err error) {
-	if err := checkRequester(by, r.Reason); err != nil {
-		return false, err
-	}
-	if err := p.audit.Ready(ctx); err != nil {
+	if err := p.checkRequest(ctx, by, r.Reason); err != nil {
 		return false, err
 	}
 	if err := p.requireDestination(ctx, r.Destination); err != nil {
 		return false, err
 	}
+	return p.commit(ctx, by, AuditRecord{Action: action, Outcome: auditDone, Destination: r.Destination, Reason: r.Reason}, write)
+}
+
+func (p *Pauses) checkRequest(ctx context.Context, by Actor, reason string) error {
+	if err := checkRequester(by, reason); err != nil {
+		return err
+	}
+	return p.audit.Ready(ctx)
+}
+
+// commit appends the audit entry only if write reports a change.
+func (p *Pauses) commit(ctx context.Context, by Actor, entry AuditRecord, write func(context.Context, *sql.Tx) (bool, error)) (changed bool, err error) {
 	err = p.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
 		if changed, err = write(ctx, tx); err != nil || !changed {
 			return err
 		}
-		return p.audit.Append(ctx, tx, by, AuditRecord{Action: action, Outcome: "done", Destination: r.Destination, Reason: r.Reason})
+		return p.audit.Append(ctx, tx, by, entry)
 	})
 	return changed, err
 }

@@ -10,7 +10,7 @@ import (
 
 // StatusRequest has the options of Queries.Status.
 type StatusRequest struct {
-	// Brief saves the queries for Processes, Capture and Conditions. It is not sent to a server.
+	// Brief saves the queries for Processes, Capture, Conditions and the pauses of schedules. It is not sent to a server.
 	Brief bool `json:"-"`
 }
 
@@ -100,6 +100,9 @@ func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, er
 	}
 	if status.Capture, err = q.Capture(ctx); err != nil {
 		status.Warnings = append(status.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
+	}
+	if err := q.service.markPausedSchedules(ctx, &status); err != nil {
+		status.Warnings = append(status.Warnings, q.cfg.Redact(err.Error()))
 	}
 	if status.Processes, err = q.service.ProcessesOf(ctx, s); err != nil {
 		q.cfg.Logger.Debug("the versions of relays and workers are unknown", "error", err)

@@ -27,6 +27,9 @@ type RecurringTask struct {
 	store.ScheduleStatus
 	// Overdue reports that NextAt is more than a minute ago.
 	Overdue bool `json:"overdue,omitempty"`
+	// Pause is set while an operator has paused the schedule. NextAt is then zero. A schedule whose
+	// row was deleted during its pause has only a name.
+	Pause *SchedulePause `json:"pause,omitempty"`
 }
 
 func newHeldGroup(h store.GroupHold) HeldGroup {
@@ -49,7 +52,11 @@ func (d *DestinationStatus) setTaskStatus(s store.DestinationStatus) {
 	}
 	d.OmittedHeldGroups = len(holds) - len(d.HeldGroups)
 	for _, r := range s.Schedules {
-		r.LastAt, r.NextAt = jsonTime(r.LastAt), jsonTime(r.NextAt)
-		d.Schedules = append(d.Schedules, RecurringTask{r, !r.NextAt.IsZero() && time.Since(r.NextAt) > scheduleTolerance})
+		d.Schedules = append(d.Schedules, newRecurringTask(r))
 	}
+}
+
+func newRecurringTask(s store.ScheduleStatus) RecurringTask {
+	s.LastAt, s.NextAt, s.SkippingSince = jsonTime(s.LastAt), jsonTime(s.NextAt), jsonTime(s.SkippingSince)
+	return RecurringTask{ScheduleStatus: s, Overdue: !s.NextAt.IsZero() && time.Since(s.NextAt) > scheduleTolerance}
 }
