@@ -97,6 +97,21 @@ func (c *Client) ResumeDestination(ctx context.Context, _ ops.Actor, r ops.Pause
 	return api.ResumeDestination.Call(ctx, c.remote, r)
 }
 
+// PauseSchedule calls [ops.Pauses.PauseSchedule].
+func (c *Client) PauseSchedule(ctx context.Context, _ ops.Actor, r ops.ScheduleRequest) (ops.SchedulePauseResult, error) {
+	return api.PauseSchedule.Call(ctx, c.remote, r)
+}
+
+// ResumeSchedule calls [ops.Pauses.ResumeSchedule].
+func (c *Client) ResumeSchedule(ctx context.Context, _ ops.Actor, r ops.ScheduleRequest) (ops.SchedulePauseResult, error) {
+	return api.ResumeSchedule.Call(ctx, c.remote, r)
+}
+
+// StartSchedule calls [ops.Pauses.StartSchedule].
+func (c *Client) StartSchedule(ctx context.Context, _ ops.Actor, r ops.ScheduleRequest) (ops.ScheduleStartResult, error) {
+	return api.StartSchedule.Call(ctx, c.remote, r)
+}
+
 // OperationPolicy calls [ops.Operations.OperationPolicy].
 func (c *Client) OperationPolicy(ctx context.Context) (ops.OperationPolicy, error) {
 	return api.OperationPolicy.Call(ctx, c.remote, api.None{})

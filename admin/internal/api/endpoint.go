@@ -119,6 +119,11 @@ func (e Endpoint[Request, Result]) forTasks(id, path, summary string) Endpoint[R
 	return tasks
 }
 
+// onTasks makes e always select tasks.
+func (e Endpoint[Request, Result]) onTasks() Endpoint[Request, Result] {
+	return e.forTasks(e.id, e.path, e.summary)
+}
+
 func (e Endpoint[Request, Result]) withUpload() Endpoint[Request, Result] {
 	e.maxBody = web.MaxUpload
 	return e

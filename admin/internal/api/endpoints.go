@@ -41,6 +41,13 @@ var (
 	TestPublish       = post(access.Operator, "testPublish", "/destinations/{destination}/test", "Publish a test message", service.TestPublish)
 )
 
+// Schedules.
+var (
+	PauseSchedule  = post(access.Operator, "pauseSchedule", "/schedules/{schedule}/pause", "Pause a recurring task", service.PauseSchedule).onTasks()
+	ResumeSchedule = post(access.Operator, "resumeSchedule", "/schedules/{schedule}/resume", "Resume a recurring task", service.ResumeSchedule).onTasks()
+	StartSchedule  = post(access.Operator, "startSchedule", "/schedules/{schedule}/start", "Run a recurring task now", service.StartSchedule).onTasks()
+)
+
 // Bulk operations.
 var (
 	OperationPolicy  = get("getPolicy", "/policy", "Get the policy for operations", withoutRequest(service.OperationPolicy))
@@ -78,6 +85,7 @@ func Routes(site *web.Site) []web.Route {
 		Events.forTasks("listTasks", "/tasks", "List the tasks that match a filter"),
 		Event.forTasks("getTask", "/tasks/{id}", "Get a task by task ID or row ID"),
 		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,
+		PauseSchedule, ResumeSchedule, StartSchedule,
 		OperationPolicy, ListOperations, GetOperation, OperationItems, OperationPayload,
 		Preview, StartOperation, ApproveOperation, PauseOperation, ResumeOperation, CancelOperation,
 		RetentionStatus, CleanupHistory, Archives, PauseCleanup, ResumeCleanup, ListAudit, VerifyAudit,

@@ -39,6 +39,18 @@ func actions() []action {
 		Effect: "All relays continue to send to this destination, starting with its backlog.",
 		done:   "Delivery has resumed.", run: call(service.ResumeDestination, pauseRequest),
 	}, {
+		Name: "pause-schedule", Title: "Pause schedule", Role: access.Operator, Reason: true, Danger: true, command: "pause", flag: "--schedule", back: "/",
+		Effect: "Its occurrences are dropped until you resume it, and workers that do not obey this are named. A task that is already enqueued still runs.",
+		done:   "The pause is recorded.", run: call(service.PauseSchedule, scheduleRequest),
+	}, {
+		Name: "resume-schedule", Title: "Resume schedule", Role: access.Operator, Reason: true, command: "resume", flag: "--schedule", back: "/",
+		Effect: "It continues with its next occurrence. Those that were dropped do not run.",
+		done:   "The schedule has resumed.", run: call(service.ResumeSchedule, scheduleRequest),
+	}, {
+		Name: "start-schedule", Title: "Run now", Role: access.Operator, Reason: true, command: "retry", flag: "--schedule", back: "/",
+		Effect: "One task is enqueued now, also if the schedule is paused or off. Occurrences are skipped until it has finished.",
+		done:   "The task is enqueued.", run: call(service.StartSchedule, scheduleRequest),
+	}, {
 		Name: "test", Title: "Publish a test message", Role: access.Operator, command: "doctor --test-publish", back: "/destinations",
 		Effect: "One real message of type outrider.test is sent. The destination's consumers receive it.",
 		done:   "The destination acknowledged the test message.", run: testPublish,
@@ -81,6 +93,10 @@ func call[Request, Result any](m method[Request, Result], request func(*view) Re
 
 func pauseRequest(v *view) ops.PauseRequest {
 	return ops.PauseRequest{Destination: v.Param("subject"), Reason: v.Param("reason")}
+}
+
+func scheduleRequest(v *view) ops.ScheduleRequest {
+	return ops.ScheduleRequest{Schedule: v.Param("subject"), Reason: v.Param("reason")}
 }
 
 func cleanupRequest(v *view) ops.CleanupRequest { return ops.CleanupRequest{Reason: v.Param("reason")} }

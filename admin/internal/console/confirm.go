@@ -20,6 +20,7 @@ type action struct {
 
 	global  bool   // it concerns the process, not a source
 	command string // the equivalent subcommand
+	flag    string // the flag of that command that takes the subject, if it is not an argument
 	back    string // the page to return to; empty for the operation's page
 	done    string // the notice on that page
 	run     effect
@@ -100,7 +101,7 @@ func (a action) Command(v *view) string {
 	if a.command == retryWaitingCommand {
 		return v.Command(a.command, "--destination", v.Param("subject"), "--class", v.Param("class"))
 	}
-	return v.Command(a.command, "", v.Param("subject"), "--destination", v.Param("destination"))
+	return v.Command(a.command, a.flag, v.Param("subject"), "--destination", v.Param("destination"))
 }
 
 // Notice describes the action that led to this page, if any.
