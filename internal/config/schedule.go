@@ -21,7 +21,7 @@ type Schedule struct {
 	Type string `yaml:"type" needed:"true"`
 
 	// Cron expression, in quotes: five fields as in `"0 3 * * *"`, six with the seconds first, or a
-	// name such as `"@daily"`.
+	// name such as `"@daily"`. `"-"` turns the schedule off.
 	Cron string `yaml:"cron" means:"none"`
 
 	// IANA time zone of `cron`, such as `Asia/Seoul`.
@@ -37,6 +37,11 @@ type Schedule struct {
 // Declaration returns the schedule with its default name.
 func (s Schedule) Declaration() store.Schedule {
 	return store.Schedule{Name: cmp.Or(s.Name, s.Type), Type: s.Type, Cron: s.Cron, Zone: s.Zone, Every: s.Every, Payload: s.Payload}
+}
+
+// Rule returns the rule, which can be invalid.
+func (s Schedule) Rule() recurrence.Rule {
+	return recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}
 }
 
 // Runs reports whether the worker runs a task type.
@@ -88,7 +93,7 @@ func (k scheduleChecker) schedule(path string, w Worker, s Schedule) {
 		k.bad(path, "another schedule is named %q; give each one its own name", key[1])
 	}
 	k.names[key] = true
-	_, err := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}.Parse()
+	_, err := s.Rule().Parse()
 	if invalid, ok := errors.AsType[*recurrence.Error](err); ok && invalid.Key == "" {
 		k.bad(path, "requires exactly one of cron and every")
 	} else if ok {
@@ -96,5 +101,18 @@ func (k scheduleChecker) schedule(path string, w Worker, s Schedule) {
 	}
 	if s.Payload != "" && !json.Valid([]byte(s.Payload)) {
 		k.bad(path+".payload", `is not JSON; write it in quotes, as in '{"full": true}'`)
+	}
+}
+
+// CodeAmbiguousSchedule is the code of the warning that another scheduler reads an expression differently.
+const CodeAmbiguousSchedule = "schedule-ambiguous"
+
+func (a *advisor) scheduleAdvice() {
+	for i, w := range a.Workers {
+		for j, s := range w.Schedules {
+			if found := s.Rule().Ambiguity(); found != nil {
+				a.warn(CodeAmbiguousSchedule, fmt.Sprintf("workers[%d].schedules[%d].cron", i, j), found.Message, found.Fix)
+			}
+		}
 	}
 }

@@ -73,6 +73,9 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 		}
 	}
 	k.advice.advise()
+	if p == ToValidate { // a worker logs these warnings itself
+		k.advice.scheduleAdvice()
+	}
 	slices.SortStableFunc(k.advice.warnings, func(a, b Warning) int { return a.Line - b.Line })
 	if len(k.problems) > 0 {
 		return k.advice.warnings, c.invalid(k.problems)
