@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
@@ -23,7 +25,7 @@ func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
 	if !ok || !slices.ContainsFunc(s.config.WorkersOf(s.source.Name), config.Worker.DeclaresSchedules) {
 		return nil
 	}
-	return []ops.Check{{Name: "recurring tasks", Run: func(ctx context.Context) ([]ops.Finding, error) {
+	return []ops.Check{{Name: "IDs of recurring tasks", Run: s.sharedOccurrenceIDs}, {Name: "recurring tasks", Run: func(ctx context.Context) ([]ops.Finding, error) {
 		switch err := table.CheckSchedules(ctx); {
 		case outrider.Hint(err) == "":
 			return nil, err
@@ -33,6 +35,25 @@ func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
 			return []ops.Finding{ops.ErrorFinding("schedules-unavailable", err)}, nil
 		}
 	}}}
+}
+
+// sharedOccurrenceIDs reports the other sources with schedules that have this outbox's number, as clones do.
+func (s sourceChecks) sharedOccurrenceIDs(ctx context.Context) ([]ops.Finding, error) {
+	others := slices.DeleteFunc(s.config.WithTaskTables(s.config.Sources...), func(other config.Source) bool {
+		return !canShareIDs(s.source, other) || !slices.ContainsFunc(s.config.WorkersOf(other.Name), config.Worker.DeclaresSchedules)
+	})
+	if len(others) == 0 {
+		return nil, nil
+	}
+	seed, err := readIDSeed(ctx, s.source)
+	names := sharingIDs(s.source, seed, others, readSeeds(ctx, others, readIDSeed))
+	if len(names) == 0 {
+		return nil, err
+	}
+	return []ops.Finding{{Code: "ids-shared",
+		Message: fmt.Sprintf("sources %s and %s give the same task ID to occurrences of the same schedule and time, so a handler of several of them would drop these as duplicates",
+			s.source.Name, strings.Join(names, ", ")),
+		Fix: fmt.Sprintf("in all but one of these databases, store another random number: update outbox_task_sources set number = %d where source = 'outbox_tasks'", rand.Int64N(1<<59))}}, nil
 }
 
 // mayRunWorkers is false for a role that is clearly a viewer's or an operator's.
@@ -56,7 +77,12 @@ func checkEndpointSchedules(ctx context.Context, w config.Worker, client *httpsi
 				Message: fmt.Sprintf("the endpoint declares a schedule for the type %q, and the worker does not ask for it", s.Type),
 				Fix:     "set endpoint_schedules: true on the worker"})
 		}
-		if _, err := (recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}).Parse(); err != nil {
+		rule := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}
+		if a := rule.Ambiguity(); a != nil {
+			findings = append(findings, ops.Finding{Code: config.CodeAmbiguousSchedule, Type: s.Type,
+				Message: fmt.Sprintf("the endpoint's schedule for the type %q: %s", s.Type, a.Message), Fix: a.Fix})
+		}
+		if _, err := rule.Parse(); err != nil {
 			findings = append(findings, ops.Finding{Code: "endpoint-schedule-invalid", Type: s.Type,
 				Message: fmt.Sprintf("the endpoint's schedule for the type %q is invalid: %v", s.Type, err), Fix: fix})
 		}

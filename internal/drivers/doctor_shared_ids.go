@@ -80,16 +80,21 @@ func sharingIDs(src config.Source, seed string, sources []config.Source, seeds [
 // idSeeds returns the seed of each source, or "" if its IDs do not depend on a counter or it cannot be
 // read. The checks of that source report the error.
 func idSeeds(ctx context.Context, sources []config.Source) []string {
+	return readSeeds(ctx, sources, func(ctx context.Context, src config.Source) (string, error) {
+		if counted, err := checkEventIDs(ctx, src); err != nil || len(counted) == 0 {
+			return "", err
+		}
+		return readIDSeed(ctx, src)
+	})
+}
+
+func readSeeds(ctx context.Context, sources []config.Source, read func(context.Context, config.Source) (string, error)) []string {
 	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(idSeedTimeout))
 	defer cancel()
 	seeds := make([]string, len(sources))
 	var queries sync.WaitGroup
 	for i, src := range sources {
-		queries.Go(func() {
-			if counted, err := checkEventIDs(ctx, src); err == nil && len(counted) > 0 {
-				seeds[i], _ = readIDSeed(ctx, src)
-			}
-		})
+		queries.Go(func() { seeds[i], _ = read(ctx, src) })
 	}
 	queries.Wait()
 	return seeds

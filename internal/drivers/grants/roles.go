@@ -158,6 +158,7 @@ func (p *plan) operator() {
 	if p.Features[Tasks] {
 		p.changeTasks()
 	}
+	p.writeSchedules("update (last_at), update (last_task_id)") // to start one
 	if p.hasOps() {
 		for _, t := range opsWrites {
 			p.onTables(t.privileges, t.table)
@@ -270,8 +271,10 @@ func (p *plan) onSchedules(privileges string) {
 	}
 }
 
-func (p *plan) runSchedules() {
-	if p.onSchedules(readWrite); p.Features[Schedules] {
+func (p *plan) runSchedules() { p.writeSchedules(readWrite) }
+
+func (p *plan) writeSchedules(privileges string) {
+	if p.onSchedules(privileges); p.Features[Schedules] {
 		p.onTables("insert", "outbox_tasks")
 	}
 }
