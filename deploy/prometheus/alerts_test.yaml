@@ -89,6 +89,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'outrider_failing_schedules{source="shop"}', values: 1x120}
+      - {series: 'outrider_failing_schedules{source="healthy"}', values: 0x108 1x11}
+    alert_rule_test:
+      - alertname: OutriderScheduleFailing
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: warning, source: shop}
+            exp_annotations:
+              summary: A recurring task of source shop cannot run.
+              runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/schedule-failing.md
+
+  - interval: 1m
+    input_series:
       - {series: 'outrider_canary_last_timestamp_seconds{source="shop",destination="orders"}', values: 0x120}
       - {series: 'outrider_canary_last_timestamp_seconds{source="healthy",destination="orders"}', values: 0+60x120}
       - {series: 'outrider_canary_interval_seconds{source="shop"}', values: 60x120}

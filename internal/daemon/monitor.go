@@ -40,6 +40,7 @@ func (d *Daemon) addMonitor(s *source, c *config.Config, registry *prometheus.Re
 	}
 	if s.gauges != nil {
 		m.gauges = newServiceGauges(s.gauges)
+		m.gauges.pool = s.workers.pool.Load
 		err = registry.Register(m.gauges)
 	}
 	if s.conf.Heartbeat != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
@@ -19,8 +20,10 @@ import (
 // refreshed from each status that databaseGauges collects.
 type serviceGauges struct {
 	base *databaseGauges
+	pool func() *worker.Pool // returns nil unless the source's workers have started
 
 	slaMaxAge, slaAge, oldestPublishing, partitionsEnd, clockSkew, paused, remaining *prometheus.Desc
+	failingSchedules, skippingSchedules                                              *prometheus.Desc
 
 	latest atomic.Pointer[gaugeSnapshot]
 }
@@ -39,14 +42,16 @@ func newServiceGauges(base *databaseGauges) *serviceGauges {
 		return prometheus.NewDesc("outrider_"+name, help, labels, base.source)
 	}
 	return &serviceGauges{
-		base:             base,
-		slaMaxAge:        gauge("sla_max_age_seconds", "Longest time that an event should wait for delivery.", "destination", "event_type"),
-		slaAge:           gauge("sla_age_seconds", "Age of the oldest undelivered event that the SLA covered at the last collection, or 0 if there was none.", "destination", "event_type"),
-		oldestPublishing: gauge("oldest_publishing_timestamp_seconds", "Creation time of the oldest PUBLISHING event, or 0 if there is none.", "destination"),
-		partitionsEnd:    gauge("next_partition_timestamp_seconds", "Time from which new events need a partition that does not exist. Only for adopted tables that are partitioned by creation time."),
-		clockSkew:        gauge("clock_skew_seconds", "How far the database's clock is ahead of this relay's. Negative if it is behind."),
-		paused:           gauge("destination_paused", "1 if an operator has paused the destination, otherwise 0.", "destination"),
-		remaining:        gauge("bulk_operation_remaining", "Events that unfinished bulk operations have yet to process.", "verb"),
+		base:              base,
+		slaMaxAge:         gauge("sla_max_age_seconds", "Longest time that an event should wait for delivery.", "destination", "event_type"),
+		slaAge:            gauge("sla_age_seconds", "Age of the oldest undelivered event that the SLA covered at the last collection, or 0 if there was none.", "destination", "event_type"),
+		oldestPublishing:  gauge("oldest_publishing_timestamp_seconds", "Creation time of the oldest PUBLISHING event, or 0 if there is none.", "destination"),
+		partitionsEnd:     gauge("next_partition_timestamp_seconds", "Time from which new events need a partition that does not exist. Only for adopted tables that are partitioned by creation time."),
+		clockSkew:         gauge("clock_skew_seconds", "How far the database's clock is ahead of this relay's. Negative if it is behind."),
+		paused:            gauge("destination_paused", "1 if an operator has paused the destination, otherwise 0.", "destination"),
+		remaining:         gauge("bulk_operation_remaining", "Events that unfinished bulk operations have yet to process.", "verb"),
+		failingSchedules:  gauge("failing_schedules", "Recurring tasks that cannot be enqueued, or are more than a minute overdue. It omits those that are paused or off."),
+		skippingSchedules: gauge("skipping_schedules", "Recurring tasks that have skipped an occurrence because of a task that is still unfinished."),
 	}
 }
 
@@ -70,7 +75,7 @@ func (g *serviceGauges) refresh(ctx context.Context, service *ops.Service, statu
 	defer cancel()
 	s := &gaugeSnapshot{}
 	err := errors.Join(g.addSLAs(ctx, s, service, status), g.addVitals(ctx, s, service, status),
-		g.addPauses(ctx, s, service, status), g.addOperations(ctx, s, service))
+		g.addPauses(ctx, s, service, status), g.addOperations(ctx, s, service), g.addSchedules(ctx, s, service, status))
 	s.at = time.Now()
 	g.latest.Store(s)
 	return err
@@ -121,6 +126,26 @@ func (g *serviceGauges) addPauses(ctx context.Context, s *gaugeSnapshot, service
 	return nil
 }
 
+func (g *serviceGauges) addSchedules(ctx context.Context, s *gaugeSnapshot, service *ops.Service, status store.Status) error {
+	if !status.Workers {
+		return nil
+	}
+	failing, err := service.FailingSchedules(ctx, status)
+	if pool := g.pool(); pool != nil {
+		failing = append(failing, pool.UnavailableSchedules()...)
+	}
+	slices.Sort(failing)
+	s.add(g.failingSchedules, float64(len(slices.Compact(failing))))
+	var skipping float64
+	for _, d := range status.Destinations {
+		for _, schedule := range d.Schedules {
+			skipping += boolValue(!schedule.SkippingSince.IsZero())
+		}
+	}
+	s.add(g.skippingSchedules, skipping)
+	return err
+}
+
 func (g *serviceGauges) addOperations(ctx context.Context, s *gaugeSnapshot, service *ops.Service) error {
 	remaining := map[ops.Verb]float64{ops.VerbRedrive: 0}
 	for request := (ops.ListOperationsRequest{Unfinished: true}); ; {
@@ -143,7 +168,7 @@ func (g *serviceGauges) addOperations(ctx context.Context, s *gaugeSnapshot, ser
 
 // Describe implements prometheus.Collector.
 func (g *serviceGauges) Describe(out chan<- *prometheus.Desc) {
-	describe(out, g.slaMaxAge, g.slaAge, g.oldestPublishing, g.partitionsEnd, g.clockSkew, g.paused, g.remaining)
+	describe(out, g.slaMaxAge, g.slaAge, g.oldestPublishing, g.partitionsEnd, g.clockSkew, g.paused, g.remaining, g.failingSchedules, g.skippingSchedules)
 }
 
 // Collect implements prometheus.Collector. It omits stale values.

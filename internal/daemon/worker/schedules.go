@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/recurrence"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -24,13 +25,35 @@ const (
 type declarations struct {
 	endpoint Endpoint
 	answer   atomic.Pointer[[]store.Schedule] // nil until the endpoint has answered
+	// unavailable has the schedules of the last call, if it has failed.
+	unavailable atomic.Pointer[[]store.Schedule]
 }
 
 // RunSchedules implements store.ScheduleRunner.
 func (c *claims) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	declared, complete := c.schedules.current()
 	p.Declared, p.Paused, p.Prune = declared, c.paused.Load(), p.Prune && complete
-	return c.Tasks.RunSchedules(ctx, p)
+	result, err := c.Tasks.RunSchedules(ctx, p)
+	if err == nil {
+		declared = nil
+	}
+	c.schedules.unavailable.Store(&declared)
+	return result, err
+}
+
+// UnavailableSchedules returns the names of the declared schedules that the workers cannot record or
+// enqueue, for example without the migration. The database may have no trace of them.
+func (p *Pool) UnavailableSchedules() (names []string) {
+	for _, w := range p.workers {
+		if schedules := w.claims.schedules.unavailable.Load(); schedules != nil {
+			for _, s := range *schedules {
+				if !(recurrence.Rule{Cron: s.Cron, Every: s.Every}).Off() {
+					names = append(names, s.Name)
+				}
+			}
+		}
+	}
+	return names
 }
 
 // current returns the schedules. One in the configuration overrides the endpoint's of the same name.

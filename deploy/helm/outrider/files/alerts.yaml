@@ -57,6 +57,15 @@ groups:
           summary: Destination {{ $labels.destination }} has been paused for an hour.
           runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/destination-down.md
 
+      # A worker deletes a schedule ten minutes after its declaration was removed.
+      - alert: OutriderScheduleFailing
+        expr: max by (source) (outrider_failing_schedules) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A recurring task of source {{ $labels.source }} cannot run.
+          runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/schedule-failing.md
+
       - alert: OutriderHeartbeatMissing
         expr: |
           time() - max by (source, destination) (max_over_time(outrider_canary_last_timestamp_seconds[3h]))
