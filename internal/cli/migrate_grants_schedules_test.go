@@ -43,5 +43,15 @@ func TestGrantsForSchedules(t *testing.T) {
 		testkit.Until(t, "both schedules have run", func() bool { return g.count(t, "outbox_task_schedules where last_at is not null") == 2 })
 		p.stop(t)
 		g.wantNoDenial(p.said())
+
+		g.exec(t, "update outbox_tasks set status = 'DONE'")
+		for _, command := range []string{"pause", "retry", "resume"} {
+			mustRun(t, command, "--schedule", "sql", "--db", g.dsn(grants.Operator))
+			wantTexts(t, mustRun(t, "status", "--tasks", "--db", g.dsn(grants.Viewer)), "Inserted")
+			if code, _ := tell(t, command, "--schedule", "Declared", "--db", g.dsn(grants.Viewer)); code == exitOK {
+				t.Errorf("a viewer can %s a schedule", command)
+			}
+		}
+		g.wantDenied(grants.Operator, "update outbox_task_schedules set cron = '-'")
 	})
 }

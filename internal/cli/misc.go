@@ -81,6 +81,8 @@ type placeView struct {
 	Match string `json:"match,omitempty"`
 	// Routes are tried in order; an event that none matches is FAILED.
 	Routes []routeView `json:"routes,omitempty"`
+	// Schedules are those of a worker.
+	Schedules []scheduleView `json:"schedules,omitempty"`
 }
 
 type routeView struct {
@@ -137,7 +139,9 @@ func (c *validateCmd) Run(a *app) error {
 	for _, s := range cfg.Sources {
 		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String(), Destinations: []placeView{}}
 		for _, w := range cfg.WorkersOf(s.Name) {
-			sp.Workers = append(sp.Workers, viewPlace(w.Endpoint()))
+			place := viewPlace(w.Endpoint())
+			place.Schedules = viewSchedules(w)
+			sp.Workers = append(sp.Workers, place)
 		}
 		for _, d := range cfg.Destinations {
 			if d.Source == s.Name {
@@ -162,6 +166,7 @@ func (c *validateCmd) Run(a *app) error {
 			}
 			for _, worker := range s.Workers {
 				fmt.Fprintf(w, "%s (%s) -> worker %s: %s\n", s.Name, s.Kind, worker.Name, worker.Place)
+				writeNextRuns(w, worker.Schedules)
 			}
 			for _, effect := range s.Retention {
 				fmt.Fprintf(w, "%s (%s): %s\n", s.Name, s.Kind, effect)

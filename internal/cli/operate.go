@@ -51,7 +51,8 @@ type retryCmd struct {
 	selection
 	target
 	wide
-	Waiting bool `help:"Make all events that wait for their next attempt due now, filtered by --destination and --class."`
+	Waiting  bool   `help:"Make all events that wait for their next attempt due now, filtered by --destination and --class."`
+	Schedule string `placeholder:"NAME" help:"Enqueue a task of this recurring task now, unless its last task is unfinished."`
 }
 
 func (*retryCmd) Help() string {
@@ -62,6 +63,9 @@ func (*retryCmd) Help() string {
 }
 
 func (c *retryCmd) Run(a *app) error {
+	if c.Schedule != "" {
+		return c.startSchedule(a)
+	}
 	if c.Waiting {
 		return c.retryWaiting(a)
 	}

@@ -16,7 +16,8 @@ var canPause = capability{drivers.ToPause, errors.New("this source does not supp
 // pauseFlags are the arguments of pause and resume.
 type pauseFlags struct {
 	selection
-	Destination string `arg:"" help:"Name of the destination or worker."`
+	Destination string `arg:"" optional:"" help:"Name of the destination or worker."`
+	Schedule    string `placeholder:"NAME" help:"Name of a recurring task, instead of a destination."`
 	Reason      string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
@@ -24,20 +25,30 @@ type pauseCmd struct{ pauseFlags }
 
 func (*pauseCmd) Help() string {
 	return "Each relay or worker stops within about a second, after its deliveries in progress. The command names those that do not confirm this within five seconds. " +
-		"Events accumulate and use no attempts. The pause survives restarts. With a configuration file, a destination can be paused before its first start."
+		"Events accumulate and use no attempts. The pause survives restarts. With a configuration file, a destination can be paused before its first start.\n\n" +
+		"With --schedule, workers drop the occurrences of one recurring task until it is resumed. The command names the workers that do not obey this."
 }
 
 func (c *pauseCmd) Run(a *app) error {
+	if c.Schedule != "" {
+		return c.changeSchedule(a, service.PauseSchedule, "outrider resume"+option("schedule", printable(c.Schedule)))
+	}
 	return c.change(a, service.PauseDestination, "outrider resume "+quote(printable(c.Destination)))
 }
 
 type resumeCmd struct{ pauseFlags }
 
 func (c *resumeCmd) Run(a *app) error {
+	if c.Schedule != "" {
+		return c.changeSchedule(a, service.ResumeSchedule, "outrider status")
+	}
 	return c.change(a, service.ResumeDestination, "outrider status")
 }
 
 func (c *pauseFlags) change(a *app, method func(service, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) error {
+	if c.Destination == "" {
+		return usagef(`expected "<destination>", or --schedule NAME`)
+	}
 	return exitFor(withService(a, &c.selection, canPause, func(s service) error {
 		r, err := method(s, a.ctx, a.actor(), ops.PauseRequest{Destination: c.Destination, Reason: c.Reason})
 		if err != nil {

@@ -34,6 +34,9 @@ type service interface {
 	RetryWaiting(context.Context, ops.Actor, ops.RetryWaitingRequest) (ops.RetryWaitingResult, error)
 	PauseDestination(context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error)
 	ResumeDestination(context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error)
+	PauseSchedule(context.Context, ops.Actor, ops.ScheduleRequest) (ops.SchedulePauseResult, error)
+	ResumeSchedule(context.Context, ops.Actor, ops.ScheduleRequest) (ops.SchedulePauseResult, error)
+	StartSchedule(context.Context, ops.Actor, ops.ScheduleRequest) (ops.ScheduleStartResult, error)
 	SetFailureNote(context.Context, ops.Actor, ops.NoteRequest) (ops.FailureNote, error)
 
 	Preview(context.Context, ops.Actor, ops.PreviewRequest) (ops.Preview, error)

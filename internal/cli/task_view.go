@@ -73,16 +73,10 @@ func writeAttemptErrors(w io.Writer, t *ops.TaskDetails) {
 }
 
 func writeSchedules(w io.Writer, destinations []ops.DestinationStatus) {
-	rows := [][]string{{"RECURRING TASK", "TYPE", "RULE", "LAST RUN", "LAST TASK", "NEXT RUN"}}
+	rows := [][]string{{"RECURRING TASK", "TYPE", "RULE", "LAST RUN", "LAST TASK", "SKIPPED", "NEXT RUN"}}
 	for _, d := range destinations {
 		for _, r := range d.Schedules {
-			next := stamp(r.NextAt)
-			if r.Undeclared {
-				next = "none; no running worker declares it"
-			} else if r.Overdue {
-				next += " (overdue)"
-			}
-			rows = append(rows, []string{line(r.Name, 80), line(r.Type, 40), line(r.Rule, 80), stamp(r.LastAt), line(cmp.Or(r.LastTask, "-"), 40), next})
+			rows = append(rows, []string{line(r.Name, 80), line(r.Type, 40), line(r.Rule, 80), stamp(r.LastAt), line(cmp.Or(r.LastTask, "-"), 40), fmt.Sprint(r.Skipped), nextRun(r)})
 		}
 	}
 	if len(rows) > 1 {
