@@ -50,9 +50,10 @@ func TestTaskSteering(t *testing.T) {
 				}
 				return nil
 			})
+			s.remote(access.Operator, "pause", "--schedule", "recurring", "--reason", "month end").want(t, 0)
 			for _, report := range []string{s.run(grants.Viewer, "status"), s.get(access.Viewer, "/")} {
-				if !strings.Contains(report, "every 1s") {
-					t.Errorf("the report omits the schedule:\n%s", report)
+				if !strings.Contains(report, "every 1s") || !strings.Contains(report, "month end") {
+					t.Errorf("the report omits the schedule or its pause:\n%s", report)
 				}
 			}
 		})
