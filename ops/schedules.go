@@ -118,7 +118,7 @@ func (p *Pauses) checkScheduleRequest(ctx context.Context, by Actor, r ScheduleR
 }
 
 func (p *Pauses) hasSchedules() bool {
-	return p.cfg.Table == "outbox_tasks" && p.cfg.optional.scheduleOperator != nil
+	return p.cfg.optional.scheduleOperator != nil && p.cfg.optional.scheduleOperator.StoresSchedules()
 }
 
 func (r ScheduleRequest) auditRecord(action string) AuditRecord {

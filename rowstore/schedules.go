@@ -35,6 +35,9 @@ func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store
 // privileges for recurring tasks are missing. It changes nothing.
 func (s *Store) CheckSchedules(ctx context.Context) error { return tasks.CheckSchedules(ctx, s.outbox) }
 
+// StoresSchedules implements store.ScheduleOperator. It is true only for OutboxTasks.
+func (s *Store) StoresSchedules() bool { return s.outbox.NativeTasks }
+
 // HasSchedule implements store.ScheduleOperator.
 func (s *Store) HasSchedule(ctx context.Context, name string) (bool, error) {
 	return tasks.HasSchedule(ctx, s.outbox, name)

@@ -71,6 +71,9 @@ var (
 
 // ScheduleOperator is a Store whose schedules an operator can start.
 type ScheduleOperator interface {
+	// StoresSchedules is like that of ScheduleRunner.
+	StoresSchedules() bool
+
 	// HasSchedule reports whether a schedule is stored.
 	HasSchedule(ctx context.Context, name string) (bool, error)
 
