@@ -11,6 +11,8 @@ import (
 const (
 	// maxOfferWait is how long a success waits for a scheduler that is busy with another claim.
 	maxOfferWait = 20 * time.Millisecond
+	// maxGather limits how long successes wait for the tasks of the last claim.
+	maxGather = 5 * time.Millisecond
 	// idleRecheck is how long a type without tasks lets the types with successes go first.
 	idleRecheck = 10 * time.Millisecond
 )
@@ -21,6 +23,12 @@ type offer struct {
 	job      *job
 	decided  atomic.Bool // the scheduler has accepted it, or its task has withdrawn it
 	answered chan struct{}
+}
+
+// cohort is the tasks that were started together.
+type cohort struct {
+	running  int
+	expected time.Time // until when their successes are awaited
 }
 
 // offerSuccess reports whether a claim has recorded an outcome. The task's goroutine calls it.
@@ -49,6 +57,24 @@ func (s *scheduler) accept(o *offer) bool {
 	o.job.busy--
 	s.offers, s.batch.Successes = append(s.offers, o), append(s.batch.Successes, &o.TaskSuccess)
 	return true
+}
+
+// gather waits for the tasks of the last claim, for at most as long as that claim took. Short tasks
+// would otherwise split into groups that take turns, and each group would need a transaction.
+func (s *scheduler) gather() {
+	if len(s.offers) == 0 || s.latest.running == 0 || !time.Now().Before(s.latest.expected) {
+		return
+	}
+	limit := time.NewTimer(time.Until(s.latest.expected))
+	defer limit.Stop()
+	for s.latest.running > 0 {
+		select {
+		case e := <-s.events:
+			s.apply(e)
+		case <-limit.C:
+			return
+		}
+	}
 }
 
 // answerOffers reports whether all were recorded. The others occupy their slots again, and call End.

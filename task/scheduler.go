@@ -38,6 +38,8 @@ type scheduler struct {
 
 	exchanging bool // claims record successes
 	offers     []*offer
+	latest     *cohort
+	claimTook  time.Duration
 }
 
 // job is a claimed task.
@@ -48,6 +50,7 @@ type job struct {
 	begun     bool          // free is closed
 	unwanted  bool          // the task is released instead of run
 	exchanged bool          // a claim has recorded its success, and has freed its slot
+	cohort    *cohort       // until its handler has ended
 }
 
 // jobEvent reports that a task was settled, that its slot is free, or both; or that it has succeeded.
@@ -58,7 +61,7 @@ type jobEvent struct {
 }
 
 func newScheduler(w *Worker) *scheduler {
-	s := &scheduler{Worker: w, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
+	s := &scheduler{Worker: w, latest: &cohort{}, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
 		s.batching = b.AcceptsBatch(w.cfg.Tasks)
 	}
@@ -94,6 +97,10 @@ func (s *scheduler) run(ctx context.Context) {
 
 // apply records an event, and reports whether it can allow another task to start.
 func (s *scheduler) apply(e jobEvent) bool {
+	if e.cohort != nil {
+		e.cohort.running--
+		e.cohort = nil
+	}
 	if e.offer != nil {
 		return s.accept(e.offer)
 	}
@@ -117,6 +124,7 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		if len(s.batch.Claimed) == 0 {
 			s.startClaimed(ctx)
 			s.collectEvents()
+			s.gather()
 		}
 		if s.alone != nil || s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
 			break
@@ -157,7 +165,11 @@ func (s *scheduler) occupy(j *job) {
 
 // startClaimed starts the tasks of a batch together, so that their outcomes can share a transaction too.
 func (s *scheduler) startClaimed(ctx context.Context) {
+	if len(s.claimed) > 0 {
+		s.latest = &cohort{len(s.claimed), time.Now().Add(min(s.claimTook, maxGather))}
+	}
 	for _, j := range s.claimed {
+		j.cohort = s.latest
 		go func() {
 			s.work(ctx, j, func(o store.Outcome) bool { return s.exchanging && s.offerSuccess(j, o) })
 			s.events <- jobEvent{job: j, settled: true, freed: s.cfg.Every == 0 && !j.exchanged}
@@ -245,6 +257,7 @@ func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Dura
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
+		defer func(began time.Time) { s.claimTook = time.Since(began) }(time.Now())
 	}
 	return s.cfg.Tasks.Take(ctx, p)
 }
