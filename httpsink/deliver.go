@@ -103,16 +103,24 @@ var (
 	errMalformed = errors.New("the endpoint sent a malformed or incomplete HTTP response")
 )
 
+// usualHeaders is enough for a task without custom headers.
+const usualHeaders = 20
+
 // request makes the request of a message.
 func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.Request, error) {
 	body, kind := bytes.Clone(m.Payload), m.ContentType // the client may hold it for longer than the call lasts
-	h := http.Header{}
+	h, values := make(http.Header, usualHeaders), make([]string, 0, usualHeaders)
 	var err error
 	add := func(name, value string) {
 		if bad := checkHeader(name, value); bad != nil {
 			err = bad
 		}
-		h[name] = append(h[name], value) // HTTP takes names that differ by case for one
+		if earlier, repeated := h[name]; repeated { // HTTP takes names that differ by case for one
+			h[name] = append(earlier, value)
+			return
+		}
+		values = append(values, value)
+		h[name] = slices.Clip(values[len(values)-1:])
 	}
 	if s.cfg.Format != Webhook {
 		if m.Type == "" {

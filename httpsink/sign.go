@@ -7,8 +7,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // signer makes one signature, as it stands in webhook-signature.
@@ -23,8 +26,11 @@ func newSigner(secret string) (signer, error) {
 	}
 	switch {
 	case kind == "whsec" && len(key) >= 24 && len(key) <= 64:
+		hashes := &sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}
 		return func(signed []byte) string {
-			h := hmac.New(sha256.New, key)
+			h := hashes.Get().(hash.Hash) //nolint:errcheck // New determines the type
+			defer hashes.Put(h)
+			h.Reset()
 			h.Write(signed)
 			return "v1," + base64.StdEncoding.EncodeToString(h.Sum(nil))
 		}, nil
@@ -52,17 +58,18 @@ func sign(signers []signer, id, timestamp string, body []byte) string {
 // signTask returns the value of Outrider-Signature. It also covers the headers that an endpoint
 // uses for dispatch. Header values cannot contain line breaks, so the encoding is unambiguous.
 func signTask(signers []signer, h http.Header, body []byte) string {
-	signed := []byte("outrider-task\n")
-	for _, name := range []string{"webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id", "outrider-aggregate-id-encoded"} {
-		for spelling, values := range h {
-			if strings.EqualFold(spelling, name) {
-				signed = append(signed, values[0]...)
-			}
+	names := [...]string{"webhook-id", "webhook-timestamp", "outrider-type", "outrider-aggregate-id", "outrider-aggregate-id-encoded"}
+	var lines [len(names)]string
+	for spelling, values := range h {
+		if i := slices.IndexFunc(names[:], func(name string) bool { return sameHeader(spelling, name) }); i >= 0 {
+			lines[i] += values[0]
 		}
-		signed = append(signed, '\n')
 	}
-	return signAll(signers, append(signed, body...))
+	return signAll(signers, append([]byte("outrider-task\n"+strings.Join(lines[:], "\n")+"\n"), body...))
 }
+
+// sameHeader compares names, which are ASCII.
+func sameHeader(a, b string) bool { return len(a) == len(b) && strings.EqualFold(a, b) }
 
 func signAll(signers []signer, signed []byte) string {
 	out := make([]string, len(signers))

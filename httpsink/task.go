@@ -210,25 +210,25 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	if encodedID != "" {
 		setLowercase(req.Header, "outrider-aggregate-id-encoded", encodedID)
 	}
+	own := append(make([]string, 0, 16), "idempotency-key", m.ID, "outrider-attempt", strconv.Itoa(m.Attempts), "outrider-row", escape(m.Row))
 	if version := m.SchemaVersion(); version != "" && s.webhook.cfg.Format == Webhook { // some servers drop schema_version for its underscore
-		setLowercase(req.Header, "outrider-schema-version", version)
+		own = append(own, "outrider-schema-version", version)
 	}
 	if signers := s.webhook.credentials.Load().signers; len(signers) > 0 && s.webhook.cfg.Format == Webhook {
-		setLowercase(req.Header, "outrider-signature", signTask(signers, req.Header, m.Payload))
+		own = append(own, "outrider-signature", signTask(signers, req.Header, m.Payload))
 	}
-	// net/http silently repeats a request that has one of these headers in its canonical spelling.
-	// That would run a task several times in one attempt, so they are sent in lower case.
-	if values := req.Header.Values("X-Idempotency-Key"); values != nil {
-		setLowercase(req.Header, "x-idempotency-key", values...)
-	}
-	setLowercase(req.Header, "idempotency-key", m.ID)
-	setLowercase(req.Header, "outrider-attempt", strconv.Itoa(m.Attempts))
 	if m.MaxAttempts > 0 {
-		setLowercase(req.Header, "outrider-max-attempts", strconv.Itoa(m.MaxAttempts))
+		own = append(own, "outrider-max-attempts", strconv.Itoa(m.MaxAttempts))
 	}
-	setLowercase(req.Header, "outrider-row", escape(m.Row))
 	if deadline, ok := ctx.Deadline(); ok {
-		setLowercase(req.Header, "outrider-deadline", strconv.FormatInt(deadline.UnixMilli(), 10))
+		own = append(own, "outrider-deadline", strconv.FormatInt(deadline.UnixMilli(), 10))
+	}
+	setLowercase(req.Header, own...)
+	// net/http silently repeats a request that has an idempotency key in its canonical spelling.
+	// That would run a task several times in one attempt, so both such headers are sent in lower case.
+	if values := req.Header["X-Idempotency-Key"]; values != nil {
+		setLowercase(req.Header, "x-idempotency-key", "")
+		req.Header["x-idempotency-key"] = values
 	}
 	return req, nil
 }
@@ -247,10 +247,18 @@ func (s *TaskSink) emptyBody(r *outrider.Record) ([]byte, error) {
 	}{r.ID, r.Row, r.AggregateType, r.AggregateID, r.Type})
 }
 
-// setLowercase replaces every spelling of a header.
-func setLowercase(h http.Header, name string, values ...string) {
-	maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
-	h[name] = values
+// setLowercase replaces every spelling of some headers. pairs has each name, followed by its value.
+func setLowercase(h http.Header, pairs ...string) {
+	for other := range h {
+		for i := 0; i < len(pairs); i += 2 {
+			if sameHeader(other, pairs[i]) {
+				delete(h, other)
+			}
+		}
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		h[pairs[i]] = slices.Clip(pairs[i+1 : i+2])
+	}
 }
 
 func hasResultBody(resp *http.Response) bool { return resp.Header.Get("Outrider-Result-In") == "body" }
