@@ -105,6 +105,10 @@ type TakeParams struct {
 	// claims nothing, and returns a short wait. A store may ignore it.
 	YieldTo []TakeParams
 
+	// RecoversCanceled reports that the caller can ask a handler that it has not started to stop. A task
+	// whose claim has expired after a request to cancel is then returned, instead of being discarded.
+	RecoversCanceled bool
+
 	// MaxAttempts is the worker's limit, which a store can record for operators. 0: unknown.
 	MaxAttempts int
 }
@@ -163,6 +167,10 @@ type Task struct {
 	// Again says that whoever had it before has not told what became of it: it may have
 	// been done.
 	Again bool
+
+	// Canceled reports that the task must not be run; see TakeParams.RecoversCanceled. End discards
+	// it, unless it keeps its slot.
+	Canceled bool
 
 	// MaxAttempts is the limit of its type. A task.Worker sets it; 0 means unknown.
 	MaxAttempts int

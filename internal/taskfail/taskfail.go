@@ -16,7 +16,7 @@ const ClassDeferred = "deferred"
 const MinDelay = 100 * time.Millisecond
 
 // ErrRunning is httpsink.ErrTaskRunning.
-var ErrRunning = errors.New("the endpoint is still running an earlier attempt; raise timeout if the handler needs more time")
+var ErrRunning = errors.New("the endpoint is still running an earlier attempt, which was interrupted or has exceeded timeout")
 
 // Failure is the error of an attempt, with its consequences.
 type Failure struct {

@@ -18,9 +18,10 @@ type claims struct {
 	*rowstore.Tasks
 	breaker *breaker
 	// rateName separates this worker's shared rate from those of the table's other workers.
-	rateName  string
-	poll      time.Duration
-	schedules *declarations
+	rateName      string
+	poll          time.Duration
+	signalsCancel bool // the endpoint can be asked to stop a handler
+	schedules     *declarations
 
 	paused  atomic.Bool
 	failing atomic.Pointer[fault]
@@ -51,6 +52,7 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		p.Rates = slices.Clone(p.Rates)
 		p.Rates[0].Name = c.rateName
 	}
+	p.RecoversCanceled = c.signalsCancel
 	paced := p.Batch.Singly
 	p.Batch.Singly = func(name string) bool { return paced(name) || c.breaker.types.Paced(name) }
 	if t, wait, err = c.Tasks.Take(ctx, p); t != nil {

@@ -14,6 +14,18 @@ import (
 // cancelRetry is the time between requests to cancel a task, until one reaches the process that runs it.
 const cancelRetry = 2 * time.Second
 
+var errCanceledUnseen = errors.New("the task was canceled after its worker had stopped; the result of that run is unknown")
+
+// cancelInterrupted signals the handler that an earlier worker has started. The task keeps its group's slot
+// while the endpoint finds that handler, and is then discarded.
+func (w *worker) cancelInterrupted(ctx context.Context, t *store.Task) error {
+	result := sink.Result{Status: sink.NotSent, Err: errCanceledUnseen}
+	if w.Cancel(ctx, t.Record) == nil {
+		return w.mayBeRunning(t, result, 0)
+	}
+	return deferral(result, 0)
+}
+
 // send posts a task to the endpoint. If the task is canceled, it keeps waiting, because only the response
 // shows that the handler has ended.
 func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {

@@ -37,7 +37,7 @@ type worker struct {
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, poll: e.Poll, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, poll: e.Poll, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -79,6 +79,9 @@ var errThrottled = errors.New(cause.HTTPStatus + "429 Too Many Requests for othe
 
 // handle implements task.Handler.
 func (w *worker) handle(ctx context.Context, t *store.Task) error {
+	if t.Canceled {
+		return w.cancelInterrupted(ctx, t)
+	}
 	types := &w.claims.breaker.types
 	if wait := types.Throttled(t.Type); wait > 0 { // since the task was claimed
 		return deferral(sink.Result{Err: errThrottled}, wait)

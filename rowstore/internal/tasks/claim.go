@@ -151,7 +151,7 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 		err = c.recovery.resume(t, claims[0], found.stored)
 	}
 	if err == nil && len(claims) > 0 {
-		err = c.mark(t, claims, found.expired, p.MaxAttempts)
+		err = c.mark(t, claims, found, p.MaxAttempts)
 	}
 	if len(t.Rejected.Rows) > 0 {
 		return nil, 0, state.ErrRestart // also undoes the reservation
@@ -161,7 +161,7 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 	}
 	for _, claimed := range claims {
 		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
-		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired,
+		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired, Canceled: found.stored.canceled,
 			Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
 	}
 	return tasks, wait, err
@@ -174,7 +174,8 @@ func (c *claimer) allowedTypes(t *state.Tx, p store.TakeParams) (allowed filter,
 		held, err = c.o.Holds.Read(t)
 	}
 	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(held))
-	if allowed, ok = typeFilter(c.o.Spec, p); p.Batch != nil {
+	allowed, ok = typeFilter(c.o.Spec, p)
+	if allowed.recoversCanceled = p.RecoversCanceled; p.Batch != nil {
 		allowed.singly = p.Batch.Singly
 	}
 	return allowed, ok && (p.Type == "" || held[p.Type] == 0), err
@@ -188,7 +189,7 @@ func (c *claimer) findSelected(t *state.Tx, allowed filter, n int) (found select
 			return found, err
 		}
 		before := t.Affected
-		switch found.stored, err = c.recovery.endObsolete(t, found.keys[0]); {
+		switch found.stored, err = c.recovery.endObsolete(t, found.keys[0], !allowed.recoversCanceled); {
 		case len(t.Rejected.Rows) > 0:
 			return selection{}, state.ErrRestart
 		case err != nil, t.Affected == before:
@@ -296,12 +297,12 @@ func (c *claimer) stillAllowed(t *state.Tx, claims []*claim, allowed filter) ([]
 }
 
 // mark writes claims to their rows. If the attempts column counts failures, an expired claim is one.
-func (c *claimer) mark(t *state.Tx, claims []*claim, expired bool, maxAttempts int) error {
+func (c *claimer) mark(t *state.Tx, claims []*claim, found selection, maxAttempts int) error {
 	o, byAttempts := c.o, map[int][]mapping.SortKey{}
 	var owner any = state.Owner(rand.Int64N(1e10)) // at most 20 characters
 	for _, claimed := range claims {
 		rec := &claimed.row.Record
-		if expired && !o.CountsClaims() {
+		if found.expired && !o.CountsClaims() {
 			rec.Attempts++
 		}
 		stored := rec.Attempts
@@ -312,7 +313,9 @@ func (c *claimer) mark(t *state.Tx, claims []*claim, expired bool, maxAttempts i
 	}
 	for attempts, keys := range byAttempts {
 		change := o.Rows.Change().Status(store.InHand).Now(o.ClaimedAt).Attempts(attempts).Set(o.ClaimedBy, `?`, owner)
-		c.attempts.addStart(change, maxAttempts)
+		if !found.stored.canceled {
+			c.attempts.addStart(change, maxAttempts)
+		}
 		if err := o.Rows.Update(t, keys, change, `1 = 1`); err != nil {
 			return err
 		}

@@ -17,8 +17,9 @@ type filter struct {
 	isolated    []mapping.SortKey
 	groupLimit  int // see store.TakeParams; where ignores it
 
-	singly    func(taskType string) bool // see store.TaskBatch; it can be nil
-	keepsTurn bool                       // the search claims nothing, so no group loses its turn
+	singly           func(taskType string) bool // see store.TaskBatch; it can be nil
+	keepsTurn        bool                       // the search claims nothing, so no group loses its turn
+	recoversCanceled bool                       // see store.TakeParams
 }
 
 // only returns the filter for one of the allowed types.

@@ -101,12 +101,13 @@ func (r *recorder) writeOther(t *state.Tx, s *settlement) error {
 	switch {
 	case err != nil:
 		return err
+	case change != nil: // a request to cancel waits for the handler
 	case s.stored.canceled || outcome.State == store.Discarded:
 		outcome.State = store.Discarded
 		if change = o.Rows.Change().Finish(store.Discarded).Attempts(outcome.Attempts); outcome.Class != "" {
 			change.Failure(&outcome)
 		}
-	case change == nil:
+	default:
 		change = r.unfinished(outcome)
 	}
 	if outcome.Interrupted {

@@ -13,9 +13,9 @@ type recovery struct {
 	attempts attemptLog
 }
 
-// endObsolete ends the claim, as its worker would have, if the task was replaced or canceled, or if
-// the mapping no longer selects it. Otherwise it writes nothing.
-func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey) (stored storedClaim, err error) {
+// endObsolete ends the claim, as its worker would have, if the task was replaced, if the mapping no longer
+// selects it, or if it was canceled and discard is set. Otherwise it writes nothing.
+func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey, discard bool) (stored storedClaim, err error) {
 	o, expired := r.o, &claim{}
 	if expired.row.Key = key; o.NativeTasks {
 		all, err := r.owners.read(t, []*claim{expired}, ``)
@@ -27,7 +27,7 @@ func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey) (stored storedCl
 	switch {
 	case stored.replaced:
 		change = releaseReplacement(o)
-	case stored.canceled:
+	case stored.canceled && discard:
 		err = r.addCrash(t, expired, stored, change.Finish(store.Discarded))
 	case o.Where.Selected() == ``:
 		return stored, nil
