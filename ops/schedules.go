@@ -137,8 +137,8 @@ func (p *Pauses) schedulePauses(ctx context.Context) ([]pauses.Pause, error) {
 	return list, nil
 }
 
-// scheduleConfirmation tells which workers obey the pauses of schedules. They read them before each
-// occurrence, so there is nothing to wait for.
+// scheduleConfirmation names the workers that do not obey the pauses of schedules. The others read them
+// before each occurrence, so there is nothing to wait for, and ConfirmedBy stays empty.
 func (p *Pauses) scheduleConfirmation(ctx context.Context) *PauseConfirmation {
 	workers, err := p.processes(ctx, nil)
 	if err != nil {
@@ -152,8 +152,6 @@ func (p *Pauses) scheduleConfirmation(ctx context.Context) *PauseConfirmation {
 				Reason: "it uses an earlier release, which ignores the pause of a schedule", Fix: "upgrade or stop it"})
 		case w.report.Failing:
 			c.Unconfirmed = append(c.Unconfirmed, w.unconfirmed())
-		default:
-			c.ConfirmedBy = append(c.ConfirmedBy, w.Process)
 		}
 	}
 	c.Confirmed = len(c.Unconfirmed) == 0 && len(workers) > 0

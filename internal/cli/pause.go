@@ -65,6 +65,8 @@ func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {
 	}
 	if c := r.Confirmation; c != nil && len(c.ConfirmedBy) > 0 {
 		fmt.Fprintln(w, "confirmed by", processNames(c.ConfirmedBy))
+	} else if c != nil && c.Confirmed && kind == "schedule" {
+		fmt.Fprintln(w, "workers read the pause before each occurrence")
 	} else if c != nil && c.Confirmed {
 		fmt.Fprintln(w, "no relay is running; a relay reads the pause before it sends")
 	}

@@ -65,6 +65,9 @@ func (s *snapshot) taskDetails(r *entryRow, stored *taskRow) *store.TaskDetails 
 		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
 	}
 	d.Errors, d.UnreadableErrors = parseAttemptErrors(stored.errors.String)
+	if e.State != store.InHand && d.Attempt == 0 && d.StartedAt.Before(e.CreatedAt) { // these describe a replaced task
+		d.Worker, d.StartedAt = "", time.Time{}
+	}
 	if stored.claimedAt.Int64 <= s.now || e.State == store.InHand { // otherwise it stores a delay
 		d.ClaimedAt = timeOf(stored.claimedAt)
 	}
