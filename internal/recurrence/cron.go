@@ -29,6 +29,9 @@ type zonedCron struct {
 func (r Rule) parseCron() (Next, error) {
 	spec, err := parseExpression(Portable(r.Cron))
 	if err != nil {
+		if translated, ok := withoutYear(r.Cron); ok {
+			err = fmt.Errorf("it has the form of Quartz or EventBridge, with a year; write %q", translated)
+		}
 		return nil, &Error{"cron", fmt.Sprintf("is %.100q; %.200s", r.Cron, err)}
 	}
 	zone, err := time.LoadLocation(r.Zone)

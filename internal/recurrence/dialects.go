@@ -92,6 +92,20 @@ func (r Rule) Ambiguity() *Ambiguity {
 	return &Ambiguity{fmt.Sprintf("%q %s", r.Cron, message), fmt.Sprintf("for that meaning, write %q; to keep the current times, write %q", theirs, ours)}
 }
 
+// withoutYear translates an expression of Quartz or EventBridge whose last field stands for every year.
+func withoutYear(expression string) (translated string, ok bool) {
+	f := strings.Fields(strings.TrimSuffix(strings.TrimPrefix(expression, "cron("), ")"))
+	if len(f) == 6 { // EventBridge has no seconds
+		f = append([]string{"0"}, f...)
+	}
+	if len(f) != 7 || f[6] != "*" || (f[dayField] == "?") == (f[weekdayField] == "?") {
+		return "", false
+	}
+	translated = strings.Join(f[:weekdayField], " ") + " " + nameWeekdays(f[weekdayField])
+	_, err := parseExpression(Portable(translated))
+	return translated, err == nil
+}
+
 var (
 	weekdayNames = []string{"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"}
 	// weekdayNumber does not match a step, or the number after #.

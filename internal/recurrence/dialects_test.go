@@ -3,6 +3,7 @@ package recurrence_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,18 @@ func TestAmbiguousExpressions(t *testing.T) {
 		"0 0 9 ? * MON-FRI", "0 0 9 ? * FRI#3", "0 0 9 ? * 0", "0 0 9 ? * 0-4", "0 0 9 ? * 1-7", "0 0 0 * * */1", "0 0 0 */2 * *", "0 0/60 * * * ?", "0 0 0 * * */8", "0 3"} {
 		if a := (recurrence.Rule{Cron: plain}).Ambiguity(); a != nil {
 			t.Errorf("%q has the warning %+v", plain, a)
+		}
+	}
+}
+
+func TestErrorTranslatesAnExpressionWithAYear(t *testing.T) {
+	for expression, want := range map[string]string{
+		"0 18 ? * MON-FRI *": "0 0 18 ? * MON-FRI", "0 10 L * ? *": "0 0 10 L * ?", "cron(0 12 * * ? *)": "0 0 12 * * ?",
+		"0 0 12 ? * 2-6 *": "0 0 12 ? * MON-FRI", "0 0 12 * * ? 2030": "", "0 61 * * ? *": "",
+	} {
+		_, err := recurrence.Rule{Cron: expression}.Parse()
+		if err == nil || strings.HasSuffix(err.Error(), fmt.Sprintf("write %q", want)) != (want != "") {
+			t.Errorf("%s: %v", expression, err)
 		}
 	}
 }
