@@ -126,7 +126,11 @@ func (a *alteration) addStatus() {
 	if t.Status, t.AlsoPending, t.IgnoreStatus = s, nil, nil; t.Delivered == "note" {
 		t.Delivered = ""
 	}
-	for _, value := range []string{s.Published, s.Failed, s.Publishing} {
+	precedence := []string{s.Published, s.Failed, s.Publishing}
+	if old == nil { // a failed job can have an end time too, and retention would delete it as completed
+		precedence = []string{s.Failed, s.Published, s.Publishing}
+	}
+	for _, value := range precedence {
 		if len(rows[value]) > 0 {
 			a.update(s.Column, a.db.Literal(value), a.evidence.hasStatus(s.Pending)+" and ("+strings.Join(rows[value], " or ")+")")
 		}

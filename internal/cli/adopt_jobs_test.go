@@ -36,7 +36,7 @@ var jobTables = []jobTable{
 		rows:   []string{"'COMPLETED', 0, current_timestamp", "'FAILED', 3, current_timestamp", "'PROCESSING', 0, current_timestamp", "'PENDING', 0, current_timestamp"},
 		prints: "add column", runs: "4", done: "status = 'COMPLETED'", check: "status = 'PROCESSING' and claimed_at is not null"},
 	{name: "only timestamps", kinds: allKinds, columns: "started_at timestamp null, finished_at timestamp null, failed_at timestamp null",
-		rows: []string{"current_timestamp, current_timestamp, null", "current_timestamp, null, current_timestamp", "current_timestamp, null, null",
+		rows: []string{"current_timestamp, current_timestamp, null", "current_timestamp, current_timestamp, current_timestamp", "current_timestamp, null, null",
 			"null, null, null", "null, null, null"},
 		late:   "update jobs set finished_at = current_timestamp where id = 4",
 		prints: "claimed_at: started_at", runs: "5", done: "status = 'COMPLETED' and finished_at is not null", check: "status = 'FAILED' and id = 2"},
