@@ -290,6 +290,9 @@ type Target struct {
 	// it due, and Skip discards it. A store need not support this, and can leave an
 	// event unchanged that no relay has read yet.
 	Scheduled bool
+
+	// KeepAttempts makes Retry keep the count of a waiting task in an adopted table, as it does elsewhere.
+	KeepAttempts bool
 }
 
 // MaxRows is how many rows a Target may have: so many are locked at once.

@@ -129,7 +129,7 @@ func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]strin
 			}
 			found[key] = describeRow(key.kind, e)
 			if operator, ok := table.Config().Store.(store.Operator); ok && e.State == "WAITING" {
-				if _, err := operator.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row}); err != nil {
+				if _, err := operator.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row, KeepAttempts: true}); err != nil {
 					return err
 				}
 			}

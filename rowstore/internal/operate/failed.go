@@ -69,7 +69,7 @@ func (op *operation) redrive(t *state.Tx) ([]mapping.SortKey, error) {
 	if err := resetStranded(t, op.o, stranded); err != nil {
 		return nil, err
 	}
-	if err := resetFailed(t, op.o, keys); err != nil {
+	if err := resetFailed(t, op.o, keys, op.keepAttempts); err != nil {
 		return nil, err
 	}
 	// A FAILED row gets a new attempt budget. A waiting row only becomes due.
@@ -85,7 +85,7 @@ func (op *operation) redrive(t *state.Tx) ([]mapping.SortKey, error) {
 }
 
 // resetFailed makes failed rows pending, with no attempts. A task that waits for a retry becomes due.
-func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey) error {
+func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey, keepAttempts bool) error {
 	if reset := o.Rows.Change().ResetAttempts(); o.Where.Matching != `` && !reset.Empty() { // the condition can limit the attempts
 		if err := o.Rows.Update(t, keys, reset, o.Where.Open+` and `+mapping.Unless(o.Where.Matching)); err != nil {
 			return err
@@ -104,6 +104,9 @@ func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey) error {
 	}
 	if o.Workers {
 		due := o.Rows.Change().Reset()
+		if keepAttempts {
+			due = o.Rows.Change().Release().Due()
+		}
 		if o.DelaysInClaimedAt() && o.ClaimedAt != "" && !o.Columns[o.ClaimedAt].Nullable { // Reset cannot clear it
 			due.After(o.ClaimedAt, -o.MaxRetryDelay()-time.Second) // the column may round to seconds
 		}

@@ -52,7 +52,7 @@ func (p *Operator) applyToTarget(ctx context.Context, command string, action sto
 	if err := target.Check(); err != nil {
 		return 0, fmt.Errorf("rowstore: %s: %w", command, err)
 	}
-	op := &operation{o: p.outbox, ApplyParams: store.ApplyParams{
+	op := &operation{o: p.outbox, keepAttempts: target.KeepAttempts, ApplyParams: store.ApplyParams{
 		Action: action, Destination: target.Destination, Rows: target.Rows, Named: target.ID != "", Scheduled: target.Scheduled && target.ID != "",
 	}}
 	if err := op.findTarget(ctx, target); err != nil {
@@ -68,8 +68,9 @@ func (p *Operator) applyToTarget(ctx context.Context, command string, action sto
 // operation is one call of Apply, Retry or Skip.
 type operation struct {
 	store.ApplyParams
-	o      *state.Outbox
-	record store.ApplyFunc
+	o            *state.Outbox
+	record       store.ApplyFunc
+	keepAttempts bool // see store.Target
 
 	keys  []mapping.SortKey // the rows that the caller named
 	where string            // selects the delivery state rows for Redrive and Discard; "" if no row was found

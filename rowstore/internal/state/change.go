@@ -96,12 +96,14 @@ func (c *Change) Reset() *Change {
 }
 
 // ResetAttempts clears the number of attempts and the time of the next one.
-func (c *Change) ResetAttempts() *Change {
-	m := c.m
-	if c.Set(m.Attempts, `0`); m.NextAttempt != "" && !m.Columns[m.NextAttempt].Nullable {
+func (c *Change) ResetAttempts() *Change { return c.Set(c.m.Attempts, `0`).Due() }
+
+// Due clears the time of the next attempt.
+func (c *Change) Due() *Change {
+	if m := c.m; m.NextAttempt != "" && !m.Columns[m.NextAttempt].Nullable {
 		return c.Now(m.NextAttempt)
 	}
-	return c.Clear(m.NextAttempt)
+	return c.Clear(c.m.NextAttempt)
 }
 
 // Attempts sets the number of attempts, up to the largest value of the column.

@@ -1,0 +1,73 @@
+package embedded
+
+import (
+	"bufio"
+	"database/sql"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
+
+// awaitOnce runs a child until it has answered one wait, and returns its output.
+func awaitOnce(t *testing.T, s Settings) (output string) {
+	t.Helper()
+	input, parent := io.Pipe()
+	answers, out := io.Pipe()
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() {
+		Run(t.Context(), input, out, "v1")
+		_, _ = input.Close(), out.Close()
+	})
+	running.Go(func() {
+		for _, message := range []any{s, request{AwaitMillis: 60_000}} {
+			_ = json.NewEncoder(parent).Encode(message) // the output has the child's error
+		}
+	})
+	for lines := bufio.NewScanner(answers); lines.Scan(); {
+		if output += lines.Text() + "\n"; strings.HasPrefix(lines.Text(), "settled") {
+			_ = parent.Close()
+		}
+	}
+	return output
+}
+
+func TestWaitCountsAttemptsAsProductionDoes(t *testing.T) {
+	t.Parallel()
+	for name, mapping := range map[string]string{
+		"delay in the claim time": "attempts_count: claims", "next attempt": "next_attempt: next_at, claimed_by: owner",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dsn := testdb.Postgres(t)
+			db, err := sql.Open("pgx", dsn)
+			if err == nil {
+				defer db.Close()
+				_, err = db.ExecContext(t.Context(), `create table jobs (id serial primary key, status text not null, attempts int not null default 0,
+					claimed_at timestamptz, next_at timestamptz, owner text, error text); insert into jobs (status) values ('PENDING')`)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			attempts := make(chan string, 10_000)
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				attempts <- r.Header.Get("Outrider-Attempt")
+				http.Error(w, "the handler threw an exception: no disk", http.StatusInternalServerError)
+			}))
+			defer server.Close()
+			output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{URL: server.URL},
+				Properties: map[string]string{"worker.max-attempts": "3", "worker.retry-delay": "1h"},
+				FileText: `sources: [{name: s, table: {name: jobs, payload: (none), attempts: attempts, claimed_at: claimed_at, error: error, ` + mapping +
+					`, status: {publishing: RUNNING, failed: FAILED}}}]`})
+			if len(attempts) != 3 || <-attempts+<-attempts+<-attempts != "123" || !strings.Contains(output, "is failed: the handler threw an exception: no disk") {
+				t.Error(output)
+			}
+		})
+	}
+}
