@@ -299,5 +299,5 @@ func causeText(c Cause, noun string) string {
 			since += " or earlier"
 		}
 	}
-	return fmt.Sprintf("%s failing %s: %s", subject, since, classAndMessage(c.Class, c.Error))
+	return fmt.Sprintf("%s failing %s: %s", subject, since, cause.Describe(c.Class, c.Error))
 }

@@ -59,7 +59,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
 			g.Message = ""
 		}
-		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), classAndMessage(g.Class, cause.Summary(g.Message)))
+		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
 		f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
 		where := "state:failed " + FilterTerm("destination", g.Destination)
 		if failed.N == 1 {

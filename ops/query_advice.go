@@ -25,6 +25,8 @@ func refinedClass(e *store.Entry) sink.Class {
 	switch code := status[:min(len(status), 3)]; {
 	case strings.HasPrefix(e.Message, cause.TaskTimedOut):
 		return sink.ClassTimeout
+	case strings.HasPrefix(e.Message, cause.HandlerThrew): // a summary
+		return sink.ClassUnreachable
 	case !isHTTP, sink.Class(e.Class) == sink.ClassExpired:
 	case code == "400", code == "415", code == "422":
 		return sink.ClassInvalid
@@ -82,7 +84,7 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("environment", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:
 		return advise("transient", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
-	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500")):
+	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500") || e.Message == cause.HandlerThrew):
 		return advise("transient", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable:
 		return advise("transient", "The destination is down or fails. Restore it, or the connection to it"+then)

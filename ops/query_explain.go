@@ -265,12 +265,5 @@ func lastErrorText(e store.Entry) string {
 	if !e.LastFailure.IsZero() {
 		text += " at " + e.LastFailure.UTC().Format(time.RFC3339)
 	}
-	return text + ": " + classAndMessage(e.Class, e.Message)
-}
-
-func classAndMessage(class, message string) string {
-	if class == "" || message == "" {
-		return class + message
-	}
-	return class + ": " + message
+	return text + ": " + cause.Describe(e.Class, e.Message)
 }

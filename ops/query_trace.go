@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -52,7 +53,7 @@ func (t *EventTrace) addTaskAttempts(e store.Entry) {
 		first, _, _ := strings.Cut(strings.TrimSpace(a.Message), "\n")
 		t.Steps = append(t.Steps, TraceStep{
 			At: a.EndedAt, Kind: "attempt", Destination: e.Destination, Attempts: a.Attempt, Class: a.Class, Message: a.Message, Relay: a.Worker,
-			Text: fmt.Sprintf("attempt %d %s%s: %s", a.Attempt, a.Verb(), onWorker(a.Worker), classAndMessage(a.Class, first)),
+			Text: fmt.Sprintf("attempt %d %s%s: %s", a.Attempt, a.Verb(), onWorker(a.Worker), cause.Describe(a.Class, first)),
 		})
 	}
 	if !task.StartedAt.IsZero() && (e.State == store.InHand || e.State == store.Published) {
@@ -90,7 +91,7 @@ func (t *EventTrace) addAttempt(e store.Entry) {
 	}
 	step := TraceStep{
 		At: jsonTime(e.LastFailure), Kind: "attempt", Destination: e.Destination, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
-		Text: "failed: " + classAndMessage(e.Class, e.Message),
+		Text: "failed: " + cause.Describe(e.Class, e.Message),
 	}
 	if slices.ContainsFunc(t.Steps, func(s TraceStep) bool {
 		return s.Kind == step.Kind && s.Destination == step.Destination && s.At.Equal(step.At) && s.Message == step.Message

@@ -156,13 +156,13 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts)
 	switch {
 	case o.State == store.Failed:
-		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(o.Message))
+		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(cause.Display(o.Message)))
 	case o.State == store.Discarded:
 		log.Info("task canceled")
 	case o.State == store.Waiting && o.Attempts < t.Attempts:
-		log.Info("task deferred", "why", errtext.Logged(o.Message))
+		log.Info("task deferred", "why", errtext.Logged(cause.Display(o.Message)))
 	case o.State == store.Waiting:
-		log.Warn("task failed and will be retried", "class", o.Class, "error", errtext.Logged(o.Message))
+		log.Warn("task failed and will be retried", "class", o.Class, "error", errtext.Logged(cause.Display(o.Message)))
 	}
 }
 

@@ -4,6 +4,7 @@ package cause
 
 import (
 	"hash/fnv"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -23,6 +24,32 @@ const (
 	NotMapped       = "capture could not map this event: "
 )
 
+// HandlerThrew begins the body with which the Spring starter reports an exception.
+const HandlerThrew = "the handler threw an exception"
+
+// handlerStatus also matches a message whose numbers are replaced by #.
+var handlerStatus = regexp.MustCompile(`^(?:[a-z_]+: )?` + HTTPStatus + `[^:]*: (` + HandlerThrew + `)`)
+
+// Display returns a message for people. A handler's exception is shown without the HTTP status
+// that carried it, and without a class before that.
+func Display(message string) string {
+	if at := handlerStatus.FindStringSubmatchIndex(message); at != nil {
+		return message[at[2]:]
+	}
+	return message
+}
+
+// Describe is Display for a message with its class. Either can be empty.
+func Describe(class, message string) string {
+	if message = Display(message); class == "" || strings.HasPrefix(message, HandlerThrew) {
+		return message
+	}
+	if message == "" {
+		return class
+	}
+	return class + ": " + message
+}
+
 const (
 	httpMalformed = "the endpoint sent a malformed or incomplete HTTP response"
 
@@ -36,6 +63,8 @@ func Summary(message string) string {
 	limit := maxSummaryBytes
 	status, malformed := strings.Index(message, HTTPStatus), strings.Index(message, httpMalformed)
 	switch {
+	case strings.HasPrefix(Display(message), HandlerThrew):
+		return HandlerThrew
 	case malformed >= 0 && (status < 0 || malformed < status):
 		return httpMalformed
 	case status >= 0:

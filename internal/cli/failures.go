@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -72,7 +73,7 @@ func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
 	}
 	for i, g := range r.Groups {
 		table(w, append([][]string{
-			{strconv.Itoa(i + 1), "example", line("row "+g.Row+": "+g.Message, 300)},
+			{strconv.Itoa(i + 1), "example", line("row "+g.Row+": "+cause.Display(g.Message), 300)},
 			{"", "advice", g.Advice.Text},
 			{"", "select", "--where " + quote(g.Where)},
 		}, c.contentRemedies(g, r.By)...)...)
@@ -106,7 +107,7 @@ func writeFailureGroups(w io.Writer, r ops.FailureReport) {
 	rows := [][]string{{"#", "FAILED", "FIRST SEEN", "LAST SEEN", "TREND", "CATEGORY", strings.ToUpper(strings.Join(r.By, ": "))}}
 	for i, g := range r.Groups {
 		rows = append(rows, []string{
-			strconv.Itoa(i + 1), count(g.Count), stamp(g.FirstSeen), stamp(g.LastSeen), g.Trend, g.Advice.Category, line(g.Label, 100),
+			strconv.Itoa(i + 1), count(g.Count), stamp(g.FirstSeen), stamp(g.LastSeen), g.Trend, g.Advice.Category, line(cause.Display(g.Label), 100),
 		})
 	}
 	table(w, rows...)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -229,7 +230,7 @@ func why(e ops.Event) string {
 		parts = append(parts, "in "+age(duration(e.DueInSeconds)))
 	}
 	if e.Class != "" {
-		parts = append(parts, e.Class+": "+line(e.Message, 80))
+		parts = append(parts, cause.Describe(e.Class, line(cause.Display(e.Message), 80)))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -362,7 +363,7 @@ func standing(e ops.Event) string {
 		s += ", last failure at " + stamp(e.LastFailure)
 	}
 	if e.Class != "" {
-		s += "\n  " + e.Class + ": " + line(e.Message, 1000)
+		s += "\n  " + cause.Describe(e.Class, line(e.Message, 1000))
 	}
 	return s
 }

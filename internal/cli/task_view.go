@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -63,7 +64,7 @@ func writeAttemptErrors(w io.Writer, t *ops.TaskDetails) {
 			fmt.Fprint(w, " on ", line(a.Worker, 255))
 		}
 		fmt.Fprintf(w, " (%s):\n", line(cmp.Or(a.Class, "no class"), 80))
-		for text := range strings.Lines(a.Message) {
+		for text := range strings.Lines(cause.Display(a.Message)) {
 			fmt.Fprintf(w, "    %s\n", printable(strings.TrimRight(text, "\r\n")))
 		}
 	}

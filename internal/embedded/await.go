@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/daemon"
@@ -144,7 +145,7 @@ func describeRow(kind string, e ops.Event) string {
 		state = e.Task.State
 	}
 	text := fmt.Sprintf("%s %s (row %s) is %s", kind, e.Type, e.Row, strings.ToLower(state))
-	if detail := cmp.Or(e.Message, e.Reason); detail != "" {
+	if detail := cmp.Or(cause.Display(e.Message), e.Reason); detail != "" {
 		text += ": " + detail
 	}
 	return strings.Join(strings.Fields(text), " ")

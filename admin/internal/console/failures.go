@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -26,7 +27,7 @@ func loadFailures(ctx context.Context, v *view) (r failureReport, err error) {
 // Heading names a cause by one of its messages, because its label has # for each number.
 func (r failureReport) Heading(g ops.FailureGroup) string {
 	if slices.Equal(r.By, []string{"cause"}) {
-		return clip(cmp.Or(g.Message, g.Label))
+		return clip(cause.Display(cmp.Or(g.Message, g.Label)))
 	}
 	return clip(g.Label)
 }

@@ -8,6 +8,8 @@ import java.util.Map;
 /** The response to a task request. The worker stores the body as the task's error or result. */
 record TaskResponse(int status, Map<String, String> headers, String body) {
   private static final int MAX_RESULT = 1000;
+  private static final int MAX_OUTER_MESSAGE = 240;
+  private static final int MAX_CAUSES = 50;
 
   static TaskResponse refusal(int status, String message) {
     return new TaskResponse(status, Map.of(), message);
@@ -16,10 +18,30 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
   static TaskResponse of(TaskOutcome outcome) {
     return switch (outcome.kind()) {
       case COMPLETE -> completion(outcome.message());
-      case RETRY -> new TaskResponse(500, delayHeader(outcome), outcome.message());
+      case RETRY -> new TaskResponse(500, delayHeader(outcome), describeFailure(outcome));
       case DEFER -> new TaskResponse(429, delayHeader(outcome), outcome.message());
       case FAIL -> refusal(422, outcome.message());
     };
+  }
+
+  /** Outrider recognizes the first words. A long message must not displace the root cause. */
+  private static String describeFailure(TaskOutcome outcome) {
+    Throwable thrown = outcome.cause();
+    if (thrown == null || !outcome.message().equals(thrown.toString())) {
+      return outcome.message();
+    }
+    Throwable root = thrown;
+    for (int i = 0; i < MAX_CAUSES && root.getCause() != null; i++) {
+      root = root.getCause();
+    }
+    return "the handler threw an exception: " + (root == thrown
+        ? outcome.message()
+        : truncate(outcome.message(), MAX_OUTER_MESSAGE) + "; root cause: " + root);
+  }
+
+  private static String truncate(String text, int maxCodePoints) {
+    int[] codePoints = text.codePoints().limit(maxCodePoints).toArray();
+    return new String(codePoints, 0, codePoints.length);
   }
 
   private static Map<String, String> delayHeader(TaskOutcome outcome) {
@@ -36,9 +58,8 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     if (result.isEmpty()) {
       return new TaskResponse(204, Map.of(), "");
     }
-    int[] codePoints = result.codePoints().limit(MAX_RESULT).toArray();
     return new TaskResponse(
-        200, Map.of("Outrider-Result-In", "body"), new String(codePoints, 0, codePoints.length));
+        200, Map.of("Outrider-Result-In", "body"), truncate(result, MAX_RESULT));
   }
 
   byte[] bytes() {

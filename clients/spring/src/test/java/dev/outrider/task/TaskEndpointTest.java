@@ -215,7 +215,8 @@ class TaskEndpointTest {
       var response = send(signed("Script", vector.get("handler").toString(), 0));
       JsonNode want = vector.get("response");
       assertThat(response.statusCode()).isEqualTo(want.get("status").asInt());
-      assertThat(response.body().replaceFirst("^java[\\w.]+Exception: ", ""))
+      assertThat(response.body()
+              .replaceFirst("^the handler threw an exception: java[\\w.]+Exception: ", ""))
           .isEqualTo(want.get("body").asText());
       for (String name : List.of("retry-after", "outrider-delay", "outrider-result-in")) {
         assertThat(response.headers().firstValue(name).orElse(null))
