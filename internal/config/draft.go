@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -152,6 +153,34 @@ func (b Block) ClaimLimit() time.Duration {
 		return t.StuckAfter
 	}
 	return 0
+}
+
+// HasEndpoint reports whether a worker has a URL, and whether the variables and files that it and the
+// secrets refer to exist. Parse reports any other problem.
+func (b Block) HasEndpoint() bool {
+	d := newDecoder(b.draft.file, b.draft.lookup)
+	if d.variableBytes(b.n) > maxVariableBytes {
+		return true
+	}
+	d.structure(new(converter).clone(b.n), reflect.ValueOf(&Worker{}).Elem(), "worker")
+	return !slices.ContainsFunc(d.problems, func(p Problem) bool {
+		return p.Path == "worker.url" || strings.HasPrefix(p.Path, "worker.http.secrets")
+	})
+}
+
+// RemoveItems removes those blocks of a list for which a function returns true.
+func (b Block) RemoveItems(key string, remove func(Block) bool) {
+	var kept []*node
+	for _, item := range b.Items(key) {
+		if !remove(item) {
+			kept = append(kept, item.n)
+		}
+	}
+	if len(kept) > 0 {
+		child(b.n, key).items = kept
+	} else if len(b.Items(key)) > 0 {
+		b.Remove(key)
+	}
 }
 
 // Define gives a variable a value that overrides the environment.

@@ -63,8 +63,11 @@ func (c *child) run(ctx context.Context) (err error) {
 	}
 	files := &certificateFiles{parent: s.Directory, onlyNames: s.Mode == modePrint}
 	defer func() { err = errors.Join(err, files.remove()) }()
-	draft, err := configure(s, files, &c.login)
-	if err != nil {
+	draft, err := configure(s, files, &c.login, func(text string) { c.out.send("info", text) })
+	if errors.Is(err, errNothingToRun) && s.Mode != modePrint {
+		c.idle()
+		return nil
+	} else if err != nil {
 		return err
 	}
 	text := draft.YAML()

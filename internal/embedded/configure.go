@@ -46,13 +46,14 @@ func (l *login) set(d Database) error {
 // connections override both for the first source, and fill in what is missing elsewhere.
 type configurer struct {
 	Settings
-	draft *config.Draft
-	files *certificateFiles
-	login *login
-	first config.Block // the source on the application's database
+	draft  *config.Draft
+	files  *certificateFiles
+	login  *login
+	notice func(string) // logs what is omitted
+	first  config.Block // the source on the application's database
 }
 
-func configure(s Settings, files *certificateFiles, l *login) (*config.Draft, error) {
+func configure(s Settings, files *certificateFiles, l *login, notice func(string)) (*config.Draft, error) {
 	if len(s.Properties) > maxProperties || s.Tasks != nil && len(s.Tasks.Handlers) > maxProperties {
 		return nil, fmt.Errorf("the application has more than %d outrider.* properties or task handlers", maxProperties)
 	}
@@ -60,7 +61,7 @@ func configure(s Settings, files *certificateFiles, l *login) (*config.Draft, er
 	if err != nil {
 		return nil, err
 	}
-	c := &configurer{Settings: s, draft: draft, files: files, login: l}
+	c := &configurer{Settings: s, draft: draft, files: files, login: l, notice: notice}
 	for _, step := range []func() error{c.source, c.destinationProperties, c.workers, c.otherProperties, c.destinations} {
 		if err := step(); err != nil {
 			return nil, err

@@ -15,9 +15,7 @@ import (
 // workers points the file's workers at the application, and adds what is needed for each handler to have one.
 func (c *configurer) workers() error {
 	if c.Tasks == nil {
-		return c.setProperties("worker.", func(property, _, _ string) error {
-			return fmt.Errorf("%s is set, but the application has no task handler", property)
-		})
+		return c.withoutHandlers()
 	}
 	if len(c.draft.Items("workers")) == 0 && (!isAdopted(c.first) || len(c.draft.Items("destinations")) == 0) {
 		c.addWorker(c.first)
@@ -136,7 +134,7 @@ func (c *configurer) workerProperties() error {
 	return c.setProperties("worker.", func(property, key, value string) error {
 		types := len(w.Items("types"))
 		err := config.SetProperty[config.Worker](w, property, strings.TrimPrefix(key, "worker."), value)
-		if err == nil && len(c.Tasks.Handlers) > 0 && len(w.Items("types")) != types {
+		if err == nil && c.Tasks != nil && len(c.Tasks.Handlers) > 0 && len(w.Items("types")) != types {
 			return fmt.Errorf("%s names a task type that the worker %s does not run; check the name of the handler's type", property, w.Text("name"))
 		}
 		return err

@@ -1,0 +1,53 @@
+package embedded
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+// errNothingToRun reports that an instance has no handler, no usable worker and no destination.
+var errNothingToRun = errors.New("this instance has no task handler and no destination")
+
+// withoutHandlers adapts settings that an instance shares with others that have the handlers. It keeps
+// the workers that have an endpoint of their own.
+func (c *configurer) withoutHandlers() error {
+	sourceName := func(b config.Block) string { return cmp.Or(b.Text("source"), c.first.Text("name")) }
+	var orphaned []string
+	c.draft.RemoveItems("workers", func(w config.Block) bool {
+		omit := !w.HasEndpoint()
+		if omit {
+			orphaned = append(orphaned, sourceName(w))
+			c.notice("worker " + w.Text("name") + " does not run in this instance, which has no task handler, and no url or secret for it")
+		}
+		return omit
+	})
+	users := slices.Concat(c.draft.Items("workers"), c.draft.Items("destinations"))
+	c.draft.RemoveItems("sources", func(s config.Block) bool {
+		name := s.Text("name")
+		return (isAdopted(s) || slices.Contains(orphaned, name)) && !slices.ContainsFunc(users, func(b config.Block) bool { return sourceName(b) == name })
+	})
+	switch {
+	case len(c.draft.Items("sources")) == 0:
+		return errNothingToRun
+	case len(c.draft.Items("workers")) > 0:
+		return c.workerProperties()
+	}
+	return c.setProperties("worker.", func(property, _, _ string) error {
+		c.notice(property + " does not apply to this instance, which has no task handler")
+		return nil
+	})
+}
+
+// idle serves a parent for which there is nothing to run, until the end of its input.
+func (c *child) idle() {
+	c.out.send("info", errNothingToRun.Error()+", so it delivers nothing")
+	c.out.send("ready", "0")
+	for c.in.Scan() {
+		if r := (request{}); decode(c.in.Bytes(), &r) == nil && r.Database == nil {
+			c.out.send("settled", "")
+		}
+	}
+}
