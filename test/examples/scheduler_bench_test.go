@@ -1,0 +1,66 @@
+package examples
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
+
+// schedulerTable has the columns that db-scheduler reads, and its recommended indexes.
+const schedulerTable = `create table scheduled_tasks (task_name text not null, task_instance text not null, task_data bytea,
+		execution_time timestamptz not null, picked boolean not null, picked_by text, last_success timestamptz, last_failure timestamptz,
+		consecutive_failures int, last_heartbeat timestamptz, version bigint not null, priority smallint, primary key (task_name, task_instance));
+	create index on scheduled_tasks (execution_time);
+	create index on scheduled_tasks (last_heartbeat);
+	create index on scheduled_tasks (priority desc, execution_time)`
+
+// BenchmarkDBScheduler compares embedded mode with db-scheduler in one application.
+func BenchmarkDBScheduler(b *testing.B) {
+	const tasks = 40_000
+	dir := filepath.Join(installSpring(b), "scheduler")
+	if err := os.CopyFS(dir, os.DirFS("testdata/scheduler")); err != nil {
+		b.Fatal(err)
+	}
+	for _, threads := range []int{50, 10} {
+		b.Run(fmt.Sprint(threads), func(b *testing.B) {
+			d := deploySpring(b, "scheduler", testdb.Postgres)
+			d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
+			d.exec(schedulerTable)
+			defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", threads),
+				fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", threads)).kill()
+			drain := func(table, rows, unfinished string) float64 {
+				d.exec(fmt.Sprintf(`truncate %s; insert into %[1]s %s from generate_series(1, %d) n; analyze %[1]s`, table, rows, tasks))
+				began := time.Now()
+				d.measureUntil("the tasks are done", func() bool { return d.count(`(select 1 from `+table+unfinished+` limit 1) unfinished`) == 0 })
+				return tasks / time.Since(began).Seconds()
+			}
+			sides := []func() float64{
+				func() float64 {
+					return drain("outbox_tasks", `(task_type) select 'Empty'`, ` where status in ('PENDING', 'RUNNING')`)
+				},
+				func() float64 {
+					return drain("scheduled_tasks", `(task_name, task_instance, execution_time, picked, version) select 'Empty', n, now(), false, 1`, ``)
+				},
+			}
+			for _, warmUp := range sides {
+				warmUp()
+			}
+			var rates [2][]float64
+			var ratios []float64
+			for pair := 0; b.Loop(); pair++ {
+				for _, side := range []int{pair % 2, 1 - pair%2} {
+					rates[side] = append(rates[side], sides[side]())
+				}
+				ratios = append(ratios, rates[0][pair]/rates[1][pair])
+			}
+			b.Logf("ratios: %.2f", ratios)
+			b.ReportMetric(median(rates[0]), "outrider-tasks/s")
+			b.ReportMetric(median(rates[1]), "db-scheduler-tasks/s")
+			b.ReportMetric(median(ratios), "ratio")
+		})
+	}
+}

@@ -1,0 +1,32 @@
+package bench;
+
+import com.github.kagkarlsson.scheduler.Scheduler;
+import com.github.kagkarlsson.scheduler.task.helper.Tasks;
+import dev.outrider.task.TaskHandler;
+import java.time.Duration;
+import javax.sql.DataSource;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
+
+/** Runs empty tasks with Outrider and with db-scheduler, each with the same number of threads. */
+@SpringBootApplication
+public class Application {
+  /** Starts the application. */
+  public static void main(String[] args) {
+    SpringApplication.run(Application.class, args);
+  }
+
+  @TaskHandler("Empty")
+  void run() {}
+
+  @Bean(initMethod = "start", destroyMethod = "stop")
+  Scheduler scheduler(DataSource database, @Value("${outrider.worker.concurrency}") int threads) {
+    return Scheduler.create(database, Tasks.oneTime("Empty").execute((task, context) -> {}))
+        .threads(threads)
+        .pollUsingLockAndFetch(1.0, 4.0)
+        .pollingInterval(Duration.ofMillis(100))
+        .build();
+  }
+}
