@@ -13,7 +13,10 @@ import (
 // JDBC is the connection of a Java application.
 type JDBC struct {
 	URL string `json:"url"`
-	// Properties are those of the driver, such as user and password. The URL's parameters override them.
+	// Driver is the name that the driver reports. If it is empty, the URL selects the driver.
+	Driver string `json:"driver"`
+	// Properties are those of the driver, such as user and password. They override the URL's
+	// parameters in MySQL Connector/J, and the parameters override them in the other drivers.
 	Properties map[string]string `json:"properties"`
 	// User and Password, unless User is empty, override both.
 	User     string `json:"user"`
@@ -21,6 +24,8 @@ type JDBC struct {
 	// Database and SearchPath are set if the application changes them after it has connected.
 	Database   string `json:"database"`
 	SearchPath string `json:"search_path"`
+	// OmitSearchPath leaves the search path out of the DSN, for a pooler that does not pass it on.
+	OmitSearchPath bool `json:"-"`
 }
 
 // TLSFiles are the PEM files that take the place of Java's key stores. Any can be empty.
@@ -44,13 +49,10 @@ const keyStoreParameters = `trustCertificateKeyStoreUrl trustCertificateKeyStore
 // DSN returns the native URL. Unlike Translate, it drops every parameter that does not concern the
 // address, the login or TLS, and refuses those that do and have no equivalent.
 func (j JDBC) DSN(files TLSFiles) (string, error) {
-	u, ok := parse(j.URL)
-	if !ok || !u.jdbc {
+	u, ok := j.merge()
+	if !ok {
 		scheme := regexp.MustCompile(`^jdbc(:[\w-]+){1,2}`).FindString(j.URL)
 		return "", fmt.Errorf("the URL %s... is not supported; expected jdbc:postgresql://, jdbc:mysql:// or jdbc:mariadb://", scheme)
-	}
-	for name, value := range j.Properties {
-		u.setDefault(name, value)
 	}
 	if j.User != "" {
 		u.drop("user password")
@@ -70,6 +72,9 @@ func (j JDBC) DSN(files TLSFiles) (string, error) {
 	} else {
 		u.translateMySQL(Options{})
 	}
+	if j.OmitSearchPath {
+		u.take("search_path")
+	}
 	u.drop(keyStoreParameters)
 	for _, name := range slices.Sorted(maps.Keys(u.parameters)) {
 		value := u.take(name)
@@ -86,6 +91,8 @@ func (j JDBC) DSN(files TLSFiles) (string, error) {
 	return u.String(), nil
 }
 
+var loginPlugin = regexp.MustCompile(`(?i)iam|secret|auth|okta`)
+
 // isHarmless reports a setting that asks for what the stores do anyway.
 func isHarmless(name, value string) bool {
 	switch strings.ToLower(name) {
@@ -93,6 +100,8 @@ func isHarmless(name, value string) bool {
 		return strings.Contains(value, "TLSv1.2")
 	case "gssencmode":
 		return value != "require"
+	case "wrapperplugins": // of the AWS wrapper
+		return !loginPlugin.MatchString(value)
 	}
 	return name == "sslResponseTimeout"
 }
