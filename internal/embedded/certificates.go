@@ -16,7 +16,7 @@ type certificateFiles struct {
 	names     []string
 }
 
-// write stores the files whose names begin with prefix.
+// write stores the files whose names begin with prefix. It replaces each atomically, because new connections read them.
 func (f *certificateFiles) write(prefix string, c Certificates) (files dburl.TLSFiles, err error) {
 	store := func(name, pem string) string {
 		if name = prefix + name; pem == "" || err != nil {
@@ -28,10 +28,14 @@ func (f *certificateFiles) write(prefix string, c Certificates) (files dburl.TLS
 		if f.dir == "" {
 			f.dir, err = os.MkdirTemp(f.parent, "tls-")
 		}
+		path := filepath.Join(f.dir, name)
 		if err == nil {
-			err = os.WriteFile(filepath.Join(f.dir, name), []byte(pem), 0o600)
+			err = os.WriteFile(path+".new", []byte(pem), 0o600)
 		}
-		return filepath.Join(f.dir, name)
+		if err == nil {
+			err = os.Rename(path+".new", path)
+		}
+		return path
 	}
 	files = dburl.TLSFiles{CA: store("-ca.pem", c.CA), Cert: store("-cert.pem", c.Cert), Key: store("-key.pem", c.Key)}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -32,6 +33,8 @@ type child struct {
 	login   login
 	config  *config.Config // nil until it is valid
 	log     *slog.Logger
+
+	checkingWrite sync.Mutex // limits checkWrite to one connection
 }
 
 // Run reads the settings from in, and delivers until in or ctx ends. It reports an error to the parent, and returns false.
@@ -63,6 +66,8 @@ func (c *child) run(ctx context.Context) (err error) {
 	}
 	files := &certificateFiles{parent: s.Directory, onlyNames: s.Mode == modePrint}
 	defer func() { err = errors.Join(err, files.remove()) }()
+	c.login.files = files
+	c.login.probeSearchPath(ctx, s)
 	draft, err := configure(s, files, &c.login, func(text string) { c.out.send("info", text) })
 	if errors.Is(err, errNothingToRun) && s.Mode != modePrint {
 		c.idle()
@@ -89,7 +94,10 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	awaits := make(chan request, 1)
-	go func() { defer stop(); c.readRequests(awaits) }()
+	go func() { defer stop(); c.readRequests(ctx, awaits) }()
+	if err := c.checkConnection(ctx, s); err != nil {
+		return err
+	}
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
 	events := &recorder{out: c.out, log: c.log}
@@ -143,12 +151,14 @@ func (c *child) awaitReady(ctx context.Context, supervisor *daemon.Supervisor) b
 }
 
 // readRequests returns at the end of the input.
-func (c *child) readRequests(awaits chan<- request) {
+func (c *child) readRequests(ctx context.Context, awaits chan<- request) {
 	for c.in.Scan() {
 		var r request
 		err := decode(c.in.Bytes(), &r)
 		if err == nil && r.Database != nil {
-			err = c.login.set(*r.Database)
+			err = c.login.renew(*r.Database)
+		} else if err == nil && r.Written != nil {
+			go c.checkWrite(ctx, *r.Written)
 		} else if err == nil {
 			awaits <- r
 		}

@@ -3,6 +3,7 @@ package embedded
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,18 +23,34 @@ const dsnVariable = "OUTRIDER_DB"
 // maxProperties limits the properties, and the handlers. Adding one searches the earlier ones.
 const maxProperties = 1000
 
-// login provides the current DSN, which the parent changes when its password rotates.
+// login provides the current DSN and certificates, which the parent changes when its own do.
 type login struct {
-	files  dburl.TLSFiles
-	schema string // replaces the MySQL database
-	dsn    atomic.Pointer[string]
+	files          *certificateFiles
+	schema         string // replaces the MySQL database
+	omitSearchPath bool   // see probeSearchPath
+	dsn            atomic.Pointer[string]
+}
+
+// renew is like set, but keeps the previous login while only one of a certificate and its key has been replaced.
+func (l *login) renew(d Database) error {
+	if d.TLS.Key != "" {
+		if _, err := tls.X509KeyPair([]byte(d.TLS.Cert), []byte(d.TLS.Key)); err != nil {
+			return fmt.Errorf("the previous client certificate stays in use: %w", err)
+		}
+	}
+	return l.set(d)
 }
 
 func (l *login) set(d Database) error {
 	if !strings.HasPrefix(d.URL, "jdbc:postgresql:") {
 		d.Database = cmp.Or(l.schema, d.Database)
 	}
-	dsn, err := d.DSN(l.files)
+	d.OmitSearchPath = l.omitSearchPath
+	files, err := l.files.write("database", d.TLS)
+	if err != nil {
+		return err
+	}
+	dsn, err := d.DSN(files)
 	if err != nil {
 		return outrider.WithHint(fmt.Errorf("cannot use the application's data source: %w", err),
 			"give Outrider its own connection with outrider.embedded.url, or set outrider.embedded.enabled=false")
@@ -84,7 +101,7 @@ func configure(s Settings, files *certificateFiles, l *login, notice func(string
 
 func isAdopted(source config.Block) bool { return source.Has("table") && !source.Has("capture") }
 
-func (c *configurer) source() (err error) {
+func (c *configurer) source() error {
 	if len(c.draft.Items("sources")) == 0 {
 		c.draft.Item("sources", "main")
 	}
@@ -95,8 +112,8 @@ func (c *configurer) source() (err error) {
 		if !isAdopted(c.first) {
 			c.login.schema = c.Schema
 		}
-		if c.login.files, err = c.files.write("database", c.Database.TLS); err != nil {
-			return err
+		if c.login.omitSearchPath {
+			c.replaceSearchPath()
 		}
 		if err := c.login.set(c.Database); err != nil {
 			return err

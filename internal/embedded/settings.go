@@ -26,6 +26,8 @@ type Settings struct {
 	// Database is required, except that DSN can replace it with a native URL.
 	Database Database `json:"database"`
 	DSN      string   `json:"dsn"`
+	// Application is the parent's own connection. If it is present, the child compares its connection with it.
+	Application *Application `json:"application"`
 	// Schema is the PostgreSQL schema or MySQL database of Outrider's tables.
 	Schema string `json:"schema"`
 	// CreateTables creates missing tables. JSONPayload applies to new ones on PostgreSQL.
@@ -87,8 +89,10 @@ type Handler struct {
 
 // request is a later message of the parent.
 type request struct {
-	// Database has a new login.
+	// Database has a new login, or new certificates.
 	Database *Database `json:"database"`
+	// Written is a write through a data source that routes.
+	Written *written `json:"written"`
 	// AwaitMillis is the timeout of a test's wait.
 	AwaitMillis int64 `json:"await_ms"`
 	// Begin makes later waits ignore the rows that remain or have failed after this one.
