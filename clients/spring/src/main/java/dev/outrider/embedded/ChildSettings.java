@@ -38,6 +38,7 @@ public final class ChildSettings {
   private final OutriderEmbeddedProperties embedded;
   private final TaskListener listener;
   private final Supplier<Database> database;
+  private final DataSourceSettings dataSource;
   private final Map<String, String> properties = new HashMap<>();
 
   /** Reads the properties. The beans are read when a child starts. */
@@ -48,6 +49,7 @@ public final class ChildSettings {
     this.embedded = embedded;
     this.listener = listener;
     this.database = database;
+    this.dataSource = new DataSourceSettings(database, embedded);
     for (String block : List.of("destinations", "worker", "retention")) {
       Binder.get(context.getEnvironment())
           .bind("outrider." + block, Bindable.mapOf(String.class, String.class))
@@ -81,13 +83,8 @@ public final class ChildSettings {
         || properties.keySet().stream().anyMatch(key -> key.startsWith("destinations."));
   }
 
-  /** Returns a value that changes with the password, without using the database. */
-  Object login() {
-    return new DataSourceSettings(database.get(), embedded).connection();
-  }
-
-  Map<String, Object> database() {
-    return new DataSourceSettings(database.get(), embedded).describe();
+  DataSourceSettings dataSource() {
+    return dataSource;
   }
 
   /** Returns the first message. Unless the mode is print, it starts the listener. */
@@ -95,7 +92,8 @@ public final class ChildSettings {
     OutriderProperties outrider = context.getBean(OutriderProperties.class);
     var settings = new HashMap<String, Object>(Map.of(
         "mode", mode,
-        "database", database(),
+        "application", dataSource.observe(),
+        "database", dataSource.describe(),
         "schema", Objects.requireNonNullElse(database.get().schema(), ""),
         "create_tables", outrider.getMigrations().isEnabled(),
         "json_payload", outrider.getPayloadColumn() == PayloadColumn.JSON,

@@ -1,127 +1,142 @@
 package dev.outrider.embedded;
 
-import com.zaxxer.hikari.HikariConfigMXBean;
-import com.zaxxer.hikari.HikariDataSource;
 import dev.outrider.autoconfigure.OutriderEmbeddedProperties;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.Dialect;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
+import dev.outrider.jdbc.Routes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Properties;
-import java.util.TreeMap;
-import javax.sql.DataSource;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
+import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
-import org.springframework.boot.jdbc.DataSourceBuilder;
-import org.springframework.boot.jdbc.DataSourceUnwrapper;
 import org.springframework.jdbc.core.JdbcTemplate;
-import org.springframework.jdbc.datasource.AbstractDriverBasedDataSource;
-import org.springframework.jdbc.datasource.DelegatingDataSource;
-import org.springframework.jdbc.datasource.SimpleDriverDataSource;
-import org.springframework.util.ClassUtils;
+import org.springframework.util.ResourceUtils;
 
 /** Reads the connection from the data source, because the properties can name another database. */
-record DataSourceSettings(Database database, OutriderEmbeddedProperties overrides) {
-  /** The arguments of a JDBC driver. */
-  record Connection(String url, String user, String password, Map<String, String> properties) {
-    Connection(
-        String url, @Nullable String user, @Nullable String password, @Nullable Properties given) {
-      this(url, Objects.requireNonNullElse(user, ""), Objects.requireNonNullElse(password, ""),
-          new HashMap<>());
-      if (given != null) {
-        given.forEach((name, value) -> properties.put(name.toString(), value.toString()));
-      }
-    }
+final class DataSourceSettings {
+  /** The settings and system properties that name a file which the starter converts. */
+  private static final Pattern CONVERTED =
+      Pattern.compile("(?i)sslcert|sslkey|.*(trust|key)Store(Url)?");
 
-    @Override
-    public String toString() {
-      return "the connection of " + user;
-    }
+  /** What was last read from the database. The schema has members of the child's settings. */
+  private record Session(Observation real, Map<String, String> schema) {}
+
+  private final Supplier<Database> database;
+  private final OutriderEmbeddedProperties overrides;
+  private volatile @Nullable Session session;
+
+  DataSourceSettings(Supplier<Database> database, OutriderEmbeddedProperties overrides) {
+    this.database = database;
+    this.overrides = overrides;
   }
 
-  Connection connection() {
-    Connection found = overrides.getUrl() == null
-        ? of(database.dataSource())
-        : new Connection(overrides.getUrl(), "", "", Map.of());
-    if (overrides.getUsername() != null) {
-      return new Connection(
-          found.url(), overrides.getUsername(), overrides.getPassword(), found.properties());
-    }
-    return found;
-  }
-
-  private static Connection of(DataSource dataSource) {
-    if (dataSource instanceof DelegatingDataSource proxy && proxy.getTargetDataSource() != null) {
-      return of(proxy.getTargetDataSource());
-    }
-    if (dataSource instanceof AbstractDriverBasedDataSource plain && plain.getUrl() != null) {
-      return new Connection(plain.getUrl(), plain.getUsername(), plain.getPassword(),
-          plain.getConnectionProperties());
-    }
-    if (ClassUtils.isPresent("com.zaxxer.hikari.HikariDataSource", null)) {
-      Connection pooled = Hikari.of(dataSource);
-      if (pooled != null) {
-        return pooled;
-      }
-    }
-    try {
-      var copy = DataSourceBuilder.derivedFrom(dataSource).type(SimpleDriverDataSource.class);
-      SimpleDriverDataSource plain = copy.build();
-      return new Connection(Objects.requireNonNull(plain.getUrl()), plain.getUsername(),
-          plain.getPassword(), (Properties) null);
-    } catch (RuntimeException e) {
+  private Pool pool() {
+    Pool pool = Pool.of(database.get().dataSource());
+    if (pool == null && overrides.getUrl() == null) {
       throw new IllegalStateException("cannot read the address of the data source "
-          + dataSource.getClass().getName()
+          + database.get().dataSource().getClass().getName()
           + "; set outrider.embedded.url, .username and .password");
     }
+    return pool == null ? new Pool(new DriverArguments("", "", Map.of()), true) : pool;
   }
 
-  /** Is loaded only if HikariCP is present. */
-  private static final class Hikari {
-    static @Nullable Connection of(DataSource dataSource) {
-      HikariDataSource pool =
-          DataSourceUnwrapper.unwrap(dataSource, HikariConfigMXBean.class, HikariDataSource.class);
-      if (pool != null && pool.getDataSource() != null) {
-        return DataSourceSettings.of(pool.getDataSource());
-      }
-      return pool == null || pool.getJdbcUrl() == null ? null : new Connection(
-          pool.getJdbcUrl(), pool.getUsername(), pool.getPassword(),
-          pool.getDataSourceProperties());
+  private DriverArguments forChild(Supplier<DriverArguments> application) {
+    if (overrides.getUrl() == null) {
+      return application.get();
+    }
+    var explicit = new DriverArguments(overrides.getUrl(), "", Map.of());
+    return overrides.getUsername() != null || explicit.effective().containsKey("user")
+        ? explicit
+        : explicit.withLoginOf(application.get());
+  }
+
+  /** Returns a value that changes with the password and the certificates. It does not connect. */
+  Object login() {
+    DriverArguments arguments = forChild(() -> pool().arguments());
+    var state = new ArrayList<Object>(List.of(arguments));
+    for (Map<?, ?> settings :
+        List.of(arguments.parameters(), arguments.properties(), System.getProperties())) {
+      settings.forEach((name, location) -> {
+        if (CONVERTED.matcher(name.toString()).matches()) {
+          state.add(content(location.toString()));
+        }
+      });
+    }
+    return state;
+  }
+
+  private static Object content(String location) {
+    try {
+      return ByteBuffer.wrap(Files.readAllBytes(ResourceUtils.getFile(location).toPath()));
+    } catch (IOException | RuntimeException e) {
+      return "no file"; // the conversion reports the error if it needs the file
     }
   }
 
-  /** Returns the member database of the child's settings. */
-  Map<String, Object> describe() {
-    Connection c = connection();
-    var settings = new HashMap<String, Object>(Map.of("url", c.url(), "user", c.user(),
-        "password", c.password(), "properties", c.properties(), "tls", certificates(c)));
+  /** Connects, and returns the member application of the child's settings. */
+  Map<String, Object> observe() {
+    var schema = new HashMap<String, String>();
     // The pool can select a schema or database after it has connected.
-    var jdbc = new JdbcTemplate(database.dataSource());
-    if (database.dialect() == Dialect.POSTGRES) {
+    var jdbc = new JdbcTemplate(database.get().dataSource());
+    if (database.get().dialect() == Dialect.POSTGRES) {
       jdbc.queryForList("select array_to_string(array(select quote_ident(s)"
           + " from unnest(current_schemas(false)) s), ',') from pg_settings"
           + " where name = 'search_path' and (source in ('session', 'user', 'database user')"
           + " or ? and source <> 'client' and current_schema() = current_user)", String.class,
-          overrides.getUsername() != null).forEach(path -> settings.put("search_path", path));
+          overrides.getUsername() != null).forEach(path -> schema.put("search_path", path));
     } else if (overrides.getUrl() == null) {
       String current = jdbc.queryForObject("select database()", String.class);
-      settings.put("database", Objects.requireNonNullElse(current, ""));
+      schema.put("database", Objects.requireNonNullElse(current, ""));
+    }
+    Observation real = Observation.of(database.get().dataSource());
+    session = new Session(real, schema);
+    Pool pool = pool();
+    Map<String, Object> application = pool.arguments().reaching(real).toMap();
+    application.putAll(Map.of("view", real.view(), "explicit", overrides.getUrl() != null,
+        "hidden_properties", pool.hidesProperties(),
+        "routed", Routes.exist(database.get().dataSource())));
+    return application;
+  }
+
+  /** Returns the member database. It follows {@link #observe}, and does not connect. */
+  Map<String, Object> describe() {
+    Session seen = Objects.requireNonNull(session);
+    DriverArguments arguments = forChild(() -> pool().arguments().reaching(seen.real()));
+    Map<String, Object> settings = arguments.toMap();
+    settings.putAll(seen.schema());
+    settings.put("tls", certificates(arguments));
+    if (overrides.getUsername() != null) {
+      settings.putAll(Map.of("user", overrides.getUsername(), "password", overrides.getPassword()));
     }
     return settings;
   }
 
-  private static Map<String, String> certificates(Connection c) {
-    var all = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
-    all.putAll(c.properties());
-    boolean encoded = !c.url().startsWith("jdbc:mariadb:");
-    for (String pair : c.url().substring(c.url().indexOf('?') + 1).split("&")) {
-      String[] parts = pair.split("=", 2);
-      if (parts.length == 2 && parts[0].matches("(?i).*(ssl|store|key|cert).*")) {
-        all.put(parts[0], encoded ? URLDecoder.decode(parts[1], StandardCharsets.UTF_8) : parts[1]);
+  /** Describes to the child, in the background, where a routing data source writes. */
+  void reportRoutes(Consumer<Map<String, Object>> child) {
+    String schema = Objects.requireNonNullElse(database.get().schema(), "");
+    database.get().watchRoutes(write -> Child.inBackground("outrider-route", () -> {
+      try {
+        Observation target = Observation.of(write.target());
+        if (target.url().equals(write.url())) {
+          child.accept(Map.of("written", Map.of("url", target.url(), "view", target.view(),
+              "schema", schema, "table", write.table())));
+        }
+      } catch (RuntimeException e) {
+        LogFactory.getLog(DataSourceSettings.class).debug("cannot describe a route", e);
       }
-    }
+    }));
+  }
+
+  private static Map<String, String> certificates(DriverArguments c) {
+    Map<String, String> all = c.effective();
     if (c.url().startsWith("jdbc:postgresql:")) {
       return postgresCertificates(all);
     }
@@ -131,7 +146,7 @@ record DataSourceSettings(Database database, OutriderEmbeddedProperties override
             .forEach((to, from) -> all.putIfAbsent(mariadb + to, all.get(mysql + from))));
     boolean verifies = all.getOrDefault("sslMode", "").matches("(?i)verify.*")
         || all.getOrDefault("verifyServerCertificate", "").matches("(?i)true|yes")
-        || !encoded && all.getOrDefault("useSsl", "").matches("(?i)true");
+        || c.isMariaDb() && all.getOrDefault("useSsl", "false").matches("(?i)true|1|");
     return new Certificates()
         .trust("the JDBC trust store", all.get("trustStore"), all.get("trustStoreType"),
             all.get("trustStorePassword"))

@@ -55,6 +55,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
       var started = new Supervision(mode, listener);
       Child.inBackground("outrider-supervisor", started::watch);
       supervision = started;
+      settings.dataSource().reportRoutes(this::send);
     }
   }
 
@@ -91,13 +92,13 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     return TaskListener.PHASE + 1;
   }
 
-  /** Replaces a child that ends, and passes on a new password. */
+  /** Replaces a child that ends, and passes on a new password or certificate. */
   private final class Supervision {
     private final String mode;
     private final BiConsumer<String, String> listener;
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Child child;
-    private Object login = settings.login();
+    private Object login = settings.dataSource().login();
 
     Supervision(String mode, BiConsumer<String, String> listener) {
       this.mode = mode;
@@ -112,9 +113,8 @@ public final class EmbeddedOutrider implements SmartLifecycle {
         try {
           if (child.ended().isDone()) {
             restart();
-          } else if (!login.equals(settings.login())) {
-            login = settings.login();
-            child.send(Map.of("database", settings.database()));
+          } else {
+            passOnLogin();
           }
           pause = 1;
         } catch (RuntimeException e) {
@@ -126,13 +126,21 @@ public final class EmbeddedOutrider implements SmartLifecycle {
       }
     }
 
+    private void passOnLogin() {
+      Object current = settings.dataSource().login();
+      if (!login.equals(current)) {
+        child.send(Map.of("database", settings.dataSource().describe()));
+        login = current; // not before, so that a file that is being written is read again
+      }
+    }
+
     private void restart() {
       synchronized (this) {
         if (stopping.getCount() == 0) {
           return;
         }
         LOG.warn("Starting Outrider again, because it has ended: " + child.describeEnd().strip());
-        login = settings.login();
+        login = settings.dataSource().login();
         child = new Child(binary.locate(), settings.forMode(mode), listener);
       }
       child.awaitStart(startTimeout);

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
@@ -26,6 +27,7 @@ public final class Database {
   private final JdbcTemplate jdbc;
   private final Map<Table, String> names = new ConcurrentHashMap<>();
   private volatile @Nullable Dialect dialect;
+  private volatile @Nullable Routes routes;
 
   /**
    * Creates an instance without connecting.
@@ -91,6 +93,11 @@ public final class Database {
     TransactionGuard.require(dataSource, operation);
   }
 
+  /** Sets the only listener for the events and tasks that a routing data source writes. */
+  public void watchRoutes(Consumer<Routes.Write> listener) {
+    routes = Routes.exist(dataSource) ? new Routes(dataSource, listener) : null;
+  }
+
   /** Runs a statement without parameters, and does not prepare it. */
   public void execute(String sql) {
     jdbc.execute(sql);
@@ -99,13 +106,18 @@ public final class Database {
   /** Runs a statement that writes to a table, and returns the driver's row count. */
   public int update(Table table, String sql, @Nullable Object... arguments) {
     try {
-      return jdbc.update(
+      int count = jdbc.update(
           sql,
           statement -> {
             for (int i = 0; i < arguments.length; i++) {
               bind(statement, i + 1, arguments[i]);
             }
           });
+      Routes watched = routes;
+      if (watched != null && count > 0 && table != Table.INBOX) {
+        watched.written(table);
+      }
+      return count;
     } catch (DataAccessException e) {
       throw explain(table, e);
     }
