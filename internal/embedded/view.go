@@ -61,7 +61,7 @@ func observe(ctx context.Context, source config.Source) (View, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }() // nothing was written
 	v := View{}
 	for _, statement := range viewStatements[dialect] {
 		err = errors.Join(err, v.read(ctx, conn, statement))

@@ -374,6 +374,29 @@ class ConnectionTest extends Applications {
   }
 
   @Test
+  @EnabledIfEnvironmentVariable(named = FULL, matches = ".+")
+  void acceptsATenantThatHasASourceInTheFile() throws Exception {
+    var db = database(Server.POSTGRES);
+    var other = anotherDatabase(Server.POSTGRES);
+    Path file = Files.writeString(directory.resolve("outrider.yaml"), """
+        sources:
+          - {name: first}
+          - {name: second, postgres: {dsn: "%s"}}
+        workers:
+          - {name: first, source: first, types: [{name: Quick}]}
+          - {name: second, source: second, types: [{name: Quick}]}
+        """.formatted(other.dsn()));
+    var tenant = ThreadLocal.withInitial(() -> "first");
+    working(new Router(tenant::get, Map.of("first", db.dataSource(), "second", other.dataSource())), "outrider.embedded.file=" + file).run(context -> {
+      for (String name : List.of("second", "first", "second")) {
+        tenant.set(name);
+        deliver(context);
+      }
+    });
+    assertThat(log).doesNotContain(UNREAD, "cannot co");
+  }
+
+  @Test
   void reportsARouteOnceAndWithoutAStatement() {
     var db = TestDatabase.shared(Server.MYSQL);
     var router = new Router(() -> "only", Map.of("only", db.dataSource()));
