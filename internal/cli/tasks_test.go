@@ -82,7 +82,7 @@ func TestStatusListsRecurringTasks(t *testing.T) {
 	writeStatus(&out, ops.SourceStatus{Tasks: true, Destinations: []ops.DestinationStatus{{Name: "workers", Schedules: []ops.RecurringTask{{
 		ScheduleStatus: store.ScheduleStatus{Name: "digest", Type: "mail", Rule: "1h", LastAt: last, LastTask: "7", NextAt: last.Add(time.Hour)}, Overdue: true,
 	}}}}})
-	const want = "digest mail 1h 2026-01-02T03:00:00.000Z 7 2026-01-02T04:00:00.000Z (overdue)"
+	const want = "digest mail 1h 2026-01-02T03:00:00.000Z 7 0 2026-01-02T04:00:00.000Z (overdue)"
 	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
 		t.Errorf("status prints:\n%s", &out)
 	}

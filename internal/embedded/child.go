@@ -58,7 +58,9 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 
 func (c *child) run(ctx context.Context) (err error) {
 	var s Settings
-	if !c.in.Scan() {
+	if read := c.in.Scan(); errors.Is(c.in.Err(), bufio.ErrTooLong) {
+		return fmt.Errorf("the settings, with the file and the certificates, exceed the limit of %d MiB", maxMessage>>20)
+	} else if !read {
 		return errors.Join(errors.New("expected the settings on standard input"), c.in.Err())
 	}
 	if err := decode(c.in.Bytes(), &s); err != nil || !slices.Contains([]string{modeRun, modePrint, modeTest}, s.Mode) {

@@ -28,6 +28,7 @@ type login struct {
 	files          *certificateFiles
 	schema         string // replaces the MySQL database
 	omitSearchPath bool   // see probeSearchPath
+	unused         bool   // no source is on the application's database; see withoutHandlers
 	dsn            atomic.Pointer[string]
 }
 

@@ -330,3 +330,11 @@ func FuzzProperties(f *testing.F) {
 		}
 	})
 }
+
+func TestOversizedSettingsNameTheLimit(t *testing.T) {
+	s := application()
+	s.FileText = strings.Repeat("#", maxMessage)
+	if text, _ := printed(t, s, "failed"); !strings.Contains(text, "limit of 8 MiB") {
+		t.Error(text)
+	}
+}

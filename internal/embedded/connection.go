@@ -42,7 +42,7 @@ const (
 // checkConnection returns an error if the child is proven to see other tables than the application,
 // or to lack the TLS that the application requires. It logs a warning if it cannot tell.
 func (c *child) checkConnection(ctx context.Context, s Settings) error {
-	if s.Application == nil {
+	if s.Application == nil || c.login.unused {
 		return nil
 	}
 	first := c.config.Sources[0]

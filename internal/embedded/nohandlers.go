@@ -27,7 +27,9 @@ func (c *configurer) withoutHandlers() error {
 	users := slices.Concat(c.draft.Items("workers"), c.draft.Items("destinations"))
 	c.draft.RemoveItems("sources", func(s config.Block) bool {
 		name := s.Text("name")
-		return (isAdopted(s) || slices.Contains(orphaned, name)) && !slices.ContainsFunc(users, func(b config.Block) bool { return sourceName(b) == name })
+		unused := (isAdopted(s) || slices.Contains(orphaned, name)) && !slices.ContainsFunc(users, func(b config.Block) bool { return sourceName(b) == name })
+		c.login.unused = c.login.unused || unused && name == c.first.Text("name")
+		return unused
 	})
 	switch {
 	case len(c.draft.Items("sources")) == 0:
@@ -46,7 +48,7 @@ func (c *child) idle() {
 	c.out.send("info", errNothingToRun.Error()+", so it delivers nothing")
 	c.out.send("ready", "0")
 	for c.in.Scan() {
-		if r := (request{}); decode(c.in.Bytes(), &r) == nil && r.Database == nil {
+		if r := (request{}); decode(c.in.Bytes(), &r) == nil && r.Database == nil && r.Written == nil {
 			c.out.send("settled", "")
 		}
 	}
