@@ -60,6 +60,17 @@ func (s *schema) eachSet(src config.Source, o migrate.Options) []migrate.Options
 	return each
 }
 
+// furtherSets returns the sets that a source's workers and blocks need in addition to that of its table.
+func (s *schema) furtherSets(a *app, src config.Source, o migrate.Options) (sets []migrate.Options) {
+	if s.alsoTasks(a, src) {
+		sets = append(sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks, Payload: o.Payload})
+	}
+	if src.Retention != nil || src.Operations != nil {
+		sets = append(sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Ops})
+	}
+	return sets
+}
+
 type setStepsView struct {
 	Set migrate.Set `json:"set"`
 	stepsView

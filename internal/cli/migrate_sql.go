@@ -28,6 +28,7 @@ type migrateSQLCmd struct {
 func (c *migrateSQLCmd) Help() string {
 	return "Use this command to apply the schema with your own migration tool. " +
 		"It does not connect to the database. " +
+		"With a configuration file, it covers the same sets as migrate up, unless --set, --to, --from or --dialect is given. " +
 		"Without --format, it prints statements: run them in one transaction. " +
 		"On MySQL, where DDL is not transactional, run them again if they are interrupted. " +
 		"With --dialect mysql, --schema names a separate database for the tables."
@@ -91,6 +92,9 @@ func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
 		}
 	}
 	sets := c.eachSet(src, o)
+	if c.Dialect == "" && c.Set == "" && c.To == 0 && c.From == "" {
+		sets = append(sets, c.configuredSets(a, src, o)...)
+	}
 	if src.NeedsStreamLayout() && c.To == 0 && !c.namesPositions() && (c.Set == "" && c.From == "" || c.includesAll()) {
 		sets = append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Positions})
 	}
@@ -100,6 +104,17 @@ func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
 		upgrades = append(upgrades, setUpgrade{Options: each})
 	}
 	return upgrades, c.parseFrom(upgrades)
+}
+
+// configuredSets returns the further sets of migrate up, including those that it applies to install capture.
+func (c *migrateSQLCmd) configuredSets(a *app, src config.Source, o migrate.Options) []migrate.Options {
+	sets := c.furtherSets(a, src, o)
+	if src.Captured == nil {
+		return sets
+	}
+	a.say("warning: the output omits the slot or trigger of the capture; after applying it, run: outrider migrate up%s", c.selection.flags())
+	sets = slices.DeleteFunc(sets, func(each migrate.Options) bool { return each.Set == migrate.Ops })
+	return append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}, migrate.Options{Dialect: o.Dialect, Set: migrate.Capture})
 }
 
 // parseFrom sets each upgrade's first version. A set that --from does not name is emitted in full.
@@ -164,18 +179,19 @@ type migrateSQLView struct {
 func (c *migrateSQLCmd) printSQL(a *app, upgrades []setUpgrade) error {
 	var view migrateSQLView
 	var parts []string
-	for _, u := range upgrades {
-		var err error
-		if view, err = u.view(); errors.Is(err, migrate.ErrNoVersion) || errors.Is(err, migrate.ErrScriptSchema) {
+	for i, u := range upgrades {
+		each, err := u.view()
+		if errors.Is(err, migrate.ErrNoVersion) || errors.Is(err, migrate.ErrScriptSchema) {
 			return usageOf(err)
 		} else if err != nil {
 			return err
 		}
-		parts = append(parts, view.SQL)
+		if i == 0 && (len(upgrades) == 1 || c.Set == "") { // the INSERT is that of the only set, or of the source's table
+			view = each
+		}
+		parts = append(parts, each.SQL)
 	}
-	if len(parts) > 1 { // the other fields describe a single set
-		view = migrateSQLView{SQL: strings.Join(parts, "\n")}
-	}
+	view.SQL = strings.Join(parts, "\n")
 	if a.json {
 		return a.print(view, nil, c.nextCommand(upgrades))
 	}

@@ -103,13 +103,8 @@ func (c *migrateUpCmd) plan(a *app, src config.Source, o migrate.Options) driver
 		Source:         src, Sets: c.eachSet(src, o), Capture: byDefault || c.includesAll(),
 		BeforeConversion: func() { a.say("%s", conversionNotice) },
 	}
-	if c.alsoTasks(a, src) {
-		plan.Sets = append(plan.Sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks, Payload: o.Payload})
-	}
-	if byDefault && (src.Retention != nil || src.Operations != nil) {
-		plan.Sets = append(plan.Sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Ops})
-	}
 	if byDefault {
+		plan.Sets = append(plan.Sets, c.furtherSets(a, src, o)...)
 		plan.Layout = drivers.LayoutOfSource
 	} else if c.namesPositions() && c.To == 0 { // the conversion applies this set
 		plan.Layout = drivers.StreamLayout
