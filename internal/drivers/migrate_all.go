@@ -41,7 +41,7 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 	if copies, ok := c.CopiesOf(src); ok {
 		plan.Copies = &copies
 	}
-	for _, set := range requiredSets(c, src) {
+	for _, set := range RequiredSets(c, src) {
 		o := migrate.Options{Dialect: dialect, Set: set, Schema: src.PostgresSchema()}
 		if dialect == outrider.Postgres && (set == migrate.Stream || set == migrate.Tasks) {
 			o.Payload = payload
@@ -79,7 +79,28 @@ func startupVersion(o migrate.Options, state migrate.State) int {
 	return state.Newest
 }
 
-func requiredSets(c *config.Config, src config.Source) []migrate.Set {
+// ExistingSets returns the sets that a source's database has, except for capture and positions.
+func ExistingSets(ctx context.Context, src config.Source) ([]migrate.Set, error) {
+	db, dialect, err := OpenMigrationDB(src)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close() // nothing was written
+	var existing []migrate.Set
+	for _, set := range []migrate.Set{migrate.Stream, migrate.Rows, migrate.Tasks, migrate.Inbox, migrate.Ops} {
+		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: dialect, Set: set, Schema: src.PostgresSchema()})
+		if err != nil {
+			return nil, err
+		}
+		if state.Version > 0 {
+			existing = append(existing, set)
+		}
+	}
+	return existing, nil
+}
+
+// RequiredSets returns the sets that MigrateAll applies to a source.
+func RequiredSets(c *config.Config, src config.Source) []migrate.Set {
 	sets := []migrate.Set{TableSet(src), migrate.Ops}
 	r := src.Retention
 	if !src.TasksOnly() && (len(c.WorkersOf(src.Name)) > 0 || r != nil && r.Tasks != nil) {

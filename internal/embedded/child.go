@@ -19,7 +19,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // maxMessage limits a line of the parent, which can contain the JVM's trusted certificates twice.
@@ -35,6 +34,7 @@ type child struct {
 	log     *slog.Logger
 
 	checkingWrite sync.Mutex // limits checkWrite to one connection
+	settings      Settings
 }
 
 // Run reads the settings from in, and delivers until in or ctx ends. It reports an error to the parent, and returns false.
@@ -50,7 +50,7 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 		text += "\nhint: " + hint
 	}
 	if c.config != nil {
-		text = c.config.Redact(text + c.describeGrants(err))
+		text = c.config.Redact(text + c.describeMigrations(err) + c.describeGrants(err))
 	}
 	c.out.send("failed", text)
 	return false
@@ -66,6 +66,7 @@ func (c *child) run(ctx context.Context) (err error) {
 	if err := decode(c.in.Bytes(), &s); err != nil || !slices.Contains([]string{modeRun, modePrint, modeTest}, s.Mode) {
 		return errors.Join(fmt.Errorf("outrider %s cannot read the settings; use the binary of the client's version", c.version), err)
 	}
+	c.settings = s
 	files := &certificateFiles{parent: s.Directory, onlyNames: s.Mode == modePrint}
 	defer func() { err = errors.Join(err, files.remove()) }()
 	c.login.files = files
@@ -107,11 +108,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 		options.Stdout = writerFunc(events.record)
 	}
 	if s.CreateTables {
-		payload := outrider.PayloadBytea
-		if s.JSONPayload {
-			payload = outrider.PayloadJSON
-		}
-		if err := drivers.MigrateAll(ctx, c.config, payload, c.log); err != nil {
+		if err := c.createTables(ctx); err != nil {
 			return err
 		}
 	}
@@ -173,7 +170,7 @@ func (c *child) readRequests(ctx context.Context, awaits chan<- request) {
 // describeGrants returns the statements for the child's login if an error is about its privileges.
 func (c *child) describeGrants(err error) string {
 	dsn, invalid := url.Parse(*c.login.dsn.Load())
-	if invalid != nil || !sqldb.IsTableDenied(err) && !strings.Contains(outrider.Hint(err), "privilege") {
+	if invalid != nil || !isDenied(err) || errors.Is(err, errCannotCreate) {
 		return ""
 	}
 	var statements []string
@@ -187,7 +184,6 @@ func (c *child) describeGrants(err error) string {
 			statements = append(statements, d.Statements(grants.Relay)...)
 		}
 	}
-	return "\nIf the tables do not exist, set outrider.migrations.enabled=true." +
-		"\nOtherwise grant these privileges, or set outrider.embedded.username and outrider.embedded.password to a login that has them:\n" +
+	return "\nGrant these privileges, or set outrider.embedded.username and outrider.embedded.password to a login that has them:\n" +
 		strings.Join(statements, ";\n") + ";"
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 
 	"github.com/outrider-dev/outrider/internal/config/dburl"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // The values of Settings.Mode.
@@ -33,6 +34,8 @@ type Settings struct {
 	// CreateTables creates missing tables. JSONPayload applies to new ones on PostgreSQL.
 	CreateTables bool `json:"create_tables"`
 	JSONPayload  bool `json:"json_payload"`
+	// MigrationSets is the value of outrider.migrations.sets. Only error messages use it.
+	MigrationSets []migrate.Set `json:"migration_sets"`
 
 	Kafka *Kafka `json:"kafka"`
 	Tasks *Tasks `json:"tasks"`

@@ -132,8 +132,9 @@ public class OutriderProperties {
     /** Whether to migrate the Outrider tables at startup. */
     private boolean enabled = false;
 
-    /** Table sets to migrate. Default: all. */
-    private Set<MigrationSet> sets = EnumSet.allOf(MigrationSet.class);
+    /** Table sets to migrate. Default: stream, tasks, inbox and ops. */
+    private Set<MigrationSet> sets =
+        EnumSet.of(MigrationSet.STREAM, MigrationSet.TASKS, MigrationSet.INBOX, MigrationSet.OPS);
 
     /** Last version to apply to each set. The defaults are the same in every release. */
     private final Map<MigrationSet, Integer> versions = new EnumMap<>(MigrationSet.class);

@@ -10,6 +10,7 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -96,6 +97,8 @@ public final class ChildSettings {
         "database", dataSource.describe(),
         "schema", Objects.requireNonNullElse(database.get().schema(), ""),
         "create_tables", outrider.getMigrations().isEnabled(),
+        "migration_sets", outrider.getMigrations().getSets().stream()
+            .map(set -> set.name().toLowerCase(Locale.ROOT)).toList(),
         "json_payload", outrider.getPayloadColumn() == PayloadColumn.JSON,
         "properties", properties,
         "console", embedded.getConsole(),

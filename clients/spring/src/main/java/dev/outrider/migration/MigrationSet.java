@@ -11,7 +11,9 @@ public enum MigrationSet {
   /** The inbox. */
   INBOX,
   /** The tables for retention, pauses, bulk operations and the audit log. */
-  OPS;
+  OPS,
+  /** The state of the relay for an adopted table. */
+  ROWS;
 
   /**
    * Returns the last version to apply unless the application names one. Never raise these: a relay
@@ -22,6 +24,7 @@ public enum MigrationSet {
       case STREAM -> dialect == Dialect.POSTGRES ? 4 : 2;
       case TASKS, INBOX -> 1;
       case OPS -> 7;
+      case ROWS -> 2;
     };
   }
 }

@@ -27,6 +27,8 @@ final class Migrator {
   private static final long POSTGRES_LOCK = 0x6f75747269646572L;
   private static final int MYSQL_LOCK_TIMEOUT = 1205;
   private static final String POSTGRES_LOCK_TIMEOUT = "55P03";
+  private static final int MYSQL_DENIED = 1142;
+  private static final String POSTGRES_DENIED = "42501";
   private static final int LOCK_ATTEMPTS = 30;
 
   private final Connection connection;
@@ -120,10 +122,13 @@ final class Migrator {
         statement.execute(sql);
       }
     } catch (SQLException e) {
+      String fix = e.getErrorCode() == MYSQL_DENIED || POSTGRES_DENIED.equals(e.getSQLState())
+          ? "Use Flyway with the schema's owner as spring.flyway.user, or run as that owner:"
+              + " outrider migrate up --set " + script.set()
+          : "If the application has its own table of that name, set outrider.schema or"
+              + " remove " + script.set() + " from outrider.migrations.sets";
       throw new IllegalStateException(
-          "Outrider migration " + script.name() + " failed: " + e.getMessage()
-              + ". If the application has its own table of that name, set outrider.schema or"
-              + " remove " + script.set() + " from outrider.migrations.sets", e);
+          "Outrider migration " + script.name() + " failed: " + e.getMessage() + ". " + fix, e);
     }
   }
 

@@ -38,7 +38,7 @@ class MigrationsTest {
   @ParameterizedTest
   @CsvSource({"POSTGRES,BYTEA", "POSTGRES,JSON", "MYSQL,BYTEA"})
   void bundledFilesAreCurrent(Dialect dialect, PayloadColumn payload, @TempDir Path directory) throws IOException {
-    TestDatabase.outrider("migrate", "sql", "--set", "all", "--format", "flyway", "--out", directory.toString(),
+    TestDatabase.outrider("migrate", "sql", "--set", "all,rows", "--format", "flyway", "--out", directory.toString(),
         "--dialect", dialect.name().toLowerCase(Locale.ROOT),
         dialect == Dialect.MYSQL ? "--output=text" : "--payload=" + payload.name().toLowerCase(Locale.ROOT));
     var generated = new TreeMap<String, String>();
