@@ -122,15 +122,16 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 func (s *sampler) measure(destinations []store.DestinationStatus, health relay.Health) map[string]timeseries.Measurement {
 	previous := s.backlogs
 	s.backlogs = exactBacklogs(destinations)
-	backlogs := map[string]*timeseries.Backlog{}
+	backlogs, failed := map[string]*timeseries.Backlog{}, map[string]*int64{}
 	for _, d := range destinations {
 		backlogs[d.Name] = &timeseries.Backlog{Events: undeliveredEvents(d), Oldest: d.OldestPending}
+		failed[d.Name] = &d.Failed.N
 	}
 	measurements := map[string]timeseries.Measurement{}
 	s.sampledCauses = leadingCauses(health, 0)
 	for _, d := range health.Destinations {
 		m := s.of(d.Name).take()
-		m.Backlog, m.SLAs = backlogs[d.Name], s.monitor.slas[d.Name]
+		m.Backlog, m.FailedRows, m.SLAs = backlogs[d.Name], failed[d.Name], s.monitor.slas[d.Name]
 		before, wasExact := previous[d.Name]
 		if after, isExact := s.backlogs[d.Name]; wasExact && isExact {
 			m.Growth = new(after - before)

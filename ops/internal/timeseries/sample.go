@@ -32,6 +32,8 @@ type Measurement struct {
 	Backlog *Backlog `json:"backlog,omitempty"`
 	// Growth is the change of the backlog, or nil if it is unknown.
 	Growth *int64 `json:"growth,omitempty"`
+	// FailedRows is the number of FAILED events at the end of the interval, or nil if the database did not report it.
+	FailedRows *int64 `json:"failed_rows,omitempty"`
 
 	Breaker Breaker `json:"breaker,omitzero"`
 	// Failures are omitted from summaries, which are kept longer.
@@ -89,7 +91,7 @@ func (s *Sample) Append(next Sample) {
 		m, known := s.Destinations[name]
 		m.addCounts(n)
 		m.Latency.Add(n.Latency)
-		m.Backlog = peak(m.Backlog, n.Backlog)
+		m.Backlog, m.FailedRows = peak(m.Backlog, n.Backlog), n.FailedRows
 		m.Breaker, m.SLAs = Breaker{State: n.Breaker.State, Down: n.Breaker.Down}, n.SLAs
 		if !known || n.Growth == nil {
 			m.Growth = n.Growth

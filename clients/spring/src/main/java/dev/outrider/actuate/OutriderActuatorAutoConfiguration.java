@@ -1,8 +1,10 @@
 package dev.outrider.actuate;
 
 import dev.outrider.autoconfigure.OutriderAutoConfiguration;
+import dev.outrider.autoconfigure.OutriderProperties;
 import dev.outrider.jdbc.Database;
 import io.micrometer.core.instrument.binder.MeterBinder;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -13,7 +15,7 @@ import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 
-/** Configures the health indicator and the gauges. No query runs until one of them is read. */
+/** Configures the health indicator and the gauges. */
 @AutoConfiguration(after = OutriderAutoConfiguration.class)
 @ConditionalOnBean(Database.class)
 @EnableConfigurationProperties(OutriderHealthProperties.class)
@@ -34,8 +36,9 @@ public class OutriderActuatorAutoConfiguration {
   @ConditionalOnClass(MeterBinder.class)
   static class Micrometer {
     @Bean
-    MeterBinder outriderGauges(StatusCache cache) {
-      return new Gauges(cache);
+    MeterBinder outriderGauges(StatusCache cache, ObjectProvider<OutriderProperties> properties) {
+      return new Gauges(
+          cache, properties.getIfAvailable(OutriderProperties::new).getMigrations().getSets());
     }
   }
 

@@ -11,6 +11,8 @@ record Samples(Queries queries) {
   private static final Pattern BACKLOG =
       Pattern.compile("\"backlog\":\\{(?:\"events\":(\\d+))?,?(?:\"oldest\":(\\d+))?[,}]");
 
+  private static final Pattern FAILED_ROWS = Pattern.compile("\"failed_rows\":(\\d+)");
+
   /** The time within which a running relay writes its next sample. */
   private static final Pattern TTL = Pattern.compile("\"ttl\":(\\d+)");
 
@@ -31,17 +33,20 @@ record Samples(Queries queries) {
         .orElse(Double.POSITIVE_INFINITY);
   }
 
-  /** Sets the backlog that a running relay has measured. */
-  void readBacklog(String table, TableStatus status) {
-    List<Backlog> destinations = latest(table, " and tier = 0").stream()
-        .filter(Sample::isCurrent)
-        .flatMap(sample -> BACKLOG.matcher(sample.json).results())
+  /** Sets the backlog and the FAILED rows that a running relay has measured. */
+  void readCounts(String table, TableStatus status) {
+    String json = latest(table, " and tier = 0").stream()
+        .filter(Sample::isCurrent).map(Sample::json).findAny().orElse("");
+    List<Backlog> destinations = BACKLOG.matcher(json).results()
         .map(match -> new Backlog(number(match.group(1)), number(match.group(2)) / 1e9))
         .toList();
     if (destinations.isEmpty()) {
       status.explain("no running relay has measured the backlog of this adopted table");
       return;
     }
+    FAILED_ROWS.matcher(json).results().map(match -> number(match.group(1))).reduce(Double::sum)
+        .ifPresentOrElse(failed -> status.set(Metric.FAILED, failed),
+            () -> status.explain("the relay does not record its FAILED rows; upgrade it"));
     Backlog backlog = Backlog.worst(destinations);
     if (backlog.count() > 0 && backlog.oldestAge() == 0) {
       status.set(Metric.BACKLOG, backlog.count());

@@ -30,7 +30,7 @@ final class StatusCache {
     latest = new Reading(Map.of(), millis.getAsLong() - DISCARD_AFTER_MILLIS);
   }
 
-  /** Adds a listener for the table names of each refresh. */
+  /** Adds a listener for the table names of each successful refresh. */
   void onRefresh(Consumer<Set<String>> listener) {
     listeners.add(listener);
   }
@@ -54,13 +54,12 @@ final class StatusCache {
   }
 
   private void read() {
-    Map<String, TableStatus> tables;
     try {
-      tables = reader.get();
+      latest = new Reading(reader.get(), millis.getAsLong());
     } catch (RuntimeException e) {
-      tables = unknown(TableStatus.reasonOf(e));
+      latest = new Reading(unknown(TableStatus.reasonOf(e)), millis.getAsLong());
+      return;
     }
-    latest = new Reading(tables, millis.getAsLong());
     listeners.forEach(listener -> listener.accept(latest.tables.keySet()));
   }
 

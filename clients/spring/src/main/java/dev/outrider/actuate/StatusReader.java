@@ -110,9 +110,8 @@ final class StatusReader {
 
   private TableStatus adopted(String table) {
     var status = new TableStatus();
-    status.attempt(() -> samples.readBacklog(table, status));
+    status.attempt(() -> samples.readCounts(table, status));
     status.attempt(() -> status.set(Metric.LAST_SEEN, samples.lastSeen(table)));
-    status.explain("relays do not record how many rows of an adopted table are FAILED");
     return status;
   }
 }

@@ -5,15 +5,20 @@ import static org.awaitility.Awaitility.await;
 
 import dev.outrider.TestDatabase;
 import dev.outrider.jdbc.Database;
+import dev.outrider.migration.MigrationSet;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.time.Duration;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
@@ -78,6 +83,43 @@ class ActuatorTest {
   }
 
   @Test
+  void omitsGaugesOnlyForMissingOrExcludedTables() {
+    var status = new TableStatus();
+    var existing = new AtomicReference<>(Map.of("outbox_tasks", status));
+    var millis = new AtomicLong();
+    var cache = new StatusCache(() -> Objects.requireNonNull(existing.get(), "the database is down"), () -> millis.addAndGet(10_000));
+    var registry = new SimpleMeterRegistry();
+    try (var gauges = new Gauges(cache, Set.of(MigrationSet.STREAM, MigrationSet.TASKS))) {
+      gauges.bindTo(registry);
+      assertThat(tables(registry)).containsExactly("outbox_events", "outbox_tasks");
+      awaitTables(cache, registry, "outbox_tasks");
+      existing.set(null);
+      await().until(() -> cache.tables().get("outbox_tasks") != status);
+      assertThat(tables(registry)).containsExactly("outbox_tasks");
+      existing.set(Map.of("jobs", status, "outbox_events", status, "outbox_tasks", status));
+      awaitTables(cache, registry, "jobs", "outbox_events", "outbox_tasks");
+    }
+
+    // No gauge exists at first, and nothing reads the cache.
+    var other = new SimpleMeterRegistry();
+    try (var gauges = new Gauges(new StatusCache(existing::get, millis::get), Set.of(MigrationSet.ROWS, MigrationSet.OPS))) {
+      gauges.bindTo(other);
+      await().untilAsserted(() -> assertThat(tables(other)).containsExactly("jobs"));
+    }
+  }
+
+  private static void awaitTables(StatusCache cache, SimpleMeterRegistry registry, String... expected) {
+    await().untilAsserted(() -> {
+      cache.tables();
+      assertThat(tables(registry)).containsExactly(expected);
+    });
+  }
+
+  private static List<String> tables(SimpleMeterRegistry registry) {
+    return registry.getMeters().stream().map(meter -> meter.getId().getTag("table")).distinct().sorted().toList();
+  }
+
+  @Test
   void sharesOneQueryAndDoesNotWaitForIt() {
     var reads = new AtomicInteger();
     var responses = new Semaphore(0);
@@ -86,10 +128,10 @@ class ActuatorTest {
       var status = new TableStatus();
       status.set(Metric.BACKLOG, reads.incrementAndGet());
       responses.acquireUninterruptibly();
-      return Map.of("jobs", status);
+      return Map.of("jobs", status, "outbox_events", status, "outbox_tasks", status);
     }, millis::get);
     var registry = new SimpleMeterRegistry();
-    new Gauges(cache).bindTo(registry);
+    new Gauges(cache, EnumSet.allOf(MigrationSet.class)).bindTo(registry);
     assertThat(reads).hasValue(0);
 
     assertThat(registry.get("outrider.table.backlog").gauges()).map(Gauge::value).containsExactly(Double.NaN, Double.NaN);

@@ -103,14 +103,15 @@ class StatusReaderTest {
     database = TestDatabase.empty(Server.POSTGRES);
     database.jdbc().execute("""
         create table jobs (id bigint primary key, status text, attempts int, attempted_at timestamptz, created_at timestamptz);
-        insert into jobs values (1, 'PENDING', 0, null, now() - interval '2 hours')""");
+        insert into jobs values (1, 'PENDING', 0, null, now() - interval '2 hours'),
+          (2, 'GAVE_UP', 5, now(), now()), (3, 'GAVE_UP', 5, now(), now()), (4, 'COMPLETED', 1, now(), now())""");
     Path config = migrate("""
         sources:
           - name: jobs
             postgres: {dsn: "%s"}
             table:
               name: jobs
-              status: {publishing: PROCESSING, published: COMPLETED, failed: FAILED}
+              status: {publishing: PROCESSING, published: COMPLETED, failed: GAVE_UP}
               attempts: attempts
               claimed_at: attempted_at
               created_at: created_at
@@ -118,13 +119,23 @@ class StatusReaderTest {
         """.formatted(database.dsn(), url, HTTP));
     var tables = new Database(database.dataSource(), null);
 
-    whileRunning(config, () -> assertStatus(tables, "jobs", 1, Double.NaN, true));
+    whileRunning(config, () -> {
+      database.jdbc().update("delete from jobs where id = 3 and exists (select from outbox_samples where measurements like '%\"failed_rows\":2%')");
+      assertStatus(tables, "jobs", 1, 1, true);
+    });
 
     // A relay omits its last sample if the database is slow. The previous one then has to expire.
     TableStatus stopped = await().atMost(Duration.ofMinutes(2)).pollDelay(Duration.ZERO)
         .until(() -> StatusReader.read(tables, NO_TIMEOUT).get("jobs"), status -> Double.isNaN(status.get(BACKLOG)));
+    assertThat(stopped.get(FAILED)).isNaN();
     assertThat(stopped.get(LAST_SEEN)).isLessThan(3600);
     assertThat(stopped.reasons()).anyMatch(reason -> reason.contains("no running relay"));
+
+    // The sample of an earlier release. Its field "failed" counts the failures of the interval.
+    database.jdbc().update("insert into outbox_samples values ('jobs', 0, extract(epoch from now()) * 1e6 + 1e6, 1, ?)",
+        "{\"ttl\":3600000000000,\"destinations\":{\"jobs\":{\"failed\":7,\"backlog\":{}}}}");
+    TableStatus earlier = StatusReader.read(tables, NO_TIMEOUT).get("jobs");
+    assertThat(List.of(earlier.get(BACKLOG), earlier.get(FAILED))).containsExactly(0.0, Double.NaN);
   }
 
   private static Event event(String key, String status) {
