@@ -256,8 +256,10 @@ jdk-and-python:
 
 .PHONY: dist
 dist: ## build archives, deb and rpm packages and the clients in dist/ (needs GoReleaser): make dist LINUX_AMD64_ONLY=1
-	goreleaser release --snapshot --clean --timeout 2h --config deploy/goreleaser.yaml
+	@$(if $(RELEASE),scripts/release versions)
+	goreleaser release $(if $(RELEASE),--skip=publish,--snapshot) --clean --timeout 2h --config deploy/goreleaser.yaml
 	@$(MAKE) --no-print-directory dist-clients
+	@$(if $(RELEASE),scripts/release check dist)
 
 .PHONY: dist-clients
 dist-clients: $(if $(CLIENTS),client-tools) ## build the clients and their binaries in dist/clients/: make dist-clients PLATFORMS=host
@@ -266,6 +268,11 @@ dist-clients: $(if $(CLIENTS),client-tools) ## build the clients and their binar
 .PHONY: test-packages
 test-packages: ## build, install, test and remove the deb (needs root and micromamba)
 	@test/deploy/packages
+
+.PHONY: test-release
+test-release: client-tools ## build the clients' packages for this platform as for a release, sign them with a temporary key, and check them
+	@scripts/need gpg:gnupg
+	@test/deploy/release
 
 .PHONY: test-helm
 test-helm: ## install and upgrade the Helm chart on a temporary kube-apiserver (needs micromamba)
@@ -367,7 +374,7 @@ bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and r
 	@eval "$$(scripts/servers env)" && $(GO) run ./bench/operations $(ARGS)
 
 .PHONY: lint
-lint: fmt-check lint-go lint-js lint-shell ## check formatting, and run golangci-lint, ShellCheck, ESLint and tsc
+lint: fmt-check lint-go lint-js lint-shell lint-workflows ## check formatting, and run golangci-lint, ShellCheck, ESLint, tsc and actionlint
 
 .PHONY: lint-go
 lint-go:
@@ -379,8 +386,14 @@ GOLANGCI = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 .PHONY: lint-shell
 lint-shell:
 	@scripts/need shellcheck:shellcheck
-	@shellcheck -x .ci/run $$(find scripts -maxdepth 1 -type f -perm -u+x) clients/*/run clients/spring/package-embedded test/*/run test/*/*.sh test/compat/build \
-		test/deploy/helm test/deploy/packages deploy/package/*.sh internal/cli/completion/*.bash
+	@shellcheck -x .ci/run $$(find scripts -maxdepth 1 -type f -perm -u+x) clients/*/run clients/spring/package-embedded clients/spring/central test/*/run test/*/*.sh test/compat/build \
+		test/deploy/helm test/deploy/packages test/deploy/release deploy/package/*.sh internal/cli/completion/*.bash
+
+.PHONY: lint-workflows
+lint-workflows:
+	@tool=$$(CGO_ENABLED=0 scripts/tools run actionlint 'GOBIN=$$1 go install -ldflags=-s $(ACTIONLINT)') && "$$tool/actionlint" .github/workflows/*.yaml
+
+ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 .PHONY: lint-js
 lint-js: node_modules

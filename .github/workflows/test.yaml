@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test test-ci, test-helm test-packages]
+        target: [test test-ci, test-helm test-packages test-release]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # The test servers are installed from Debian 12 packages.

@@ -13,8 +13,8 @@ from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 HERE = Path(__file__).parent
 # The Linux binaries are static, so they need no particular C library. Go requires macOS 12.
 TAGS = {
-    "linux-amd64": "manylinux_2_17_x86_64.musllinux_1_1_x86_64",
-    "linux-arm64": "manylinux_2_17_aarch64.musllinux_1_1_aarch64",
+    "linux-amd64": "manylinux2014_x86_64.manylinux_2_17_x86_64.musllinux_1_1_x86_64",
+    "linux-arm64": "manylinux2014_aarch64.manylinux_2_17_aarch64.musllinux_1_1_aarch64",
     "darwin-amd64": "macosx_12_0_x86_64",
     "darwin-arm64": "macosx_12_0_arm64",
     "windows-amd64": "win_amd64",
@@ -23,8 +23,12 @@ METADATA = """Metadata-Version: 2.4
 Name: outrider-bin
 Version: {version}
 Summary: The outrider command, which delivers events and tasks
-Classifier: Private :: Do Not Upload
+Project-URL: Source, https://github.com/outrider-dev/outrider
+License-Expression: Apache-2.0
 License-File: LICENSE
+Description-Content-Type: text/markdown
+
+The `outrider` command. The Python client is the package `outrider-client`.
 """
 
 

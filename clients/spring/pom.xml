@@ -6,6 +6,25 @@
   <version>0.4.0</version>
   <name>Outrider Spring Boot starter</name>
   <description>Enqueues Outrider events and tasks, serves tasks, and deduplicates messages.</description>
+  <!-- Maven Central requires these. package-embedded copies the lines from url to scm. -->
+  <url>https://github.com/outrider-dev/outrider</url>
+  <licenses>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
+    </license>
+  </licenses>
+  <developers>
+    <developer>
+      <name>Outrider maintainers</name>
+      <url>https://github.com/outrider-dev</url>
+    </developer>
+  </developers>
+  <scm>
+    <connection>scm:git:https://github.com/outrider-dev/outrider.git</connection>
+    <developerConnection>scm:git:ssh://git@github.com/outrider-dev/outrider.git</developerConnection>
+    <url>https://github.com/outrider-dev/outrider</url>
+  </scm>
 
   <properties>
     <!-- The jar is compiled against the oldest supported line and also runs on Spring Boot 4. -->
@@ -250,6 +269,15 @@
               <Automatic-Module-Name>dev.outrider</Automatic-Module-Name>
             </manifestEntries>
           </archive>
+        </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-javadoc-plugin</artifactId>
+        <version>3.12.0</version>
+        <configuration>
+          <doclint>all,-missing</doclint>
+          <legacyMode>true</legacyMode>
+          <excludePackageNames>dev.outrider.internal</excludePackageNames>
         </configuration>
       </plugin>
       <plugin>

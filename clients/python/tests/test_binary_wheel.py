@@ -25,6 +25,8 @@ def wheels(tmp_path_factory: pytest.TempPathFactory) -> Path:
     ("tag", "platform", "command"),
     [
         ("musllinux_1_1_x86_64", "linux-amd64", "outrider"),
+        ("manylinux2014_x86_64", "linux-amd64", "outrider"),
+        ("manylinux2014_aarch64", "linux-arm64", "outrider"),
         ("manylinux_2_17_aarch64", "linux-arm64", "outrider"),
         ("macosx_13_0_x86_64", "darwin-amd64", "outrider"),
         ("macosx_14_0_arm64", "darwin-arm64", "outrider"),

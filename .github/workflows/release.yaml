@@ -1,0 +1,100 @@
+# Builds all packages for a tag, and publishes them to each registry whose secrets exist. See CONTRIBUTING.md.
+name: release
+
+on:
+  push:
+    tags: ['v[0-9]+.[0-9]+.[0-9]+']
+
+permissions:
+  contents: read
+
+env:
+  RELEASE: ${{ github.ref_name }}
+
+jobs:
+  # This job runs the compilers and their dependencies, so it has no secrets.
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          check-latest: true
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+          package-manager-cache: false
+      - uses: goreleaser/goreleaser-action@v6
+        with:
+          version: '~> v2.11'
+          install-only: true
+      - run: make dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist
+          if-no-files-found: error
+          path: |
+            dist/*.tar.gz
+            dist/*.deb
+            dist/*.rpm
+            dist/checksums.txt
+            dist/clients
+
+  publish:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        registry: [maven, npm, pypi]
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    environment: release
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: dist
+      - if: matrix.registry == 'maven'
+        run: scripts/release maven dist
+        env:
+          CENTRAL_USERNAME: ${{ secrets.CENTRAL_USERNAME }}
+          CENTRAL_PASSWORD: ${{ secrets.CENTRAL_PASSWORD }}
+          GPG_PRIVATE_KEY: ${{ secrets.GPG_PRIVATE_KEY }}
+          GPG_PASSPHRASE: ${{ secrets.GPG_PASSPHRASE }}
+      - if: matrix.registry == 'npm'
+        run: scripts/release npm dist
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      - if: matrix.registry == 'pypi'
+        run: scripts/release pypi dist
+        env:
+          PYPI_TOKEN: ${{ secrets.PYPI_TOKEN }}
+
+  draft:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: dist
+      - run: gh release create "$RELEASE" --draft --verify-tag --title "$RELEASE" --notes 'See CHANGELOG.md.' dist/*.{tar.gz,deb,rpm} dist/checksums.txt
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
