@@ -20,13 +20,14 @@ import (
 
 type adoptCmd struct {
 	selection
-	Table   string `placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema. Required, except with --verify."`
-	Check   bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
-	To      string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if it depends on the row. For tasks, the application's HTTP endpoint."`
-	Preview bool   `help:"Count the rows that would be sent, left alone or not recognized, and show the first messages. Uses the table's mapping in FILE if there is one."`
-	Limit   int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
-	Query   string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
-	NoInput bool   `help:"Do not ask questions on a terminal. Write them to the output as required keys."`
+	Table    string `placeholder:"TABLE" help:"The existing outbox table. Use SCHEMA.TABLE for a table in another schema. Required, except with --verify."`
+	Check    bool   `help:"Print only the findings, and exit with status 1 if there are any. Checks the table's mapping in FILE if there is one."`
+	To       string `placeholder:"URL" help:"Print a complete configuration for this destination, such as kafka://host:9092/topic. Omit the topic if it depends on the row. For tasks, the application's HTTP endpoint."`
+	Preview  bool   `help:"Count the rows that would be sent, left alone or not recognized, and show the first messages. Uses the table's mapping in FILE if there is one."`
+	Limit    int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
+	Query    string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
+	NoInput  bool   `help:"Do not ask questions on a terminal. Write them to the output as required keys."`
+	Embedded bool   `help:"Print the mapping for embedded mode in Spring: a file without addresses or secrets, and the properties that complete it. With --verify, --check or --preview, FILE is such a file, and --db is its database."`
 	verifyFlags
 }
 
@@ -65,7 +66,7 @@ func (c *adoptCmd) Run(a *app) error {
 	case c.Limit < 0 || c.Limit > 100:
 		return usagef("--limit must be between 0 and 100")
 	}
-	src, err := c.one(a)
+	src, err := c.source(a)
 	if err != nil {
 		return err
 	}
@@ -142,12 +143,17 @@ func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Q
 }
 
 func (c *adoptCmd) next(r *adopt.Report) string {
-	start := "outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	save, verify, start := "save this output as FILE", "outrider adopt --verify -c FILE", "outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
+	if c.Embedded {
+		const file = "src/main/resources/outrider.yaml"
+		save, verify = "save this output as "+file, "outrider adopt --verify --embedded --db DSN -c "+file
+		start = "add the properties above, and deploy the application; see docs/guides/spring-embedded.md"
+	}
 	if len(r.Changes) > 0 {
 		start = "run the statements above; " + start
 	}
 	if start = "stop your publisher; " + start; len(r.Missing) == 0 { // the publisher does not write what is missing
-		start = "outrider adopt --verify -c FILE while your publisher runs; " + start
+		start = verify + " while your publisher runs; " + start
 	}
 	if change := r.RequiredChange(); change != "" { // --verify also refuses the table without it
 		start = "make the ID unique, which --verify and migrate up require: " + adopt.Comment(change) + "; " + start
@@ -155,12 +161,12 @@ func (c *adoptCmd) next(r *adopt.Report) string {
 	switch {
 	case c.Check:
 		return ""
-	case len(r.Questions()) > 0, r.Tasks && c.To == "":
-		return "save this output as FILE and complete the lines marked as required; " + start
-	case c.To != "":
-		return "save this output as FILE; " + start
+	case len(r.Questions()) > 0, r.Tasks && c.To == "" && !c.Embedded:
+		return save + " and complete the lines marked as required; " + start
+	case c.To != "", c.Embedded:
+		return save + "; " + start
 	}
-	return "save this output as FILE and add a destination with from: earliest; " + start
+	return save + " and add a destination with from: earliest; " + start
 }
 
 func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section config.Section, publisher publisherView) (err error) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
@@ -40,6 +41,10 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 				Evidence: "header_columns: " + strings.Join(r.Table.HeaderColumns, ", "), Fix: "to send each row to its own target, use " + template + " in to"})
 		}
 	}
+	if c.Embedded { // the application provides the worker, with its URL and secret
+		section.Variables = nil
+		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == "tasks" && !c.Check })
+	}
 	if err != nil {
 		return section, usageOf(err)
 	}
@@ -59,7 +64,10 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 	for _, statement := range r.Changes {
 		fmt.Fprintf(w, "#   %s;\n", adopt.Comment(statement))
 	}
-	if r.Tasks || r.HasMessages() {
+	switch known := r.Tasks || r.HasMessages(); {
+	case known && c.Embedded:
+		writeEmbedded(w, src, r)
+	case known:
 		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), c.adoptedAddress(src, section.Text != ""))
 		if key := src.SchemaKey(); key != "" {
 			fmt.Fprintf(w, "      %s\n", key)
@@ -69,11 +77,11 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 		}
 		r.WriteMapping(w, "    ")
 		fmt.Fprint(w, section.Text)
-	} else {
+	default:
 		fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
 		r.WriteMapping(w, "# ")
 	}
-	if lines := r.KafkaLines(); c.To == "" && len(lines) > 0 {
+	if lines := r.KafkaLines(); c.To == "" && !c.Embedded && len(lines) > 0 {
 		fmt.Fprintln(w, "# If the destination is Kafka, add this to its kafka block:")
 		adopt.WriteLines(w, "# ", lines)
 	}

@@ -64,7 +64,7 @@ type verifyView struct {
 }
 
 func (c *adoptCmd) verify(a *app) error {
-	src, err := c.one(a)
+	src, err := c.source(a)
 	if err != nil {
 		return err
 	}
