@@ -46,8 +46,8 @@ func causesMatching(o ops.Overview, where filter.Filter) causesView {
 // hasFailingTasks reports whether a server's source has failing tasks besides the selected events.
 // A server does not list its workers, so commands include a task table only in that case.
 func (s *selection) hasFailingTasks(a *app, source string) (failing bool) {
-	if s.Tasks {
-		return false
+	if s.Tasks || s.launcher.hasWorkers(source) {
+		return !s.Tasks
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
 	defer cancel()

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/cloud"
+	"github.com/outrider-dev/outrider/internal/embedded"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -126,6 +127,8 @@ type app struct {
 	mentionedCopies bool
 	// redact takes secrets out of whatever is printed.
 	redact func(string) string
+	// hints is set when a launcher has connected.
+	hints embedded.Hints
 }
 
 // Run runs the command line and returns the exit code.
@@ -173,6 +176,7 @@ func (a *app) run(args []string) (code int) {
 			a.recordFlag(p.Flag)
 		}
 	}
+	a.useLauncher(k.Selected().Target.Addr().Interface())
 	if err := a.runCommand(k); err != nil {
 		var u *usageError
 		var e *ended
@@ -345,7 +349,7 @@ type failure struct {
 // fail prints an error and what to do about it.
 func (a *app) fail(err error, code int) int {
 	var invalid *config.Error
-	hint := runnable(outrider.Hint(err), a.flags)
+	hint := a.hints.Apply(runnable(outrider.Hint(err), a.flags))
 	if errors.As(err, &invalid) && hint == "" {
 		hint = "see docs/reference/configuration.md for all keys and their defaults"
 		other := func(p config.Problem) bool { return !p.MissingVariable }
@@ -385,9 +389,11 @@ func (a *app) print(v any, text func(w io.Writer), next string) error {
 	if a.collect != nil {
 		return a.collect(v, text, next)
 	}
+	next = a.hints.Apply(next)
 	if !a.json {
-		var b strings.Builder
-		text(&b)
+		var body, b strings.Builder
+		text(&body)
+		b.WriteString(a.advice(body.String()))
 		if next != "" {
 			fmt.Fprintf(&b, "next: %s\n", next)
 		}
@@ -418,7 +424,7 @@ func (a *app) print(v any, text func(w io.Writer), next string) error {
 
 // say tells people something on the way, on standard error.
 func (a *app) say(format string, args ...any) {
-	text := a.redact(fmt.Sprintf(format, args...))
+	text := a.hints.Apply(a.redact(fmt.Sprintf(format, args...)))
 	if a.json {
 		a.logger(config.Log{Level: "info"}).Info(text)
 		return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -60,16 +61,7 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 		return usagef("--test-type and --test-aggregate-type require --test-publish")
 	}
 	if c.remote(a) {
-		err := withService(a, &c.selection, canInspect, func(d service) error { return c.examine(a, d, c.TestPublish, view) })
-		if copies, ok := c.remoteCopies(a); ok && err == nil && c.Source == "" {
-			err = withService(a, c.of(copies, true), canInspect, func(d service) error { return c.examine(a, d, nil, view) })
-		}
-		if err != nil || !c.hasFailingTasks(a, c.Source) {
-			return err
-		}
-		tasks := c.selection
-		tasks.Tasks = true
-		return withService(a, &tasks, canInspect, func(d service) error { return c.examine(a, d, nil, view) })
+		return c.diagnoseServer(a, view)
 	}
 	sources, err := c.sources(a)
 	if errors.As(err, new(*config.Error)) {
@@ -89,6 +81,38 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 		err := drivers.WithDoctor(a.ctx, a.config, src, a.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
 			return c.examine(a, d, tests[src.Label()], view)
 		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// diagnoseServer examines each of the server's sources. With --test-publish or --tasks, the flags must identify one.
+func (c *doctorCmd) diagnoseServer(a *app, view *doctorView) error {
+	examine := func(s *selection, tests []string) error {
+		return withService(a, s, canInspect, func(d service) error { return c.examine(a, d, tests, view) })
+	}
+	sources, err := c.namedSources(a)
+	if err != nil {
+		return err
+	}
+	sources = slices.DeleteFunc(sources, func(s config.Source) bool {
+		return s.Name != c.Source && strings.HasSuffix(s.Name, config.CopiesSuffix)
+	})
+	if len(c.TestPublish) > 0 || c.Tasks {
+		sources = sources[:min(len(sources), 1)]
+	}
+	for _, src := range sources {
+		s := c.of(src.Name, len(sources) > 1)
+		err := examine(s, c.TestPublish)
+		if copies, ok := s.remoteCopies(a); ok && err == nil && c.Source == "" {
+			err = examine(c.of(copies, true), nil)
+		}
+		if err == nil && s.hasFailingTasks(a, s.Source) {
+			s.Tasks = true
+			err = examine(s, nil)
+		}
 		if err != nil {
 			return err
 		}

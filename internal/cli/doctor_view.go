@@ -89,7 +89,7 @@ func (v *doctorView) printNagios(a *app, failure error) error {
 			if f.Severity == v.Status && !slices.Contains(codes, f.Code) {
 				codes = append(codes, f.Code)
 			}
-			fmt.Fprintln(&details, text(fmt.Sprintf("%s %s: %s; fix: %s", report.Source, findingTitle(f), f.Message, f.Fix)))
+			fmt.Fprintln(&details, text(fmt.Sprintf("%s %s: %s; fix: %s", report.Source, findingTitle(f), f.Message, a.advice(f.Fix))))
 		}
 	}
 	fmt.Fprintf(a.out, "OUTRIDER %s - %s | critical=%d warning=%d\n%s", strings.ToUpper(string(v.Status)),

@@ -24,6 +24,8 @@ const maxTokenFile = 16 << 10
 type serverFlags struct {
 	Server    string `env:"OUTRIDER_SERVER" placeholder:"URL" help:"Address of a console, to use instead of a database connection."`
 	TokenFile string `env:"OUTRIDER_TOKEN_FILE" placeholder:"FILE" help:"File with the access token for --server. Default: the token in OUTRIDER_TOKEN."`
+
+	launcher *launcher // replaces both flags
 }
 
 // databaseOnly reports whether a command needs its own database connection.
@@ -59,6 +61,9 @@ func (s *selection) remote(a *app) bool {
 
 // options returns the flags that select the same server in another command.
 func (f *serverFlags) options() string {
+	if f.launcher != nil {
+		return ""
+	}
 	var out string
 	ambiguous := os.Getenv("OUTRIDER_DB")+os.Getenv("OUTRIDER_CONFIG") != ""
 	if f.Server != "" && (f.Server != os.Getenv("OUTRIDER_SERVER") || ambiguous) {
@@ -83,16 +88,25 @@ func (f *serverFlags) token() (string, error) {
 	return string(token), err
 }
 
+func (f *serverFlags) client() (admin.ClientConfig, error) {
+	if f.launcher != nil {
+		return f.launcher.client()
+	}
+	token, err := f.token()
+	return admin.ClientConfig{URL: f.Server, Token: token}, err
+}
+
 // call runs action with a client for one of the server's tables.
 func (f *serverFlags) call(source string, tasks bool, action func(*admin.Client) error) error {
 	if f.Server == "" {
 		return usagef("no server specified: use --server URL")
 	}
-	token, err := f.token()
+	settings, err := f.client()
 	if err != nil {
 		return err
 	}
-	client, err := admin.NewClient(admin.ClientConfig{URL: f.Server, Token: token, Source: source, Tasks: tasks})
+	settings.Source, settings.Tasks = source, tasks
+	client, err := admin.NewClient(settings)
 	if err != nil {
 		return usageOf(err)
 	}

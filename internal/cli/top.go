@@ -122,9 +122,10 @@ func (f *topFrame) text() string {
 
 func (c *topCmd) draw(a *app, f *topFrame) error {
 	if a.json {
+		f.Next = a.advice(f.Next)
 		return json.NewEncoder(a.out).Encode(f)
 	}
-	text := f.text()
+	text := a.advice(f.text())
 	if !c.Once {
 		text = screenUpdate(a.out, text)
 	}

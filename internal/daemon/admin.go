@@ -59,6 +59,29 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 // Console returns the admin API and the console, or nil if the configuration has no admin block.
 func (d *Daemon) Console() http.Handler { return d.console }
 
+// addPrivateAdmin creates a second admin API. It shares only the masking rules with the admin block.
+func (d *Daemon) addPrivateAdmin(ctx context.Context, o Options) error {
+	if o.AuthenticatePrivate == nil {
+		return nil
+	}
+	c := admin.Config{Sources: d.adminSources(ctx, o.Config), Access: access.Config{Authenticate: o.AuthenticatePrivate},
+		Redact: o.Config.Redact, Version: o.Version, Logger: d.log}
+	if o.Config.Admin != nil {
+		c.Mask = o.Config.Admin.Mask.Rules()
+	}
+	handler, err := admin.New(c)
+	if err != nil {
+		return err
+	}
+	requests := newDrainer(handler)
+	d.privateAdmin = requests
+	d.cleanups.add("private admin requests", requests.drain)
+	return nil
+}
+
+// PrivateAdmin returns the admin API of Options.AuthenticatePrivate, which the caller serves.
+func (d *Daemon) PrivateAdmin() http.Handler { return d.privateAdmin }
+
 func (d *Daemon) announceConsole(c *config.Admin, address string) {
 	scheme := "http://"
 	if c.TLS != nil {

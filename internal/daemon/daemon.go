@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -51,6 +52,9 @@ type Options struct {
 	// Supervisor sets it.
 	Reload func(context.Context) error
 
+	// AuthenticatePrivate enables Daemon.PrivateAdmin, and identifies its callers.
+	AuthenticatePrivate func(*http.Request) (access.Principal, bool)
+
 	endpoints *endpoints // shared with the previous daemon
 }
 
@@ -82,6 +86,7 @@ type Daemon struct {
 	activations  []func()
 	consoleURL   string
 	console      http.Handler
+	privateAdmin http.Handler
 	health       http.Handler
 }
 
@@ -138,6 +143,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 		}
 	}
 	if err := d.serveAdmin(ctx, o); err != nil {
+		return nil, err
+	}
+	if err := d.addPrivateAdmin(ctx, o); err != nil {
 		return nil, err
 	}
 	return d, nil

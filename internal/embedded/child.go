@@ -50,7 +50,7 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 		text += "\nhint: " + hint
 	}
 	if c.config != nil {
-		text = c.config.Redact(text + c.describeMigrations(err) + c.describeGrants(err))
+		text = c.config.Redact(c.out.hints.Apply(text+c.describeMigrations(err)) + c.describeGrants(err))
 	}
 	c.out.send("failed", text)
 	return false
@@ -96,6 +96,11 @@ func (c *child) run(ctx context.Context) (err error) {
 func (c *child) serve(ctx context.Context, s Settings) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	if s.Mode == modeRun {
+		c.out.hints = hintsFor(c.config)
+	}
+	commands := new(launcherServer)
+	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
 	go func() { defer stop(); c.readRequests(ctx, awaits) }()
 	if err := c.checkConnection(ctx, s); err != nil {
@@ -118,10 +123,14 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	if !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
 		c.log.Info("no destination delivers the events of Outbox.publish", "hint", "if the application has any, set outrider.destinations.NAME.to")
 	}
+	if s.Launcher != nil {
+		options.AuthenticatePrivate = commands.authenticate
+	}
 	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
 	if err != nil {
 		return err
 	}
+	commands.supervisor.Store(supervisor)
 	go func() {
 		if !c.awaitReady(ctx, supervisor) {
 			return

@@ -11,6 +11,8 @@ import (
 type output struct {
 	mu sync.Mutex
 	w  io.Writer
+	// hints must be set before another goroutine logs.
+	hints Hints
 }
 
 // send writes one message for each line of text. It ignores errors, because the child ends with its input.
@@ -42,7 +44,7 @@ func (o *output) logger(level string, redact func(string) string) *slog.Logger {
 		case a.Key == slog.TimeKey, isText && a.Value.String() == "":
 			return slog.Attr{}
 		case isText, isError:
-			a.Value = slog.StringValue(redact(a.Value.String()))
+			a.Value = slog.StringValue(o.hints.applyToLog(a.Key, redact(a.Value.String())))
 		}
 		return a
 	}}))

@@ -4,6 +4,7 @@
 //
 // settings.go has the parent's messages, and output.go the child's. configure.go, workers.go and kafka.go
 // derive the configuration. child.go runs the daemon, and await.go serves a test.
+// The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded
 
 import (
@@ -44,6 +45,8 @@ type Settings struct {
 	Properties map[string]string `json:"properties"`
 	// Console is the address of the console, or empty.
 	Console string `json:"console"`
+	// Launcher asks for a launcher. Only the mode run has one.
+	Launcher *LauncherSettings `json:"launcher"`
 	// MaxConns replaces max_conns of the sources. If it is absent, they keep their own.
 	MaxConns *int `json:"max_conns"`
 	// FileName and FileText are an optional configuration file.

@@ -22,6 +22,9 @@ public class OutriderEmbeddedProperties {
   /** Address of the web console, such as 127.0.0.1:9478. Default: no console. */
   private String console = "";
 
+  /** Whether the application's user can run commands through a launcher on this host. */
+  private boolean launcher = true;
+
   /** JDBC URL for the child. Default: that of the data source. */
   private @Nullable String url;
 
@@ -75,6 +78,14 @@ public class OutriderEmbeddedProperties {
 
   public void setConsole(String console) {
     this.console = console;
+  }
+
+  public boolean isLauncher() {
+    return launcher;
+  }
+
+  public void setLauncher(boolean launcher) {
+    this.launcher = launcher;
   }
 
   public @Nullable String getUrl() {

@@ -84,11 +84,16 @@ public record Binary(@Nullable Path named, Path parent) {
     }
   }
 
-  /** Refuses a directory in which another user could replace the binary. */
-  private Path privateDirectory() throws IOException {
+  UserPrincipal user() throws IOException {
     Path probe = Files.createTempFile(Files.createDirectories(parent), "outrider", null);
     UserPrincipal user = Files.getOwner(probe); // user.name is unknown in some containers
     Files.delete(probe);
+    return user;
+  }
+
+  /** Refuses a directory in which another user could replace the binary. */
+  Path privateDirectory() throws IOException {
+    UserPrincipal user = user();
     Path directory = parent.resolve("outrider-" + user.getName().replaceAll("\\W", "_"));
     if (!directory.getFileSystem().supportedFileAttributeViews().contains("posix")) {
       return Files.createDirectories(directory);

@@ -117,6 +117,7 @@ public final class ChildSettings {
     if (embedded.getFile() != null) {
       addFile(settings, embedded.getFile());
     }
+    Launcher.addTo(settings, embedded, context.getEnvironment());
     return settings;
   }
 

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"slices"
+
+	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/internal/embedded"
+)
+
+// launcher connects a command to the child process of an application.
+type launcher struct {
+	app      *app
+	path     embedded.Launcher
+	instance *embedded.Instance // nil until the first request
+}
+
+// useLauncher selects the application if the program was started through its launcher. Only a flag
+// overrides that, because variables in the application's environment can have another purpose.
+func (a *app) useLauncher(command any) {
+	path := embedded.CurrentLauncher()
+	c, remote := command.(interface{ server() *serverFlags })
+	if path == "" || !remote || databaseOnly(a.command) || a.given["db"] || a.given["config"] || a.given["server"] {
+		return
+	}
+	*c.server() = serverFlags{Server: string(path), launcher: &launcher{app: a, path: path}}
+	if c, ok := command.(interface{ selected() *selection }); ok {
+		c.selected().DB, c.selected().File = "", ""
+	}
+}
+
+func (f *serverFlags) server() *serverFlags { return f }
+
+func (l *launcher) client() (admin.ClientConfig, error) {
+	if l.instance == nil {
+		found, err := l.path.Connect(l.app.ctx)
+		if err != nil {
+			return admin.ClientConfig{}, err
+		}
+		l.instance, l.app.hints = &found, found.Hints
+	}
+	return l.instance.Client(l.app.actor().Name), nil
+}
+
+// hasWorkers reports whether the application runs tasks in a source that also has events. l can be nil.
+func (l *launcher) hasWorkers(source string) bool {
+	return l != nil && l.instance != nil && slices.ContainsFunc(l.instance.TaskSources, func(name string) bool { return source == "" || source == name })
+}
+
+// advice adapts the output of the commands that give advice. Other output has stored data, which must stay as it is.
+func (a *app) advice(text string) string {
+	if slices.Contains([]string{"outrider status", "outrider doctor", "outrider failures", "outrider explain", "outrider top"}, a.command) {
+		return a.hints.Apply(text)
+	}
+	return text
+}

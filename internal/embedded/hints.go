@@ -1,0 +1,72 @@
+package embedded
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+// Hints adapts messages that were written for the outrider command and a configuration file. The zero value changes nothing.
+type Hints struct {
+	// Command replaces the program's name.
+	Command string `json:"command"`
+	// Properties has the Spring property for each way in which messages name a key.
+	Properties map[string]string `json:"properties"`
+}
+
+// mention matches a command or what can be a key. Its first alternative skips filters, which quote users' text.
+var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
+	`|(^|[\s(])(outrider) (?:access|adopt|archive|audit|capture|cleanup|config|console|discard|doctor|explain|failures|list|migrate|note|ops|` +
+	`pause|rebase|redrive|reload|replay|restore|resume|retire|retry|route|schema|show|skip|status|tail|top|trace)\b` +
+	`|(response \(|in time \(|limit is )(timeout):` +
+	`|(\s)(the worker's \w+|[a-z]+(?:[._][a-z]+)+)`)
+
+// hintsFor names a property only if it sets the key in question: some apply only to the first worker or source.
+func hintsFor(c *config.Config) Hints {
+	properties := map[string]string{
+		"max_conns":       "outrider.embedded.max-conns",
+		"admin.listen":    "outrider.embedded.console",
+		"sla.max_age":     "outrider.destinations.NAME.sla.max-age",
+		"publish_timeout": "outrider.destinations.NAME.publish-timeout",
+	}
+	if len(c.Sources) == 1 {
+		properties["retention.archive"] = "outrider.retention.archive"
+	}
+	if len(c.Workers) == 1 {
+		timeout := "outrider.worker.timeout"
+		if slices.ContainsFunc(c.Workers[0].Types, func(t config.TaskType) bool { return t.Timeout > 0 }) {
+			timeout = "outrider.worker[.types.TYPE].timeout"
+		}
+		properties["timeout"], properties["the worker's timeout"], properties["the worker's sla"] = timeout, timeout, "outrider.worker.sla"
+	}
+	return Hints{Properties: properties}
+}
+
+// Apply returns text with commands that can be run as printed, and with properties instead of keys.
+func (h Hints) Apply(text string) string {
+	if h.Command == "" && h.Properties == nil {
+		return text
+	}
+	return mention.ReplaceAllStringFunc(text, func(match string) string {
+		group := mention.FindStringSubmatch(match)
+		before, name, replacement := group[1]+group[3]+group[5], group[2]+group[4]+group[6], h.Command
+		if group[2] == "" {
+			replacement = h.Properties[name]
+		}
+		return before + cmp.Or(replacement, name) + strings.TrimPrefix(match, before+name)
+	})
+}
+
+// applyToLog adapts the attributes of a log record that have advice.
+func (h Hints) applyToLog(key, text string) string {
+	if h.Command != "" && key == "msg" && strings.HasSuffix(text, "retry or skip it") {
+		text += "; see: outrider failures"
+	}
+	if slices.Contains([]string{"msg", "hint", "next", "warning", "error"}, key) {
+		return h.Apply(text)
+	}
+	return text
+}
