@@ -18,7 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/mystore"
 )
 
-var guides = map[string]string{"websites": "task-queue.md", "orders": "order-events.md", "events": "production.md"}
+var guides = map[string]string{"orders": "order-events.md", "events": "production.md"}
 
 func TestGuidesShowTheTestedFiles(t *testing.T) {
 	for folder, guide := range guides {
@@ -26,6 +26,14 @@ func TestGuidesShowTheTestedFiles(t *testing.T) {
 		if blocks := doctest.Read(t, "docs/guides/"+guide).Blocks("yaml"); len(blocks) != 1 || blocks[0].Code != file {
 			t.Errorf("%s does not show %s/outrider.yaml", guide, folder)
 		}
+	}
+}
+
+func TestTaskQueueShowsTheExamplesProperties(t *testing.T) {
+	file := doctest.Read(t, "examples/spring/websites-adopted/src/main/resources/application.properties").Text
+	want := strings.Join(regexp.MustCompile(`(?m)^outrider\..*\n`).FindAllString(file, -1), "")
+	if blocks := doctest.Read(t, "docs/guides/task-queue.md").Blocks("properties"); len(blocks) != 1 || blocks[0].Code != want {
+		t.Errorf("task-queue.md does not show:\n%s", want)
 	}
 }
 

@@ -2,10 +2,11 @@ package cli
 
 import (
 	"bufio"
-	"crypto/tls"
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -23,6 +24,7 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/embedded"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -129,6 +131,9 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	if strings.Count(keys, "\n") >= 15 || len(properties) != 6 || regexp.MustCompile(`(?i)dsn|url|secret|mysql`).MatchString(keys) || strings.Contains(text, "WEBHOOK") {
 		t.Fatalf("want at most 15 lines without an address or a secret, and 6 properties:\n%s", text)
 	}
+	if shown := doctest.Read(t, "docs/guides/task-queue.md").Blocks("yaml")[0].Code; shown != keys+"\n" {
+		t.Errorf("the guide does not show:\n%s", keys)
+	}
 	const verify = "adopt --verify --embedded --db DSN -c src/main/resources/outrider.yaml"
 	args := strings.Fields(strings.NewReplacer("DSN", a.dsn, "src/main/resources/outrider.yaml", writeVerbatim(t, text)).Replace(verify))
 	var verified strings.Builder
@@ -186,11 +191,27 @@ func addressFiles(t *testing.T, launcher string) []string {
 func TestLauncherFindsItsApplication(t *testing.T) {
 	t.Parallel()
 	s := embedded.Settings{Mode: "run", DSN: testdb.Postgres(t), CreateTables: true, Tasks: taskEndpoint(t, new(atomic.Bool), "Send"), Console: "127.0.0.1:0",
-		FileText: "sources: [{name: shop}]\ndestinations: [{name: orders, log: {}}]", Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "shop"}}
+		FileText: "sources: [{name: shop}]\ndestinations: [{name: orders, log: {}}]\nadmin: {mask: {fields: [card]}}",
+		Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "shop"}}
 	first := startEmbedded(t, s)
 	ctl := first.launcher(t)
 	mustLaunch(t, ctl+" status", "orders", "source shop.tasks")
 	mustLaunch(t, ctl+" doctor", "table outbox_events", "table outbox_tasks")
+	db, err := sql.Open("pgx", s.DSN)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(t.Context(), `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('order', '1', 'Placed', '{"card": "4111-1111", "note": "see outrider status"}')`); err != nil {
+		t.Fatal(err)
+	}
+	var id string
+	if err := db.QueryRowContext(t.Context(), "select event_id::text from outbox_events").Scan(&id); err != nil {
+		t.Fatal(err)
+	}
+	if out := mustLaunch(t, ctl+" show "+id, "see outrider status"); strings.Contains(out, "4111-1111") {
+		t.Errorf("the payload is not masked: %s", out)
+	}
 	console := strings.TrimPrefix(first.await(t, `url=http\S+`), "url=")
 	if out, _ := launch(t, "OUTRIDER_TOKEN_FILE= "+ctl+" access whoami --server "+console); !strings.Contains(out, "local") {
 		t.Errorf("the console's access has changed: %s", out)
@@ -230,7 +251,7 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 	// Another server has the killed child's port.
 	var requests atomic.Int32
 	successor := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
-	successor.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
+	successor.Config.ErrorLog = log.New(io.Discard, "", 0)
 	var connections atomic.Int32
 	successor.Config.ConnState = func(net.Conn, http.ConnState) { connections.Add(1) }
 	successor.StartTLS()
@@ -248,6 +269,17 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 		t.Errorf("want only the file of the new child: %v", files)
 	}
 	mustLaunch(t, "PATH="+s.Launcher.Directory+" outriderctl-shop status", "orders")
+}
+
+// A handler with a type adds a source for outbox_tasks beside the adopted table.
+func TestLauncherExaminesEverySource(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, "postgres", "jobs", "create table jobs (id bigserial primary key, status text not null, attempts int not null, claimed_at timestamptz)")
+	ctl := startEmbedded(t, embedded.Settings{Mode: "run", DSN: a.dsn, CreateTables: true, Tasks: taskEndpoint(t, new(atomic.Bool), "", "Send"),
+		FileText: "sources: [{name: jobs, table: {name: jobs, attempts: attempts, claimed_at: claimed_at, status: {publishing: RUNNING, failed: FAILED}}}]",
+		Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "shop"}}).launcher(t)
+	mustLaunch(t, ctl+" doctor", "table jobs", "table outbox_tasks")
+	mustLaunch(t, ctl+" status", "source jobs", "source outbox-tasks")
 }
 
 func TestLauncherIsOptional(t *testing.T) {

@@ -36,6 +36,9 @@ func TestManualExamplesAreValid(t *testing.T) {
 			if strings.HasPrefix(b.ID, "helm-values") || b.ID == "argo-cd" || b.ID == "liquibase" { // files of other tools
 				continue
 			}
+			if b.ID == "embedded-mapping" { // the application completes it; see TestLauncherOnAnAdoptedTable
+				continue
+			}
 			if !strings.HasPrefix(b.Code, " ") {
 				example = ""
 			}

@@ -17,6 +17,7 @@ dependencies {
     implementation("io.github.outrider-dev:outrider-spring-boot-embedded:0.4.0")
     implementation("org.springframework.boot:spring-boot-starter-web")
     implementation(kotlin("reflect"))
+    runtimeOnly("org.flywaydb:flyway-mysql")
     runtimeOnly("com.mysql:mysql-connector-j")
     testImplementation("org.springframework.boot:spring-boot-starter-test")
     testRuntimeOnly("org.junit.platform:junit-platform-launcher")
