@@ -46,7 +46,7 @@ func causesMatching(o ops.Overview, where filter.Filter) causesView {
 // hasFailingTasks reports whether a server's source has failing tasks besides the selected events.
 // A server does not list its workers, so commands include a task table only in that case.
 func (s *selection) hasFailingTasks(a *app, source string) (failing bool) {
-	if s.Tasks || s.launcher.hasWorkers(source) {
+	if _, known := s.launcher.tasksOf(source); s.Tasks || known { // a launcher reports idle workers too
 		return !s.Tasks
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)

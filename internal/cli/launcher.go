@@ -41,9 +41,13 @@ func (l *launcher) client() (admin.ClientConfig, error) {
 	return l.instance.Client(l.app.actor().Name), nil
 }
 
-// hasWorkers reports whether the application runs tasks in a source that also has events. l can be nil.
-func (l *launcher) hasWorkers(source string) bool {
-	return l != nil && l.instance != nil && slices.ContainsFunc(l.instance.TaskSources, func(name string) bool { return source == "" || source == name })
+// tasksOf reports whether a source has only tasks, or tasks and events. "" is the only source. l can be nil.
+func (l *launcher) tasksOf(source string) (only, withEvents bool) {
+	if l == nil || l.instance == nil {
+		return false, false
+	}
+	selected := func(name string) bool { return source == "" || source == name }
+	return slices.ContainsFunc(l.instance.TasksOnly, selected), slices.ContainsFunc(l.instance.TasksAndEvents, selected)
 }
 
 // advice adapts the output of the commands that give advice. Other output has stored data, which must stay as it is.

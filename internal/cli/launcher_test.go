@@ -173,10 +173,10 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	mustLaunch(t, ctl+" status", "FAILED", "next: "+ctl+" ")
 	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 500ms", "next: "+ctl+" ")
 	preview := mustLaunch(t, ctl+" redrive --all --dry-run", "next: "+ctl+" redrive --token ")
-	mustLaunch(t, ctl+" redrive --reason repaired "+regexp.MustCompile(`--token \S+`).FindString(preview))
+	mustLaunch(t, ctl+" redrive --reason repaired "+regexp.MustCompile(`--token \S+`).FindString(preview), "of 1 task")
 	testkit.Until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
 	mustLaunch(t, ctl+" audit list", "oncall", "repaired")
-	mustLaunch(t, ctl+" doctor", "worker tasks")
+	mustLaunch(t, ctl+" doctor", "worker tasks", "outrider.retention.tasks.done=7d")
 }
 
 func addressFiles(t *testing.T, launcher string) []string {
@@ -196,7 +196,7 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 	first := startEmbedded(t, s)
 	ctl := first.launcher(t)
 	mustLaunch(t, ctl+" status", "orders", "source shop.tasks")
-	mustLaunch(t, ctl+" doctor", "table outbox_events", "table outbox_tasks")
+	mustLaunch(t, ctl+" doctor", "table outbox_events", "table outbox_tasks", "outrider.retention.published=7d")
 	db, err := sql.Open("pgx", s.DSN)
 	if err != nil {
 		t.Fatal(err)

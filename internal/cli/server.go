@@ -137,7 +137,10 @@ func withServer(a *app, s *selection, f func(service) error) error {
 	} else {
 		a.flags = s.flags()
 	}
-	return s.call(source, s.Tasks, func(c *admin.Client) error { return f(c) })
+	return s.call(source, s.Tasks, func(c *admin.Client) error {
+		s.tasksOnly, _ = s.launcher.tasksOf(source)
+		return f(c)
+	})
 }
 
 // namedSources is like sources, but also works with a server, whose sources have only a name.

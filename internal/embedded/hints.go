@@ -22,7 +22,7 @@ var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
 	`|(^|[\s(])(outrider) (?:access|adopt|archive|audit|capture|cleanup|config|console|discard|doctor|explain|failures|list|migrate|note|ops|` +
 	`pause|rebase|redrive|reload|replay|restore|resume|retire|retry|route|schema|show|skip|status|tail|top|trace)\b` +
 	`|(response \(|in time \(|limit is )(timeout):` +
-	`|(\s)(the worker's \w+|[a-z]+(?:[._][a-z]+)+)`)
+	`|(\s)(the worker's \w+|[a-z]+(?:[._][a-z]+)+|\x60[^\x60]+\x60 to the source)`)
 
 // hintsFor names a property only if it sets the key in question: some apply only to the first worker or source.
 func hintsFor(c *config.Config) Hints {
@@ -34,6 +34,8 @@ func hintsFor(c *config.Config) Hints {
 	}
 	if len(c.Sources) == 1 {
 		properties["retention.archive"] = "outrider.retention.archive"
+		properties["`retention: {published: 7d, discarded: 30d}` to the source"] = "outrider.retention.published=7d and outrider.retention.discarded=30d"
+		properties["`retention: {tasks: {done: 7d, discarded: 30d}}` to the source"] = "outrider.retention.tasks.done=7d and outrider.retention.tasks.discarded=30d"
 	}
 	if len(c.Workers) == 1 {
 		timeout := "outrider.worker.timeout"

@@ -49,9 +49,10 @@ type Instance struct {
 	Host        string `json:"host"`
 	// Database is equal for children that serve the same tables.
 	Database string `json:"database"`
-	// TaskSources are the sources that have workers in addition to destinations.
-	TaskSources []string `json:"task_sources"`
-	Hints       Hints    `json:"hints"`
+	// TasksOnly and TasksAndEvents are the names of the sources that have workers. The API does not tell.
+	TasksOnly      []string `json:"tasks_only"`
+	TasksAndEvents []string `json:"tasks_and_events"`
+	Hints          Hints    `json:"hints"`
 
 	file string
 }

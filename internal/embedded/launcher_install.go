@@ -71,7 +71,9 @@ func (c *child) describe(i *Instance) {
 	i.Host, _ = os.Hostname() // empty if it is unknown
 	for _, table := range c.config.WithTaskTables(c.config.Sources...) {
 		if table.Secondary() {
-			i.TaskSources = append(i.TaskSources, table.Name)
+			i.TasksAndEvents = append(i.TasksAndEvents, table.Name)
+		} else if table.TasksOnly() {
+			i.TasksOnly = append(i.TasksOnly, table.Name)
 		}
 	}
 }
