@@ -32,10 +32,14 @@ type auditListCmd struct {
 }
 
 func (c *auditListCmd) Run(a *app) error {
+	var table string
+	if c.Tasks { // a source with only workers can have its tasks in an adopted table
+		table = "outbox_tasks"
+	}
 	return exitFor(withService(a, &c.selection, canReadAudit, func(s service) error {
 		page, err := s.ListAudit(a.ctx, ops.AuditRequest{
 			Actor: c.Actor, Action: c.Action, Operation: c.Operation, Destination: c.Destination,
-			Table: c.choose("", "outbox_tasks"), Since: c.Since, Until: c.Until, Cursor: c.Cursor, Limit: c.Limit,
+			Table: table, Since: c.Since, Until: c.Until, Cursor: c.Cursor, Limit: c.Limit,
 		})
 		if err != nil {
 			return err

@@ -159,19 +159,19 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 			s.Properties[p[1]] = p[2]
 		}
 	}
-	s.Properties["worker.max-attempts"], s.Properties["worker.timeout"], s.Properties["worker.every"] = "1", "500ms", "10ms"
+	s.Properties["worker.max-attempts"], s.Properties["worker.timeout"], s.Properties["worker.every"] = "1", "1s", "10ms"
 	child := startEmbedded(t, s)
 	ctl := child.launcher(t)
 	if ctl != filepath.Join(s.Launcher.Directory, "outriderctl-web_sites") {
 		t.Errorf("the launcher is %s", ctl)
 	}
 	a.exec(t, "insert into "+a.table+` (id, website_id, status, attempt_count, created_at, version) values ('0123456789abcdef', 'fedcba9876543210', 'PENDING', 0, now(), 0)`)
-	child.await(t, `retry or skip it; see: `+regexp.QuoteMeta(ctl)+` failures.*\(outrider.worker.timeout: 500ms\)`)
+	child.await(t, `retry or skip it; see: `+regexp.QuoteMeta(ctl)+` failures.*\(outrider.worker.timeout: 1s\)`)
 	testkit.Until(t, "the task is FAILED", func() bool { return a.value(t, "select status from "+a.table) == "FAILED" })
 
 	hanging.Store(false)
 	mustLaunch(t, ctl+" status", "FAILED", "next: "+ctl+" ")
-	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 500ms", "next: "+ctl+" ")
+	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "next: "+ctl+" ")
 	preview := mustLaunch(t, ctl+" redrive --all --dry-run", "next: "+ctl+" redrive --token ")
 	mustLaunch(t, ctl+" redrive --reason repaired "+regexp.MustCompile(`--token \S+`).FindString(preview), "of 1 task")
 	testkit.Until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
