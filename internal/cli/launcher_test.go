@@ -171,7 +171,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 
 	hanging.Store(false)
 	mustLaunch(t, ctl+" status", "FAILED", "next: "+ctl+" ")
-	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "next: "+ctl+" ")
+	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "target is now the application", "next: "+ctl+" ")
 	preview := mustLaunch(t, ctl+" redrive --all --dry-run", "next: "+ctl+" redrive --token ")
 	mustLaunch(t, ctl+" redrive --reason repaired "+regexp.MustCompile(`--token \S+`).FindString(preview), "of 1 task")
 	testkit.Until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
@@ -237,7 +237,15 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 	other := s
 	other.DSN, other.FileText = testdb.Postgres(t), "sources: [{name: staging}]"
 	mustLaunch(t, startEmbedded(t, other).launcher(t)+" access whoami", "staging")
+	s.Tasks = taskEndpoint(t, new(atomic.Bool), "Send")
 	second := startEmbedded(t, s)
+	testkit.Until(t, "both workers have reported their settings", func() bool {
+		out := mustLaunch(t, ctl+" status --tasks")
+		if strings.Contains(out, "different configurations") {
+			t.Fatalf("the ports of the instances count as a difference:\n%s", out)
+		}
+		return regexp.MustCompile(`version .*worker .*, worker `).MatchString(out)
+	})
 	if err := first.cmd.Process.Kill(); err != nil || second.launcher(t) != ctl {
 		t.Fatal(err, second.launcher(t))
 	}

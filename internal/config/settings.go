@@ -19,7 +19,7 @@ func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 				types = []TaskType{{}}
 			}
 			for _, t := range types {
-				all = append(all, ops.DeliverySettings{Destination: w.Name, Type: t.Name, Target: c.visibleTarget(redact.URL(w.URL.String())),
+				all = append(all, ops.DeliverySettings{Destination: w.Name, Type: t.Name, Target: cmp.Or(w.ReportedTarget, c.visibleTarget(redact.URL(w.URL.String()))),
 					Timeout: fmt.Sprint("timeout: ", cmp.Or(t.Timeout, w.Timeout))})
 			}
 		}

@@ -74,6 +74,9 @@ type Worker struct {
 
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers `json:"-"`
+
+	// ReportedTarget replaces URL in diagnoses, if each process has its own.
+	ReportedTarget string `json:"-"`
 }
 
 // TaskBackoff configures exponential backoff for tasks. Random jitter adds 10% to 50% to each delay.

@@ -97,7 +97,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if s.Mode == modeRun {
-		c.out.hints = hintsFor(c.config)
+		c.adaptMessages(s)
 	}
 	commands := new(launcherServer)
 	defer c.openLauncher(ctx, s, commands)()

@@ -24,6 +24,16 @@ var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
 	`|(response \(|in time \(|limit is )(timeout):` +
 	`|(\s)(the worker's \w+|[a-z]+(?:[._][a-z]+)+|\x60[^\x60]+\x60 to the source)`)
 
+// adaptMessages must be called before the daemon starts.
+func (c *child) adaptMessages(s Settings) {
+	c.out.hints = hintsFor(c.config)
+	for i, w := range c.config.Workers {
+		if s.Tasks != nil && w.URL.String() == s.Tasks.URL { // each instance has another port, which is no misconfiguration
+			c.config.Workers[i].ReportedTarget = "the application"
+		}
+	}
+}
+
 // hintsFor names a property only if it sets the key in question: some apply only to the first worker or source.
 func hintsFor(c *config.Config) Hints {
 	properties := map[string]string{
