@@ -36,7 +36,8 @@ func openTaskDB(t *testing.T, dialect outrider.Dialect) *taskDB {
 			t.Fatal(err)
 		}
 	}
-	d, dsn := &taskDB{ctx: t.Context(), dialect: dialect}, ""
+	d := &taskDB{ctx: t.Context(), dialect: dialect}
+	var dsn string
 	var err error
 	if dialect == outrider.Postgres {
 		dsn = testdb.Postgres(t)
