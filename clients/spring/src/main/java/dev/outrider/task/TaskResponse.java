@@ -8,7 +8,6 @@ import java.util.Map;
 /** The response to a task request. The worker stores the body as the task's error or result. */
 record TaskResponse(int status, Map<String, String> headers, String body) {
   private static final int MAX_RESULT = 1000;
-  private static final int MAX_OUTER_MESSAGE = 240;
   private static final int MAX_CAUSES = 50;
 
   static TaskResponse refusal(int status, String message) {
@@ -24,7 +23,7 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     };
   }
 
-  /** Outrider recognizes the first words. A long message must not displace the root cause. */
+  /** Outrider recognizes the first words. The root cause is next: columns cut the rest. */
   private static String describeFailure(TaskOutcome outcome) {
     Throwable thrown = outcome.cause();
     if (thrown == null || !outcome.message().equals(thrown.toString())) {
@@ -34,9 +33,8 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     for (int i = 0; i < MAX_CAUSES && root.getCause() != null; i++) {
       root = root.getCause();
     }
-    return "the handler threw an exception: " + (root == thrown
-        ? outcome.message()
-        : truncate(outcome.message(), MAX_OUTER_MESSAGE) + "; root cause: " + root);
+    return "the handler threw an exception: " + root
+        + (root == thrown ? "" : "; wrapped in " + thrown);
   }
 
   private static String truncate(String text, int maxCodePoints) {
