@@ -76,7 +76,7 @@ public final class TaskEndpoint extends HttpFilter
       throw new IllegalStateException(
           "set outrider.tasks.secrets to the worker's http.secrets: " + e.getMessage(), e);
     }
-    LOG.info("Serving the task types " + handlers.types() + " at " + contextPath + path);
+    LOG.info("Serving " + handlers.describe() + " at " + contextPath + path);
   }
 
   @Override

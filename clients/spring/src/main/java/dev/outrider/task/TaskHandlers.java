@@ -81,6 +81,10 @@ public final class TaskHandlers implements SmartInitializingSingleton {
     return byType.obtain().keySet();
   }
 
+  String describe() {
+    return types().equals(Set.of("")) ? "tasks without a type" : "the task types " + types();
+  }
+
   /** Returns the schedules of the recurring tasks, sorted by type. */
   List<Schedule> schedules() {
     return byType.obtain().values().stream()

@@ -103,7 +103,7 @@ public final class TaskListener implements SmartLifecycle {
     server.createContext("/", this::serve);
     server.start();
     running = new Running(server, executor);
-    LOG.info("Serving the task types " + handlers.types() + " on " + server.getAddress());
+    LOG.info("Serving " + handlers.describe() + " on " + server.getAddress());
   }
 
   private void serve(HttpExchange exchange) throws IOException {
