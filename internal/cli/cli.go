@@ -295,6 +295,9 @@ func (a *app) usage(err error) int {
 				hint = "available commands: " + names + "; see " + hint
 			}
 		}
+		if needsFileBesideLauncher(err) {
+			hint = "this command does not run through the application; " + embedded.PrintFile + ", and add -c outrider.yaml"
+		}
 		if m := noValue.FindStringSubmatch(err.Error()); m != nil {
 			err = fmt.Errorf("%s requires a value", m[1])
 		}

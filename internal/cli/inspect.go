@@ -274,7 +274,7 @@ func (c *showCmd) Run(a *app) error {
 		}
 		return a.print(view, func(w io.Writer) {
 			for _, d := range events {
-				c.write(w, d)
+				c.write(a, w, d)
 			}
 		}, c.next(events))
 	})
@@ -283,7 +283,7 @@ func (c *showCmd) Run(a *app) error {
 // maxPayload is how much of a payload is shown without --full.
 const maxPayload = 2000
 
-func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
+func (c *showCmd) write(a *app, w io.Writer, r ops.EventDetail) {
 	aggregate := line(r.AggregateType+" "+r.AggregateID, 200)
 	payload := fmt.Sprintf("%s, %s", line(r.ContentType, 80), plural(len(r.Payload.Bytes()), "byte", "bytes"))
 	if r.Deleted {
@@ -319,8 +319,8 @@ func (c *showCmd) write(w io.Writer, r ops.EventDetail) {
 			writeAttemptErrors(w, e.Task)
 		}
 		if stateOf(e) == store.Failed {
-			fmt.Fprintln(w, e.Advice().Text)
-			fmt.Fprintf(w, "to %s: outrider skip %s%s\n", c.choose("discard it and unblock its key", "cancel it"), quote(e.Row), c.only(r, e))
+			fmt.Fprintln(w, a.hints.Apply(e.Advice().Text))
+			fmt.Fprintf(w, "to %s: %s %s%s\n", c.choose("discard it and unblock its key", "cancel it"), a.hints.Apply("outrider skip"), quote(e.Row), c.only(r, e))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/embedded"
@@ -26,6 +27,11 @@ func (a *app) useLauncher(command any) {
 	if c, ok := command.(interface{ selected() *selection }); ok {
 		c.selected().DB, c.selected().File = "", ""
 	}
+}
+
+// needsFileBesideLauncher reports whether a launcher has run a command that lacks a database or a file of its own.
+func needsFileBesideLauncher(err error) bool {
+	return embedded.CurrentLauncher() != "" && (strings.HasPrefix(err.Error(), "no database specified") || strings.HasPrefix(err.Error(), "missing flags: --config"))
 }
 
 func (f *serverFlags) server() *serverFlags { return f }

@@ -172,11 +172,17 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	hanging.Store(false)
 	mustLaunch(t, ctl+" status", "FAILED", "next: "+ctl+" ")
 	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "target is now the application", "next: "+ctl+" ")
+	mustLaunch(t, ctl+" show "+a.value(t, "select lower(hex(id)) from "+a.table), "to cancel it: "+ctl+" skip ")
 	preview := mustLaunch(t, ctl+" redrive --all --dry-run", "next: "+ctl+" redrive --token ")
 	mustLaunch(t, ctl+" redrive --reason repaired "+regexp.MustCompile(`--token \S+`).FindString(preview), "of 1 task")
 	testkit.Until(t, "the task is completed", func() bool { return a.value(t, "select status from "+a.table) == "COMPLETED" })
 	mustLaunch(t, ctl+" audit list", "oncall", "repaired")
-	mustLaunch(t, ctl+" doctor", "worker tasks", "outrider.retention.tasks.done=7d")
+	mustLaunch(t, ctl+" doctor", "worker tasks", "outrider.retention.tasks.done=7d", ctl+" cleanup run --dry-run -c outrider.yaml")
+	for _, command := range []string{" cleanup run --dry-run", " config validate"} {
+		if out, ok := launch(t, ctl+command); ok || !strings.Contains(out, "--outrider.print-config") {
+			t.Errorf("%s does not say how to get a file: %s", command, out)
+		}
+	}
 }
 
 func addressFiles(t *testing.T, launcher string) []string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -88,7 +89,7 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 	table(w, f.rows...)
 	samples := [][]string{{"ROW", "DESTINATION", "TYPE", "KEY", "ERROR", "PAYLOAD"}}
 	for _, s := range p.Samples {
-		samples = append(samples, []string{line(s.Row, 40), line(s.Destination, 63), line(s.Type, 30), line(s.Key, 30), line(s.Error, 40), line(s.Payload, 40)})
+		samples = append(samples, []string{line(s.Row, 40), line(s.Destination, 63), line(s.Type, 30), line(s.Key, 30), line(cause.Display(s.Error), 40), line(s.Payload, 40)})
 	}
 	fmt.Fprintln(w)
 	table(w, samples...)

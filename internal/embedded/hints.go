@@ -17,6 +17,9 @@ type Hints struct {
 	Properties map[string]string `json:"properties"`
 }
 
+// PrintFile says how to get the configuration file for a command that does not accept --server.
+const PrintFile = "write the application's configuration with java -jar APP.jar --outrider.print-config > outrider.yaml, set the variables that it names"
+
 // mention matches a command or what can be a key. Its first alternative skips filters, which quote users' text.
 var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
 	`|(^|[\s(])(outrider) (?:access|adopt|archive|audit|capture|cleanup|config|console|discard|doctor|explain|failures|list|migrate|note|ops|` +
@@ -61,6 +64,9 @@ func hintsFor(c *config.Config) Hints {
 func (h Hints) Apply(text string) string {
 	if h.Command == "" && h.Properties == nil {
 		return text
+	}
+	if h.Command != "" { // a cleanup does not run through the child
+		text = strings.ReplaceAll(text, "outrider cleanup run --dry-run;", PrintFile+", and run: outrider cleanup run --dry-run -c outrider.yaml;")
 	}
 	return mention.ReplaceAllStringFunc(text, func(match string) string {
 		group := mention.FindStringSubmatch(match)

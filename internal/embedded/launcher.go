@@ -88,7 +88,8 @@ func (l Launcher) Connect(ctx context.Context) (Instance, error) {
 		}
 	}
 	return Instance{}, outrider.WithHint(fmt.Errorf("no instance of the application answers for %s", l),
-		"wait until the application has started, and check the launcher's path in its log; or use --db DSN or --config FILE")
+		"check that the application has started and has logged this path; it logs none with outrider.embedded.launcher=false, "+
+			"or if it has nothing to deliver; or use --db DSN or --config FILE")
 }
 
 // probe returns an error unless the child itself answers. It sends no token.
