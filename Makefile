@@ -244,7 +244,8 @@ test-publishers: servers ## verify and replace a Spring Modulith publisher and a
 
 .PHONY: bench-workers
 bench-workers: example-tools ## measure the shared rate of HTTP workers, and embedded mode
-	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -benchtime $(or $(PAIRS),5)x
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -skip DBScheduler -benchtime $(or $(PAIRS),5)x
+	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench DBScheduler -benchtime $(or $(PAIRS),5)x
 
 .PHONY: example-tools
 example-tools: servers node_modules jdk-and-python
