@@ -80,10 +80,18 @@ class TlsTest extends Applications {
         // The server's certificate does not have this address.
         application(pool, "outrider.embedded.url=" + pool.getJdbcUrl().replace("localhost", "127.0.0.1")).withBean(Jobs.class)
             .run(context -> assertThat(context).getFailure().cause().hasMessageContaining("certificate"));
-        assertThat(directory.toFile().list()).allMatch(name -> name.startsWith("store"));
+        assertNoConvertedKeyRemains();
       } finally {
         db.jdbc().execute("drop user " + user);
       }
+    }
+  }
+
+  /** Only the test's own stores and the launcher outlast the application. */
+  private void assertNoConvertedKeyRemains() throws Exception {
+    try (var files = Files.walk(directory)) {
+      assertThat(files.filter(file -> !Files.isDirectory(file)).map(file -> file.getFileName().toString()))
+          .allMatch(name -> name.startsWith("store") || name.equals("outriderctl-application"));
     }
   }
 
@@ -133,7 +141,7 @@ class TlsTest extends Applications {
           .withBean(ProducerFactory.class, () -> new DefaultKafkaProducerFactory<>(producer))
           .run(context -> until(() -> admin.listOffsets(Map.of(partition, OffsetSpec.latest())).all().get().get(partition).offset() == 1));
       admin.deleteTopics(List.of(partition.topic())).all().get();
-      assertThat(directory.toFile().list()).allMatch(name -> name.startsWith("store"));
+      assertNoConvertedKeyRemains();
     }
   }
 }
