@@ -47,7 +47,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	return claimed, wait, err
 }
 
-// releaseExpired applies what a claim may do on its way: it ends the expired claims of replaced and canceled tasks.
+// releaseExpired models a side effect of a claim: it can end the expired claims of replaced and canceled tasks.
 func (m *taskModel) releaseExpired(stored map[string]storedTask, claimed []*store.Task, at span) {
 	for _, r := range m.rows {
 		if r.claim == nil || !r.replaced() && !r.claim.canceled || r.claim.expires.from.After(at.to) {
