@@ -40,34 +40,34 @@ type credentialView struct {
 }
 
 // print writes an entry of the named list in the admin block.
-func (f *principalFlags) print(a *app, list, token, hash string) error {
+func (f *principalFlags) print(a *app, list, token, hash string) (*result, error) {
 	view := credentialView{access.Principal{Name: f.Name, Role: access.Role(f.Role), Payloads: f.Payloads}, token, hash}
-	return a.print(view, func(w io.Writer) {
+	return a.result(view, func(w io.Writer) {
 		if token != "" {
 			fmt.Fprintf(w, "token: %s\n\nStore the token now; it cannot be recovered from its hash. ", token)
 		}
 		fmt.Fprintf(w, "Add this to the configuration file:\n\nadmin:\n  %s:\n    - name: %q\n      role: %s\n      payloads: %t\n      hash: %q\n",
 			list, strings.ReplaceAll(f.Name, "${", "$${"), f.Role, f.Payloads, hash)
-	}, "")
+	}, ""), nil
 }
 
 type accessTokenCmd struct{ principalFlags }
 
-func (c *accessTokenCmd) Run(a *app) error {
+func (c *accessTokenCmd) Run(a *app) (*result, error) {
 	token := access.NewToken()
 	return c.print(a, "tokens", token, access.HashToken(token))
 }
 
 type accessUserCmd struct{ principalFlags }
 
-func (c *accessUserCmd) Run(a *app) error {
+func (c *accessUserCmd) Run(a *app) (*result, error) {
 	password, err := readPassword(a)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	hash, err := access.HashPassword(password)
 	if err != nil {
-		return usageOf(err)
+		return nil, usageOf(err)
 	}
 	return c.print(a, "users", "", hash)
 }
@@ -86,14 +86,14 @@ func readPassword(a *app) (string, error) {
 
 type whoamiCmd struct{ serverFlags }
 
-func (c *whoamiCmd) Run(a *app) error {
-	info, err := c.info(a)
+func (c *whoamiCmd) Run(t *selectedTable) (*result, error) {
+	info, err := t.info()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.print(info, func(w io.Writer) {
+	return t.result(info, func(w io.Writer) {
 		p := info.Principal
 		table(w, []string{"name", line(p.Name, 200)}, []string{"role", line(string(p.Role), 20)},
 			[]string{"payloads", fmt.Sprint(p.Payloads)}, []string{"sources", line(strings.Join(info.Sources, ", "), 1000)})
-	}, "")
+	}, ""), nil
 }

@@ -52,94 +52,94 @@ type mappingView struct {
 	Why   string `json:"why,omitempty"`
 }
 
-func (c *adoptCmd) Run(a *app) error {
-	if err := c.verifyFlags.check(a); err != nil {
-		return err
+func (c *adoptCmd) Run(t *selectedTable) (*result, error) {
+	if err := c.verifyFlags.check(t); err != nil {
+		return nil, err
 	}
 	switch {
 	case c.Verify:
-		return c.verify(a)
+		return c.verify(t)
 	case c.Table == "":
-		return usagef("missing flags: --table=TABLE")
+		return nil, usagef("missing flags: --table=TABLE")
 	case c.Check && (c.Preview || c.To != ""):
-		return usagef("--check cannot be used with --preview or --to")
+		return nil, usagef("--check cannot be used with --preview or --to")
 	case c.Limit < 0 || c.Limit > 100:
-		return usagef("--limit must be between 0 and 100")
+		return nil, usagef("--limit must be between 0 and 100")
 	}
-	src, err := c.source(a)
+	src, err := c.source(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	db, dialect, err := drivers.OpenApplicationDB(src)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer db.Close() // nothing was written
 	own := migrate.Options{Dialect: dialect}
 	if src.PostgresSchema() != "" {
 		own.Schema, _ = rowstore.CutName(c.Table)
 	}
-	if name := c.Table[strings.LastIndexByte(c.Table, '.')+1:]; name == "outbox_events" && migrate.Check(a.ctx, db, own) == nil {
-		return outrider.WithHint(errors.New("cannot adopt outbox_events: it is Outrider's own table and needs no mapping"),
-			"outrider dev"+c.flags()+" --to URL, or outrider run -c FILE")
+	if name := c.Table[strings.LastIndexByte(c.Table, '.')+1:]; name == "outbox_events" && migrate.Check(t.ctx, db, own) == nil {
+		return nil, outrider.WithHint(errors.New("cannot adopt outbox_events: it is Outrider's own table and needs no mapping"),
+			"outrider dev"+t.args()+" --to URL, or outrider run -c FILE")
 	}
-	d := c.dialog(a)
-	q, err := c.readQuery(a, db, dialect, d)
+	d := c.dialog(t)
+	q, err := c.readQuery(t, db, dialect, d)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r, err := c.inspect(a, db, src, q)
+	r, err := c.inspect(t, db, src, q)
 	if err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
 	if r.Configured() { // doctor reports them, because it also knows the destinations
 		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.NullPayloads })
 	}
 	if src.MySQL != nil {
-		if err := r.ConsiderClientZone(dburl.LocalZone(c.DB)); err != nil {
-			return drivers.Explain(err)
+		if err := r.ConsiderClientZone(dburl.LocalZone(t.DB)); err != nil {
+			return nil, drivers.Explain(err)
 		}
 	}
 	if err := r.ConsiderDestination(c.To); err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
 	if d != nil {
-		d.complete(r, func(t rowstore.Table) error { return rowstore.Check(a.ctx, db, dialect, t) })
+		d.complete(r, func(item rowstore.Table) error { return rowstore.Check(t.ctx, db, dialect, item) })
 	}
 	var provisional []string
 	if c.Preview {
 		if provisional, err = r.AnswerProvisionally(); err != nil {
-			return drivers.Explain(err)
+			return nil, drivers.Explain(err)
 		}
 	}
-	publisher, err := c.examinePublisher(a, db, dialect, q, r)
+	publisher, err := c.examinePublisher(t, db, dialect, q, r)
 	if err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
 	if !c.Preview && !c.Check {
 		r.AddFollowUps()
 	}
 	section, err := c.section(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if c.Preview {
-		return c.preview(a, db, src, r, section, provisional)
+		return c.preview(t, db, src, r, section, provisional)
 	}
-	return c.print(a, src, r, section, publisher)
+	return c.report(t, src, r, section, publisher)
 }
 
-func (c *adoptCmd) inspect(a *app, db *sql.DB, src config.Source, q *pollquery.Query) (*adopt.Report, error) {
+func (c *adoptCmd) inspect(t *selectedTable, db *sql.DB, src config.Source, q *pollquery.Query) (*adopt.Report, error) {
 	if src.Captured != nil {
 		table := *src.Captured
 		table.Delivered = "delete" // like capture, this treats every row as an event and needs no state
 		src.Table = &table
 	}
 	dialect := src.Dialect()
-	if (c.Check || c.Preview) && src.Table != nil && adopt.Same(a.ctx, db, dialect, src.Table.Name, c.Table) {
-		return adopt.JudgeWithState(a.ctx, db, dialect, *src.Table, src.PostgresSchema(), a.config.MaxAttemptsOf(src))
+	if (c.Check || c.Preview) && src.Table != nil && adopt.Same(t.ctx, db, dialect, src.Table.Name, c.Table) {
+		return adopt.JudgeWithState(t.ctx, db, dialect, *src.Table, src.PostgresSchema(), t.config.MaxAttemptsOf(src))
 	}
-	return c.infer(a, db, dialect, q)
+	return c.infer(t, db, dialect, q)
 }
 
 func (c *adoptCmd) next(r *adopt.Report) string {
@@ -169,31 +169,32 @@ func (c *adoptCmd) next(r *adopt.Report) string {
 	return save + " and add a destination with from: earliest; " + start
 }
 
-func (c *adoptCmd) print(a *app, src config.Source, r *adopt.Report, section config.Section, publisher publisherView) (err error) {
+func (c *adoptCmd) report(t *selectedTable, src config.Source, r *adopt.Report, section config.Section, publisher publisherView) (_ *result, err error) {
 	view := adoptView{Library: r.Preset, Rows: r.Rows, Findings: append([]adopt.Finding{}, r.Finding...), publisherView: publisher}
 	if !c.Check {
 		var text strings.Builder
-		c.writeAdopted(&text, src, r, section)
+		c.writeAdopted(t, &text, src, r, section)
 		view.Notes, view.Config, view.Changes = r.Notes, text.String(), r.Changes
 		view.Questions, view.Columns, view.Assumed = r.Questions(), r.Columns, r.Assumptions
 		for _, x := range r.Lines {
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})
 		}
 	}
-	if a.json {
-		err = a.print(view, nil, c.next(r))
-	} else { // the findings are comments, because the output is a configuration file
-		fmt.Fprint(a.out, view.Config)
-		publisher.write(a.out, c.Check)
-		err = writeFindings(a.out, r, c.next(r))
+	var next string
+	if t.json { // in text, it is a comment like the findings, because the output is a configuration file
+		next = c.next(r)
 	}
-	if err == nil && c.Check && len(r.Finding) > 0 {
-		return &ended{nil, exitFailed}
+	if c.Check && len(r.Finding) > 0 {
+		err = &ended{code: exitFailed}
 	}
-	return err
+	return t.result(view, func(w io.Writer) {
+		fmt.Fprint(w, view.Config)
+		publisher.write(w, c.Check)
+		writeFindings(w, r, c.next(r))
+	}, next), err
 }
 
-func writeFindings(w io.Writer, r *adopt.Report, next string) error {
+func writeFindings(w io.Writer, r *adopt.Report, next string) {
 	if r.Rows > 0 {
 		fmt.Fprintf(w, "# The findings are based on a sample of %d rows.\n", r.Rows)
 	}
@@ -206,9 +207,7 @@ func writeFindings(w io.Writer, r *adopt.Report, next string) error {
 	if len(r.Finding) == 0 {
 		fmt.Fprintln(w, "# No findings.")
 	}
-	if next == "" {
-		return nil
+	if next != "" {
+		fmt.Fprintf(w, "# next: %s\n", next)
 	}
-	_, err := fmt.Fprintf(w, "# next: %s\n", next)
-	return err
 }

@@ -53,7 +53,7 @@ func (c *adoptCmd) section(r *adopt.Report) (section config.Section, err error) 
 
 // writeAdopted writes the configuration for a table. If the rows are neither messages nor tasks,
 // it is all comments, because a relay would mark every row as delivered.
-func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report, section config.Section) {
+func (c *adoptCmd) writeAdopted(t *selectedTable, w io.Writer, src config.Source, r *adopt.Report, section config.Section) {
 	if r.Preset != "" {
 		fmt.Fprintf(w, "# The columns match the schema of %s.\n", r.Preset)
 	}
@@ -68,7 +68,7 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 	case known && c.Embedded:
 		writeEmbedded(w, src, r)
 	case known:
-		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), c.adoptedAddress(src, section.Text != ""))
+		fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n      %s\n", adoptedSource, src.Dialect(), c.adoptedAddress(t, src, section.Text != ""))
 		if key := src.SchemaKey(); key != "" {
 			fmt.Fprintf(w, "      %s\n", key)
 		}
@@ -114,14 +114,14 @@ func (c *adoptCmd) writeAdopted(w io.Writer, src config.Source, r *adopt.Report,
 
 // adoptedAddress returns the key that locates the database. A complete configuration contains the
 // DSN itself, unless that has a secret.
-func (c *adoptCmd) adoptedAddress(src config.Source, complete bool) string {
+func (c *adoptCmd) adoptedAddress(t *selectedTable, src config.Source, complete bool) string {
 	if src.SQLite != nil {
 		return "path: " + yamltext.Quote(string(src.SQLite.Path))
 	}
 	if dsn, ok := config.PublicDSN(src); ok && complete {
 		return "dsn: " + dsn
 	}
-	if c.DB != "" && c.DB == os.Getenv("OUTRIDER_DB") && os.Getenv("OUTRIDER_DSN") == "" {
+	if t.DB != "" && t.DB == os.Getenv("OUTRIDER_DB") && os.Getenv("OUTRIDER_DSN") == "" {
 		return "dsn: {env: OUTRIDER_DB}"
 	}
 	return "dsn: {env: OUTRIDER_DSN} # set this variable to the database address"

@@ -31,13 +31,13 @@ type dialog struct {
 }
 
 // dialog returns nil if the command must not ask.
-func (c *adoptCmd) dialog(a *app) *dialog {
-	in, inIsFile := a.in.(*os.File)
-	out, outIsFile := a.err.(*os.File)
-	if c.NoInput || c.Check || a.json || !inIsFile || !outIsFile || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
+func (c *adoptCmd) dialog(t *selectedTable) *dialog {
+	in, inIsFile := t.in.(*os.File)
+	out, outIsFile := t.err.(*os.File)
+	if c.NoInput || c.Check || t.json || !inIsFile || !outIsFile || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
 		return nil
 	}
-	return &dialog{answers: bufio.NewScanner(in), out: out, mentionQuery: !a.given["query"]}
+	return &dialog{answers: bufio.NewScanner(in), out: out, mentionQuery: !t.given["query"]}
 }
 
 func (d *dialog) printf(format string, args ...any) {

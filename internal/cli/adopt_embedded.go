@@ -12,24 +12,24 @@ import (
 )
 
 // source returns the selected source. A file for embedded mode has no address, so --db provides it.
-func (c *adoptCmd) source(a *app) (src config.Source, err error) {
+func (c *adoptCmd) source(t *selectedTable) (src config.Source, err error) {
 	switch {
 	case !c.Embedded:
-		return c.one(a)
+		return t.oneSource()
 	case c.To != "":
 		return src, usagef("--embedded cannot be used with --to: the application provides the handlers and the Kafka connection")
-	case strings.HasPrefix(c.DB, "sqlite:"):
+	case strings.HasPrefix(t.DB, "sqlite:"):
 		return src, usagef("--embedded requires PostgreSQL or MySQL")
-	case c.DB == "":
+	case t.DB == "":
 		return src, usagef("--embedded requires --db DSN")
-	case c.File == "" || !c.Verify && !a.given["config"]:
-		return c.one(a)
+	case t.File == "" || !c.Verify && !t.given["config"]:
+		return t.oneSource()
 	}
-	if a.config, err = embedded.LoadMapping(c.File, c.DB, c.Tasks); err != nil {
+	if t.config, err = embedded.LoadMapping(t.File, t.DB, t.Tasks); err != nil {
 		return src, err
 	}
-	a.redact = a.config.Redact
-	return a.config.Sources[0], nil
+	t.redact = t.config.Redact
+	return t.config.Sources[0], nil
 }
 
 // writeEmbedded writes a file without addresses, and the properties that complete it as comments.

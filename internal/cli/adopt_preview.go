@@ -48,18 +48,18 @@ type previewMessage struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Report, section config.Section, provisional []string) error {
+func (c *adoptCmd) preview(t *selectedTable, db *sql.DB, src config.Source, r *adopt.Report, section config.Section, provisional []string) (*result, error) {
 	if questions := r.Questions(); len(questions) > 0 {
-		return outrider.WithHint(fmt.Errorf("cannot preview an incomplete mapping: %s is required: %s", questions[0].Key, line(questions[0].Text+" "+strings.Join(questions[0].Evidence, "; "), 500)),
+		return nil, outrider.WithHint(fmt.Errorf("cannot preview an incomplete mapping: %s is required: %s", questions[0].Key, line(questions[0].Text+" "+strings.Join(questions[0].Evidence, "; "), 500)),
 			"run adopt without --preview, complete the file, and preview it with -c FILE")
 	}
-	d, err := c.previewDestination(a, src, r, section)
+	d, err := c.previewDestination(t, src, r, section)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	p, err := rowstore.PreviewTable(a.ctx, db, src.Dialect(), r.Present(), c.Limit)
+	p, err := rowstore.PreviewTable(t.ctx, db, src.Dialect(), r.Present(), c.Limit)
 	if err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
 	view := adoptPreview{
 		Send: p.Due + p.Later, Due: p.Due, Later: p.Later, Claimed: p.Claimed, Unrecognized: p.Unrecognized,
@@ -81,19 +81,19 @@ func (c *adoptCmd) preview(a *app, db *sql.DB, src config.Source, r *adopt.Repor
 	if d.Match.String() != "" {
 		view.Notes = append(view.Notes, "The counts include rows that the destination's match excludes.")
 	}
-	if err := a.print(view, view.write, ""); err != nil || a.json {
-		return err
-	}
-	return writeFindings(a.out, r, "")
+	return t.result(view, func(w io.Writer) {
+		view.write(w)
+		writeFindings(w, r, "")
+	}, ""), nil
 }
 
 // previewDestination returns that of --to, that of a configured mapping, or one for the rows' own targets.
-func (c *adoptCmd) previewDestination(a *app, src config.Source, r *adopt.Report, section config.Section) (config.Destination, error) {
+func (c *adoptCmd) previewDestination(t *selectedTable, src config.Source, r *adopt.Report, section config.Section) (config.Destination, error) {
 	if section.Destination.To != nil {
 		return section.Destination, nil
 	}
-	if i := slices.IndexFunc(a.config.Destinations, func(d config.Destination) bool { return d.Source == src.Name }); i >= 0 && r.Configured() {
-		return a.config.Destinations[i], nil
+	if i := slices.IndexFunc(t.config.Destinations, func(d config.Destination) bool { return d.Source == src.Name }); i >= 0 && r.Configured() {
+		return t.config.Destinations[i], nil
 	}
 	d := config.Destination{Log: &config.LogSink{}}
 	if r.Target.Template() == "" {

@@ -22,19 +22,19 @@ type publisherView struct {
 }
 
 // readQuery returns the query of --query with values for all its placeholders, or nil without that flag.
-func (c *adoptCmd) readQuery(a *app, db *sql.DB, dialect outrider.Dialect, d *dialog) (*pollquery.Query, error) {
-	if !a.given["query"] {
+func (c *adoptCmd) readQuery(t *selectedTable, db *sql.DB, dialect outrider.Dialect, d *dialog) (*pollquery.Query, error) {
+	if !t.given["query"] {
 		return nil, nil
 	}
 	text := c.Query
 	if path, isFile := strings.CutPrefix(text, "@"); isFile || text == "-" {
-		data, err := readFlagFile(a, "query", path, maxQueryFile)
+		data, err := t.readFlagFile("query", path, maxQueryFile)
 		if err != nil {
 			return nil, err
 		}
 		text = string(textfile.Decode(data))
 	}
-	table, err := pollquery.ReadTable(a.ctx, db, dialect, c.Table)
+	table, err := pollquery.ReadTable(t.ctx, db, dialect, c.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -48,32 +48,32 @@ func (c *adoptCmd) readQuery(a *app, db *sql.DB, dialect outrider.Dialect, d *di
 	if err := q.RequireValues(); err != nil {
 		return nil, usageOf(err)
 	}
-	return q, q.Check(a.ctx, db)
+	return q, q.Check(t.ctx, db)
 }
 
 // infer proposes a mapping. With a query, a first inference finds the roles of the columns that it uses.
-func (c *adoptCmd) infer(a *app, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query) (*adopt.Report, error) {
-	r, err := adopt.Infer(a.ctx, db, dialect, c.Table, adopt.Facts{Tasks: c.Tasks, HasDestination: c.To != ""})
+func (c *adoptCmd) infer(t *selectedTable, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query) (*adopt.Report, error) {
+	r, err := adopt.Infer(t.ctx, db, dialect, c.Table, adopt.Facts{Tasks: t.Tasks, HasDestination: c.To != ""})
 	if err != nil || q == nil {
 		return r, err
 	}
 	facts := q.Facts(r)
-	facts.Tasks, facts.HasDestination = c.Tasks, c.To != ""
-	return adopt.Infer(a.ctx, db, dialect, c.Table, facts)
+	facts.Tasks, facts.HasDestination = t.Tasks, c.To != ""
+	return adopt.Infer(t.ctx, db, dialect, c.Table, facts)
 }
 
 // examinePublisher compares the mapping with the query. Without one, it looks for the query in the
 // server's statistics.
-func (c *adoptCmd) examinePublisher(a *app, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query, r *adopt.Report) (v publisherView, err error) {
+func (c *adoptCmd) examinePublisher(t *selectedTable, db *sql.DB, dialect outrider.Dialect, q *pollquery.Query, r *adopt.Report) (v publisherView, err error) {
 	switch {
 	case q != nil:
-		v.Query = q.Compare(a.ctx, db, r)
+		v.Query = q.Compare(t.ctx, db, r)
 	case !c.Check && !c.Preview:
-		table, err := pollquery.ReadTable(a.ctx, db, dialect, c.Table)
+		table, err := pollquery.ReadTable(t.ctx, db, dialect, c.Table)
 		if err != nil {
 			return v, err
 		}
-		v.Statistics = statements.Read(a.ctx, db, table)
+		v.Statistics = statements.Read(t.ctx, db, table)
 	}
 	return v, nil
 }

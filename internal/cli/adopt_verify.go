@@ -37,12 +37,12 @@ type verifyFlags struct {
 	Destination       string        `placeholder:"NAME" help:"Destination whose messages --verify compares, if a captured table has several."`
 }
 
-func (f *verifyFlags) check(a *app) error {
+func (f *verifyFlags) check(t *selectedTable) error {
 	others := []string{"check", "preview", "to", "query", "limit"}
 	if !f.Verify {
 		others = []string{"rows", "duration", "patience", "ignore-header", "ignore-unexplained", "destination"}
 	}
-	switch i := slices.IndexFunc(others, func(name string) bool { return a.given[name] }); {
+	switch i := slices.IndexFunc(others, func(name string) bool { return t.given[name] }); {
 	case i >= 0 && f.Verify:
 		return usagef("--verify cannot be used with --%s", others[i])
 	case i >= 0:
@@ -63,55 +63,55 @@ type verifyView struct {
 	MessagesSkipped string `json:"messages_skipped,omitempty"`
 }
 
-func (c *adoptCmd) verify(a *app) error {
-	src, err := c.source(a)
+func (c *adoptCmd) verify(t *selectedTable) (*result, error) {
+	src, err := c.source(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	mapped := cmp.Or(src.Captured, src.Table)
 	if mapped == nil || mapped == &rowstore.OutboxTasks {
-		return outrider.WithHint(usagef("--verify requires a configuration file whose source has a table mapping"),
+		return nil, outrider.WithHint(usagef("--verify requires a configuration file whose source has a table mapping"),
 			"create one with: outrider adopt --db DSN --table TABLE --to URL > outrider.yaml")
 	}
 	db, dialect, err := drivers.OpenApplicationDB(src)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer db.Close() // nothing was written
-	if c.Table != "" && !adopt.Same(a.ctx, db, dialect, mapped.Name, c.Table) {
-		return usagef("source %s maps the table %s, not %s", src.Name, mapped.Name, c.Table)
+	if c.Table != "" && !adopt.Same(t.ctx, db, dialect, mapped.Name, c.Table) {
+		return nil, usagef("source %s maps the table %s, not %s", src.Name, mapped.Name, c.Table)
 	}
 	view := verifyView{Table: mapped.Name}
 	settings := verify.Config{DB: db, Dialect: dialect, Table: *mapped, Captured: src.Captured != nil,
 		ErasesPayloads: src.Retention != nil && src.Retention.Payloads > 0, IgnoreUnexplained: c.IgnoreUnexplained,
-		Rows: c.Rows, Duration: c.Duration, Patience: c.Patience, Progress: c.progress(a, mapped.Name)}
-	if a.config.Admin != nil {
-		settings.Mask = a.config.Admin.Mask.Rules()
+		Rows: c.Rows, Duration: c.Duration, Patience: c.Patience, Progress: c.progress(t, mapped.Name)}
+	if t.config.Admin != nil {
+		settings.Mask = t.config.Admin.Mask.Rules()
 	}
-	if settings.Messages, view.MessagesSkipped, err = c.openMessages(a, src); err != nil {
-		return err
+	if settings.Messages, view.MessagesSkipped, err = c.openMessages(t, src); err != nil {
+		return nil, err
 	}
 	if settings.Messages != nil {
-		defer settings.Messages.Close(context.WithoutCancel(a.ctx)) //nolint:errcheck // nothing was sent
+		defer settings.Messages.Close(context.WithoutCancel(t.ctx)) //nolint:errcheck // nothing was sent
 	}
-	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(t.ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process
 	if view.Report, err = verify.Run(ctx, settings); err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
 	for i, note := range view.Notes { // they can quote the broker's errors
-		view.Notes[i] = a.redact(note)
+		view.Notes[i] = t.redact(note)
 	}
-	if err := a.print(view, view.write, view.next()); err != nil || view.Verdict == verify.Agreed {
-		return err
+	if view.Verdict != verify.Agreed {
+		err = &ended{code: exitFailed}
 	}
-	return &ended{nil, exitFailed}
+	return t.result(view, view.write, view.next()), err
 }
 
 // openMessages connects to the source's destination, or returns the reason why it has no messages to read.
-func (f *verifyFlags) openMessages(a *app, src config.Source) (_ *messages.Comparison, skipped string, err error) {
-	found := slices.DeleteFunc(slices.Clone(a.config.Destinations), func(d config.Destination) bool {
+func (f *verifyFlags) openMessages(t *selectedTable, src config.Source) (_ *messages.Comparison, skipped string, err error) {
+	found := slices.DeleteFunc(slices.Clone(t.config.Destinations), func(d config.Destination) bool {
 		return d.Source != src.Name || f.Destination != "" && d.Name != f.Destination
 	})
 	switch {
@@ -119,13 +119,13 @@ func (f *verifyFlags) openMessages(a *app, src config.Source) (_ *messages.Compa
 		return nil, "", usagef("source %s has no destination named %q", src.Name, f.Destination)
 	case len(found) > 1:
 		return nil, "", usagef("source %s has several destinations: select one with --destination", src.Name)
-	case len(found) == 0 && len(a.config.WorkersOf(src.Name)) > 0:
+	case len(found) == 0 && len(t.config.WorkersOf(src.Name)) > 0:
 		return nil, "the requests of task workers cannot be read", nil
 	case len(found) == 0:
 		return nil, "the source has no destination", nil
 	}
-	comparison, err := drivers.OpenComparison(a.ctx, src, found[0], messages.Options{IgnoreHeaders: f.IgnoreHeader, Wait: min(f.Patience, 10*time.Second)},
-		a.logger(config.Log{Level: "warn"}))
+	comparison, err := drivers.OpenComparison(t.ctx, src, found[0], messages.Options{IgnoreHeaders: f.IgnoreHeader, Wait: min(f.Patience, 10*time.Second)},
+		t.logger(config.Log{Level: "warn"}))
 	if errors.Is(err, messages.ErrUnreadable) {
 		return nil, "only Kafka, NATS JetStream and Redis Streams can be read", nil
 	}
@@ -133,21 +133,21 @@ func (f *verifyFlags) openMessages(a *app, src config.Source) (_ *messages.Compa
 }
 
 // progress returns a function that prints each new phase, and the counts periodically.
-func (f *verifyFlags) progress(a *app, table string) func(verify.Progress) {
+func (f *verifyFlags) progress(t *selectedTable, table string) func(verify.Progress) {
 	var last time.Time
 	phase := verify.Collecting
 	return func(p verify.Progress) {
 		switch {
 		case last.IsZero():
-			a.say("Watching %s for %s or %s. Nothing is written. Press Ctrl-C to end early.", table, plural(f.Rows, "row", "rows"), words.Duration(f.Duration))
+			t.say("Watching %s for %s or %s. Nothing is written. Press Ctrl-C to end early.", table, plural(f.Rows, "row", "rows"), words.Duration(f.Duration))
 		case p.Phase == phase && time.Since(last) < progressInterval:
 			return
 		case p.Phase == verify.Comparing:
-			a.say("Reading messages.")
+			t.say("Reading messages.")
 		case p.Phase == verify.Waiting && p.Unfinished+p.LeftAlone > 0:
-			a.say("%d finished; waiting to see whether the publisher finishes %d more.", p.Finished, p.Unfinished+p.LeftAlone)
+			t.say("%d finished; waiting to see whether the publisher finishes %d more.", p.Finished, p.Unfinished+p.LeftAlone)
 		default:
-			a.say("%d finished, %d unfinished, %d excluded.", p.Finished, p.Unfinished, p.LeftAlone)
+			t.say("%d finished, %d unfinished, %d excluded.", p.Finished, p.Unfinished, p.LeftAlone)
 		}
 		last, phase = time.Now(), p.Phase
 	}

@@ -33,6 +33,10 @@ type archiveFlags struct {
 	Tasks  bool   `help:"Use the archives of tasks instead of events."`
 }
 
+func (f *archiveFlags) Selection() selection {
+	return selection{File: f.File, Source: f.Source, Tasks: f.Tasks}
+}
+
 // archiveSelection is a set of archives and their source's database. The pool
 // connects on first use, so files can be read while the database is down.
 type archiveSelection struct {
@@ -44,33 +48,33 @@ type archiveSelection struct {
 	dialect outrider.Dialect
 }
 
-// with calls run with the named archives, or with all if names is empty.
-func (f *archiveFlags) with(a *app, names []string, run func(archiveSelection) error) error {
-	src, err := (&selection{File: f.File, Source: f.Source, Tasks: f.Tasks}).one(a)
+// withArchives calls run with the named archives, or with all if names is empty.
+func withArchives(t *selectedTable, names []string, run func(archiveSelection) (*result, error)) (*result, error) {
+	src, err := t.oneSource()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if src.Retention == nil || src.Retention.Archive == nil {
-		return outrider.WithHint(absentError{fmt.Errorf("source %s has no archive", src.Name)}, "set retention.archive; see docs/guides/cleanup.md#archives")
+		return nil, outrider.WithHint(absentError{fmt.Errorf("source %s has no archive", src.Name)}, "set retention.archive; see docs/guides/cleanup.md#archives")
 	}
 	s := archiveSelection{source: src, all: len(names) == 0, names: names}
 	if s.db, s.dialect, err = drivers.OpenExistingDB(src); err != nil {
-		return err
+		return nil, err
 	}
 	defer s.db.Close()
 	if s.Archive, err = drivers.OpenArchive(src, src.Retention.Archive, s.db); err != nil {
-		return err
+		return nil, err
 	}
 	if len(names) == 0 {
-		if s.names, err = s.List(a.ctx); err != nil {
-			return err
+		if s.names, err = s.List(t.ctx); err != nil {
+			return nil, err
 		}
 	}
-	err = run(s)
+	r, err := run(s)
 	if errors.Is(err, archive.ErrNotFound) {
-		return outrider.WithHint(err, "outrider archive list"+a.flags)
+		err = outrider.WithHint(err, "outrider archive list"+t.hintFlags)
 	}
-	return err
+	return r, err
 }
 
 // archiveView is the JSON form of an archive.
@@ -80,49 +84,49 @@ type archiveView struct {
 }
 
 // report prints every archive, and then fails if any had an error.
-func (s archiveSelection) report(a *app, verify bool) error {
-	inventory := s.inventory(a)
+func (s archiveSelection) report(t *selectedTable, verify bool) (*result, error) {
+	inventory := s.inventory(t)
 	if verify && len(inventory.Archives) == 0 {
-		return s.requireAny()
+		return nil, s.requireAny()
 	}
 	views := []archiveView{}
 	var failures []error
 	for i, listed := range inventory.Archives {
 		name := listed.Name
 		if listed.Record == ops.ArchiveMissing {
-			views, failures = append(views, archiveView{ArchiveInfo: listed}), append(failures, missingArchive(a, name))
+			views, failures = append(views, archiveView{ArchiveInfo: listed}), append(failures, missingArchive(t, name))
 			continue
 		}
-		info, err := drivers.DescribeArchive(a.ctx, s.Archive, name)
+		info, err := drivers.DescribeArchive(t.ctx, s.Archive, name)
 		info.Record = listed.Record
 		v := archiveView{ArchiveInfo: info}
 		if err == nil && verify {
-			if !a.json {
-				a.say("verifying %s (%d of %d)", name, i+1, len(inventory.Archives))
+			if !t.json {
+				t.say("verifying %s (%d of %d)", name, i+1, len(inventory.Archives))
 			}
-			_, err = s.Verify(a.ctx, name)
+			_, err = s.Verify(t.ctx, name)
 			v.Verified = err == nil
 		}
-		if a.ctx.Err() != nil {
-			return a.ctx.Err()
+		if t.ctx.Err() != nil {
+			return nil, t.ctx.Err()
 		}
 		if err != nil {
-			v.Error, failures = a.redact(err.Error()), append(failures, err)
+			v.Error, failures = t.redact(err.Error()), append(failures, err)
 		}
 		views = append(views, v)
 	}
 	if s.all && verify {
-		s.warnOfQueryResults(a, views)
+		s.warnOfQueryResults(t, views)
 	}
-	return reportArchives(a, views, failures)
+	return reportArchives(t, views, failures)
 }
 
-func reportArchives(a *app, views []archiveView, failures []error) error {
-	err := a.print(map[string][]archiveView{"archives": views}, func(w io.Writer) { printArchives(w, views) }, "")
+func reportArchives(t *selectedTable, views []archiveView, failures []error) (*result, error) {
+	r := t.result(map[string][]archiveView{"archives": views}, func(w io.Writer) { printArchives(w, views) }, "")
 	if len(failures) > 0 {
-		return fmt.Errorf("%d of %s failed: %w", len(failures), plural(len(views), "archive", "archives"), failures[0])
+		return r, fmt.Errorf("%d of %s failed: %w", len(failures), plural(len(views), "archive", "archives"), failures[0])
 	}
-	return err
+	return r, nil
 }
 
 func printArchives(w io.Writer, views []archiveView) {
@@ -168,18 +172,20 @@ type archiveVerifyCmd struct {
 	Names []string `arg:"" optional:"" name:"name" help:"Archives to verify. Default: all."`
 }
 
-func (c *archiveVerifyCmd) Run(a *app) error {
-	return c.with(a, c.Names, func(s archiveSelection) error {
-		if a.collect != nil && !s.all {
-			stored, err := s.List(a.ctx)
+func (*archiveVerifyCmd) Scope() scope { return scope{reads: true, stored: true} }
+
+func (c *archiveVerifyCmd) Run(t *selectedTable) (*result, error) {
+	return withArchives(t, c.Names, func(s archiveSelection) (*result, error) {
+		if t.oneOfSeveral && !s.all {
+			stored, err := s.List(t.ctx)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if !slices.ContainsFunc(s.names, func(name string) bool { return slices.Contains(stored, name) }) {
-				return absentError{fmt.Errorf("%w: %s", archive.ErrNotFound, line(s.names[0], 128))}
+				return nil, absentError{fmt.Errorf("%w: %s", archive.ErrNotFound, line(s.names[0], 128))}
 			}
 		}
-		return s.report(a, true)
+		return s.report(t, true)
 	})
 }
 
@@ -190,38 +196,38 @@ type archiveRestoreCmd struct {
 	Table string   `placeholder:"NAME" help:"Table to create or extend in the source's database. Default: JSON lines on standard output."`
 }
 
-func (c *archiveRestoreCmd) Run(a *app) error {
+func (c *archiveRestoreCmd) Run(t *selectedTable) (*result, error) {
 	if c.All == (len(c.Names) > 0) {
-		return usagef("specify either archive names or --all")
+		return nil, usagef("specify either archive names or --all")
 	}
-	return c.with(a, c.Names, func(s archiveSelection) error {
+	return withArchives(t, c.Names, func(s archiveSelection) (*result, error) {
 		if err := s.requireAny(); err != nil {
-			return err
+			return nil, err
 		}
-		if missing := len(s.inventory(a).Missing()); missing > 0 {
-			a.say("warning: %s cannot be restored; see: outrider archive list%s", plural(missing, "missing archive", "missing archives"), a.flags)
+		if missing := len(s.inventory(t).Missing()); missing > 0 {
+			t.say("warning: %s cannot be restored; see: outrider archive list%s", plural(missing, "missing archive", "missing archives"), t.hintFlags)
 		}
-		if !a.given["table"] {
-			return s.printEvents(a)
+		if !t.given["table"] {
+			return nil, s.printEvents(t)
 		}
-		result, err := s.RestoreTable(a.ctx, s.names, s.db, s.dialect, c.Table)
+		restored, err := s.RestoreTable(t.ctx, s.names, s.db, s.dialect, c.Table)
 		if errors.Is(err, archive.ErrConfig) {
-			return &usageError{err}
+			return nil, &usageError{err}
 		} else if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(struct {
+		return t.result(struct {
 			Table string `json:"table"`
 			archive.Restored
-		}{c.Table, result}, func(w io.Writer) { fmt.Fprintf(w, "%s: %s\n", c.Table, describeRestore(result)) }, "")
+		}{c.Table, restored}, func(w io.Writer) { fmt.Fprintf(w, "%s: %s\n", c.Table, describeRestore(restored)) }, ""), nil
 	})
 }
 
-func (s archiveSelection) printEvents(a *app) error {
-	out := bufio.NewWriter(a.out)
+func (s archiveSelection) printEvents(t *selectedTable) error {
+	out := bufio.NewWriter(t.out)
 	var result archive.Restored
 	err := archive.WriteJSON(controlEscaper{out}, func(yield func(store.Retained) error) (err error) {
-		result, err = s.Restore(a.ctx, s.names, yield)
+		result, err = s.Restore(t.ctx, s.names, yield)
 		return err
 	})
 	if err != nil {
@@ -230,7 +236,7 @@ func (s archiveSelection) printEvents(a *app) error {
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	a.say("%s", describeRestore(result))
+	t.say("%s", describeRestore(result))
 	return nil
 }
 

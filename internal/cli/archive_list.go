@@ -10,31 +10,33 @@ import (
 
 type archiveListCmd struct{ selection }
 
+func (*archiveListCmd) Scope() scope { return scope{reads: true, stored: true} }
+
 func (*archiveListCmd) Help() string {
 	return "Requires --config or --server, because only the configuration says where the archives are."
 }
 
-func (c *archiveListCmd) Run(a *app) error {
-	if c.remote(a) {
-		return withService(a, &c.selection, canInspect, func(s service) error { return listRemoteArchives(a, s) })
+func (c *archiveListCmd) Run(t *selectedTable) (*result, error) {
+	if t.remote() {
+		return withService(t, canInspect, func(s service) (*result, error) { return listRemoteArchives(t, s) })
 	}
-	if c.File == "" || a.given["db"] {
-		return usagef("archive list requires --config or --server")
+	if t.File == "" || t.given["db"] {
+		return nil, usagef("archive list requires --config or --server")
 	}
-	local := archiveFlags{File: c.File, Source: c.Source, Tasks: c.Tasks}
-	return local.with(a, nil, func(s archiveSelection) error { return s.report(a, false) })
+	t.DB = "" // that of the environment
+	return withArchives(t, nil, func(s archiveSelection) (*result, error) { return s.report(t, false) })
 }
 
-func listRemoteArchives(a *app, s service) error {
+func listRemoteArchives(t *selectedTable, s service) (*result, error) {
 	views := []archiveView{}
 	var failures []error
 	for req := (ops.ArchivesRequest{Limit: 100}); ; {
-		page, err := s.Archives(a.ctx, req)
+		page, err := s.Archives(t.ctx, req)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if !page.Configured {
-			return outrider.WithHint(absentError{errors.New("the source has no archive")}, "set retention.archive on the server; see docs/guides/cleanup.md#archives")
+			return nil, outrider.WithHint(absentError{errors.New("the source has no archive")}, "set retention.archive on the server; see docs/guides/cleanup.md#archives")
 		}
 		for _, info := range page.Archives {
 			views = append(views, archiveView{ArchiveInfo: info})
@@ -44,7 +46,7 @@ func listRemoteArchives(a *app, s service) error {
 		}
 		if req.Before = page.Next; page.Next == "" {
 			slices.Reverse(views)
-			return reportArchives(a, views, failures)
+			return reportArchives(t, views, failures)
 		}
 	}
 }

@@ -18,31 +18,31 @@ func (*archiveUpgradeCmd) Help() string {
 		"Other formats are not changed. If the command is interrupted, run it again."
 }
 
-func (c *archiveUpgradeCmd) Run(a *app) error {
+func (c *archiveUpgradeCmd) Run(t *selectedTable) (*result, error) {
 	if c.All == (len(c.Names) > 0) {
-		return usagef("specify either archive names or --all")
+		return nil, usagef("specify either archive names or --all")
 	}
-	return c.with(a, c.Names, func(s archiveSelection) error {
+	return withArchives(t, c.Names, func(s archiveSelection) (*result, error) {
 		if err := s.requireAny(); err != nil {
-			return err
+			return nil, err
 		}
 		upgraded := []string{}
-		err := s.Upgrade(a.ctx, s.names, func(name string) {
-			if upgraded = append(upgraded, name); !a.json {
-				a.say("upgraded %s", name)
+		err := s.Upgrade(t.ctx, s.names, func(name string) {
+			if upgraded = append(upgraded, name); !t.json {
+				t.say("upgraded %s", name)
 			}
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(map[string][]string{"upgraded": upgraded}, func(w io.Writer) {
+		return t.result(map[string][]string{"upgraded": upgraded}, func(w io.Writer) {
 			fmt.Fprintf(w, "upgraded %s\n", plural(len(upgraded), "archive", "archives"))
-		}, "outrider archive verify"+a.flags)
+		}, "outrider archive verify"+t.hintFlags), nil
 	})
 }
 
 // warnOfQueryResults reports how the directory of the Parquet files differs from the archives.
-func (s archiveSelection) warnOfQueryResults(a *app, views []archiveView) {
+func (s archiveSelection) warnOfQueryResults(t *selectedTable, views []archiveView) {
 	outside := 0
 	for _, v := range views {
 		if v.Format == string(archive.Parquet) && v.Version == 1 {
@@ -50,14 +50,14 @@ func (s archiveSelection) warnOfQueryResults(a *app, views []archiveView) {
 		}
 	}
 	if outside > 0 {
-		a.say("warning: queries of the directory parquet/ miss %s of an earlier release; after upgrading all relays, run: outrider archive upgrade --all%s",
-			plural(outside, "Parquet archive", "Parquet archives"), a.flags)
+		t.say("warning: queries of the directory parquet/ miss %s of an earlier release; after upgrading all relays, run: outrider archive upgrade --all%s",
+			plural(outside, "Parquet archive", "Parquet archives"), t.hintFlags)
 	}
-	stray, err := s.StrayFiles(a.ctx)
+	stray, err := s.StrayFiles(t.ctx)
 	if err != nil {
-		a.say("warning: files without a manifest cannot be detected: %s", line(a.redact(err.Error()), 500))
+		t.say("warning: files without a manifest cannot be detected: %s", line(t.redact(err.Error()), 500))
 	}
 	for _, file := range stray {
-		a.say("warning: %s has no manifest, but queries of its directory read it; see docs/reference/archive-format.md#maintenance", line(file, 200))
+		t.say("warning: %s has no manifest, but queries of its directory read it; see docs/reference/archive-format.md#maintenance", line(file, 200))
 	}
 }

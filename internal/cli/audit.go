@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -16,8 +15,6 @@ type auditCmd struct {
 	List   auditListCmd   `cmd:"" help:"List recorded changes, newest first."`
 	Verify auditVerifyCmd `cmd:"" help:"Check that no entry was modified or deleted, and print the head hash."`
 }
-
-var canReadAudit = capability{drivers.ToReadAudit, errors.New("this source has no audit log")}
 
 type auditListCmd struct {
 	selection
@@ -31,18 +28,22 @@ type auditListCmd struct {
 	Limit       int    `default:"50" placeholder:"N" help:"Maximum number of entries, up to 1000. Default: 50."`
 }
 
-func (c *auditListCmd) Run(a *app) error {
+func (c *auditListCmd) Scope() scope {
+	return scope{reads: c.Cursor == "" && c.Operation == "", operation: c.Operation, perSource: c.Operation == "", stored: true}
+}
+
+func (c *auditListCmd) Run(t *selectedTable) (*result, error) {
 	var table string
-	if c.Tasks { // a source with only workers can have its tasks in an adopted table
+	if t.Tasks { // a source with only workers can have its tasks in an adopted table
 		table = "outbox_tasks"
 	}
-	return exitFor(withService(a, &c.selection, canReadAudit, func(s service) error {
-		page, err := s.ListAudit(a.ctx, ops.AuditRequest{
+	return withExitCode(withService(t, canReadAudit, func(s service) (*result, error) {
+		page, err := s.ListAudit(t.ctx, ops.AuditRequest{
 			Actor: c.Actor, Action: c.Action, Operation: c.Operation, Destination: c.Destination,
 			Table: table, Since: c.Since, Until: c.Until, Cursor: c.Cursor, Limit: c.Limit,
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		next := "outrider audit verify"
 		if page.Next != "" {
@@ -50,23 +51,8 @@ func (c *auditListCmd) Run(a *app) error {
 				optionIfSet("operation", c.Operation) + optionIfSet("destination", c.Destination) +
 				optionIfSet("since", c.Since) + optionIfSet("until", c.Until) + option("cursor", page.Next)
 		}
-		return a.print(page, func(w io.Writer) { writeAudit(w, page.Entries) }, a.textOnly(next+c.flags()))
+		return t.result(page, func(w io.Writer) { writeAudit(w, page.Entries) }, t.textOnly(next+t.args())), nil
 	}))
-}
-
-// textOnly omits the next command from JSON, for a page whose field "next" is a cursor.
-func (a *app) textOnly(next string) string {
-	if a.json {
-		return ""
-	}
-	return next
-}
-
-func optionIfSet(name, value string) string {
-	if value == "" {
-		return ""
-	}
-	return option(name, printable(value))
 }
 
 func writeAudit(w io.Writer, entries []ops.AuditEntry) {
@@ -97,23 +83,27 @@ type auditVerifyCmd struct {
 	Head string `placeholder:"HASH" help:"A head hash from an earlier run, which the log must still contain."`
 }
 
+func (c *auditVerifyCmd) Scope() scope {
+	return scope{reads: c.Head == "", perSource: true, stored: true}
+}
+
 func (*auditVerifyCmd) Help() string {
 	return "The exit code is 1 if the log is inconsistent. Keep the head hash outside the database and pass it as --head next time: " +
 		"without it, a log whose hashes were all recomputed appears intact."
 }
 
-func (c *auditVerifyCmd) Run(a *app) error {
-	return exitFor(withService(a, &c.selection, canReadAudit, func(s service) error {
-		v, err := s.VerifyAudit(a.ctx, ops.VerifyAuditRequest{Head: c.Head})
+func (c *auditVerifyCmd) Run(t *selectedTable) (*result, error) {
+	return withExitCode(withService(t, canReadAudit, func(s service) (*result, error) {
+		v, err := s.VerifyAudit(t.ctx, ops.VerifyAuditRequest{Head: c.Head})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if !v.Valid {
-			err := a.print(v, func(w io.Writer) { fmt.Fprintln(w, printable(strings.Join(v.Problems, "\n"))) }, "")
-			return cmp.Or(err, outrider.WithHint(errors.New("the audit log is inconsistent"), "compare outbox_audit with a backup; see docs/guides/access.md#audit-log"))
+			r := t.result(v, func(w io.Writer) { fmt.Fprintln(w, printable(strings.Join(v.Problems, "\n"))) }, "")
+			return r, outrider.WithHint(errors.New("the audit log is inconsistent"), "compare outbox_audit with a backup; see docs/guides/access.md#audit-log")
 		}
-		return a.print(v, func(w io.Writer) {
+		return t.result(v, func(w io.Writer) {
 			fmt.Fprintf(w, "the audit log is intact: %s\nhead: %s\n", plural(int(v.Entries), "entry", "entries"), cmp.Or(v.Head, "-"))
-		}, "outrider audit verify"+optionIfSet("head", v.Head)+c.flags())
+		}, "outrider audit verify"+optionIfSet("head", v.Head)+t.args()), nil
 	}))
 }

@@ -71,34 +71,34 @@ type operatedAll struct {
 type bulk struct {
 	*wide
 	*target
-	*selection
 	deed
+	table *selectedTable
 
 	found   failedSet
 	classes map[string]bool // of all that have FAILED
 	done    operatedAll
 }
 
-func (b *bulk) run(a *app) error {
-	return exitFor(withService(a, b.selection, canOperate, func(svc service) error {
-		ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+func (b *bulk) run() (*result, error) {
+	return withExitCode(withService(b.table, canOperate, func(svc service) (*result, error) {
+		ctx, stop := signal.NotifyContext(b.table.ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		if err := checkDestination(ctx, svc, b.Destination); err != nil {
-			return err
+			return nil, err
 		}
 		b.classes, b.done.Destinations = map[string]bool{}, map[string]int{}
 		switch err := b.freeze(ctx, svc); {
 		case err != nil:
-			return err
+			return nil, err
 		case len(b.found) == 0:
-			return b.nothing(ctx, svc)
+			return nil, b.nothing(ctx, svc)
 		case !b.Yes:
-			return b.ask(ctx, svc)
+			return nil, b.ask(ctx, svc)
 		}
-		if err := b.apply(ctx, a, svc); err != nil {
-			return err
+		if err := b.apply(ctx, svc); err != nil {
+			return nil, err
 		}
-		return a.print(b.done, func(w io.Writer) { b.write(ctx, w, svc) }, "outrider status"+b.flags())
+		return b.table.result(b.done, func(w io.Writer) { b.write(ctx, w, svc) }, "outrider status"+b.table.args()), nil
 	}))
 }
 
@@ -123,17 +123,17 @@ func (b *bulk) freeze(ctx context.Context, svc service) error {
 		return nil
 	}
 	if b.found = b.found.previewed(b.Previewed); b.found == nil {
-		return outrider.WithHint(fmt.Errorf("%w: the FAILED %ss have changed since they were counted", ops.ErrRefused, b.noun()), "count them again: "+b.same())
+		return outrider.WithHint(fmt.Errorf("%w: the FAILED %ss have changed since they were counted", ops.ErrRefused, b.table.noun()), "count them again: "+b.same())
 	}
 	return nil
 }
 
-func (b *bulk) apply(ctx context.Context, a *app, svc service) error {
+func (b *bulk) apply(ctx context.Context, svc service) error {
 	var rejected []error
 	notices := changeNotices{reason: b.Reason}
 	for _, batch := range b.found.batches(b.Reason) {
-		r, err := b.do(svc, ctx, a.actor(), batch)
-		notices.print(a, r)
+		r, err := b.do(svc, ctx, b.table.actor(), batch)
+		notices.print(b.table, r)
 		b.done.Changed += r.Changed
 		b.done.Destinations[batch.Destination] += r.Changed
 		switch {
@@ -153,8 +153,8 @@ func (b *bulk) apply(ctx context.Context, a *app, svc service) error {
 
 // ask reports the size of the selection and the command that changes exactly that selection.
 func (b *bulk) ask(ctx context.Context, svc service) error {
-	events := plural(len(b.found), "FAILED "+b.noun(), "FAILED "+b.noun()+"s")
-	list := "outrider list --state failed" + optionIfSet("destination", b.Destination) + b.flags()
+	events := plural(len(b.found), "FAILED "+b.table.noun(), "FAILED "+b.table.noun()+"s")
+	list := "outrider list --state failed" + optionIfSet("destination", b.Destination) + b.table.args()
 	effect := b.would
 	if b.name == skipAll.name {
 		s, err := readBacklog(ctx, svc)
@@ -178,7 +178,7 @@ func (b *bulk) same() string {
 	if b.Class != "" {
 		s += " --class " + quote(b.Class)
 	}
-	return s + optionIfSet("reason", b.Reason) + b.flags()
+	return s + optionIfSet("reason", b.Reason) + b.table.args()
 }
 
 // nothing says that none is meant. A class may be mistyped.
@@ -187,20 +187,20 @@ func (b *bulk) nothing(ctx context.Context, svc service) error {
 	if b.Destination != "" {
 		of = " for destination " + b.Destination
 	}
-	hint := "outrider status" + b.flags()
+	hint := "outrider status" + b.table.args()
 	if b.Class != "" && len(b.classes) > 0 {
 		of += fmt.Sprintf(" with class %q", b.Class)
 		delete(b.classes, "")
-		hint = "error classes of the FAILED " + b.noun() + "s: " + strings.Join(slices.Sorted(maps.Keys(b.classes)), ", ")
+		hint = "error classes of the FAILED " + b.table.noun() + "s: " + strings.Join(slices.Sorted(maps.Keys(b.classes)), ", ")
 		if len(b.classes) == 0 {
-			hint = "the FAILED " + b.noun() + "s have no recorded class; to list them: outrider list --state failed" + b.flags()
+			hint = "the FAILED " + b.table.noun() + "s have no recorded class; to list them: outrider list --state failed" + b.table.args()
 		}
 	}
 	if b.name == retryAll.name && hasWaiting(ctx, svc, b.Destination, b.Class) {
-		hint = "matching " + b.noun() + "s wait for their next attempt; to make them due now: outrider retry --waiting" +
-			optionIfSet("destination", b.Destination) + optionIfSet("class", b.Class) + b.flags()
+		hint = "matching " + b.table.noun() + "s wait for their next attempt; to make them due now: outrider retry --waiting" +
+			optionIfSet("destination", b.Destination) + optionIfSet("class", b.Class) + b.table.args()
 	}
-	return outrider.WithHint(fmt.Errorf("no FAILED %ss%s", b.noun(), of), hint)
+	return outrider.WithHint(fmt.Errorf("no FAILED %ss%s", b.table.noun(), of), hint)
 }
 
 // halfWay says how far it came.
@@ -216,11 +216,11 @@ func (b *bulk) halfWay(ctx context.Context, err error) error {
 	return outrider.WithHint(fmt.Errorf("stopped after changing %s: %w", b.changed(b.done.Changed), err), hint)
 }
 
-func (b *bulk) changed(n int) string { return b.count(n) }
+func (b *bulk) changed(n int) string { return b.table.count(n) }
 
 func (b *bulk) write(ctx context.Context, w io.Writer, svc service) {
 	if b.done.Changed == 0 {
-		fmt.Fprintln(w, "0 "+b.noun()+"s changed: another process changed them first")
+		fmt.Fprintln(w, "0 "+b.table.noun()+"s changed: another process changed them first")
 		return
 	}
 	fmt.Fprintf(w, "%s: %s\n", b.changed(b.done.Changed), b.said(ctx, svc))

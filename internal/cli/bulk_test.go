@@ -145,7 +145,7 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	var out, errs strings.Builder
-	a := &app{ctx: ctx, in: strings.NewReader(""), out: &out, err: &errs}
+	a := &app{ctx: ctx, in: strings.NewReader(""), printer: printer{out: &out, err: &errs}}
 	a.open = func(ctx context.Context, src config.Source, log *slog.Logger) (store.Store, error) {
 		st, err := drivers.OpenInspector(ctx, src, log)
 		if err != nil {
@@ -153,7 +153,7 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 		}
 		return &mishap{Store: st, Inspector: st.(store.Inspector), Operator: st.(store.Operator), after: after}, nil
 	}
-	code := a.run(args)
+	code := run(a, args)
 	return fmt.Sprintf("%s%s--- exit %d\n", out.String(), errs.String(), code)
 }
 

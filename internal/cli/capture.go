@@ -33,18 +33,16 @@ type captureTarget struct {
 	service *ops.Service
 }
 
-func (c *captureFlags) withTarget(a *app, scope capture.Scope, f func(captureTarget) error) error {
-	return exitFor(withLocalService(a, &c.selection, canInspect, func(s *ops.Service) (err error) {
-		t := captureTarget{Admin: drivers.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog, service: s}
-		t.Warn = a.captureWarning
-		if t.status, err = t.DB.Verify(a.ctx, scope); err != nil {
-			return err
+func withCaptureTarget(t *selectedTable, verified capture.Scope, f func(captureTarget) (*result, error)) (*result, error) {
+	return withExitCode(withLocalService(t, canInspect, func(s *ops.Service) (_ *result, err error) {
+		target := captureTarget{Admin: drivers.CaptureAdmin(s.Config().DB, s.Config().Dialect), audit: s.AuditLog, service: s}
+		target.Warn = t.warn
+		if target.status, err = target.DB.Verify(t.ctx, verified); err != nil {
+			return nil, err
 		}
-		return f(t)
+		return f(target)
 	}))
 }
-
-func (a *app) captureWarning(text string) { a.say("warning: %s", runnable(printable(text), a.flags)) }
 
 type captureResyncCmd struct {
 	captureFlags
@@ -69,64 +67,64 @@ type captureResyncView struct {
 	Warning   string `json:"warning,omitempty"`
 }
 
-func (c *captureResyncCmd) Run(a *app) error {
-	src, err := c.one(a)
+func (c *captureResyncCmd) Run(t *selectedTable) (*result, error) {
+	src, err := t.oneSource()
 	since, validTime := filter.ParseTime(c.Since, time.Now())
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case src.Captured == nil:
-		return usagef("resync needs the table mapping: use --config with a source that has capture")
+		return nil, usagef("resync needs the table mapping: use --config with a source that has capture")
 	case !validTime:
-		return usagef("--since must be a time such as 2026-01-02T15:04Z or an age such as 6h, got %q", c.Since)
+		return nil, usagef("--since must be a time such as 2026-01-02T15:04Z or an age such as 6h, got %q", c.Since)
 	case c.Yes && strings.TrimSpace(c.Reason) == "":
-		return usagef("--reason is required with --yes")
+		return nil, usagef("--reason is required with --yes")
 	}
 	if c.Failed {
-		return c.recopy(a, src)
+		return c.recopy(t, src)
 	}
 	spec, rows := drivers.CaptureSpec(src), capture.Backfill{Skip: c.NoCopy, Since: since}
-	return c.withTarget(a, capture.Scope{Mapping: &spec.Mapping}, func(t captureTarget) error {
-		repair, err := t.DB.PlanResync(a.ctx, spec, t.status, rows)
+	return withCaptureTarget(t, capture.Scope{Mapping: &spec.Mapping}, func(target captureTarget) (*result, error) {
+		repair, err := target.DB.PlanResync(t.ctx, spec, target.status, rows)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		view := captureResyncView{Problem: t.status.Problem, Rows: repair.Rows, ReusedIDs: repair.Reused, Resynced: c.Yes}
+		view := captureResyncView{Problem: target.status.Problem, Rows: repair.Rows, ReusedIDs: repair.Reused, Resynced: c.Yes}
 		if !repair.KeepsSlot {
-			view.GapStart = timeOrNil(t.status.CapturedUntil)
+			view.GapStart = timeOrNil(target.status.CapturedUntil)
 		}
 		if repair.Rows > 1 {
 			view.Warning = repair.OrderWarning()
 		}
 		if !c.Yes {
-			next := "outrider capture resync" + c.flags() + c.rowFlags() + " --yes --reason TEXT"
+			next := "outrider capture resync" + t.args() + c.rowFlags() + " --yes --reason TEXT"
 			if repair.NeedsRelay {
-				next = "outrider run -c " + quote(c.File)
+				next = "outrider run -c " + quote(t.File)
 			}
-			return a.print(view, func(w io.Writer) { writeResyncPreview(w, t.status, repair, view.Warning) }, next)
+			return t.result(view, func(w io.Writer) { writeResyncPreview(w, target.status, repair, view.Warning) }, next), nil
 		}
-		result, err := c.resync(a, t, spec, rows, repair)
+		done, err := c.resync(t, target, spec, rows, repair)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		view.Rows, view.ReusedIDs = result.Copied, result.Reissued
-		return a.print(view, func(w io.Writer) {
+		view.Rows, view.ReusedIDs = done.Copied, done.Reissued
+		return t.result(view, func(w io.Writer) {
 			fmt.Fprintf(w, "capture was resynced; copied %s\n", plural(int(view.Rows), "row", "rows"))
 			if view.ReusedIDs > 0 {
 				fmt.Fprintf(w, "copied %s with a new ID\n", plural(int(view.ReusedIDs), "event", "events"))
 			}
-		}, "outrider status"+c.flags())
+		}, "outrider status"+t.args()), nil
 	})
 }
 
-func (c *captureResyncCmd) resync(a *app, t captureTarget, spec capture.Spec, rows capture.Backfill, repair *capture.Repair) (result capture.Result, err error) {
-	if err := cmp.Or(repair.Err(), t.audit.Ready(a.ctx)); err != nil {
+func (c *captureResyncCmd) resync(t *selectedTable, target captureTarget, spec capture.Spec, rows capture.Backfill, repair *capture.Repair) (result capture.Result, err error) {
+	if err := cmp.Or(repair.Err(), target.audit.Ready(t.ctx)); err != nil {
 		return result, err
 	}
 	record := ops.AuditRecord{Action: "capture.resync", Reason: c.Reason, Count: repair.Rows + repair.Reused,
-		Filter: strings.TrimSpace(c.rowFlags()), Detail: describeGap(t.status)}
-	err = t.audit.Audited(a.ctx, a.actor(), record, func() (err error) {
-		result, err = t.Resync(a.ctx, spec, rows)
+		Filter: strings.TrimSpace(c.rowFlags()), Detail: describeGap(target.status)}
+	err = target.audit.Audited(t.ctx, t.actor(), record, func() (err error) {
+		result, err = target.Resync(t.ctx, spec, rows)
 		return err
 	})
 	return result, err
@@ -176,33 +174,33 @@ func (*captureRemoveCmd) Help() string {
 		"so stop the writers and let capture catch up first. A publication that you named is kept."
 }
 
-func (c *captureRemoveCmd) Run(a *app) error {
-	return c.withTarget(a, capture.Scope{SkipEvents: true}, func(t captureTarget) error {
+func (c *captureRemoveCmd) Run(t *selectedTable) (*result, error) {
+	return withCaptureTarget(t, capture.Scope{SkipEvents: true}, func(target captureTarget) (*result, error) {
 		view := struct {
 			Installed bool `json:"installed"`
 			Removed   bool `json:"removed"`
-		}{t.status != nil, t.status != nil && c.Yes}
-		report := func(text, next string) error {
-			return a.print(view, func(w io.Writer) { fmt.Fprintln(w, printable(text)) }, next)
+		}{target.status != nil, target.status != nil && c.Yes}
+		report := func(text, next string) (*result, error) {
+			return t.result(view, func(w io.Writer) { fmt.Fprintln(w, printable(text)) }, next), nil
 		}
-		if t.status == nil {
-			return report("nothing to do: capture is not installed, or this role cannot read outbox_capture", "outrider status"+c.flags())
+		if target.status == nil {
+			return report("nothing to do: capture is not installed, or this role cannot read outbox_capture", "outrider status"+t.args())
 		}
-		object := fmt.Sprintf("trigger %s of table %s", t.status.Object, t.status.Table)
-		if t.status.Mode == capture.Log {
-			object = fmt.Sprintf("slot %s of table %s, with any changes after %s", t.status.Object, t.status.Table, stamp(t.status.CapturedUntil))
-			if !t.status.Slot.Exists || t.status.Slot.Foreign {
-				object = fmt.Sprintf("the capture state of table %s, which has no slot in this database", t.status.Table)
+		object := fmt.Sprintf("trigger %s of table %s", target.status.Object, target.status.Table)
+		if target.status.Mode == capture.Log {
+			object = fmt.Sprintf("slot %s of table %s, with any changes after %s", target.status.Object, target.status.Table, stamp(target.status.CapturedUntil))
+			if !target.status.Slot.Exists || target.status.Slot.Foreign {
+				object = fmt.Sprintf("the capture state of table %s, which has no slot in this database", target.status.Table)
 			}
 		}
 		if !c.Yes {
-			return report("would drop "+object, "outrider capture remove"+c.flags()+" --yes")
+			return report("would drop "+object, "outrider capture remove"+t.args()+" --yes")
 		}
 		record := ops.AuditRecord{Action: "capture.remove", Reason: c.Reason, Detail: object}
-		if err := t.audit.Audited(a.ctx, a.actor(), record, func() error { return t.Remove(a.ctx) }); err != nil {
-			return err
+		if err := target.audit.Audited(t.ctx, t.actor(), record, func() error { return target.Remove(t.ctx) }); err != nil {
+			return nil, err
 		}
-		if t.status.IsCopy() {
+		if target.status.IsCopy() {
 			return report("dropped "+object, "remove the further destinations from the configuration; to delete their copies, run the statement that outrider doctor then prints")
 		}
 		return report("dropped "+object, "remove capture and table from the source's configuration")

@@ -30,25 +30,25 @@ type recopyView struct {
 }
 
 // recopy is resync --failed. It can be repeated after an interruption.
-func (c *captureResyncCmd) recopy(a *app, src config.Source) error {
+func (c *captureResyncCmd) recopy(t *selectedTable, src config.Source) (*result, error) {
 	if src.Copies == nil {
-		return usagef("--failed requires an adopted table with several destinations")
+		return nil, usagef("--failed requires an adopted table with several destinations")
 	}
 	spec := drivers.CaptureSpec(src)
-	return c.withTarget(a, capture.Scope{Mapping: &spec.Mapping}, func(t captureTarget) error {
-		if err := t.status.Err(); err != nil {
-			return err
+	return withCaptureTarget(t, capture.Scope{Mapping: &spec.Mapping}, func(target captureTarget) (*result, error) {
+		if err := target.status.Err(); err != nil {
+			return nil, err
 		}
-		plan, err := t.DB.PlanFor(a.ctx, spec, t.status)
+		plan, err := target.DB.PlanFor(t.ctx, spec, target.status)
 		if err == nil {
-			err = t.status.CheckSpec(plan.Spec) // an outdated trigger would make more such copies
+			err = target.status.CheckSpec(plan.Spec) // an outdated trigger would make more such copies
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		unmapped, err := matchingRows(a.ctx, t.service, unmappedCopies)
+		unmapped, err := matchingRows(t.ctx, target.service, unmappedCopies)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		var copies []int64
 		for _, row := range unmapped {
@@ -56,36 +56,36 @@ func (c *captureResyncCmd) recopy(a *app, src config.Source) error {
 			copies = append(copies, id)
 		}
 		view := recopyView{captureResyncView: captureResyncView{Resynced: c.Yes}}
-		if view.Rows, err = plan.Recopy(a.ctx, copies, false); err != nil {
-			return err
+		if view.Rows, err = plan.Recopy(t.ctx, copies, false); err != nil {
+			return nil, err
 		}
-		next := "outrider capture resync" + c.flags() + " --failed --yes --reason TEXT"
+		next := "outrider capture resync" + t.args() + " --failed --yes --reason TEXT"
 		if c.Yes {
 			record := ops.AuditRecord{Action: "capture.resync", Reason: c.Reason, Count: view.Rows, Filter: "--failed"}
-			err := t.audit.Audited(a.ctx, a.actor(), record, func() (err error) {
-				view.Rows, err = plan.Recopy(a.ctx, copies, true)
+			err := target.audit.Audited(t.ctx, t.actor(), record, func() (err error) {
+				view.Rows, err = plan.Recopy(t.ctx, copies, true)
 				return err
 			})
 			if err != nil {
-				return err
+				return nil, err
 			}
-			if view.Retried, err = c.retryRepaired(a, t.service); err != nil {
-				return err
+			if view.Retried, err = c.retryRepaired(t, target.service); err != nil {
+				return nil, err
 			}
-			next = "outrider status" + c.flags()
+			next = "outrider status" + t.args()
 		}
 		view.Unrepairable = int64(len(copies)) - view.Rows
-		return a.print(view, view.write, next)
+		return t.result(view, view.write, next), nil
 	})
 }
 
-func (c *captureResyncCmd) retryRepaired(a *app, s service) (retried int, err error) {
-	rows, err := matchingRows(a.ctx, s, repairedCopies)
+func (c *captureResyncCmd) retryRepaired(t *selectedTable, s service) (retried int, err error) {
+	rows, err := matchingRows(t.ctx, s, repairedCopies)
 	if err != nil {
 		return 0, err
 	}
 	for batch := range slices.Chunk(rows, bulkRows) {
-		r, err := s.Retry(a.ctx, a.actor(), ops.ChangeRequest{Rows: batch, Total: len(rows), Reason: c.Reason})
+		r, err := s.Retry(t.ctx, t.actor(), ops.ChangeRequest{Rows: batch, Total: len(rows), Reason: c.Reason})
 		if retried += r.Changed; err != nil {
 			return retried, fmt.Errorf("the copies are repaired, but remain FAILED: %w", err)
 		}

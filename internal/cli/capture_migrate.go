@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"io"
@@ -23,11 +24,11 @@ func writeCaptureInstall(w io.Writer, src config.Source, r *capture.Result) {
 
 // refuseDropWhileCapturing protects the application: without these tables, a trigger
 // would reject its rows and a slot would fill its disk.
-func refuseDropWhileCapturing(a *app, o migrate.Options, db migrateDB) error {
+func refuseDropWhileCapturing(t *selectedTable, o migrate.Options, db *sql.DB) error {
 	if o.To != 0 || o.Set != "" && o.Set != migrate.Stream && o.Set != migrate.Capture {
 		return nil
 	}
-	if state, err := (capture.DB{DB: db, Dialect: o.Dialect}).State(a.ctx); state == nil {
+	if state, err := (capture.DB{DB: db, Dialect: o.Dialect}).State(t.ctx); state == nil {
 		return err
 	}
 	return outrider.WithHint(errors.New("these tables are in use by capture"), "first run: outrider capture remove")

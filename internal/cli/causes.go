@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/admin"
-	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -41,39 +38,6 @@ func causesMatching(o ops.Overview, where filter.Filter) causesView {
 	})
 	v.Unknown = slices.DeleteFunc(slices.Clone(v.Unknown), func(u ops.UnknownCause) bool { return destination != "" && u.Destination != destination })
 	return v
-}
-
-// hasFailingTasks reports whether a server's source has failing tasks besides the selected events.
-// A server does not list its workers, so commands include a task table only in that case.
-func (s *selection) hasFailingTasks(a *app, source string) (failing bool) {
-	if _, known := s.launcher.tasksOf(source); s.Tasks || known { // a launcher reports idle workers too
-		return !s.Tasks
-	}
-	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
-	defer cancel()
-	_ = s.call(source, true, func(c *admin.Client) error { // most sources have no task table
-		report, err := c.Causes(ctx, ops.CausesRequest{})
-		failing = len(report.Causes)+len(report.Unknown)+len(report.Unserved) > 0
-		return err
-	})
-	if failing {
-		_ = s.call(source, false, func(c *admin.Client) error { // the caller reports this table's errors
-			status, err := c.Status(ctx, ops.StatusRequest{})
-			failing = !status.Tasks // a source without events selects its tasks anyway
-			return err
-		})
-	}
-	return failing
-}
-
-// withFailingTasks is config.Config.WithTaskTables for the sources of a server.
-func (s *selection) withFailingTasks(a *app, sources []config.Source) (tables []config.Source) {
-	for _, src := range sources {
-		if tables = append(tables, src); s.hasFailingTasks(a, src.Name) {
-			tables = append(tables, src.TaskTable())
-		}
-	}
-	return tables
 }
 
 func (v causesView) writeUnknown(w io.Writer, flags string) {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -33,26 +32,21 @@ type cleanupSelection struct {
 	Table  string `placeholder:"NAME" help:"For cleanup: only this table, such as outbox_tasks. Default: all tables with a retention period."`
 }
 
-func (s *cleanupSelection) database() *selection { return &selection{File: s.File, Source: s.Source} }
+func (s *cleanupSelection) Selection() selection { return selection{File: s.File, Source: s.Source} }
 
-// command returns a cleanup command for the same jobs.
-func (s *cleanupSelection) command(name string) string {
-	return cleanupCommand(name, s.database(), s.Table)
-}
-
-func cleanupCommand(name string, s *selection, table string) string {
-	command := "outrider cleanup " + name + s.flags()
+func cleanupCommand(t *selectedTable, name, table string) string {
+	command := "outrider cleanup " + name + t.args()
 	if table != "" {
 		command += option("table", table)
 	}
 	return command
 }
 
-func (s *cleanupSelection) jobs(a *app, sources []config.Source) ([]drivers.CleanupJob, error) {
+func (s *cleanupSelection) jobs(t *selectedTable, sources []config.Source) ([]drivers.CleanupJob, error) {
 	var jobs []drivers.CleanupJob
 	var tables []string
 	for _, src := range sources {
-		for _, job := range drivers.CleanupJobs(a.config, src) {
+		for _, job := range drivers.CleanupJobs(t.config, src) {
 			tables = append(tables, job.Table)
 			if s.Table == "" || s.Table == job.Table {
 				jobs = append(jobs, job)
@@ -72,8 +66,8 @@ func (s *cleanupSelection) jobs(a *app, sources []config.Source) ([]drivers.Clea
 
 // forEach calls action for each selected job, even after another job has failed. It returns
 // all errors, with the hint of the first that has one.
-func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(drivers.CleanupJob) error) error {
-	jobs, err := s.jobs(a, sources)
+func (s *cleanupSelection) forEach(t *selectedTable, sources []config.Source, action func(drivers.CleanupJob) error) error {
+	jobs, err := s.jobs(t, sources)
 	if err != nil {
 		return err
 	}
@@ -83,37 +77,17 @@ func (s *cleanupSelection) forEach(a *app, sources []config.Source, action func(
 		if err == nil {
 			continue
 		}
-		if a.ctx.Err() != nil {
-			return a.ctx.Err()
+		if t.ctx.Err() != nil {
+			return t.ctx.Err()
 		}
-		flags := s.database().of(job.Source.Name, len(a.config.Sources) > 1).flags()
+		flags := t.of(job.Source.Name, len(t.config.Sources) > 1).hintFlags
 		failed.add(fmt.Sprintf("source %s, table %s", job.Source.Name, job.Table), err, flags)
 	}
 	return failed.err()
 }
 
-// sourceFailures collects the errors of a command that continues with its other sources.
-type sourceFailures struct {
-	messages []string
-	hint     string
-}
-
-// add records the error of a subject. The flags select its source in the hint.
-func (f *sourceFailures) add(subject string, err error, flags string) {
-	f.messages = append(f.messages, fmt.Sprintf("%s: %v", subject, err))
-	f.hint = cmp.Or(f.hint, runnable(outrider.Hint(drivers.Explain(err)), flags))
-}
-
-// err returns all errors as one, with the first hint, or nil.
-func (f *sourceFailures) err() error {
-	if len(f.messages) == 0 {
-		return nil
-	}
-	return outrider.WithHint(errors.New(printable(strings.Join(f.messages, "; "))), f.hint)
-}
-
 // cleanupProgress returns a function that reports a run's totals every two seconds.
-func cleanupProgress(a *app, job drivers.CleanupJob) func(ops.Run) {
+func cleanupProgress(t *selectedTable, job drivers.CleanupJob) func(ops.Run) {
 	last := time.Now()
 	return func(r ops.Run) {
 		if r.Outcome != ops.Running || time.Since(last) < 2*time.Second {
@@ -127,19 +101,19 @@ func cleanupProgress(a *app, job drivers.CleanupJob) func(ops.Run) {
 		if r.Waiting != "" {
 			text += "; waiting because max_" + r.Waiting + " is exceeded"
 		}
-		a.say("source %s, table %s: %s", job.Source.Name, job.Table, text)
+		t.say("source %s, table %s: %s", job.Source.Name, job.Table, text)
 	}
 }
 
-// printCleanup prints the results of the jobs that have one, and returns the failure of the others.
-func printCleanup(a *app, view cleanupView, text func(io.Writer), next string, failure error) error {
+// cleanupResult returns the results of the jobs that have one, and the failure of the others.
+func cleanupResult(t *selectedTable, view cleanupView, text func(io.Writer), next string, failure error) (*result, error) {
 	if failure == nil {
-		return a.print(view, text, next)
+		return t.result(view, text, next), nil
 	}
 	if len(view.Jobs)+len(view.Runs) > 0 {
-		return errors.Join(failure, a.print(view, text, ""))
+		return t.result(view, text, ""), failure
 	}
-	return failure
+	return nil, failure
 }
 
 type cleanupRunCmd struct {
@@ -153,24 +127,24 @@ func (*cleanupRunCmd) Help() string {
 		"The exit code is 1 if any table was not completed, for example because its cleanup is paused or already running."
 }
 
-func (c *cleanupRunCmd) Run(a *app) error {
-	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+func (c *cleanupRunCmd) Run(t *selectedTable) (*result, error) {
+	ctx, stop := signal.NotifyContext(t.ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	a.ctx = ctx
-	sources, err := c.database().sources(a)
+	t.ctx = ctx
+	sources, err := t.sources()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var view cleanupView
-	err = c.forEach(a, sources, func(job drivers.CleanupJob) error {
-		cleaner, err := job.Open(ctx, a.logger(config.Log{Level: "warn"}), cleanupProgress(a, job), nil)
+	err = c.forEach(t, sources, func(job drivers.CleanupJob) error {
+		cleaner, err := job.Open(ctx, t.logger(config.Log{Level: "warn"}), cleanupProgress(t, job), nil)
 		if err != nil {
 			return err
 		}
 		defer cleaner.Close()
 		run, err := cleaner.RunOnce(ctx, ops.RunOptions{DryRun: c.DryRun, IgnoreBlackouts: c.IgnoreBlackouts})
 		if run.Outcome != "" {
-			run.Error = a.redact(run.Error)
+			run.Error = t.redact(run.Error)
 			view.Runs = append(view.Runs, run.Report(job.Source.Name))
 		}
 		if errors.Is(err, ops.ErrBlackout) {
@@ -179,10 +153,10 @@ func (c *cleanupRunCmd) Run(a *app) error {
 		return err
 	})
 	if err != nil && ctx.Err() != nil {
-		err = outrider.WithHint(errors.New("cleanup was interrupted"), "run the same command again to continue; to keep relays from continuing, run: "+c.command("pause"))
+		err = outrider.WithHint(errors.New("cleanup was interrupted"), "run the same command again to continue; to keep relays from continuing, run: "+cleanupCommand(t, "pause", c.Table))
 	}
 	if c.DryRun {
-		return printCleanup(a, view, view.writePreview, c.command("run"), err)
+		return cleanupResult(t, view, view.writePreview, cleanupCommand(t, "run", c.Table), err)
 	}
-	return printCleanup(a, view, view.writeRuns, c.command("history"), err)
+	return cleanupResult(t, view, view.writeRuns, cleanupCommand(t, "history", c.Table), err)
 }

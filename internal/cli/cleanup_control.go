@@ -8,50 +8,40 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-type cleanupService interface {
-	RetentionStatus(context.Context, ops.RetentionRequest) (ops.RetentionStatus, error)
-	CleanupHistory(context.Context, ops.CleanupHistoryRequest) (ops.CleanupHistory, error)
-	PauseCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
-	ResumeCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
-}
-
 // cleanupControl selects cleanup jobs for the commands that need no policy.
 type cleanupControl struct {
 	selection
 	Table string `placeholder:"NAME" help:"Only the cleanup of this table, such as inbox_events. Default: all tables that are cleaned up."`
 }
 
-func (c *cleanupControl) command(name string) string {
-	return cleanupCommand(name, &c.selection, c.Table)
-}
-
 // forEach calls action for the jobs in the file or, without one, for those in the database.
-func (c *cleanupControl) forEach(a *app, action func(s cleanupService, table string) error) error {
-	if c.Tasks && c.Table == "" {
+func (c *cleanupControl) forEach(t *selectedTable, action func(s cleanupService, table string) error) error {
+	if t.Tasks && c.Table == "" {
 		c.Table = "outbox_tasks"
 	}
-	c.Tasks = false
-	if c.remote(a) {
-		return withService(a, &c.selection, canInspect, func(s service) error { return c.forEachRecorded(a, s, action) })
+	t.Tasks = false
+	if t.remote() {
+		_, err := withService(t, canInspect, func(s service) (any, error) { return nil, c.forEachRecorded(t, s, action) })
+		return err
 	}
-	sources, err := c.sources(a)
+	sources, err := t.sources()
 	if err != nil {
 		return err
 	}
-	if c.File == "" {
-		return drivers.WithRetention(a.config, sources[0], func(r *ops.Retention) error { return c.forEachRecorded(a, r, action) })
+	if t.File == "" {
+		return drivers.WithRetention(t.config, sources[0], func(r *ops.Retention) error { return c.forEachRecorded(t, r, action) })
 	}
-	configured := cleanupSelection{File: c.File, Source: c.Source, Table: c.Table}
-	return configured.forEach(a, sources, func(job drivers.CleanupJob) error {
-		return drivers.WithRetention(a.config, job.Source, func(r *ops.Retention) error { return action(r, job.Table) })
+	configured := cleanupSelection{File: t.File, Source: t.Source, Table: c.Table}
+	return configured.forEach(t, sources, func(job drivers.CleanupJob) error {
+		return drivers.WithRetention(t.config, job.Source, func(r *ops.Retention) error { return action(r, job.Table) })
 	})
 }
 
-func (c *cleanupControl) forEachRecorded(a *app, s cleanupService, action func(cleanupService, string) error) error {
+func (c *cleanupControl) forEachRecorded(t *selectedTable, s cleanupService, action func(cleanupService, string) error) error {
 	if c.Table != "" {
 		return action(s, c.Table)
 	}
-	status, err := s.RetentionStatus(a.ctx, ops.RetentionRequest{})
+	status, err := s.RetentionStatus(t.ctx, ops.RetentionRequest{})
 	if err != nil {
 		return err
 	}
@@ -72,13 +62,13 @@ type cleanupHistoryCmd struct {
 	Limit int `default:"10" placeholder:"N" help:"Maximum number of runs per table. Default: 10."`
 }
 
-func (c *cleanupHistoryCmd) Run(a *app) error {
+func (c *cleanupHistoryCmd) Run(t *selectedTable) (*result, error) {
 	if c.Limit < 1 {
-		return usagef("--limit is %d; expected at least 1", c.Limit)
+		return nil, usagef("--limit is %d; expected at least 1", c.Limit)
 	}
 	view := cleanupView{Runs: []ops.CleanupRun{}}
-	err := c.forEach(a, func(s cleanupService, table string) error {
-		history, err := s.CleanupHistory(a.ctx, ops.CleanupHistoryRequest{Table: table, Limit: c.Limit})
+	err := c.forEach(t, func(s cleanupService, table string) error {
+		history, err := s.CleanupHistory(t.ctx, ops.CleanupHistoryRequest{Table: table, Limit: c.Limit})
 		if err == nil {
 			view.Jobs, view.Runs = append(view.Jobs, history.Job), append(view.Runs, history.Runs...)
 		}
@@ -86,11 +76,11 @@ func (c *cleanupHistoryCmd) Run(a *app) error {
 	})
 	var next string
 	if slices.ContainsFunc(view.Jobs, func(j ops.CleanupJob) bool { return j.Paused }) {
-		next = c.command("resume")
-	} else if c.File != "" && !c.remote(a) {
-		next = c.command("run --dry-run")
+		next = cleanupCommand(t, "resume", c.Table)
+	} else if t.File != "" && !t.remote() {
+		next = cleanupCommand(t, "run --dry-run", c.Table)
 	}
-	return printCleanup(a, view, view.writeHistory, next, err)
+	return cleanupResult(t, view, view.writeHistory, next, err)
 }
 
 // cleanupChange has the flags of pause and resume.
@@ -101,25 +91,27 @@ type cleanupChange struct {
 
 type cleanupPauseCmd struct{ cleanupChange }
 
-func (c *cleanupPauseCmd) Run(a *app) error { return c.apply(a, cleanupService.PauseCleanup, "resume") }
+func (c *cleanupPauseCmd) Run(t *selectedTable) (*result, error) {
+	return c.apply(t, cleanupService.PauseCleanup, "resume")
+}
 
 type cleanupResumeCmd struct{ cleanupChange }
 
-func (c *cleanupResumeCmd) Run(a *app) error {
-	return c.apply(a, cleanupService.ResumeCleanup, "history")
+func (c *cleanupResumeCmd) Run(t *selectedTable) (*result, error) {
+	return c.apply(t, cleanupService.ResumeCleanup, "history")
 }
 
 type cleanupMethod func(cleanupService, context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
 
 // apply changes each job and prints the resulting states.
-func (c *cleanupChange) apply(a *app, change cleanupMethod, next string) error {
+func (c *cleanupChange) apply(t *selectedTable, change cleanupMethod, next string) (*result, error) {
 	var view cleanupView
-	err := c.forEach(a, func(s cleanupService, table string) error {
-		job, err := change(s, a.ctx, a.actor(), ops.CleanupRequest{Table: table, Reason: c.Reason})
+	err := c.forEach(t, func(s cleanupService, table string) error {
+		job, err := change(s, t.ctx, t.actor(), ops.CleanupRequest{Table: table, Reason: c.Reason})
 		if err == nil {
 			view.Jobs = append(view.Jobs, job)
 		}
 		return err
 	})
-	return printCleanup(a, view, view.writeJobs, c.command(next), err)
+	return cleanupResult(t, view, view.writeJobs, cleanupCommand(t, next, c.Table), err)
 }

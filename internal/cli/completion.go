@@ -16,13 +16,13 @@ func (*completionCmd) Help() string {
 	return "In bash and zsh, load it with `eval \"$(outrider completion SHELL)\"`. In fish, pipe it to `source`."
 }
 
-func (c *completionCmd) Run(a *app) error {
+func (c *completionCmd) Run(a *app) (*result, error) {
 	script, err := completion.Script(c.Shell)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	_, err = a.out.Write(script)
-	return err
+	return nil, err
 }
 
 // completeCmd prints the candidates for the completion scripts.
@@ -30,7 +30,7 @@ type completeCmd struct {
 	Words []string `arg:"" optional:"" sep:"none"`
 }
 
-func (c *completeCmd) Run(a *app, k *kong.Context) error {
+func (c *completeCmd) complete(a *app, k *kong.Context) error {
 	for _, candidate := range completion.Candidates(k.Model.Node, c.Words) {
 		fmt.Fprintf(a.out, "%s\t%s\n", candidate.Word, candidate.Help)
 	}

@@ -28,22 +28,22 @@ type settingsView struct {
 	Settings []config.Setting `json:"settings"`
 }
 
-func (c *configExplainCmd) Run(a *app) error {
+func (c *configExplainCmd) Run(a *app) (*result, error) {
 	data, err := config.Read(c.File)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	settings, err := config.Explain(c.File, data, os.LookupEnv)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !slices.ContainsFunc(settings, c.selects) {
-		return outrider.WithHint(usagef("the configuration has no key %q", c.Key), "to list all keys: outrider config explain -c "+quote(c.File))
+		return nil, outrider.WithHint(usagef("the configuration has no key %q", c.Key), "to list all keys: outrider config explain -c "+quote(c.File))
 	}
 	view := settingsView{c.File, slices.DeleteFunc(settings, func(s config.Setting) bool {
 		return !c.selects(s) || c.NoDefaults && s.Origin == config.FromDefault
 	})}
-	return a.print(view, view.write, "")
+	return a.result(view, view.write, ""), nil
 }
 
 var keyIndex = regexp.MustCompile(`\[\d+\]`)

@@ -17,7 +17,7 @@ type configFile struct {
 
 // loader returns a function that applies the file's current content to base. It
 // returns nil if f is nil.
-func (f *configFile) loader(a *app, base daemon.Options) func() (daemon.Options, error) {
+func (f *configFile) loader(t *selectedTable, base daemon.Options) func() (daemon.Options, error) {
 	if f == nil {
 		return nil
 	}
@@ -26,10 +26,8 @@ func (f *configFile) loader(a *app, base daemon.Options) func() (daemon.Options,
 		if err != nil {
 			return daemon.Options{}, err
 		}
-		// The new logger must redact the new secrets while the old one is still in use.
-		reloaded, options := *a, base
-		reloaded.redact = cfg.Redact
-		options.Config, options.Logger = cfg, reloaded.logger(cfg.Log)
+		options := base
+		options.Config, options.Logger = cfg, t.reloadedLogger(cfg)
 		return options, nil
 	}
 }

@@ -12,7 +12,7 @@ func (configSchemaCmd) Help() string {
 	return "Save the output as outrider.schema.json, and begin the configuration file with `# yaml-language-server: $schema=outrider.schema.json`."
 }
 
-func (configSchemaCmd) Run(a *app) error {
+func (configSchemaCmd) Run(a *app) (*result, error) {
 	_, err := io.WriteString(a.out, config.JSONSchema)
-	return err
+	return nil, err
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/daemon"
 )
 
@@ -18,24 +19,27 @@ type consoleCmd struct {
 	schemaFlag
 }
 
+func (c *consoleCmd) Selection() selection {
+	return selection{DB: c.DB, File: c.File, schemaFlag: c.schemaFlag}
+}
+
 func (*consoleCmd) Help() string {
 	return "The console runs bulk operations but delivers no events, so a relay must also be running. " +
 		"It is read-only until the ops tables exist: outrider migrate up --set ops. " +
 		"Without authentication, it listens only on loopback, and every local user is an administrator."
 }
 
-func (c *consoleCmd) Run(a *app) error {
-	s := &selection{DB: c.DB, File: c.File, schemaFlag: c.schemaFlag}
-	if _, err := s.sources(a); err != nil {
-		return err
+func (c *consoleCmd) Run(t *selectedTable) (*result, error) {
+	if _, err := t.sources(); err != nil {
+		return nil, err
 	}
-	if err := a.config.EnableAdmin(c.Listen); err != nil {
-		return outrider.WithHint(usagef("--listen: %w", err), "see docs/guides/access.md")
+	if err := t.config.EnableAdmin(c.Listen); err != nil {
+		return nil, outrider.WithHint(usagef("--listen: %w", err), "see docs/guides/access.md")
 	}
-	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(t.ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	options := daemon.Options{Config: a.config, Logger: a.logger(a.config.Log), Version: version()}
-	return daemon.ServeConsole(ctx, options, func(url string) error {
-		return a.print(map[string]string{"url": url}, func(w io.Writer) { fmt.Fprintln(w, "console:", url) }, "")
+	options := daemon.Options{Config: t.config, Logger: t.logger(t.config.Log), Version: buildinfo.Version()}
+	return nil, daemon.ServeConsole(ctx, options, func(url string) error {
+		return t.print(t.result(map[string]string{"url": url}, func(w io.Writer) { fmt.Fprintln(w, "console:", url) }, ""))
 	})
 }

@@ -19,13 +19,12 @@ import (
 // Rows and ChangeRequest.Rows keep the copies' own IDs, which no command prints.
 type copyService struct {
 	service
-	app       *app
-	selection *selection
+	table *selectedTable
 }
 
 // find returns the row IDs of the copies of a row or event. A row that was updated can have several.
 func (c copyService) find(ctx context.Context, id string) (rows []string, err error) {
-	t := c.app.table
+	t := c.table.chosen
 	if rows, known := t.copyRows[id]; known {
 		return rows, nil
 	}
@@ -38,7 +37,7 @@ func (c copyService) find(ctx context.Context, id string) (rows []string, err er
 		var indexed []string
 		indexed, err = c.findByEventID(ctx, id)
 		rows = append(rows, indexed...)
-		c.app.say("note: not all copies were searched; one with another event ID than its row, or whose row is deleted, may be omitted")
+		c.table.say("note: not all copies were searched; one with another event ID than its row, or whose row is deleted, may be omitted")
 	}
 	if err != nil {
 		return nil, err
@@ -50,14 +49,13 @@ func (c copyService) find(ctx context.Context, id string) (rows []string, err er
 
 func (c copyService) findByEventID(ctx context.Context, id string) (rows []string, err error) {
 	var originals []ops.EventDetail
-	lookUp := func(origin service) (err error) {
-		originals, err = origin.Lookup(ctx, id)
-		return err
-	}
-	if t := c.app.table; t.Copies == nil {
-		err = c.selection.call(t.origin(), false, func(client *admin.Client) error { return lookUp(client) })
+	if t := c.table.chosen; t.Copies == nil {
+		err = c.table.call(t.origin(), false, func(client *admin.Client) (err error) {
+			originals, err = client.Lookup(ctx, id)
+			return err
+		})
 	} else {
-		err = withSourceService(c.app, t.Copies.Origin, canInspect, func(local *ops.Service) error { return lookUp(local) })
+		originals, err = withSourceService(c.table, t.Copies.Origin, canInspect, func(local *ops.Service) ([]ops.EventDetail, error) { return local.Lookup(ctx, id) })
 	}
 	for _, original := range append(originals, ops.EventDetail{ID: id}) {
 		if isUUID(original.ID) && err == nil {
@@ -290,8 +288,17 @@ func (c copyService) OperationItems(ctx context.Context, r ops.ItemsRequest) (op
 }
 
 // translateBounds is for an operation that a command prints, whether a service or a runner has returned it.
-func (s *selection) translateBounds(a *app, selected *ops.Selection) {
-	if s.copies != nil {
-		_ = s.copies.translate(a.ctx, rowNames{rows: []*string{&selected.FromRow, &selected.ToRow}}, nil) // the IDs are then marked as those of copies
+func (t *selectedTable) translateBounds(selected *ops.Selection) {
+	if t.copies != nil {
+		_ = t.copies.translate(t.ctx, rowNames{rows: []*string{&selected.FromRow, &selected.ToRow}}, nil) // the IDs are then marked as those of copies
 	}
+}
+
+// localService returns the ops.Service behind s, or false for a server.
+func localService(s service) (*ops.Service, bool) {
+	if copies, ok := s.(copyService); ok {
+		s = copies.service
+	}
+	local, ok := s.(*ops.Service)
+	return local, ok
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/cli/demo"
 )
 
@@ -41,27 +42,27 @@ type demoView struct {
 	OK    bool    `json:"ok"`
 }
 
-func (c *demoCmd) Run(a *app) error {
+func (c *demoCmd) Run(a *app) (*result, error) {
 	script, err := demo.ParseScript(c.Script)
 	if err != nil {
-		return &usageError{fmt.Errorf("--script: %w", err)}
+		return nil, &usageError{fmt.Errorf("--script: %w", err)}
 	}
 	if c.Rate < 1 || c.Rate > 1000 {
-		return usagef("--rate must be between 1 and 1000, got %d", c.Rate)
+		return nil, usagef("--rate must be between 1 and 1000, got %d", c.Rate)
 	}
 	var length time.Duration // 0: until somebody ends it
 	if c.For != nil {
 		if length = *c.For; length <= 0 {
-			return usagef("--for must be greater than 0s, got %v", length)
+			return nil, usagef("--for must be greater than 0s, got %v", length)
 		}
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	keys, live, restore := a.terminal()
+	keys, live, restore := terminal(a)
 	defer restore()
 	out := a.out
 	if a.json {
@@ -69,24 +70,21 @@ func (c *demoCmd) Run(a *app) error {
 	}
 	report, err := demo.Run(ctx, demo.Config{
 		Command: func(ctx context.Context, args ...string) *exec.Cmd { return exec.CommandContext(ctx, self, args...) },
-		Out:     out, Live: live, Height: a.height, Keys: keys, Rate: c.Rate, For: length, Script: script, Version: version(),
+		Out:     out, Live: live, Height: func() int { return height(a) }, Keys: keys, Rate: c.Rate, For: length, Script: script, Version: buildinfo.Version(),
 	})
 	restore()
 	if errors.Is(err, demo.ErrScript) {
-		return &usageError{err}
+		return nil, &usageError{err}
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	verdict := report.Verdict()
 	view := demoView{report, seconds(report.First), seconds(report.P50), seconds(report.P95), seconds(report.P99), verdict == nil}
-	if err := a.print(view, func(w io.Writer) { writeDemo(w, view) }, ""); err != nil {
-		return err
-	}
 	if c.Assert {
-		return verdict
+		err = verdict
 	}
-	return nil
+	return a.result(view, func(w io.Writer) { writeDemo(w, view) }, ""), err
 }
 
 func writeDemo(w io.Writer, v demoView) {
@@ -129,7 +127,7 @@ func times(n int) string {
 }
 
 // height is how many lines the terminal has that is written to; 0: nobody knows.
-func (a *app) height() int {
+func height(a *app) int {
 	if out, ok := a.out.(*os.File); ok {
 		if _, n, err := term.GetSize(int(out.Fd())); err == nil {
 			return n
@@ -140,7 +138,7 @@ func (a *app) height() int {
 
 // terminal makes keys readable one by one, where both ends are a terminal.
 // restore may be called twice.
-func (a *app) terminal() (keys <-chan byte, live bool, restore func()) {
+func terminal(a *app) (keys <-chan byte, live bool, restore func()) {
 	none := func() {}
 	in, ok := a.in.(*os.File)
 	out, ok2 := a.out.(*os.File)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -28,42 +27,34 @@ func (*doctorCmd) Help() string {
 		"With --format nagios, it is 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN)."
 }
 
-type doctorService interface {
-	Diagnose(context.Context, ops.DoctorRequest) (ops.DoctorReport, error)
-	TestPublish(context.Context, ops.Actor, ops.TestPublishRequest) (ops.TestPublishResult, error)
-}
-
-func (c *doctorCmd) Run(a *app) error {
+func (c *doctorCmd) Run(t *selectedTable) (*result, error) {
 	if c.Format != "" {
-		a.json = c.Format == "json"
+		t.json = c.Format == "json"
 	}
 	view := doctorView{Status: ops.SeverityOK}
-	err := c.diagnose(a, &view)
+	err := c.diagnose(t, &view)
 	if c.Format == "nagios" {
-		return view.printNagios(a, err)
+		return nil, view.printNagios(t, err)
 	}
 	if errors.Is(err, ops.ErrInvalid) {
-		return usageOf(err)
+		return nil, usageOf(err)
 	} else if err != nil {
-		return err
-	}
-	if err := a.print(view, view.write, ""); err != nil {
-		return err
+		return nil, err
 	}
 	if view.Status == ops.SeverityCritical || c.Strict && view.Status == ops.SeverityWarning {
-		return &ended{code: exitFailed}
+		err = &ended{code: exitFailed}
 	}
-	return nil
+	return t.result(view, view.write, ""), err
 }
 
-func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
+func (c *doctorCmd) diagnose(t *selectedTable, view *doctorView) error {
 	if len(c.TestPublish) == 0 && c.TestType+c.TestAggregateType != "" {
 		return usagef("--test-type and --test-aggregate-type require --test-publish")
 	}
-	if c.remote(a) {
-		return c.diagnoseServer(a, view)
+	if t.remote() {
+		return c.diagnoseServer(t, view)
 	}
-	sources, err := c.sources(a)
+	sources, err := t.sources()
 	if errors.As(err, new(*config.Error)) {
 		report := ops.DoctorReport{Checked: []string{"configuration"}}
 		report.Add(drivers.ConfigFinding(err))
@@ -72,44 +63,45 @@ func (c *doctorCmd) diagnose(a *app, view *doctorView) error {
 	} else if err != nil {
 		return err
 	}
-	tests, err := c.testsBySource(a, sources)
+	tests, err := c.testsBySource(t, sources)
 	if err != nil {
 		return err
 	}
-	for _, src := range a.config.WithTaskTables(sources...) {
-		a.flags = c.ofTable(src, sources).flags()
-		err := drivers.WithDoctor(a.ctx, a.config, src, a.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
-			return c.examine(a, d, tests[src.Label()], view)
+	for _, src := range t.config.WithTaskTables(sources...) {
+		one := t.ofTable(src, sources)
+		err := drivers.WithDoctor(t.ctx, t.config, src, one.logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
+			return c.examine(one, d, tests[src.Label()], view)
 		})
 		if err != nil {
-			return err
+			return withRunnableHint(err, one.hintFlags)
 		}
 	}
 	return nil
 }
 
 // diagnoseServer examines each of the server's sources. With --test-publish or --tasks, the flags must identify one.
-func (c *doctorCmd) diagnoseServer(a *app, view *doctorView) error {
-	examine := func(s *selection, tests []string) error {
-		return withService(a, s, canInspect, func(d service) error { return c.examine(a, d, tests, view) })
+func (c *doctorCmd) diagnoseServer(t *selectedTable, view *doctorView) error {
+	examine := func(one *selectedTable, tests []string) error {
+		_, err := withService(one, canInspect, func(d service) (any, error) { return nil, c.examine(one, d, tests, view) })
+		return withRunnableHint(err, one.hintFlags)
 	}
-	sources, err := c.namedSources(a)
+	sources, err := t.namedSources()
 	if err != nil {
 		return err
 	}
 	sources = slices.DeleteFunc(sources, func(s config.Source) bool {
-		return s.Name != c.Source && strings.HasSuffix(s.Name, config.CopiesSuffix)
+		return s.Name != t.Source && strings.HasSuffix(s.Name, config.CopiesSuffix)
 	})
-	if len(c.TestPublish) > 0 || c.Tasks {
+	if len(c.TestPublish) > 0 || t.Tasks {
 		sources = sources[:min(len(sources), 1)]
 	}
 	for _, src := range sources {
-		s := c.of(src.Name, len(sources) > 1)
+		s := t.of(src.Name, len(sources) > 1)
 		err := examine(s, c.TestPublish)
-		if copies, ok := s.remoteCopies(a); ok && err == nil && c.Source == "" {
-			err = examine(c.of(copies, true), nil)
+		if copies, ok := s.remoteCopies(); ok && err == nil && t.Source == "" {
+			err = examine(t.of(copies, true), nil)
 		}
-		if err == nil && s.hasFailingTasks(a, s.Source) {
+		if err == nil && s.hasFailingTasks(s.Source) {
 			s.Tasks = true
 			err = examine(s, nil)
 		}
@@ -121,37 +113,37 @@ func (c *doctorCmd) diagnoseServer(a *app, view *doctorView) error {
 }
 
 // testsBySource checks all names of --test-publish before anything is sent.
-func (c *doctorCmd) testsBySource(a *app, sources []config.Source) (map[string][]string, error) {
+func (c *doctorCmd) testsBySource(t *selectedTable, sources []config.Source) (map[string][]string, error) {
 	tests := map[string][]string{}
 	for _, name := range c.TestPublish {
-		i := slices.IndexFunc(a.config.Destinations, func(d config.Destination) bool {
+		i := slices.IndexFunc(t.config.Destinations, func(d config.Destination) bool {
 			return d.Name == name && slices.ContainsFunc(sources, func(s config.Source) bool { return s.Name == d.Source })
 		})
-		if i < 0 || c.Tasks {
+		if i < 0 || t.Tasks {
 			return nil, outrider.WithHint(usagef("--test-publish: %q is not a destination of the selected sources", name),
 				"use --config and the name of a destination in that file")
 		}
-		source := a.config.Destinations[i].Source
+		source := t.config.Destinations[i].Source
 		tests[source] = append(tests[source], name)
 	}
 	return tests, nil
 }
 
-func (c *doctorCmd) examine(a *app, d doctorService, tests []string, view *doctorView) error {
-	report, err := d.Diagnose(a.ctx, ops.DoctorRequest{Ignore: c.Ignore})
+func (c *doctorCmd) examine(t *selectedTable, d doctorService, tests []string, view *doctorView) error {
+	report, err := d.Diagnose(t.ctx, ops.DoctorRequest{Ignore: c.Ignore})
 	if err != nil {
 		return err
 	}
 	for _, name := range tests {
-		result, err := d.TestPublish(a.ctx, a.actor(), ops.TestPublishRequest{Destination: name, Type: c.TestType, AggregateType: c.TestAggregateType})
+		result, err := d.TestPublish(t.ctx, t.actor(), ops.TestPublishRequest{Destination: name, Type: c.TestType, AggregateType: c.TestAggregateType})
 		if err != nil {
-			result = ops.TestPublishResult{Destination: name, Error: a.redact(err.Error()), Fix: outrider.Hint(err)}
+			result = ops.TestPublishResult{Destination: name, Error: t.redact(err.Error()), Fix: outrider.Hint(err)}
 		}
 		if !result.Delivered {
 			report.Add(ops.Finding{Code: "test-publish-failed", Destination: name, Message: "the test message was not confirmed: " + result.Error, Fix: result.Fix})
 		}
 		view.Tests = append(view.Tests, result)
 	}
-	view.add(report, a.flags)
+	view.add(report, t.hintFlags)
 	return nil
 }

@@ -75,11 +75,11 @@ func findingTitle(f ops.Finding) string {
 
 // printNagios prints a status line with performance data, and then a line for each finding.
 // failure is the error that prevented the diagnosis, if any.
-func (v *doctorView) printNagios(a *app, failure error) error {
+func (v *doctorView) printNagios(t *selectedTable, failure error) error {
 	const exitUnknown = 3
 	text := func(s string) string { return strings.ReplaceAll(line(s, 1000), "|", "/") } // | starts performance data
 	if failure != nil {
-		fmt.Fprintln(a.out, "OUTRIDER UNKNOWN -", text(a.redact(failure.Error())))
+		fmt.Fprintln(t.out, "OUTRIDER UNKNOWN -", text(t.redact(failure.Error())))
 		return &ended{code: exitUnknown}
 	}
 	var codes []string
@@ -89,10 +89,10 @@ func (v *doctorView) printNagios(a *app, failure error) error {
 			if f.Severity == v.Status && !slices.Contains(codes, f.Code) {
 				codes = append(codes, f.Code)
 			}
-			fmt.Fprintln(&details, text(fmt.Sprintf("%s %s: %s; fix: %s", report.Source, findingTitle(f), f.Message, a.advice(f.Fix))))
+			fmt.Fprintln(&details, text(fmt.Sprintf("%s %s: %s; fix: %s", report.Source, findingTitle(f), f.Message, t.advice(f.Fix))))
 		}
 	}
-	fmt.Fprintf(a.out, "OUTRIDER %s - %s | critical=%d warning=%d\n%s", strings.ToUpper(string(v.Status)),
+	fmt.Fprintf(t.out, "OUTRIDER %s - %s | critical=%d warning=%d\n%s", strings.ToUpper(string(v.Status)),
 		text(cmp.Or(strings.Join(codes, ", "), v.summary())), v.count(ops.SeverityCritical), v.count(ops.SeverityWarning), &details)
 	return &ended{code: slices.Index([]ops.Severity{ops.SeverityOK, ops.SeverityWarning, ops.SeverityCritical}, v.Status)}
 }

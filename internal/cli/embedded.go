@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/embedded"
 )
 
@@ -18,7 +19,7 @@ const (
 // embeddedCmd is for the clients, which start it as their child process.
 type embeddedCmd struct{}
 
-func (*embeddedCmd) Run(a *app) error {
+func (*embeddedCmd) Run(a *app) (*result, error) {
 	// A terminal signals the whole process group, but the parent must lead the shutdown.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(a.ctx, syscall.SIGTERM)
@@ -29,8 +30,8 @@ func (*embeddedCmd) Run(a *app) error {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(embeddedGCPercent)
 	}
-	if !embedded.Run(ctx, a.in, a.out, version()) {
-		return &ended{code: exitFailed}
+	if !embedded.Run(ctx, a.in, a.out, buildinfo.Version()) {
+		return nil, &ended{code: exitFailed}
 	}
-	return nil
+	return nil, nil
 }

@@ -15,30 +15,32 @@ type eventSelection struct {
 	Destination string `placeholder:"NAME" help:"Only this destination."`
 }
 
+func (s *eventSelection) Scope() scope { return scope{reads: true, event: s.ID} }
+
 func (s *eventSelection) request() ops.DiagnosisRequest {
 	return ops.DiagnosisRequest{ID: s.ID, Destination: s.Destination}
 }
 
-func (s *eventSelection) writeHeading(w io.Writer, id, row, eventType string) {
-	fmt.Fprintln(w, line(fmt.Sprintf("%s %s, row %s, type %s", s.noun(), id, row, eventType), 400))
+func (s *eventSelection) writeHeading(t *selectedTable, w io.Writer, id, row, eventType string) {
+	fmt.Fprintln(w, line(fmt.Sprintf("%s %s, row %s, type %s", t.noun(), id, row, eventType), 400))
 }
 
 type explainCmd struct{ eventSelection }
 
-func (c *explainCmd) Run(a *app) error {
-	r, err := runQuery(a, &c.selection, service.Explain, c.request())
+func (c *explainCmd) Run(t *selectedTable) (*result, error) {
+	r, err := runQuery(t, service.Explain, c.request())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.print(r, func(w io.Writer) {
+	return t.result(r, func(w io.Writer) {
 		for i, x := range r.Explanations {
 			if i == 0 || r.Explanations[i-1].Event.Row != x.Event.Row {
-				c.writeHeading(w, x.Event.EventID, x.Event.Row, x.Event.Type)
+				c.writeHeading(t, w, x.Event.EventID, x.Event.Row, x.Event.Type)
 			}
-			writeExplanation(w, x, c.flags())
+			writeExplanation(w, x, t.args())
 		}
 		writeDiagnosisNotes(w, r.Notes)
-	}, c.next(r))
+	}, c.next(t, r)), nil
 }
 
 func writeExplanation(w io.Writer, x ops.Explanation, flags string) {
@@ -57,13 +59,13 @@ func writeExplanation(w io.Writer, x ops.Explanation, flags string) {
 	table(w, append(rows, verdictRows(x.Event, x.Resend)...)...)
 }
 
-func (c *explainCmd) next(r ops.Explanations) string {
+func (c *explainCmd) next(t *selectedTable, r ops.Explanations) string {
 	for _, x := range r.Explanations {
 		if x.Next != "" && x.Event.Destination == "" {
-			return c.command(x.Next)
+			return t.complete(x.Next)
 		} else if x.Next != "" {
-			return c.command(x.Next, x.Event.Destination)
+			return t.complete(x.Next, x.Event.Destination)
 		}
 	}
-	return c.rowCommand("trace", c.ID)
+	return t.rowCommand("trace", c.ID)
 }

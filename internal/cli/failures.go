@@ -20,19 +20,23 @@ type failuresCmd struct {
 	Limit int      `default:"20" help:"Groups to print, 1 to 1000."`
 }
 
+func (c *failuresCmd) Scope() scope {
+	return scope{reads: true, destination: filterScope(c.Where).destination}
+}
+
 func (*failuresCmd) Help() string {
 	return "The current errors of waiting and in-flight events come first, unless --where tests more than the destination and class. " +
 		"A cause is an error class and a message in which numbers and IDs are replaced by #. " +
 		"Each group has a filter that selects it in list, redrive and discard."
 }
 
-func (c *failuresCmd) Run(a *app) error {
+func (c *failuresCmd) Run(t *selectedTable) (*result, error) {
 	if err := checkPageLimit(c.Limit); err != nil {
-		return err
+		return nil, err
 	}
 	where, err := parseWhere(c.Where)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	read := func(q service, ctx context.Context, request ops.FailuresRequest) (v failuresView, err error) {
 		if v.FailureReport, err = q.Failures(ctx, request); err != nil {
@@ -41,21 +45,21 @@ func (c *failuresCmd) Run(a *app) error {
 		o, err := q.Overview(ctx)
 		v.causesView = causesMatching(o, where)
 		// These reasons can cause the errors, keep a redrive from finishing, or delay rows without an error.
-		v.Reasons = slices.DeleteFunc(c.reasons(o), func(f ops.Finding) bool {
+		v.Reasons = slices.DeleteFunc(diagnose(t, o), func(f ops.Finding) bool {
 			return ops.CompareReasons(f, ops.Finding{Code: "failed-events"}) >= 0 ||
 				slices.Contains([]string{"destination-renamed", "delivery-failing", "breaker-open", "cause-unknown", "rows-isolated"}, f.Code)
 		})
 		return v, err
 	}
-	r, err := runQuery(a, &c.selection, read, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
+	r, err := runQuery(t, read, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.print(r, func(w io.Writer) {
+	return t.result(r, func(w io.Writer) {
 		writeReasons(w, r.Reasons)
-		r.writeDetails(w, c.flags())
-		c.write(w, r.FailureReport)
-	}, cmp.Or(r.next(c.flags()), c.next(r.FailureReport)))
+		r.writeDetails(w, t.args())
+		c.write(t, w, r.FailureReport)
+	}, cmp.Or(r.next(t.args()), c.next(t, r.FailureReport))), nil
 }
 
 type failuresView struct {
@@ -64,9 +68,9 @@ type failuresView struct {
 	Reasons []ops.Finding `json:"reasons,omitempty"`
 }
 
-func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
+func (c *failuresCmd) write(t *selectedTable, w io.Writer, r ops.FailureReport) {
 	if len(r.Groups) == 0 {
-		fmt.Fprintf(w, "no FAILED %ss found\n", c.noun())
+		fmt.Fprintf(w, "no FAILED %ss found\n", t.noun())
 	} else {
 		writeFailureGroups(w, r)
 		fmt.Fprintln(w)
@@ -76,7 +80,7 @@ func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
 			{strconv.Itoa(i + 1), "example", line("row "+g.Row+": "+cause.Display(g.Message), 300)},
 			{"", "advice", g.Advice.Text},
 			{"", "select", "--where " + quote(g.Where)},
-		}, c.contentRemedies(g, r.By)...)...)
+		}, c.contentRemedies(t, g, r.By)...)...)
 	}
 	if r.Omitted > 0 {
 		fmt.Fprintf(w, "%s FAILED in total; %s omitted by --limit\n", count(r.Total), plural(r.Omitted, "group", "groups"))
@@ -87,20 +91,20 @@ func (c *failuresCmd) write(w io.Writer, r ops.FailureReport) {
 }
 
 // contentRemedies returns the operator's choices for a group whose content may be at fault.
-func (c *failuresCmd) contentRemedies(g ops.FailureGroup, by []string) (rows [][]string) {
+func (c *failuresCmd) contentRemedies(t *selectedTable, g ops.FailureGroup, by []string) (rows [][]string) {
 	if !g.Advice.NeedsReview() && g.Advice.Category != "unknown" { // a task handler's errors are unknown
 		return nil
 	}
 	where := option("where", g.Where)
-	rows = append(rows, []string{"", "show", c.rowCommand("show", g.Row)})
+	rows = append(rows, []string{"", "show", t.rowCommand("show", g.Row)})
 	if g.Count.N == 1 && g.Advice.Category != "transient" {
-		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + c.flags()})
+		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + t.args()})
 	} else if g.Count.N > 1 && !slices.Contains(by, "type") {
-		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + c.flags()})
+		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + t.args()})
 	}
 	return append(rows,
-		[]string{"", "redrive", c.redriveCommand(g.Where)},
-		[]string{"", "discard", "outrider discard" + where + " --dry-run" + c.flags()})
+		[]string{"", "redrive", t.redriveCommand(g.Where)},
+		[]string{"", "discard", "outrider discard" + where + " --dry-run" + t.args()})
 }
 
 func writeFailureGroups(w io.Writer, r ops.FailureReport) {
@@ -113,16 +117,16 @@ func writeFailureGroups(w io.Writer, r ops.FailureReport) {
 	table(w, rows...)
 }
 
-func (c *failuresCmd) next(r ops.FailureReport) string {
+func (c *failuresCmd) next(t *selectedTable, r ops.FailureReport) string {
 	if len(r.Groups) == 0 {
-		return "outrider status" + c.flags()
+		return "outrider status" + t.args()
 	}
 	largest := r.Groups[0]
 	switch {
 	case largest.Advice.Category == "mixed":
-		return "outrider failures" + option("where", largest.Where) + c.flags()
+		return "outrider failures" + option("where", largest.Where) + t.args()
 	case largest.Advice.NeedsReview():
-		return c.rowCommand("show", largest.Row)
+		return t.rowCommand("show", largest.Row)
 	}
-	return c.redriveCommand(largest.Where)
+	return t.redriveCommand(largest.Where)
 }

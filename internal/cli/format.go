@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"math"
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -91,4 +93,27 @@ func plural(n int, one, many string) string {
 		return fmt.Sprintf("%d %s", n, one)
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+func seconds(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
+
+// viewPayload returns the payload as text if it is valid UTF-8, and as bytes otherwise.
+func viewPayload(content []byte) (*string, []byte) {
+	if utf8.Valid(content) {
+		return new(string(content)), nil
+	}
+	return nil, content
+}
+
+// instant is printed whatever its year: package time refuses those beyond 9999,
+// which a row written by hand may have.
+type instant struct{ time.Time }
+
+func (t instant) MarshalJSON() ([]byte, error) { return json.Marshal(t.Format(time.RFC3339Nano)) }
+
+func timeOrNil(t time.Time) *instant {
+	if t.IsZero() {
+		return nil
+	}
+	return &instant{t.UTC()}
 }

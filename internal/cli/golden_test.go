@@ -39,7 +39,7 @@ func call(t *testing.T, st store.Store, args ...string) string {
 
 func callWithin(ctx context.Context, st store.Store, args ...string) string {
 	var out, errs strings.Builder
-	a := &app{ctx: ctx, in: strings.NewReader(""), out: &out, err: &errs, open: drivers.OpenInspector}
+	a := &app{ctx: ctx, in: strings.NewReader(""), printer: printer{out: &out, err: &errs}, open: drivers.OpenInspector}
 	if st != nil {
 		a.open = func(_ context.Context, src config.Source, _ *slog.Logger) (store.Store, error) {
 			if src.Secondary() && src.Name == "db" { // the task table that --db looks for
@@ -48,7 +48,7 @@ func callWithin(ctx context.Context, st store.Store, args ...string) string {
 			return st, nil
 		}
 	}
-	code := a.run(args)
+	code := run(a, args)
 	return formatCall(args, out.String(), errs.String(), code)
 }
 
@@ -415,13 +415,13 @@ func TestDevTellsOfEarlierRuns(t *testing.T) {
 		{&countStore{destinations: []store.DestinationStatus{{Name: "dev"}}}, dev},
 	} {
 		var errs strings.Builder
-		a := &app{ctx: t.Context(), err: &errs, redact: func(s string) string { return s },
+		a := &app{ctx: t.Context(), printer: printer{err: &errs, redact: func(s string) string { return s }},
 			open: func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return test.st, nil }}
 		cfg, err := config.Adhoc("sqlite:x", "log:")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (&devCmd{DB: "sqlite:x"}).tellBefore(a, cfg, &selection{DB: "sqlite:x"}); err != nil || errs.String() != test.want {
+		if err := (&devCmd{DB: "sqlite:x"}).tellBefore(&selectedTable{app: a, selection: selection{DB: "sqlite:x"}}, cfg); err != nil || errs.String() != test.want {
 			t.Errorf("%v, said %q", err, errs.String())
 		}
 	}

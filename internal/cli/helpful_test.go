@@ -303,7 +303,7 @@ func TestLogLeavesOutEmptyAttributes(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"text", "json"} {
 		var errs strings.Builder
-		a := &app{err: &errs, redact: func(s string) string { return s }}
+		a := &selectedTable{app: &app{printer: printer{err: &errs, redact: func(s string) string { return s }}}}
 		a.logger(config.Log{Level: "info", Format: format}).Warn("it is so", "hint", "", "destination", "", "address", "", "event", "17", "n", 0)
 		got := errs.String()
 		for _, key := range []string{"hint", "destination", "address"} {

@@ -16,8 +16,8 @@ const (
 )
 
 // readIDsFile returns at least one ID, because an empty list would not limit a selection.
-func readIDsFile(a *app, path string) (idfile.List, error) {
-	data, err := readFlagFile(a, "ids-file", path, maxIDsFile)
+func readIDsFile(t *selectedTable, path string) (idfile.List, error) {
+	data, err := t.readFlagFile("ids-file", path, maxIDsFile)
 	if err != nil {
 		return idfile.List{}, err
 	}
@@ -26,7 +26,7 @@ func readIDsFile(a *app, path string) (idfile.List, error) {
 		return list, usagef("--ids-file %q: %v", path, err)
 	}
 	if list.Note != "" {
-		a.say("--ids-file: %s", list.Note)
+		t.say("--ids-file: %s", list.Note)
 	}
 	return list, nil
 }

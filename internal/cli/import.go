@@ -29,60 +29,62 @@ type importDebeziumCmd struct {
 	schemaFlag
 }
 
+func (c *importDebeziumCmd) Selection() selection { return selection{DB: c.DB} }
+
 func (*importDebeziumCmd) Help() string {
 	return "The configuration produces the same topics, partitions, keys, values and headers. " +
 		"Each known difference is reported as a warning, and an option that would make the result unsafe is refused by name. " +
 		"The command changes nothing, and replaces passwords with references to environment variables."
 }
 
-func (c *importDebeziumCmd) Run(a *app) error {
-	file, err := readConnectorFile(c.File, a.in)
+func (c *importDebeziumCmd) Run(t *selectedTable) (*result, error) {
+	file, err := readConnectorFile(c.File, t.in)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := config.CheckSchemaFlag(outrider.Postgres, c.Schema); err != nil {
-		return usageOf(err)
+		return nil, usageOf(err)
 	}
 	options := connector.Options{Brokers: c.Brokers, Table: c.Table, Schema: c.Schema, Name: c.Connector}
 	if c.Debezium != "" {
 		if options.Version, err = connector.ParseVersion(c.Debezium); err != nil {
-			return usagef("--debezium-version: %v", err)
+			return nil, usagef("--debezium-version: %v", err)
 		}
 	}
 	if c.Start != nil {
 		options.Start = *c.Start
 	}
 	if c.Worker != "" {
-		worker, err := readConnectorFile(c.Worker, a.in)
+		worker, err := readConnectorFile(c.Worker, t.in)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if worker.Worker == nil {
-			return usagef("--worker: %s has neither the properties of a worker nor a KafkaConnect resource", c.Worker)
+			return nil, usagef("--worker: %s has neither the properties of a worker nor a KafkaConnect resource", c.Worker)
 		}
 		file.Worker, file.Version = worker.Worker, cmp.Or(file.Version, worker.Version)
 	}
 	if c.DB != "" {
-		src, err := (&selection{DB: c.DB}).one(a)
+		src, err := t.oneSource()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if src.SQLite != nil {
-			return usagef("--db must be the connector's PostgreSQL, MySQL or MariaDB database")
+			return nil, usagef("--db must be the connector's PostgreSQL, MySQL or MariaDB database")
 		}
 		if options.DB, options.Dialect, err = drivers.OpenExistingDB(src); err != nil {
-			return err
+			return nil, err
 		}
 		defer options.DB.Close() // nothing was written
 	}
-	result, err := connector.Convert(a.ctx, file, options)
+	converted, err := connector.Convert(t.ctx, file, options)
 	if err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
-	return a.print(result, func(w io.Writer) {
-		fmt.Fprint(w, result.YAML)
-		writeImportNotes(a.err, result)
-	}, "")
+	return t.result(converted, func(w io.Writer) {
+		fmt.Fprint(w, converted.YAML)
+		writeImportNotes(t.err, converted)
+	}, ""), nil
 }
 
 func readConnectorFile(name string, input io.Reader) (parsed *connector.File, _ error) {

@@ -39,20 +39,20 @@ type initView struct {
 	retention string
 }
 
-func (c *initCmd) Run(a *app) error {
+func (c *initCmd) Run(a *app) (*result, error) {
 	if _, err := os.Lstat(c.File); err == nil { // before any question is asked
-		return explainCreation(c.File, fs.ErrExist)
+		return nil, explainCreation(c.File, fs.ErrExist)
 	}
 	if err := c.complete(a); err != nil {
-		return err
+		return nil, err
 	}
 	a.redact = redactArguments([]string{c.DB, c.To, c.TaskURL, c.File})
 	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, Schema: c.Schema, To: c.To, TaskURL: c.TaskURL, Source: c.Source, Destination: c.Destination})
 	if err != nil {
-		return usageOf(err)
+		return nil, usageOf(err)
 	}
 	if err := createNewFile(c.File, text); err != nil {
-		return explainCreation(c.File, err)
+		return nil, explainCreation(c.File, err)
 	}
 	view := initView{File: c.File, Variables: variables, retention: "published events are deleted after 7 days, and discarded events after 30"}
 	if c.TaskURL != "" {
@@ -61,7 +61,7 @@ func (c *initCmd) Run(a *app) error {
 	for _, command := range []string{"migrate up", "doctor", "run"} {
 		view.Steps = append(view.Steps, "outrider "+command+" -c "+quote(c.File))
 	}
-	return a.print(view, view.write, "")
+	return a.result(view, view.write, ""), nil
 }
 
 // complete asks for missing addresses. With a database address, it asks only on a terminal.

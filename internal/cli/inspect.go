@@ -28,40 +28,44 @@ type listCmd struct {
 	Limit       int    `default:"50" help:"Events per page, 1 to 1000."`
 }
 
+func (c *listCmd) Scope() scope {
+	return scope{reads: c.After == "", destination: filterScope(c.Where).destination}
+}
+
 func (*listCmd) Help() string {
 	return "Events are listed in row order, oldest first, once per destination. " +
 		"For events, ATTEMPTS counts failed attempts only, and is not kept for PUBLISHED ones. " +
 		"For tasks, it includes the running or successful attempt."
 }
 
-func (c *listCmd) Run(a *app) error {
+func (c *listCmd) Run(t *selectedTable) (*result, error) {
 	if err := checkPageLimit(c.Limit); err != nil {
-		return err
+		return nil, err
 	}
-	if strings.TrimSpace(c.Where) != "" || c.Reverse || c.Copies {
-		return c.search(a)
+	if strings.TrimSpace(c.Where) != "" || c.Reverse || t.Copies {
+		return c.search(t)
 	}
-	return withService(a, &c.selection, canInspect, func(svc service) error {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+	return withService(t, canInspect, func(svc service) (*result, error) {
+		ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 		defer cancel()
 		page, stopped, err := c.find(ctx, svc)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		note := ""
 		switch {
 		case stopped:
-			note = fmt.Sprintf("search limit reached at row %s; later rows may contain matching %ss", page.Next, c.noun())
+			note = fmt.Sprintf("search limit reached at row %s; later rows may contain matching %ss", page.Next, t.noun())
 		case len(page.Events) == 0:
-			if note, err = c.nothing(ctx, svc); err != nil {
-				return err
+			if note, err = c.nothing(ctx, t, svc); err != nil {
+				return nil, err
 			}
 		}
 		view := listView{Entries: []entryView{}, After: page.Next, Note: note}
 		for _, e := range page.Events {
 			view.Entries = append(view.Entries, viewEntry(e))
 		}
-		return a.print(view, func(w io.Writer) { c.write(w, page, note) }, c.next(page))
+		return t.result(view, func(w io.Writer) { c.write(t, w, page, note) }, c.next(t, page)), nil
 	})
 }
 
@@ -112,30 +116,30 @@ func (c *listCmd) find(ctx context.Context, svc service) (out ops.EventPage, sto
 
 // nothing says why a list is empty. Events stand with destinations, and before
 // a relay has run there are none to stand with.
-func (c *listCmd) nothing(ctx context.Context, svc service) (string, error) {
+func (c *listCmd) nothing(ctx context.Context, t *selectedTable, svc service) (string, error) {
 	s, err := readBacklog(ctx, svc)
 	if err != nil {
 		return "", err
 	}
 	if len(s.Destinations) == 0 && !s.Tasks {
-		return "no destinations are registered yet; start a relay before listing events, or show one event with: outrider show ID" + c.flags(), nil
+		return "no destinations are registered yet; start a relay before listing events, or show one event with: outrider show ID" + t.args(), nil
 	}
 	if c.Destination != "" {
 		var known []string
 		for _, d := range s.Destinations {
 			known = append(known, d.Name)
 		}
-		return "no matching " + c.noun() + "s", knownDestination(c.Destination, known)
+		return "no matching " + t.noun() + "s", knownDestination(c.Destination, known)
 	}
-	return "no matching " + c.noun() + "s", nil
+	return "no matching " + t.noun() + "s", nil
 }
 
-func (c *listCmd) write(w io.Writer, page ops.EventPage, note string) {
+func (c *listCmd) write(t *selectedTable, w io.Writer, page ops.EventPage, note string) {
 	if len(page.Events) == 0 {
 		fmt.Fprintln(w, note)
 		return
 	}
-	rows := [][]string{{"ROW", strings.ToUpper(c.noun()), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
+	rows := [][]string{{"ROW", strings.ToUpper(t.noun()), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
 	for _, e := range page.Events {
 		rows = append(rows, []string{
 			e.Row, e.EventID, stamp(e.CreatedAt), line(e.Type, 40), keyText(e.Key, e.Unordered), e.Destination,
@@ -147,14 +151,14 @@ func (c *listCmd) write(w io.Writer, page ops.EventPage, note string) {
 		fmt.Fprintln(w, note)
 	}
 	if page.Next != "" {
-		fmt.Fprintf(w, "more: outrider list%s --after %s\n", c.same(), quote(page.Next))
+		fmt.Fprintf(w, "more: outrider list%s --after %s\n", c.same(t), quote(page.Next))
 	}
 }
 
 // same are the flags that give the same list.
-func (c *listCmd) same() string {
+func (c *listCmd) same(t *selectedTable) string {
 	var b strings.Builder
-	b.WriteString(c.flags())
+	b.WriteString(t.args())
 	add := func(name, value string) {
 		if value != "" {
 			b.WriteString(option(name, value))
@@ -176,28 +180,21 @@ func (c *listCmd) same() string {
 	return b.String()
 }
 
-func (c *listCmd) next(page ops.EventPage) string {
+func (c *listCmd) next(t *selectedTable, page ops.EventPage) string {
 	switch {
 	case page.ArchiveCommand != "":
-		return c.command(page.ArchiveCommand)
+		return t.complete(page.ArchiveCommand)
 	case len(page.Events) == 0 && page.Next != "":
-		return "outrider list" + c.same() + " --after " + quote(page.Next)
+		return "outrider list" + c.same(t) + " --after " + quote(page.Next)
 	case len(page.Events) == 0:
-		return "outrider status" + c.flags()
+		return "outrider status" + t.args()
 	}
 	for _, e := range page.Events {
 		if stateOf(e) == store.Failed {
-			return c.rowCommand("show", e.Row)
+			return t.rowCommand("show", e.Row)
 		}
 	}
-	return c.rowCommand("show", page.Events[0].Row)
-}
-
-func keyText(key string, unordered bool) string {
-	if unordered {
-		return "(unordered)"
-	}
-	return line(key, 40)
+	return t.rowCommand("show", page.Events[0].Row)
 }
 
 // attempts are those that failed. Of what has arrived they are not kept. A task shows all of its attempts.
@@ -235,62 +232,48 @@ func why(e ops.Event) string {
 	return strings.Join(parts, ", ")
 }
 
-// reasonOf returns the reason of an entry on one line. That of a completed task is its result.
-func reasonOf(e ops.Event) string { return line(e.Reason, 1000) }
-
-// deliveryNote describes an entry's delivery, unless its state implies it.
-func deliveryNote(e ops.Event) string {
-	switch {
-	case e.Delivery == store.DeliveryConfirmed && stateOf(e) != store.Published:
-		return "confirmed earlier"
-	case e.Delivery == store.DeliveryUnknown && stateOf(e) != store.InHand:
-		return "may have been delivered"
-	case e.Delivery == store.DeliveryNotRecorded && stateOf(e) == store.Published:
-		return "delivery not recorded"
-	}
-	return ""
-}
-
 type showCmd struct {
 	selection
 	ID   string `arg:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
 	Full bool   `help:"Print the complete payload, without truncating it."`
 }
 
-func (c *showCmd) Run(a *app) error {
-	return withService(a, &c.selection, canInspect, func(svc service) error {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+func (c *showCmd) Scope() scope { return scope{reads: true, event: c.ID} }
+
+func (c *showCmd) Run(t *selectedTable) (*result, error) {
+	return withService(t, canInspect, func(svc service) (*result, error) {
+		ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 		defer cancel()
 		events, err := svc.Lookup(ctx, c.ID)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if len(events) == 0 {
-			return noEvent(c.ID, &c.selection)
+			return nil, noEvent(c.ID, t)
 		}
 		var view showView
 		for _, d := range events {
 			view.Events = append(view.Events, viewEvent(d))
 		}
-		return a.print(view, func(w io.Writer) {
+		return t.result(view, func(w io.Writer) {
 			for _, d := range events {
-				c.write(a, w, d)
+				c.write(t, w, d)
 			}
-		}, c.next(events))
+		}, c.next(t, events)), nil
 	})
 }
 
 // maxPayload is how much of a payload is shown without --full.
 const maxPayload = 2000
 
-func (c *showCmd) write(a *app, w io.Writer, r ops.EventDetail) {
+func (c *showCmd) write(t *selectedTable, w io.Writer, r ops.EventDetail) {
 	aggregate := line(r.AggregateType+" "+r.AggregateID, 200)
 	payload := fmt.Sprintf("%s, %s", line(r.ContentType, 80), plural(len(r.Payload.Bytes()), "byte", "bytes"))
 	if r.Deleted {
 		aggregate, payload = "(row deleted)", "(row deleted)"
 	}
 	rows := [][]string{
-		{c.noun(), r.ID}, {"row", r.Row}, {"type", line(r.Type, 200)}, {"aggregate", aggregate},
+		{t.noun(), r.ID}, {"row", r.Row}, {"type", line(r.Type, 200)}, {"aggregate", aggregate},
 		{"key", keyText(r.Key, r.Unordered)}, {"created", stamp(r.CreatedAt)},
 	}
 	if len(r.Destinations) > 0 && r.Destinations[0].Task != nil {
@@ -319,8 +302,8 @@ func (c *showCmd) write(a *app, w io.Writer, r ops.EventDetail) {
 			writeAttemptErrors(w, e.Task)
 		}
 		if stateOf(e) == store.Failed {
-			fmt.Fprintln(w, a.hints.Apply(e.Advice().Text))
-			fmt.Fprintf(w, "to %s: %s %s%s\n", c.choose("discard it and unblock its key", "cancel it"), a.hints.Apply("outrider skip"), quote(e.Row), c.only(r, e))
+			fmt.Fprintln(w, t.hints.Apply(e.Advice().Text))
+			fmt.Fprintf(w, "to %s: %s %s%s\n", t.choose("discard it and unblock its key", "cancel it"), t.hints.Apply("outrider skip"), quote(e.Row), c.only(t, r, e))
 		}
 	}
 }
@@ -344,42 +327,18 @@ func (c *showCmd) writePayload(w io.Writer, payload []byte) {
 	}
 }
 
-// standing is a sentence on how an event stands with a destination.
-func standing(e ops.Event) string {
-	s := displayState(e)
-	if w := reasonOf(e); w != "" {
-		s += ", " + w
-	}
-	if note := deliveryNote(e); note != "" {
-		s += ", " + note
-	}
-	if e.DueInSeconds > 0 {
-		s += ", in " + age(duration(e.DueInSeconds))
-	}
-	if e.Attempts > 0 {
-		s += ", after " + plural(e.Attempts, "failed attempt", "failed attempts")
-	}
-	if !e.LastFailure.IsZero() {
-		s += ", last failure at " + stamp(e.LastFailure)
-	}
-	if e.Class != "" {
-		s += "\n  " + cause.Describe(e.Class, line(e.Message, 1000))
-	}
-	return s
-}
-
-func (c *showCmd) next(events []ops.EventDetail) string {
+func (c *showCmd) next(t *selectedTable, events []ops.EventDetail) string {
 	for _, state := range []store.State{store.Failed, store.Waiting} { // what needs somebody first
 		for _, d := range events {
 			for _, e := range d.Destinations {
 				switch {
 				case d.Deleted || stateOf(e) != state: // a deleted row would fail again
 				case state == store.Failed && e.Advice().Category == "data":
-					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --payload-file FILE --dry-run" + c.only(d, e)
+					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --payload-file FILE --dry-run" + c.only(t, d, e)
 				case state == store.Failed && e.Advice().NeedsReview():
-					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --dry-run" + c.only(d, e)
+					return "outrider redrive" + option("where", ops.FilterTerm("row", e.Row)) + " --dry-run" + c.only(t, d, e)
 				default:
-					return "outrider retry " + quote(e.Row) + c.only(d, e)
+					return "outrider retry " + quote(e.Row) + c.only(t, d, e)
 				}
 			}
 		}
@@ -387,21 +346,18 @@ func (c *showCmd) next(events []ops.EventDetail) string {
 	for _, d := range events {
 		for _, e := range d.Destinations {
 			if head := blockedBy(e); head != "" {
-				return "outrider show " + quote(head) + c.flags()
+				return "outrider show " + quote(head) + t.args()
 			}
 		}
 	}
-	return "outrider status" + c.flags()
+	return "outrider status" + t.args()
 }
-
-// blockedBy returns the integer row ID that blocks e, or "". e.BlockedBy also has other types of ID.
-func blockedBy(e ops.Event) string { return store.Entry{Reason: e.Reason}.BlockedBy() }
 
 // only are the flags of a command that is about how an event stands with this
 // destination, where there are several.
-func (c *showCmd) only(d ops.EventDetail, e ops.Event) string {
-	if len(d.Destinations) < 2 && !c.sharesIDs {
-		return c.flags()
+func (c *showCmd) only(t *selectedTable, d ops.EventDetail, e ops.Event) string {
+	if len(d.Destinations) < 2 && !t.sharesIDs {
+		return t.args()
 	}
-	return " --destination " + quote(e.Destination) + c.flags()
+	return " --destination " + quote(e.Destination) + t.args()
 }

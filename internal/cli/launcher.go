@@ -2,7 +2,6 @@ package cli
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/embedded"
@@ -17,24 +16,16 @@ type launcher struct {
 
 // useLauncher selects the application if the program was started through its launcher. Only a flag
 // overrides that, because variables in the application's environment can have another purpose.
-func (a *app) useLauncher(command any) {
+func (t *selectedTable) useLauncher() {
 	path := embedded.CurrentLauncher()
-	c, remote := command.(interface{ server() *serverFlags })
-	if path == "" || !remote || databaseOnly(a.command) || a.given["db"] || a.given["config"] || a.given["server"] {
+	if path == "" || databaseOnly(t.command) || t.given["db"] || t.given["config"] || t.given["server"] {
 		return
 	}
-	*c.server() = serverFlags{Server: string(path), launcher: &launcher{app: a, path: path}}
-	if c, ok := command.(interface{ selected() *selection }); ok {
-		c.selected().DB, c.selected().File = "", ""
-	}
+	t.DB, t.File, t.serverFlags = "", "", serverFlags{Server: string(path), launcher: &launcher{app: t.app, path: path}}
 }
 
-// needsFileBesideLauncher reports whether a launcher has run a command that lacks a database or a file of its own.
-func needsFileBesideLauncher(err error) bool {
-	return embedded.CurrentLauncher() != "" && (strings.HasPrefix(err.Error(), "no database specified") || strings.HasPrefix(err.Error(), "missing flags: --config"))
-}
-
-func (f *serverFlags) server() *serverFlags { return f }
+// acceptsServer marks the commands that have the flag --server.
+func (serverFlags) acceptsServer() {}
 
 func (l *launcher) client() (admin.ClientConfig, error) {
 	if l.instance == nil {
@@ -54,12 +45,4 @@ func (l *launcher) tasksOf(source string) (only, withEvents bool) {
 	}
 	selected := func(name string) bool { return source == "" || source == name }
 	return slices.ContainsFunc(l.instance.TasksOnly, selected), slices.ContainsFunc(l.instance.TasksAndEvents, selected)
-}
-
-// advice adapts the output of the commands that give advice. Other output has stored data, which must stay as it is.
-func (a *app) advice(text string) string {
-	if slices.Contains([]string{"outrider status", "outrider doctor", "outrider failures", "outrider explain", "outrider top"}, a.command) {
-		return a.hints.Apply(text)
-	}
-	return text
 }

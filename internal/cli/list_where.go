@@ -9,15 +9,15 @@ import (
 )
 
 // search is list with --where or --reverse. Its output has the same format.
-func (c *listCmd) search(a *app) error {
+func (c *listCmd) search(t *selectedTable) (*result, error) {
 	f, err := parseWhere(c.Where)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c.Where = f.String()
-	found, err := runQuery(a, &c.selection, service.Events, c.request())
+	found, err := runQuery(t, service.Events, c.request())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	view := listView{Entries: []entryView{}, After: found.Next}
 	for _, e := range found.Events {
@@ -25,13 +25,13 @@ func (c *listCmd) search(a *app) error {
 	}
 	switch {
 	case found.Partial:
-		view.Note = fmt.Sprintf("search limit reached; the remaining rows may contain matching %ss", c.noun())
+		view.Note = fmt.Sprintf("search limit reached; the remaining rows may contain matching %ss", t.noun())
 	case found.ArchiveCommand != "":
-		view.Note = "no matching " + c.noun() + "s in the table; retention may have moved them to the archive, which the next command searches"
+		view.Note = "no matching " + t.noun() + "s in the table; retention may have moved them to the archive, which the next command searches"
 	case len(found.Events) == 0:
-		view.Note = "no matching " + c.noun() + "s"
+		view.Note = "no matching " + t.noun() + "s"
 	}
-	return a.print(view, func(w io.Writer) { c.write(w, found, view.Note) }, c.next(found))
+	return t.result(view, func(w io.Writer) { c.write(t, w, found, view.Note) }, c.next(t, found)), nil
 }
 
 // request adds the other flags to the filter.

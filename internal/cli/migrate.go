@@ -35,11 +35,11 @@ type schema struct {
 	absent int // exit code for a file that is not there; 0: as of any error
 }
 
-func (s *schema) options(a *app) (migrate.Options, error) {
+func (s *schema) options(t *selectedTable) (migrate.Options, error) {
 	if s.To < 0 {
 		return migrate.Options{}, usagef("--to must not be negative, got %d", s.To)
 	}
-	o := migrate.Options{To: s.To, Schema: s.Schema}
+	o := migrate.Options{To: s.To, Schema: t.Schema}
 	sets, err := s.sets()
 	if err != nil {
 		return o, err
@@ -58,10 +58,10 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 		if s.Dialect != "" {
 			return o, usagef("--dialect must be postgres, mysql or sqlite, got %q", s.Dialect)
 		}
-		if s.DB == "" && s.File == "" {
+		if t.DB == "" && t.File == "" {
 			return o, usagef("no database specified: use --db DSN, --config FILE or --dialect")
 		}
-		src, err := s.one(a)
+		src, err := t.oneSource()
 		if err != nil {
 			return o, err
 		}
@@ -91,49 +91,49 @@ func (s *schema) options(a *app) (migrate.Options, error) {
 }
 
 // flags give the same tables to another command.
-func (s *schema) flags() string {
+func (s *schema) flags(t *selectedTable) string {
 	if s.Set == "" || s.Set == string(migrate.Stream) {
-		return s.selection.flags()
+		return t.args()
 	}
-	return s.selection.flags() + option("set", s.Set)
+	return t.args() + option("set", s.Set)
 }
 
 // served is what comes next when tables are there and as they should be: command is
 // the one for the outbox's own. Beside a table of somebody else's, a file has to say
 // which of its columns is what.
-func (s *schema) served(a *app, command string) string {
-	if s.Set == string(migrate.Ops) && s.File == "" {
+func (s *schema) served(t *selectedTable, command string) string {
+	if s.Set == string(migrate.Ops) && t.File == "" {
 		return "add a `retention` block to the source in your configuration file, then: outrider cleanup run --dry-run -c FILE"
 	}
-	if s.Set == string(migrate.Rows) && s.File == "" {
+	if s.Set == string(migrate.Rows) && t.File == "" {
 		return "outrider run -c FILE, with your table's mapping in the source's `table` setting"
 	}
 	if s.Set == string(migrate.Inbox) {
-		return "deduplicate messages with the Go package inbox, or with the INSERT printed by: " + s.sqlCommand(a)
+		return "deduplicate messages with the Go package inbox, or with the INSERT printed by: " + s.sqlCommand(t)
 	}
-	if s.Set == string(migrate.Tasks) || s.Tasks {
-		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: " + s.sqlCommand(a) + "; run them with `workers` in a configuration file, or the Go package task"
+	if s.Set == string(migrate.Tasks) || t.Tasks {
+		return "add tasks with Outbox.AddTasks, or with the INSERT printed by: " + s.sqlCommand(t) + "; run them with `workers` in a configuration file, or the Go package task"
 	}
 	return command
 }
 
 // alsoTasks reports whether the command covers the tasks set in addition to the source's outbox.
-func (s *schema) alsoTasks(a *app, src config.Source) bool {
-	return s.Set == "" && s.To == 0 && len(a.config.WithTaskTables(src)) > 1
+func (s *schema) alsoTasks(t *selectedTable, src config.Source) bool {
+	return s.Set == "" && s.To == 0 && len(t.config.WithTaskTables(src)) > 1
 }
 
 // existing is open for what makes no sense on a file that is not there: SQLite
 // would make an empty one.
-func (s *schema) existing(a *app, f func(src config.Source, o migrate.Options, db migrateDB) error) error {
-	return s.open(a, drivers.OpenMigrationDB, func(src config.Source, o migrate.Options, db migrateDB) error {
+func (s *schema) existing(t *selectedTable, f func(src config.Source, o migrate.Options, db *sql.DB) (*result, error)) (*result, error) {
+	return s.open(t, drivers.OpenMigrationDB, func(src config.Source, o migrate.Options, db *sql.DB) (*result, error) {
 		if src.SQLite != nil {
 			if _, err := os.Stat(string(src.SQLite.Path)); err != nil {
-				return &ended{outrider.WithHint(err, "create the database: outrider migrate up"+s.flags()), s.absent}
+				return nil, &ended{outrider.WithHint(err, "create the database: outrider migrate up"+s.flags(t)), s.absent}
 			}
 		}
 		if src.Copies != nil && src.MySQL != nil { // a connection requires the database
-			if err := drivers.CheckTables(a.ctx, src); errors.Is(err, drivers.ErrCopiesMissing) {
-				return &ended{err, s.absent}
+			if err := drivers.CheckTables(t.ctx, src); errors.Is(err, drivers.ErrCopiesMissing) {
+				return nil, &ended{err, s.absent}
 			}
 		}
 		return f(src, o, db)
@@ -141,25 +141,26 @@ func (s *schema) existing(a *app, f func(src config.Source, o migrate.Options, d
 }
 
 // open opens the database and hands on what to do with it.
-func (s *schema) open(a *app, by func(config.Source) (*sql.DB, outrider.Dialect, error), f func(src config.Source, o migrate.Options, db migrateDB) error) error {
-	src, err := s.one(a)
+func (s *schema) open(t *selectedTable, by func(config.Source) (*sql.DB, outrider.Dialect, error), f func(src config.Source, o migrate.Options, db *sql.DB) (*result, error)) (*result, error) {
+	src, err := t.oneSource()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	o, err := s.options(a)
+	o, err := s.options(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	o.Schema = src.PostgresSchema()
 	db, dialect, err := by(src)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer db.Close() // what was asked for is done
 	if s.Dialect != "" && o.Dialect != dialect {
-		return usagef("--dialect %s does not match the database, which is %s", s.Dialect, dialect)
+		return nil, usagef("--dialect %s does not match the database, which is %s", s.Dialect, dialect)
 	}
-	return drivers.Explain(f(src, o, db))
+	r, err := f(src, o, db)
+	return r, drivers.Explain(err)
 }
 
 type stepsView struct {
@@ -194,35 +195,35 @@ type migrateDownCmd struct {
 	Force bool `help:"Drop the tables even if they contain events."`
 }
 
-func (c *migrateDownCmd) Run(a *app) error {
+func (c *migrateDownCmd) Run(t *selectedTable) (*result, error) {
 	if c.severalSets() {
-		return outrider.WithHint(usagef("migrate down reverts one set at a time"), "name one set with --set; to keep the tables but empty them, use: outrider migrate truncate"+c.selection.flags())
+		return nil, outrider.WithHint(usagef("migrate down reverts one set at a time"), "name one set with --set; to keep the tables but empty them, use: outrider migrate truncate"+t.args())
 	}
-	return c.existing(a, func(_ config.Source, o migrate.Options, db migrateDB) error {
-		if err := refuseDropWhileCapturing(a, o, db); err != nil {
-			return err
+	return c.existing(t, func(_ config.Source, o migrate.Options, db *sql.DB) (*result, error) {
+		if err := refuseDropWhileCapturing(t, o, db); err != nil {
+			return nil, err
 		}
 		o.Force = c.Force
-		steps, err := migrate.Down(a.ctx, db, o)
+		steps, err := migrate.Down(t.ctx, db, o)
 		if errors.Is(err, migrate.ErrNoVersion) {
-			return usageOf(err)
+			return nil, usageOf(err)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		none := "nothing to do: there are no tables"
 		if len(steps) == 0 {
-			s, err := migrate.Status(a.ctx, db, o)
+			s, err := migrate.Status(t.ctx, db, o)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if s.Version > 0 {
 				none = fmt.Sprintf("nothing to do: the tables are already at version %d", s.Version)
 			}
 		}
-		return a.print(viewSteps(steps), func(w io.Writer) {
+		return t.result(viewSteps(steps), func(w io.Writer) {
 			writeSteps(w, "removed", steps, none)
-		}, "outrider migrate status"+c.flags())
+		}, "outrider migrate status"+c.flags(t)), nil
 	})
 }
 
@@ -251,65 +252,65 @@ type migrateStatusView struct {
 	stepsView
 }
 
-func (c *migrateStatusCmd) Run(a *app) error {
+func (c *migrateStatusCmd) Run(t *selectedTable) (*result, error) {
 	c.absent = exitMigrate
-	sources, err := c.severalSources(a)
+	sources, err := c.severalSources(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if sources != nil {
-		return c.eachSource(a, sources, c.check)
+		return eachSource(t, sources, c.check)
 	}
-	return c.check(a)
+	return c.check(t)
 }
 
 // check reports on one source.
-func (c *migrateStatusCmd) check(a *app) error {
-	c.selectOutdatedCopies(a)
-	return c.existing(a, func(src config.Source, o migrate.Options, db migrateDB) error {
+func (c *migrateStatusCmd) check(t *selectedTable) (*result, error) {
+	c.selectOutdatedCopies(t)
+	return c.existing(t, func(src config.Source, o migrate.Options, db *sql.DB) (*result, error) {
 		tasks := migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks}
-		if c.alsoTasks(a, src) && migrate.Check(a.ctx, db, o) == nil && migrate.Check(a.ctx, db, tasks) != nil {
+		if c.alsoTasks(t, src) && migrate.Check(t.ctx, db, o) == nil && migrate.Check(t.ctx, db, tasks) != nil {
 			o = tasks // report the set that needs attention
 		}
-		if also, err := c.alsoPositions(a, src, db); err != nil {
-			return err
-		} else if also && migrate.Check(a.ctx, db, o) == nil {
-			if positions := (migrate.Options{Dialect: o.Dialect, Set: migrate.Positions}); migrate.Check(a.ctx, db, positions) != nil {
+		if also, err := c.alsoPositions(t, src, db); err != nil {
+			return nil, err
+		} else if also && migrate.Check(t.ctx, db, o) == nil {
+			if positions := (migrate.Options{Dialect: o.Dialect, Set: migrate.Positions}); migrate.Check(t.ctx, db, positions) != nil {
 				o = positions
 			}
 		}
 		var all []setStatus
 		for _, options := range c.eachSet(src, o) {
-			status, err := c.statusOf(a, db, options)
+			status, err := c.statusOf(t, db, options)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			all = append(all, status)
 		}
-		return c.printStatuses(a, all)
+		return c.printStatuses(t, all)
 	})
 }
 
-func (c *migrateStatusCmd) statusOf(a *app, db migrateDB, o migrate.Options) (setStatus, error) {
-	s, err := migrate.Status(a.ctx, db, o)
+func (c *migrateStatusCmd) statusOf(t *selectedTable, db *sql.DB, o migrate.Options) (setStatus, error) {
+	s, err := migrate.Status(t.ctx, db, o)
 	if err != nil {
 		return setStatus{}, err
 	}
 	view := migrateStatusView{Version: s.Version, Newest: s.Newest, Drift: s.Drift, stepsView: viewSteps(s.Steps)}
-	problem := migrate.Check(a.ctx, db, o)
-	code, next := exitDrift, runnable(outrider.Hint(problem), a.flags)
+	problem := migrate.Check(t.ctx, db, o)
+	code, next := exitDrift, runnable(outrider.Hint(problem), t.hintFlags)
 	switch {
 	case problem == nil && s.Version < s.Newest:
-		view.State, code, next = "ok", exitOK, "upgrade all relays, then: outrider migrate up"+c.flags()
+		view.State, code, next = "ok", exitOK, "upgrade all relays, then: outrider migrate up"+c.flags(t)
 	case problem == nil:
-		view.State, code, next = "ok", exitOK, c.served(a, "outrider status"+c.selection.flags())
+		view.State, code, next = "ok", exitOK, c.served(t, "outrider status"+t.args())
 	case errors.Is(problem, migrate.ErrMissing) && s.Version == 0:
 		view.State, code = "missing", exitMigrate
 		if strings.Contains(next, "outrider migrate up") { // otherwise an existing table prevents it
-			next = "outrider migrate up" + c.flags()
+			next = "outrider migrate up" + c.flags(t)
 		}
 	case errors.Is(problem, migrate.ErrOlder):
-		view.State, code, next = "older", exitMigrate, "outrider migrate up"+c.flags()
+		view.State, code, next = "older", exitMigrate, "outrider migrate up"+c.flags(t)
 	case errors.Is(problem, migrate.ErrNewer):
 		view.State = "newer"
 	case errors.Is(problem, migrate.ErrDrift):
@@ -365,56 +366,56 @@ type migrateBellCmd struct {
 	State string `arg:"" optional:"" help:"on creates the trigger; off drops it. Omit to show the current state."`
 }
 
-func (c *migrateBellCmd) Run(a *app) error {
+func (c *migrateBellCmd) Run(t *selectedTable) (*result, error) {
 	if c.State != "" && c.State != "on" && c.State != "off" {
-		return usagef("the doorbell state must be on or off, got %q", c.State)
+		return nil, usagef("the doorbell state must be on or off, got %q", c.State)
 	}
-	return c.existing(a, func(src config.Source, _ migrate.Options, db migrateDB) error {
+	return c.existing(t, func(src config.Source, _ migrate.Options, db *sql.DB) (*result, error) {
 		if src.Postgres == nil {
-			return usagef("the doorbell uses LISTEN/NOTIFY and requires PostgreSQL")
+			return nil, usagef("the doorbell uses LISTEN/NOTIFY and requires PostgreSQL")
 		}
 		if c.State == "" {
-			return c.tell(a, db)
+			return c.tell(t, db)
 		}
-		if err := migrate.Doorbell(a.ctx, db, c.State == "on"); err != nil {
-			return err
+		if err := migrate.Doorbell(t.ctx, db, c.State == "on"); err != nil {
+			return nil, err
 		}
 		if c.State == "off" {
-			return c.say(a, "off", "", "remove `doorbell: true` from the source's configuration; relays now poll for events")
+			return c.say(t, "off", "", "remove `doorbell: true` from the source's configuration; relays now poll for events")
 		}
-		prepares, err := migrate.Prepares(a.ctx, db)
+		prepares, err := migrate.Prepares(t.ctx, db)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		warning := ""
 		if prepares {
 			warning = "this server allows prepared transactions (two-phase commit); PREPARE TRANSACTION fails if the transaction enqueues an event while a relay is idle, so turn the doorbell off if your application uses it"
 		}
-		return c.say(a, "on", warning, "set `doorbell: true` in the source's configuration")
+		return c.say(t, "on", warning, "set `doorbell: true` in the source's configuration")
 	})
 }
 
-func (c *migrateBellCmd) say(a *app, state, warning, next string) error {
+func (c *migrateBellCmd) say(t *selectedTable, state, warning, next string) (*result, error) {
 	view := struct {
 		Doorbell string `json:"doorbell"`
 		Warning  string `json:"warning,omitempty"`
 	}{state, warning}
-	return a.print(view, func(w io.Writer) {
+	return t.result(view, func(w io.Writer) {
 		fmt.Fprintf(w, "the doorbell is %s\n", state)
 		if warning != "" {
 			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
-	}, next)
+	}, next), nil
 }
 
 // tell says how it is.
-func (c *migrateBellCmd) tell(a *app, db migrateDB) error {
-	on, err := migrate.HasDoorbell(a.ctx, db)
+func (c *migrateBellCmd) tell(t *selectedTable, db *sql.DB) (*result, error) {
+	on, err := migrate.HasDoorbell(t.ctx, db)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if on {
-		return c.say(a, "on", "", "outrider migrate doorbell off"+c.flags())
+		return c.say(t, "on", "", "outrider migrate doorbell off"+c.flags(t))
 	}
-	return c.say(a, "off", "", "outrider migrate doorbell on"+c.flags())
+	return c.say(t, "off", "", "outrider migrate doorbell on"+c.flags(t))
 }

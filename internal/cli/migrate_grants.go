@@ -34,14 +34,14 @@ type roleGrantsView struct {
 	Statements []string    `json:"statements"`
 }
 
-func (c *migrateGrantsCmd) Run(a *app) error {
-	d, err := c.deployment(a)
+func (c *migrateGrantsCmd) Run(t *selectedTable) (*result, error) {
+	d, err := c.deployment(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	copies, err := c.copiesDeployment(a, d)
+	copies, err := c.copiesDeployment(t, d)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	view := grantsView{Features: slices.Sorted(maps.Keys(d.Features))}
 	for _, role := range grants.Roles() {
@@ -55,7 +55,7 @@ func (c *migrateGrantsCmd) Run(a *app) error {
 			view.Roles = append(view.Roles, roleGrantsView{role, d.User(role), statements})
 		}
 	}
-	return a.print(view, view.write, "")
+	return t.result(view, view.write, ""), nil
 }
 
 func (v grantsView) write(w io.Writer) {
@@ -68,23 +68,23 @@ func (v grantsView) write(w io.Writer) {
 	}
 }
 
-func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
-	src, err := c.one(a)
+func (c *migrateGrantsCmd) deployment(t *selectedTable) (d grants.Deployment, err error) {
+	src, err := t.oneSource()
 	switch {
 	case err != nil:
 		return d, err
 	case src.SQLite != nil:
 		return d, usagef("SQLite has no grants; give each process write access to the file and its directory")
-	case src.Postgres == nil && (a.given["schema"] || slices.Contains(c.With, string(grants.Doorbell))):
+	case src.Postgres == nil && (t.given["schema"] || slices.Contains(c.With, string(grants.Doorbell))):
 		return d, usagef("--schema and --with doorbell require PostgreSQL")
 	case src.MySQL == nil && slices.Contains(c.With, string(grants.Positions)):
 		return d, usagef("--with positions requires MySQL or MariaDB")
 	}
-	if d, err = drivers.Deployment(a.config, src); err != nil {
+	if d, err = drivers.Deployment(t.config, src); err != nil {
 		return d, err
 	}
-	if a.given["schema"] {
-		d.Schema = cmp.Or(c.Schema, d.Schema)
+	if t.given["schema"] {
+		d.Schema = cmp.Or(t.Schema, d.Schema)
 	}
 	d.Schema = cmp.Or(d.Schema, "public")
 	maps.DeleteFunc(d.Features, func(_ grants.Feature, used bool) bool { return !used })
@@ -101,16 +101,16 @@ func (c *migrateGrantsCmd) deployment(a *app) (d grants.Deployment, err error) {
 }
 
 // copiesDeployment describes the outbox for the further destinations of an adopted table. It is nil if there are none.
-func (c *migrateGrantsCmd) copiesDeployment(a *app, table grants.Deployment) (*grants.Deployment, error) {
-	src, err := c.one(a)
+func (c *migrateGrantsCmd) copiesDeployment(t *selectedTable, table grants.Deployment) (*grants.Deployment, error) {
+	src, err := t.oneSource()
 	if err != nil {
 		return nil, err
 	}
-	copies, ok := a.config.CopiesOf(src)
+	copies, ok := t.config.CopiesOf(src)
 	if !ok {
 		return nil, nil
 	}
-	d, err := drivers.Deployment(a.config, copies)
+	d, err := drivers.Deployment(t.config, copies)
 	d.Users, d.Features[grants.Partitions] = table.Users, table.Features[grants.Partitions]
 	return &d, err
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"database/sql"
 	"fmt"
 	"io"
 	"slices"
@@ -30,21 +31,21 @@ func (s *schema) namesPositions() bool {
 }
 
 // alsoPositions reports whether the command covers the set positions although --set is absent.
-func (s *schema) alsoPositions(a *app, src config.Source, db migrateDB) (bool, error) {
+func (s *schema) alsoPositions(t *selectedTable, src config.Source, db *sql.DB) (bool, error) {
 	if s.Set != "" || s.To != 0 {
 		return false, nil
 	}
-	return drivers.UsesStreamLayout(a.ctx, db, src)
+	return drivers.UsesStreamLayout(t.ctx, db, src)
 }
 
 // warnOfMissingLayout reports a source whose relays cannot start, because --set or --to has kept the row layout.
-func (s *schema) warnOfMissingLayout(a *app, src config.Source, db migrateDB) error {
+func (s *schema) warnOfMissingLayout(t *selectedTable, src config.Source, db *sql.DB) error {
 	if src.MySQL == nil || !src.NeedsStreamLayout() {
 		return nil
 	}
-	layout, err := migrate.ReadLayout(a.ctx, db)
+	layout, err := migrate.ReadLayout(t.ctx, db)
 	if err == nil && layout != migrate.StreamLayout {
-		a.say("warning: source %s needs the stream layout, which --set and --to do not install; run: outrider migrate up%s", src.Name, s.selection.flags())
+		t.say("warning: source %s needs the stream layout, which --set and --to do not install; run: outrider migrate up%s", src.Name, t.args())
 	}
 	return err
 }

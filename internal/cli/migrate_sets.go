@@ -61,8 +61,8 @@ func (s *schema) eachSet(src config.Source, o migrate.Options) []migrate.Options
 }
 
 // furtherSets returns the sets that a source's workers and blocks need in addition to that of its table.
-func (s *schema) furtherSets(a *app, src config.Source, o migrate.Options) (sets []migrate.Options) {
-	if s.alsoTasks(a, src) {
+func (s *schema) furtherSets(t *selectedTable, src config.Source, o migrate.Options) (sets []migrate.Options) {
+	if s.alsoTasks(t, src) {
 		sets = append(sets, migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks, Payload: o.Payload})
 	}
 	if src.Retention != nil || src.Operations != nil {
@@ -91,7 +91,7 @@ type setStatus struct {
 }
 
 // printStatuses reports the set with the highest exit code at the top level of the JSON output.
-func (c *migrateStatusCmd) printStatuses(a *app, all []setStatus) error {
+func (c *migrateStatusCmd) printStatuses(t *selectedTable, all []setStatus) (*result, error) {
 	worst := slices.MaxFunc(all, func(x, y setStatus) int { return x.urgency() - y.urgency() })
 	view := struct {
 		migrateStatusView
@@ -102,7 +102,7 @@ func (c *migrateStatusCmd) printStatuses(a *app, all []setStatus) error {
 			view.Sets = append(view.Sets, s.setStatusView)
 		}
 	}
-	err := a.print(view, func(w io.Writer) {
+	r := t.result(view, func(w io.Writer) {
 		for _, s := range all {
 			if len(all) > 1 {
 				fmt.Fprintf(w, "%s: ", s.Set)
@@ -110,10 +110,10 @@ func (c *migrateStatusCmd) printStatuses(a *app, all []setStatus) error {
 			writeMigrateStatus(w, s.state, s.Set, s.problem)
 		}
 	}, worst.next)
-	if err != nil || worst.code == exitOK {
-		return err
+	if worst.code == exitOK {
+		return r, nil
 	}
-	return &ended{code: worst.code}
+	return r, &ended{code: worst.code}
 }
 
 // urgency ranks an optional upgrade above a current set, and below any problem.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"slices"
@@ -11,22 +12,28 @@ import (
 
 // severalSources returns the sources of a command that covers more than one, and otherwise nil.
 // The copies of an adopted table are covered with their source.
-func (s *schema) severalSources(a *app) ([]config.Source, error) {
-	if s.Source != "" || s.To != 0 || s.File == "" {
+func (s *schema) severalSources(t *selectedTable) ([]config.Source, error) {
+	if t.Source != "" || s.To != 0 || t.File == "" {
 		return nil, nil
 	}
-	all, err := s.sources(a)
+	all, err := t.sources()
 	if all = slices.DeleteFunc(slices.Clone(all), isCopySource); len(all) < 2 {
 		return nil, err
 	}
-	defer func() { a.table = nil }()
 	for _, src := range all { // refuse a flag before any database is changed
-		a.table = &sourceTable{Source: src}
-		if _, err := s.options(a); err != nil {
+		if _, err := s.options(t.forSource(src)); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
+}
+
+// sqlCommand returns the command that prints the SQL of the current source. It requires a single one.
+func (s *schema) sqlCommand(t *selectedTable) string {
+	if t.oneOfSeveral {
+		return "outrider migrate sql" + s.flags(t) + option("source", t.chosenName())
+	}
+	return "outrider migrate sql" + s.flags(t)
 }
 
 // sourceResults are the outcomes of a migration command on several sources.
@@ -37,24 +44,25 @@ type sourceResults struct {
 	next    string
 }
 
-// eachSource runs a command on each source, even if it fails on some, and prints the results as one.
-func (s *schema) eachSource(a *app, sources []config.Source, run func(*app) error) error {
+// eachSource runs a command on each source, even if it fails on some, and returns the results as one.
+func eachSource(t *selectedTable, sources []config.Source, run func(*selectedTable) (*result, error)) (*result, error) {
 	var all sourceResults
 	for _, src := range sources {
-		one, result := *a, tableResult{}
-		one.table = &sourceTable{Source: src}
-		one.collect = func(v any, text func(io.Writer), next string) (err error) {
-			result, err = scope{selection: &selection{}}.result(&one, v, text, next)
-			return err
+		one := t.forSource(src)
+		r, err := run(one)
+		var labeled tableResult
+		if r != nil {
+			var labelErr error
+			labeled, labelErr = one.label(r)
+			all.results, err = append(all.results, labeled), cmp.Or(err, labelErr)
 		}
-		one.flags = s.of(src.Name, true).flags()
-		all.record(src.Name, one.flags, run(&one), &result)
+		all.record(src.Name, one.hintFlags, labeled.next, err)
 	}
-	return all.print(a)
+	return all.combine(t)
 }
 
-// record adds the outcome of one source. The result is empty if the command has printed nothing.
-func (r *sourceResults) record(source, flags string, err error, result *tableResult) {
+// record adds the outcome of one source.
+func (r *sourceResults) record(source, flags, next string, err error) {
 	code := exitOK
 	end, hasCode := errors.AsType[*ended](err)
 	switch {
@@ -63,15 +71,12 @@ func (r *sourceResults) record(source, flags string, err error, result *tableRes
 	case err != nil:
 		code = exitFailed
 	}
-	if err != nil && (!hasCode || end.error != nil) {
+	if err != nil && (!hasCode || end.err != nil) {
 		r.failed.add("source "+source, err, flags)
-	}
-	if result.fields != nil {
-		r.results = append(r.results, *result)
 	}
 	// The next step of a source that needs no action is outrider status.
 	if exitRank(code) > exitRank(r.code) || code == r.code && (r.next == "" || strings.HasPrefix(r.next, "outrider status")) {
-		r.code, r.next = code, result.next
+		r.code, r.next = code, next
 	}
 }
 
@@ -80,7 +85,7 @@ func exitRank(code int) int {
 	return slices.Index([]int{exitOK, exitMigrate, exitDrift, exitFailed}, code)
 }
 
-func (r *sourceResults) print(a *app) error {
+func (r *sourceResults) combine(t *selectedTable) (combined *result, _ error) {
 	failure := r.failed.err()
 	if failure != nil {
 		r.next = ""
@@ -88,24 +93,14 @@ func (r *sourceResults) print(a *app) error {
 	var view struct {
 		Sources []map[string]any `json:"sources"`
 	}
-	for _, result := range r.results {
-		view.Sources = append(view.Sources, result.fields)
+	for _, one := range r.results {
+		view.Sources = append(view.Sources, one.fields)
 	}
 	if len(r.results) > 0 {
-		if err := a.print(view, func(w io.Writer) { writeResults(w, r.results) }, r.next); err != nil {
-			return errors.Join(failure, err)
-		}
+		combined = t.result(view, func(w io.Writer) { writeResults(w, r.results) }, r.next)
 	}
 	if r.code == exitOK {
-		return nil
+		return combined, nil
 	}
-	return &ended{failure, r.code}
-}
-
-// sqlCommand returns the command that prints the SQL of the current source. It requires a single one.
-func (s *schema) sqlCommand(a *app) string {
-	if a.table != nil {
-		return "outrider migrate sql" + s.flags() + option("source", a.table.Name)
-	}
-	return "outrider migrate sql" + s.flags()
+	return combined, &ended{failure, r.code}
 }

@@ -40,18 +40,18 @@ type setUpgrade struct {
 	from int
 }
 
-func (c *migrateSQLCmd) Run(a *app) error {
+func (c *migrateSQLCmd) Run(t *selectedTable) (*result, error) {
 	if err := c.checkFormat(); err != nil {
-		return err
+		return nil, err
 	}
-	upgrades, err := c.upgrades(a)
+	upgrades, err := c.upgrades(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if c.Format != "" {
-		return c.writeFiles(a, upgrades)
+		return c.writeFiles(t, upgrades)
 	}
-	return c.printSQL(a, upgrades)
+	return c.printSQL(t, upgrades)
 }
 
 func (c *migrateSQLCmd) checkFormat() error {
@@ -66,13 +66,13 @@ func (c *migrateSQLCmd) checkFormat() error {
 	return nil
 }
 
-func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
+func (c *migrateSQLCmd) upgrades(t *selectedTable) ([]setUpgrade, error) {
 	// A tool connects to the application's database, so only here can --schema name a MySQL database.
 	var database string
 	if c.Dialect == "mysql" {
-		database, c.Schema = c.Schema, ""
+		database, t.Schema = t.Schema, ""
 	}
-	o, err := c.options(a)
+	o, err := c.options(t)
 	if err != nil {
 		return nil, err
 	}
@@ -81,19 +81,19 @@ func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
 	}
 	var src config.Source
 	if c.Dialect == "" {
-		if src, err = c.one(a); err != nil {
+		if src, err = t.oneSource(); err != nil {
 			return nil, err
 		}
 	}
 	if src.CanHaveCopies() {
-		if copies, ok := a.config.CopiesOf(src); ok {
-			a.say("warning: the output omits the trigger and the outbox for %s, which depend on the table's columns and rows; after applying it, run: outrider migrate up%s",
-				destinationNames(copies.Copies), c.selection.flags())
+		if copies, ok := t.config.CopiesOf(src); ok {
+			t.say("warning: the output omits the trigger and the outbox for %s, which depend on the table's columns and rows; after applying it, run: outrider migrate up%s",
+				destinationNames(copies.Copies), t.args())
 		}
 	}
 	sets := c.eachSet(src, o)
 	if c.Dialect == "" && c.Set == "" && c.To == 0 && c.From == "" {
-		sets = append(sets, c.configuredSets(a, src, o)...)
+		sets = append(sets, c.configuredSets(t, src, o)...)
 	}
 	if src.NeedsStreamLayout() && c.To == 0 && !c.namesPositions() && (c.Set == "" && c.From == "" || c.includesAll()) {
 		sets = append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Positions})
@@ -107,12 +107,12 @@ func (c *migrateSQLCmd) upgrades(a *app) ([]setUpgrade, error) {
 }
 
 // configuredSets returns the further sets of migrate up, including those that it applies to install capture.
-func (c *migrateSQLCmd) configuredSets(a *app, src config.Source, o migrate.Options) []migrate.Options {
-	sets := c.furtherSets(a, src, o)
+func (c *migrateSQLCmd) configuredSets(t *selectedTable, src config.Source, o migrate.Options) []migrate.Options {
+	sets := c.furtherSets(t, src, o)
 	if src.Captured == nil {
 		return sets
 	}
-	a.say("warning: the output omits the slot or trigger of the capture; after applying it, run: outrider migrate up%s", c.selection.flags())
+	t.say("warning: the output omits the slot or trigger of the capture; after applying it, run: outrider migrate up%s", t.args())
 	sets = slices.DeleteFunc(sets, func(each migrate.Options) bool { return each.Set == migrate.Ops })
 	return append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}, migrate.Options{Dialect: o.Dialect, Set: migrate.Capture})
 }
@@ -142,24 +142,24 @@ func (c *migrateSQLCmd) parseFrom(upgrades []setUpgrade) error {
 	return nil
 }
 
-func (c *migrateSQLCmd) writeFiles(a *app, upgrades []setUpgrade) error {
+func (c *migrateSQLCmd) writeFiles(t *selectedTable, upgrades []setUpgrade) (*result, error) {
 	var scripts []migrate.Script
 	for _, u := range upgrades {
 		more, err := migrate.Scripts(u.Options, u.from)
 		if err != nil {
-			return usageOf(err)
+			return nil, usageOf(err)
 		}
 		scripts = append(scripts, more...)
 	}
 	target := migrationfiles.Target{Format: c.Format, Dialect: upgrades[0].Dialect, Dir: c.Out, After: c.After, App: c.App, Now: time.Now()}
 	files, err := migrationfiles.Write(target, scripts)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	view := struct {
 		Files []migrationfiles.File `json:"files"`
 	}{files}
-	return a.print(view, func(w io.Writer) {
+	return t.result(view, func(w io.Writer) {
 		written := slices.DeleteFunc(slices.Clone(files), func(f migrationfiles.File) bool { return !f.Written })
 		for _, f := range written {
 			fmt.Fprintf(w, "wrote %s\n", f.Path)
@@ -167,7 +167,7 @@ func (c *migrateSQLCmd) writeFiles(a *app, upgrades []setUpgrade) error {
 		if len(written) == 0 {
 			fmt.Fprintf(w, "nothing to do: there are no migrations to add to %s\n", c.Out)
 		}
-	}, "apply the migrations with your tool, then: "+c.nextCommand(upgrades))
+	}, "apply the migrations with your tool, then: "+c.nextCommand(t, upgrades)), nil
 }
 
 type migrateSQLView struct {
@@ -176,15 +176,15 @@ type migrateSQLView struct {
 	InsertText string `json:"insert_text,omitempty"`
 }
 
-func (c *migrateSQLCmd) printSQL(a *app, upgrades []setUpgrade) error {
+func (c *migrateSQLCmd) printSQL(t *selectedTable, upgrades []setUpgrade) (*result, error) {
 	var view migrateSQLView
 	var parts []string
 	for i, u := range upgrades {
 		each, err := u.view()
 		if errors.Is(err, migrate.ErrNoVersion) || errors.Is(err, migrate.ErrScriptSchema) {
-			return usageOf(err)
+			return nil, usageOf(err)
 		} else if err != nil {
-			return err
+			return nil, err
 		}
 		if i == 0 && (len(upgrades) == 1 || c.Set == "") { // the INSERT is that of the only set, or of the source's table
 			view = each
@@ -192,12 +192,12 @@ func (c *migrateSQLCmd) printSQL(a *app, upgrades []setUpgrade) error {
 		parts = append(parts, each.SQL)
 	}
 	view.SQL = strings.Join(parts, "\n")
-	if a.json {
-		return a.print(view, nil, c.nextCommand(upgrades))
+	if t.json {
+		return t.result(view, nil, c.nextCommand(t, upgrades)), nil
 	}
 	// The next step is a comment, so that the output can be piped to psql.
-	_, err := fmt.Fprintf(a.out, "%s-- next: %s\n", view.SQL, c.nextCommand(upgrades))
-	return err
+	_, err := fmt.Fprintf(t.out, "%s-- next: %s\n", view.SQL, c.nextCommand(t, upgrades))
+	return nil, err
 }
 
 func (u setUpgrade) view() (view migrateSQLView, err error) {
@@ -214,18 +214,18 @@ func (u setUpgrade) view() (view migrateSQLView, err error) {
 }
 
 // nextCommand follows the statements. SQL alone cannot convert an outbox to the stream layout.
-func (c *migrateSQLCmd) nextCommand(upgrades []setUpgrade) string {
+func (c *migrateSQLCmd) nextCommand(t *selectedTable, upgrades []setUpgrade) string {
 	u := upgrades[0]
 	converts := slices.ContainsFunc(upgrades, func(u setUpgrade) bool { return u.Set == migrate.Positions })
 	switch {
-	case converts && c.DB == "" && c.File == "":
+	case converts && t.DB == "" && t.File == "":
 		return "outrider migrate up --db " + quote("mysql://USER@HOST/"+cmp.Or(u.Schema, "DATABASE")) + " --set positions"
 	case converts:
-		return "outrider migrate up" + c.selection.flags() + " --set positions"
+		return "outrider migrate up" + t.args() + " --set positions"
 	case u.Dialect == outrider.MySQL && u.Schema != "":
 		return "outrider migrate status --db " + quote("mysql://USER@HOST/"+u.Schema) + optionIfSet("set", c.Set)
-	case c.DB == "" && c.File == "":
-		return "outrider migrate status --db DSN" + c.flags()
+	case t.DB == "" && t.File == "":
+		return "outrider migrate status --db DSN" + c.flags(t)
 	}
-	return "outrider migrate status" + c.flags()
+	return "outrider migrate status" + c.flags(t)
 }

@@ -26,38 +26,38 @@ type truncateView struct {
 	Repaired []migrate.Set `json:"repaired,omitempty"`
 }
 
-func (c *migrateTruncateCmd) Run(a *app) error {
-	if c.Tasks {
-		return usagef("--tasks cannot be used with migrate truncate, which empties all of Outrider's tables")
+func (c *migrateTruncateCmd) Run(t *selectedTable) (*result, error) {
+	if t.Tasks {
+		return nil, usagef("--tasks cannot be used with migrate truncate, which empties all of Outrider's tables")
 	}
-	src, err := c.one(a)
+	src, err := t.oneSource()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !c.Yes {
-		return outrider.WithHint(errors.New("this would delete all events, tasks, inbox entries, delivery state, operations and audit entries; nothing was changed"),
-			"if this is a test database, run: outrider migrate truncate"+c.flags()+" --yes")
+		return nil, outrider.WithHint(errors.New("this would delete all events, tasks, inbox entries, delivery state, operations and audit entries; nothing was changed"),
+			"if this is a test database, run: outrider migrate truncate"+t.args()+" --yes")
 	}
 	db, dialect, err := drivers.OpenMigrationDB(src)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer db.Close() // Truncate has committed or failed
-	done, err := migrate.Truncate(a.ctx, db, migrate.Options{Dialect: dialect, Schema: src.PostgresSchema()})
+	done, err := migrate.Truncate(t.ctx, db, migrate.Options{Dialect: dialect, Schema: src.PostgresSchema()})
 	if err != nil {
-		return drivers.Explain(err)
+		return nil, drivers.Explain(err)
 	}
-	if copies, ok := a.config.CopiesOf(src); ok {
-		tables, err := drivers.TruncateCopies(a.ctx, copies)
+	if copies, ok := t.config.CopiesOf(src); ok {
+		tables, err := drivers.TruncateCopies(t.ctx, copies)
 		if err != nil {
-			return drivers.Explain(err)
+			return nil, drivers.Explain(err)
 		}
 		done.Tables = append(done.Tables, tables...)
 	}
-	return a.print(truncateView(done), func(w io.Writer) {
+	return t.result(truncateView(done), func(w io.Writer) {
 		for _, set := range done.Repaired {
 			fmt.Fprintf(w, "restored the rows of set %s in outbox_migrations\n", set)
 		}
 		fmt.Fprintf(w, "emptied %s\n", plural(len(done.Tables), "table", "tables"))
-	}, "")
+	}, ""), nil
 }

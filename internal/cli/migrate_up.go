@@ -30,90 +30,90 @@ func (*migrateUpCmd) Help() string {
 		"An adopted table with several destinations gets a trigger, and a separate outbox for the copies of its rows."
 }
 
-func (c *migrateUpCmd) Run(a *app) error {
-	sources, err := c.severalSources(a)
+func (c *migrateUpCmd) Run(t *selectedTable) (*result, error) {
+	sources, err := c.severalSources(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if sources != nil {
-		return c.migrateAll(a, sources)
+		return c.migrateAll(t, sources)
 	}
-	return c.migrate(a, func(src config.Source) (*sql.DB, outrider.Dialect, error) {
-		if err := checkBeforeMigration(a); err != nil {
+	return c.migrate(t, func(src config.Source) (*sql.DB, outrider.Dialect, error) {
+		if err := checkBeforeMigration(t); err != nil {
 			return nil, 0, err
 		}
 		return drivers.OpenDB(src)
 	})
 }
 
-func checkBeforeMigration(a *app) error {
-	warnings, err := drivers.Check(a.ctx, a.config, config.ToMigrate)
+func checkBeforeMigration(t *selectedTable) error {
+	warnings, err := drivers.Check(t.ctx, t.config, config.ToMigrate)
 	if err != nil {
 		return err
 	}
 	for _, w := range warnings {
-		a.say("warning: %s", w)
+		t.say("warning: %s", w)
 	}
 	return nil
 }
 
-func (c *migrateUpCmd) migrateAll(a *app, sources []config.Source) error {
-	if err := checkBeforeMigration(a); err != nil {
-		return err
+func (c *migrateUpCmd) migrateAll(t *selectedTable, sources []config.Source) (*result, error) {
+	if err := checkBeforeMigration(t); err != nil {
+		return nil, err
 	}
-	err := c.eachSource(a, sources, func(a *app) error {
-		a.say("migrating source %s", a.table.Name) // the notices that follow do not name it
-		return c.migrate(a, drivers.OpenDB)
+	r, err := eachSource(t, sources, func(t *selectedTable) (*result, error) {
+		t.say("migrating source %s", t.chosenName()) // the notices that follow do not name it
+		return c.migrate(t, drivers.OpenDB)
 	})
-	for _, warning := range drivers.SharedIDWarnings(a.ctx, a.config) {
-		a.say("warning: %s; for the fix, run: outrider doctor%s", warning, c.selection.flags())
+	for _, warning := range drivers.SharedIDWarnings(t.ctx, t.config) {
+		t.say("warning: %s; for the fix, run: outrider doctor%s", warning, t.args())
 	}
-	return err
+	return r, err
 }
 
 // migrate applies the migrations of one source.
-func (c *migrateUpCmd) migrate(a *app, openDB func(config.Source) (*sql.DB, outrider.Dialect, error)) error {
-	return c.open(a, openDB, func(src config.Source, o migrate.Options, db migrateDB) error {
-		plan := c.plan(a, src, o)
-		done, err := plan.Apply(a.ctx, db)
+func (c *migrateUpCmd) migrate(t *selectedTable, openDB func(config.Source) (*sql.DB, outrider.Dialect, error)) (*result, error) {
+	return c.open(t, openDB, func(src config.Source, o migrate.Options, db *sql.DB) (*result, error) {
+		plan := c.plan(t, src, o)
+		done, err := plan.Apply(t.ctx, db)
 		if errors.Is(err, migrate.ErrNoVersion) {
-			return usageOf(err)
+			return nil, usageOf(err)
 		}
 		if err == nil && plan.Layout == drivers.KeepLayout {
-			err = c.warnOfMissingLayout(a, src, db)
+			err = c.warnOfMissingLayout(t, src, db)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if plan.Copies == nil {
-			for _, warning := range a.unusedCopiesWarnings(src) {
-				a.say("warning: %s", warning)
+			for _, warning := range t.unusedCopiesWarnings(src) {
+				t.say("warning: %s", warning)
 			}
 		}
-		return c.report(a, plan, done)
+		return c.report(t, plan, done)
 	})
 }
 
 // plan translates the flags. Without --set and --to, it covers all that the source's configuration needs.
-func (c *migrateUpCmd) plan(a *app, src config.Source, o migrate.Options) drivers.Migration {
+func (c *migrateUpCmd) plan(t *selectedTable, src config.Source, o migrate.Options) drivers.Migration {
 	o.Set = cmp.Or(o.Set, migrate.Stream)
 	byDefault := c.Set == "" && c.To == 0
 	plan := drivers.Migration{
-		MigrateOptions: drivers.MigrateOptions{Warn: a.captureWarning, CreateOnly: c.CreateOnly},
+		MigrateOptions: drivers.MigrateOptions{Warn: t.warn, CreateOnly: c.CreateOnly},
 		Source:         src, Sets: c.eachSet(src, o), Capture: byDefault || c.includesAll(),
-		BeforeConversion: func() { a.say("%s", conversionNotice) },
+		BeforeConversion: func() { t.say("%s", conversionNotice) },
 	}
 	if byDefault {
-		plan.Sets = append(plan.Sets, c.furtherSets(a, src, o)...)
+		plan.Sets = append(plan.Sets, c.furtherSets(t, src, o)...)
 		plan.Layout = drivers.LayoutOfSource
 	} else if c.namesPositions() && c.To == 0 { // the conversion applies this set
 		plan.Layout = drivers.StreamLayout
 		plan.Sets = slices.DeleteFunc(plan.Sets, func(o migrate.Options) bool { return o.Set == migrate.Positions })
 	}
-	if c.File != "" && src.IsMySQLOutbox() {
-		plan.Destinations = a.config.DestinationsOf(src.Name)
+	if t.File != "" && src.IsMySQLOutbox() {
+		plan.Destinations = t.config.DestinationsOf(src.Name)
 	}
-	if copies, ok := a.config.CopiesOf(src); ok && plan.Capture {
+	if copies, ok := t.config.CopiesOf(src); ok && plan.Capture {
 		plan.Copies = &copies
 	}
 	return plan
@@ -153,12 +153,12 @@ func (c *migrateUpCmd) view(plan drivers.Migration, done drivers.Migrated) migra
 	return v
 }
 
-func (c *migrateUpCmd) report(a *app, plan drivers.Migration, done drivers.Migrated) error {
-	v, next := c.view(plan, done), c.afterUp()
+func (c *migrateUpCmd) report(t *selectedTable, plan drivers.Migration, done drivers.Migrated) (*result, error) {
+	v, next := c.view(plan, done), c.afterUp(t)
 	if !c.severalSets() {
-		next = c.served(a, next)
+		next = c.served(t, next)
 	}
-	return a.print(v, func(w io.Writer) {
+	return t.result(v, func(w io.Writer) {
 		for _, set := range v.Sets {
 			if !done.Defers(set.Set) {
 				writeSteps(w, string(set.Set)+": applied", done.Steps[set.Set], string(set.Set)+": up to date")
@@ -173,7 +173,7 @@ func (c *migrateUpCmd) report(a *app, plan drivers.Migration, done drivers.Migra
 		v.Positions.write(w)
 		writeCaptureInstall(w, plan.Source, v.Capture)
 		v.Copies.write(w)
-	}, next)
+	}, next), nil
 }
 
 // writeApplied lists the steps without the names of their sets.
@@ -191,9 +191,9 @@ func (v migrateUpView) writeApplied(w io.Writer) {
 	}
 }
 
-func (c *migrateUpCmd) afterUp() string {
-	if c.File != "" {
-		return "outrider run -c " + quote(c.File)
+func (c *migrateUpCmd) afterUp(t *selectedTable) string {
+	if t.File != "" {
+		return "outrider run -c " + quote(t.File)
 	}
-	return "outrider status" + c.selection.flags()
+	return "outrider status" + t.args()
 }

@@ -95,17 +95,17 @@ func TestLoggedHintsNameTheDatabase(t *testing.T) {
 	const hint = "run `outrider migrate up`, or look"
 	for _, test := range []struct {
 		name string
-		a    app
+		a    selectedTable
 		want string
 	}{
-		{"one source", app{flags: " -c one.yaml"}, "run `outrider migrate up -c one.yaml`, or look"},
-		{"several", app{file: &selection{File: "two.yaml"}}, "run `outrider migrate up -c two.yaml --source stock`, or look"},
-		{"none", app{}, hint},
+		{"one source", selectedTable{hintFlags: " -c one.yaml"}, "run `outrider migrate up -c one.yaml`, or look"},
+		{"several", selectedTable{selection: selection{File: "two.yaml"}, config: &config.Config{Sources: make([]config.Source, 2)}}, "run `outrider migrate up -c two.yaml --source stock`, or look"},
+		{"none", selectedTable{}, hint},
 	} {
 		for _, format := range []string{"text", "json"} {
 			var errs strings.Builder
 			a := test.a
-			a.err, a.redact = &errs, func(s string) string { return s }
+			a.app = &app{printer: printer{err: &errs, redact: func(s string) string { return s }}}
 			log := a.logger(config.Log{Level: "info", Format: format})
 			log.With("source", "stock").With("lease", 1).Warn("it is so", "hint", hint, "n", 5)
 			if got := errs.String(); !strings.Contains(got, test.want) || !strings.Contains(got, "stock") || !strings.Contains(got, "lease") || !strings.Contains(got, "it is so") || !strings.Contains(got, "5") {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -23,6 +22,8 @@ type target struct {
 	Destination string `placeholder:"NAME" help:"Apply to this destination only. Default: every destination where the event is FAILED, waiting or scheduled."`
 	auditReason
 }
+
+func (t *target) Scope() scope { return scope{event: t.ID} }
 
 func (t *target) request() (ops.ChangeRequest, error) {
 	switch {
@@ -62,20 +63,20 @@ func (*retryCmd) Help() string {
 		"For events that are not FAILED yet, use --waiting."
 }
 
-func (c *retryCmd) Run(a *app) error {
+func (c *retryCmd) Run(t *selectedTable) (*result, error) {
 	if c.Schedule != "" {
-		return c.startSchedule(a)
+		return c.startSchedule(t)
 	}
 	if c.Waiting {
-		return c.retryWaiting(a)
+		return c.retryWaiting(t)
 	}
 	if err := c.check(&c.target); err != nil {
-		return err
+		return nil, err
 	}
 	if c.All {
-		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: retryAll}).run(a)
+		return (&bulk{wide: &c.wide, target: &c.target, table: t, deed: retryAll}).run()
 	}
-	return operate(a, &c.selection, &c.target, openTimeout, service.Retry, dueNow)
+	return operate(t, &c.target, openTimeout, service.Retry, dueNow)
 }
 
 type skipCmd struct {
@@ -93,20 +94,20 @@ func (*skipCmd) Help() string {
 		"Without --yes, --all only counts the events."
 }
 
-func (c *skipCmd) Run(a *app) error {
+func (c *skipCmd) Run(t *selectedTable) (*result, error) {
 	if err := c.check(&c.target); err != nil {
-		return err
+		return nil, err
 	}
 	if c.All && c.Class == "" && c.Destination == "" {
-		return usagef("skip --all requires --class or --destination")
+		return nil, usagef("skip --all requires --class or --destination")
 	}
 	if c.All {
-		return (&bulk{wide: &c.wide, target: &c.target, selection: &c.selection, deed: skipAll}).run(a)
+		return (&bulk{wide: &c.wide, target: &c.target, table: t, deed: skipAll}).run()
 	}
 	skip := func(svc service, ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
-		return c.skip(ctx, a, svc, by, r)
+		return c.skip(ctx, t, svc, by, r)
 	}
-	return operate(a, &c.selection, &c.target, openTimeout+max(0, c.Wait), skip, discarded)
+	return operate(t, &c.target, openTimeout+max(0, c.Wait), skip, discarded)
 }
 
 // dueNow describes the outcome of retry.
@@ -141,68 +142,68 @@ func discarded(ctx context.Context, svc service, t *target) string {
 }
 
 // operate applies change to one target and prints the outcome.
-func operate(a *app, s *selection, t *target, timeout time.Duration, change changeMethod, outcome func(context.Context, service, *target) string) error {
-	request, err := t.request()
+func operate(t *selectedTable, which *target, timeout time.Duration, change changeMethod, outcome func(context.Context, service, *target) string) (*result, error) {
+	request, err := which.request()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return exitFor(withService(a, s, canOperate, func(svc service) error {
-		ctx, cancel := context.WithTimeout(a.ctx, timeout)
+	return withExitCode(withService(t, canOperate, func(svc service) (*result, error) {
+		ctx, cancel := context.WithTimeout(t.ctx, timeout)
 		defer cancel()
-		r, err := change(svc, ctx, a.actor(), request)
-		(&changeNotices{reason: t.Reason}).print(a, r)
+		r, err := change(svc, ctx, t.actor(), request)
+		(&changeNotices{reason: which.Reason}).print(t, r)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if r.CancelRequested > 0 {
-			return a.print(operated{r.Changed, r.CancelRequested}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: cancel requested; it is canceled when its handler has ended, unless the handler succeeds\n", s.count(r.CancelRequested))
-			}, s.rowCommand("show", t.ID))
+			return t.result(operated{r.Changed, r.CancelRequested}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s: cancel requested; it is canceled when its handler has ended, unless the handler succeeds\n", t.count(r.CancelRequested))
+			}, t.rowCommand("show", which.ID)), nil
 		}
 		if r.Changed == 0 {
-			return notOperated(ctx, svc, s, t)
+			return nil, notOperated(ctx, svc, t, which)
 		}
-		return a.print(operated{Changed: r.Changed}, func(w io.Writer) {
-			fmt.Fprintf(w, "%s: %s\n", s.count(r.Changed), outcome(ctx, svc, t))
-		}, "outrider status"+s.flags())
+		return t.result(operated{Changed: r.Changed}, func(w io.Writer) {
+			fmt.Fprintf(w, "%s: %s\n", t.count(r.Changed), outcome(ctx, svc, which))
+		}, "outrider status"+t.args()), nil
 	}))
 }
 
 // notOperated says why nothing was to be done: what the event's state is, or
 // that there is no such event, key or destination.
-func notOperated(ctx context.Context, svc service, s *selection, t *target) error {
-	if err := checkDestination(ctx, svc, t.Destination); err != nil {
+func notOperated(ctx context.Context, svc service, t *selectedTable, which *target) error {
+	if err := checkDestination(ctx, svc, which.Destination); err != nil {
 		return err
 	}
-	if t.Key != "" {
-		return outrider.WithHint(fmt.Errorf("no FAILED %s blocks key %q", s.noun(), t.Key), "outrider list"+option("key", t.Key)+s.flags())
+	if which.Key != "" {
+		return outrider.WithHint(fmt.Errorf("no FAILED %s blocks key %q", t.noun(), which.Key), "outrider list"+option("key", which.Key)+t.args())
 	}
-	events, err := svc.Lookup(ctx, t.ID)
+	events, err := svc.Lookup(ctx, which.ID)
 	if err != nil {
 		return err
 	}
 	if len(events) == 0 {
-		return noEvent(t.ID, s)
+		return noEvent(which.ID, t)
 	}
 	var states []string
 	var first ops.Event // the entry that most needs an operator
-	hint := "start a " + s.processor() + " first, then check: outrider status" + s.flags()
+	hint := "start a " + t.processor() + " first, then check: outrider status" + t.args()
 	for _, d := range events {
 		for _, e := range d.Destinations {
-			if t.Destination != "" && t.Destination != e.Destination {
+			if which.Destination != "" && which.Destination != e.Destination {
 				continue
 			}
 			states = append(states, e.Destination+": "+standing(e))
 			if len(states) == 1 || over(e) < over(first) {
-				first, hint = e, instead(e, s)
+				first, hint = e, instead(e, t)
 			}
 		}
 	}
 	if states == nil {
 		states = []string{"no destinations are registered yet"}
 	}
-	problem := s.choose("is neither FAILED nor waiting for its next attempt", "was not changed")
-	return outrider.WithHint(fmt.Errorf("%s %s %s (%s)", s.noun(), t.ID, problem, strings.Join(states, "; ")), hint)
+	problem := t.choose("is neither FAILED nor waiting for its next attempt", "was not changed")
+	return outrider.WithHint(fmt.Errorf("%s %s %s (%s)", t.noun(), which.ID, problem, strings.Join(states, "; ")), hint)
 }
 
 // over orders how an event stands with its destinations: what is still to be
@@ -223,29 +224,29 @@ func over(e ops.Event) int {
 }
 
 // instead is what to do about an event that is neither FAILED nor waiting.
-func instead(e ops.Event, s *selection) string {
+func instead(e ops.Event, t *selectedTable) string {
 	switch {
-	case stateOf(e) == store.Excluded && e.Reason == notMatched:
-		return "the destination's match setting filtered the event out; to send it, correct match, reload the relays and run: " + previewOf("replay", e, s)
+	case stateOf(e) == store.Excluded && e.Reason == store.ReasonNotMatched:
+		return "the destination's match setting filtered the event out; to send it, correct match, reload the relays and run: " + previewOf("replay", e, t)
 	case stateOf(e) == store.Excluded:
-		return "the event was written before the destination started; to send it: " + previewOf("replay", e, s)
+		return "the event was written before the destination started; to send it: " + previewOf("replay", e, t)
 	case stateOf(e) == store.Published && e.Delivery == store.DeliveryNotRecorded:
-		return "the event is finished, but whether it was sent is not recorded; to send it: " + previewOf("replay", e, s)
+		return "the event is finished, but whether it was sent is not recorded; to send it: " + previewOf("replay", e, t)
 	case stateOf(e) == store.Published:
-		return s.choose("the event is already published; to send it again: "+previewOf("replay", e, s),
+		return t.choose("the event is already published; to send it again: "+previewOf("replay", e, t),
 			"the task is already complete; to run it again, add it as a new task")
 	case stateOf(e) == store.Discarded:
-		return "the " + s.noun() + " was already skipped; to make it FAILED again: " + previewOf("restore", e, s)
+		return "the " + t.noun() + " was already skipped; to make it FAILED again: " + previewOf("restore", e, t)
 	case stateOf(e) == store.InHand:
-		return "a " + s.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + s.processor() + " if none is running: outrider status" + s.flags()
+		return "a " + t.processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + t.processor() + " if none is running: outrider status" + t.args()
 	case stateOf(e) == store.Scheduled:
-		return s.choose("the event will be sent at its scheduled time; an earlier release of the server cannot retry or skip it before then",
+		return t.choose("the event will be sent at its scheduled time; an earlier release of the server cannot retry or skip it before then",
 			"the task will run at its scheduled time, which this table cannot change")
 	case e.Reason == store.ReasonUnmappedStatus:
 		return "a row with this status is never processed; to process it, add the value to status.pending in the mapping; " +
 			"to leave it and unblock its key, add the value to ignore_status; or change the status of this row in the table"
 	case e.Reason == store.ReasonNeedsRebase:
-		return "the stored positions are invalid; review the repair: outrider rebase --dry-run" + s.flags()
+		return "the stored positions are invalid; review the repair: outrider rebase --dry-run" + t.args()
 	case e.Reason == store.ReasonWhere:
 		return "the row is not processed or changed while it does not meet the condition in the mapping's where"
 	case e.Reason == store.ReasonExpired:
@@ -253,56 +254,16 @@ func instead(e ops.Event, s *selection) string {
 	case stateOf(e) == store.Unchanged:
 		return "the row is not processed while a column in the mapping's except list is set; to process it, clear that column"
 	case blockedBy(e) != "":
-		return "retry or skip the event that blocks it: outrider show " + quote(blockedBy(e)) + s.flags()
+		return "retry or skip the event that blocks it: outrider show " + quote(blockedBy(e)) + t.args()
 	default:
-		return s.choose("the event is queued for delivery; check that a relay is running: outrider status",
-			"the task is queued; check that a worker is running: outrider status") + s.flags()
+		return t.choose("the event is queued for delivery; check that a relay is running: outrider status",
+			"the task is queued; check that a worker is running: outrider status") + t.args()
 	}
 }
 
 // previewOf returns the command that previews an operation on one entry.
-func previewOf(command string, e ops.Event, s *selection) string {
-	return "outrider " + command + optionIfSet("where", ops.FilterTerm("id", e.Row)) + s.choose(option("destination", e.Destination), "") + " --dry-run" + s.flags()
-}
-
-func noEvent(id string, s *selection) error {
-	return outrider.WithHint(absentError{fmt.Errorf("%s %q not found", s.noun(), id)},
-		s.choose("use an event ID or a row ID; outrider list",
-			"use a task ID or a row ID; outrider list")+s.flags()+" shows both")
-}
-
-// checkDestination finds out whether a destination is known; "" is.
-func checkDestination(ctx context.Context, svc service, name string) error {
-	if name == "" {
-		return nil
-	}
-	s, err := readBacklog(ctx, svc)
-	if err != nil {
-		return err
-	}
-	known := make([]string, 0, len(s.Destinations))
-	for _, d := range s.Destinations {
-		known = append(known, d.Name)
-	}
-	return knownDestination(name, known)
-}
-
-func knownDestination(name string, known []string) error {
-	if slices.Contains(known, name) {
-		return nil
-	}
-	slices.Sort(known)
-	hint := "registered destinations: " + strings.Join(known, ", ")
-	if len(known) == 1 {
-		hint = "registered destination: " + known[0]
-	}
-	switch near := config.Nearest(name, known); {
-	case len(known) == 0:
-		hint = "no destinations are registered yet; start a relay first"
-	case near != "":
-		hint = "did you mean " + near + "? " + hint
-	}
-	return outrider.WithHint(fmt.Errorf("destination %q not found in this database", name), hint)
+func previewOf(command string, e ops.Event, t *selectedTable) string {
+	return "outrider " + command + optionIfSet("where", ops.FilterTerm("id", e.Row)) + t.choose(option("destination", e.Destination), "") + " --dry-run" + t.args()
 }
 
 type retireCmd struct {
@@ -312,6 +273,8 @@ type retireCmd struct {
 	Yes         bool   `help:"Retire the destination even if it has undelivered or FAILED events."`
 	auditReason
 }
+
+func (*retireCmd) Scope() scope { return scope{} }
 
 func (*retireCmd) Help() string {
 	return "Deletes the destination's position, delivery state and journal, so that it no longer prevents cleanup. " +
@@ -328,35 +291,35 @@ type retireView struct {
 	DryRun  bool `json:"dry_run"`
 }
 
-func (c *retireCmd) Run(a *app) error {
-	return withAuditedStore(a, &c.selection, canRetire, func(r store.Retirer, svc *ops.Service) error {
-		report, err := r.Retire(a.ctx, c.Destination, true)
+func (c *retireCmd) Run(t *selectedTable) (*result, error) {
+	return withAuditedStore(t, canRetire, func(r store.Retirer, svc *ops.Service) (*result, error) {
+		report, err := r.Retire(t.ctx, c.Destination, true)
 		if err != nil {
-			return c.explain(a, svc, err)
+			return nil, c.explain(t, svc, err)
 		}
 		if given := c.given(report); given != "" && !c.Yes && !c.DryRun {
-			return outrider.WithHint(fmt.Errorf("retiring destination %s would abandon its %s", c.Destination, given),
-				"outrider retire "+quote(c.Destination)+c.flags()+" --yes, or list them first: outrider list --destination "+quote(c.Destination)+c.flags())
+			return nil, outrider.WithHint(fmt.Errorf("retiring destination %s would abandon its %s", c.Destination, given),
+				"outrider retire "+quote(c.Destination)+t.args()+" --yes, or list them first: outrider list --destination "+quote(c.Destination)+t.args())
 		}
 		if !c.DryRun {
 			record := ops.AuditRecord{Action: "retire", Reason: c.Reason, Destination: c.Destination, Count: report.Pending.N + report.Failed.N}
-			err := svc.Audited(a.ctx, a.actor(), record, func() (err error) {
-				report, err = r.Retire(a.ctx, c.Destination, false)
+			err := svc.Audited(t.ctx, t.actor(), record, func() (err error) {
+				report, err = r.Retire(t.ctx, c.Destination, false)
 				return err
 			})
 			if err != nil {
-				return c.explain(a, svc, err)
+				return nil, c.explain(t, svc, err)
 			}
 		}
 		view := retireView{c.Destination, report, !c.DryRun, c.DryRun}
-		return a.print(view, func(w io.Writer) { c.write(w, report) }, c.next(report))
+		return t.result(view, func(w io.Writer) { c.write(w, report) }, c.next(t, report)), nil
 	})
 }
 
 // explain names the destinations that there are.
-func (c *retireCmd) explain(a *app, svc service, err error) error {
+func (c *retireCmd) explain(t *selectedTable, svc service, err error) error {
 	if errors.Is(err, store.ErrUnknownDestination) {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+		ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 		defer cancel()
 		if unknown := checkDestination(ctx, svc, c.Destination); unknown != nil {
 			return unknown
@@ -400,14 +363,14 @@ func (c *retireCmd) write(w io.Writer, r store.RetireReport) {
 	}
 }
 
-func (c *retireCmd) next(r store.RetireReport) string {
+func (c *retireCmd) next(t *selectedTable, r store.RetireReport) string {
 	switch {
 	case c.DryRun && c.given(r) != "":
-		return "outrider retire " + quote(c.Destination) + c.flags() + " --yes"
+		return "outrider retire " + quote(c.Destination) + t.args() + " --yes"
 	case c.DryRun:
-		return "outrider retire " + quote(c.Destination) + c.flags()
+		return "outrider retire " + quote(c.Destination) + t.args()
 	default:
-		return "outrider status" + c.flags()
+		return "outrider status" + t.args()
 	}
 }
 
@@ -430,32 +393,32 @@ type rebaseView struct {
 	CaptureLoss string `json:"capture_loss,omitempty"`
 }
 
-func (c *rebaseCmd) Run(a *app) error {
-	return withAuditedStore(a, &c.selection, canRebase, func(r store.Rebaser, svc *ops.Service) error {
-		needed, err := c.needed(a, svc)
+func (c *rebaseCmd) Run(t *selectedTable) (*result, error) {
+	return withAuditedStore(t, canRebase, func(r store.Rebaser, svc *ops.Service) (*result, error) {
+		needed, err := c.needed(t, svc)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if !needed && !c.DryRun && !c.Force {
-			return outrider.WithHint(errors.New("no rebase is needed: the stored positions are valid for this cluster"),
-				"outrider status"+c.flags()+" shows the current state; to rebase anyway, stop all relays and run: outrider rebase --force"+c.flags())
+			return nil, outrider.WithHint(errors.New("no rebase is needed: the stored positions are valid for this cluster"),
+				"outrider status"+t.args()+" shows the current state; to rebase anyway, stop all relays and run: outrider rebase --force"+t.args())
 		}
-		loss := captureLoss(a, &c.selection, !c.DryRun)
-		report, err := c.rebase(a, r, svc.AuditLog)
+		loss := captureLoss(t, !c.DryRun)
+		report, err := c.rebase(t, r, svc.AuditLog)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		view := rebaseView{report.From, report.To, report.Pending, report.Changed, c.DryRun, needed, loss}
-		return a.print(view, func(w io.Writer) { writeRebase(w, view, c.Force) }, c.next(view))
+		return t.result(view, func(w io.Writer) { writeRebase(w, view, c.Force) }, c.next(t, view)), nil
 	})
 }
 
-func (c *rebaseCmd) rebase(a *app, r store.Rebaser, log *ops.AuditLog) (report store.RebaseReport, err error) {
+func (c *rebaseCmd) rebase(t *selectedTable, r store.Rebaser, log *ops.AuditLog) (report store.RebaseReport, err error) {
 	if c.DryRun {
-		return r.Rebase(a.ctx, true)
+		return r.Rebase(t.ctx, true)
 	}
-	err = log.Audited(a.ctx, a.actor(), ops.AuditRecord{Action: "rebase", Reason: c.Reason}, func() (err error) {
-		report, err = r.Rebase(a.ctx, false)
+	err = log.Audited(t.ctx, t.actor(), ops.AuditRecord{Action: "rebase", Reason: c.Reason}, func() (err error) {
+		report, err = r.Rebase(t.ctx, false)
 		return err
 	})
 	return report, err
@@ -463,8 +426,8 @@ func (c *rebaseCmd) rebase(a *app, r store.Rebaser, log *ops.AuditLog) (report s
 
 // needed asks whether relays would refuse to start: also in its own cluster, if
 // that was set back.
-func (c *rebaseCmd) needed(a *app, svc service) (bool, error) {
-	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+func (c *rebaseCmd) needed(t *selectedTable, svc service) (bool, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 	defer cancel()
 	s, err := readBacklog(ctx, svc)
 	if c.Force {
@@ -500,15 +463,15 @@ func writeRebase(w io.Writer, v rebaseView, forced bool) {
 	}
 }
 
-func (c *rebaseCmd) next(v rebaseView) string {
+func (c *rebaseCmd) next(t *selectedTable, v rebaseView) string {
 	if v.DryRun && v.Needed {
-		return "outrider rebase" + c.flags()
+		return "outrider rebase" + t.args()
 	}
 	if v.DryRun && c.Force {
-		return "outrider rebase --force" + c.flags()
+		return "outrider rebase --force" + t.args()
 	}
 	if v.CaptureLoss != "" {
-		return c.resyncCommand()
+		return t.resyncCommand()
 	}
-	return "outrider status" + c.flags()
+	return "outrider status" + t.args()
 }

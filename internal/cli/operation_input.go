@@ -2,9 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"math"
-	"os"
 	"strconv"
 	"strings"
 )
@@ -22,27 +20,4 @@ func (r *eventRate) UnmarshalText(text []byte) error {
 	}
 	*r = eventRate(n / seconds)
 	return nil
-}
-
-// readFlagFile reads the nonempty file that a flag names, or standard input for "-".
-func readFlagFile(a *app, flag, path string, limit int64) ([]byte, error) {
-	in := a.in
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, usagef("--%s: %v", flag, err)
-		}
-		defer file.Close() //nolint:errcheck // it is only read
-		in = file
-	}
-	data, err := io.ReadAll(io.LimitReader(in, limit+1))
-	switch {
-	case err != nil:
-		return nil, usagef("--%s: %v", flag, err)
-	case int64(len(data)) > limit:
-		return nil, usagef("--%s: %q is larger than %d bytes", flag, path, limit)
-	case len(data) == 0:
-		return nil, usagef("--%s: %q is empty", flag, path)
-	}
-	return data, nil
 }

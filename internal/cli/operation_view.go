@@ -11,34 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-// fieldList collects "name: value" rows for table, and omits empty values.
-type fieldList struct {
-	indent string
-	rows   [][]string
-}
-
-func (f *fieldList) add(name, value string) {
-	if value != "" {
-		f.rows = append(f.rows, []string{f.indent + name + ":", line(value, 400)})
-	}
-}
-
-func (f *fieldList) addTime(name string, t time.Time) {
-	if !t.IsZero() {
-		f.add(name, stamp(t))
-	}
-}
-
-func (f *fieldList) addBounds(firstRow, lastRow string, oldest, newest time.Time) {
-	if firstRow != "" {
-		f.add("rows", firstRow+" to "+lastRow)
-	}
-	if !oldest.IsZero() {
-		f.add("created", stamp(oldest)+" to "+stamp(newest))
-	}
-}
-
-func (f *fieldList) addTallies(name string, tallies []ops.Tally) {
+func addTallies(f *fieldList, name string, tallies []ops.Tally) {
 	groups := make([]string, len(tallies))
 	for i, t := range tallies {
 		groups[i] = fmt.Sprintf("%s (%d)", cmp.Or(t.Name, "none"), t.Events)
@@ -46,7 +19,7 @@ func (f *fieldList) addTallies(name string, tallies []ops.Tally) {
 	f.add(name, strings.Join(groups, ", "))
 }
 
-func (f *fieldList) addSelection(s ops.Selection) {
+func addSelection(f *fieldList, s ops.Selection) {
 	f.add("filter", s.Where)
 	f.add("archives", strings.Join(s.Archives, ", "))
 	f.add("new target", s.Target)
@@ -54,16 +27,16 @@ func (f *fieldList) addSelection(s ops.Selection) {
 	f.add("effect", s.Writes)
 	f.add("new payload SHA-256", s.PayloadSHA256)
 	f.add("selected", fmt.Sprintf("%d, with %s", s.Events, plural(int(s.Keys), "key", "keys")))
-	f.addTallies("not eligible", s.Ineligible)
-	f.addTallies("destinations", s.ByDestination)
-	f.addTallies("types", s.ByType)
-	f.addTallies("earlier delivery", s.ByDelivery)
-	f.addTallies("resend", s.ByVerdict)
+	addTallies(f, "not eligible", s.Ineligible)
+	addTallies(f, "destinations", s.ByDestination)
+	addTallies(f, "types", s.ByType)
+	addTallies(f, "earlier delivery", s.ByDelivery)
+	addTallies(f, "resend", s.ByVerdict)
 	for _, t := range s.Warnings {
 		f.rows = append(f.rows, []string{"warning:", fmt.Sprintf("%d of %d: %s", t.Events, s.Events, line(t.Name, 1000))})
 	}
 	f.add("order", s.Order)
-	f.addTallies("error classes", s.ByClass)
+	addTallies(f, "error classes", s.ByClass)
 	f.addBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest)
 }
 
@@ -71,7 +44,7 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 	writeUnmatchedIDs(w, p.Unmatched)
 	var f fieldList
 	f.add("preview of", string(p.Verb))
-	f.addSelection(p.Selection)
+	addSelection(&f, p.Selection)
 	if p.Token == "" {
 		table(w, f.rows...)
 		fmt.Fprintln(w, "nothing is eligible, so there is no token")
@@ -109,7 +82,7 @@ func writeOperation(w io.Writer, op ops.Operation) {
 	f.add("stopped by", op.StoppedBy)
 	f.add("stopped because", op.StopReason)
 	f.add("progress", operationProgress(op))
-	f.addSelection(op.Selection)
+	addSelection(&f, op.Selection)
 	f.add("rate", fmt.Sprintf("%g/s", op.Rate))
 	f.add("reason", op.Reason)
 	f.add("ticket", op.Ticket)
@@ -152,8 +125,8 @@ func commandOf(verb ops.Verb) ops.Verb {
 	return verb
 }
 
-func printOperation(a *app, s *selection, op ops.Operation) error {
-	s.translateBounds(a, &op.Selection)
+func operationResult(t *selectedTable, op ops.Operation) *result {
+	t.translateBounds(&op.Selection)
 	next := "outrider audit list --operation " + op.ID
 	switch {
 	case op.State == ops.OperationPreviewed:
@@ -169,5 +142,5 @@ func printOperation(a *app, s *selection, op ops.Operation) error {
 	case op.Progress.Skipped > 0:
 		next = "outrider ops show " + op.ID + " --items skipped"
 	}
-	return a.print(op, func(w io.Writer) { writeOperation(w, op) }, next+s.flags())
+	return t.result(op, func(w io.Writer) { writeOperation(w, op) }, next+t.args())
 }

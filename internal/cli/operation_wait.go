@@ -25,56 +25,51 @@ type detachFlag struct {
 	Detach bool `help:"Do not wait for the result. A daemon or ops resume must then run the operation."`
 }
 
-// await prints the operation when it has stopped, and returns the exit code of its state.
-func (d detachFlag) await(a *app, sel *selection, s service, op ops.Operation) (err error) {
+// await returns the operation when it has stopped, with the exit code of its state.
+func (d detachFlag) await(t *selectedTable, s service, op ops.Operation) (_ *result, err error) {
 	if op.State.Runnable() && !d.Detach {
-		if op, err = (operationWait{a, sel, s, op}).run(); err != nil {
-			return err
+		if op, err = (operationWait{t, s, op}).run(); err != nil {
+			return nil, err
 		}
 	}
 	if op.Verb == ops.VerbRestore && op.State == ops.OperationDone && op.Progress.Succeeded == op.Events {
-		return printRestore(a, sel, s, op)
-	}
-	if err := printOperation(a, sel, op); err != nil {
-		return err
+		return restoreResult(t, s, op), nil
 	}
 	switch {
 	case op.State == ops.OperationAwaitingApproval:
-		return &ended{code: exitAwaitingApproval}
-	case op.State.Runnable() || op.Progress.Succeeded == op.Events:
-		return nil
-	default:
-		return &ended{code: exitPartial}
+		err = &ended{code: exitAwaitingApproval}
+	case !op.State.Runnable() && op.Progress.Succeeded != op.Events:
+		err = &ended{code: exitPartial}
 	}
+	return operationResult(t, op), err
 }
 
-// printRestore also previews the redrive of the restored events, unless its filter would select others too.
-func printRestore(a *app, sel *selection, s service, op ops.Operation) error {
-	sel.translateBounds(a, &op.Selection)
+// restoreResult also previews the redrive of the restored events, unless its filter would select others too.
+func restoreResult(t *selectedTable, s service, op ops.Operation) *result {
+	t.translateBounds(&op.Selection)
 	where := "state:failed " + op.RowRange()
-	p, err := s.Preview(a.ctx, a.actor(), ops.PreviewRequest{Verb: ops.VerbRedrive, Where: where})
+	p, err := s.Preview(t.ctx, t.actor(), ops.PreviewRequest{Verb: ops.VerbRedrive, Where: where})
 	if err != nil || p.Events != op.Events || p.Token == "" { // the printed command reports the error
-		return a.print(op, func(w io.Writer) { writeOperation(w, op) }, sel.redriveCommand(where))
+		return t.result(op, func(w io.Writer) { writeOperation(w, op) }, t.redriveCommand(where))
 	}
-	return a.print(op, func(w io.Writer) {
+	return t.result(op, func(w io.Writer) {
 		writeOperation(w, op)
-		fmt.Fprintf(w, "\nthe %ss are FAILED, and have not been sent\n", sel.noun())
+		fmt.Fprintf(w, "\nthe %ss are FAILED, and have not been sent\n", t.noun())
 		writeOperationPreview(w, p)
-	}, "outrider redrive --token "+p.Token+sel.flags()+" --reason TEXT")
+	}, "outrider redrive --token "+p.Token+t.args()+" --reason TEXT")
 }
 
 // operationWait follows one operation until it is no longer runnable.
 type operationWait struct {
-	app       *app
-	selection *selection
-	service   service
-	op        ops.Operation // its state at the start
+	table   *selectedTable
+	service service
+	op      ops.Operation // its state at the start
 }
 
 func (w operationWait) run() (ops.Operation, error) {
-	ctx, restoreSignals := signal.NotifyContext(w.app.ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, restoreSignals := signal.NotifyContext(w.table.ctx, os.Interrupt, syscall.SIGTERM)
 	defer restoreSignals()
-	w.app.say("operation %s: %s of %s; Ctrl-C pauses it", w.op.ID, w.op.Verb, w.selection.count(int(w.op.Events)))
+	w.table.say("operation %s: %s of %s; Ctrl-C pauses it", w.op.ID, w.op.Verb, w.table.count(int(w.op.Events)))
 	stop := whileWaiting(w.reporter(ctx))
 	op, err := w.execute(ctx)
 	stop()
@@ -83,22 +78,19 @@ func (w operationWait) run() (ops.Operation, error) {
 		return w.pause(context.WithoutCancel(ctx))
 	}
 	if err != nil && outrider.Hint(err) == "" {
-		err = outrider.WithHint(err, "progress is saved; to continue, run: outrider ops resume "+w.op.ID+w.selection.flags())
+		err = outrider.WithHint(err, "progress is saved; to continue, run: outrider ops resume "+w.op.ID+w.table.args())
 	}
 	return op, err
 }
 
 // execute competes with the daemons for the operation, so that it also runs without one.
 func (w operationWait) execute(ctx context.Context) (ops.Operation, error) {
-	if copies, ok := w.service.(copyService); ok {
-		w.service = copies.service
-	}
-	local, ok := w.service.(*ops.Service)
+	local, ok := localService(w.service)
 	if !ok {
 		return w.poll(ctx)
 	}
 	var settings ops.RunnerConfig
-	for _, src := range w.app.config.Sources {
+	for _, src := range w.table.config.Sources {
 		if src.Name == local.Config().Source {
 			settings = src.Operations.Runner()
 		}
@@ -130,10 +122,10 @@ func (w operationWait) pause(ctx context.Context) (ops.Operation, error) {
 	if op, err := w.service.GetOperation(ctx, request); err == nil && !op.State.Runnable() {
 		return op, nil
 	}
-	op, err := w.service.PauseOperation(ctx, w.app.actor(), request)
+	op, err := w.service.PauseOperation(ctx, w.table.actor(), request)
 	if err != nil {
 		return op, outrider.WithHint(fmt.Errorf("interrupted, but the operation may still be running: %w", err),
-			"outrider ops pause "+w.op.ID+w.selection.flags())
+			"outrider ops pause "+w.op.ID+w.table.args())
 	}
 	return op, nil
 }
@@ -147,10 +139,10 @@ func (w operationWait) reporter(ctx context.Context) func() {
 		case err != nil || !op.State.Runnable(): // execute reports both
 		case op.Progress != last:
 			last, explained = op.Progress, false
-			w.app.say("%s: %s", op.State, operationProgress(op))
+			w.table.say("%s: %s", op.State, operationProgress(op))
 		case !explained:
 			explained = true
-			w.app.say("%s", w.waitingFor(op))
+			w.table.say("%s", w.waitingFor(op))
 		}
 	}
 }
@@ -161,7 +153,7 @@ func (w operationWait) waitingFor(op ops.Operation) string {
 		return "waiting for a daemon to run the operation"
 	case op.Progress.Released > 0:
 		return fmt.Sprintf("waiting for a %s to process %s; the operation pauses after operations.stall_timeout; check that one is running: outrider status%s",
-			w.selection.processor(), w.selection.count(int(op.Progress.Released)), w.selection.flags())
+			w.table.processor(), w.table.count(int(op.Progress.Released)), w.table.args())
 	default:
 		return fmt.Sprintf("waiting for the rate limit or for runner %s, which is replaced if its lease expires", line(op.Runner, 80))
 	}

@@ -2,12 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -20,8 +18,8 @@ type opsCmd struct {
 	Cancel  opsCancelCmd  `cmd:"" help:"End an operation. Its queued events remain unchanged."`
 }
 
-func withOperations(a *app, s *selection, f func(service) error) error {
-	return exitFor(withService(a, s, capability{drivers.ToOperate, errors.New("this source does not support bulk operations")}, f))
+func withOperations(t *selectedTable, f func(service) (*result, error)) (*result, error) {
+	return withExitCode(withService(t, canRunOperations, f))
 }
 
 type opsListCmd struct {
@@ -31,11 +29,13 @@ type opsListCmd struct {
 	Limit int    `default:"50" placeholder:"N" help:"Maximum number of operations, up to 1000. Default: 50."`
 }
 
-func (c *opsListCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s service) error {
-		page, err := s.ListOperations(a.ctx, ops.ListOperationsRequest{State: ops.OperationState(c.State), After: c.After, Limit: c.Limit})
+func (c *opsListCmd) Scope() scope { return scope{reads: c.After == ""} }
+
+func (c *opsListCmd) Run(t *selectedTable) (*result, error) {
+	return withOperations(t, func(s service) (*result, error) {
+		page, err := s.ListOperations(t.ctx, ops.ListOperationsRequest{State: ops.OperationState(c.State), After: c.After, Limit: c.Limit})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		next := "outrider status"
 		switch {
@@ -44,7 +44,7 @@ func (c *opsListCmd) Run(a *app) error {
 		case len(page.Operations) > 0:
 			next = "outrider ops show " + page.Operations[0].ID
 		}
-		return a.print(page, func(w io.Writer) { writeOperations(w, page.Operations) }, a.textOnly(next+c.flags()))
+		return t.result(page, func(w io.Writer) { writeOperations(w, page.Operations) }, t.textOnly(next+t.args())), nil
 	})
 }
 
@@ -57,44 +57,46 @@ type opsShowCmd struct {
 	Payload bool   `xor:"view" help:"Print the new payload of an edit instead."`
 }
 
-func (c *opsShowCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s service) error {
+func (c *opsShowCmd) Scope() scope { return scope{operation: c.ID} }
+
+func (c *opsShowCmd) Run(t *selectedTable) (*result, error) {
+	return withOperations(t, func(s service) (*result, error) {
 		switch {
 		case c.Items != "":
-			return c.items(a, s)
+			return c.items(t, s)
 		case c.Payload:
-			return c.payload(a, s)
+			return c.payload(t, s)
 		}
-		op, err := s.GetOperation(a.ctx, ops.OperationRequest{ID: c.ID})
+		op, err := s.GetOperation(t.ctx, ops.OperationRequest{ID: c.ID})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return printOperation(a, &c.selection, op)
+		return operationResult(t, op), nil
 	})
 }
 
-func (c *opsShowCmd) items(a *app, s service) error {
+func (c *opsShowCmd) items(t *selectedTable, s service) (*result, error) {
 	r := ops.ItemsRequest{ID: c.ID, After: c.After, Limit: c.Limit}
 	if !strings.EqualFold(c.Items, "all") {
 		r.State = ops.ItemState(c.Items)
 	}
-	page, err := s.OperationItems(a.ctx, r)
+	page, err := s.OperationItems(t.ctx, r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	next := "outrider ops show " + quote(c.ID)
 	if page.Next != "" {
 		next += option("items", c.Items) + option("after", page.Next)
 	}
-	return a.print(page, func(w io.Writer) { writeOperationItems(w, page.Items) }, a.textOnly(next+c.flags()))
+	return t.result(page, func(w io.Writer) { writeOperationItems(w, page.Items) }, t.textOnly(next+t.args())), nil
 }
 
-func (c *opsShowCmd) payload(a *app, s service) error {
-	edit, err := s.OperationPayload(a.ctx, ops.OperationRequest{ID: c.ID})
+func (c *opsShowCmd) payload(t *selectedTable, s service) (*result, error) {
+	edit, err := s.OperationPayload(t.ctx, ops.OperationRequest{ID: c.ID})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.print(edit, func(w io.Writer) { fmt.Fprintln(w, printable(string(edit.Payload))) }, "")
+	return t.result(edit, func(w io.Writer) { fmt.Fprintln(w, printable(string(edit.Payload))) }, ""), nil
 }
 
 // operationChange names the operation whose state a command changes.
@@ -104,27 +106,33 @@ type operationChange struct {
 	auditReason
 }
 
+func (c *operationChange) Scope() scope { return scope{operation: c.ID} }
+
 func (c *operationChange) request() ops.OperationRequest {
 	return ops.OperationRequest{ID: c.ID, Reason: c.Reason}
 }
 
-func (c *operationChange) stop(a *app, change func(service, context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)) error {
-	return withOperations(a, &c.selection, func(s service) error {
-		op, err := change(s, a.ctx, a.actor(), c.request())
+func (c *operationChange) stop(t *selectedTable, change func(service, context.Context, ops.Actor, ops.OperationRequest) (ops.Operation, error)) (*result, error) {
+	return withOperations(t, func(s service) (*result, error) {
+		op, err := change(s, t.ctx, t.actor(), c.request())
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return printOperation(a, &c.selection, op)
+		return operationResult(t, op), nil
 	})
 }
 
 type opsPauseCmd struct{ operationChange }
 
-func (c *opsPauseCmd) Run(a *app) error { return c.stop(a, service.PauseOperation) }
+func (c *opsPauseCmd) Run(t *selectedTable) (*result, error) {
+	return c.stop(t, service.PauseOperation)
+}
 
 type opsCancelCmd struct{ operationChange }
 
-func (c *opsCancelCmd) Run(a *app) error { return c.stop(a, service.CancelOperation) }
+func (c *opsCancelCmd) Run(t *selectedTable) (*result, error) {
+	return c.stop(t, service.CancelOperation)
+}
 
 type opsApproveCmd struct {
 	operationChange
@@ -136,13 +144,13 @@ func (*opsApproveCmd) Help() string {
 		"or your operating system user name, and is not authenticated."
 }
 
-func (c *opsApproveCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s service) error {
-		op, err := s.ApproveOperation(a.ctx, a.actor(), c.request())
+func (c *opsApproveCmd) Run(t *selectedTable) (*result, error) {
+	return withOperations(t, func(s service) (*result, error) {
+		op, err := s.ApproveOperation(t.ctx, t.actor(), c.request())
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return c.await(a, &c.selection, s, op)
+		return c.await(t, s, op)
 	})
 }
 
@@ -152,19 +160,19 @@ type opsResumeCmd struct {
 	detachFlag
 }
 
-func (c *opsResumeCmd) Run(a *app) error {
-	return withOperations(a, &c.selection, func(s service) error {
+func (c *opsResumeCmd) Run(t *selectedTable) (*result, error) {
+	return withOperations(t, func(s service) (*result, error) {
 		r := c.request()
-		op, err := s.GetOperation(a.ctx, r)
+		op, err := s.GetOperation(t.ctx, r)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if op.State != ops.OperationDone { // a daemon can have completed it after a crash
 			r.Rate = float64(c.Rate)
-			if op, err = s.ResumeOperation(a.ctx, a.actor(), r); err != nil {
-				return err
+			if op, err = s.ResumeOperation(t.ctx, t.actor(), r); err != nil {
+				return nil, err
 			}
 		}
-		return c.await(a, &c.selection, s, op)
+		return c.await(t, s, op)
 	})
 }

@@ -2,16 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"strings"
 
-	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
-
-var canPause = capability{drivers.ToPause, errors.New("this source does not support pausing")}
 
 // pauseFlags are the arguments of pause and resume.
 type pauseFlags struct {
@@ -21,6 +16,8 @@ type pauseFlags struct {
 	Reason      string `placeholder:"TEXT" help:"Reason to record in the audit log."`
 }
 
+func (*pauseFlags) Scope() scope { return scope{} }
+
 type pauseCmd struct{ pauseFlags }
 
 func (*pauseCmd) Help() string {
@@ -29,32 +26,32 @@ func (*pauseCmd) Help() string {
 		"With --schedule, workers drop the occurrences of one recurring task until it is resumed. The command names the workers that do not obey this."
 }
 
-func (c *pauseCmd) Run(a *app) error {
+func (c *pauseCmd) Run(t *selectedTable) (*result, error) {
 	if c.Schedule != "" {
-		return c.changeSchedule(a, service.PauseSchedule, "outrider resume"+option("schedule", printable(c.Schedule)))
+		return c.changeSchedule(t, service.PauseSchedule, "outrider resume"+option("schedule", printable(c.Schedule)))
 	}
-	return c.change(a, service.PauseDestination, "outrider resume "+quote(printable(c.Destination)))
+	return c.change(t, service.PauseDestination, "outrider resume "+quote(printable(c.Destination)))
 }
 
 type resumeCmd struct{ pauseFlags }
 
-func (c *resumeCmd) Run(a *app) error {
+func (c *resumeCmd) Run(t *selectedTable) (*result, error) {
 	if c.Schedule != "" {
-		return c.changeSchedule(a, service.ResumeSchedule, "outrider status")
+		return c.changeSchedule(t, service.ResumeSchedule, "outrider status")
 	}
-	return c.change(a, service.ResumeDestination, "outrider status")
+	return c.change(t, service.ResumeDestination, "outrider status")
 }
 
-func (c *pauseFlags) change(a *app, method func(service, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) error {
+func (c *pauseFlags) change(t *selectedTable, method func(service, context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error), next string) (*result, error) {
 	if c.Destination == "" {
-		return usagef(`expected "<destination>", or --schedule NAME`)
+		return nil, usagef(`expected "<destination>", or --schedule NAME`)
 	}
-	return exitFor(withService(a, &c.selection, canPause, func(s service) error {
-		r, err := method(s, a.ctx, a.actor(), ops.PauseRequest{Destination: c.Destination, Reason: c.Reason})
+	return withExitCode(withService(t, canPause, func(s service) (*result, error) {
+		r, err := method(s, t.ctx, t.actor(), ops.PauseRequest{Destination: c.Destination, Reason: c.Reason})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(r, func(w io.Writer) { writePauseResult(w, c.choose("destination", "worker"), r) }, next+c.flags())
+		return t.result(r, func(w io.Writer) { writePauseResult(w, t.choose("destination", "worker"), r) }, next+t.args()), nil
 	}))
 }
 
@@ -73,14 +70,6 @@ func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {
 	for _, doubt := range r.Confirmation.Doubts() {
 		fmt.Fprintln(w, "warning:", line(doubt, 1000))
 	}
-}
-
-func processNames(processes []ops.Process) string {
-	var names []string
-	for _, p := range processes {
-		names = append(names, p.Kind+" "+line(p.Name, 80))
-	}
-	return strings.Join(names, ", ")
 }
 
 func pauseOutcome(r ops.PauseResult) string {

@@ -15,19 +15,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// runQuery calls one method of the selected source.
-func runQuery[Request, Result any](
-	a *app, s *selection, method func(service, context.Context, Request) (Result, error), r Request,
-) (result Result, err error) {
-	err = withService(a, s, canInspect, func(q service) error {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
-		defer cancel()
-		result, err = method(q, ctx, r)
-		return err
-	})
-	return result, exitFor(err)
-}
-
 // parseWhere checks a filter before any connection is made.
 func parseWhere(where string) (filter.Filter, error) {
 	f, err := filter.Parse(where)
@@ -42,18 +29,6 @@ func checkPageLimit(n int) error {
 		return usagef("--limit must be between 1 and %d, got %d", store.MaxRows, n)
 	}
 	return nil
-}
-
-// rowCommand returns a command whose argument is a row ID.
-func (s *selection) rowCommand(name, row string) string {
-	if row != "" && row[0] == '-' {
-		return "outrider " + name + s.flags() + " -- " + quote(printable(row))
-	}
-	return "outrider " + name + " " + quote(printable(row)) + s.flags()
-}
-
-func (s *selection) redriveCommand(where string) string {
-	return "outrider redrive" + option("where", where) + " --dry-run" + s.flags()
 }
 
 // refreshing holds the flags of a command that polls.
@@ -72,8 +47,8 @@ func (r *refreshing) Validate() error {
 
 // repeat polls until it is interrupted. After the first success, it reports errors
 // and continues, unless they are of type *ended.
-func (r *refreshing) repeat(a *app, poll func(context.Context) error) error {
-	ctx, stop := signal.NotifyContext(a.ctx, os.Interrupt, syscall.SIGTERM)
+func (r *refreshing) repeat(t *selectedTable, poll func(context.Context) error) error {
+	ctx, stop := signal.NotifyContext(t.ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	for first := true; ctx.Err() == nil; first = false {
 		switch err := poll(ctx); {
@@ -83,7 +58,7 @@ func (r *refreshing) repeat(a *app, poll func(context.Context) error) error {
 		case r.Once, first && err != nil, errors.As(err, new(*ended)):
 			return err
 		case err != nil:
-			a.say("warning: the output is out of date, retrying: %s", line(a.redact(err.Error()), 500))
+			t.say("warning: the output is out of date, retrying: %s", line(t.redact(err.Error()), 500))
 		}
 		ctxtime.Sleep(ctx, r.Interval)
 	}

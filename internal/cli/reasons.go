@@ -3,32 +3,13 @@ package cli
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"github.com/outrider-dev/outrider/ops"
 )
 
-// remedyCommand matches a command that follows a colon, up to an unquoted semicolon. Its second
-// group has the arguments that follow --.
-var remedyCommand = regexp.MustCompile(
-	`(: outrider (?:failures|list|show|doctor|retry|resume|retire|replay|redrive|discard|restore)\b(?:'[^']*'|\\'|[^';])*?)( -- (?:'[^']*'|\\'|[^';])*)?(;|$)`)
-
-// withFlags completes the commands in a fix with the flags that select its table.
-func withFlags(fix, flags string) string {
-	return runnable(remedyCommand.ReplaceAllString(fix, "${1}"+strings.ReplaceAll(flags, "$", "$$")+"${2}${3}"), flags)
-}
-
-// command completes a command from package ops. registered lists the table's destinations.
-func (s *selection) command(next string, registered ...string) string {
-	if next == ops.RunCommand {
-		return s.runCommand(registered)
-	}
-	return printable(strings.TrimPrefix(withFlags(": "+next, s.flags()), ": "))
-}
-
-// reasons returns the diagnosis of the selected table, with commands that can be run as they are.
-func (s *selection) reasons(o ops.Overview) []ops.Finding {
+// diagnose returns the diagnosis of the selected table, with commands that can be run as they are.
+func diagnose(t *selectedTable, o ops.Overview) []ops.Finding {
 	var registered []string
 	for _, d := range o.Status.Destinations {
 		registered = append(registered, d.Name)
@@ -36,10 +17,10 @@ func (s *selection) reasons(o ops.Overview) []ops.Finding {
 	reasons := o.Reasons()
 	for i := range reasons {
 		f := &reasons[i]
-		if f.Fix = withFlags(f.Fix, s.flags()); f.Next == ops.RunCommand {
-			f.Fix = strings.Replace(f.Fix, f.Next, s.runCommand(registered), 1)
+		if f.Fix = withFlags(f.Fix, t.args()); f.Next == ops.RunCommand {
+			f.Fix = strings.Replace(f.Fix, f.Next, t.runCommand(registered), 1)
 		}
-		f.Next = s.command(f.Next, registered...)
+		f.Next = t.complete(f.Next, registered...)
 	}
 	return reasons
 }

@@ -22,30 +22,40 @@ type redriveCmd struct {
 	Validate    bool   `help:"Exclude the events that do not pass schema validation from the preview."`
 }
 
-func (c *redriveCmd) Run(a *app) (err error) {
+func (c *redriveCmd) Scope() scope { return c.scopeOf(false) }
+
+func (c *redriveCmd) Run(t *selectedTable) (_ *result, err error) {
 	r := ops.PreviewRequest{Verb: ops.VerbRedrive, Validate: c.Validate}
 	switch {
 	case c.Token != "": // start refuses the flags of a preview
-	case a.given["payload-file"] && a.given["reroute"]:
-		return usagef("--payload-file and --reroute cannot be used together")
-	case a.given["reroute"]:
+	case t.given["payload-file"] && t.given["reroute"]:
+		return nil, usagef("--payload-file and --reroute cannot be used together")
+	case t.given["reroute"]:
 		r.Verb, r.Target = ops.VerbReroute, c.Reroute
-	case a.given["payload-file"]:
+	case t.given["payload-file"]:
 		r.Verb = ops.VerbEdit
-		if r.Payload, err = readFlagFile(a, "payload-file", c.PayloadFile, ops.MaxEditedPayload); err != nil {
-			return err
+		if r.Payload, err = t.readFlagFile("payload-file", c.PayloadFile, ops.MaxEditedPayload); err != nil {
+			return nil, err
 		}
 	}
-	return c.run(a, r)
+	return c.run(t, r)
 }
 
 type discardCmd struct{ operationFlags }
 
-func (c *discardCmd) Run(a *app) error { return c.run(a, ops.PreviewRequest{Verb: ops.VerbDiscard}) }
+func (c *discardCmd) Scope() scope { return c.scopeOf(false) }
+
+func (c *discardCmd) Run(t *selectedTable) (*result, error) {
+	return c.run(t, ops.PreviewRequest{Verb: ops.VerbDiscard})
+}
 
 type restoreCmd struct{ operationFlags }
 
-func (c *restoreCmd) Run(a *app) error { return c.run(a, ops.PreviewRequest{Verb: ops.VerbRestore}) }
+func (c *restoreCmd) Scope() scope { return c.scopeOf(true) }
+
+func (c *restoreCmd) Run(t *selectedTable) (*result, error) {
+	return c.run(t, ops.PreviewRequest{Verb: ops.VerbRestore})
+}
 
 type replayCmd struct {
 	operationFlags
@@ -54,8 +64,10 @@ type replayCmd struct {
 	Validate    bool     `help:"Exclude the events that do not pass schema validation from the preview."`
 }
 
-func (c *replayCmd) Run(a *app) error {
-	return c.run(a, ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: c.FromArchive, Archives: c.Archive, Validate: c.Validate})
+func (c *replayCmd) Scope() scope { return c.scopeOf(true) }
+
+func (c *replayCmd) Run(t *selectedTable) (*result, error) {
+	return c.run(t, ops.PreviewRequest{Verb: ops.VerbReplay, FromArchive: c.FromArchive, Archives: c.Archive, Validate: c.Validate})
 }
 
 // operationFlags are common to the commands that preview and start an operation.
@@ -78,84 +90,90 @@ type operationFlags struct {
 
 func (*operationFlags) Help() string { return operationHelp }
 
-func (c *operationFlags) run(a *app, r ops.PreviewRequest) error {
+func (c *operationFlags) run(t *selectedTable, r ops.PreviewRequest) (*result, error) {
 	switch {
 	case c.Canary < 0:
-		return usagef("--canary is %d; expected at least 0", c.Canary)
-	case a.given["max-failure-percent"] && (c.MaxFailurePercent < 1 || c.MaxFailurePercent > 100):
-		return usagef("--max-failure-percent is %d; expected 1 to 100", c.MaxFailurePercent)
+		return nil, usagef("--canary is %d; expected at least 0", c.Canary)
+	case t.given["max-failure-percent"] && (c.MaxFailurePercent < 1 || c.MaxFailurePercent > 100):
+		return nil, usagef("--max-failure-percent is %d; expected 1 to 100", c.MaxFailurePercent)
 	case c.Token != "":
-		return c.start(a, r.Verb)
+		return c.start(t, r.Verb)
 	case c.DryRun:
-		return c.preview(a, r)
+		return c.preview(t, r)
 	default:
-		return outrider.WithHint(usagef("%s requires --dry-run or --token", commandOf(r.Verb)),
+		return nil, outrider.WithHint(usagef("%s requires --dry-run or --token", commandOf(r.Verb)),
 			"add --dry-run to preview the selection; it prints the command that starts the operation")
 	}
 }
 
-func (c *operationFlags) preview(a *app, r ops.PreviewRequest) (err error) {
+func (c *operationFlags) preview(t *selectedTable, r ops.PreviewRequest) (_ *result, err error) {
 	r.Where, r.Destination, r.All, r.Rate = strings.Join(c.Where, " "), c.Destination, c.All, float64(c.Rate)
 	var listed idfile.List
-	if a.given["ids-file"] {
-		if listed, err = readIDsFile(a, c.IDsFile); err != nil {
-			return err
+	if t.given["ids-file"] {
+		if listed, err = readIDsFile(t, c.IDsFile); err != nil {
+			return nil, err
 		}
 		r.IDs = listed.IDs
 	}
-	return withOperations(a, &c.selection, func(s service) error {
-		stop := whileWaiting(func() { a.say("selecting %ss for the preview", c.noun()) })
-		p, err := s.Preview(a.ctx, a.actor(), r)
+	return withOperations(t, func(s service) (*result, error) {
+		stop := whileWaiting(func() { t.say("selecting %ss for the preview", t.noun()) })
+		p, err := s.Preview(t.ctx, t.actor(), r)
 		stop()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		addLineNumbers(p.Unmatched, listed)
-		return a.print(p, func(w io.Writer) { writeOperationPreview(w, p) }, c.afterPreview(a, p))
+		return t.result(p, func(w io.Writer) { writeOperationPreview(w, p) }, c.afterPreview(t, p)), nil
 	})
 }
 
 // afterPreview returns the next command, with the start options that were already given.
-func (c *operationFlags) afterPreview(a *app, p ops.Preview) string {
+func (c *operationFlags) afterPreview(t *selectedTable, p ops.Preview) string {
 	switch {
 	case p.Token == "":
-		return "outrider status" + c.flags()
+		return "outrider status" + t.args()
 	case len(p.Conflicts) > 0:
-		return "outrider ops show " + p.Conflicts[0] + c.flags()
+		return "outrider ops show " + p.Conflicts[0] + t.args()
 	}
-	next := fmt.Sprintf("outrider %s --token %s%s", commandOf(p.Verb), p.Token, c.flags())
-	if a.given["canary"] {
+	next := fmt.Sprintf("outrider %s --token %s%s", commandOf(p.Verb), p.Token, t.args())
+	if t.given["canary"] {
 		next += fmt.Sprint(" --canary ", c.Canary)
 	}
-	if a.given["max-failure-percent"] {
+	if t.given["max-failure-percent"] {
 		next += fmt.Sprint(" --max-failure-percent ", c.MaxFailurePercent)
 	}
 	return next + optionIfSet("ticket", c.Ticket) + optionIfSet("reason", cmp.Or(c.Reason, "TEXT"))
 }
 
-func (c *operationFlags) start(a *app, command ops.Verb) error {
+func (c *operationFlags) start(t *selectedTable, command ops.Verb) (*result, error) {
 	for _, flag := range []string{"dry-run", "where", "destination", "ids-file", "all", "payload-file", "reroute", "from-archive", "archive", "validate"} {
-		if a.given[flag] {
-			return usagef("--%s cannot be used with --token, which starts the operation as it was previewed", flag)
+		if t.given[flag] {
+			return nil, usagef("--%s cannot be used with --token, which starts the operation as it was previewed", flag)
 		}
 	}
 	if strings.TrimSpace(c.Reason) == "" {
-		return usagef("--token requires --reason")
+		return nil, usagef("--token requires --reason")
 	}
 	r := ops.StartRequest{Token: c.Token, Verb: command, Reason: c.Reason, Ticket: c.Ticket,
 		Rate: float64(c.Rate), Canary: c.Canary, MaxFailureShare: float64(c.MaxFailurePercent) / 100}
-	if a.given["canary"] && c.Canary == 0 {
+	if t.given["canary"] && c.Canary == 0 {
 		r.Canary = -1
 	}
-	return withOperations(a, &c.selection, func(s service) error {
+	return withOperations(t, func(s service) (*result, error) {
 		// StartOperation reports an unknown token, or one of another command.
-		if previewed, err := s.GetOperation(a.ctx, ops.OperationRequest{ID: c.Token}); err == nil && commandOf(previewed.Verb) == command {
+		if previewed, err := s.GetOperation(t.ctx, ops.OperationRequest{ID: c.Token}); err == nil && commandOf(previewed.Verb) == command {
 			r.Verb = previewed.Verb
 		}
-		op, err := s.StartOperation(a.ctx, a.actor(), r)
+		op, err := s.StartOperation(t.ctx, t.actor(), r)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return c.await(a, &c.selection, s, op)
+		return c.await(t, s, op)
 	})
+}
+
+func (c *operationFlags) scopeOf(finished bool) scope {
+	s := filterScope(strings.Join(c.Where, " "))
+	s.operation, s.finished = c.Token, finished
+	return s
 }

@@ -15,7 +15,7 @@ import (
 
 func commandTree(t *testing.T) *kong.Node {
 	t.Helper()
-	parser, err := newParser(&commands{}, &app{out: io.Discard, err: io.Discard})
+	parser, err := newParser(&commands{}, &app{printer: printer{out: io.Discard, err: io.Discard}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

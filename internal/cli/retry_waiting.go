@@ -12,28 +12,28 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-func (c *retryCmd) retryWaiting(a *app) error {
+func (c *retryCmd) retryWaiting(t *selectedTable) (*result, error) {
 	if c.All || c.ID != "" || c.Key != "" || c.Previewed != "" {
-		return usagef("--waiting cannot be used with an ID, --key, --all or --previewed")
+		return nil, usagef("--waiting cannot be used with an ID, --key, --all or --previewed")
 	}
-	return exitFor(withService(a, &c.selection, canOperate, func(svc service) error {
-		r, err := svc.RetryWaiting(a.ctx, a.actor(), ops.RetryWaitingRequest{Destination: c.Destination, Class: c.Class, Reason: c.Reason})
-		(&changeNotices{reason: c.Reason}).print(a, ops.ChangeResult{Changed: r.Changed, Audited: r.Audited})
+	return withExitCode(withService(t, canOperate, func(svc service) (*result, error) {
+		r, err := svc.RetryWaiting(t.ctx, t.actor(), ops.RetryWaitingRequest{Destination: c.Destination, Class: c.Class, Reason: c.Reason})
+		(&changeNotices{reason: c.Reason}).print(t, ops.ChangeResult{Changed: r.Changed, Audited: r.Audited})
 		if err != nil && r.Changed > 0 {
-			return outrider.WithHint(fmt.Errorf("stopped after changing %s: %w", c.count(r.Changed), err), "run the command again to continue")
+			return nil, outrider.WithHint(fmt.Errorf("stopped after changing %s: %w", t.count(r.Changed), err), "run the command again to continue")
 		} else if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(r, func(w io.Writer) {
+		return t.result(r, func(w io.Writer) {
 			if r.Changed > 0 {
-				fmt.Fprintf(w, "%s: due now; %s\n", c.count(r.Changed), sender(a.ctx, svc, "them"))
+				fmt.Fprintf(w, "%s: due now; %s\n", t.count(r.Changed), sender(t.ctx, svc, "them"))
 			} else {
-				fmt.Fprintf(w, "no matching %s waits for a later attempt\n", c.noun())
+				fmt.Fprintf(w, "no matching %s waits for a later attempt\n", t.noun())
 			}
 			if len(r.OtherClasses) > 0 {
-				fmt.Fprintf(w, "other waiting %ss have the error classes: %s\n", c.noun(), line(strings.Join(r.OtherClasses, ", "), 300))
+				fmt.Fprintf(w, "other waiting %ss have the error classes: %s\n", t.noun(), line(strings.Join(r.OtherClasses, ", "), 300))
 			}
-		}, "outrider status"+c.flags())
+		}, "outrider status"+t.args()), nil
 	}))
 }
 

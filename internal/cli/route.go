@@ -35,6 +35,8 @@ type routeTestCmd struct {
 	Header        map[string]string `placeholder:"NAME=VALUE" help:"Event header. Can be repeated."`
 }
 
+func (c *routeTestCmd) Selection() selection { return selection{File: c.File, Source: c.Source} }
+
 func (*routeTestCmd) Help() string {
 	return "Sends nothing and does not check that the targets exist. " +
 		"Exits with status 1 if a destination would mark the event FAILED, because no route matches or the target template cannot be expanded."
@@ -52,24 +54,23 @@ type routedView struct {
 	ReroutedTo string `json:"rerouted_to,omitempty"`
 }
 
-func (c *routeTestCmd) Run(a *app) error {
-	s := selection{File: c.File, Source: c.Source}
-	sources, err := s.sources(a)
+func (c *routeTestCmd) Run(t *selectedTable) (*result, error) {
+	sources, err := t.sources()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	rec, err := c.event()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var stored ops.EventDetail
 	if c.ID != "" {
-		src, err := s.one(a)
+		src, err := t.oneSource()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if stored, err = find(a, src, c.ID, &s); err != nil {
-			return err
+		if stored, err = find(t, src, c.ID); err != nil {
+			return nil, err
 		}
 		rec, sources = new(stored.Detail().Record), []config.Source{src}
 	}
@@ -78,7 +79,7 @@ func (c *routeTestCmd) Run(a *app) error {
 	}{[]routedView{}}
 	code := exitOK
 	for _, src := range sources {
-		for _, d := range a.config.Destinations {
+		for _, d := range t.config.Destinations {
 			if d.Source != src.Name {
 				continue
 			}
@@ -90,7 +91,7 @@ func (c *routeTestCmd) Run(a *app) error {
 			view.Destinations = append(view.Destinations, v)
 		}
 	}
-	err = a.print(view, func(w io.Writer) {
+	r := t.result(view, func(w io.Writer) {
 		rows := [][]string{{"DESTINATION", "KIND", "THE EVENT WOULD"}}
 		for _, v := range view.Destinations {
 			rows = append(rows, []string{v.Destination, v.Kind, v.text()})
@@ -102,10 +103,10 @@ func (c *routeTestCmd) Run(a *app) error {
 			}
 		}
 	}, "outrider config validate -c "+quote(c.File))
-	if err != nil || code == exitOK {
-		return err
+	if code == exitOK {
+		return r, nil
 	}
-	return &ended{code: code}
+	return r, &ended{code: code}
 }
 
 // event is the one that the flags describe; with an ID there are none.
@@ -123,23 +124,21 @@ func (c *routeTestCmd) event() (*outrider.Record, error) {
 }
 
 // find looks an event up.
-func find(a *app, src config.Source, id string, s *selection) (event ops.EventDetail, err error) {
-	err = withSourceService(a, src, canInspect, func(svc *ops.Service) error {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+func find(t *selectedTable, src config.Source, id string) (ops.EventDetail, error) {
+	return withSourceService(t, src, canInspect, func(svc *ops.Service) (none ops.EventDetail, _ error) {
+		ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 		defer cancel()
 		events, err := svc.Lookup(ctx, id)
 		switch {
 		case err != nil:
-			return err
+			return none, err
 		case len(events) == 0:
-			return noEvent(id, s)
+			return none, noEvent(id, t)
 		case events[0].Deleted:
-			return errors.New("cannot route the event: its row was deleted; describe the event with flags instead")
+			return none, errors.New("cannot route the event: its row was deleted; describe the event with flags instead")
 		}
-		event = events[0]
-		return nil
+		return events[0], nil
 	})
-	return event, err
 }
 
 // routed tells what a destination would do with an event.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -28,57 +28,55 @@ type runCmd struct {
 	UntilEOF bool `name:"until-eof" hidden:"" help:"Stop at the end of standard input."`
 }
 
+func (c *runCmd) Selection() selection { return selection{File: c.File} }
+
 func (c *runCmd) Help() string {
 	return "SIGTERM, SIGHUP or Ctrl-C starts a graceful shutdown: the relay stops claiming events and waits up to relay.soft_timeout for in-flight deliveries. " +
 		"A second signal cancels them immediately. " +
 		"No events are lost in either case."
 }
 
-func (c *runCmd) Run(a *app) error {
+func (c *runCmd) Run(t *selectedTable) (*result, error) {
 	from := &configFile{path: c.File}
 	if c.Watch {
 		from.watcher = newFileWatcher(c.File)
 	}
 	cfg, err := config.Load(c.File)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	a.redact = cfg.Redact
+	t.redact = cfg.Redact
 	// Whoever reads the log or a log destination may go away: that is one
 	// destination less, or none to be told, and no reason to end.
 	signal.Ignore(syscall.SIGPIPE)
 	if c.UntilEOF {
-		ctx, stop := context.WithCancel(a.ctx)
+		ctx, stop := context.WithCancel(t.ctx)
 		defer stop()
-		a.ctx = ctx
+		t.ctx = ctx
 		go func() {
-			_, _ = io.Copy(io.Discard, a.in) // the end is all that counts
+			_, _ = io.Copy(io.Discard, t.in) // the end is all that counts
 			stop()
 		}()
 	}
-	s := &selection{File: c.File}
-	if len(cfg.Sources) == 1 {
-		a.flags = s.flags()
-	} else {
-		a.file = s
+	if t.config = cfg; len(cfg.Sources) == 1 {
+		t.hintFlags = t.args()
 	}
-	err = a.relay(cfg, from, c.Strict, "outrider status"+s.flags())
-	var failed *daemon.SourceError
-	if a.flags == "" && errors.As(err, &failed) {
-		a.flags = s.of(failed.Source, true).flags()
+	err = runDaemon(t, cfg, from, c.Strict, "outrider status"+t.args())
+	if failed, ok := errors.AsType[*daemon.SourceError](err); ok && t.hintFlags == "" {
+		t.hintFlags = t.of(failed.Source, true).hintFlags
 	}
-	return err
+	return nil, err
 }
 
 // oneSignal is within which time several signals are one: timeout(1) and others
 // send theirs to the process and to its group.
 const oneSignal = 250 * time.Millisecond
 
-// relay runs a daemon until a signal or the end of the context. from is nil if
+// runDaemon runs a daemon until a signal or the end of the context. from is nil if
 // the configuration has no file.
-func (a *app) relay(cfg *config.Config, from *configFile, strict bool, next string) error {
-	log := a.logger(cfg.Log)
-	ctx, stop := context.WithCancel(a.ctx)
+func runDaemon(t *selectedTable, cfg *config.Config, from *configFile, strict bool, next string) error {
+	log := t.logger(cfg.Log)
+	ctx, stop := context.WithCancel(t.ctx)
 	defer stop()
 	signals := make(chan os.Signal, 2)
 	stops := []os.Signal{os.Interrupt, syscall.SIGTERM}
@@ -112,10 +110,10 @@ func (a *app) relay(cfg *config.Config, from *configFile, strict bool, next stri
 			}
 		}
 	}()
-	options := daemon.Options{Config: cfg, Logger: log, Stdout: a.out, Version: version(), Next: next, Strict: strict}
-	d, err := daemon.NewSupervisor(ctx, options, from.loader(a, options))
+	options := daemon.Options{Config: cfg, Logger: log, Stdout: t.out, Version: buildinfo.Version(), Next: next, Strict: strict}
+	d, err := daemon.NewSupervisor(ctx, options, from.loader(t, options))
 	if err != nil {
-		if ctx.Err() != nil && a.ctx.Err() == nil {
+		if ctx.Err() != nil && t.ctx.Err() == nil {
 			log.Info("stopped while starting")
 			return nil // as asked
 		}
@@ -141,6 +139,8 @@ type devCmd struct {
 	schemaFlag
 }
 
+func (c *devCmd) Selection() selection { return selection{DB: c.DB, schemaFlag: c.schemaFlag} }
+
 func (c *devCmd) Help() string {
 	return "Creates the outbox tables if they are missing, then delivers existing and new events until you press Ctrl-C. " +
 		"Exits with an error if the database or the destination is unreachable at startup.\n\n" +
@@ -152,50 +152,49 @@ func (c *devCmd) Help() string {
 		"Example: outrider dev --db sqlite:shop.db --to log:"
 }
 
-func (c *devCmd) Run(a *app) error {
+func (c *devCmd) Run(t *selectedTable) (*result, error) {
 	if c.To == "" && c.TaskURL == "" {
-		return usagef("missing flags: --to=URL or --task-url=URL")
+		return nil, usagef("missing flags: --to=URL or --task-url=URL")
 	}
 	cfg, err := config.AdhocInSchema(c.DB, c.Schema, c.To)
 	if err == nil && c.TaskURL != "" {
 		err = cfg.AddWorker(c.TaskURL, os.Getenv("WEBHOOK_SECRET"))
 	}
 	if err != nil {
-		return usageOf(err)
+		return nil, usageOf(err)
 	}
-	a.redact = cfg.Redact
-	s := selection{DB: c.DB, schemaFlag: c.schemaFlag}
-	a.flags = s.flags()
-	if err := c.prepare(a, cfg.Sources[0], migrate.Stream); err != nil {
-		return err
+	t.redact = cfg.Redact
+	t.hintFlags = t.args()
+	if err := c.prepare(t, cfg.Sources[0], migrate.Stream); err != nil {
+		return nil, err
 	}
 	if c.TaskURL != "" {
-		if err := c.prepare(a, cfg.Sources[0], migrate.Tasks); err != nil {
-			return err
+		if err := c.prepare(t, cfg.Sources[0], migrate.Tasks); err != nil {
+			return nil, err
 		}
-		a.say("tasks of %s -> %s", config.RedactDSN(c.DB), c.TaskURL)
+		t.say("tasks of %s -> %s", config.RedactDSN(c.DB), c.TaskURL)
 		if len(cfg.Workers[0].HTTP.Secrets) == 0 {
-			a.say("requests are not signed; the clients' endpoints need their secret in WEBHOOK_SECRET")
+			t.say("requests are not signed; the clients' endpoints need their secret in WEBHOOK_SECRET")
 		}
 	}
 	if c.To != "" {
-		a.say("%s -> %s", config.RedactDSN(c.DB), cfg.Destinations[0].Address())
-		if err := c.tellBefore(a, cfg, &s); err != nil {
-			return err
+		t.say("%s -> %s", config.RedactDSN(c.DB), cfg.Destinations[0].Address())
+		if err := c.tellBefore(t, cfg); err != nil {
+			return nil, err
 		}
 	}
-	return a.relay(cfg, nil, c.TaskURL == "", "outrider status"+s.flags()) // the application can start later
+	return nil, runDaemon(t, cfg, nil, c.TaskURL == "", "outrider status"+t.args()) // the application can start later
 }
 
 // prepare creates a set of tables if it is missing.
-func (c *devCmd) prepare(a *app, src config.Source, set migrate.Set) error {
+func (c *devCmd) prepare(t *selectedTable, src config.Source, set migrate.Set) error {
 	db, dialect, err := drivers.OpenDB(src)
 	if err != nil {
 		return err
 	}
 	defer db.Close() // the migration has told
 	o := migrate.Options{Dialect: dialect, Schema: c.Schema, Set: set}
-	err = migrate.Check(a.ctx, db, o)
+	err = migrate.Check(t.ctx, db, o)
 	if !errors.Is(err, migrate.ErrMissing) {
 		return drivers.Explain(err)
 	}
@@ -203,17 +202,17 @@ func (c *devCmd) prepare(a *app, src config.Source, set migrate.Set) error {
 	if set == migrate.Tasks {
 		missing, flag = "task queue", " --set tasks"
 	}
-	a.say("%s has no %s yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s%s%s)",
+	t.say("%s has no %s yet: creating the tables (to see the SQL: outrider migrate sql --dialect %s%s%s)",
 		config.RedactDSN(c.DB), missing, dialect, flag, c.schemaOption())
-	_, err = migrate.Up(a.ctx, db, o)
+	_, err = migrate.Up(t.ctx, db, o)
 	return drivers.Explain(err)
 }
 
 // tellBefore says that there are events which dev will not send: those that an
 // earlier run had, perhaps on their way to another --to, and those that failed.
-func (c *devCmd) tellBefore(a *app, cfg *config.Config, s *selection) error {
-	return withSource(a, cfg.Sources[0], canInspect, func(i store.Inspector) error {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+func (c *devCmd) tellBefore(t *selectedTable, cfg *config.Config) error {
+	return t.withInspector(cfg.Sources[0], func(i store.Inspector) error {
+		ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 		defer cancel()
 		st, err := i.Status(ctx)
 		if err != nil {
@@ -225,18 +224,13 @@ func (c *devCmd) tellBefore(a *app, cfg *config.Config, s *selection) error {
 			}
 			resendHint := ""
 			if _, ok := i.(store.Retirer); ok { // rows that carry their state say for good what was sent
-				resendHint = "; to resend all events, stop this command and run: outrider retire " + d.Name + s.flags()
+				resendHint = "; to resend all events, stop this command and run: outrider retire " + d.Name + t.args()
 			}
-			a.say("resuming from the previous run, even if --to has changed%s", resendHint)
+			t.say("resuming from the previous run, even if --to has changed%s", resendHint)
 			if d.Failed.N > 0 {
-				a.say("FAILED events from previous runs: %s. They block their keys until you retry or skip them, even if --to has changed; see: outrider list --state failed%s", count(d.Failed), s.flags())
+				t.say("FAILED events from previous runs: %s. They block their keys until you retry or skip them, even if --to has changed; see: outrider list --state failed%s", count(d.Failed), t.args())
 			}
 		}
 		return nil
 	})
-}
-
-// usageOf marks an error as one of the call, keeping its hint.
-func usageOf(err error) error {
-	return outrider.WithHint(&usageError{err}, outrider.Hint(err))
 }

@@ -11,35 +11,35 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-func (c *pauseFlags) changeSchedule(a *app, method func(service, context.Context, ops.Actor, ops.ScheduleRequest) (ops.SchedulePauseResult, error), next string) error {
-	if c.Destination != "" || c.Copies {
-		return usagef("--schedule cannot be used with a destination or --copies")
+func (c *pauseFlags) changeSchedule(t *selectedTable, method func(service, context.Context, ops.Actor, ops.ScheduleRequest) (ops.SchedulePauseResult, error), next string) (*result, error) {
+	if c.Destination != "" || t.Copies {
+		return nil, usagef("--schedule cannot be used with a destination or --copies")
 	}
-	c.Tasks = true
-	return exitFor(withService(a, &c.selection, canPause, func(s service) error {
-		r, err := method(s, a.ctx, a.actor(), ops.ScheduleRequest{Schedule: c.Schedule, Reason: c.Reason})
+	t.Tasks = true
+	return withExitCode(withService(t, canPause, func(s service) (*result, error) {
+		r, err := method(s, t.ctx, t.actor(), ops.ScheduleRequest{Schedule: c.Schedule, Reason: c.Reason})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(r, func(w io.Writer) {
+		return t.result(r, func(w io.Writer) {
 			writePauseResult(w, "schedule", ops.PauseResult{Destination: r.Schedule, Paused: r.Paused, Changed: r.Changed, Confirmation: r.Confirmation})
-		}, next+c.flags())
+		}, next+t.args()), nil
 	}))
 }
 
-func (c *retryCmd) startSchedule(a *app) error {
-	if c.All || c.Waiting || c.Copies || c.ID+c.Key+c.Destination+c.Class+c.Previewed != "" {
-		return usagef("--schedule cannot be used with an ID, or with a flag that selects events")
+func (c *retryCmd) startSchedule(t *selectedTable) (*result, error) {
+	if c.All || c.Waiting || t.Copies || c.ID+c.Key+c.Destination+c.Class+c.Previewed != "" {
+		return nil, usagef("--schedule cannot be used with an ID, or with a flag that selects events")
 	}
-	c.Tasks = true
-	return exitFor(withService(a, &c.selection, canOperate, func(s service) error {
-		r, err := s.StartSchedule(a.ctx, a.actor(), ops.ScheduleRequest{Schedule: c.Schedule, Reason: c.Reason})
+	t.Tasks = true
+	return withExitCode(withService(t, canOperate, func(s service) (*result, error) {
+		r, err := s.StartSchedule(t.ctx, t.actor(), ops.ScheduleRequest{Schedule: c.Schedule, Reason: c.Reason})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(r, func(w io.Writer) {
+		return t.result(r, func(w io.Writer) {
 			fmt.Fprintf(w, "schedule %s: task %s is enqueued; the next available worker will run it\n", printable(r.Schedule), printable(r.Task))
-		}, c.rowCommand("show", r.Task))
+		}, t.rowCommand("show", r.Task)), nil
 	}))
 }
 

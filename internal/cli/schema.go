@@ -50,21 +50,21 @@ type schemaCheckResult struct {
 	Findings []eventschema.Finding `json:"findings"`
 }
 
-func (c *schemaCheckCmd) Run(a *app) error {
+func (c *schemaCheckCmd) Run(a *app) (*result, error) {
 	dir, err := c.open(c.Dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	schemas, err := dir.LoadAll(a.ctx)
 	if err != nil {
-		return outrider.WithHint(err, "correct the file; see docs/guides/schemas.md")
+		return nil, outrider.WithHint(err, "correct the file; see docs/guides/schemas.md")
 	}
 	if len(schemas) == 0 {
-		return outrider.WithHint(fmt.Errorf("%s contains no schemas", c.Dir), "expected files such as OrderPlaced/1.json below this directory")
+		return nil, outrider.WithHint(fmt.Errorf("%s contains no schemas", c.Dir), "expected files such as OrderPlaced/1.json below this directory")
 	}
 	r := schemaCheckResult{Schemas: len(schemas), Findings: eventschema.CompareAll(schemas, eventschema.Compatibility(c.Compatibility), c.Transitive)}
 	r.Verdict, err = c.verdict(r.Findings)
-	return cmp.Or(a.print(r, r.write, ""), err)
+	return a.result(r, r.write, ""), err
 }
 
 func (c *schemaCheckCmd) verdict(findings []eventschema.Finding) (string, error) {
@@ -100,13 +100,13 @@ type schemaVersionsCmd struct {
 	Where string `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h'."`
 }
 
-func (c *schemaVersionsCmd) Run(a *app) error {
-	return exitFor(withService(a, &c.selection, canInspect, func(s service) error {
-		list, err := s.SchemaVersions(a.ctx, ops.SchemaVersionsRequest{Where: c.Where})
+func (c *schemaVersionsCmd) Run(t *selectedTable) (*result, error) {
+	return withExitCode(withService(t, canInspect, func(s service) (*result, error) {
+		list, err := s.SchemaVersions(t.ctx, ops.SchemaVersionsRequest{Where: c.Where})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return a.print(list, func(w io.Writer) { writeSchemaVersions(w, list) }, "")
+		return t.result(list, func(w io.Writer) { writeSchemaVersions(w, list) }, ""), nil
 	}))
 }
 

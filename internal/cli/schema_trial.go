@@ -30,48 +30,48 @@ func (*schemaTestCmd) Help() string {
 	return "Changes nothing. Exits with 1 if an event is invalid, or if no event was found."
 }
 
-func (c *schemaTestCmd) Run(a *app) error {
-	if c.remote(a) {
-		return usagef("schema test reads unmasked payloads, so it requires --db or --config instead of --server")
+func (c *schemaTestCmd) Run(t *selectedTable) (*result, error) {
+	if t.remote() {
+		return nil, usagef("schema test reads unmasked payloads, so it requires --db or --config instead of --server")
 	}
-	src, err := c.one(a)
+	src, err := t.oneSource()
 	if err != nil {
-		return exitFor(err)
+		return nil, exitFor(err)
 	}
 	c.IgnoreFormats = c.IgnoreFormats || src.Schemas != nil && src.Schemas.IgnoreFormats
-	proposed, err := c.load(a)
+	proposed, err := c.load(t)
 	if err != nil {
-		return outrider.WithHint(err, "check the path and content of the schema file")
+		return nil, outrider.WithHint(err, "check the path and content of the schema file")
 	}
 	trial := schemaTrial{Type: proposed.Ref.Type, Violations: []violationGroup{}}
-	err = withSourceService(a, src, canInspect, func(s *ops.Service) (err error) {
-		trial.Partial, err = s.VisitRecent(a.ctx, c.Where+" "+ops.FilterTerm("type", trial.Type), c.Limit, func(r *outrider.Record) {
+	trial.Partial, err = withSourceService(t, src, canInspect, func(s *ops.Service) (bool, error) {
+		partial, err := s.VisitRecent(t.ctx, c.Where+" "+ops.FilterTerm("type", trial.Type), c.Limit, func(r *outrider.Record) {
 			trial.add(r.Row, proposed.Validate(r.Payload, r.ContentType))
 		})
 		if err != nil || trial.Events > 0 {
-			return err
+			return partial, err
 		}
-		status, err := s.Status(a.ctx, ops.StatusRequest{})
+		status, err := s.Status(t.ctx, ops.StatusRequest{})
 		if err == nil && len(status.Destinations) == 0 && !s.Config().Tasks {
-			return outrider.WithHint(errors.New("stored events cannot be searched, because no destinations are registered yet"), "start a relay first")
+			return partial, outrider.WithHint(errors.New("stored events cannot be searched, because no destinations are registered yet"), "start a relay first")
 		}
-		return err
+		return partial, err
 	})
 	if err != nil {
-		return exitFor(err)
+		return nil, exitFor(err)
 	}
 	slices.SortStableFunc(trial.Violations, func(a, b violationGroup) int { return cmp.Compare(b.Events, a.Events) })
 	switch {
 	case trial.Events == 0:
 		err = outrider.WithHint(fmt.Errorf("found no stored event of type %q", trial.Type), "name the event type with --type, or change --where")
 	case trial.Invalid > 0:
-		err = outrider.WithHint(errors.New("the schema rejects stored events"), c.rowCommand("show", trial.Violations[0].Row))
+		err = outrider.WithHint(errors.New("the schema rejects stored events"), t.rowCommand("show", trial.Violations[0].Row))
 	}
-	return cmp.Or(a.print(trial, trial.write, ""), err)
+	return t.result(trial, trial.write, ""), err
 }
 
 // load resolves references as if the file were at DIR/TYPE/VERSION.
-func (c *schemaTestCmd) load(a *app) (*eventschema.Schema, error) {
+func (c *schemaTestCmd) load(t *selectedTable) (*eventschema.Schema, error) {
 	path, err := filepath.Abs(c.Schema)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (c *schemaTestCmd) load(a *app) (*eventschema.Schema, error) {
 		return nil, err
 	}
 	decoded, _ := url.PathUnescape(parent) // empty if the name has a literal %
-	return dir.LoadFile(a.ctx, filepath.ToSlash(strings.TrimPrefix(path, root)), eventschema.Ref{Type: cmp.Or(c.Type, decoded, parent)})
+	return dir.LoadFile(t.ctx, filepath.ToSlash(strings.TrimPrefix(path, root)), eventschema.Ref{Type: cmp.Or(c.Type, decoded, parent)})
 }
 
 type schemaTrial struct {

@@ -110,7 +110,7 @@ func TestTaskTableIsOmittedIfDeniedAndReportedIfLocked(t *testing.T) {
 func TestTailPrintsBothIDsOfACopy(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	if err := printTailEvent(&app{out: &out}, ops.Event{Row: "4", OriginRow: "8"}); err != nil {
+	if err := printTailEvent(&selectedTable{app: &app{printer: printer{out: &out}}}, ops.Event{Row: "4", OriginRow: "8"}); err != nil {
 		t.Fatal(err)
 	}
 	wantOutput(t, out.String(), "  4 (copy of row 8)  ")

@@ -3,13 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/alecthomas/kong"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
@@ -19,15 +16,6 @@ import (
 
 const maxTokenFile = 16 << 10
 
-// serverFlags select an admin server. No flag takes the token itself, because other
-// users can read a process's arguments.
-type serverFlags struct {
-	Server    string `env:"OUTRIDER_SERVER" placeholder:"URL" help:"Address of a console, to use instead of a database connection."`
-	TokenFile string `env:"OUTRIDER_TOKEN_FILE" placeholder:"FILE" help:"File with the access token for --server. Default: the token in OUTRIDER_TOKEN."`
-
-	launcher *launcher // replaces both flags
-}
-
 // databaseOnly reports whether a command needs its own database connection.
 func databaseOnly(fullPath string) bool {
 	words := strings.Fields(fullPath)
@@ -35,51 +23,40 @@ func databaseOnly(fullPath string) bool {
 		strings.HasPrefix(fullPath, "outrider archive forget")
 }
 
-// hideRefusedFlags omits shared flags from the help of the commands that refuse them.
-func hideRefusedFlags(k *kong.Kong) error {
-	for _, command := range k.Model.Leaves(true) {
-		for _, f := range command.Flags {
-			f.Hidden = f.Hidden || databaseOnly(command.FullPath()) && (f.Name == "server" || f.Name == "token-file") ||
-				command.FullPath() == "outrider migrate truncate" && f.Name == "tasks"
-		}
-	}
-	return nil
-}
-
 // remote reports whether the command uses a server. A flag overrides the environment,
 // and the overridden setting is cleared.
-func (s *selection) remote(a *app) bool {
-	database := a.given["db"] || a.given["config"]
+func (t *selectedTable) remote() bool {
+	database := t.given["db"] || t.given["config"]
 	switch {
-	case databaseOnly(a.command), database && !a.given["server"]:
-		s.serverFlags = serverFlags{}
-	case !database && a.given["server"]:
-		s.DB, s.File = "", ""
+	case databaseOnly(t.command), database && !t.given["server"]:
+		t.serverFlags = serverFlags{}
+	case !database && t.given["server"]:
+		t.DB, t.File = "", ""
 	}
-	return s.Server != ""
+	return t.Server != ""
 }
 
 // options returns the flags that select the same server in another command.
-func (f *serverFlags) options() string {
-	if f.launcher != nil {
+func (t *selectedTable) options() string {
+	if t.launcher != nil {
 		return ""
 	}
 	var out string
 	ambiguous := os.Getenv("OUTRIDER_DB")+os.Getenv("OUTRIDER_CONFIG") != ""
-	if f.Server != "" && (f.Server != os.Getenv("OUTRIDER_SERVER") || ambiguous) {
-		out = option("server", f.Server)
+	if t.Server != "" && (t.Server != os.Getenv("OUTRIDER_SERVER") || ambiguous) {
+		out = option("server", t.Server)
 	}
-	if f.Server != "" && f.TokenFile != os.Getenv("OUTRIDER_TOKEN_FILE") {
-		out += option("token-file", f.TokenFile)
+	if t.Server != "" && t.TokenFile != os.Getenv("OUTRIDER_TOKEN_FILE") {
+		out += option("token-file", t.TokenFile)
 	}
 	return out
 }
 
-func (f *serverFlags) token() (string, error) {
-	if f.TokenFile == "" {
+func (t *selectedTable) token() (string, error) {
+	if t.TokenFile == "" {
 		return os.Getenv("OUTRIDER_TOKEN"), nil
 	}
-	file, err := os.Open(f.TokenFile)
+	file, err := os.Open(t.TokenFile)
 	if err != nil { // without the path, which may be a misplaced token
 		return "", outrider.WithHint(usagef("cannot open --token-file: %w", errors.Unwrap(err)), "pass the path of a file, or set OUTRIDER_TOKEN to the token")
 	}
@@ -88,20 +65,20 @@ func (f *serverFlags) token() (string, error) {
 	return string(token), err
 }
 
-func (f *serverFlags) client() (admin.ClientConfig, error) {
-	if f.launcher != nil {
-		return f.launcher.client()
+func (t *selectedTable) client() (admin.ClientConfig, error) {
+	if t.launcher != nil {
+		return t.launcher.client()
 	}
-	token, err := f.token()
-	return admin.ClientConfig{URL: f.Server, Token: token}, err
+	token, err := t.token()
+	return admin.ClientConfig{URL: t.Server, Token: token}, err
 }
 
 // call runs action with a client for one of the server's tables.
-func (f *serverFlags) call(source string, tasks bool, action func(*admin.Client) error) error {
-	if f.Server == "" {
+func (t *selectedTable) call(source string, tasks bool, action func(*admin.Client) error) error {
+	if t.Server == "" {
 		return usagef("no server specified: use --server URL")
 	}
-	settings, err := f.client()
+	settings, err := t.client()
 	if err != nil {
 		return err
 	}
@@ -116,42 +93,44 @@ func (f *serverFlags) call(source string, tasks bool, action func(*admin.Client)
 	return err
 }
 
-func (f *serverFlags) info(a *app) (info admin.ServerInfo, err error) {
-	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+func (t *selectedTable) info() (info admin.ServerInfo, err error) {
+	ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 	defer cancel()
-	err = f.call("", false, func(c *admin.Client) error {
+	err = t.call("", false, func(c *admin.Client) error {
 		info, err = c.Info(ctx)
 		return err
 	})
 	return info, err
 }
 
-// withServer calls f with a client for the selected table.
-func withServer(a *app, s *selection, f func(service) error) error {
-	if s.DB != "" || s.File != "" {
-		return usagef("both a server and a database are selected: use exactly one of --server, --db and --config")
+// withServer calls f with a client for the table.
+func withServer[R any](t *selectedTable, f func(service) (R, error)) (r R, err error) {
+	if t.DB != "" || t.File != "" {
+		return r, usagef("both a server and a database are selected: use exactly one of --server, --db and --config")
 	}
-	source := s.Source
-	if a.table != nil {
-		source = a.table.Name
+	source := t.Source
+	if t.chosen != nil {
+		source = t.chosen.Name
 	} else {
-		a.flags = s.flags()
+		t.hintFlags = t.args()
 	}
-	return s.call(source, s.Tasks, func(c *admin.Client) error {
-		s.tasksOnly, _ = s.launcher.tasksOf(source)
-		return f(c)
+	err = t.call(source, t.Tasks, func(c *admin.Client) (err error) {
+		t.tasksOnly, _ = t.launcher.tasksOf(source)
+		r, err = f(c)
+		return err
 	})
+	return r, err
 }
 
 // namedSources is like sources, but also works with a server, whose sources have only a name.
-func (s *selection) namedSources(a *app) ([]config.Source, error) {
-	if !s.remote(a) {
-		return s.sources(a)
+func (t *selectedTable) namedSources() ([]config.Source, error) {
+	if !t.remote() {
+		return t.sources()
 	}
-	if s.Source != "" {
-		return []config.Source{{Name: s.Source}}, nil
+	if t.Source != "" {
+		return []config.Source{{Name: t.Source}}, nil
 	}
-	info, err := s.info(a)
+	info, err := t.info()
 	var sources []config.Source
 	for _, name := range info.Sources {
 		sources = append(sources, config.Source{Name: name})
@@ -159,23 +138,35 @@ func (s *selection) namedSources(a *app) ([]config.Source, error) {
 	return sources, err
 }
 
-// withNamedSource calls f with the service of one of namedSources.
-func (s *selection) withNamedSource(a *app, src config.Source, f func(service) error) error {
-	if s.remote(a) {
-		return withServer(a, s, f)
+// hasFailingTasks reports whether a server's source has failing tasks besides the selected events.
+// A server does not list its workers, so commands include a task table only in that case.
+func (t *selectedTable) hasFailingTasks(source string) (failing bool) {
+	if _, known := t.launcher.tasksOf(source); t.Tasks || known { // a launcher reports idle workers too
+		return !t.Tasks
 	}
-	return withSourceService(a, src, canInspect, func(local *ops.Service) error { return f(local) })
+	ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
+	defer cancel()
+	_ = t.call(source, true, func(c *admin.Client) error { // most sources have no task table
+		report, err := c.Causes(ctx, ops.CausesRequest{})
+		failing = len(report.Causes)+len(report.Unknown)+len(report.Unserved) > 0
+		return err
+	})
+	if failing {
+		_ = t.call(source, false, func(c *admin.Client) error { // the caller reports this table's errors
+			status, err := c.Status(ctx, ops.StatusRequest{})
+			failing = !status.Tasks // a source without events selects its tasks anyway
+			return err
+		})
+	}
+	return failing
 }
 
-type reloadCmd struct{ serverFlags }
-
-func (*reloadCmd) Help() string {
-	return "Requires the admin role. Only the relay at --server reloads. If its file is invalid, the previous configuration stays in use."
-}
-
-func (c *reloadCmd) Run(a *app) error {
-	if err := c.call("", false, func(client *admin.Client) error { return client.Reload(a.ctx) }); err != nil {
-		return exitFor(err)
+// withFailingTasks is config.Config.WithTaskTables for the sources of a server.
+func (t *selectedTable) withFailingTasks(sources []config.Source) (tables []config.Source) {
+	for _, src := range sources {
+		if tables = append(tables, src); t.hasFailingTasks(src.Name) {
+			tables = append(tables, src.TaskTable())
+		}
 	}
-	return a.print(map[string]bool{"reloaded": true}, func(w io.Writer) { fmt.Fprintln(w, "configuration reloaded") }, "outrider status"+c.options())
+	return tables
 }

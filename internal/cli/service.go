@@ -2,13 +2,10 @@ package cli
 
 import (
 	"context"
-	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/admin"
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // service is the operator interface of one table. Commands call it in the same way
@@ -59,64 +56,25 @@ var (
 	_ service = (*admin.Client)(nil)
 )
 
-// withService calls f with the service of the selected table.
-func withService(a *app, s *selection, need capability, f func(service) error) error {
-	if s.Copies {
-		use := f
-		f = func(copies service) error {
-			s.copies = &copyService{copies, a, s}
-			return use(*s.copies)
-		}
-	}
-	if s.remote(a) {
-		return withServer(a, s, f)
-	}
-	return withLocalService(a, s, need, func(local *ops.Service) error { return f(local) })
-}
-
-// withLocalService is withService for a command that requires a database connection.
-func withLocalService(a *app, s *selection, need capability, f func(*ops.Service) error) error {
-	src, err := s.one(a)
-	if err != nil {
-		return err
-	}
-	return withSourceService(a, src, need, f)
-}
-
-// withSourceService connects to the table of src and calls f with its service.
-func withSourceService(a *app, src config.Source, need capability, f func(*ops.Service) error) error {
-	log := a.logger(config.Log{Level: "warn"})
-	st, err := a.open(a.ctx, src, log)
-	if err != nil {
-		return err
-	}
-	newService := drivers.NewService
-	if slices.Equal(need.privileges, drivers.ToInspect) { // too few for a replay
-		newService = drivers.NewInspectionService
-	}
-	local, err := newService(a.config, src, st, log)
-	if err != nil {
-		return err
-	}
-	defer local.Close()
-	if _, ok := st.(store.Inspector); !ok {
-		return need.unsupported
-	}
-	return drivers.ExplainPrivileges(a.ctx, src, need.privileges, f(local.Service))
-}
-
-// withAuditedStore calls f with the selected store, as a T, and with its service for the audit log.
-func withAuditedStore[T any](a *app, s *selection, need capability, f func(T, *ops.Service) error) error {
-	return exitFor(withLocalService(a, s, need, func(local *ops.Service) error {
-		t, ok := local.Config().Store.(T)
-		if !ok {
-			return need.unsupported
-		}
-		return f(t, local)
-	}))
-}
-
 // readBacklog returns the status without processes and capture, which only the status commands print.
 func readBacklog(ctx context.Context, s service) (ops.SourceStatus, error) {
 	return s.Status(ctx, ops.StatusRequest{Brief: true})
 }
+
+// openTimeout bounds what an operator waits for a database that is away.
+const openTimeout = 30 * time.Second
+
+type cleanupService interface {
+	RetentionStatus(context.Context, ops.RetentionRequest) (ops.RetentionStatus, error)
+	CleanupHistory(context.Context, ops.CleanupHistoryRequest) (ops.CleanupHistory, error)
+	PauseCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
+	ResumeCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
+}
+
+type doctorService interface {
+	Diagnose(context.Context, ops.DoctorRequest) (ops.DoctorReport, error)
+	TestPublish(context.Context, ops.Actor, ops.TestPublishRequest) (ops.TestPublishResult, error)
+}
+
+// changeMethod is service.Retry or service.Skip.
+type changeMethod func(service, context.Context, ops.Actor, ops.ChangeRequest) (ops.ChangeResult, error)

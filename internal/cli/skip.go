@@ -19,7 +19,7 @@ const skipPoll = 100 * time.Millisecond
 // for the attempt to end: discarding it earlier would let the next event of its
 // key overtake a request that may still succeed. It also waits for a running task
 // whose table cannot store a request to cancel it.
-func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+func (c *skipCmd) skip(ctx context.Context, t *selectedTable, svc service, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
 	result, err := svc.Skip(ctx, by, r)
 	if r.ID == "" || c.Wait <= 0 {
 		return result, err
@@ -37,11 +37,11 @@ func (c *skipCmd) skip(ctx context.Context, a *app, svc service, by ops.Actor, r
 		if len(events) == 1 {
 			r.ID = entry.Row // a lookup by event ID can scan the table
 		}
-		if first && !a.json && err != nil {
-			fmt.Fprintln(a.err, "this table cannot store a request to stop the handler")
+		if first && !t.json && err != nil {
+			fmt.Fprintln(t.err, "this table cannot store a request to stop the handler")
 		}
-		if first && !a.json {
-			fmt.Fprintf(a.err, "waiting up to %v for the current attempt to end\n", c.Wait)
+		if first && !t.json {
+			fmt.Fprintf(t.err, "waiting up to %v for the current attempt to end\n", c.Wait)
 		}
 		if !ctxtime.Sleep(ctx, skipPoll) {
 			return result, ctx.Err()

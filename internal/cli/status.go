@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/ops"
@@ -21,66 +20,48 @@ type statusCmd struct {
 	selection
 }
 
-func (c *statusCmd) Run(a *app) error {
-	sources, err := c.namedSources(a)
+func (c *statusCmd) Run(t *selectedTable) (*result, error) {
+	sources, err := t.readableTables()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if c.remote(a) {
-		sources = c.withFailingTasks(a, sources)
-	} else if sources, err = (scope{selection: &c.selection, reads: true}).withTaskTables(a, sources); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 	defer cancel()
 	var view statusView
 	var tables []statusOfTable
-	var failed []error // of sources that say nothing; the others do
-	var hintFlags string
+	var failed []error               // the other sources are still reported
 	unreachable := map[string]bool{} // by source; its tables share a database
 	for _, src := range sources {
 		if unreachable[src.Name] {
 			continue
 		}
-		a.flags = c.ofTable(src, sources).flags()
-		err := c.ofTable(src, sources).withNamedSource(a, src, func(svc service) error {
-			overview, err := svc.Overview(ctx)
-			if err != nil {
-				return err
-			}
-			t := newStatusOfTable(a, c.ofTable(src, sources), src, overview)
-			tables, view.Sources = append(tables, t), append(view.Sources, t.view(src.Label()))
-			return nil
-		})
+		one := t.ofTable(src, sources)
+		overview, err := one.readOverview(ctx, src)
+		if err == nil {
+			status := newStatusOfTable(one, src, overview)
+			tables, view.Sources = append(tables, status), append(view.Sources, status.view(src.Label()))
+			continue
+		}
 		unreachable[src.Name] = errors.As(err, new(*net.OpError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, dbserver.ErrUnresponsive) ||
-			err != nil && ops.ErrorFinding("", err).Code == "database-unreachable"
-		if err != nil && len(sources) > 1 {
-			err = outrider.WithHint(fmt.Errorf("source %s: %w", src.Name, err), outrider.Hint(err))
+			ops.ErrorFinding("", err).Code == "database-unreachable"
+		if len(sources) > 1 {
+			err = fmt.Errorf("source %s: %w", src.Name, err)
 		}
-		if err != nil {
-			failed = append(failed, err)
-		}
-		if hintFlags == "" && outrider.Hint(err) != "" {
-			hintFlags = a.flags
-		}
-	}
-	if hintFlags != "" { // only the first hint is printed, and its command must name that source
-		a.flags = hintFlags
+		failed = append(failed, withRunnableHint(err, one.hintFlags))
 	}
 	if len(tables) == 0 {
-		return errors.Join(failed...)
+		return nil, errors.Join(failed...)
 	}
-	err = a.print(view, func(w io.Writer) {
-		for i, t := range tables {
+	return t.result(view, func(w io.Writer) {
+		for i, one := range tables {
 			if len(sources) > 1 {
 				fmt.Fprintf(w, "source %s\n", view.Sources[i].Source)
 			}
-			writeReasons(w, t.reasons)
-			writeStatus(w, t.status)
-			t.monitor.write(w, t.status.Destinations)
+			writeReasons(w, one.reasons)
+			writeStatus(w, one.status)
+			one.monitor.write(w, one.status.Destinations)
 		}
-	}, nextForStatus(tables))
-	return errors.Join(append(failed, err)...)
+	}, nextForStatus(tables)), errors.Join(failed...)
 }
 
 // statusOfTable is what status prints for one table.
@@ -91,21 +72,21 @@ type statusOfTable struct {
 	flags   string
 }
 
-func newStatusOfTable(a *app, s *selection, src config.Source, o ops.Overview) statusOfTable {
+func newStatusOfTable(t *selectedTable, src config.Source, o ops.Overview) statusOfTable {
 	if src.Captured != nil && o.Status.Capture == nil {
 		o.Status.Conditions = append(o.Status.Conditions, ops.Finding{Code: "capture-missing",
 			Message: "capture is not installed, or this role cannot read outbox_capture", Fix: "run: outrider migrate up"})
 	}
-	t := statusOfTable{status: withoutRepeatedWarnings(o.Status), monitor: viewMonitor(o), reasons: s.reasons(o), flags: s.flags()}
-	slices.SortStableFunc(t.status.Destinations, func(x, y ops.DestinationStatus) int {
+	one := statusOfTable{status: withoutRepeatedWarnings(o.Status), monitor: viewMonitor(o), reasons: diagnose(t, o), flags: t.args()}
+	slices.SortStableFunc(one.status.Destinations, func(x, y ops.DestinationStatus) int {
 		return cmp.Compare(y.OldestPendingSeconds, x.OldestPendingSeconds)
 	})
-	slices.SortStableFunc(t.status.Relays, livingFirst)
-	for i, warning := range t.status.Warnings {
-		t.status.Warnings[i] = runnable(warning, t.flags)
+	slices.SortStableFunc(one.status.Relays, livingFirst)
+	for i, warning := range one.status.Warnings {
+		one.status.Warnings[i] = runnable(warning, one.flags)
 	}
-	t.status.Warnings = append(t.status.Warnings, a.unusedCopiesWarnings(src)...)
-	return t
+	one.status.Warnings = append(one.status.Warnings, t.unusedCopiesWarnings(src)...)
+	return one
 }
 
 // withoutRepeatedWarnings omits the store's warnings that are among the reasons.
@@ -222,20 +203,6 @@ func since(c store.Count, oldestSeconds float64) string {
 		return count(c)
 	}
 	return count(c) + ", " + age(duration(oldestSeconds))
-}
-
-// runCommand returns how to start a relay. It must have the registered destinations, because another
-// sink would receive the events that are meant for them.
-func (s *selection) runCommand(registered []string) string {
-	switch {
-	case s.File != "":
-		return "outrider run -c " + quote(s.File)
-	case len(registered) == 0:
-		return "outrider run -c FILE (docs/tutorial.md explains the file)"
-	case len(registered) == 1 && registered[0] == config.Dev:
-		return "outrider dev" + s.flags() + " --to URL (use the previous URL)"
-	}
-	return "outrider run -c FILE with these destinations, or start the application that embeds the relay"
 }
 
 // livingFirst: those that are gone are history, and there may be many.

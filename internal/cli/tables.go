@@ -39,26 +39,26 @@ func (t *sourceTable) String() string {
 }
 
 // tables returns the tables that the flags permit. The events of a source precede its other tables.
-func (s scope) tables(a *app) (tables []*sourceTable, err error) {
-	if s.remote(a) {
-		tables, err = s.remoteTables(a)
+func (s scoped) tables() (tables []*sourceTable, err error) {
+	if s.base.remote() {
+		tables, err = s.base.remoteTables()
 	} else {
-		tables, err = s.configuredTables(a)
+		tables, err = s.configuredTables()
 	}
 	return slices.DeleteFunc(tables, func(t *sourceTable) bool {
-		return s.Source != "" && s.Source != t.origin() || s.Copies && !t.isCopies()
+		return s.base.Source != "" && s.base.Source != t.origin() || s.base.Copies && !t.isCopies()
 	}), err
 }
 
-func (s scope) configuredTables(a *app) (tables []*sourceTable, err error) {
-	c, err := s.config(a)
+func (s scoped) configuredTables() (tables []*sourceTable, err error) {
+	c, err := s.base.load()
 	if err != nil {
 		return nil, err
 	}
-	sources, err := s.withTaskTables(a, c.Sources)
+	sources, err := s.withTaskTables(c.Sources)
 	for _, src := range sources {
 		t := &sourceTable{Source: src}
-		if src.IsTasks() && s.DB == "" { // with --db, a destination of the events can have any name
+		if src.IsTasks() && s.base.DB == "" { // with --db, a destination of the events can have any name
 			t.destinations = []string{worker.SharedQueue}
 			for _, w := range c.WorkersOf(src.Name) {
 				t.destinations = append(t.destinations, w.Name)
@@ -76,44 +76,41 @@ func (s scope) configuredTables(a *app) (tables []*sourceTable, err error) {
 // withTaskTables is config.Config.WithTaskTables. With --db, which configures no workers, it adds
 // a task table that the role can read. Only a command that reads omits a missing event table,
 // because the ID in a change could be that of an adopted table.
-func (s scope) withTaskTables(a *app, sources []config.Source) ([]config.Source, error) {
-	if s.DB == "" || s.Tasks || s.stored || !s.reads && s.event+s.operation == "" {
-		return a.config.WithTaskTables(sources...), nil
+func (s scoped) withTaskTables(sources []config.Source) ([]config.Source, error) {
+	if s.base.DB == "" || s.base.Tasks || s.stored || !s.reads && s.event+s.operation == "" {
+		return s.base.config.WithTaskTables(sources...), nil
 	}
 	tasks := sources[0].TaskTable()
-	err := withSourceService(a, tasks, canInspect, func(local *ops.Service) error {
-		_, err := readBacklog(a.ctx, local)
-		return err
-	})
+	_, err := withSourceService(s.base, tasks, canInspect, func(local *ops.Service) (ops.SourceStatus, error) { return readBacklog(s.base.ctx, local) })
 	switch obstacle, blocked := errors.AsType[*dbcheck.Obstacle](err); {
 	case blocked && obstacle.Code == dbcheck.Unreachable:
 		return nil, err
 	case err != nil && !blocked: // the command reports a locked table
 		return sources, nil
-	case s.reads && errors.Is(drivers.CheckTables(a.ctx, sources[0]), migrate.ErrMissing):
+	case s.reads && errors.Is(drivers.CheckTables(s.base.ctx, sources[0]), migrate.ErrMissing):
 		return []config.Source{tasks}, nil
 	}
 	return []config.Source{sources[0], tasks}, nil
 }
 
 // remoteTables includes a task table if a worker has polled it, because a server does not list its workers.
-func (s *selection) remoteTables(a *app) (tables []*sourceTable, err error) {
-	info, err := s.info(a)
-	read := func(t *sourceTable) (status ops.SourceStatus, err error) {
-		ctx, cancel := context.WithTimeout(a.ctx, openTimeout)
+func (t *selectedTable) remoteTables() (tables []*sourceTable, err error) {
+	info, err := t.info()
+	read := func(found *sourceTable) (status ops.SourceStatus, err error) {
+		ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 		defer cancel()
-		err = s.call(t.Name, t.Secondary(), func(c *admin.Client) (err error) {
+		err = t.call(found.Name, found.Secondary(), func(c *admin.Client) (err error) {
 			status, err = readBacklog(ctx, c)
 			return err
 		})
 		for _, d := range status.Destinations {
-			t.destinations = append(t.destinations, d.Name)
+			found.destinations = append(found.destinations, d.Name)
 		}
 		return status, err
 	}
 	for _, name := range info.Sources {
 		events := &sourceTable{Source: config.Source{Name: name}}
-		if s.Source != "" && s.Source != events.origin() {
+		if t.Source != "" && t.Source != events.origin() {
 			continue
 		}
 		tables = append(tables, events)
@@ -128,15 +125,29 @@ func (s *selection) remoteTables(a *app) (tables []*sourceTable, err error) {
 	return tables, err
 }
 
-// use makes t, which is one of all, the table of the command.
-func (s scope) use(a *app, t *sourceTable, all []*sourceTable) {
-	if slices.ContainsFunc(all, func(other *sourceTable) bool { return other.origin() != t.origin() }) {
-		s.Source = t.origin()
+// narrow returns the selection of one table, which is among all.
+func (s scoped) narrow(found *sourceTable, all []*sourceTable) *selectedTable {
+	t := *s.base
+	if slices.ContainsFunc(all, func(other *sourceTable) bool { return other.origin() != found.origin() }) {
+		t.Source = found.origin()
 	}
-	s.Tasks, s.Copies = t.Secondary(), t.isCopies()
-	s.sharesIDs = s.DB == "" && !s.Tasks && !s.Copies && slices.ContainsFunc(all, func(other *sourceTable) bool { return other != t && other.origin() == t.origin() })
-	if s.stored && s.Copies {
-		s.Source, s.Copies = t.Name, false
+	t.Tasks, t.Copies = found.Secondary(), found.isCopies()
+	t.sharesIDs = t.DB == "" && !t.Tasks && !t.Copies && slices.ContainsFunc(all, func(other *sourceTable) bool { return other != found && other.origin() == found.origin() })
+	if s.stored && t.Copies {
+		t.Source, t.Copies = found.Name, false
 	}
-	a.table, a.flags = t, s.flags()
+	t.chosen, t.hintFlags = found, t.args()
+	return &t
+}
+
+// readableTables returns the sources that the flags select, each followed by its task table if it has one.
+func (t *selectedTable) readableTables() ([]config.Source, error) {
+	sources, err := t.namedSources()
+	switch {
+	case err != nil:
+		return nil, err
+	case t.remote():
+		return t.withFailingTasks(sources), nil
+	}
+	return scoped{scope{reads: true}, t}.withTaskTables(sources)
 }

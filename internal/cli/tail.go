@@ -25,43 +25,43 @@ func (*tailCmd) Help() string {
 		"With -o json, each line is one object. Messages about rows that can be missed go to standard error."
 }
 
-func (c *tailCmd) Run(a *app) error {
+func (c *tailCmd) Run(t *selectedTable) (*result, error) {
 	if c.Lines < 0 || c.Lines > store.MaxRows {
-		return usagef("--lines must be between 0 and %d, got %d", store.MaxRows, c.Lines)
+		return nil, usagef("--lines must be between 0 and %d, got %d", store.MaxRows, c.Lines)
 	}
 	if c.Window < 2*c.Interval {
-		return usagef("--window must be at least twice --interval, got %s", c.Window)
+		return nil, usagef("--window must be at least twice --interval, got %s", c.Window)
 	}
 	where, err := parseWhere(c.Where)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	next := "outrider status" + c.flags()
-	err = withService(a, &c.selection, canInspect, func(q service) error {
-		return c.repeat(a, follow.New(follow.Config{
+	next := "outrider status" + t.args()
+	_, err = withService(t, canInspect, func(q service) (*result, error) {
+		return nil, c.repeat(t, follow.New(follow.Config{
 			Source: q, Where: where, Last: c.Lines, Window: c.Window,
-			Notify: func(text string) { a.say("note: %s", text) },
+			Notify: func(text string) { t.say("note: %s", text) },
 			Emit: func(e ops.Event) error {
-				next = c.rowCommand("explain", e.Row)
-				return outputError(printTailEvent(a, e))
+				next = t.rowCommand("explain", e.Row)
+				return outputError(printTailEvent(t, e))
 			},
 		}).Poll)
 	})
 	if err == nil {
-		a.say("next: %s", next)
+		t.say("next: %s", next)
 	}
-	return err
+	return nil, err
 }
 
-func printTailEvent(a *app, e ops.Event) error {
-	if a.json {
-		return json.NewEncoder(a.out).Encode(e)
+func printTailEvent(t *selectedTable, e ops.Event) error {
+	if t.json {
+		return json.NewEncoder(t.out).Encode(e)
 	}
 	if e.OriginRow != "" {
 		e.Row += " (copy of row " + e.OriginRow + ")"
 	}
 	text := fmt.Sprintf("%s  %s  %-10s  %s  %s  %s  %s", stamp(e.CreatedAt), line(e.Row, 80), e.State,
 		line(cmp.Or(e.Destination, "-"), 80), line(e.Type, 40), keyText(e.Key, e.Unordered), line(why(e), 200))
-	_, err := fmt.Fprintln(a.out, strings.TrimSpace(text))
+	_, err := fmt.Fprintln(t.out, strings.TrimSpace(text))
 	return err
 }

@@ -11,14 +11,6 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-// displayState is stateName for text, in which tasks have their own names.
-func displayState(e ops.Event) string {
-	if e.Task != nil {
-		return line(e.Task.State, 40)
-	}
-	return stateName(e)
-}
-
 // taskRows returns the rows of show that describe a task. It omits what the table does not store.
 func taskRows(t *ops.TaskDetails) (rows [][]string) {
 	add := func(name, value string) {

@@ -39,21 +39,21 @@ type topFrame struct {
 	Next   string             `json:"next"`
 
 	failuresAt time.Time
-	selection  *selection
+	table      *selectedTable
 }
 
-func (c *topCmd) Run(a *app) error {
-	return withService(a, &c.selection, canInspect, func(q service) error {
-		frame := topFrame{selection: &c.selection}
-		return c.repeat(a, func(ctx context.Context) error {
+func (c *topCmd) Run(t *selectedTable) (*result, error) {
+	return withService(t, canInspect, func(q service) (*result, error) {
+		frame := topFrame{table: t}
+		return nil, c.repeat(t, func(ctx context.Context) error {
 			if err := frame.update(ctx, q); err != nil {
 				return err
 			}
-			frame.Next = "outrider status" + c.flags()
+			frame.Next = "outrider status" + t.args()
 			if frame.Failures.Total.N > 0 || len(frame.Causes) > 0 {
-				frame.Next = "outrider failures" + c.flags()
+				frame.Next = "outrider failures" + t.args()
 			}
-			return outputError(c.draw(a, &frame))
+			return outputError(c.draw(t, &frame))
 		})
 	})
 }
@@ -75,7 +75,7 @@ func (f *topFrame) update(ctx context.Context, q service) error {
 	if err != nil {
 		return err
 	}
-	f.causesView, f.Reasons = viewCauses(o.Causes, "", o.CausesErr), f.selection.reasons(o)
+	f.causesView, f.Reasons = viewCauses(o.Causes, "", o.CausesErr), diagnose(f.table, o)
 	if f.Failures, err = q.Failures(ctx, ops.FailuresRequest{Limit: 5}); err == nil {
 		f.failuresAt = time.Now()
 	}
@@ -120,16 +120,16 @@ func (f *topFrame) text() string {
 	return printable(b.String())
 }
 
-func (c *topCmd) draw(a *app, f *topFrame) error {
-	if a.json {
-		f.Next = a.advice(f.Next)
-		return json.NewEncoder(a.out).Encode(f)
+func (c *topCmd) draw(t *selectedTable, f *topFrame) error {
+	if t.json {
+		f.Next = t.advice(f.Next)
+		return json.NewEncoder(t.out).Encode(f)
 	}
-	text := a.advice(f.text())
+	text := t.advice(f.text())
 	if !c.Once {
-		text = screenUpdate(a.out, text)
+		text = screenUpdate(t.out, text)
 	}
-	_, err := io.WriteString(a.out, text)
+	_, err := io.WriteString(t.out, text)
 	return err
 }
 

@@ -11,17 +11,17 @@ import (
 
 type traceCmd struct{ eventSelection }
 
-func (c *traceCmd) Run(a *app) error {
-	r, err := runQuery(a, &c.selection, service.Trace, c.request())
+func (c *traceCmd) Run(t *selectedTable) (*result, error) {
+	r, err := runQuery(t, service.Trace, c.request())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return a.print(r, func(w io.Writer) {
-		for _, t := range r.Traces {
-			c.writeHeading(w, t.EventID, t.Row, t.Type)
-			writeTrace(w, t)
+	return t.result(r, func(w io.Writer) {
+		for _, item := range r.Traces {
+			c.writeHeading(t, w, item.EventID, item.Row, item.Type)
+			writeTrace(w, item)
 		}
-	}, c.rowCommand("show", c.ID))
+	}, t.rowCommand("show", c.ID)), nil
 }
 
 func writeTrace(w io.Writer, t ops.EventTrace) {

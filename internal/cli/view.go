@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"encoding/json"
 	"time"
-	"unicode/utf8"
 
-	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -105,22 +102,6 @@ type showView struct {
 	Events []eventView `json:"events"`
 }
 
-func seconds(d time.Duration) float64 { return d.Round(time.Microsecond).Seconds() }
-
-// stateOf returns the state that e.State names.
-func stateOf(e ops.Event) store.State {
-	state, _ := filter.ParseState(e.State) // an unknown name is store.Unchanged
-	return state
-}
-
-// stateName returns the name of an event's state that commands print.
-func stateName(e ops.Event) string {
-	if e.Reason == store.ReasonNeedsRebase {
-		return e.State // UNKNOWN; UNCHANGED is for rows that a mapping does not select
-	}
-	return stateOf(e).String()
-}
-
 func viewStatus(source string, s ops.SourceStatus) sourceView {
 	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []ops.RelayStatus{}, OpenGaps: s.OpenGaps, Warnings: s.Warnings}
 	for _, d := range s.Destinations {
@@ -165,25 +146,4 @@ func viewEvent(r ops.EventDetail) eventView {
 		v.Destinations = append(v.Destinations, viewEntry(e))
 	}
 	return v
-}
-
-// viewPayload returns the payload as text if it is valid UTF-8, and as bytes otherwise.
-func viewPayload(content []byte) (*string, []byte) {
-	if utf8.Valid(content) {
-		return new(string(content)), nil
-	}
-	return nil, content
-}
-
-// instant is printed whatever its year: package time refuses those beyond 9999,
-// which a row written by hand may have.
-type instant struct{ time.Time }
-
-func (t instant) MarshalJSON() ([]byte, error) { return json.Marshal(t.Format(time.RFC3339Nano)) }
-
-func timeOrNil(t time.Time) *instant {
-	if t.IsZero() {
-		return nil
-	}
-	return &instant{t.UTC()}
 }

@@ -1,47 +1,14 @@
 package cli
 
 import (
-	"database/sql"
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 
-	"github.com/alecthomas/kong"
-
-	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 )
-
-type migrateDB = *sql.DB
-
-type versionCmd struct{}
-
-// versionFlag is the same as a flag, as people try it.
-type versionFlag bool
-
-func (versionFlag) BeforeReset(k *kong.Kong, a *app) error {
-	if err := (versionCmd{}).Run(a); err != nil {
-		return err
-	}
-	k.Exit(exitOK)
-	return nil
-}
-
-func version() string { return buildinfo.Version() }
-
-func (versionCmd) Run(a *app) error {
-	view := struct {
-		Version string `json:"version"`
-		Go      string `json:"go"`
-		System  string `json:"system"`
-	}{version(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-	return a.print(view, func(w io.Writer) {
-		fmt.Fprintf(w, "outrider %s, %s, %s\n", view.Version, view.Go, view.System)
-	}, "outrider demo")
-}
 
 type configCmd struct {
 	Validate validateCmd      `cmd:"" help:"Report all errors in a configuration file, or summarize it if it is valid."`
@@ -116,7 +83,7 @@ func writeRoutes(w io.Writer, routes []routeView) {
 	}
 }
 
-func (c *validateCmd) Run(a *app) error {
+func (c *validateCmd) Run(a *app) (*result, error) {
 	cfg, err := config.Load(c.File)
 	var warnings []config.Warning
 	if err == nil {
@@ -125,12 +92,10 @@ func (c *validateCmd) Run(a *app) error {
 	}
 	var invalid *config.Error
 	if errors.As(err, &invalid) && a.json {
-		if perr := a.print(validateView{Problems: invalid.Problems}, nil, ""); perr != nil {
-			return perr
-		}
+		return &result{value: validateView{Problems: invalid.Problems}}, err
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	view := validateView{OK: true, Listen: cfg.Listen, Warnings: fromWarnings(cfg)}
 	for _, w := range warnings {
@@ -153,7 +118,7 @@ func (c *validateCmd) Run(a *app) error {
 		}
 		view.Sources = append(view.Sources, sp)
 	}
-	return a.print(view, func(w io.Writer) {
+	return a.result(view, func(w io.Writer) {
 		fmt.Fprintf(w, "%s is valid\n", c.File)
 		for _, s := range view.Sources {
 			for _, d := range s.Destinations {
@@ -175,5 +140,5 @@ func (c *validateCmd) Run(a *app) error {
 		for _, warning := range view.Warnings {
 			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
-	}, "outrider run -c "+quote(c.File))
+	}, "outrider run -c "+quote(c.File)), nil
 }
