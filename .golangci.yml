@@ -164,6 +164,10 @@ linters:
       # A literal is the body of a test or a part of a harness: its own line tells more than the one that calls it.
       - linters: [thelper]
         source: (^\s.*|[:=(] ?)func\((t|b|tb) \*?testing\.
+      # A command's methods implement the interfaces of its caller, and its help describes it.
+      - path: ^internal/cli/
+        linters: [revive]
+        source: ^func \(.*\) (Run|Help|Scope|Selection)\(
       # Writing to a person and ending the process is what these are for.
       - path: ^(cmd|examples|bench)/
         linters: [forbidigo]

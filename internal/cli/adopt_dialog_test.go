@@ -8,6 +8,7 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 )
 
 const endOfInput = "\x04"
@@ -90,14 +91,14 @@ func TestResolveAnswer(t *testing.T) {
 	t.Parallel()
 	choices := adopt.Question{Choices: []adopt.Choice{{Answer: "a"}, {Answer: "b"}}, Default: "b"}
 	for typed, want := range map[string]string{"": "b", "1": "a", `"1"`: `"1"`, "c": "c", "0": "", "3": ""} {
-		if got, err := resolveAnswer(choices, typed); got != want || (err != nil) != (want == "") {
+		if got, err := setup.ResolveAnswer(choices, typed); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q: got %q, %v", typed, got, err)
 		}
 	}
-	if got, err := resolveAnswer(adopt.Question{}, "1"); got != "1" || err != nil {
+	if got, err := setup.ResolveAnswer(adopt.Question{}, "1"); got != "1" || err != nil {
 		t.Errorf("without choices, a number is a value: got %q, %v", got, err)
 	}
-	if _, err := resolveAnswer(adopt.Question{}, ""); err == nil {
+	if _, err := setup.ResolveAnswer(adopt.Question{}, ""); err == nil {
 		t.Error("an empty answer was accepted without a default")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -30,7 +31,7 @@ func TestAdoptPreview(t *testing.T) {
 			setenv(t, "OUTRIDER_DSN", a.dsn)
 			file := writeConfig(t, answerShop(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", "kafka://127.0.0.1:9092")))
 			for _, source := range []string{"--db=" + a.dsn, "--config=" + file} {
-				var p adoptPreview
+				var p setup.AdoptPreview
 				if err := json.Unmarshal([]byte(mustRun(t, "adopt", source, "--table", a.table, "--preview", "--output=json")), &p); err != nil {
 					t.Fatal(err)
 				}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
@@ -41,7 +42,7 @@ func newAdoptionOn(t *testing.T, kind, table, script string) *adoption {
 }
 
 // adoptJSON runs adopt with some standard input, and returns its report or its error message.
-func adoptJSON(t *testing.T, input string, args ...string) (view adoptView, message string) {
+func adoptJSON(t *testing.T, input string, args ...string) (view setup.AdoptView, message string) {
 	t.Helper()
 	var out, errOut strings.Builder
 	Run(t.Context(), append([]string{"adopt", "--output=json"}, args...), strings.NewReader(input), &out, &errOut)
@@ -53,7 +54,7 @@ func adoptJSON(t *testing.T, input string, args ...string) (view adoptView, mess
 	return view, errOut.String()
 }
 
-func evidenceOf(view adoptView, finding string) string {
+func evidenceOf(view setup.AdoptView, finding string) string {
 	if i := slices.IndexFunc(view.Findings, func(f adopt.Finding) bool { return f.Name == finding }); i >= 0 {
 		return view.Findings[i].Evidence
 	}

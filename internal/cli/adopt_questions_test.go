@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -35,7 +36,7 @@ func TestAdoptQuestionsLeadToTheRightRows(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "postgres", "visit_outbox", `create table visit_outbox (id serial primary key, aggregate_id text, payload text, processed boolean, saga_status text, updated_at timestamp);
 		insert into visit_outbox values (1, 'a', '1', true, 'COMPLETED', now()), (2, 'b', '2', false, 'COMPENSATED', null), (3, 'c', '3', false, 'FAILED', null), (4, 'd', '4', false, 'CREATED', null)`)
-	var view adoptView
+	var view setup.AdoptView
 	if err := json.Unmarshal([]byte(mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--output=json")), &view); err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/retention"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -39,7 +40,7 @@ func testMissingArchives(t *testing.T, r *retentionDB, setting string) {
 	}
 	r.grant(t, "select, insert, delete", "outbox_archive_records")
 	lost := archive()
-	var report struct{ Archives []archiveView }
+	var report struct{ Archives []retention.ArchiveView }
 	runInto(t, &report, "archive", "verify", "-c", file)
 	for _, a := range report.Archives {
 		if want := map[string]ops.ArchiveRecordState{old: ops.ArchiveNotRecorded, lost: ops.ArchiveRecorded}[a.Name]; a.Record != want || !a.Verified {

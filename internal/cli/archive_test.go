@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/retention"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/store"
@@ -72,7 +73,7 @@ func TestArchiveCommandsWorkWithoutDatabase(t *testing.T) {
 	}
 	var out, errs strings.Builder
 	code := Run(t.Context(), []string{"archive", "verify", "-o", "json", "-c", file}, nil, &out, &errs)
-	var report struct{ Archives []archiveView }
+	var report struct{ Archives []retention.ArchiveView }
 	err := json.Unmarshal([]byte(out.String()), &report)
 	if got := report.Archives; err != nil || code != exitFailed || len(got) != 2 || got[0].Error == "" || got[0].Verified || !got[1].Verified {
 		t.Errorf("verify: exit %d, %v\n%s%s", code, err, &out, &errs)

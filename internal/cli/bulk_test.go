@@ -13,6 +13,10 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
+	"github.com/outrider-dev/outrider/internal/cli/operate"
+	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -26,7 +30,7 @@ import (
 )
 
 // mass is how many events fail: more than two lots, and no whole number of them.
-const mass = 2*bulkRows + 137
+const mass = 2*operate.BulkRows + 137
 
 // refusing takes nothing.
 func refusing(context.Context, sink.Message) sink.Result {
@@ -76,7 +80,7 @@ func relayOver(t *testing.T, dsn string, decide func(context.Context, sink.Messa
 // failed is how many FAILED events there are, by destination.
 func failed(t *testing.T, dsn string) map[string]int64 {
 	t.Helper()
-	var v statusView
+	var v inspect.StatusView
 	if err := json.Unmarshal([]byte(mustRun(t, "status", "--db", dsn, "-o", "json")), &v); err != nil {
 		t.Fatal(err)
 	}
@@ -145,8 +149,8 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	var out, errs strings.Builder
-	a := &app{ctx: ctx, in: strings.NewReader(""), printer: printer{out: &out, err: &errs}}
-	a.open = func(ctx context.Context, src config.Source, log *slog.Logger) (store.Store, error) {
+	a := &command.Invocation{Ctx: ctx, In: strings.NewReader(""), Printer: output.Printer{Out: &out, Err: &errs}}
+	a.Open = func(ctx context.Context, src config.Source, log *slog.Logger) (store.Store, error) {
 		st, err := drivers.OpenInspector(ctx, src, log)
 		if err != nil {
 			return nil, err
@@ -202,7 +206,7 @@ func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test
 		both.Go(func() {
 			var out strings.Builder
 			code := Run(t.Context(), []string{"retry", "--all", "--destination", "orders", "--yes", "--db", dsn, "-o", "json"}, strings.NewReader(""), &out, io.Discard)
-			var v operatedAll
+			var v operate.OperatedAll
 			if err := json.Unmarshal([]byte(out.String()), &v); err != nil && code == exitOK || v.Destinations["orders"] != v.Changed {
 				t.Errorf("exit %d, %v:\n%s", code, err, out.String())
 			}
@@ -223,11 +227,11 @@ func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test
 		return nil
 	}
 	got := withMishap(t, broken, "retry", "--all", "--yes", "--db", dsn)
-	if want := fmt.Sprintf("error: stopped after changing %d events: the connection is gone\nhint: completed batches are committed; to continue: outrider retry --all --db ", 2*bulkRows); !strings.Contains(got, want) {
+	if want := fmt.Sprintf("error: stopped after changing %d events: the connection is gone\nhint: completed batches are committed; to continue: outrider retry --all --db ", 2*operate.BulkRows); !strings.Contains(got, want) {
 		t.Errorf("want %q in\n%s", want, got)
 	}
-	stand(0, mass-lost-2*bulkRows)
-	said(fmt.Sprintf("%d events: due now; no relay is running", mass-lost-2*bulkRows), "retry", "--all", "--yes")
+	stand(0, mass-lost-2*operate.BulkRows)
+	said(fmt.Sprintf("%d events: due now; no relay is running", mass-lost-2*operate.BulkRows), "retry", "--all", "--yes")
 	said("error: no FAILED events\nhint: outrider status --db ", "retry", "--all", "--yes")
 
 	// What fails anew meanwhile is met once, as is what does not.

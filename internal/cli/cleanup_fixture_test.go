@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/retention"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -213,7 +214,7 @@ func waitForExpiry(t *testing.T, file string, rows int) {
 	})
 }
 
-func cleanupJSON(t *testing.T, args ...string) (view cleanupView) {
+func cleanupJSON(t *testing.T, args ...string) (view retention.CleanupView) {
 	t.Helper()
 	runInto(t, &view, append([]string{"cleanup"}, args...)...)
 	return view

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/migration"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -273,7 +274,7 @@ func TestMigrateCreatesOpsTablesForRetention(t *testing.T) {
 	mustRun(t, "migrate", "up", "--set", "stream", "-c", file)
 	wantFailure(t, exitMigrate, "", status...)
 
-	var view migrateUpView
+	var view migration.UpView
 	if runInto(t, &view, "migrate", "up", "-c", file); len(view.Steps) != 0 || len(view.OpsSteps) == 0 {
 		t.Errorf("applied %+v", view)
 	}

@@ -15,27 +15,30 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/cloud"
 )
 
 // Run runs the command line and returns the exit code.
 func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &app{ctx: ctx, in: in, printer: printer{out: out, err: errOut}, open: drivers.OpenInspector}
+	a := &command.Invocation{Ctx: ctx, In: in, Printer: output.Printer{Out: out, Err: errOut}, Open: drivers.OpenInspector}
 	return run(a, args) //nolint:contextcheck // commands use a.ctx
 }
 
 // exit is how kong ends after it has printed help.
 type exit int
 
-func run(a *app, args []string) (code int) {
+func run(a *command.Invocation, args []string) (code int) {
 	drivers.UseCloud(cloud.Drivers{})
-	a.redact = redactArguments(args)
-	a.json = asksForJSON(args)
+	a.Redact = output.RedactArguments(args)
+	a.JSON = asksForJSON(args)
 	var c commands
 	parser, err := newParser(&c, a, args)
 	if err != nil {
-		return a.fail(err, exitFailed)
+		return a.Fail(err, command.ExitFailed)
 	}
 	defer func() {
 		switch r := recover().(type) {
@@ -56,39 +59,39 @@ func run(a *app, args []string) (code int) {
 	if err != nil {
 		return usage(a, args, err)
 	}
-	a.json = c.Output == "json"
-	a.command = k.Selected().FullPath()
-	a.given, a.destination = map[string]bool{}, namedDestination(k.Selected())
+	a.JSON = c.Output == "json"
+	a.Command = k.Selected().FullPath()
+	a.Given, a.Destination = map[string]bool{}, namedDestination(k.Selected())
 	for _, p := range k.Path {
 		if p.Flag != nil && !p.Resolved {
 			recordFlag(a, p.Flag)
 		}
 	}
-	a.advises = slices.Contains([]string{"outrider status", "outrider doctor", "outrider failures", "outrider explain", "outrider top"}, a.command)
+	a.Advises = slices.Contains([]string{"outrider status", "outrider doctor", "outrider failures", "outrider explain", "outrider top"}, a.Command)
 	r, err := runParsed(a, k)
-	if err = cmp.Or(a.print(r), err); err != nil {
-		var u *usageError
-		var e *ended
+	if err = cmp.Or(a.Print(r), err); err != nil {
+		var u *command.UsageError
+		var e *command.ExitError
 		switch {
 		case errors.As(err, &u):
 			return usage(a, args, err)
-		case errors.As(err, &e) && e.err == nil:
-			return e.code // and all is said
-		case errors.As(err, &e) && e.code != 0:
-			return a.fail(err, e.code)
+		case errors.As(err, &e) && e.Err == nil:
+			return e.Code // and all is said
+		case errors.As(err, &e) && e.Code != 0:
+			return a.Fail(err, e.Code)
 		}
-		return a.fail(err, exitFailed)
+		return a.Fail(err, command.ExitFailed)
 	}
-	return exitOK
+	return command.ExitOK
 }
 
 // recordFlag notes a flag of the command line. Repeating one is not an error, because
 // scripts override their defaults that way.
-func recordFlag(a *app, f *kong.Flag) {
-	if a.given[f.Name] && !f.IsCumulative() && !f.IsBool() && !a.json {
-		fmt.Fprintf(a.err, "warning: --%s is repeated; only its last value is used\n", f.Name)
+func recordFlag(a *command.Invocation, f *kong.Flag) {
+	if a.Given[f.Name] && !f.IsCumulative() && !f.IsBool() && !a.JSON {
+		fmt.Fprintf(a.Err, "warning: --%s is repeated; only its last value is used\n", f.Name)
 	}
-	a.given[f.Name] = true
+	a.Given[f.Name] = true
 }
 
 // asksForJSON finds out before anything is parsed, for errors of the parser.
@@ -123,14 +126,16 @@ func namedDestination(node *kong.Node) string {
 }
 
 // runParsed runs the parsed command. A result can accompany an error.
-func runParsed(a *app, k *kong.Context) (*result, error) {
+func runParsed(a *command.Invocation, k *kong.Context) (*output.Result, error) {
 	switch c := k.Selected().Target.Addr().Interface().(type) {
-	case tableCommand:
-		return runOnTables(a, c)
+	case selection.Command:
+		return selection.Run(a, c)
 	case *completeCmd:
 		return nil, c.complete(a, k)
-	case interface{ Run(*app) (*result, error) }:
+	case interface {
+		Run(*command.Invocation) (*output.Result, error)
+	}:
 		return c.Run(a)
 	}
-	return nil, fmt.Errorf("%s is not implemented", a.command)
+	return nil, fmt.Errorf("%s is not implemented", a.Command)
 }

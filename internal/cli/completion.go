@@ -5,7 +5,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/cli/completion"
+	"github.com/outrider-dev/outrider/internal/cli/output"
 )
 
 type completionCmd struct {
@@ -16,12 +18,12 @@ func (*completionCmd) Help() string {
 	return "In bash and zsh, load it with `eval \"$(outrider completion SHELL)\"`. In fish, pipe it to `source`."
 }
 
-func (c *completionCmd) Run(a *app) (*result, error) {
+func (c *completionCmd) Run(a *command.Invocation) (*output.Result, error) {
 	script, err := completion.Script(c.Shell)
 	if err != nil {
 		return nil, err
 	}
-	_, err = a.out.Write(script)
+	_, err = a.Out.Write(script)
 	return nil, err
 }
 
@@ -30,9 +32,9 @@ type completeCmd struct {
 	Words []string `arg:"" optional:"" sep:"none"`
 }
 
-func (c *completeCmd) complete(a *app, k *kong.Context) error {
+func (c *completeCmd) complete(a *command.Invocation, k *kong.Context) error {
 	for _, candidate := range completion.Candidates(k.Model.Node, c.Words) {
-		fmt.Fprintf(a.out, "%s\t%s\n", candidate.Word, candidate.Help)
+		fmt.Fprintf(a.Out, "%s\t%s\n", candidate.Word, candidate.Help)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/cli/demo"
+	"github.com/outrider-dev/outrider/internal/cli/serve"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -24,7 +25,7 @@ func TestDemo(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("exit %d\n%s", code, log.String())
 	}
-	var v demoView
+	var v serve.DemoView
 	if err := json.Unmarshal(out.Bytes(), &v); err != nil {
 		t.Fatalf("%v: %s", err, out.String())
 	}
@@ -46,7 +47,7 @@ func TestInvoked(t *testing.T) {
 		"./outrider":                         {"", "./outrider"},
 		"/tmp/go-build371/b001/exe/outrider": {"  go build ./cmd/outrider\n", "./outrider"},
 	} {
-		if build, program := invoked(filepath.FromSlash(arg)); build != want[0] || program != want[1] {
+		if build, program := serve.Invoked(filepath.FromSlash(arg)); build != want[0] || program != want[1] {
 			t.Errorf("%s: %q, %q; want %q", arg, build, program, want)
 		}
 	}
@@ -57,7 +58,7 @@ func TestDemoLeftEarly(t *testing.T) {
 	t.Parallel()
 	for left, want := range map[bool]string{false: "lost           3", true: "lost           1"} {
 		var out strings.Builder
-		writeDemo(&out, demoView{Report: demo.Report{Committed: 5, Delivered: 2, Waiting: 2, Lost: 1, Left: left}})
+		serve.WriteDemo(&out, serve.DemoView{Report: demo.Report{Committed: 5, Delivered: 2, Waiting: 2, Lost: 1, Left: left}})
 		if got := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(got, strings.Join(strings.Fields(want), " ")) || strings.Contains(got, "when you quit: 2") != left {
 			t.Errorf("left early %v: %s", left, out.String())
 		}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
@@ -30,7 +31,7 @@ func runWithInput(t *testing.T, input string, args ...string) (code int, stdout,
 func doctorFindings(t *testing.T, args ...string) []ops.Finding {
 	t.Helper()
 	code, out, errs := runWithInput(t, "", append([]string{"doctor", "-o", "json", "--ignore", sharedServerCodes}, args...)...)
-	var view doctorView
+	var view inspect.DoctorView
 	if err := json.Unmarshal([]byte(out), &view); err != nil || (code == exitFailed) != (view.Status == ops.SeverityCritical) {
 		t.Fatalf("exit %d, %v:\n%s%s", code, err, out, errs)
 	}

@@ -69,7 +69,7 @@ func childCommand(ctx context.Context, t *testing.T, wrapper, args []string) *ex
 	return cmd
 }
 
-// runCommand is like Run, in the test's environment. It uses a child process only if the test has called setenv or chdir.
+// RunCommand is like Run, in the test's environment. It uses a child process only if the test has called setenv or chdir.
 func runCommand(ctx context.Context, t *testing.T, args []string, in io.Reader, out, errs io.Writer) int {
 	t.Helper()
 	if _, found := environmentOf(t); !found {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
@@ -47,7 +49,7 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	const filter = "state:excluded delivery:not_delivered"
 	omitted, now, earliest := configure(""), configure(", from: now"), configure(`, from: earliest, match: "header.tenant:acme"`)
 	listed := func(file, state string) int {
-		var v listView
+		var v inspect.ListView
 		runInto(t, &v, "list", "-c", file, "--state", state)
 		return len(v.Entries)
 	}
@@ -85,11 +87,11 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 		t.Errorf("outbox_state has %d excluded events: %v", n, err)
 	}
 	for _, file := range []string{omitted, now, earliest} {
-		var valid validateView
+		var valid setup.ValidateView
 		if runInto(t, &valid, "config", "validate", "-c", file); (len(valid.Warnings) > 0) != (file == omitted) {
 			t.Errorf("config validate: %q", valid.Warnings)
 		}
-		var status statusView
+		var status inspect.StatusView
 		runInto(t, &status, "status", "-c", file)
 		s := status.Sources[0]
 		if advised := strings.Contains(fmt.Sprint(s.Warnings), "outrider replay --destination out --where '"+filter+"' --dry-run"); s.Destinations[0].Excluded.N != 2 || advised == (file == now) {

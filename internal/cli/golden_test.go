@@ -15,6 +15,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/cli/serve"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
@@ -39,9 +44,9 @@ func call(t *testing.T, st store.Store, args ...string) string {
 
 func callWithin(ctx context.Context, st store.Store, args ...string) string {
 	var out, errs strings.Builder
-	a := &app{ctx: ctx, in: strings.NewReader(""), printer: printer{out: &out, err: &errs}, open: drivers.OpenInspector}
+	a := &command.Invocation{Ctx: ctx, In: strings.NewReader(""), Printer: output.Printer{Out: &out, Err: &errs}, Open: drivers.OpenInspector}
 	if st != nil {
-		a.open = func(_ context.Context, src config.Source, _ *slog.Logger) (store.Store, error) {
+		a.Open = func(_ context.Context, src config.Source, _ *slog.Logger) (store.Store, error) {
 			if src.Secondary() && src.Name == "db" { // the task table that --db looks for
 				return nil, migrate.ErrMissing
 			}
@@ -56,7 +61,7 @@ func formatCall(args []string, out, errs string, code int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "$ outrider")
 	for _, arg := range args {
-		b.WriteString(" " + quote(arg))
+		b.WriteString(" " + output.Quote(arg))
 	}
 	fmt.Fprintf(&b, "\n%s", out)
 	if errs != "" {
@@ -368,7 +373,7 @@ func TestListGoesOn(t *testing.T) {
 		{"--limit 3 --after 3030", 5000, 2, []string{"\n3040 ", "\n3060 ", "--after 3060"}, []string{"\n3030 ", "search limit"}},
 		{"--limit 5", 3020, 5, []string{"\n3010 ", "\n3020 "}, []string{"more:", "search limit"}},
 		{"--limit 5", 2000, 3, []string{"no matching events\n"}, []string{"more:", "search limit"}},
-		{"--limit 5 --type Rare", 1e9, listPages, []string{"search limit reached at row 999005; later rows may contain matching events\nnext: outrider list --state pending --type Rare --limit 5 --after 999005 --db"}, []string{"no matching events"}},
+		{"--limit 5 --type Rare", 1e9, inspect.ListPages, []string{"search limit reached at row 999005; later rows may contain matching events\nnext: outrider list --state pending --type Rare --limit 5 --after 999005 --db"}, []string{"no matching events"}},
 	} {
 		t.Run(test.args, func(t *testing.T) {
 			var asked []store.ListParams
@@ -415,13 +420,13 @@ func TestDevTellsOfEarlierRuns(t *testing.T) {
 		{&countStore{destinations: []store.DestinationStatus{{Name: "dev"}}}, dev},
 	} {
 		var errs strings.Builder
-		a := &app{ctx: t.Context(), printer: printer{err: &errs, redact: func(s string) string { return s }},
-			open: func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return test.st, nil }}
+		a := &command.Invocation{Ctx: t.Context(), Printer: output.Printer{Err: &errs, Redact: func(s string) string { return s }},
+			Open: func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return test.st, nil }}
 		cfg, err := config.Adhoc("sqlite:x", "log:")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (&devCmd{DB: "sqlite:x"}).tellBefore(&selectedTable{app: a, selection: selection{DB: "sqlite:x"}}, cfg); err != nil || errs.String() != test.want {
+		if err := (&serve.Dev{DB: "sqlite:x"}).TellBefore(&selection.Table{Invocation: a, Flags: selection.Flags{DB: "sqlite:x"}}, cfg); err != nil || errs.String() != test.want {
 			t.Errorf("%v, said %q", err, errs.String())
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/store"
@@ -303,8 +306,8 @@ func TestLogLeavesOutEmptyAttributes(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"text", "json"} {
 		var errs strings.Builder
-		a := &selectedTable{app: &app{printer: printer{err: &errs, redact: func(s string) string { return s }}}}
-		a.logger(config.Log{Level: "info", Format: format}).Warn("it is so", "hint", "", "destination", "", "address", "", "event", "17", "n", 0)
+		a := &selection.Table{Invocation: &command.Invocation{Printer: output.Printer{Err: &errs, Redact: func(s string) string { return s }}}}
+		a.Logger(config.Log{Level: "info", Format: format}).Warn("it is so", "hint", "", "destination", "", "address", "", "event", "17", "n", 0)
 		got := errs.String()
 		for _, key := range []string{"hint", "destination", "address"} {
 			if strings.Contains(got, key) {

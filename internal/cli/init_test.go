@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/config"
 )
 
@@ -48,7 +49,7 @@ func TestInitOmitsSecrets(t *testing.T) {
 		{"sqlite:shop.db", "http://localhost:8080/hook?token=hunter2", 1},
 	} {
 		file := t.TempDir() + "/new.yaml"
-		var view initView
+		var view setup.InitView
 		runInto(t, &view, "init", "-c", file, "--db", tc.db, "--to", tc.to)
 		if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "hunter2") || len(view.Variables) != tc.variables {
 			t.Errorf("%+v: %v, %+v\n%s", tc, err, view, text)
@@ -82,7 +83,7 @@ destinations: [{name: out, log: {}}]`)
 		"grace":                {Key: "relay.grace", Value: "1s", Origin: config.FromDefault},
 		"retention":            {Key: "sources[0].retention", Meaning: "nothing is deleted", Origin: config.FromDefault},
 	} {
-		var view settingsView
+		var view setup.SettingsView
 		if runInto(t, &view, "config", "explain", key, "-c", file); !reflect.DeepEqual(view.Settings, []config.Setting{want}) {
 			t.Errorf("%s: got %+v, want %+v", key, view.Settings, want)
 		}

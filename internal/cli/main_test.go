@@ -26,3 +26,10 @@ func TestMain(m *testing.M) {
 	}
 	goleak.VerifyTestMain(m)
 }
+
+// The exit codes are released, so the tests do not take them from the program.
+const (
+	exitOK, exitFailed, exitUsage                  = 0, 1, 2
+	exitPartial, exitRefused, exitAwaitingApproval = 3, 4, 5
+	exitMigrate, exitDrift                         = 3, 4
+)

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/cli/migration"
 )
 
 // setsInSQL returns the sets whose first migration a script records.
@@ -53,7 +55,7 @@ func TestMigrateSQLCoversTheConfiguration(t *testing.T) {
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			var view migrateSQLView
+			var view migration.SQLView
 			out := mustRun(t, append([]string{"migrate", "sql", "-c", file, "-o", "json"}, strings.Fields(c.flags)...)...)
 			if err := json.NewDecoder(strings.NewReader(out)).Decode(&view); err != nil {
 				t.Fatalf("%v in:\n%s", err, out)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
+	"github.com/outrider-dev/outrider/internal/cli/migration"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -55,7 +56,7 @@ func TestTruncate(t *testing.T) {
 		wantFailure(t, exitFailed, "--yes", truncate[:4]...)
 		db.wantCount(t, "outbox_events", 1)
 
-		var done truncateView
+		var done migration.TruncateView
 		if err := json.Unmarshal([]byte(mustRun(t, append(truncate, "-o", "json")...)), &done); err != nil || len(done.Repaired) > 0 {
 			t.Fatalf("%+v (error %v)", done, err)
 		}
@@ -123,7 +124,7 @@ func TestTruncateRepairsEveryVersion(t *testing.T) {
 	eachEmptyDatabase(t, "sqlite", func(t *testing.T, dsn string, db *retentionDB) {
 		t.Helper()
 		for _, set := range []string{"stream", "rows", "tasks", "inbox", "ops"} {
-			for status := (migrateStatusView{Newest: 1}); status.Version < status.Newest; {
+			for status := (migration.StatusView{Newest: 1}); status.Version < status.Newest; {
 				version := status.Version + 1
 				mustRun(t, "migrate", "up", "--set", set, "--to", strconv.Itoa(version), "--db", dsn)
 				db.exec(t, "delete from outbox_migrations")

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -95,18 +98,18 @@ func TestLoggedHintsNameTheDatabase(t *testing.T) {
 	const hint = "run `outrider migrate up`, or look"
 	for _, test := range []struct {
 		name string
-		a    selectedTable
+		a    selection.Table
 		want string
 	}{
-		{"one source", selectedTable{hintFlags: " -c one.yaml"}, "run `outrider migrate up -c one.yaml`, or look"},
-		{"several", selectedTable{selection: selection{File: "two.yaml"}, config: &config.Config{Sources: make([]config.Source, 2)}}, "run `outrider migrate up -c two.yaml --source stock`, or look"},
-		{"none", selectedTable{}, hint},
+		{"one source", selection.Table{HintFlags: " -c one.yaml"}, "run `outrider migrate up -c one.yaml`, or look"},
+		{"several", selection.Table{Flags: selection.Flags{File: "two.yaml"}, Config: &config.Config{Sources: make([]config.Source, 2)}}, "run `outrider migrate up -c two.yaml --source stock`, or look"},
+		{"none", selection.Table{}, hint},
 	} {
 		for _, format := range []string{"text", "json"} {
 			var errs strings.Builder
 			a := test.a
-			a.app = &app{printer: printer{err: &errs, redact: func(s string) string { return s }}}
-			log := a.logger(config.Log{Level: "info", Format: format})
+			a.Invocation = &command.Invocation{Printer: output.Printer{Err: &errs, Redact: func(s string) string { return s }}}
+			log := a.Logger(config.Log{Level: "info", Format: format})
 			log.With("source", "stock").With("lease", 1).Warn("it is so", "hint", hint, "n", 5)
 			if got := errs.String(); !strings.Contains(got, test.want) || !strings.Contains(got, "stock") || !strings.Contains(got, "lease") || !strings.Contains(got, "it is so") || !strings.Contains(got, "5") {
 				t.Errorf("%s, %s: no %q in %s", test.name, format, test.want, got)
@@ -120,7 +123,7 @@ func TestLoggedHintsNameTheDatabase(t *testing.T) {
 func TestOption(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{"a": " --key a", "-x": " --key=-x", "- a": " --key='- a'"} {
-		if got := option("key", value); got != want {
+		if got := output.Option("key", value); got != want {
 			t.Errorf("%q: %s, want %s", value, got, want)
 		}
 	}

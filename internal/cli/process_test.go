@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -425,7 +426,7 @@ destinations:
 	}
 	// What was delivered was settled: a second relay has nothing to do.
 	status := mustRun(t, "status", "-c", file, "-o", "json")
-	var v statusView
+	var v inspect.StatusView
 	if err := json.Unmarshal([]byte(status), &v); err != nil {
 		t.Fatal(err)
 	}

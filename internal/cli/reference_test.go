@@ -10,12 +10,14 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
 func commandTree(t *testing.T) *kong.Node {
 	t.Helper()
-	parser, err := newParser(&commands{}, &app{printer: printer{out: io.Discard, err: io.Discard}}, nil)
+	parser, err := newParser(&commands{}, &command.Invocation{Printer: output.Printer{Out: io.Discard, Err: io.Discard}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -32,7 +33,7 @@ func TestSchemaThroughPooler(t *testing.T) {
 		return mustRun(t, append(strings.Fields(command), flags...)...)
 	}
 	_, said := tell(t, append([]string{"status"}, flags...)...)
-	if !strings.Contains(said, "outbox_events does not exist") || strings.Count(said, "--schema") != 1 || !strings.Contains(said, " --schema "+quote(oddSchema)+";") {
+	if !strings.Contains(said, "outbox_events does not exist") || strings.Count(said, "--schema") != 1 || !strings.Contains(said, " --schema "+output.Quote(oddSchema)+";") {
 		t.Errorf("status must not use the outbox in public, and its hint must name the schema once:\n%s", said)
 	}
 	run("migrate up --set all")

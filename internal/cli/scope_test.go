@@ -7,6 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -110,7 +114,7 @@ func TestTaskTableIsOmittedIfDeniedAndReportedIfLocked(t *testing.T) {
 func TestTailPrintsBothIDsOfACopy(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	if err := printTailEvent(&selectedTable{app: &app{printer: printer{out: &out}}}, ops.Event{Row: "4", OriginRow: "8"}); err != nil {
+	if err := inspect.PrintTailEvent(&selection.Table{Invocation: &command.Invocation{Printer: output.Printer{Out: &out}}}, ops.Event{Row: "4", OriginRow: "8"}); err != nil {
 		t.Fatal(err)
 	}
 	wantOutput(t, out.String(), "  4 (copy of row 8)  ")

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
@@ -48,7 +49,7 @@ admin: {listen: "127.0.0.1:0", %s}
 `, path, settings)
 }
 
-func adminToken(t *testing.T) (credential credentialView, settings string) {
+func adminToken(t *testing.T) (credential setup.CredentialView, settings string) {
 	t.Helper()
 	runInto(t, &credential, "access", "token", "oncall")
 	setenv(t, "OUTRIDER_TOKEN", credential.Token)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -11,8 +12,8 @@ import (
 func TestStatusReportsOpenGaps(t *testing.T) {
 	t.Parallel()
 	var quiet, open strings.Builder
-	writeStatus(&quiet, ops.SourceStatus{OldestTransactionSeconds: 300})
-	writeStatus(&open, ops.SourceStatus{OpenGaps: 2, OldestTransactionSeconds: 300})
+	inspect.WriteStatus(&quiet, ops.SourceStatus{OldestTransactionSeconds: 300})
+	inspect.WriteStatus(&open, ops.SourceStatus{OpenGaps: 2, OldestTransactionSeconds: 300})
 	added, _ := strings.CutPrefix(open.String(), quiet.String())
 	if !strings.HasPrefix(added, "2 open gaps in the row IDs") || !strings.Contains(added, "transaction began 5m") {
 		t.Errorf("without gaps:\n%swith gaps:\n%s", &quiet, &open)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cli/inspect"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sqlitestore"
@@ -79,7 +80,7 @@ func TestStatusListsRecurringTasks(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	last := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	writeStatus(&out, ops.SourceStatus{Tasks: true, Destinations: []ops.DestinationStatus{{Name: "workers", Schedules: []ops.RecurringTask{{
+	inspect.WriteStatus(&out, ops.SourceStatus{Tasks: true, Destinations: []ops.DestinationStatus{{Name: "workers", Schedules: []ops.RecurringTask{{
 		ScheduleStatus: store.ScheduleStatus{Name: "digest", Type: "mail", Rule: "1h", LastAt: last, LastTask: "7", NextAt: last.Add(time.Hour)}, Overdue: true,
 	}}}}})
 	const want = "digest mail 1h 2026-01-02T03:00:00.000Z 7 0 2026-01-02T04:00:00.000Z (overdue)"

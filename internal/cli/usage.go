@@ -9,17 +9,19 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/embedded"
 )
 
 // usage prints a mistake in the call.
-func usage(a *app, args []string, err error) int {
+func usage(a *command.Invocation, args []string, err error) int {
 	if outrider.Hint(err) == "" {
 		name := "outrider"
 		var p *kong.ParseError
 		switch {
-		case a.command != "":
-			name = a.command
+		case a.Command != "":
+			name = a.Command
 		case errors.As(err, &p) && p.Context != nil && p.Context.Selected() != nil:
 			name = p.Context.Selected().FullPath()
 		}
@@ -38,11 +40,11 @@ func usage(a *app, args []string, err error) int {
 		}
 		if dash := dashed(args, err); dash != "" {
 			err = fmt.Errorf("unknown flag %s", dash)
-			hint = "to pass an argument that starts with -, put it last, after --: " + name + " [flags] -- " + quote(dash)
+			hint = "to pass an argument that starts with -, put it last, after --: " + name + " [flags] -- " + output.Quote(dash)
 		}
 		err = outrider.WithHint(err, hint)
 	}
-	return a.fail(err, exitUsage)
+	return a.Fail(err, command.ExitUsage)
 }
 
 // commandsOf names the commands that can follow; "" if none can.

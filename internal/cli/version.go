@@ -9,6 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/outrider-dev/outrider/internal/buildinfo"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
 )
 
 type versionCmd struct{}
@@ -16,21 +18,21 @@ type versionCmd struct{}
 // versionFlag is the same as a flag, as people try it.
 type versionFlag bool
 
-func (versionFlag) BeforeReset(k *kong.Kong, a *app) error {
+func (versionFlag) BeforeReset(k *kong.Kong, a *command.Invocation) error {
 	r, err := versionCmd{}.Run(a)
-	if err = cmp.Or(err, a.print(r)); err == nil {
-		k.Exit(exitOK)
+	if err = cmp.Or(err, a.Print(r)); err == nil {
+		k.Exit(command.ExitOK)
 	}
 	return err
 }
 
-func (versionCmd) Run(a *app) (*result, error) {
+func (versionCmd) Run(a *command.Invocation) (*output.Result, error) {
 	view := struct {
 		Version string `json:"version"`
 		Go      string `json:"go"`
 		System  string `json:"system"`
 	}{buildinfo.Version(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-	return a.result(view, func(w io.Writer) {
+	return a.Result(view, func(w io.Writer) {
 		fmt.Fprintf(w, "outrider %s, %s, %s\n", view.Version, view.Go, view.System)
 	}, "outrider demo"), nil
 }

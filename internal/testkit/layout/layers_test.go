@@ -18,7 +18,9 @@ func (l layer) has(name string) bool {
 // docs/internals/architecture.md has the same list.
 var layers = []layer{
 	{"main", `cmd/outrider`},
-	{"commands", `internal/cli(/demo)?`},
+	{"commands", `internal/cli`},
+	{"command families", `internal/cli/(demo|inspect|migration|operate|retention|serve|setup)`},
+	{"command support", `internal/cli/(command|output|selection)`},
 	{"embedding", `service(/cloud)?|internal/embedded`},
 	{"daemon", `internal/daemon`},
 	{"drivers", `internal/drivers(/cloud)?`},

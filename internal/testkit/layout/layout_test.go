@@ -100,7 +100,7 @@ func TestImportDirection(t *testing.T) {
 
 func TestOneClientFamilyPerPackage(t *testing.T) {
 	for name, p := range packages(t) {
-		if isFree(name) || slices.Contains([]string{embeddedProgram, "service/cloud", "internal/drivers", "internal/drivers/cloud", "internal/daemon", "internal/embedded", "internal/cli/demo", "internal/cli", "cmd/outrider", "internal/testkit/testdb", "internal/capture/capturetest"}, name) {
+		if isFree(name) || strings.HasPrefix(name, "internal/cli") || slices.Contains([]string{embeddedProgram, "service/cloud", "internal/drivers", "internal/drivers/cloud", "internal/daemon", "internal/embedded", "cmd/outrider", "internal/testkit/testdb", "internal/capture/capturetest"}, name) {
 			continue
 		}
 		var found []string

@@ -1,0 +1,135 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// Failures is the command failures.
+type Failures struct {
+	selection.Flags
+	Where string   `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h'."`
+	By    []string `default:"cause" placeholder:"FIELD" help:"Group by one or more of: cause (the default), class, type, aggregate, aggregate_type, destination."`
+	Limit int      `default:"20" help:"Groups to print, 1 to 1000."`
+}
+
+func (c *Failures) Scope() selection.Scope {
+	return selection.Scope{Reads: true, Destination: selection.FilterScope(c.Where).Destination}
+}
+
+func (*Failures) Help() string {
+	return "The current errors of waiting and in-flight events come first, unless --where tests more than the destination and class. " +
+		"A cause is an error class and a message in which numbers and IDs are replaced by #. " +
+		"Each group has a filter that selects it in list, redrive and discard."
+}
+
+func (c *Failures) Run(t *selection.Table) (*output.Result, error) {
+	if err := checkPageLimit(c.Limit); err != nil {
+		return nil, err
+	}
+	where, err := parseWhere(c.Where)
+	if err != nil {
+		return nil, err
+	}
+	read := func(q selection.Service, ctx context.Context, request ops.FailuresRequest) (v failuresView, err error) {
+		if v.FailureReport, err = q.Failures(ctx, request); err != nil {
+			return v, err
+		}
+		o, err := q.Overview(ctx)
+		v.causesView = causesMatching(o, where)
+		// These reasons can cause the errors, keep a redrive from finishing, or delay rows without an error.
+		v.Reasons = slices.DeleteFunc(diagnose(t, o), func(f ops.Finding) bool {
+			return ops.CompareReasons(f, ops.Finding{Code: "failed-events"}) >= 0 ||
+				slices.Contains([]string{"destination-renamed", "delivery-failing", "breaker-open", "cause-unknown", "rows-isolated"}, f.Code)
+		})
+		return v, err
+	}
+	r, err := selection.Query(t, read, ops.FailuresRequest{Where: c.Where, By: strings.Join(c.By, ","), Limit: c.Limit})
+	if err != nil {
+		return nil, err
+	}
+	return t.Result(r, func(w io.Writer) {
+		writeReasons(w, r.Reasons)
+		r.writeDetails(w, t.Args())
+		c.write(t, w, r.FailureReport)
+	}, cmp.Or(r.next(t.Args()), c.next(t, r.FailureReport))), nil
+}
+
+type failuresView struct {
+	ops.FailureReport
+	causesView
+	Reasons []ops.Finding `json:"reasons,omitempty"`
+}
+
+func (c *Failures) write(t *selection.Table, w io.Writer, r ops.FailureReport) {
+	if len(r.Groups) == 0 {
+		fmt.Fprintf(w, "no FAILED %ss found\n", t.Noun())
+	} else {
+		writeFailureGroups(w, r)
+		fmt.Fprintln(w)
+	}
+	for i, g := range r.Groups {
+		output.Table(w, append([][]string{
+			{strconv.Itoa(i + 1), "example", output.Line("row "+g.Row+": "+cause.Display(g.Message), 300)},
+			{"", "advice", g.Advice.Text},
+			{"", "select", "--where " + output.Quote(g.Where)},
+		}, c.contentRemedies(t, g, r.By)...)...)
+	}
+	if r.Omitted > 0 {
+		fmt.Fprintf(w, "%s FAILED in total; %s omitted by --limit\n", output.Count(r.Total), output.Plural(r.Omitted, "group", "groups"))
+	}
+	if r.Total.Estimate {
+		fmt.Fprintln(w, "search limit reached; counts are lower bounds. Narrow the search with an id or created range.")
+	}
+}
+
+// contentRemedies returns the operator's choices for a group whose content may be at fault.
+func (c *Failures) contentRemedies(t *selection.Table, g ops.FailureGroup, by []string) (rows [][]string) {
+	if !g.Advice.NeedsReview() && g.Advice.Category != "unknown" { // a task handler's errors are unknown
+		return nil
+	}
+	where := output.Option("where", g.Where)
+	rows = append(rows, []string{"", "show", t.RowCommand("show", g.Row)})
+	if g.Count.N == 1 && g.Advice.Category != "transient" {
+		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + t.Args()})
+	} else if g.Count.N > 1 && !slices.Contains(by, "type") {
+		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + t.Args()})
+	}
+	return append(rows,
+		[]string{"", "redrive", t.RedriveCommand(g.Where)},
+		[]string{"", "discard", "outrider discard" + where + " --dry-run" + t.Args()})
+}
+
+func writeFailureGroups(w io.Writer, r ops.FailureReport) {
+	rows := [][]string{{"#", "FAILED", "FIRST SEEN", "LAST SEEN", "TREND", "CATEGORY", strings.ToUpper(strings.Join(r.By, ": "))}}
+	for i, g := range r.Groups {
+		rows = append(rows, []string{
+			strconv.Itoa(i + 1), output.Count(g.Count), output.Stamp(g.FirstSeen), output.Stamp(g.LastSeen), g.Trend, g.Advice.Category, output.Line(cause.Display(g.Label), 100),
+		})
+	}
+	output.Table(w, rows...)
+}
+
+func (c *Failures) next(t *selection.Table, r ops.FailureReport) string {
+	if len(r.Groups) == 0 {
+		return "outrider status" + t.Args()
+	}
+	largest := r.Groups[0]
+	switch {
+	case largest.Advice.Category == "mixed":
+		return "outrider failures" + output.Option("where", largest.Where) + t.Args()
+	case largest.Advice.NeedsReview():
+		return t.RowCommand("show", largest.Row)
+	}
+	return t.RedriveCommand(largest.Where)
+}

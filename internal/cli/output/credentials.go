@@ -1,0 +1,27 @@
+package output
+
+import (
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/text/redact"
+)
+
+// connectionString matches URLs, keyword DSNs with a password, and the MySQL driver's DSNs.
+var connectionString = regexp.MustCompile(`(?i)://|password\s*=|@(tcp|unix)\(`)
+
+// RedactArguments returns a function that masks the credentials in the arguments. It is
+// used until a configuration is loaded, since errors quote a misplaced argument.
+func RedactArguments(args []string) func(string) string {
+	var urls []string
+	for _, arg := range append([]string{os.Getenv("OUTRIDER_CONFIG")}, args...) {
+		if _, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(arg, "--") {
+			arg = value
+		}
+		if connectionString.MatchString(arg) {
+			urls = append(urls, arg)
+		}
+	}
+	return redact.Replacer(urls...).Replace
+}

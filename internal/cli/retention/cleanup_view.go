@@ -1,0 +1,72 @@
+package retention
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// CleanupView is the output of the cleanup commands.
+type CleanupView struct {
+	Jobs []ops.CleanupJob `json:"jobs,omitzero"`
+	Runs []ops.CleanupRun `json:"runs,omitzero"`
+}
+
+func (v *CleanupView) writePreview(w io.Writer) {
+	rows := [][]string{{"SOURCE", "TABLE", "TO DELETE", "TO ARCHIVE", "TO ERASE", "NEEDED"}}
+	for _, r := range v.Runs {
+		if r.Outcome == ops.Completed { // partial counts would understate the deletion
+			rows = append(rows, []string{r.Source, output.Printable(r.Table), fmt.Sprint(r.Deleted), fmt.Sprint(r.Archived), fmt.Sprint(r.Erased), fmt.Sprint(r.Needed)})
+		}
+	}
+	if len(rows) > 1 {
+		output.Table(w, rows...)
+	}
+	fmt.Fprintln(w, "dry run: nothing was changed")
+}
+
+func (v *CleanupView) writeRuns(w io.Writer) {
+	rows := [][]string{{"SOURCE", "TABLE", "RUN", "STARTED", "OUTCOME", "DELETED", "ARCHIVED", "ERASED", "NEEDED", "SKIPPED"}}
+	for _, r := range v.Runs {
+		rows = append(rows, []string{r.Source, output.Printable(r.Table), r.ID, output.Stamp(r.StartedAt), string(r.Outcome),
+			fmt.Sprint(r.Deleted), fmt.Sprint(r.Archived), fmt.Sprint(r.Erased), fmt.Sprint(r.Needed), fmt.Sprint(r.Skipped)})
+	}
+	output.Table(w, rows...)
+}
+
+func (v *CleanupView) writeJobs(w io.Writer) {
+	rows := [][]string{{"SOURCE", "TABLE", "LAST COMPLETED", "STATE"}}
+	for _, j := range v.Jobs {
+		rows = append(rows, []string{j.Source, output.Printable(j.Table), output.Stamp(j.LastCompletedAt), output.Line(cleanupState(j), 200)})
+	}
+	output.Table(w, rows...)
+}
+
+func cleanupState(j ops.CleanupJob) string {
+	switch {
+	case j.Paused && j.PauseReason != "":
+		return "paused by " + j.PausedBy + ": " + j.PauseReason
+	case j.Paused:
+		return "paused by " + j.PausedBy
+	case j.Owner != "":
+		return "running in " + j.Owner
+	}
+	return "idle"
+}
+
+func (v *CleanupView) writeHistory(w io.Writer) {
+	v.writeJobs(w)
+	fmt.Fprintln(w)
+	if len(v.Runs) == 0 {
+		fmt.Fprintln(w, "no runs yet")
+		return
+	}
+	v.writeRuns(w)
+	for _, r := range v.Runs {
+		if r.Error != "" {
+			fmt.Fprintf(w, "source %s, table %s, run %s: %s\n", r.Source, output.Printable(r.Table), r.ID, output.Line(r.Error, 1000))
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package selection
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// capability is what a command requires of a store and of the database role.
+type capability struct {
+	privileges  drivers.Privileges
+	unsupported error // returned if the store lacks the interface
+}
+
+// The capabilities that commands require.
+var (
+	CanInspect = capability{drivers.ToInspect, errors.New("this source does not support inspection")}
+	CanOperate = capability{drivers.ToAct, errors.New("this source does not support retry or skip")}
+	CanRetire  = capability{drivers.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
+		"this table records one destination in its rows; to rename it, see docs/guides/routing.md")}
+	CanRebase = capability{drivers.ToInspect, outrider.WithHint(errors.New("this source does not support rebase"),
+		"only Outrider's own tables on PostgreSQL and MySQL's stream layout store positions that a restore can invalidate; other sources need no rebase after a restore")}
+	CanNote          = capability{drivers.ToAct, errors.New("this source does not support notes")}
+	CanPause         = capability{drivers.ToPause, errors.New("this source does not support pausing")}
+	CanReadAudit     = capability{drivers.ToReadAudit, errors.New("this source has no audit log")}
+	CanRunOperations = capability{drivers.ToOperate, errors.New("this source does not support bulk operations")}
+)
+
+// WithService calls f with the service of the table.
+func WithService[R any](t *Table, need capability, f func(Service) (R, error)) (R, error) {
+	if t.Copies {
+		use := f
+		f = func(copies Service) (R, error) {
+			t.copies = &copyService{copies, t}
+			return use(*t.copies)
+		}
+	}
+	if t.Remote() {
+		return withServer(t, f)
+	}
+	return WithLocalService(t, need, func(local *ops.Service) (R, error) { return f(local) })
+}
+
+// WithLocalService is WithService for a command that requires a database connection.
+func WithLocalService[R any](t *Table, need capability, f func(*ops.Service) (R, error)) (r R, _ error) {
+	src, err := t.OneSource()
+	if err != nil {
+		return r, err
+	}
+	return WithSourceService(t, src, need, f)
+}
+
+// WithSourceService connects to the table of src and calls f with its service.
+func WithSourceService[R any](t *Table, src config.Source, need capability, f func(*ops.Service) (R, error)) (r R, _ error) {
+	log := t.Logger(config.Log{Level: "warn"})
+	st, err := t.Open(t.Ctx, src, log)
+	if err != nil {
+		return r, err
+	}
+	newService := drivers.NewService
+	if slices.Equal(need.privileges, drivers.ToInspect) { // too few for a replay
+		newService = drivers.NewInspectionService
+	}
+	local, err := newService(t.Config, src, st, log)
+	if err != nil {
+		return r, err
+	}
+	defer local.Close()
+	if _, ok := st.(store.Inspector); !ok {
+		return r, need.unsupported
+	}
+	r, err = f(local.Service)
+	return r, drivers.ExplainPrivileges(t.Ctx, src, need.privileges, err)
+}
+
+// WithAuditedStore calls f with the table's store, as an S, and with its service for the audit log.
+func WithAuditedStore[S any](t *Table, need capability, f func(S, *ops.Service) (*output.Result, error)) (*output.Result, error) {
+	return command.WithExitCode(WithLocalService(t, need, func(local *ops.Service) (*output.Result, error) {
+		st, ok := local.Config().Store.(S)
+		if !ok {
+			return nil, need.unsupported
+		}
+		return f(st, local)
+	}))
+}
+
+// Query calls one method of the table's service.
+func Query[Request, R any](t *Table, method func(Service, context.Context, Request) (R, error), r Request) (R, error) {
+	return command.WithExitCode(WithService(t, CanInspect, func(q Service) (R, error) {
+		ctx, cancel := context.WithTimeout(t.Ctx, OpenTimeout)
+		defer cancel()
+		return method(q, ctx, r)
+	}))
+}
+
+// ReadOverview returns the overview of one of NamedSources.
+func (t *Table) ReadOverview(ctx context.Context, src config.Source) (ops.Overview, error) {
+	if t.Remote() {
+		return withServer(t, func(s Service) (ops.Overview, error) { return s.Overview(ctx) })
+	}
+	return WithSourceService(t, src, CanInspect, func(s *ops.Service) (ops.Overview, error) { return s.Overview(ctx) })
+}
+
+// WithInspector calls f with the store of src, without a service.
+func (t *Table) WithInspector(src config.Source, f func(store.Inspector) error) error {
+	st, err := t.Open(t.Ctx, src, t.Logger(config.Log{Level: "warn"}))
+	if err != nil {
+		return err
+	}
+	defer st.Close() //nolint:errcheck // it was only read
+	inspector, ok := st.(store.Inspector)
+	if !ok {
+		return CanInspect.unsupported
+	}
+	return drivers.ExplainPrivileges(t.Ctx, src, CanInspect.privileges, f(inspector))
+}

@@ -1,0 +1,49 @@
+package serve
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/buildinfo"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/daemon"
+)
+
+// Console is the command console.
+type Console struct {
+	DB     string `name:"db" env:"OUTRIDER_DB" placeholder:"DSN" help:"Database address: postgres://user@host:5432/name, mysql://user@host:3306/name or sqlite:path/to/file.db."`
+	File   string `name:"config" short:"c" env:"OUTRIDER_CONFIG" placeholder:"FILE" help:"Configuration file with the sources and an optional admin block. Alternative to --db."`
+	Listen string `placeholder:"ADDR" help:"Address to listen on. Default: admin.listen, or 127.0.0.1:9478. Port 0 selects a free port."`
+	selection.SchemaFlag
+}
+
+func (c *Console) Selection() selection.Flags {
+	return selection.Flags{DB: c.DB, File: c.File, SchemaFlag: c.SchemaFlag}
+}
+
+func (*Console) Help() string {
+	return "The console runs bulk operations but delivers no events, so a relay must also be running. " +
+		"It is read-only until the ops tables exist: outrider migrate up --set ops. " +
+		"Without authentication, it listens only on loopback, and every local user is an administrator."
+}
+
+func (c *Console) Run(t *selection.Table) (*output.Result, error) {
+	if _, err := t.Sources(); err != nil {
+		return nil, err
+	}
+	if err := t.Config.EnableAdmin(c.Listen); err != nil {
+		return nil, outrider.WithHint(command.Usagef("--listen: %w", err), "see docs/guides/access.md")
+	}
+	ctx, stop := signal.NotifyContext(t.Ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	options := daemon.Options{Config: t.Config, Logger: t.Logger(t.Config.Log), Version: buildinfo.Version()}
+	return nil, daemon.ServeConsole(ctx, options, func(url string) error {
+		return t.Print(t.Result(map[string]string{"url": url}, func(w io.Writer) { fmt.Fprintln(w, "console:", url) }, ""))
+	})
+}

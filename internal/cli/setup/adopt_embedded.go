@@ -1,0 +1,59 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/adopt"
+	"github.com/outrider-dev/outrider/internal/cli/command"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/embedded"
+)
+
+// source returns the selected source. A file for embedded mode has no address, so --db provides it.
+func (c *Adopt) source(t *selection.Table) (src config.Source, err error) {
+	switch {
+	case !c.Embedded:
+		return t.OneSource()
+	case c.To != "":
+		return src, command.Usagef("--embedded cannot be used with --to: the application provides the handlers and the Kafka connection")
+	case strings.HasPrefix(t.DB, "sqlite:"):
+		return src, command.Usagef("--embedded requires PostgreSQL or MySQL")
+	case t.DB == "":
+		return src, command.Usagef("--embedded requires --db DSN")
+	case t.File == "" || !c.Verify && !t.Given["config"]:
+		return t.OneSource()
+	}
+	if t.Config, err = embedded.LoadMapping(t.File, t.DB, t.Tasks); err != nil {
+		return src, err
+	}
+	t.Redact = t.Config.Redact
+	return t.Config.Sources[0], nil
+}
+
+// writeEmbedded writes a file without addresses, and the properties that complete it as comments.
+func writeEmbedded(w io.Writer, src config.Source, r *adopt.Report) {
+	fmt.Fprintf(w, "sources:\n  - name: %s\n", adoptedSource)
+	r.WriteShortMapping(w, "    ")
+	properties := []string{"embedded.file=classpath:outrider.yaml", "migrations.enabled=true", "migrations.sets=rows,ops"}
+	if schema := src.PostgresSchema(); schema != "" {
+		properties = append(properties, "schema="+schema)
+	}
+	values := "your scheduler's delays and attempts"
+	if r.Tasks {
+		properties = append(properties, "worker.every=1s", "worker.retry-delay=30s", fmt.Sprint("worker.max-attempts=", r.MaxAttempts()))
+	} else {
+		values, properties = "your publisher's topic", append(properties, "destinations.events.to="+cmp.Or(r.Target.TemplateFor("kafka://"), "TOPIC"))
+	}
+	if lines := r.KafkaLines(); len(lines) > 0 && !r.Tasks {
+		fmt.Fprint(w, "destinations:\n  - name: events\n    kafka:\n")
+		adopt.WriteLines(w, "    ", lines)
+	}
+	fmt.Fprintf(w, "# Add these to application.properties, with %s:\n", values)
+	for _, property := range properties {
+		fmt.Fprintf(w, "#   outrider.%s\n", adopt.Comment(property))
+	}
+}
