@@ -72,14 +72,6 @@ func (e Event) Entry() store.Entry {
 	}
 }
 
-// blockingRow is Entry.BlockedBy for row IDs of any type.
-func blockingRow(e store.Entry) string {
-	if row, ok := strings.CutPrefix(e.Reason, "held behind "); ok && e.State == store.Pending && !strings.Contains(row, " ") {
-		return row
-	}
-	return ""
-}
-
 // jsonTime returns t in UTC, limited to the years that RFC 3339 can represent.
 func jsonTime(t time.Time) time.Time {
 	switch t = t.UTC(); {
@@ -99,3 +91,8 @@ func secondsToDuration(s float64) time.Duration {
 // FilterTerm returns the filter term that selects exactly the given value of a
 // field, quoted if necessary. Join terms with spaces.
 func FilterTerm(field, value string) string { return filter.Term(field, value) }
+
+func blockingRow(e store.Entry) string {
+	row, _ := e.Blocker()
+	return row
+}

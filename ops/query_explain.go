@@ -240,7 +240,7 @@ func stateReason(e store.Entry) StateReason {
 		}
 		return StateReason{"scheduled", "It was delayed, and is due " + due + "."}
 	case store.Pending:
-		if strings.HasPrefix(e.Reason, "held behind ") {
+		if _, blocked := e.Blocker(); blocked {
 			return StateReason{"blocked", fmt.Sprintf("It waits for earlier events on key %q.", e.Key)}
 		}
 		return StateReason{"queued", "It is due, and waits to be claimed. If this persists, check the backlog and the destination's health."}

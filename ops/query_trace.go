@@ -154,6 +154,6 @@ func (t *EventTrace) finish(d store.Detail, destination string) {
 		if e.State == store.Published && e.Delivery == store.DeliveryNotRecorded {
 			text += " (delivery not recorded)"
 		}
-		t.Steps = append(t.Steps, TraceStep{At: at, Kind: "state", Destination: e.Destination, Text: text, Delivery: e.Delivery})
+		t.Steps = append(t.Steps, TraceStep{At: at, Kind: "state", Destination: e.Destination, Text: text, Delivery: e.Delivery, BlockedBy: blockingRow(e)})
 	}
 }

@@ -235,4 +235,6 @@ type TraceStep struct {
 	Delivery  store.Delivery `json:"delivery,omitempty"`
 	Operation string         `json:"operation,omitempty"`
 	Actor     string         `json:"actor,omitempty"`
+	// BlockedBy is Event.BlockedBy in a state.
+	BlockedBy string `json:"blocked_by,omitempty"`
 }

@@ -255,11 +255,24 @@ type Entry struct {
 // BlockedBy returns the row ID in the Reason "held behind ROW", or "" for any
 // other Reason and for a row ID that is not a number.
 func (e Entry) BlockedBy() string {
-	row, blocked := strings.CutPrefix(e.Reason, "held behind ")
+	row, blocked := strings.CutPrefix(e.Reason, ReasonHeldBehind)
 	if !blocked || strings.ContainsFunc(row, func(r rune) bool { return r < '0' || r > '9' }) {
 		return ""
 	}
 	return row
+}
+
+// ReasonHeldBehind precedes the blocking row in the Reason of a blocked event.
+const ReasonHeldBehind = "held behind "
+
+// Blocker is BlockedBy for row IDs of any type. If earlier events of the key block the event,
+// but the store does not know the first of them, row is "" and blocked is true.
+func (e Entry) Blocker() (row string, blocked bool) {
+	row, blocked = strings.CutPrefix(e.Reason, ReasonHeldBehind)
+	if blocked = blocked && e.State == Pending; !blocked || strings.Contains(row, " ") {
+		return "", blocked
+	}
+	return row, true
 }
 
 // Detail is one event in full.

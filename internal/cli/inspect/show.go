@@ -129,7 +129,7 @@ func (c *Show) next(t *selection.Table, events []ops.EventDetail) string {
 	}
 	for _, d := range events {
 		for _, e := range d.Destinations {
-			if head := output.BlockedBy(e); head != "" {
+			if head := e.BlockedBy; head != "" {
 				return "outrider show " + output.Quote(head) + t.Args()
 			}
 		}

@@ -59,7 +59,7 @@ func over(e ops.Event) int {
 		return 3
 	case output.StateOf(e) == store.Discarded:
 		return 2
-	case output.BlockedBy(e) == "":
+	case e.BlockedBy == "":
 		return 1
 	default:
 		return 0
@@ -96,8 +96,8 @@ func instead(e ops.Event, t *selection.Table) string {
 		return "the row has expired; to process it, set a later deadline in the column that the mapping's expires_at names"
 	case output.StateOf(e) == store.Unchanged:
 		return "the row is not processed while a column in the mapping's except list is set; to process it, clear that column"
-	case output.BlockedBy(e) != "":
-		return "retry or skip the event that blocks it: outrider show " + output.Quote(output.BlockedBy(e)) + t.Args()
+	case e.BlockedBy != "":
+		return "retry or skip the event that blocks it: outrider show " + output.Quote(e.BlockedBy) + t.Args()
 	default:
 		return t.Choose("the event is queued for delivery; check that a relay is running: outrider status",
 			"the task is queued; check that a worker is running: outrider status") + t.Args()

@@ -79,9 +79,6 @@ func Standing(e ops.Event) string {
 	return s
 }
 
-// BlockedBy returns the integer row ID that blocks e, or "". e.BlockedBy also has other types of ID.
-func BlockedBy(e ops.Event) string { return store.Entry{Reason: e.Reason}.BlockedBy() }
-
 // ProcessNames lists processes with their kinds.
 func ProcessNames(processes []ops.Process) string {
 	var names []string

@@ -107,7 +107,7 @@ func (n *rowNames) add(rows ...*string) { n.rows = append(n.rows, rows...) }
 
 func (n *rowNames) addEvent(e *ops.Event) {
 	n.add(&e.Row, &e.BlockedBy)
-	n.texts = append(n.texts, rowInText{&e.Reason, "held behind ", e.BlockedBy})
+	n.texts = append(n.texts, rowInText{&e.Reason, store.ReasonHeldBehind, e.BlockedBy})
 }
 
 // translate replaces the row IDs unless err is set. It names a copy that is no longer stored as copy-N, which selects nothing.
@@ -200,9 +200,8 @@ func (c copyService) Trace(ctx context.Context, r ops.DiagnosisRequest) (all ops
 		for j := range t.Steps {
 			text := &t.Steps[j].Text
 			n.texts = append(n.texts, rowInText{text, "written as row ", t.Row})
-			if _, rest, blocked := strings.Cut(*text, "held behind "); blocked {
-				head := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
-				n.rows, n.texts = append(n.rows, &head), append(n.texts, rowInText{text, "held behind ", head})
+			if head := &t.Steps[j].BlockedBy; *head != "" {
+				n.rows, n.texts = append(n.rows, head), append(n.texts, rowInText{text, store.ReasonHeldBehind, *head})
 			}
 		}
 	}
