@@ -98,7 +98,7 @@ func (c *Client) Overview(ctx context.Context) (o ops.Overview, err error) {
 	o.Pauses, pausesErr = c.PausedDestinations(ctx)
 	o.Causes, o.CausesErr = c.Causes(ctx, ops.CausesRequest{})
 	unfinished, operationsErr := c.ListOperations(ctx, ops.ListOperationsRequest{Unfinished: true})
-	if errors.Is(operationsErr, ops.ErrNoOpsTables) {
+	if o.NoOpsTables = errors.Is(operationsErr, ops.ErrNoOpsTables); o.NoOpsTables {
 		operationsErr = nil
 	}
 	o.Operations, o.ReportErr = unfinished.Operations, errors.Join(slaErr, breakersErr, pausesErr, operationsErr)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -74,7 +75,7 @@ type Cause struct {
 	// Row is an example, or empty.
 	Row    string `json:"row,omitempty"`
 	Advice Advice `json:"advice"`
-	// Text describes the cause in one line, without the destination.
+	// Text describes the cause in one line.
 	Text string `json:"text"`
 	// Where is a filter that selects at least these events.
 	Where string `json:"where"`
@@ -247,7 +248,7 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = c.settings.locate(causeAdvice(out), out.Destination, out.rowType), causeText(out, c.queries.noun())
+		out.Advice, out.Text = c.settings.locate(causeAdvice(out), out.Destination, out.rowType), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
 		if c.tasks && out.rowType != "" {
 			out.Advice.Text += " The tasks have the type " + out.rowType + "."
 		}
@@ -257,7 +258,7 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Advice.Text += " Only some relays report this error: " + out.Relay + "."
 		}
 		if out.Backoff {
-			out.Advice.Text += " The wait for the next attempt ends by " + out.Until.Format(time.RFC3339) + "."
+			out.Advice.Text += " The last of them is due again " + words.Relative(out.Until) + "."
 		}
 		out.Where = "state:pending,waiting,publishing " + filter.Term("destination", out.Destination)
 		if out.InFlight == 0 && !out.Outage {
@@ -278,26 +279,21 @@ func (c *causeCollector) unservedFindings() (findings []Finding) {
 		}
 	}
 	for i, f := range findings {
-		f.Message = fmt.Sprintf("no known worker lists the type %s; its pending tasks: %s", f.Type, countText(store.Count{N: counts[f.Type], Estimate: c.partial}))
+		f.Message = rowsText(store.Count{N: counts[f.Type], Estimate: c.partial}, "", true, "has", "have") + " the type " + f.Type + ", which no known worker lists"
 		findings[i] = f.remedy("add the type to a worker's types, or deploy its handler; to see the tasks",
 			"outrider list"+commandOption("where", "state:pending "+filter.Term("type", f.Type))).completed()
 	}
 	return findings[:min(len(findings), maxCauses)]
 }
 
-func causeText(c Cause, noun string) string {
-	subject := fmt.Sprintf("%d %ss", c.Events.N, noun)
-	if c.Events.Estimate {
-		subject = "at least " + subject
-	} else if c.Events.N == 1 {
-		subject = "1 " + noun
+// subject returns a text such as "3 events for billing have been failing for 2m05s".
+func (c Cause) subject(tasks bool) string {
+	if c.Since.IsZero() {
+		return rowsText(c.Events, c.Destination, tasks, "is failing", "are failing")
 	}
-	since := "(start not recorded)"
-	if !c.Since.IsZero() {
-		since = fmt.Sprintf("since %s (%v)", c.Since.Format(time.RFC3339), secondsToDuration(c.Seconds).Round(time.Second))
-		if !c.SinceExact {
-			since += " or earlier"
-		}
+	period := " for "
+	if !c.SinceExact {
+		period += "at least "
 	}
-	return fmt.Sprintf("%s failing %s: %s", subject, since, cause.Describe(c.Class, c.Error))
+	return rowsText(c.Events, c.Destination, tasks, "has been failing", "have been failing") + period + words.Age(secondsToDuration(c.Seconds))
 }

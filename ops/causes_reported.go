@@ -127,7 +127,7 @@ func (c *causeCollector) causeFor(class, message, id string) (found *Cause) {
 // unknown reports that events are late while a process that can hold their errors records none.
 func (c *causeCollector) unknown(ctx context.Context, processes *processReports) (UnknownCause, bool) {
 	d, reporting := c.backlog, processes.serving(c.backlog.Name)
-	process, what, silent := "relay", "in-flight events", d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
+	process, what, silent := "relay", "in-flight events for "+d.Name, d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
 	if c.tasks { // only a worker that cannot connect leaves no error with a task
 		process, what = "worker", "pending tasks"
 		silent = len(c.queries.cfg.Workers) > 0 && d.Pending.N > int64(len(c.unserved)) && d.Publishing.N == 0 && reporting == 0 && len(c.causes) == 0

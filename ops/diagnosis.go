@@ -1,9 +1,12 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 // reasonOrder lists the codes of Overview.Reasons, cause before symptom. The empty string stands
@@ -28,9 +31,12 @@ var unfounded = map[string][]string{
 		"sla-exceeded", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed", "database-failing"},
 }
 
+// symptoms has, for some codes, the causes from which they follow if the destination is the same.
+var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events"}}
+
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
 // either, cause before symptom. A report that cannot be read is itself a reason.
-// The commands in a reason lack the flags that select the table.
+// Each message names its destination. The commands in a reason lack the flags that select the table.
 func (o Overview) Reasons() []Finding { return omitUnfounded(o.allReasons()) }
 
 // allReasons includes the unfounded ones, which apply if the operator ignores their cause.
@@ -47,8 +53,13 @@ func (o Overview) allReasons() []Finding {
 	slices.SortStableFunc(reasons, CompareReasons)
 	reasons = append(reasons, o.lateReasons(omitUnfounded(reasons))...)
 	slices.SortStableFunc(reasons, CompareReasons)
-	for i := range reasons {
-		reasons[i] = reasons[i].completed()
+	for i, f := range reasons {
+		if j := slices.IndexFunc(reasons, func(c Finding) bool {
+			return c.Destination == f.Destination && slices.Contains(symptoms[f.Code], c.Code)
+		}); j >= 0 {
+			f.Because = reasons[j].Code
+		}
+		reasons[i] = f.completed()
 	}
 	return reasons
 }
@@ -81,11 +92,38 @@ func (f Finding) remedy(action, command string) Finding {
 	return f
 }
 
-// Sentence describes the finding and its fix for a reader who sees neither its code nor its destination.
+// Sentence describes a reason and its fix in full, for a reader who does not see its code.
 func (f Finding) Sentence() string {
 	text := f.Message + "; " + f.Fix
-	if f.Destination != "" {
-		return "Destination " + f.Destination + ": " + text
-	}
 	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+// Brief returns one line for the cause and one for its remedy, to which Next leads. Message and Fix
+// have their main point first, and the details after a semicolon.
+func (f Finding) Brief() (cause, remedy string) {
+	cause, _, _ = strings.Cut(f.Message, "; ")
+	remedy, _, _ = strings.Cut(strings.TrimSuffix(f.Fix, ": "+f.Next), "; ")
+	return cmp.Or(f.Summary, cause), cmp.Or(f.Remedy, remedy)
+}
+
+// briefError shortens an error for Finding.Summary. It keeps the end, which usually has the reason.
+func briefError(text string) string {
+	const head, tail = 6, 8
+	all := strings.Fields(text)
+	if len(all) > head+tail+1 {
+		all = slices.Concat(all[:head], []string{"…"}, all[len(all)-tail:])
+	}
+	return strings.Join(all, " ")
+}
+
+// rowsText returns a text such as "32 events for billing have". Tasks have no destination of their own.
+func rowsText(n store.Count, destination string, tasks bool, singular, plural string) string {
+	noun, suffix := "event", " for "+destination
+	if tasks {
+		noun, suffix = "task", ""
+	}
+	if n.N == 1 && !n.Estimate {
+		return "1 " + noun + suffix + " " + singular
+	}
+	return countText(n) + " " + noun + "s" + suffix + " " + plural
 }

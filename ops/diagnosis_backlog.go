@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -12,30 +13,35 @@ import (
 
 // backlogReasons reports the rows of a destination that need an operator.
 func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
-	counted := func(code, what string, count store.Count) Finding {
-		return Finding{Code: code, Destination: d.Name, Message: what + ": " + countText(count)}
+	counted := func(code string, n store.Count, singular, plural, rest string) Finding {
+		return Finding{Code: code, Destination: d.Name, Message: rowsText(n, d.Name, o.Status.Tasks, singular, plural) + " " + rest}
 	}
 	if d.Failed.N > 0 {
-		reasons = append(reasons, o.describeFailures(counted("failed-events", "FAILED rows", d.Failed), d.Failed))
+		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"), d.Failed))
 	}
 	reasons = slices.Concat(reasons, heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {
-		reasons = append(reasons, counted("rows-expired", "rows that are past expires_at, are not sent and are not cleaned up", d.Expired).
+		reasons = append(reasons, counted("rows-expired", d.Expired, "is", "are", "past expires_at; expired rows are neither sent nor cleaned up").
 			remedy("set a later deadline, or discard them", "outrider discard --where state:expired --dry-run"))
 	}
 	if d.Stuck.N > 0 && !hasCode(o.Status.Conditions, "stuck-publishing") { // that one names the rows that need a retry
-		reasons = append(reasons, counted("stuck-publishing", "rows claimed by a process that has stopped", d.Stuck).
-			remedy("a running relay or worker takes them over when the claim expires; to see them", "outrider list --state publishing"))
+		f := counted("stuck-publishing", d.Stuck, "is", "are", "claimed by a process that has stopped")
+		if hasCode(o.relayReasons(), "relay-absent") {
+			f.Because = "relay-absent"
+		}
+		reasons = append(reasons, f.remedy("a running relay or worker takes them over when the claim expires; to see them", "outrider list --state publishing"))
 	}
 	if d.BlockedKeys.N > 0 && d.OldestBlockedSeconds > DefaultMaxAge.Seconds() { // a key is also blocked during an ordinary retry
-		reasons = append(reasons, counted("keys-blocked", fmt.Sprintf("keys blocked for up to %v", wholeSeconds(d.OldestBlockedSeconds)), d.BlockedKeys).
+		reasons = append(reasons, Finding{Code: "keys-blocked", Destination: d.Name,
+			Message: fmt.Sprintf("%s of the keys for %s have been blocked for up to %v", countText(d.BlockedKeys), d.Name, wholeSeconds(d.OldestBlockedSeconds))}.
 			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures"))
 	}
 	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
 	if d.Excluded.N > 0 && !d.FromNow && !renamed {
-		f := counted("events-excluded", "EXCLUDED events, which are older than the destination and were not sent to it", d.Excluded)
+		f := counted("events-excluded", d.Excluded, "is", "are", "older than that destination, and EXCLUDED from delivery")
 		// There is no next command, because the deliveries of a retired destination are unknown.
 		f.Fix = "set from: now if this is intended, or if a destination that this one replaces has delivered them; otherwise send them: " + replayExcluded(d.Name, "")
+		f.Remedy = "set from: now if this is intended; otherwise send them: " + replayExcluded(d.Name, "")
 		if !d.Configured {
 			f.Severity = SeverityInfo // the relays may have from: now
 		}
@@ -51,25 +57,42 @@ func replayExcluded(destination, terms string) string {
 
 // describeFailures adds the cause and its remedies, if all FAILED rows of the destination have the same one.
 func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
-	f = f.remedy("find the cause, then redrive or discard them", "outrider failures")
-	for _, g := range o.Failures.Groups {
-		if g.Destination != f.Destination || g.Count != failed {
-			continue
-		}
-		if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
-			g.Message = ""
-		}
-		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
-		f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
-		where := "state:failed " + FilterTerm("destination", g.Destination)
-		if failed.N == 1 {
-			where = rowFilter(g.Destination, g.Row, g.OriginRow)
-		}
-		f.Fix = g.Advice.Text + " To redrive: " + previewCommand("redrive", where)
-		if failed.N == 1 && g.Advice.Category == "data" {
-			f.Fix += "; to see the payload and the response: " + rowCommand("show", g.Row) + "; to correct the payload: " + editCommand(where)
-		}
-		f.Fix += "; to discard: " + previewCommand("discard", where) + "; for details: " + f.Next
+	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
+	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
+	if i < 0 {
+		return f
+	}
+	g := o.Failures.Groups[i]
+	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
+		g.Message = ""
+	}
+	if text := cmp.Or(cause.Display(cause.Summary(g.Message)), g.Class); text != "" {
+		f.Summary = f.Message + ": " + briefError(text)
+	}
+	f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
+	f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
+	where := "state:failed " + FilterTerm("destination", g.Destination)
+	if failed.N == 1 {
+		where = rowFilter(g.Destination, g.Row, g.OriginRow)
+	}
+	f.Fix = g.Advice.Text + " To redrive: " + previewCommand("redrive", where)
+	if failed.N == 1 && g.Advice.Category == "data" {
+		f.Fix += "; to see the payload and the response: " + rowCommand("show", g.Row) + "; to correct the payload: " + editCommand(where)
+	}
+	f.Fix += "; to discard: " + previewCommand("discard", where) + "; for details: " + f.Next
+	if g.Advice.Remedy == "" || strings.HasPrefix(g.Message, cause.NotMapped) { // an older server; a redrive would fail again
+		f.Remedy = cmp.Or(g.Advice.Remedy, "repair the cause, then redrive or discard them")
+		return f
+	}
+	f.Remedy = g.Advice.Remedy + ", then redrive"
+	if g.Advice.NeedsReview() {
+		f.Remedy += ", or else discard"
+	}
+	switch {
+	case failed.N == 1 && g.Advice.Category == "data":
+		f.Next = rowCommand("show", g.Row)
+	case !o.NoOpsTables:
+		f.Next = previewCommand("redrive", where)
 	}
 	return f
 }

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/shell"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -46,7 +48,7 @@ func (o Overview) relayReasons() (reasons []Finding) {
 		if running && !held || !running && d.Unconfigured && backlog.N > 0 {
 			reasons = append(reasons, o.unservedReason(d))
 		} else if backlog.N > 0 {
-			waiting = append(waiting, countText(backlog)+" to "+d.Name)
+			waiting = append(waiting, countText(backlog)+" for "+d.Name)
 		}
 	}
 	if running {
@@ -54,9 +56,9 @@ func (o Overview) relayReasons() (reasons []Finding) {
 	}
 	stopped := Finding{Code: "relay-stopped", Message: "no relay is running"}
 	if len(waiting) > 0 {
-		stopped = Finding{Code: "relay-absent", Message: "no relay is running, and events are waiting to be sent: " + strings.Join(waiting, ", ")}
+		stopped = Finding{Code: "relay-absent", Message: "no relay is running, and events are waiting; the backlog is " + strings.Join(waiting, ", ")}
 	}
-	return append(reasons, stopped.remedy("if one seems to run, check that it uses this database or file; otherwise start a relay", RunCommand))
+	return append(reasons, stopped.remedy("start a relay, or check that the running one uses this database", RunCommand))
 }
 
 // RunCommand is the Finding.Next that starts a relay. Only the caller knows its flags.
@@ -65,7 +67,7 @@ const RunCommand = "outrider run"
 func (o Overview) unservedReason(d DestinationStatus) Finding {
 	retire := "outrider retire " + shell.Quote(d.Name) + " --dry-run"
 	f := Finding{Code: "destination-unserved", Destination: d.Name,
-		Message: "no running relay serves this destination, so its events are neither delivered nor cleaned up",
+		Message: "no running relay serves " + d.Name + ", so its events are neither delivered nor cleaned up",
 		Fix:     "add it to a relay's configuration, or retire it: " + retire}
 	if d.Unconfigured {
 		f.Message += "; this configuration does not define it"
@@ -85,7 +87,7 @@ func (o Overview) unservedReason(d DestinationStatus) Finding {
 func (o Overview) pauseReasons() (reasons []Finding) {
 	for _, p := range o.Pauses {
 		f := Finding{Code: "destination-paused", Destination: p.Destination, Since: p.At,
-			Message: fmt.Sprintf("delivery was paused by %s (%s) at %s", p.By, cmp.Or(p.Reason, "no reason was given"), p.At.UTC().Format(time.RFC3339))}
+			Message: fmt.Sprintf("%s paused %s %s (%s)", p.By, p.Destination, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
 		c := p.Confirmation
 		if c == nil {
 			c = &PauseConfirmation{Unknown: c.Doubts()[0]}
@@ -108,28 +110,36 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 func (o Overview) errorReasons() (reasons []Finding) {
 	for _, c := range o.Causes.Causes {
 		if !slices.ContainsFunc(reasons, func(f Finding) bool { return f.Destination == c.Destination }) {
-			reasons = append(reasons, c.finding())
+			reasons = append(reasons, c.finding(o.Status.Tasks))
 		}
 	}
 	for _, b := range o.Breakers.Destinations {
 		if b.Open > 0 {
 			reasons = append(reasons, Finding{Code: "breaker-open", Destination: b.Destination, Next: "outrider doctor",
-				Message: fmt.Sprintf("circuit breaker open for %v in %d of %d relays: %s", wholeSeconds(b.DownSeconds), b.Open, b.Relays, b.Error),
+				Message: fmt.Sprintf("the circuit breaker of %s has been open for %v in %d of %d relays: %s", b.Destination, wholeSeconds(b.DownSeconds), b.Open, b.Relays, b.Error),
 				Fix:     "restore the destination or the relays' connection to it; delivery resumes automatically"})
 		}
 	}
 	for _, u := range o.Causes.Unknown {
-		reasons = append(reasons, Finding{Code: "cause-unknown", Destination: u.Destination, Message: u.Reason, Fix: u.Fix, Next: "outrider doctor"})
+		reasons = append(reasons, Finding{Code: "cause-unknown", Destination: u.Destination, Message: u.Reason, Fix: u.Fix, Remedy: u.Fix, Next: "outrider doctor"})
 	}
 	return append(reasons, o.Causes.Unserved...)
 }
 
-func (c Cause) finding() Finding {
-	f := Finding{Code: "delivery-failing", Destination: c.Destination, Message: c.Text, Next: "outrider failures",
+func (c Cause) finding(tasks bool) Finding {
+	subject := c.subject(tasks)
+	f := Finding{Code: "delivery-failing", Destination: c.Destination, Next: "outrider failures",
+		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + briefError(cause.Display(c.Error)),
 		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
-		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand()}
+		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
+	if c.Relay != "" {
+		f.Summary += " (only in " + c.Relay + ")"
+	}
 	if c.Backoff {
 		f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
+	}
+	if c.Backoff && f.Remedy != "" { // an older server has none
+		f.Remedy += ", then run: " + c.NextCommand()
 	}
 	if c.Waiting > 0 && c.Row != "" { // the error of a row that is retried in memory is not stored
 		f.Fix += "; for the whole error: " + rowCommand("show", c.Row)
@@ -169,7 +179,7 @@ func listUndelivered(destination string) string {
 
 func countText(c store.Count) string {
 	if c.Estimate {
-		return fmt.Sprint(c.N, " or more")
+		return fmt.Sprint("at least ", c.N)
 	}
 	return fmt.Sprint(c.N)
 }

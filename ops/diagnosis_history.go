@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -45,11 +46,11 @@ func (q *Queries) checkDiscards(ctx context.Context, _ store.Status) ([]Finding,
 	}
 	types := convertAll(op.ByType, func(t Tally) string { return fmt.Sprint(t.Events, " with ", FilterTerm("type", t.Name)) })
 	f := Finding{Code: "rows-discarded", Since: op.FinishedAt,
-		Message: fmt.Sprintf("rows that %s discarded at %s (%s), and that will not be sent: %d (selected: %s)",
-			op.RequestedBy, op.FinishedAt.Format(time.RFC3339), op.Reason, op.Progress.Succeeded, strings.Join(types, ", ")),
-		Fix: "none if that was intended; otherwise, adding a type to the filter if needed, restore them: " + previewCommand("restore", "state:discarded "+op.RowRange())}
+		Message: fmt.Sprintf("%s discarded %d of the %ss %s (%s); the selection had %s",
+			op.RequestedBy, op.Progress.Succeeded, q.noun(), words.Relative(op.FinishedAt), op.Reason, strings.Join(types, ", ")),
+		Fix: "if that was a mistake, restore them: " + previewCommand("restore", "state:discarded "+op.RowRange()) + "; a type in the filter restores only that type"}
 	if q.cfg.Doctor.DeletesDelivered {
-		f.Fix = "none if that was intended; otherwise enqueue them again, because their rows were deleted: outrider ops show " + op.ID
+		f.Fix = "if that was a mistake, enqueue them again, because their rows were deleted: outrider ops show " + op.ID
 	}
 	return []Finding{f}, nil
 }

@@ -44,8 +44,8 @@ func (q *Queries) checkMatches(ctx context.Context, s store.Status) (findings []
 		for _, name := range types {
 			if doubt := filterDoubt(match, name, sent); doubt != "" {
 				findings = append(findings, Finding{Code: "events-filtered", Destination: d.Name, Type: name,
-					Message: fmt.Sprintf("recent %s events that its match has filtered out: %d; %s; the match is now %s", name, filtered[name], doubt, match),
-					Fix: "none if that was intended; otherwise correct the match, reload the relays, and send them: " +
+					Message: fmt.Sprintf("the match of %s has filtered out %d of the recent %s events, but %s; the match is now %s", d.Name, filtered[name], name, doubt, match),
+					Fix: "if that is a mistake, correct the match, reload, and send them: " +
 						previewCommand("replay"+commandOption("destination", d.Name), "delivery:filtered "+FilterTerm("type", name))})
 			}
 		}

@@ -92,11 +92,13 @@ func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
 	}
 	if a.Limit = alternatives(timeouts); a.Limit != "" && strings.HasPrefix(a.Text, timeoutAdvice) {
 		a.Text += " The limit is " + a.Limit + "."
+		a.Remedy = strings.Replace(a.Remedy, "the timeout", a.Limit, 1)
 	} else {
 		a.Limit = ""
 	}
 	if a.Target = alternatives(targets); a.Target != "" && a.Category != "data" && a.Category != "mixed" {
 		a.Text += " The configured target is now " + a.Target + "."
+		a.Remedy += " (" + a.Target + ")"
 	}
 	return a
 }
@@ -123,7 +125,7 @@ func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findi
 // differingSettings takes the process that agrees with this configuration to be the correct one.
 func (q *Queries) differingSettings(ctx context.Context, a, b processSettings) Finding {
 	f := Finding{Code: "relays-differ", Destination: a.Destination, Type: a.Type, Next: "outrider failures",
-		Message: "its processes have different configurations: " + differences(ctx, a, b)}
+		Message: "the processes of " + a.Destination + " differ: " + differences(ctx, a, b)}
 	if slices.Contains(q.cfg.Settings, a.DeliverySettings) {
 		f.Relay = b.process
 	} else if slices.Contains(q.cfg.Settings, b.DeliverySettings) {
@@ -131,11 +133,14 @@ func (q *Queries) differingSettings(ctx context.Context, a, b processSettings) F
 	}
 	f.Fix = "unless a deployment is in progress, restart the process that has the wrong configuration"
 	if f.Relay != "" {
-		f.Fix += " (" + f.Relay + " differs from this one)"
+		f.Fix = "unless a deployment is in progress, restart " + f.Relay + " with this configuration"
 	}
 	if a.Target != b.Target && !q.cfg.Tasks {
 		f.Message += "; an event counts as delivered if either target has confirmed it"
 		where := FilterTerm("relay", cmp.Or(f.Relay, "NAME")) + " " + FilterTerm("destination", a.Destination)
+		if f.Relay != "" {
+			f.Next, f.Remedy = previewCommand("replay", where), "restart "+f.Relay+" with this configuration, then replay its events"
+		}
 		f.Fix += "; then send its events to the correct target: " + previewCommand("replay", where)
 	}
 	return f

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -18,30 +18,39 @@ const heldStates = "state:pending,waiting "
 func heldTypeReasons(d DestinationStatus) (reasons []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
 		f := Finding{Code: "type-held", Destination: d.Name, Type: name, Until: d.HeldTypes[name],
-			Message: fmt.Sprintf("no worker starts tasks of type %s until %s, because their handler is throttled", name, d.HeldTypes[name].Format(time.RFC3339))}
-		reasons = append(reasons, f.remedy("wait, or raise its limit and then end the hold by retrying a task of this type",
+			Message: fmt.Sprintf("tasks of type %s are held because their handler is throttled, and resume %s", name, words.Relative(d.HeldTypes[name]))}
+		reasons = append(reasons, f.remedy("wait, or raise the handler's limit and end the hold with a redrive",
 			previewCommand("redrive", heldStates+FilterTerm("type", name))))
 	}
 	return reasons
 }
 
+// heldGroupReasons reports one cause, for which the other held groups are details.
 func heldGroupReasons(d DestinationStatus) (reasons []Finding) {
-	const fix = "wait, or raise the limit and then end the hold by retrying a task of the group"
+	const fix = "wait, or raise the handler's limit and end the hold with a redrive"
 	named := d.HeldGroups[:min(len(d.HeldGroups), maxGroupFindings)]
 	for _, g := range named {
 		reasons = append(reasons, g.finding(d.Name).remedy(fix, previewCommand("redrive", heldStates+FilterTerm("type", g.Type)+" "+FilterTerm("group", g.Group))))
 	}
 	if others := d.HeldGroups[len(named):]; len(others) > 0 {
 		f := Finding{Code: "group-held", Destination: d.Name, Until: others[0].Until, Message: fmt.Sprintf(
-			"further groups that are held, until %s at the latest: %d", others[0].Until.Format(time.RFC3339), len(others)+d.OmittedHeldGroups)}
+			"%d more of the groups are held; the last hold ends %s", len(others)+d.OmittedHeldGroups, words.Relative(others[0].Until))}
 		reasons = append(reasons, f.remedy(fix, "outrider list --state waiting"))
+	}
+	if len(reasons) > 1 {
+		g := named[0]
+		reasons[0].Summary = fmt.Sprintf("%d groups are held because their handler is throttled, such as %q of type %s, which resumes %s",
+			len(d.HeldGroups)+d.OmittedHeldGroups, g.Group, g.Type, words.Relative(g.Until))
+		for i := range reasons[1:] {
+			reasons[i+1].Because = "group-held"
+		}
 	}
 	return reasons
 }
 
 func (g HeldGroup) finding(destination string) Finding {
 	return Finding{Code: "group-held", Destination: destination, Type: g.Type, Group: g.Group, Until: g.Until, Message: fmt.Sprintf(
-		"no worker starts tasks of type %s in group %q until %s, because their handler is throttled", g.Type, g.Group, g.Until.Format(time.RFC3339))}
+		"tasks of type %s in group %q are held because their handler is throttled, and resume %s", g.Type, g.Group, words.Relative(g.Until))}
 }
 
 // holdOfGroup returns the hold that keeps a task from starting, if there is one.
@@ -66,7 +75,7 @@ func scheduleReasons(d DestinationStatus) (reasons []Finding) {
 			f.Fix = "correct this problem; the workers' logs can have details"
 		case r.Overdue:
 			f.Code, f.Since = "schedule-overdue", r.NextAt
-			f.Message = fmt.Sprintf("recurring task %s was due at %s, and has not been enqueued", r.Name, r.NextAt.Format(time.RFC3339))
+			f.Message = fmt.Sprintf("recurring task %s was due %s, and has not been enqueued", r.Name, words.Relative(r.NextAt))
 			f.Fix = "start a worker that declares it, or read that worker's log"
 		default:
 			continue

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/text/words"
 )
 
 const (
@@ -60,13 +62,13 @@ func (d *Doctor) retentionUnset(cause string) []Finding {
 }
 
 func cleanupFindings(h CleanupHistory, p Policy) []Finding {
-	const review = "correct the cause; cleanup is retried automatically. To see the runs: outrider cleanup history"
+	const review = "correct the cause; cleanup is retried automatically; to see the runs: outrider cleanup history"
 	job := h.Job
 	ended := slices.IndexFunc(h.Runs, func(r CleanupRun) bool { return r.Outcome != Running })
 	switch {
 	case job.Paused:
-		return []Finding{{Code: "cleanup-paused", Fix: "outrider cleanup resume", Message: fmt.Sprintf("cleanup was paused by %s at %s: %s",
-			job.PausedBy, job.PausedAt.Format(time.RFC3339), cmp.Or(job.PauseReason, "no reason was given"))}}
+		return []Finding{{Code: "cleanup-paused", Fix: "outrider cleanup resume", Message: fmt.Sprintf("cleanup was paused by %s %s: %s",
+			job.PausedBy, words.Relative(job.PausedAt), cmp.Or(job.PauseReason, "no reason was given"))}}
 	case job.ArchiveError != "":
 		return []Finding{{Code: "archive-failed", Message: "nothing is deleted because archiving failed: " + job.ArchiveError, Fix: review}}
 	case ended < 0:
@@ -81,7 +83,7 @@ func cleanupFindings(h CleanupHistory, p Policy) []Finding {
 	if !cleanupIsLate(p, since, time.Now()) {
 		return nil
 	}
-	return []Finding{{Code: "cleanup-late", Message: "no cleanup has completed since " + since.Format(time.RFC3339),
+	return []Finding{{Code: "cleanup-late", Message: "no cleanup has completed for " + words.Age(time.Since(since)),
 		Fix: "run a relay with the retention block, raise busy_percent, or shorten the blackouts. To see the runs: outrider cleanup history"}}
 }
 

@@ -22,6 +22,8 @@ type Overview struct {
 	Failures FailureReport
 	// CanRetire reports that the caller can retire the table's destinations. It is false through a server.
 	CanRetire bool
+	// NoOpsTables reports that the ops tables, which previews require, are missing.
+	NoOpsTables bool
 	// ReportErr joins the errors of reading SLA, Breakers, Pauses, Operations and Status.Capture.
 	ReportErr error
 	// CausesErr is the error of reading Causes.
@@ -31,7 +33,7 @@ type Overview struct {
 }
 
 // maxDescribedFailures is the most FAILED events whose causes an Overview includes.
-const maxDescribedFailures = 100
+const maxDescribedFailures = 5000
 
 // FailuresRequest returns the request for o.Failures, and false if Status has none or too many.
 func (o Overview) FailuresRequest() (FailuresRequest, bool) {
@@ -69,7 +71,7 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	pausesErr = cmp.Or(pausesErr, s.markPausedSchedules(ctx, &o.Status))
 	o.Status.Capture, captureErr = s.Capture(ctx)
 	unfinished, operationsErr := s.ListOperations(ctx, ListOperationsRequest{Unfinished: true})
-	o.Operations = unfinished.Operations
+	o.Operations, o.NoOpsTables = unfinished.Operations, errors.Is(operationsErr, ErrNoOpsTables)
 	o.ReportErr = errors.Join(slaErr, breakersErr, pausesErr, captureErr, unlessOpsMissing(operationsErr))
 	o.Status.Processes, _ = s.ProcessesOf(ctx, status) // after an error, the versions are empty
 	o.Causes, o.CausesErr = s.CausesOf(ctx, status, CausesRequest{})

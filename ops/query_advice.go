@@ -13,6 +13,8 @@ type Advice struct {
 	// Category is "data", "transient", "environment", "unknown" or "mixed".
 	Category string `json:"category"`
 	Text     string `json:"text"`
+	// Remedy is the short form of Text, without the redrive.
+	Remedy string `json:"remedy,omitempty"`
 	// Target is where the destination or worker sends, and Limit the setting that the
 	// attempts exceeded. Both are empty if they are unknown.
 	Target string `json:"target,omitempty"`
@@ -56,46 +58,48 @@ func adviceFor(e *store.Entry) Advice {
 	if awaitsDelivery(e.State) {
 		then = "."
 	}
-	advise := func(category, text string) Advice { return Advice{Category: category, Text: text} }
+	advise := func(category, remedy, text string) Advice {
+		return Advice{Category: category, Remedy: remedy, Text: text}
+	}
 	switch class := refinedClass(e); {
 	case strings.HasPrefix(e.Message, cause.NotMapped):
-		return advise("data", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. "+
+		return advise("data", "correct the row or the mapping", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. "+
 			"For a further destination of an adopted table, then run outrider capture resync --failed, which copies the row again and retries it. "+
 			"Otherwise, insert the row again, and then discard this event.")
 	case strings.HasPrefix(e.Message, cause.HandlerDeferred):
-		return advise("transient", "The handler chose to run the task later. Act only if the delay is unintended.")
+		return advise("transient", "nothing, unless the delay is unintended", "The handler chose to run the task later. Act only if the delay is unintended.")
 	case strings.HasPrefix(e.Message, cause.RateLimit):
-		return advise("transient", "The relay's max_per_second applies (see outrider config explain). Raise it if the receiver allows, and reload the relays.")
+		return advise("transient", "raise max_per_second if the receiver allows, and reload the relays", "The relay's max_per_second applies (see outrider config explain). Raise it if the receiver allows, and reload the relays.")
 	case class == sink.ClassInvalid:
-		return advise("data", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema"+then)
+		return advise("data", "fix the payload or the receiver's schema", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema"+then)
 	case class == sink.ClassSchema && awaitsDelivery(e.State):
-		return advise("environment", "The schema is unavailable. Deploy it, or restore the registry.")
+		return advise("environment", "deploy the schema, or restore the registry", "The schema is unavailable. Deploy it, or restore the registry.")
 	case class == sink.ClassSchema:
-		return advise("data", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation.")
+		return advise("data", "edit the payload or correct the schema", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation.")
 	case class == sink.ClassOversize:
-		return advise("data", "The message is too large. Raise the destination's limit or edit the payload"+then)
+		return advise("data", "raise the destination's size limit or edit the payload", "The message is too large. Raise the destination's limit or edit the payload"+then)
 	case class == sink.ClassWorkerDied:
-		return advise("data", "Processes crashed while handling this content. Fix the crash"+then)
+		return advise("data", "fix the crash", "Processes crashed while handling this content. Fix the crash"+then)
 	case class == sink.ClassAuth:
-		return advise("environment", "Access was denied. Repair the credentials or permissions"+then)
+		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
 	case strings.HasPrefix(e.Message, cause.HTTPStatus+"3"):
-		return advise("environment", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
+		return advise("environment", "configure the address to which the URL redirects", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
 	case class == sink.ClassNoTarget:
-		return advise("environment", "The topic, queue or URL does not exist. Create it or correct the route"+then)
+		return advise("environment", "create the missing topic, queue or URL, or correct the route", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:
-		return advise("transient", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
+		return advise("transient", "check what the receiver has done; raise the timeout or make it faster", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
 	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500") || e.Message == cause.HandlerThrew):
-		return advise("transient", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
+		return advise("transient", "fix the handler, or restore the application", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable:
-		return advise("transient", "The destination is down or fails. Restore it, or the connection to it"+then)
+		return advise("transient", "restore the destination, or the connection to it", "The destination is down or fails. Restore it, or the connection to it"+then)
 	case class == sink.ClassThrottled:
-		return advise("transient", "The destination is overloaded, or a rate limit applies. Add capacity to it, or raise the limit"+then)
+		return advise("transient", "add capacity to the receiver, or raise its limit", "The destination is overloaded, or a rate limit applies. Add capacity to it, or raise the limit"+then)
 	case class == sink.ClassStopped, class == sink.ClassHeld:
-		return advise("transient", "The fault is probably temporary. Redrive when the destination is healthy.")
+		return advise("transient", "wait until the destination is healthy", "The fault is probably temporary. Redrive when the destination is healthy.")
 	case class == sink.ClassExpired:
-		return advise("transient", "Retries reached their maximum age. Redrive if the content is still relevant.")
+		return advise("transient", "check that the content is still relevant", "Retries reached their maximum age. Redrive if the content is still relevant.")
 	}
-	return advise("unknown", "Read the error, and repair its cause"+then)
+	return advise("unknown", "repair the cause of the error", "Read the error, and repair its cause"+then)
 }
 
 // Advice returns the remedy for the event's last error.
@@ -110,6 +114,7 @@ func causeAdvice(c Cause) Advice {
 	a := adviceFor(&e)
 	if c.hint != "" {
 		a.Text += " Hint: " + c.hint + "."
+		a.Remedy, _, _ = strings.Cut(c.hint, "; ")
 	}
 	return a
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -157,7 +158,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 	found = append(found, x.overview.holdOfGroup(e)...)
 	if len(found) == 0 && awaitsDelivery(e.State) && !x.leases.Workers && !x.isHeld(e.Destination, lane) {
 		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
-			Message: fmt.Sprintf("no running relay holds lane %d", lane), Fix: "a takeover may be in progress"})
+			Message: fmt.Sprintf("no running relay holds lane %d of %s", lane, e.Destination), Fix: "a takeover may be in progress"})
 	}
 	return found, nil
 }
@@ -173,7 +174,7 @@ func (x *explainer) currentError(e *store.Entry) []Finding {
 	id := cause.ID(e.Message)
 	for _, c := range x.overview.Causes.Causes {
 		if awaitsDelivery(e.State) && c.Destination == e.Destination && (hasError(e) && c.id == id || c.InFlight > 0 || c.Outage) {
-			return []Finding{c.finding()}
+			return []Finding{c.finding(x.overview.Status.Tasks)}
 		}
 	}
 	return nil
@@ -263,7 +264,7 @@ func lastErrorText(e store.Entry) string {
 	}
 	text := " Last error"
 	if !e.LastFailure.IsZero() {
-		text += " at " + e.LastFailure.UTC().Format(time.RFC3339)
+		text += " " + words.Relative(e.LastFailure)
 	}
 	return text + ": " + cause.Describe(e.Class, e.Message)
 }

@@ -1,8 +1,7 @@
 package ops
 
 import (
-	"time"
-
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -30,7 +29,7 @@ func taskStateText(e store.Entry) string {
 	}
 	text += ", and has not recorded the outcome yet."
 	if cancelRequested(e) {
-		text += " Its cancellation was requested at " + t.CancelRequestedAt.Format(time.RFC3339) +
+		text += " Its cancellation was requested " + words.Relative(t.CancelRequestedAt) +
 			". It is canceled when its handler has ended, unless the handler succeeds."
 	}
 	if t.Replaced {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -60,15 +61,15 @@ func scheduleStateReasons(d DestinationStatus) (reasons []Finding) {
 	for _, r := range d.Schedules {
 		switch p := r.Pause; {
 		case p != nil:
-			f := Finding{Code: "schedule-paused", Type: r.Type, Since: p.At, Message: fmt.Sprintf("recurring task %s was paused by %s (%s) at %s",
-				r.Name, p.By, cmp.Or(p.Reason, "no reason was given"), p.At.UTC().Format(time.RFC3339))}
+			f := Finding{Code: "schedule-paused", Type: r.Type, Since: p.At, Message: fmt.Sprintf("%s paused recurring task %s %s (%s)",
+				p.By, r.Name, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
 			if p.Confirmation.Unknown != "" {
 				f.Message += "; " + p.Confirmation.Unknown
 			}
 			reasons, unconfirmed = append(reasons, f.remedy("resume it", "outrider resume"+commandOption("schedule", r.Name))), p.Confirmation.Unconfirmed
 		case !r.SkippingSince.IsZero():
 			f := Finding{Code: "schedule-skipping", Type: r.Type, Since: r.SkippingSince, Message: fmt.Sprintf(
-				"recurring task %s has skipped its occurrences since %s, because task %s is unfinished", r.Name, r.SkippingSince.Format(time.RFC3339), r.LastTask)}
+				"recurring task %s has skipped its occurrences for %s, because task %s is unfinished", r.Name, words.Age(time.Since(r.SkippingSince)), r.LastTask)}
 			reasons = append(reasons, f.remedy("wait for that task, retry it or cancel it; to see its state", rowCommand("show", r.LastTask)))
 		}
 	}

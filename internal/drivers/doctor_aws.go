@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -52,7 +53,7 @@ func awsFinding(ctx context.Context, b config.AWSBlock) ops.Finding {
 	}
 	expiry := "no known expiry"
 	if !keys.Expires.IsZero() {
-		expiry = "usable until " + keys.Expires.UTC().Format(time.RFC3339)
+		expiry = "usable for " + words.Age(time.Until(keys.Expires))
 	}
 	message := fmt.Sprintf("the credentials come from %s (%s)", keys.Source, expiry)
 	if keys.RefreshErr != nil {

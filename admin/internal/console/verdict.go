@@ -49,10 +49,8 @@ func newVerdict(o ops.Overview) verdict {
 	if v.Text != "" || first.Severity == ops.SeverityCritical && first.Code != "relay-absent" {
 		v.Tone = "bad"
 	}
-	if first.Destination != "" {
-		first.Message = "destination " + first.Destination + ": " + first.Message
-	}
-	v.Text, v.Fix = v.Text+sentence(first.Message+"."), cmp.Or(fixes[first.Code], fix{"See the fix", "/doctor"})
+	cause, _ := first.Brief()
+	v.Text, v.Fix = v.Text+sentence(cause+"."), cmp.Or(fixes[first.Code], fix{"See the fix", "/doctor"})
 	if strings.HasPrefix(first.Code, "capture-") {
 		v.Fix = fix{"Check capture", "/relays"}
 	}

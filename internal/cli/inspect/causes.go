@@ -43,9 +43,6 @@ func causesMatching(o ops.Overview, where filter.Filter) causesView {
 
 func (v causesView) writeUnknown(w io.Writer, flags string) {
 	for _, u := range v.Unknown {
-		if u.Destination != "" {
-			u.Reason = "destination " + u.Destination + ": " + u.Reason
-		}
 		fmt.Fprintf(w, "warning: %s; %s\n", output.Line(u.Reason, 500), output.Line(output.Runnable(u.Fix, flags), 1000))
 	}
 }
@@ -53,7 +50,7 @@ func (v causesView) writeUnknown(w io.Writer, flags string) {
 // writeDetails prints every cause with its remedy.
 func (v causesView) writeDetails(w io.Writer, flags string) {
 	for _, c := range v.Causes {
-		fmt.Fprintf(w, "%s: %s\n", output.Line(c.Destination, 80), output.Line(c.Text, 500))
+		fmt.Fprintln(w, output.Line(c.Text, 500))
 		rows := [][]string{{"  advice", output.Line(c.Advice.Text, 500)}, {"  list", "outrider list" + output.Option("where", c.Where) + flags}}
 		if c.Backoff {
 			rows = append(rows, []string{"  after the repair", c.NextCommand() + flags})

@@ -58,11 +58,12 @@ func (c *Failures) Run(t *selection.Table) (*output.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	next := cmp.Or(r.next(t.Args()), c.next(t, r.FailureReport))
 	return t.Result(r, func(w io.Writer) {
-		writeReasons(w, r.Reasons)
+		writeReasons(w, r.Reasons, next)
 		r.writeDetails(w, t.Args())
 		c.write(t, w, r.FailureReport)
-	}, cmp.Or(r.next(t.Args()), c.next(t, r.FailureReport))), nil
+	}, next), nil
 }
 
 type failuresView struct {
@@ -83,7 +84,7 @@ func (c *Failures) write(t *selection.Table, w io.Writer, r ops.FailureReport) {
 			{strconv.Itoa(i + 1), "example", output.Line("row "+g.Row+": "+cause.Display(g.Message), 300)},
 			{"", "advice", g.Advice.Text},
 			{"", "select", "--where " + output.Quote(g.Where)},
-		}, c.contentRemedies(t, g, r.By)...)...)
+		}, c.contentRemedies(t, g, r)...)...)
 	}
 	if r.Omitted > 0 {
 		fmt.Fprintf(w, "%s FAILED in total; %s omitted by --limit\n", output.Count(r.Total), output.Plural(r.Omitted, "group", "groups"))
@@ -94,27 +95,37 @@ func (c *Failures) write(t *selection.Table, w io.Writer, r ops.FailureReport) {
 }
 
 // contentRemedies returns the operator's choices for a group whose content may be at fault.
-func (c *Failures) contentRemedies(t *selection.Table, g ops.FailureGroup, by []string) (rows [][]string) {
+func (c *Failures) contentRemedies(t *selection.Table, g ops.FailureGroup, r ops.FailureReport) (rows [][]string) {
 	if !g.Advice.NeedsReview() && g.Advice.Category != "unknown" { // a task handler's errors are unknown
 		return nil
 	}
-	where := output.Option("where", g.Where)
+	filter := shortFilter(g, r)
+	where := output.Option("where", filter)
 	rows = append(rows, []string{"", "show", t.RowCommand("show", g.Row)})
 	if g.Count.N == 1 && g.Advice.Category != "transient" {
 		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + t.Args()})
-	} else if g.Count.N > 1 && !slices.Contains(by, "type") {
+	} else if g.Count.N > 1 && !slices.Contains(r.By, "type") {
 		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + t.Args()})
 	}
 	return append(rows,
-		[]string{"", "redrive", t.RedriveCommand(g.Where)},
+		[]string{"", "redrive", t.RedriveCommand(filter)},
 		[]string{"", "discard", "outrider discard" + where + " --dry-run" + t.Args()})
+}
+
+// shortFilter omits the cause from the filter of a group, if the report shows that its class is sufficient.
+func shortFilter(g ops.FailureGroup, r ops.FailureReport) string {
+	shared := slices.ContainsFunc(r.Groups, func(other ops.FailureGroup) bool { return other.Class == g.Class && other.Where != g.Where })
+	if shared || g.Class == "" || r.Omitted > 0 || r.Total.Estimate {
+		return g.Where
+	}
+	return strings.Replace(g.Where, " "+ops.FilterTerm("cause", g.Cause), "", 1)
 }
 
 func writeFailureGroups(w io.Writer, r ops.FailureReport) {
 	rows := [][]string{{"#", "FAILED", "FIRST SEEN", "LAST SEEN", "TREND", "CATEGORY", strings.ToUpper(strings.Join(r.By, ": "))}}
 	for i, g := range r.Groups {
 		rows = append(rows, []string{
-			strconv.Itoa(i + 1), output.Count(g.Count), output.Stamp(g.FirstSeen), output.Stamp(g.LastSeen), g.Trend, g.Advice.Category, output.Line(cause.Display(g.Label), 100),
+			strconv.Itoa(i + 1), output.Count(g.Count), output.When(g.FirstSeen), output.When(g.LastSeen), g.Trend, g.Advice.Category, output.Line(cause.Display(g.Label), 100),
 		})
 	}
 	output.Table(w, rows...)
@@ -131,5 +142,5 @@ func (c *Failures) next(t *selection.Table, r ops.FailureReport) string {
 	case largest.Advice.NeedsReview():
 		return t.RowCommand("show", largest.Row)
 	}
-	return t.RedriveCommand(largest.Where)
+	return t.RedriveCommand(shortFilter(largest, r))
 }

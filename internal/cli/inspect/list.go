@@ -142,7 +142,7 @@ func (c *List) write(t *selection.Table, w io.Writer, page ops.EventPage, note s
 	rows := [][]string{{"ROW", strings.ToUpper(t.Noun()), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
 	for _, e := range page.Events {
 		rows = append(rows, []string{
-			e.Row, e.EventID, output.Stamp(e.CreatedAt), output.Line(e.Type, 40), output.KeyText(e.Key, e.Unordered), e.Destination,
+			e.Row, e.EventID, output.When(e.CreatedAt), output.Line(e.Type, 40), output.KeyText(e.Key, e.Unordered), e.Destination,
 			output.DisplayState(e), attempts(e), why(e),
 		})
 	}

@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cli/output"
@@ -22,29 +23,24 @@ func diagnose(t *selection.Table, o ops.Overview) []ops.Finding {
 		if f.Fix = output.WithFlags(f.Fix, t.Args()); f.Next == ops.RunCommand {
 			f.Fix = strings.Replace(f.Fix, f.Next, t.RunCommand(registered), 1)
 		}
-		f.Next = t.Complete(f.Next, registered...)
+		f.Next, f.Remedy = t.Complete(f.Next, registered...), output.WithFlags(f.Remedy, t.Args())
 	}
 	return reasons
 }
 
-func reasonText(f ops.Finding) string {
-	if f.Destination == "" {
-		return output.Line(f.Message, 1000)
+// writeReasons writes two lines for each cause, and omits its symptoms. next is the command that ends the output.
+func writeReasons(w io.Writer, reasons []ops.Finding, next string) {
+	causes := slices.DeleteFunc(slices.Clone(reasons), func(f ops.Finding) bool {
+		return slices.ContainsFunc(reasons, func(cause ops.Finding) bool { return cause.Code == f.Because })
+	})
+	for _, f := range causes {
+		cause, remedy := f.Brief()
+		if f.Next != "" && f.Next != next && !strings.Contains(remedy, ": outrider ") {
+			remedy += "; see: " + f.Next
+		}
+		fmt.Fprintf(w, "%s\n  fix: %s\n", output.Line(cause, 500), output.Line(remedy, 4000))
 	}
-	return output.Line(f.Destination, 80) + ": " + output.Line(f.Message, 1000)
-}
-
-func writeReasons(w io.Writer, reasons []ops.Finding) {
-	for _, f := range reasons {
-		fix := output.RemedyCommand.ReplaceAllStringFunc(output.Line(f.Fix, 4000), func(command string) string { // so that each can be copied
-			if command, more := strings.CutSuffix(command, ";"); more {
-				return command + "\n      "
-			}
-			return command
-		})
-		fmt.Fprintf(w, "%s\n  fix: %s\n", reasonText(f), fix)
-	}
-	if len(reasons) > 0 {
+	if len(causes) > 0 {
 		fmt.Fprintln(w)
 	}
 }

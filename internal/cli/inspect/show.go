@@ -58,7 +58,7 @@ func (c *Show) write(t *selection.Table, w io.Writer, r ops.EventDetail) {
 	}
 	rows := [][]string{
 		{t.Noun(), r.ID}, {"row", r.Row}, {"type", output.Line(r.Type, 200)}, {"aggregate", aggregate},
-		{"key", output.KeyText(r.Key, r.Unordered)}, {"created", output.Stamp(r.CreatedAt)},
+		{"key", output.KeyText(r.Key, r.Unordered)}, {"created", output.When(r.CreatedAt)},
 	}
 	if len(r.Destinations) > 0 && r.Destinations[0].Task != nil {
 		if r.AggregateType == "task" {
@@ -66,7 +66,7 @@ func (c *Show) write(t *selection.Table, w io.Writer, r ops.EventDetail) {
 		}
 		rows = append(rows, taskRows(r.Destinations[0].Task)...)
 	} else if !r.AvailableAt.IsZero() {
-		rows = append(rows, []string{"not before", output.Stamp(r.AvailableAt)})
+		rows = append(rows, []string{"due", output.When(r.AvailableAt)})
 	}
 	if r.Traceparent != "" {
 		rows = append(rows, []string{"trace", r.Traceparent})

@@ -21,7 +21,7 @@ func taskRows(t *ops.TaskDetails) (rows [][]string) {
 	}
 	addTime := func(name string, at time.Time) {
 		if !at.IsZero() {
-			add(name, output.Stamp(at))
+			add(name, output.When(at))
 		}
 	}
 	addTime("due", t.DueAt)
@@ -51,7 +51,7 @@ func writeAttemptErrors(w io.Writer, t *ops.TaskDetails) {
 	for _, a := range t.Errors {
 		fmt.Fprintf(w, "attempt %d %s", a.Attempt, a.Verb())
 		if !a.EndedAt.IsZero() {
-			fmt.Fprint(w, " at ", output.Stamp(a.EndedAt))
+			fmt.Fprint(w, " ", output.When(a.EndedAt))
 		}
 		if a.Worker != "" {
 			fmt.Fprint(w, " on ", output.Line(a.Worker, 255))
@@ -70,7 +70,7 @@ func writeSchedules(w io.Writer, destinations []ops.DestinationStatus) {
 	rows := [][]string{{"RECURRING TASK", "TYPE", "RULE", "LAST RUN", "LAST TASK", "SKIPPED", "NEXT RUN"}}
 	for _, d := range destinations {
 		for _, r := range d.Schedules {
-			rows = append(rows, []string{output.Line(r.Name, 80), output.Line(r.Type, 40), output.Line(r.Rule, 80), output.Stamp(r.LastAt), output.Line(cmp.Or(r.LastTask, "-"), 40), fmt.Sprint(r.Skipped), nextRun(r)})
+			rows = append(rows, []string{output.Line(r.Name, 80), output.Line(r.Type, 40), output.Line(r.Rule, 80), output.When(r.LastAt), output.Line(cmp.Or(r.LastTask, "-"), 40), fmt.Sprint(r.Skipped), nextRun(r)})
 		}
 	}
 	if len(rows) > 1 {
@@ -91,9 +91,9 @@ func nextRun(r ops.RecurringTask) string {
 	case r.Undeclared:
 		return "none; no running worker declares it"
 	case r.Overdue:
-		return output.Stamp(r.NextAt) + " (overdue)"
+		return output.When(r.NextAt) + " (overdue)"
 	case r.LastUnfinished && !r.NextAt.IsZero():
-		return output.Stamp(r.NextAt) + " (skipped unless the last task has finished)"
+		return output.When(r.NextAt) + " (skipped unless the last task has finished)"
 	}
-	return output.Stamp(r.NextAt)
+	return output.When(r.NextAt)
 }

@@ -108,7 +108,7 @@ func exactBacklogs(s ops.SourceStatus) map[string]int64 {
 func (f *topFrame) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  source %s, table %s\n", output.Stamp(f.At), f.Status.Source, f.Status.Table)
-	writeReasons(&b, f.Reasons)
+	writeReasons(&b, f.Reasons, f.Next)
 	WriteStatus(&b, withoutRepeatedWarnings(f.Status))
 	for _, d := range f.Status.Destinations {
 		if rate := f.Growth[d.Name]; rate != 0 {

@@ -150,3 +150,21 @@ func viewEvent(r ops.EventDetail) eventView {
 	}
 	return v
 }
+
+// monitorView is the part of a source's status that the store does not provide.
+type monitorView struct {
+	SLA      []ops.SLAAge           `json:"sla,omitempty"`
+	Breakers []ops.BreakerState     `json:"breakers,omitempty"`
+	Pauses   []ops.DestinationPause `json:"pauses,omitempty"`
+	Capture  *ops.CaptureStatus     `json:"capture,omitempty"`
+	causesView
+	Processes []ops.Process `json:"processes,omitempty"`
+	Reasons   []ops.Finding `json:"reasons,omitempty"`
+}
+
+func viewMonitor(o ops.Overview) monitorView {
+	return monitorView{
+		SLA: o.SLA.Ages, Breakers: o.Breakers.Destinations, Pauses: o.Pauses, Capture: o.Status.Capture,
+		causesView: viewCauses(o.Causes, "", o.CausesErr), Processes: o.Status.Processes,
+	}
+}

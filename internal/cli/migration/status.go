@@ -135,7 +135,7 @@ func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong err
 	for _, x := range s.Steps {
 		when := "not applied"
 		if !x.AppliedAt.IsZero() {
-			when = "applied " + output.Stamp(x.AppliedAt)
+			when = "applied " + output.When(x.AppliedAt)
 		}
 		fmt.Fprintf(w, "%04d %s: %s\n", x.Version, x.Name, when)
 	}

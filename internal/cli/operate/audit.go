@@ -76,7 +76,7 @@ func writeAudit(w io.Writer, entries []ops.AuditEntry) {
 		if e.Count > 0 {
 			fields.Add("count", fmt.Sprint(e.Count))
 		}
-		fields.AddBounds(e.FirstRow, e.LastRow, e.Oldest, e.Newest)
+		fields.AddBounds(e.FirstRow, e.LastRow, e.Oldest, e.Newest, output.Stamp)
 		fields.Add("detail", e.Detail)
 		output.Table(w, fields.Rows...)
 	}

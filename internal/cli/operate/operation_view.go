@@ -39,7 +39,7 @@ func addSelection(f *output.FieldList, s ops.Selection) {
 	}
 	f.Add("order", s.Order)
 	addTallies(f, "error classes", s.ByClass)
-	f.AddBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest)
+	f.AddBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest, output.When)
 }
 
 func writeOperationPreview(w io.Writer, p ops.Preview) {
@@ -60,7 +60,7 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 		f.Add("your last hour", fmt.Sprintf("%d requested, which count toward the approval threshold", p.RecentEvents))
 	}
 	f.Add("must wait for", strings.Join(p.Conflicts, ", "))
-	f.AddTime("valid until", p.ExpiresAt)
+	f.AddTime("expires", p.ExpiresAt)
 	output.Table(w, f.Rows...)
 	samples := [][]string{{"ROW", "DESTINATION", "TYPE", "KEY", "ERROR", "PAYLOAD"}}
 	for _, s := range p.Samples {
@@ -106,7 +106,7 @@ func writeOperations(w io.Writer, operations []ops.Operation) {
 	rows := [][]string{{"ID", "VERB", "STATE", "SUCCEEDED", "FAILED", "CREATED", "BY", "REASON"}}
 	for _, op := range operations {
 		rows = append(rows, []string{op.ID, string(op.Verb), string(op.State), fmt.Sprintf("%d/%d", op.Progress.Succeeded, op.Events),
-			fmt.Sprint(op.Progress.Failed), output.Stamp(op.CreatedAt), output.Line(op.RequestedBy, 30), output.Line(op.Reason, 50)})
+			fmt.Sprint(op.Progress.Failed), output.When(op.CreatedAt), output.Line(op.RequestedBy, 30), output.Line(op.Reason, 50)})
 	}
 	output.Table(w, rows...)
 }

@@ -71,7 +71,7 @@ func Standing(e ops.Event) string {
 		s += ", after " + Plural(e.Attempts, "failed attempt", "failed attempts")
 	}
 	if !e.LastFailure.IsZero() {
-		s += ", last failure at " + Stamp(e.LastFailure)
+		s += ", last failure " + When(e.LastFailure)
 	}
 	if e.Class != "" {
 		s += "\n  " + cause.Describe(e.Class, Line(e.Message, 1000))

@@ -18,16 +18,16 @@ func (f *FieldList) Add(name, value string) {
 // AddTime adds a row unless the time is zero.
 func (f *FieldList) AddTime(name string, t time.Time) {
 	if !t.IsZero() {
-		f.Add(name, Stamp(t))
+		f.Add(name, When(t))
 	}
 }
 
 // AddBounds adds the range of rows and the range of their creation times.
-func (f *FieldList) AddBounds(firstRow, lastRow string, oldest, newest time.Time) {
+func (f *FieldList) AddBounds(firstRow, lastRow string, oldest, newest time.Time, format func(time.Time) string) {
 	if firstRow != "" {
 		f.Add("rows", firstRow+" to "+lastRow)
 	}
 	if !oldest.IsZero() {
-		f.Add("created", Stamp(oldest)+" to "+Stamp(newest))
+		f.Add("created", format(oldest)+" to "+format(newest))
 	}
 }

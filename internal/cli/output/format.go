@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -22,7 +23,7 @@ func Table(w io.Writer, rows ...[]string) {
 	_ = t.Flush() // into memory: see app.print
 }
 
-// Age shows a duration to a person: two units at most.
+// Age returns a duration with at most two units, or "-" unless it is positive.
 func Age(d time.Duration) string {
 	switch {
 	case d <= 0:
@@ -31,13 +32,16 @@ func Age(d time.Duration) string {
 		return d.Round(time.Millisecond).String()
 	case d < time.Minute:
 		return d.Round(100 * time.Millisecond).String()
-	case d < time.Hour:
-		return fmt.Sprintf("%dm%02ds", int(d.Minutes()), int(d.Seconds())%60)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
-	default:
-		return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 	}
+	return words.Age(d)
+}
+
+// When returns a time relative to now, or "-" for the zero time.
+func When(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return words.Relative(t)
 }
 
 // Duration converts the seconds in a result of package ops. Like time.Time.Sub, it saturates.
@@ -60,7 +64,7 @@ func Count(c store.Count) string {
 	return fmt.Sprint(c.N)
 }
 
-// Stamp shows a time; "-" for none.
+// Stamp returns an exact time, for output that is a record, or "-" for the zero time.
 func Stamp(t time.Time) string {
 	if t.IsZero() {
 		return "-"

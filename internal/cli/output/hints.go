@@ -65,14 +65,14 @@ func OptionIfSet(name, value string) string {
 	return Option(name, Printable(value))
 }
 
-// RemedyCommand matches a command that follows a colon, up to an unquoted semicolon. Its second
+// remedyCommand matches a command that follows a colon, up to an unquoted semicolon. Its second
 // group has the arguments that follow --.
-var RemedyCommand = regexp.MustCompile(
+var remedyCommand = regexp.MustCompile(
 	`(: outrider (?:failures|list|show|doctor|retry|resume|retire|replay|redrive|discard|restore)\b(?:'[^']*'|\\'|[^';])*?)( -- (?:'[^']*'|\\'|[^';])*)?(;|$)`)
 
 // WithFlags completes the commands in a fix with the flags that select its table.
 func WithFlags(fix, flags string) string {
-	return Runnable(RemedyCommand.ReplaceAllString(fix, "${1}"+strings.ReplaceAll(flags, "$", "$$")+"${2}${3}"), flags)
+	return Runnable(remedyCommand.ReplaceAllString(fix, "${1}"+strings.ReplaceAll(flags, "$", "$$")+"${2}${3}"), flags)
 }
 
 // WithRunnableHint applies runnable to the hint of err.

@@ -30,7 +30,7 @@ func (v *CleanupView) writePreview(w io.Writer) {
 func (v *CleanupView) writeRuns(w io.Writer) {
 	rows := [][]string{{"SOURCE", "TABLE", "RUN", "STARTED", "OUTCOME", "DELETED", "ARCHIVED", "ERASED", "NEEDED", "SKIPPED"}}
 	for _, r := range v.Runs {
-		rows = append(rows, []string{r.Source, output.Printable(r.Table), r.ID, output.Stamp(r.StartedAt), string(r.Outcome),
+		rows = append(rows, []string{r.Source, output.Printable(r.Table), r.ID, output.When(r.StartedAt), string(r.Outcome),
 			fmt.Sprint(r.Deleted), fmt.Sprint(r.Archived), fmt.Sprint(r.Erased), fmt.Sprint(r.Needed), fmt.Sprint(r.Skipped)})
 	}
 	output.Table(w, rows...)
@@ -39,7 +39,7 @@ func (v *CleanupView) writeRuns(w io.Writer) {
 func (v *CleanupView) writeJobs(w io.Writer) {
 	rows := [][]string{{"SOURCE", "TABLE", "LAST COMPLETED", "STATE"}}
 	for _, j := range v.Jobs {
-		rows = append(rows, []string{j.Source, output.Printable(j.Table), output.Stamp(j.LastCompletedAt), output.Line(cleanupState(j), 200)})
+		rows = append(rows, []string{j.Source, output.Printable(j.Table), output.When(j.LastCompletedAt), output.Line(cleanupState(j), 200)})
 	}
 	output.Table(w, rows...)
 }

@@ -118,7 +118,7 @@ func writeSchemaVersions(w io.Writer, list ops.SchemaVersionList) {
 	rows := [][]string{{"TYPE", "VERSION", "RECENT", "FAILED", "INVALID", "WAITING", "LAST SEEN", "SCHEMA ERROR"}}
 	for _, v := range list.Versions {
 		rows = append(rows, []string{output.Line(v.Type, 60), output.Line(cmp.Or(v.Version, "none"), 20), fmt.Sprint(v.Events),
-			fmt.Sprint(v.Failed), fmt.Sprint(v.Invalid), fmt.Sprint(v.Waiting), output.Stamp(v.LastSeen), output.Line(v.Error, 120)})
+			fmt.Sprint(v.Failed), fmt.Sprint(v.Invalid), fmt.Sprint(v.Waiting), output.When(v.LastSeen), output.Line(v.Error, 120)})
 	}
 	output.Table(w, rows...)
 	fmt.Fprintf(w, "RECENT covers the newest %s\n", output.Plural(int(list.Sampled), "event", "events"))
