@@ -83,7 +83,7 @@ func (p *mockProvider) signIn(claims, userInfo string) *httptest.ResponseRecorde
 // documentedAccess returns an example of the manual.
 func documentedAccess(t *testing.T, id string) access.Config {
 	t.Helper()
-	for _, b := range doctest.Read(t, "docs/reference/operations.md").Blocks("yaml") {
+	for _, b := range doctest.Read(t, "docs/reference/security.md").Blocks("yaml") {
 		if b.ID == id {
 			file := b.Code + "sources: [{name: s, sqlite: {path: s.db}}]\ndestinations: [{name: d, log: {}}]\n"
 			return must(config.Parse("outrider.yaml", []byte(file), func(string) (string, bool) { return "client-secret", true })).Admin.Access()

@@ -105,7 +105,7 @@ type OIDC struct {
 	// Claim with the user's groups. Dots select a nested claim, as in `realm_access.roles`.
 	GroupsClaim string `yaml:"groups_claim" default:"groups"`
 
-	// Recognizes the bearer JWTs of [service accounts](operations.md#programs).
+	// Recognizes the bearer JWTs of [service accounts](security.md#programs).
 	Programs *OIDCPrograms `yaml:"programs" means:"all tokens belong to users"`
 }
 

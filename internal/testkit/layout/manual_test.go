@@ -96,7 +96,10 @@ func TestDocumentedInsert(t *testing.T) {
 }
 
 // pointers are pages that only link to another one. They remain because released messages name them.
-var pointers = []string{"docs/guides/archiving.md", "docs/guides/audit.md", "docs/guides/several-destinations.md", "docs/guides/single-sign-on.md"}
+var pointers = []string{
+	"docs/guides/archiving.md", "docs/guides/audit.md", "docs/guides/several-destinations.md", "docs/guides/single-sign-on.md",
+	"docs/reference/operations.md",
+}
 
 // The messages, alerts and generated files of released versions cannot be changed.
 func TestLinksOfReleasesWork(t *testing.T) {
