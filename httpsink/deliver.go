@@ -44,7 +44,7 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: err}
 	}
-	if s.isGone(to, false) {
+	if s.gone.rejects(to, m, s.now()) {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: errGone}
 	}
 	if err := s.refreshCredentials(ctx); err != nil {
@@ -60,7 +60,8 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool
 		return sink.LeaseExpired()
 	}
 	began := time.Now()
-	r := s.call(ctx, m, to, u)
+	r := s.call(ctx, m, u)
+	s.gone.record(to, m.Row, r, s.now())
 	if h.failedBefore(m.Row, r) {
 		leave(uncounted)
 	} else {
@@ -70,7 +71,7 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool
 }
 
 // call makes the request, and reads the answer.
-func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL) sink.Result {
+func (s *Sink) call(ctx context.Context, m *sink.Message, u *url.URL) sink.Result {
 	var left, responded atomic.Bool
 	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -91,17 +92,10 @@ func (s *Sink) call(ctx context.Context, m *sink.Message, to string, u *url.URL)
 		return failed(ctx, err, left.Load())
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	r := s.verdict(resp)
-	if r.Status == sink.Reject && resp.StatusCode == http.StatusGone {
-		s.isGone(to, true)
-	}
-	return r
+	return s.verdict(resp)
 }
 
-var (
-	errGone      = errors.New(cause.HTTPStatus + "410 Gone, so requests to it are suspended for an hour; restart the relay to retry sooner")
-	errMalformed = errors.New("the endpoint sent a malformed or incomplete HTTP response")
-)
+var errMalformed = errors.New("the endpoint sent a malformed or incomplete HTTP response")
 
 // usualHeaders is enough for a task without custom headers.
 const usualHeaders = 20

@@ -29,7 +29,7 @@
 // # Statuses
 //
 //	no rule, or not a URL              Reject  no_target
-//	410: nobody wants it any more      Reject  no_target  and so is what follows, for an hour
+//	410: nobody wants it any more      Reject  no_target  and so are new events, for an hour
 //	404                                Retry   no_target
 //	3xx                                Retry   no_target
 //	401, 403, 407                      Retry   auth
@@ -83,8 +83,9 @@ type Sink struct {
 
 	mu        sync.Mutex
 	hosts     map[string]*host
-	hostsMost int                  // of them, before some are forgotten
-	gone      map[string]time.Time // URLs that answered 410, and when
+	hostsMost int // of them, before some are forgotten
+
+	gone goneURLs
 }
 
 // New makes a Sink.
@@ -107,7 +108,7 @@ func New(cfg Config) (*Sink, error) {
 		return nil, fmt.Errorf("httpsink: config: %w", err)
 	}
 	files.Install(t)
-	s := &Sink{cfg: cfg, transport: t, now: time.Now, hosts: map[string]*host{}, several: severalHosts(cfg.URLs), gone: map[string]time.Time{}}
+	s := &Sink{cfg: cfg, transport: t, now: time.Now, hosts: map[string]*host{}, several: severalHosts(cfg.URLs), gone: goneURLs{urls: map[string]suspension{}}}
 	s.credentials.Store(&credentials{keys: cfg.Secrets, signers: signers, headers: cfg.Headers, echoes: [2]*regexp.Regexp{valuesOf(cfg.Headers)}})
 	return s, nil
 }
@@ -156,26 +157,5 @@ var (
 	errStopped = errors.New("publish canceled before the message was sent")
 	errCut     = errors.New("publish canceled while the message was in flight")
 )
-
-// forgetGone is for how long an endpoint that has answered 410 is not called.
-const forgetGone = time.Hour
-
-// isGone reports whether an endpoint wants nothing any more, and notes that it does not.
-func (s *Sink) isGone(url string, gone bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.now()
-	if gone {
-		for u, at := range s.gone {
-			if now.Sub(at) > forgetGone {
-				delete(s.gone, u)
-			}
-		}
-		s.gone[url] = now
-		return true
-	}
-	at, ok := s.gone[url]
-	return ok && now.Sub(at) < forgetGone
-}
 
 var _ sink.Sink = (*Sink)(nil)

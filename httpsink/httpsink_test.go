@@ -126,32 +126,47 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// An endpoint that has said that nobody wants events any more is left alone, for an hour.
+// After a 410, new events fail without a request, until an hour has passed or a resent event is delivered.
 func TestGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		calls := 0
+		var calls int
+		var status string
 		s := open(t, Config{dial: func(context.Context, string, string) (net.Conn, error) {
 			calls++
 			here, there := net.Pipe()
 			go func() {
 				_, _ = there.Read(make([]byte, 4096))
-				_, _ = io.WriteString(there, "HTTP/1.1 410 Gone\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+				_, _ = io.WriteString(there, "HTTP/1.1 "+status+"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 				_ = there.Close()
 			}()
 			return here, nil
 		}})
-		for range 3 {
-			if r := publish(t, s, message("http://x.test/a", "{}"))[0]; r.Status != sink.Reject || r.Class != sink.ClassNoTarget {
-				t.Fatalf("got %v %q: %v", r.Status, r.Class, r.Err)
+		const gone, ok = "410 Gone", "200 OK"
+		for _, step := range []struct {
+			name, row, operation, status string
+			after                        time.Duration
+			calls                        int
+			want                         sink.Status
+		}{
+			{"the first event", "1", "", gone, 0, 1, sink.Reject},
+			{"a new event", "2", "", ok, 0, 0, sink.Reject},
+			{"a retry while the URL is gone", "1", "", gone, 0, 1, sink.Reject},
+			{"a new event after that retry", "3", "", ok, 0, 0, sink.Reject},
+			{"a retry of an event that was not sent", "2", "", ok, 0, 1, sink.Delivered},
+			{"a new event after a delivery", "4", "", gone, 0, 1, sink.Reject},
+			{"a redrive of an event that failed in another relay", "5", "op", ok, 0, 1, sink.Delivered},
+			{"a new event after the redrive", "6", "", gone, 0, 1, sink.Reject},
+			{"a new event an hour later", "7", "", ok, forgetGone, 1, sink.Delivered},
+		} {
+			time.Sleep(step.after)
+			m := message("http://x.test/a", "{}")
+			if m.Row, calls, status = step.row, 0, step.status; step.operation != "" {
+				m.Headers = map[string]string{replayHeader: step.operation}
 			}
-		}
-		if calls != 1 {
-			t.Errorf("it was called %d times, want once", calls)
-		}
-		time.Sleep(forgetGone)
-		publish(t, s, message("http://x.test/a", "{}"))
-		if calls != 2 {
-			t.Errorf("an hour later it was called %d times in all, want twice", calls)
+			r := publish(t, s, m)[0]
+			if calls != step.calls || r.Status != step.want || r.Status == sink.Reject && r.Class != sink.ClassNoTarget {
+				t.Errorf("%s: %d requests, %v %q: %v", step.name, calls, r.Status, r.Class, r.Err)
+			}
 		}
 	})
 }
