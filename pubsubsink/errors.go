@@ -21,6 +21,7 @@ const (
 	hintLogin        = "check the credentials file, or the service account of the workload"
 	hintPublisher    = "grant roles/pubsub.publisher on the topic"
 	hintProject      = "enable the Pub/Sub API and billing in the project, and check the access scopes and the quota project of the credentials"
+	hintPolicy       = "check the VPC Service Controls perimeter, the organization's policies, and the state of the account and the project"
 	hintTopic        = "create the topic, or correct the project or the route"
 	hintQuota        = "raise the project's publisher quota; one ordering key is limited to 1 MB/s"
 	hintPrecondition = "check the topic's encryption key, its message storage policy, and the project's billing"
@@ -35,7 +36,7 @@ var (
 	errInterrupted = errors.New("publish canceled while the message was in flight")
 )
 
-// projectReasons are the causes of PERMISSION_DENIED that apply to every topic.
+// projectReasons are the causes of a denial that hintProject addresses.
 var projectReasons = []string{"SERVICE_DISABLED", "BILLING_DISABLED", "CONSUMER_SUSPENDED", "CONSUMER_INVALID", "USER_PROJECT_DENIED", "ACCESS_TOKEN_SCOPE_INSUFFICIENT"}
 
 // sizePhrases identify the errors of Google's front ends, of Pub/Sub, and of gRPC servers in Go and
@@ -73,6 +74,10 @@ func (s *Sink) classify(ctx context.Context, err error, sent bool) sink.Result {
 		return result(sink.NotSent, sink.ClassUnreachable, hintReach)
 	case (code == codes.InvalidArgument || code == codes.ResourceExhausted) && e.isAboutSize():
 		return result(sink.Reject, sink.ClassOversize, hintOversize)
+	case e.deniesEveryRequest() && slices.Contains(projectReasons, e.reason):
+		return result(sink.NotSent, sink.ClassAuth, hintProject)
+	case e.deniesEveryRequest():
+		return result(sink.NotSent, sink.ClassAuth, hintPolicy)
 	case code == codes.InvalidArgument && strings.Contains(e.message, "Invalid resource name"): // the project, since the topic is valid
 		return result(sink.Retry, sink.ClassNoTarget, hintTopic)
 	case code == codes.InvalidArgument:
@@ -84,8 +89,6 @@ func (s *Sink) classify(ctx context.Context, err error, sent bool) sink.Result {
 	case code == codes.Unauthenticated:
 		s.login.rejected.Store(true)
 		return result(sink.NotSent, sink.ClassAuth, hintLogin)
-	case code == codes.PermissionDenied && slices.Contains(projectReasons, e.reason):
-		return result(sink.NotSent, sink.ClassAuth, hintProject)
 	case code == codes.PermissionDenied:
 		return result(sink.Retry, sink.ClassAuth, hintPublisher)
 	case code == codes.FailedPrecondition:
@@ -102,6 +105,7 @@ func (s *Sink) classify(ctx context.Context, err error, sent bool) sink.Result {
 type statusError struct {
 	code            codes.Code
 	message, reason string
+	domain          string // of the reason
 	retryAfter      time.Duration
 }
 
@@ -111,7 +115,7 @@ func parseStatus(err error) *statusError {
 	for _, detail := range st.Details() {
 		switch d := detail.(type) {
 		case *errdetails.ErrorInfo:
-			e.reason = d.GetReason()
+			e.reason, e.domain = d.GetReason(), d.GetDomain()
 		case *errdetails.RetryInfo:
 			e.retryAfter = max(d.GetRetryDelay().AsDuration(), 0)
 		}
@@ -124,6 +128,14 @@ func (e *statusError) Error() string {
 		return fmt.Sprintf("pubsub: %v (%s): %s", e.code, e.reason, e.message)
 	}
 	return fmt.Sprintf("pubsub: %v: %s", e.code, e.message)
+}
+
+// deniesEveryRequest reports whether the project, the account or a policy is the cause. Of the reasons
+// in google.api.ErrorReason, only that of IAM concerns one topic. Some come with INVALID_ARGUMENT,
+// where their domain distinguishes them from the reasons for which Pub/Sub rejects a message.
+func (e *statusError) deniesEveryRequest() bool {
+	denied := e.code == codes.PermissionDenied || e.code == codes.InvalidArgument && e.domain == "googleapis.com"
+	return denied && e.reason != "" && e.reason != "IAM_PERMISSION_DENIED"
 }
 
 func (e *statusError) isAboutSize() bool {

@@ -239,6 +239,7 @@ func TestKeyStopsAcrossTopics(t *testing.T) {
 func TestStatusCodes(t *testing.T) {
 	t.Parallel()
 	plain := func(code codes.Code) error { return status.Error(code, "the server's text") }
+	noProject, _ := status.New(codes.InvalidArgument, "the project was deleted").WithDetails(&errdetails.ErrorInfo{Reason: "USER_PROJECT_DENIED", Domain: "googleapis.com"})
 	slowDown, err := status.New(codes.ResourceExhausted, "quota").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Minute)})
 	check(t, err)
 	for _, c := range []struct {
@@ -252,6 +253,10 @@ func TestStatusCodes(t *testing.T) {
 		{plain(codes.Unauthenticated), sink.NotSent, sink.ClassAuth, 0},
 		{plain(codes.PermissionDenied), sink.Retry, sink.ClassAuth, 0},
 		{withReason(codes.PermissionDenied, "the API is disabled", "SERVICE_DISABLED"), sink.NotSent, sink.ClassAuth, 0},
+		{withReason(codes.PermissionDenied, "outside the perimeter", "SECURITY_POLICY_VIOLATED"), sink.NotSent, sink.ClassAuth, 0},
+		{withReason(codes.PermissionDenied, "the service is restricted", "RESOURCE_USAGE_RESTRICTION_VIOLATED"), sink.NotSent, sink.ClassAuth, 0},
+		{withReason(codes.PermissionDenied, "not a publisher", "IAM_PERMISSION_DENIED"), sink.Retry, sink.ClassAuth, 0},
+		{noProject.Err(), sink.NotSent, sink.ClassAuth, 0},
 		{plain(codes.NotFound), sink.Retry, sink.ClassNoTarget, 0},
 		{status.Error(codes.InvalidArgument, "Invalid resource name given"), sink.Retry, sink.ClassNoTarget, 0},
 		{plain(codes.FailedPrecondition), sink.NotSent, sink.ClassUnreachable, 0},

@@ -25,6 +25,8 @@ const (
 	faultThrottled
 	faultCredentials
 	faultDenied
+	faultOrganization
+	faultEndpoint
 	faultKey
 	faultMissing
 	faultOversize
@@ -50,7 +52,12 @@ func faultOf(code, message string) fault {
 		"requestexpired", "requesttimetooskewed", "optinrequired":
 		return faultCredentials
 	case "accessdenied", "authorizationerror", "notauthorized":
+		if strings.Contains(message, "service control policy") {
+			return faultOrganization
+		}
 		return faultDenied
+	case "unknownoperation", "invalidaction": // the endpoint belongs to another service
+		return faultEndpoint
 	case "queuedoesnotexist", "nonexistentqueue", "notfound", "resourcenotfound", "invalidaddress", "queuedeletedrecently":
 		return faultMissing
 	case "batchrequesttoolong", "requestentitytoolarge":
@@ -175,6 +182,10 @@ func (x *exchange) resultOf(f fault, err error) sink.Result {
 			actions = "sns:Publish"
 		}
 		return result(sink.Retry, sink.ClassAuth, "allow "+actions+" on the "+x.cfg.Service.Noun())
+	case faultOrganization:
+		return result(sink.NotSent, sink.ClassAuth, "check the service control policies of the AWS organization")
+	case faultEndpoint:
+		return result(sink.NotSent, sink.ClassUnreachable, hintReach)
 	case faultKey:
 		return result(sink.Retry, sink.ClassAuth, "check that the KMS key is enabled, and allow kms:GenerateDataKey and kms:Decrypt on it")
 	case faultMissing:
