@@ -14,7 +14,7 @@ import (
 
 const (
 	hintExchange = "declare the exchange or correct the routing rule"
-	hintBinding  = "bind a queue to the exchange for this routing key, or correct the routing rule"
+	hintBinding  = "bind a queue or correct the route; for events without a subscriber, set an alternate exchange (docs/destinations/rabbitmq.md)"
 	hintReach    = "check the server addresses and whether the servers require TLS (amqps://)"
 	hintAuth     = "check the user, password and virtual host"
 	hintRights   = "grant the user permission to write to the exchange"

@@ -85,6 +85,35 @@ func TestUnroutable(t *testing.T) {
 	}
 }
 
+// The manual's recipe for events without a subscriber.
+func TestAlternateExchange(t *testing.T) {
+	url := testdb.RabbitMQ(t)
+	a := connect(t, url)
+	shop, alternate := name(), name()
+	if err := a.ch.ExchangeDeclare(shop, amqp.ExchangeTopic, false, true, false, false, amqp.Table{"alternate-exchange": alternate}); err != nil {
+		t.Fatal(err)
+	}
+	a.exchange(alternate)
+	a.queue(place{shop, "order.placed"}, nil) // the exchange is deleted with its last binding
+	a.queue(place{alternate, "order.viewed"}, nil)
+	a.queue(place{alternate, "order.liked"}, amqp.Table{"x-max-length": int32(0)})
+	s := closeLater(t, open(t, Config{URLs: []string{url}}))
+	for _, key := range []string{"order.placed", "order.viewed", "order.liked"} {
+		if r := publish(t, s, messages(shop+"/"+key, 1))[0]; r.Status != sink.Delivered {
+			t.Errorf("%s: %v: %v", key, r.Status, r.Err)
+		}
+	}
+	for queue, want := range map[string]int{shop + "/order.placed": 1, alternate + "/order.viewed": 1, alternate + "/order.liked": 0} {
+		if got := len(a.read(t, queue, want)); got != want {
+			t.Errorf("%s has %d messages, want %d", queue, got, want)
+		}
+	}
+	r := publish(t, s, messages(shop+"/order.typo", 1))[0]
+	if r.Status != sink.Retry || r.Class != sink.ClassNoTarget || !strings.Contains(outrider.Hint(r.Err), "alternate exchange") {
+		t.Errorf("a key that neither exchange routes: %v %q, hint %q", r.Status, r.Class, outrider.Hint(r.Err))
+	}
+}
+
 // A full queue that refuses more does so for a while.
 func TestFullQueue(t *testing.T) {
 	url := testdb.RabbitMQ(t)
