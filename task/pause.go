@@ -6,13 +6,16 @@ import (
 	"github.com/outrider-dev/outrider/internal/pauses"
 )
 
-// withSettings lets operators see which types the worker runs.
+// withSettings lets operators see which types the worker runs, and with which limits.
 func (w *Worker) withSettings(ctx context.Context) context.Context {
 	var settings []pauses.Settings
+	var limits []pauses.Limits
 	for _, k := range w.kinds {
 		settings = append(settings, pauses.Settings{Type: k.name, Timeout: "Timeout: " + k.Timeout.String()})
+		limits = append(limits, pauses.Limits{Type: k.name, Concurrency: min(k.Concurrency, w.cfg.Concurrency), GroupConcurrency: k.GroupConcurrency, Rate: k.SharedRate,
+			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every})
 	}
-	return pauses.WithSettings(ctx, settings)
+	return pauses.WithSettings(pauses.WithLimits(ctx, limits), settings)
 }
 
 func (w *Worker) setPaused(paused bool) {

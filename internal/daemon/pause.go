@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
@@ -18,13 +19,28 @@ func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
 // runPool is runRelay for task workers.
 func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 	self := pauses.Report{Name: s.engine.Name, Worker: true, Serves: []string{pool.Health().Destinations[0].Name}}
+	var limits []pauses.Limits
 	for _, e := range s.workers.config.Endpoints {
 		self.Serves = append(self.Serves, e.Name)
+		limits = append(limits, limitsOf(e)...)
 	}
-	return s.withPauses(ctx, self, pool.SetPaused, func(ctx context.Context) error {
+	return s.withPauses(pauses.WithLimits(ctx, limits), self, pool.SetPaused, func(ctx context.Context) error {
 		pool.Run(ctx)
 		return nil
 	})
+}
+
+func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
+	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: float64(e.Rate), InstanceRate: float64(e.InstanceRate), Every: e.Every}
+	if len(e.Types) == 0 {
+		return []pauses.Limits{all}
+	}
+	for _, t := range e.Types {
+		l := all
+		l.Type, l.Concurrency, l.GroupConcurrency, l.Rate = t.Name, cmp.Or(t.Concurrency, e.Concurrency), t.GroupConcurrency, float64(t.Rate)
+		limits = append(limits, l)
+	}
+	return limits
 }
 
 // withPauses calls run once the pauses are known, and meanwhile passes the paused names to setPaused.

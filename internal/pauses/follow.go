@@ -44,6 +44,7 @@ func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply 
 	self.Name, self.Version = cmp.Or(self.Name, processName()), buildinfo.Version()
 	self.SchedulePauses = self.Worker
 	self.Settings, _ = ctx.Value(settingsKey{}).([]Settings)
+	self.Limits, _ = ctx.Value(limitsKey{}).([]Limits)
 	f := &follower{table: t, log: log, apply: apply, reporter: newReporter(t, log), report: self}
 	var running sync.WaitGroup
 	running.Go(func() { f.reporter.run(ctx) })

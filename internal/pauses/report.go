@@ -46,6 +46,8 @@ type Report struct {
 	SchedulePauses bool `json:"schedule_pauses,omitempty"`
 	// Settings is empty if the process does not report them.
 	Settings []Settings `json:"settings,omitempty"`
+	// Limits is empty for a relay, and for a worker that does not report them.
+	Limits []Limits `json:"limits,omitempty"`
 	// Refused is set if the server has recently refused a connection because of a limit.
 	Refused *Refusal `json:"refused,omitempty"`
 

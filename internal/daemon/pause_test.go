@@ -1,0 +1,26 @@
+package daemon
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/pauses"
+)
+
+func TestReportedLimits(t *testing.T) {
+	e := worker.Endpoint{Worker: config.Worker{Concurrency: 8, Rate: 50, InstanceRate: 10, Every: time.Second}}
+	all := pauses.Limits{Concurrency: 8, WorkerConcurrency: 8, WorkerRate: 50, InstanceRate: 10, Every: time.Second}
+	if got := limitsOf(e); !slices.Equal(got, []pauses.Limits{all}) {
+		t.Errorf("without types: %+v", got)
+	}
+	e.Types = []config.TaskType{{Name: "Mail"}, {Name: "Export", Concurrency: 2, GroupConcurrency: 1, Rate: 5}}
+	mail, export := all, all
+	mail.Type = "Mail"
+	export.Type, export.Concurrency, export.GroupConcurrency, export.Rate = "Export", 2, 1, 5
+	if got := limitsOf(e); !slices.Equal(got, []pauses.Limits{mail, export}) {
+		t.Errorf("with types: %+v", got)
+	}
+}
