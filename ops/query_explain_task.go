@@ -30,8 +30,8 @@ func taskStateText(e store.Entry) string {
 	}
 	text += ", and has not recorded the outcome yet."
 	if cancelRequested(e) {
-		text += " Its cancellation was requested at " + t.CancelRequestedAt.Format(time.RFC3339) +
-			". It is canceled when its handler has ended, unless the handler succeeds."
+		text += " Its cancellation was requested " + max(time.Since(t.CancelRequestedAt), 0).Round(time.Second).String() +
+			" ago. It is canceled when its handler has ended, unless the handler succeeds."
 	}
 	if t.Replaced {
 		text += " The application has replaced it, so it runs once more afterward."

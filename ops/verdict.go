@@ -92,6 +92,9 @@ func (q *Queries) verdict(v evidence) Resend {
 	case v.Erased:
 		r.Verdict = "impossible"
 		r.Text += " Its row or payload was removed, so it can be sent again only from an archive."
+	case v.State == store.InHand && v.Task != nil && v.Reason != store.ReasonClaimNeverExpires:
+		r.Verdict = "unnecessary"
+		r.Text += " A worker has started it."
 	case awaitsDelivery(v.State) && v.Reason != store.ReasonClaimNeverExpires:
 		r.Verdict = "unnecessary"
 		r.Text += " It is still queued."
