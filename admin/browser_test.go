@@ -25,6 +25,9 @@ func TestBrowser(t *testing.T) {
 			database := faults.NewProxy(t, dsn.Host)
 			dsn.Host = database.Addr()
 			outbox := newLiveOutbox(t, outrider.Postgres, dsn.String())
+			if name == "pages" {
+				outbox.startWorker(t)
+			}
 			console := http.StripPrefix(prefix, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()}))
 
 			cmd := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "../test/browser/"+name+".test.mjs")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -38,7 +39,8 @@ func newTaskOperator(t *testing.T) operator {
 		('mail', 'PENDING', 0, ?1, null, null, null, null), ('mail', 'PENDING', 0, ?1, null, null, null, null),
 		('mail', 'RUNNING', 2, null, ?2, 5, '<web>', '{"attempt":1,"class":"other","error":"<b>busy\nat main"}' || char(10) || '{'),
 		('mail', 'DONE', 1, null, ?2, 5, 'web', null), ('mail', 'FAILED', 5, null, ?2, 5, 'web', null)`,
-		time.Now().Add(time.Hour).UnixMicro(), time.Now().UnixMicro()))
+		time.Now().Add(150*time.Minute).UnixMicro(), time.Now().UnixMicro()))
+	must(c.DB.Exec(`update outbox_tasks set group_key = '<acme>' where id = 1`))
 	return operator{t, outbox, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()})}
 }
 
@@ -49,15 +51,64 @@ func TestConsoleShowsTasks(t *testing.T) {
 	testkit.Until(o, "the summary of the tasks", func() bool { return strings.Contains(o.see("/", ""), "Tasks: 1 failed, 0 retrying") })
 	for path, texts := range map[string][]string{
 		"/?tasks=1":              {"Recurring tasks", "&lt;nightly&gt;", "every 24h", "Overdue"},
-		"/tasks?state=published": {">Queued</a>", ">Retrying</a>", ">Canceled</a>", `<td class="wide">1</td>`},
+		"/tasks?state=published": {">Queued <b>0</b></a>", ">Scheduled <b>2</b></a>", ">Running <b>1</b></a>", ">Failed <b>1</b></a>", ">Canceled</a>", `<td class="wide">1</td>`},
+		"/tasks?where=type:mail": {">Scheduled</a>", `UTC">in 2 h</time>`, "<code>&lt;acme&gt;</code></a>"},
+		"/tasks":                 {"Recurring tasks", "/confirm/start-schedule?"},
+		"/relays?tasks=1":        {"No worker has reported", `where=type%3Amail">1</a>`, "Not reported"},
 		"/event?id=3&tasks=1":    {">Running<", "2 of 5", "&lt;web&gt;", "&lt;b&gt;busy\nat main</pre>", "Malformed lines"},
 	} {
 		for _, text := range texts {
 			o.see(path, text)
 		}
 	}
-	if strings.Contains(o.see("/event?id=3&tasks=1", ""), "PUBLISHING") {
-		t.Error("a task's page has the name of an event's state")
+	if found := regexp.MustCompile("PUBLISHING|still queued").FindString(o.see("/event?id=3&tasks=1", "")); found != "" {
+		t.Errorf("the page of a running task has %q", found)
+	}
+}
+
+func TestConsoleShowsWorkers(t *testing.T) {
+	t.Parallel()
+	outbox := newLiveOutbox(t, outrider.SQLite, filepath.Join(t.TempDir(), "shop.db"))
+	outbox.startWorker(t)
+	for name, sources := range map[string][]Source{"only tasks": {SourceOf(outbox.tasks)}, "events and tasks": outbox.sources()} {
+		o := operator{t, outbox, newHandler(Config{Sources: sources, Access: roleTokens()})}
+		o.see("/relays", `where=type%3AExport">1</a>`)
+		o.see("/relays", "4 at once per worker · rate of all types 100/s <")
+		page := o.see("/relays", "2 at once per worker · 4 of all types · 1 per group · rate 100/m · ")
+		if hasRelays := regexp.MustCompile("<h2>Relays|Lanes|No relay").MatchString(page); hasRelays != (len(sources) > 1) {
+			t.Errorf("%s: the page has relays or lanes: %v", name, hasRelays)
+		}
+	}
+	o := operator{t, outbox, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()})}
+	page := o.see("/event?tasks=1&id=2", "no such &lt;file&gt;\n\tat Import.run\n\tat main</pre>")
+	if n := strings.Count(page, "no such"); n != 1 || !strings.Contains(page, "Attempt 1 failed") || !strings.Contains(page, "Attempt 2 failed") {
+		t.Errorf("the error of two attempts appears %d times:\n%s", n, page)
+	}
+}
+
+func TestConsoleShowsRelaysIfWorkersAreUnreadable(t *testing.T) {
+	t.Parallel()
+	o := newTaskOperator(t)
+	testkit.Until(t, "a relay", func() bool { return len(must(o.events.Status(t.Context(), ops.StatusRequest{})).Relays) > 0 })
+	must(o.tasks.Config().DB.Exec(`drop table outbox_tasks`))
+	o.see("/relays", "<h2>Relays</h2>")
+	o.see("/relays", `class="banner bad"`)
+}
+
+func TestConsoleShowsAnErrorOnce(t *testing.T) {
+	t.Parallel()
+	outbox, failing := newLiveOutbox(t, outrider.SQLite, filepath.Join(t.TempDir(), "shop.db")), order("k", "{}")
+	failing.Headers = map[string]string{"error": "unknown field\nin line 2"}
+	if err := outbox.add(t.Context(), failing, order("k", "{}")); err != nil {
+		t.Fatal(err)
+	}
+	o := operator{t, outbox, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()})}
+	o.rows("state:failed", 1)
+	// The fixture takes the error from a header, which the first page also lists.
+	for path, want := range map[string]int{"/event?id=1": 2, "/event?id=2": 1} {
+		if page := o.see(path, "unknown field\nin line 2</pre>"); strings.Count(page, "unknown field") != want {
+			t.Errorf("%s repeats the error:\n%s", path, page)
+		}
 	}
 }
 

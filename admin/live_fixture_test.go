@@ -25,6 +25,7 @@ import (
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
 )
 
 const fixturePoll = 200 * time.Millisecond
@@ -122,6 +123,29 @@ func (o *liveOutbox) decide(_ context.Context, m sink.Message) sink.Result {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New(message)}
 	}
 	return memsink.Deliver
+}
+
+// startWorker returns when task 1 is running and task 2 has failed twice. Both are the table's first tasks.
+func (o *liveOutbox) startWorker(t *testing.T) {
+	t.Helper()
+	c := o.tasks.Config()
+	must(c.DB.Exec(`insert into outbox_tasks (task_type, group_key) values ('Export', 'acme'), ('Import', '')`))
+	w := must(task.New(task.Config{
+		Tasks: must(c.Store.(*rowstore.Store).Tasks(t.Context(), "tasks", time.Millisecond)), Concurrency: 4, SharedRate: 100, Poll: 20 * time.Millisecond, Logger: quiet,
+		Types: map[string]task.Type{
+			"Export": {Concurrency: 2, GroupConcurrency: 1, SharedRate: 100.0 / 60, Do: func(context.Context, *store.Task) error { <-t.Context().Done(); return nil }},
+			"Import": {MaxAttempts: 2, Do: func(context.Context, *store.Task) error {
+				return errors.New("no such <file>\n\tat Import.run\n\tat main")
+			}},
+		},
+	}))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { w.Run(t.Context()) })
+	testkit.Until(t, "the worker's report and both tasks", func() bool {
+		started := must(o.tasks.Events(t.Context(), ops.EventsRequest{Where: "state:publishing,failed"})).Events
+		return len(started) == 2 && started[1].State == "FAILED" && len(must(o.tasks.Workers(t.Context()))) == 1
+	})
 }
 
 func (o *liveOutbox) sources() []Source { return []Source{SourceOf(o.events), SourceOf(o.tasks)} }

@@ -77,10 +77,12 @@ test("failures", async () => {
 });
 
 for (const [name, path, text] of [
-  ["overview", "/", "UTC"],
+  ["overview", "/", "Throughput"],
   ["events", "/events", "order-4"],
   ["event", "/event?id=1", "Before and after on this key"],
   ["tasks", "/tasks", "SendReceipt"],
+  ["task", "/event?tasks=1&id=2", "at Import.run"],
+  ["workers", "/relays?tasks=1", "2 at once per worker"],
   ["keys", "/keys", "order-1"],
   ["operations", "/operations", "Redrive of 3 events"],
   ["compose", "/operations/new?verb=edit&id=1", "New payload"],

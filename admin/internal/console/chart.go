@@ -59,9 +59,8 @@ func charts(s ops.Series) []chart {
 func newChart(title string, s ops.Series, format func(float64) string, round func(float64) float64, metrics ...metric) chart {
 	c, top := chart{Title: title, Empty: true}, 0.0
 	step := chartWidth / float64(len(s.Points)-1)
-	clock := func(i int) string { return s.Points[i].Time.UTC().Format(time.TimeOnly) }
 	for i, p := range s.Points {
-		text := clock(i) + " UTC"
+		text := p.Time.UTC().Format(time.TimeOnly + " MST")
 		for _, m := range metrics {
 			if value := m.value(p); value != nil {
 				c.Empty, top = false, max(top, *value)
@@ -72,7 +71,7 @@ func newChart(title string, s ops.Series, format func(float64) string, round fun
 	}
 	top = round(top * 1.05)
 	c.YTicks = []string{format(top), format(top / 2), "0"}
-	c.XTicks = []string{clock(0), clock(len(s.Points) / 2), clock(len(s.Points)-1) + " UTC"}
+	c.XTicks = []string{ago(s.Points[0].Time), ago(s.Points[len(s.Points)/2].Time), ago(s.Points[len(s.Points)-1].Time)}
 	for _, m := range metrics {
 		stroke, area := m.paths(s.Points, step, top)
 		c.Lines = append(c.Lines, line{m.name, m.class, measured(m.value(s.Total), format), stroke, area})

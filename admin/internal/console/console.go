@@ -65,7 +65,7 @@ func (c *console) Routes() []web.Route {
 		"/operations":      {Title: "Operations", Section: "/operations", template: "operations", Live: true, load: from(loadOperations)},
 		"/operations/{id}": {Title: "Operation", Section: "/operations", template: "operation", Live: true, load: from(loadOperation)},
 		"/destinations":    {Title: "Destinations", Section: "/destinations", template: "destinations", Live: true, load: from(loadDestinationRates)},
-		"/relays":          {Title: "Relays and lanes", Section: "/relays", template: "relays", Live: true, load: from(loadStatus)},
+		"/relays":          {Title: "Relays and workers", Section: "/relays", template: "relays", Live: true, load: from(loadRelays)},
 		"/retention":       {Title: "Retention", Section: "/retention", template: "retention", load: from(loadRetention)},
 		"/doctor":          {Title: "Doctor", Section: "/doctor", template: "doctor", offline: true, load: from(loadDoctor)},
 		"/audit":           {Title: "Audit log", Section: "/audit", template: "audit", load: from(loadAudit)},

@@ -11,14 +11,20 @@ import (
 )
 
 // totals are the counts of all destinations.
-type totals struct{ Pending, Publishing, Waiting, Failed, BlockedKeys store.Count }
+type totals struct {
+	Pending, Publishing, Waiting, Scheduled, Failed, BlockedKeys store.Count
+
+	destinations int // without any, nothing was counted
+}
 
 func sumDestinations(destinations []ops.DestinationStatus) (t totals) {
+	t.destinations = len(destinations)
 	add := func(sum *store.Count, c store.Count) { *sum = sum.Add(c) }
 	for _, d := range destinations {
 		add(&t.Pending, d.Pending)
 		add(&t.Publishing, d.Publishing)
 		add(&t.Waiting, d.Waiting)
+		add(&t.Scheduled, d.Scheduled)
 		add(&t.Failed, d.Failed)
 		add(&t.BlockedKeys, d.BlockedKeys)
 	}

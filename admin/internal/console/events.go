@@ -17,6 +17,8 @@ type eventList struct {
 	Verbs []ops.Verb
 	// Queued reports that they run or cancel rows that have not failed.
 	Queued bool
+	// Schedules are shown below the unfiltered list of tasks.
+	Schedules []ops.RecurringTask
 }
 
 // verbsFor returns the operations to offer for an event in a state.
@@ -69,10 +71,18 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 		verbs = append(verbs, verbsFor(e.State)...)
 	}
 	if queued := ops.QueuedVerbs(found.Where, v.Tasks); len(queued) > 0 && len(found.Events) > 0 {
-		return eventList{found, queued, true}, err
+		return eventList{EventPage: found, Verbs: queued, Queued: true}, err
 	}
 	slices.Sort(verbs)
-	return eventList{found, slices.Compact(verbs), false}, err
+	list := eventList{EventPage: found, Verbs: slices.Compact(verbs)}
+	if err == nil && v.Tasks && found.Where == "" {
+		var status ops.SourceStatus
+		status, err = loadStatus(ctx, v)
+		for _, d := range status.Destinations {
+			list.Schedules = append(list.Schedules, d.Schedules...)
+		}
+	}
+	return list, err
 }
 
 // event is a row with its diagnosis.
@@ -89,11 +99,15 @@ type event struct {
 type delivery struct {
 	ops.Explanation
 	Verbs []ops.Verb
+	// Why has the reasons without LastError, which is that of the event or of the one that blocks it.
+	Why       []string
+	LastError *ops.TraceStep
 }
 
 func loadEvent(ctx context.Context, v *view) ([]event, error) {
 	s, id := v.service, v.Params.Get("id")
 	v.Title, v.Section = sentence(v.Noun())+" "+clip(id), "/"+v.Noun()+"s"
+	v.Shown = shownErrors{}
 	details, err := web.Cached(ctx, s, s.Event, ops.EventRequest{ID: id, Neighbors: 2})
 	if err != nil {
 		return nil, err
@@ -109,13 +123,13 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 		if e.OriginRow != "" {
 			v.Title = "Event " + e.Row + ", copy of row " + clip(e.OriginRow)
 		}
-		for _, x := range explained.Explanations {
-			if x.Event.Row == e.Row {
-				e.Deliveries = append(e.Deliveries, delivery{x, verbsFor(x.Event.State)})
-			}
-		}
 		if i := slices.IndexFunc(traced.Traces, func(t ops.EventTrace) bool { return t.Row == e.Row }); i >= 0 {
 			e.Trace = traced.Traces[i]
+		}
+		for _, x := range explained.Explanations {
+			if x.Event.Row == e.Row {
+				e.Deliveries = append(e.Deliveries, newDelivery(x, e.Trace))
+			}
 		}
 		e.Notes = slices.Concat(explained.Notes, e.Trace.Notes)
 		v.Live = v.Live && !e.Payload.Truncated // do not read a large payload repeatedly

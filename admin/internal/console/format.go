@@ -36,6 +36,9 @@ func formatters() template.FuncMap {
 		"processed": func(op ops.Operation) int64 { return op.Events - op.Progress.Remaining() },
 		"latency":   func(seconds *float64) string { return measured(seconds, duration) },
 		"rate":      func(perSecond *float64) string { return measured(perSecond, rate) },
+		"iso":       func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+		"before":    func(seconds float64) time.Time { return after(-seconds) },
+		"after":     after,
 		"utc":       func(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") },
 	}
 }
@@ -101,14 +104,28 @@ func duration(seconds float64) string {
 	}
 }
 
+func after(seconds float64) time.Time {
+	return time.Now().Add(time.Duration(seconds * float64(time.Second)))
+}
+
+// ago returns a time relative to now, such as "3 min ago" or "in 2 h".
 func ago(t time.Time) string {
-	seconds := math.Trunc(time.Since(t).Seconds())
-	text, _, _ := strings.Cut(duration(math.Abs(seconds)), " ")
-	switch {
-	case seconds < 0:
-		return "in " + text
-	case seconds == 0:
+	since := time.Since(t)
+	var text string
+	switch s := int64(since.Abs().Round(time.Second).Seconds()); {
+	case s == 0:
 		return "just now"
+	case s < 60:
+		text = fmt.Sprint(s, " s")
+	case s < 3600:
+		text = fmt.Sprint(s/60, " min")
+	case s < 86400:
+		text = fmt.Sprint(s/3600, " h")
+	default:
+		text = plural(s/86400, "day")
+	}
+	if since < 0 {
+		return "in " + text
 	}
 	return text + " ago"
 }

@@ -50,6 +50,9 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 		Failures: failureReport{FailureReport: failures}, Window: window, Total: series.Total, Charts: charts(series),
 	}
 	o.Current = diagnosis.Causes
+	for _, c := range o.Current.Causes { // the page lists them
+		o.Verdict.Text = withoutError(o.Verdict.Text, c.Class, c.Error)
+	}
 	if v.Tasks && series.Total.Published == nil {
 		o.Charts = nil // no worker has recorded samples
 	}

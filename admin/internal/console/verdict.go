@@ -22,6 +22,7 @@ var fixes = map[string]fix{
 	"relay-absent": {"Check relays", "/relays"}, "relay-stopped": {"Check relays", "/relays"}, "destination-unserved": {"Check relays", "/relays"},
 	"stuck-publishing": {"Check relays", "/relays"}, "destination-paused": {"Review the pause", "/destinations"},
 	"breaker-open": {"See the error", "/destinations"}, "delivery-failing": {"See the error", "/failures"},
+	"worker-absent": {"Check workers", "/relays"}, "type-unserved": {"Check workers", "/relays"},
 	"failed-events": {"Review failures", "/failures"}, "keys-blocked": {"Unblock keys", "/keys"},
 }
 
@@ -31,6 +32,8 @@ func newVerdict(o ops.Overview) verdict {
 		return f.Severity == ops.SeverityInfo || f.Code == "operation-stopped" // the page lists those operations
 	})
 	switch {
+	case o.Status.Tasks && len(o.Status.Destinations) == 0 && len(reasons) == 0:
+		return verdict{"info", "No task is being run, because no worker has started yet.", fix{"Check the setup", "/doctor"}}
 	case len(o.Status.Destinations) == 0 && (len(reasons) == 0 || reasons[0].Code == "relay-stopped"):
 		return verdict{"info", "Nothing is being delivered, because no relay has registered a destination yet.", fix{"Check the setup", "/doctor"}}
 	case len(reasons) == 0:

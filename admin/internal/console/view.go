@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // view is the state of one request, and the value that templates receive.
@@ -30,6 +31,8 @@ type view struct {
 
 	Totals     totals
 	Unfinished []ops.Operation
+
+	Shown shownErrors
 
 	outcome string // of an action, if it has a notice of its own
 
@@ -141,6 +144,17 @@ func (v *view) States() []string {
 		return states
 	}
 	return append(states, "excluded")
+}
+
+// TaskCount returns the number of tasks in a state for its tab. It is empty under a filter, and for
+// the states of finished tasks, which the status does not count.
+func (v *view) TaskCount(state string) string {
+	t := v.Totals
+	n, ok := map[string]store.Count{"pending": t.Pending, "waiting": t.Waiting, "scheduled": t.Scheduled, "publishing": t.Publishing, "failed": t.Failed}[state]
+	if !ok || !v.Tasks || v.Totals.destinations == 0 || v.Param("where") != "" {
+		return ""
+	}
+	return count(n)
 }
 
 // Loaded reports whether there is data, which can be an empty list.

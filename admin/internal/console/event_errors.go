@@ -1,0 +1,73 @@
+package console
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// shownErrors has the errors that the page of an event has shown, so that each appears once.
+// It is nil on other pages.
+type shownErrors map[string]bool
+
+// Has reports whether the page has shown an error.
+func (s shownErrors) Has(message string) bool { return s[message] }
+
+// Add reports whether an error is new to the page.
+func (s shownErrors) Add(message string) bool {
+	isNew := !s[message]
+	s[message] = true
+	return isNew
+}
+
+// newDelivery separates the last error from the reasons that quote it.
+func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
+	failing := x.Event
+	if x.Head != nil {
+		failing = *x.Head
+	}
+	d := delivery{Explanation: x, Verbs: verbsFor(x.Event.State)}
+	for _, r := range x.Reasons {
+		d.Why = append(d.Why, withoutError(strings.TrimSuffix(r.Text, failing.LastErrorText()), failing.Class, failing.Message))
+	}
+	if failing.State == "PUBLISHED" || failing.Class == "" && failing.Message == "" {
+		return d
+	}
+	d.LastError = &ops.TraceStep{At: failing.LastFailure, Class: failing.Class, Message: failing.Message}
+	// The history of a task has the whole error, of which its row has only the start, on one line.
+	for _, step := range slices.Backward(trace.Steps) {
+		if step.Kind == "attempt" && x.Event.Task != nil {
+			d.LastError = &step
+			break
+		}
+	}
+	return d
+}
+
+// withoutError removes an error from a sentence that quotes it after a colon.
+func withoutError(text, class, message string) string {
+	for _, quoted := range []string{cause.Describe(class, cause.Summary(message)), cause.Summary(message)} {
+		if before, after, ok := strings.Cut(text, ": "+quoted); ok && quoted != "" {
+			return before + after
+		}
+	}
+	return text
+}
+
+// StepText returns the text of a step in the timeline, without the error of an attempt.
+func (e event) StepText(step ops.TraceStep) string {
+	if step.Kind != "attempt" {
+		return step.Text
+	}
+	text, _, _ := strings.Cut(step.Text, ": ")
+	if e.Task != nil {
+		for _, a := range e.Task.Errors {
+			if a.Attempt == step.Attempts && a.EndedAt.Equal(step.At) && !a.StartedAt.IsZero() && !a.EndedAt.IsZero() {
+				return text + " after " + duration(a.EndedAt.Sub(a.StartedAt).Seconds())
+			}
+		}
+	}
+	return text
+}
