@@ -288,7 +288,7 @@ func (c *causeCollector) unservedFindings() (findings []Finding) {
 
 // subject returns a text such as "3 events for billing have been failing for 2m05s".
 func (c Cause) subject(tasks bool) string {
-	if c.Since.IsZero() {
+	if c.Seconds < 1 {
 		return rowsText(c.Events, c.Destination, tasks, "is failing", "are failing")
 	}
 	period := " for "

@@ -124,7 +124,7 @@ func TestWaitingEventsHaveACauseAndAreRetriedTogether(t *testing.T) {
 				equal(f, "causes", len(causes), 2)
 				equal(f, "events", causes[0].Events, store.Count{N: int64(missing)})
 				equal(f, "waiting", causes[0].Waiting, int64(missing))
-				o.wantText(causes[0].Text, "no_target: topic orders does not exist", "since 20", "or earlier")
+				o.wantText(causes[0].Text, "no_target: topic orders does not exist", "failing")
 				o.wantText(causes[1].Text, "auth: the endpoint returned 401 Unauthorized")
 				listed, err := o.service.Events(f.Context(), ops.EventsRequest{Where: causes[0].Where})
 				f.check(err)
@@ -163,12 +163,12 @@ func TestErrorRetriedInMemoryIsACause(t *testing.T) {
 		})
 		c := o.causes().Causes[0]
 		equal(f, "the start is exact", c.SinceExact, true)
-		o.wantText(c.Text, "throttled: "+status, "since 20")
+		o.wantText(c.Text, "throttled: "+status, "failing for ")
 		failing, _ := o.finding("delivery-failing")
 		o.wantText(failing.Message, status)
 		explained, err := o.service.Explain(f.Context(), ops.DiagnosisRequest{ID: c.Row})
 		f.check(err)
-		o.wantText(explained.Explanations[0].Reasons[0].Text, status, "since 20")
+		o.wantText(explained.Explanations[0].Reasons[0].Text, status, "failing for ")
 		equal(f, "samples with the response body", f.count("outbox_samples where measurements like '%ann@%'"), 0)
 
 		o.result.Store(&memsink.Deliver)

@@ -240,7 +240,7 @@ func TestHoldsAndRecurringTasksAreReported(t *testing.T) {
 	for code, n := range map[string]int{"type-held": 1, "group-held": 6, "schedule-overdue": 1, "schedule-failing": 1} {
 		equal(f, "findings "+code, len(byCode[code]), n)
 	}
-	equal(f, "the other groups are counted", strings.HasSuffix(byCode["group-held"][5].Message, ": 2995"), true)
+	equal(f, "the other groups are counted", strings.HasPrefix(byCode["group-held"][5].Message, "2995 more") && strings.HasPrefix(byCode["group-held"][0].Summary, "3000 groups"), true)
 	equal(f, "the remedy", byCode["type-held"][0].Next, `outrider redrive --where 'state:pending,waiting type:"it'\''s"' --dry-run`)
 
 	for row, want := range map[string]string{"1": "group_held", "2": "", "3": "", "4": "type_held"} {

@@ -485,6 +485,6 @@ func TestMigrate(t *testing.T) {
 	} {
 		got.WriteString(call(t, nil, args...))
 	}
-	text := regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`).ReplaceAllString(got.String(), "TIME")
+	text := regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|just now|\w+ ago`).ReplaceAllString(got.String(), "TIME")
 	golden(t, "migrate", strings.ReplaceAll(text, dir, "DIR"))
 }
