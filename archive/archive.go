@@ -66,6 +66,8 @@ type storage interface {
 	openData(ctx context.Context, m Manifest) (io.ReadCloser, error)
 	openManifest(ctx context.Context, name string) (io.ReadCloser, error)
 	names(ctx context.Context) ([]string, error)
+	// dataNames returns at least the names of the archives that have data.
+	dataNames(ctx context.Context) ([]string, error)
 	// remove deletes the manifest and then the data, if they exist.
 	remove(ctx context.Context, m Manifest) error
 }
@@ -87,6 +89,19 @@ func manifestNames(ctx context.Context, s fileStorage) ([]string, error) {
 		}
 	}
 	return names, err
+}
+
+func dataFileNames(ctx context.Context, s fileStorage) (names []string, _ error) {
+	for _, dir := range []string{"", parquetDir} {
+		files, err := s.list(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, file := range files {
+			names = append(names, strings.TrimSuffix(strings.TrimSuffix(file, "."+string(JSONL)), "."+string(Parquet)))
+		}
+	}
+	return names, nil
 }
 
 func removeFiles(ctx context.Context, s fileStorage, m Manifest) error {
@@ -187,6 +202,24 @@ func (a *Archive) List(ctx context.Context) ([]string, error) {
 	names = slices.DeleteFunc(names, func(name string) bool { return !validName.MatchString(name) })
 	slices.Sort(names)
 	return names, nil
+}
+
+// ListWithoutData returns the names of the archives that have a manifest but no data, oldest
+// first. It reads no data; Verify also finds data that is damaged or incomplete.
+func (a *Archive) ListWithoutData(ctx context.Context) ([]string, error) {
+	names, err := a.List(ctx) // first, because a manifest is written after its data
+	if err != nil || len(names) == 0 {
+		return nil, err
+	}
+	stored, err := a.storage.dataNames(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the data of archives: %w", err)
+	}
+	slices.Sort(stored)
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, found := slices.BinarySearch(stored, name)
+		return found
+	}), nil
 }
 
 // Manifest reads the manifest of an archive without checking its data.

@@ -110,6 +110,8 @@ func (d dirStorage) openManifest(_ context.Context, name string) (io.ReadCloser,
 
 func (d dirStorage) names(ctx context.Context) ([]string, error) { return manifestNames(ctx, d) }
 
+func (d dirStorage) dataNames(ctx context.Context) ([]string, error) { return dataFileNames(ctx, d) }
+
 func (d dirStorage) remove(ctx context.Context, m Manifest) error { return removeFiles(ctx, d, m) }
 
 func (d dirStorage) list(_ context.Context, dir string) ([]string, error) {

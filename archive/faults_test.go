@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -113,6 +114,10 @@ func TestDamagedFilesAreRejected(t *testing.T) {
 				if _, err := a.Verify(t.Context(), m.Name); !errors.Is(err, c.want) {
 					t.Errorf("Verify = %v, want %v", err, c.want)
 				}
+				lost, err := a.ListWithoutData(t.Context())
+				if want := name == "missing data"; err != nil || (len(lost) > 0) != want || want && !slices.Equal(lost, []string{m.Name}) {
+					t.Errorf("ListWithoutData = %v, %v", lost, err)
+				}
 				_, err = a.Restore(t.Context(), []string{intact.Name, m.Name}, func(store.Retained) error {
 					return errors.New("an event was restored before all archives were verified")
 				})
@@ -136,6 +141,12 @@ func TestDamagedRowsAreRejected(t *testing.T) {
 			if _, err := a.Verify(t.Context(), m.Name); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("after %s: Verify = %v", damage, err)
 			}
+		}
+		m := write(t, a, sequence(samples()...))
+		_, err := db.Exec("delete from outbox_archive_events where archive = '" + m.Name + "'")
+		check(t, err)
+		if lost, err := a.ListWithoutData(t.Context()); err != nil || !slices.Equal(lost, []string{m.Name}) {
+			t.Errorf("ListWithoutData = %v, %v", lost, err)
 		}
 	})
 }

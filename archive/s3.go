@@ -219,6 +219,8 @@ func (s s3Storage) openManifest(ctx context.Context, name string) (io.ReadCloser
 
 func (s s3Storage) names(ctx context.Context) ([]string, error) { return manifestNames(ctx, s) }
 
+func (s s3Storage) dataNames(ctx context.Context) ([]string, error) { return dataFileNames(ctx, s) }
+
 func (s s3Storage) remove(ctx context.Context, m Manifest) error { return removeFiles(ctx, s, m) }
 
 func (s s3Storage) list(ctx context.Context, dir string) ([]string, error) {

@@ -92,8 +92,14 @@ func (t tableStorage) openData(ctx context.Context, m Manifest) (io.ReadCloser, 
 	return io.NopCloser(&tableReader{ctx: ctx, db: t.db, archive: m.Name, limit: 1}), nil
 }
 
-func (t tableStorage) names(ctx context.Context) ([]string, error) {
-	rows, err := t.db.QueryContext(ctx, t.db.bind("select name from outbox_archives where source = ?"), t.source)
+func (t tableStorage) names(ctx context.Context) ([]string, error) { return t.namesWhere(ctx, "") }
+
+func (t tableStorage) dataNames(ctx context.Context) ([]string, error) {
+	return t.namesWhere(ctx, " and (select 1 from outbox_archive_events e where e.archive = a.name limit 1) = 1")
+}
+
+func (t tableStorage) namesWhere(ctx context.Context, condition string) ([]string, error) {
+	rows, err := t.db.QueryContext(ctx, t.db.bind("select name from outbox_archives a where source = ?"+condition), t.source)
 	if err != nil {
 		return nil, withTableHint(err)
 	}
