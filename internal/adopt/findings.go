@@ -166,7 +166,7 @@ func (rv *review) findReusedIDs() {
 func (rv *review) findOrder() {
 	t := rv.mapping
 	key := cmp.Or(t.Key, t.AggregateID, t.ID)
-	if t.Unordered || key == t.ID || strings.HasPrefix(key, "=") {
+	if t.Unordered || rv.report.Tasks || key == t.ID || strings.HasPrefix(key, "=") {
 		return
 	}
 	rv.findIDOrder()
