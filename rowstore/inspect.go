@@ -18,6 +18,8 @@ var (
 	_ store.Diagnoser        = (*Store)(nil)
 	_ store.DeliveryRecorder = (*Store)(nil)
 	_ store.PartitionLister  = (*Store)(nil)
+
+	_ store.InterferenceChecker = (*Store)(nil)
 )
 
 // Status implements store.Inspector. Beyond a cap, the pending count is estimated and the
@@ -54,6 +56,17 @@ func (s *Store) CountFailures(ctx context.Context, destination string, limit int
 // Diagnose implements store.Diagnoser. It measures the payloads of pending rows.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	return s.query.Diagnose(ctx)
+}
+
+// CheckRowLocks implements store.InterferenceChecker. On MySQL, it locks up to 1,000 pending rows
+// for one statement, which requires the UPDATE privilege.
+func (s *Store) CheckRowLocks(ctx context.Context) ([]store.Finding, error) {
+	return s.query.CheckRowLocks(ctx)
+}
+
+// LastForeignClaim implements store.InterferenceChecker. It requires Table.ClaimedBy.
+func (s *Store) LastForeignClaim(ctx context.Context) (store.ForeignClaim, error) {
+	return s.query.LastForeignClaim(ctx)
 }
 
 // BlocksKey reports whether the entry is the first event that blocks its key.

@@ -11,6 +11,10 @@ var (
 	_ store.Applier  = (*Store)(nil)
 )
 
+// ExpectDestination names the destination that the first relay or worker will register. Until
+// then, reports and operator commands use it, and register nothing. Call it before the Store is in use.
+func (s *Store) ExpectDestination(d store.Destination) { s.outbox.Sources.Expected = d }
+
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
 	return s.operator.Retry(ctx, target)

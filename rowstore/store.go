@@ -68,6 +68,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, err
 	}
 	m.ConfiguredName = cfg.Table.Name
+	if !m.Builtin {
+		db.Adopted, background.Adopted = m.Name, m.Name
+	}
 	o := state.NewOutbox(m, db, background, cfg.Presence, cfg.Logger)
 	o.Relays.Pooled = cfg.Pooled
 	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
@@ -87,8 +90,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 // Capabilities implements store.Store. A relay sees that another one has disconnected only if both
 // use the same server.
 func (s *Store) Capabilities() store.Capabilities {
-	relays := s.outbox.Relays
-	return store.Capabilities{LiveTakeOver: relays.Lock != "" && !relays.Pooled || relays.Presence != nil}
+	o, relays := s.outbox, s.outbox.Relays
+	return store.Capabilities{LiveTakeOver: relays.Lock != "" && !relays.Pooled || relays.Presence != nil, Mapped: !o.Builtin || o.NativeTasks}
 }
 
 // Join implements store.Store.

@@ -1,6 +1,9 @@
 package store
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Diagnoser is a Store that can check its own tables for package ops.
 type Diagnoser interface {
@@ -29,6 +32,23 @@ type Finding struct {
 	// conditions of the server, which package ops checks itself.
 	Message string
 	Fix     string
+}
+
+// InterferenceChecker is a Store whose rows other programs can lock or claim. Its methods change
+// nothing, and examine a bounded number of rows.
+type InterferenceChecker interface {
+	// CheckRowLocks reports a session that keeps some of the first pending rows locked.
+	CheckRowLocks(ctx context.Context) ([]Finding, error)
+	// LastForeignClaim returns the latest claim that another program has made since Outrider
+	// began to serve the table, or the zero value.
+	LastForeignClaim(ctx context.Context) (ForeignClaim, error)
+}
+
+// ForeignClaim is a claim that no relay or worker of Outrider has made.
+type ForeignClaim struct {
+	// Name is the value of the claimed_by column in Row.
+	Name, Row string
+	Age       time.Duration
 }
 
 // PartitionLister is a Store whose table can be partitioned by range.

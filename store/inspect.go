@@ -18,7 +18,8 @@ type Inspector interface {
 	// Status sums up each destination, the one with the oldest pending event
 	// first.
 	Status(ctx context.Context) (Status, error)
-	// List pages through events, in order of row id. With several
+	// List pages through events, in order of row id; those of one key are in
+	// the order of their delivery. With several
 	// destinations a page ends with a whole row, even if that is more than
 	// the limit.
 	List(ctx context.Context, p ListParams) (Page, error)
@@ -248,6 +249,8 @@ type Entry struct {
 	Delivery Delivery
 	// ConfirmedBy is the relay that recorded the last confirmation, if known. It is also set by package ops.
 	ConfirmedBy string
+	// ClaimedBy is the claimed_by column of an event in an adopted table. A task has it in Task.
+	ClaimedBy string
 	// Task is nil for an event.
 	Task *TaskDetails
 }

@@ -33,6 +33,9 @@ type ScanParams struct {
 	// After is ScanPage.Next or Scanned.Cursor from a scan with the same conditions.
 	After      string
 	Descending bool
+	// InKeyOrder returns the events of Key in the order of their delivery, if that differs from the
+	// row order. FromRow and ToRow then refer to that order, and their rows and that of After must exist.
+	InKeyOrder bool
 	// Limit is the most rows in a page. 0: 50. Maximum: MaxRows. A row has one
 	// result for each destination, and a page never splits them.
 	Limit int

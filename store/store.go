@@ -60,6 +60,9 @@ type Capabilities struct {
 	// LiveTakeOver: a lease whose owner's connection has ended is taken over
 	// after JoinParams.Grace; without it, only when it has expired.
 	LiveTakeOver bool
+	// Mapped reports that the table is an adopted one or a task table, and not
+	// Outrider's own outbox of events. Its name does not show that.
+	Mapped bool
 }
 
 // JoinParams introduce a relay.

@@ -39,6 +39,8 @@ type DB struct {
 	Server *dbserver.Tracker
 	// Guard, if set, runs before each query or transaction and can refuse it.
 	Guard func(context.Context) error
+	// Adopted is the name of an application's table that the statements use, if any. See Explain.
+	Adopted string
 
 	errs     Errors
 	setup    string

@@ -1,6 +1,11 @@
 package sqldb
 
-import "github.com/outrider-dev/outrider"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
 
 // Errors classifies the errors of a driver. rowstore.Errors documents the methods.
 type Errors interface {
@@ -21,7 +26,19 @@ func (d *DB) Explain(err error) error {
 	if err == nil || outrider.Hint(err) != "" {
 		return err
 	}
+	if d.Adopted != "" && showsChange(err, d.Adopted) { // the driver would advise a migration
+		return outrider.WithHint(err, "table "+d.Adopted+" has probably changed: undo the change, or correct the mapping and restart; to compare them, run: outrider doctor")
+	}
 	return d.errs.Explain(err)
+}
+
+// showsChange reports whether err is about an unknown column, a column of another type, or a missing table of that name.
+func showsChange(err error, table string) bool {
+	const mysqlUnknownColumn = 1054
+	_, name := SplitName(table)
+	state, text := SQLState(err), err.Error()
+	missing := regexp.MustCompile(`(relation "|Table '|no such table: )([^ ]+\.)?` + regexp.QuoteMeta(name) + `(" does not exist|' doesn't exist| |$)`)
+	return state == "42703" || state == "42883" || IsMySQLError(err, mysqlUnknownColumn) || strings.Contains(text, "no such column") || missing.MatchString(text)
 }
 
 // IsServerError reports whether err is a response of the server, as opposed to a connection failure.

@@ -57,11 +57,15 @@ const endsByItself = "the server ends an idle transaction of Outrider's within a
 
 // endSession returns the fix for a session that holds a lock.
 func (s Server) endSession(id int64) string {
-	statement := fmt.Sprintf("kill %d", id)
-	if s.Dialect == outrider.Postgres {
-		statement = fmt.Sprintf("select pg_terminate_backend(%d)", id)
+	return endsByItself + "; let any other finish, or end the session now: " + EndSession(s.Dialect, id)
+}
+
+// EndSession returns the statement that ends a session.
+func EndSession(d outrider.Dialect, id int64) string {
+	if d == outrider.Postgres {
+		return fmt.Sprintf("select pg_terminate_backend(%d)", id)
 	}
-	return endsByItself + "; let any other finish, or end the session now: " + statement
+	return fmt.Sprintf("kill %d", id)
 }
 
 // postgresIdleTransaction tells INSERT from UPDATE and DELETE by the locks on indexes, which only the

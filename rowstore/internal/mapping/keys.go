@@ -88,12 +88,14 @@ func (k *Keys) Filter(q sqldb.Querier, keys []SortKey, where, lock string) ([]So
 
 // OrderBy returns the ORDER BY terms for the order of delivery. They are qualified, because
 // PostgreSQL would otherwise sort by an output column of that name, which can be text.
-func (k *Keys) OrderBy() string {
-	var terms []string
+func (k *Keys) OrderBy() string { return strings.Join(k.OrderTerms(), `, `) }
+
+// OrderTerms returns the terms of OrderBy.
+func (k *Keys) OrderTerms() (terms []string) {
 	for _, c := range k.table.OrderColumns {
-		terms = append(terms, k.times.SortBy(c.Name))
+		terms = append(terms, k.times.SortTerms(c, k.table.Qualified(c.Name))...)
 	}
-	return strings.Join(append(terms, k.table.Qualified(k.table.ID)), `, `)
+	return append(terms, k.table.Qualified(k.table.ID))
 }
 
 // Precedes reports whether row a is sent before row b.

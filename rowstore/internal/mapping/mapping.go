@@ -58,6 +58,9 @@ func (t *Table) Text(setting string) string {
 	if t.Kind() == outrider.Postgres && t.Columns[setting].Class != sqldb.Binary {
 		return t.Quote(setting) + `::text`
 	}
+	if t.Kind() == outrider.SQLite { // in double quotes, the name of a renamed column would be a string, and be sent
+		return sqldb.For(outrider.MySQL).Quote(setting)
+	}
 	return t.Quote(setting)
 }
 

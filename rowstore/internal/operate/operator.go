@@ -5,6 +5,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -266,7 +267,7 @@ func (op *operation) destinationMatches(t *state.Tx) (bool, error) {
 	if op.Destination == "" || op.o.HasWorkers() && op.Destination == state.DefaultTaskDestination {
 		return true, nil
 	}
-	var n int
-	err := t.Row([]any{&n}, `select count(*) from {sources} where source = ? and destination = ?`, op.o.Source, op.Destination)
-	return n > 0, err
+	var registered string
+	err := t.Row([]any{&registered}, `select coalesce(max(destination), '') from {sources} where source = ?`, op.o.Source)
+	return op.Destination == cmp.Or(registered, op.o.Sources.Expected.Name), err
 }

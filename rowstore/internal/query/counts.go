@@ -34,7 +34,7 @@ func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKe
 	leases, err := readLeases(ctx, s.o)
 	c := &counter{snap: s, orphans: orphans, unheld: store.Unheld(leases), blocked: map[string]bool{},
 		total: store.DestinationStatus{Name: s.destination, Leases: leases, FailedByType: map[string]int64{}}}
-	if err == nil {
+	if err == nil && !s.excludesAll {
 		err = c.countUnfinished(ctx)
 	}
 	if err == nil {

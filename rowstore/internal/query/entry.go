@@ -17,17 +17,14 @@ const reasonNew = "new"
 type rowStatus struct {
 	state             string // a value of mapping.Conditions.ShownState
 	lastError, result sql.NullString
-	attemptEnd        sql.NullInt64 // of a task that is not running, in microseconds
+	claimedBy         sql.NullString
+	claimedAt         sql.NullInt64 // in microseconds; a worker also writes it after a failure
 	task              taskRow
 }
 
 // statusColumns returns the select list of a rowStatus.
 func statusColumns(m *mapping.Mapping) string {
-	attemptEnd := `null`
-	if m.NativeTasks || m.DelaysInClaimedAt() {
-		attemptEnd = m.Times.Micros(m.ClaimedAt)
-	}
-	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + attemptEnd
+	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + m.Text(m.ClaimedBy) + `, ` + m.Times.Micros(m.ClaimedAt)
 }
 
 // splitError splits a stored error of the form "class: message". An error that another program
@@ -55,10 +52,16 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 		}
 	}
 	if x == nil && shown != mapping.Published || x.Is(state.Discarded) && x.LastFailure == 0 {
-		e.Class, e.Message = splitError(status.lastError.String)
+		if e.Message = status.lastError.String; s.o.Builtin || !isForeign(status.claimedBy.String) {
+			e.Class, e.Message = splitError(e.Message)
+		}
 	}
-	if x == nil && (shown == mapping.Failed || shown == mapping.Pending && e.Message != "") && status.attemptEnd.Valid && s.o.NativeTasks {
-		e.LastFailure = time.UnixMicro(status.attemptEnd.Int64).UTC()
+	failed := shown == mapping.Failed || shown == mapping.Pending && e.Message != "" && s.o.HasWorkers()
+	if x == nil && failed && status.claimedAt.Valid && (s.o.NativeTasks || status.claimedAt.Int64 <= s.now+time.Second.Microseconds()) { // a later time stores a delay
+		e.LastFailure = timeOf(status.claimedAt)
+	}
+	if !s.o.Builtin && !s.o.HasWorkers() {
+		e.ClaimedBy = status.claimedBy.String
 	}
 	if e.Attempts > 0 && s.o.CountsClaims() && (shown == mapping.Published || shown == mapping.Publishing) {
 		e.Attempts-- // the attempt that succeeded or is in flight
@@ -72,13 +75,13 @@ func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x
 	rec, shown := &r.Record, status.state
 	open := shown == mapping.Pending || mapping.IsUnselected(shown)
 	young, next := s.o.Where.UntilAged(r, s.now), r.NextAttempt
-	if s.o.DelaysInClaimedAt() && status.attemptEnd.Valid {
-		next = status.attemptEnd.Int64 + s.o.RetryDelay(rec.Type).Microseconds()
+	if s.o.DelaysInClaimedAt() && status.claimedAt.Valid {
+		next = status.claimedAt.Int64 + s.o.RetryDelay(rec.Type).Microseconds()
 	}
 	switch head := s.live.Heads[rec.Key]; {
 	case x.Is(state.Discarded) && !open, shown == mapping.Discarded:
 		e.State = store.Discarded
-	case shown == mapping.Excluded:
+	case shown == mapping.Excluded, s.excludesAll && open:
 		e.State, e.Reason = store.Excluded, store.ReasonBeforeStart
 	case shown == mapping.Published:
 		e.State, e.Reason = store.Published, status.result.String

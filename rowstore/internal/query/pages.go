@@ -29,7 +29,7 @@ func (in *Inspector) List(ctx context.Context, p store.ListParams) (store.Page, 
 	if _, ok := in.o.Keys.ParseID(p.AfterRow); !ok && p.AfterRow != "" {
 		return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is %w", p.AfterRow, store.ErrNotRowID), "use the last row id of the previous page")
 	}
-	params := store.ScanParams{Destination: p.Destination, Key: p.Key, After: p.AfterRow, Limit: p.Limit}
+	params := store.ScanParams{Destination: p.Destination, Key: p.Key, InKeyOrder: true, After: p.AfterRow, Limit: p.Limit}
 	if p.State != store.Unchanged {
 		params.States = []store.State{p.State}
 	}

@@ -1,11 +1,13 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -20,13 +22,14 @@ const (
 	timeWindow      = 25_000 // rows that one step examines for a range of creation times
 )
 
-// search finds rows in ID order. Each step takes the first candidates from every source of its
+// search finds rows in ID order, or in the order of delivery. Each step takes the first candidates from every source of its
 // plan, and then computes the exact states of the first among them.
 type search struct {
 	plan
 	snap            *snapshot
 	eventType       string // "" matches all
 	from, to, after any    // row IDs; nil means no bound
+	inKeyOrder      bool
 }
 
 func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *search, err error) {
@@ -40,7 +43,35 @@ func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *sear
 	if q.snap.taskColumns, err = findTaskColumns(ctx, in.o, false); err != nil {
 		return nil, err
 	}
+	if err := q.chooseOrder(ctx); err != nil {
+		return nil, err
+	}
 	return q, q.build(ctx, q.snap.inFlight)
+}
+
+// chooseOrder sets inKeyOrder, unless a row of the key has NULL in an order column, which no bound could select.
+func (q *search) chooseOrder(ctx context.Context) error {
+	o, db := q.o, q.o.DB.With(ctx)
+	if !q.params.InKeyOrder || q.params.Key == "" || len(o.OrderColumns) == 0 {
+		return nil
+	}
+	key, args := keyCondition(o.Table, q.params.Key)
+	for _, c := range o.OrderColumns {
+		if !c.Nullable {
+			continue
+		}
+		if found, err := o.Keys.Select(db, o.Quoted+` where `+cmp.Or(key, `1 = 1`)+` and `+o.Quote(c.Name)+` is null limit 1`, args...); err != nil || len(found) > 0 {
+			return err
+		}
+	}
+	if q.inKeyOrder = true; q.after == nil {
+		return nil
+	}
+	found, err := o.Keys.Lookup(db, []any{q.after})
+	if err == nil && len(found) == 0 {
+		err = o.Unsupported("the list of a key cannot continue after row "+q.params.After+", which does not exist", "start again from the first page")
+	}
+	return err
 }
 
 func (q *search) parseBounds() error {
@@ -120,7 +151,12 @@ func (q *search) step(ctx context.Context, n int) ([]entryRow, error) {
 // first returns the part that follows FROM in a query for the first n rows of a range after
 // q.after, up to the ID end unless it is nil.
 func (q *search) first(r rowRange, end any, n int) (from string, args []any) {
-	id := q.o.Qualified(q.o.ID)
+	terms := []string{q.o.Qualified(q.o.ID)}
+	position, boundary := terms[0], q.o.Placeholder(q.o.IDColumn)
+	if q.inKeyOrder {
+		terms, position = q.o.Keys.OrderTerms(), `(`+q.o.Keys.OrderBy()+`)`
+		boundary = `(select ` + q.o.Keys.OrderBy() + ` from ` + q.o.ByID + ` where ` + q.o.Qualified(q.o.ID) + ` = ` + boundary + `)`
+	}
 	operators, direction := []string{` >= `, ` <= `, ` > `, ` <= `}, ``
 	if q.params.Descending {
 		operators, direction = []string{` >= `, ` <= `, ` < `, ` >= `}, ` desc`
@@ -128,10 +164,10 @@ func (q *search) first(r rowRange, end any, n int) (from string, args []any) {
 	where, args := r.where, slices.Clone(r.args)
 	for i, bound := range []any{q.from, q.to, q.after, end} {
 		if bound != nil {
-			where, args = where+` and `+id+operators[i]+q.o.Placeholder(q.o.IDColumn), append(args, bound)
+			where, args = where+` and `+position+operators[i]+boundary, append(args, bound)
 		}
 	}
-	return r.table + ` where ` + where + ` order by ` + id + direction + ` limit ` + strconv.Itoa(n), args
+	return r.table + ` where ` + where + ` order by ` + strings.Join(terms, direction+`, `) + direction + ` limit ` + strconv.Itoa(n), args
 }
 
 // windowEnd returns the last ID that a step examines, or nil if the step has no such bound.

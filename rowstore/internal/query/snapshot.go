@@ -21,6 +21,8 @@ type snapshot struct {
 	now         int64 // the database's time, in microseconds
 	number      int64 // of the outbox, or 0 before it is registered
 	destination string
+	known       bool // the destination is registered or expected
+	excludesAll bool // the first relay will exclude the existing rows
 	inFlight    map[mapping.SortKey]bool
 	live        *state.StateSet      // only the rows that loadLive has read
 	unmapped    *tablecheck.Unmapped // nil before loadUnmapped
@@ -41,16 +43,14 @@ func (in *Inspector) snapshot(ctx context.Context) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.destination == "" && o.HasWorkers() {
+	if expected := o.Sources.Expected; s.destination == "" && expected.Name != "" {
+		s.destination, s.excludesAll = expected.Name, o.Delivered == mapping.ByNote && !expected.FromEarliest
+	}
+	if s.known = s.destination != ""; !s.known && o.HasWorkers() {
 		s.destination = state.DefaultTaskDestination
 	}
 	s.inFlight, err = o.Claims.InFlight(o.DB.With(ctx))
 	return s, err
-}
-
-// registered reports whether a relay or worker has registered the source.
-func (s *snapshot) registered() bool {
-	return s.destination != "" && !(s.o.HasWorkers() && s.number == 0)
 }
 
 // loadLive adds the live delivery state rows that satisfy a condition.
@@ -92,7 +92,7 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	var rows []entryRow
 	var statuses []rowStatus
 	var status rowStatus
-	reader := o.Records.Reader(s.number, &status.state, &status.lastError, &status.result, &status.attemptEnd)
+	reader := o.Records.Reader(s.number, &status.state, &status.lastError, &status.result, &status.claimedBy, &status.claimedAt)
 	taskList, taskDest := s.taskColumns.selectInto(o.Mapping, &status.task)
 	reader.Also(taskDest...)
 	scan := func(r *sql.Rows) error {
@@ -141,7 +141,7 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	for i := range rows {
 		rows[i].entry = s.entry(&rows[i].Row, &statuses[i], states[rows[i].Key])
 		if s.taskColumns.tasks {
-			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i].task)
+			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i])
 		}
 	}
 	return rows, nil

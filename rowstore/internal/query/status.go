@@ -54,7 +54,7 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 	if err != nil {
 		return err
 	}
-	if s.registered() {
+	if s.known {
 		d, err := countDestination(ctx, s, orphans)
 		if err == nil && o.HasWorkers() {
 			d.HeldTypes, err = o.Holds.ReadIfAllowed(ctx, o.DB)
@@ -86,7 +86,7 @@ func (in *Inspector) InspectLeases(ctx context.Context) (status store.Status, er
 	}
 	status.Workers = in.o.HasWorkers()
 	s, err := in.snapshot(ctx)
-	if err == nil && s.registered() {
+	if err == nil && s.known {
 		var leases []store.LeaseStatus
 		if leases, err = readLeases(ctx, in.o); err == nil {
 			status.Destinations = []store.DestinationStatus{{Name: s.destination, Leases: leases}}

@@ -18,9 +18,9 @@ type taskColumns struct{ tasks, steering, errors bool }
 
 // taskRow has the values of taskColumns. Times are in microseconds.
 type taskRow struct {
-	claimedBy, worker, group, errors                    sql.NullString
-	claimedAt, finishedAt, startedAt, cancelRequestedAt sql.NullInt64
-	maxAttempts, priority                               sql.NullInt64
+	worker, group, errors                    sql.NullString
+	finishedAt, startedAt, cancelRequestedAt sql.NullInt64
+	maxAttempts, priority                    sql.NullInt64
 }
 
 func findTaskColumns(ctx context.Context, o *state.Outbox, withErrors bool) (taskColumns, error) {
@@ -38,8 +38,6 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 		return m.Qualified(column)
 	}
 	if c.tasks {
-		add(m.Text(m.ClaimedBy), &r.claimedBy)
-		add(m.Times.Micros(m.ClaimedAt), &r.claimedAt)
 		add(m.Times.Micros(m.PublishedAt), &r.finishedAt)
 	}
 	if c.steering {
@@ -57,19 +55,19 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 }
 
 // taskDetails describes a task whose entry is complete otherwise.
-func (s *snapshot) taskDetails(r *entryRow, stored *taskRow) *store.TaskDetails {
-	e := &r.entry
+func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetails {
+	e, stored := &r.entry, &status.task
 	d := &store.TaskDetails{
 		Attempt: r.Record.Attempts, MaxAttempts: int(stored.maxAttempts.Int64), Worker: stored.worker.String,
-		ClaimedBy: stored.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
+		ClaimedBy: status.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
 		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
 	}
 	d.Errors, d.UnreadableErrors = parseAttemptErrors(stored.errors.String)
 	if e.State != store.InHand && d.Attempt == 0 && d.StartedAt.Before(e.CreatedAt) { // these describe a replaced task
 		d.Worker, d.StartedAt = "", time.Time{}
 	}
-	if stored.claimedAt.Int64 <= s.now || e.State == store.InHand { // otherwise it stores a delay
-		d.ClaimedAt = timeOf(stored.claimedAt)
+	if status.claimedAt.Int64 <= s.now || e.State == store.InHand { // otherwise it stores a delay
+		d.ClaimedAt = timeOf(status.claimedAt)
 	}
 	if e.DueIn > 0 && r.NextAttempt <= s.now {
 		d.DueAt = time.UnixMicro(s.now).UTC().Add(e.DueIn)
@@ -82,7 +80,7 @@ func (s *snapshot) taskDetails(r *entryRow, stored *taskRow) *store.TaskDetails 
 	switch e.State {
 	case store.InHand:
 		d.CancelRequestedAt = timeOf(stored.cancelRequestedAt)
-		d.ClaimExpired = stored.claimedAt.Valid && stored.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()
+		d.ClaimExpired = status.claimedAt.Valid && status.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()
 		if s.o.NativeTasks {
 			d.ClaimedBy, d.Replaced = strings.CutSuffix(d.ClaimedBy, "+")
 		}

@@ -144,8 +144,11 @@ func (c *Change) Finish(state store.State) *Change {
 	return c.Status(state).Now(c.m.PublishedAt)
 }
 
+// OwnerPrefix begins every claimed_by value that a relay or worker writes.
+const OwnerPrefix = "outrider-"
+
 // Owner is the claimed_by value of a lease. It outlives the relay that holds the lease.
-func Owner(lease int64) string { return fmt.Sprint("outrider-", lease) }
+func Owner(lease int64) string { return fmt.Sprint(OwnerPrefix, lease) }
 
 // Increment returns the expression for an integer column plus one, or overflow at its largest value.
 func Increment(m *mapping.Mapping, name, overflow string) string {

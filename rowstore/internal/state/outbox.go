@@ -49,7 +49,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.Flags = newFlags(m, o.States)
-	o.Sources = &Sources{m, o.Done}
+	o.Sources = &Sources{m: m, done: o.Done}
 	o.Relays = newRelays(m, o.Background, presence)
 	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}
 	o.Finisher = &Finisher{m, o.Rows, o.States, o.Flags, o.Done, o.Revisions}

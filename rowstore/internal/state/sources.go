@@ -20,6 +20,9 @@ var ErrInspectOnly = outrider.WithHint(errors.New("the store is open for operato
 // Sources writes the table's row in {sources}. It holds the destination's name, the outbox's random
 // number, from which event IDs are derived, and a counter of operator changes.
 type Sources struct {
+	// Expected is the destination that operators see until one is registered. Its Name can be empty.
+	Expected store.Destination
+
 	m    *mapping.Mapping
 	done *DoneTable
 }

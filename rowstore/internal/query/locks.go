@@ -1,0 +1,116 @@
+package query
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// A lock is reported if its transaction is lockSeconds old, and it is still held after lockRecheck.
+// The second condition excludes claims if the role cannot see the transaction.
+const (
+	lockSeconds = "2"
+	lockRecheck = 500 * time.Millisecond
+)
+
+// CheckRowLocks implements store.InterferenceChecker.
+func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error) {
+	o := in.o
+	if o.Kind() == outrider.SQLite || o.Delivered == mapping.ByNote { // delivery locks no row of the table
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	locks := rowLocks{o.Mapping, o.DB.With(ctx)}
+	from, args := o.Where.FirstPending(mapping.PendingQuery{}, store.DiagnosisSample)
+	keys, err := o.Keys.Select(locks.q, from, args...)
+	if err == nil {
+		keys, err = locks.lockedAmong(keys)
+	}
+	if err != nil || len(keys) == 0 {
+		return nil, in.wrap("find locked rows", err)
+	}
+	holder, fix, err := locks.holder(keys[0])
+	if err != nil || holder == "" || !ctxtime.Sleep(ctx, lockRecheck) {
+		return nil, in.wrap("find the holder of a lock", err)
+	}
+	if keys, err = locks.lockedAmong(keys); err != nil || len(keys) == 0 {
+		return nil, in.wrap("find locked rows", err)
+	}
+	return []store.Finding{{Code: "old-transaction", Fix: fix,
+		Message: fmt.Sprintf("%s has locked pending rows of table %s, including row %s", holder, o.Name, o.Keys.RowID(keys[0]))}}, nil
+}
+
+// rowLocks finds the locks that claims skip. Such a lock has no waiter.
+type rowLocks struct {
+	m *mapping.Mapping
+	q sqldb.Querier
+}
+
+// postgresHolders continues a query with the sessions whose transactions are old, or of unknown age.
+const postgresHolders = ` from pg_locks l join pg_stat_activity a using (pid) where l.locktype = 'transactionid' and l.mode = 'ExclusiveLock'
+	and coalesce(a.xact_start < clock_timestamp() - interval '` + lockSeconds + ` s', true)`
+
+// lockedAmong returns those of some rows that are pending and locked. PostgreSQL records the
+// holder in the row. MySQL shows a lock only to a statement that requests it.
+func (l rowLocks) lockedAmong(keys []mapping.SortKey) ([]mapping.SortKey, error) {
+	m := l.m
+	if m.Kind() == outrider.Postgres {
+		return m.Keys.Filter(l.q, keys, m.Where.Pending+` and xmax in (select l.transactionid`+postgresHolders+`)`, ``)
+	}
+	free, err := m.Keys.Filter(l.q, keys, `1 = 1`, m.SkipLocked())
+	if err != nil {
+		return nil, err
+	}
+	return m.Keys.Filter(l.q, mapping.Without(keys, free), m.Where.Pending, ``)
+}
+
+// holder describes the session that has locked a row, and the fix. Both are empty if no transaction is old enough.
+func (l rowLocks) holder(key mapping.SortKey) (holder, fix string, err error) {
+	var id, candidates int64
+	var client string
+	if m := l.m; m.Kind() == outrider.Postgres {
+		in, args := m.Keys.In([]mapping.SortKey{key})
+		err = l.q.Row([]any{&id, &client}, `select pid, concat('user ', a.usename, ', application_name ', quote_nullable(a.application_name))`+
+			postgresHolders+` and l.transactionid = (select xmax from `+m.ByID+` where `+in+`)`, args...)
+	} else {
+		err = l.mysqlHolder(&id, &client, &candidates)
+	}
+	switch {
+	case errors.Is(err, sql.ErrNoRows):
+		return "", "", nil
+	case sqldb.IsDenied(err):
+		return "a session that this user cannot see", "end its transaction; to see the session, run this command as a user with the PROCESS privilege", nil
+	case candidates > 1:
+		holder = "probably "
+	}
+	return fmt.Sprintf("%ssession %d (%s)", holder, id, client), "commit or roll back its transaction, or end the session: " + dbcheck.EndSession(l.m.Kind(), id), err
+}
+
+// mysqlHolder chooses among the old transactions that have locks. Only performance_schema, which is
+// optional, shows which of them have used the table.
+func (l rowLocks) mysqlHolder(dest ...any) error {
+	const (
+		sessions = `select p.id, concat('user ', p.user, ', host ', p.host), count(*) over ()
+			from information_schema.innodb_trx t join information_schema.processlist p on p.id = t.trx_mysql_thread_id
+			where t.trx_rows_locked > 0 and t.trx_started <= convert_tz(utc_timestamp(), '+00:00', 'SYSTEM') - interval ` + lockSeconds + ` second and `
+		likeliest = ` order by t.trx_state = 'LOCK WAIT', t.trx_rows_locked > t.trx_rows_modified desc, t.trx_started limit 1`
+	)
+	schema, name := sqldb.SplitName(l.m.Name)
+	err := l.q.Row(dest, sessions+`p.id in (select h.processlist_id
+		from performance_schema.metadata_locks k join performance_schema.threads h on h.thread_id = k.owner_thread_id
+		where k.object_schema = coalesce(nullif(?, ''), database()) and k.object_name = ?)`+likeliest, schema, name)
+	if err != nil {
+		err = l.q.Row(dest, sessions+`coalesce(p.db, database()) in (database(), ?)`+likeliest, schema)
+	}
+	return err
+}
