@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -186,13 +187,41 @@ func (d *Doctor) checkArchiveWrite(ctx context.Context) []Finding {
 	return nil
 }
 
+// ArchiveDataChecker is an optional interface of an ArchiveCatalog, which Doctor uses.
+type ArchiveDataChecker interface {
+	// ListWithoutData returns the names of the archives that have a manifest but no data, in ascending order.
+	ListWithoutData(ctx context.Context) ([]string, error)
+}
+
+func (d *Doctor) checkArchiveData(ctx context.Context) []Finding {
+	checker, ok := d.cfg.ArchiveCatalog.(ArchiveDataChecker)
+	if !ok {
+		return nil
+	}
+	names, err := checker.ListWithoutData(ctx)
+	if err != nil && !sqldb.IsTableDenied(err) { // a viewer cannot read archived events
+		return []Finding{ErrorFinding("archive-unavailable", err)}
+	}
+	var lost []ArchiveInfo
+	for _, name := range names {
+		if info, err := d.cfg.ArchiveCatalog.Describe(ctx, name); err == nil && info.Events > 0 { // otherwise it is being removed, or is empty
+			lost = append(lost, info)
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return []Finding{{Code: "archive-missing", Message: "the storage has the manifest but not the data of " + describeArchives(lost),
+		Fix: "restore the data from a backup. If it was removed on purpose, remove the manifest too, and run: outrider archive forget --all"}}
+}
+
 func (d *Doctor) checkArchives(ctx context.Context) []Finding {
 	inventory, err := d.service.ArchiveInventory(ctx)
 	if err != nil {
 		return []Finding{{Code: "archive-unavailable", Message: err.Error(),
 			Fix: "check retention.archive and access to its storage; nothing is deleted until archiving works"}}
 	}
-	findings := d.checkArchiveWrite(ctx)
+	findings := append(d.checkArchiveWrite(ctx), d.checkArchiveData(ctx)...)
 	switch missing := inventory.Missing(); {
 	case len(missing) > 0:
 		return append(findings, Finding{Code: "archive-missing", Message: "missing from the storage: " + describeArchives(missing),

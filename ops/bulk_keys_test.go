@@ -54,6 +54,24 @@ func TestKeyIsBlockedOnlyIfAnEventWaits(t *testing.T) {
 	})
 }
 
+func TestPreviewCountsOtherEventsOfKeys(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBlockingBulk(f, "outbox_events", f.store)
+		b.add(4, 2)
+		b.await(store.Published, 4)
+		b.addFailed(2, 2)
+		b.add(3, 2)
+		discard := ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "key:k0"}
+		testkit.Until(f, "the new events are blocked", func() bool { return b.preview(redriveAll).Unblocks == store.Count{N: 3} })
+		p := b.preview(discard)
+		equal(f, "the note", p.Order, "2 waiting events are blocked behind the selection, and will be released and sent.")
+		equal(f, "overtaken FAILED events", p.Overtaken, store.Count{})
+		p = b.preview(ops.PreviewRequest{Verb: ops.VerbReplay, Where: "row:1..3"})
+		equal(f, "overtaken in a replay", p.Overtaken, store.Count{N: 1})
+		equal(f, "released by a replay", p.Unblocks, store.Count{})
+	})
+}
+
 func TestEstimateAccountsForKeys(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		b := newBulk(f, "outbox_events")

@@ -176,6 +176,11 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if p.Queued, p.Running = s.queued, s.running; p.Queued {
 		p.Effect = r.Verb.queuedEffect(s.ops.cfg.Tasks, p.Running)
 	}
+	if p.Unstarted, err = s.ops.unstarted(ctx, r.Verb.delivers() && !r.FromArchive); err != nil {
+		return p, err
+	} else if p.Unstarted {
+		p.Effect = "No relay or worker has started yet, so the rows only become pending, without a canary. The first one to start processes them."
+	}
 	if r.Verb == VerbDiscard {
 		p.Writes = s.ops.cfg.optional.discardWrites()
 	}
@@ -186,8 +191,11 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if p.Keys, err = s.ops.db.Items.CountKeys(ctx, s.id); err != nil {
 		return p, wrap("count keys", err)
 	}
-	if p.Keys > 0 && (r.Verb == VerbReplay || r.Verb == VerbRestore) {
+	if p.Keys > 0 && !s.ops.cfg.Tasks && (r.Verb == VerbReplay || r.Verb == VerbRestore) {
 		p.Order = "These events can arrive after newer events of their keys."
+	}
+	if err := s.order.describe(ctx, s.ops.queries, &p.Selection); err != nil {
+		return p, err
 	}
 	if p.EstimatedSeconds, err = s.estimateSeconds(ctx, p); err != nil {
 		return p, err
@@ -196,12 +204,21 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	return p, err
 }
 
+// unstarted reports whether no relay or worker has ever served the table. It returns false without a query unless that matters.
+func (o *Operations) unstarted(ctx context.Context, matters bool) (bool, error) {
+	if !matters || !o.cfg.mapped() {
+		return false, nil
+	}
+	status, err := o.queries.leaseStatus(ctx)
+	return err == nil && o.cfg.unstarted(status), err
+}
+
 // estimateSeconds accounts for the rate and for the key with the most events. These are
 // released one at a time, and each waits for the relay's next poll.
 func (s *selector) estimateSeconds(ctx context.Context, p Preview) (float64, error) {
 	const defaultDuePoll = 500 * time.Millisecond
 	seconds := float64(p.ByDestination[0].Events) / p.Rate
-	if !p.Verb.delivers() || p.Keys == 0 || p.Keys == p.Events {
+	if !p.Verb.delivers() || p.Unstarted || p.Keys == 0 || p.Keys == p.Events {
 		return seconds, nil
 	}
 	most, err := s.ops.db.Items.MaxPerKey(ctx, s.id)

@@ -31,6 +31,7 @@ type selector struct {
 	batch      []selectedEvent
 	batchBytes int
 	summary    selectionSummary
+	order      orderCheck
 	validation *previewValidation // nil unless requested
 }
 
@@ -41,6 +42,7 @@ type selectedEvent struct {
 
 func newSelector(o *Operations, id string, r PreviewRequest, f filter.Filter, p OperationPolicy) *selector {
 	s := &selector{ops: o, id: id, request: r, filter: f, policy: p, listed: map[string]bool{}}
+	s.order.selected = map[destinationKey]map[string]bool{}
 	s.queued = r.Verb.acceptsOnly(f.States(), o.cfg.Tasks)
 	s.running = s.queued && slices.Contains(f.States(), store.InHand)
 	for _, id := range r.IDs {
@@ -171,6 +173,9 @@ func (s *selector) flush(ctx context.Context) error {
 		}
 		items = append(items, item)
 		s.summary.add(e.Scanned)
+		if !s.request.FromArchive && !s.ops.cfg.Tasks {
+			s.order.add(e.Entry)
+		}
 		if s.request.Verb.delivers() {
 			s.summary.addVerdict(s.ops.queries.verdict(found[n]))
 		}

@@ -1,6 +1,10 @@
 package ops
 
-import "time"
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
 
 // Verb is what a bulk operation does to each selected event.
 type Verb string
@@ -109,8 +113,15 @@ type Selection struct {
 	// Running reports that a discard also requests the cancellation of running tasks. Their items are
 	// released until their handlers have ended.
 	Running bool `json:"running,omitempty"`
-	// Order is set if the operation can change the order of a key's events.
+	// Unstarted reports that no relay or worker has served the table yet. While that is so, an item
+	// succeeds when its event is pending. Effect describes that.
+	Unstarted bool `json:"unstarted,omitempty"`
+	// Order describes how the operation affects the other events of its keys.
 	Order string `json:"order,omitempty"`
+	// Unblocks counts the pending events that wait behind the selected ones. Overtaken counts the
+	// selected events whose key has a newer, delivered event that is not selected. An estimate is a lower bound.
+	Unblocks  store.Count `json:"unblocks,omitzero"`
+	Overtaken store.Count `json:"overtaken,omitzero"`
 
 	// Events is the number of eligible events. Ineligible counts the others by reason.
 	Events        int64   `json:"events"`
@@ -251,7 +262,7 @@ type OperationItem struct {
 	Destination string    `json:"destination"`
 	State       ItemState `json:"state"`
 	// Detail is the new error of a failed item, the reason for a skipped one, or
-	// "delivery not recorded" for one that succeeded while records were unavailable.
+	// why the delivery of one that succeeded was not observed.
 	Detail string `json:"detail,omitempty"`
 	// ReplayCount is the number of operations that have released the event,
 	// including this one. It is 0 for discard and restore.

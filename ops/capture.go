@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // captureLagLimit is the lag at which capture is reported as late.
@@ -48,7 +49,7 @@ type CaptureSlot struct {
 
 // Capture returns nil unless the outbox captures a table and the role can read outbox_capture.
 func (q *Queries) Capture(ctx context.Context) (*CaptureStatus, error) {
-	if q.cfg.Table != "outbox_events" {
+	if q.cfg.mapped() {
 		return nil, nil
 	}
 	s, err := capture.DB{DB: q.cfg.DB, Dialect: q.cfg.Dialect}.Status(ctx)
@@ -92,6 +93,13 @@ func captureProblem(s *capture.Status) Finding {
 		return Finding{Code: "capture-lag", Message: lag, Fix: "look for a large transaction or a stopped standby; see docs/runbook/capture-behind.md"}
 	}
 	return Finding{}
+}
+
+func (q *Queries) checkCaptureSettings(ctx context.Context, _ store.Status) ([]Finding, error) {
+	if q.cfg.Doctor.CheckCapture == nil {
+		return nil, nil
+	}
+	return q.cfg.Doctor.CheckCapture(ctx)
 }
 
 // captureChecks returns no check for an outbox without capture.

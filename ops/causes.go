@@ -197,7 +197,8 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 // hasError is false for an event that waits for another reason, such as a shutdown.
 func hasError(e *store.Entry) bool {
 	class := sink.Class(e.Class)
-	return e.Message != "" && class != sink.ClassStopped && class != sink.ClassHeld &&
+	redriven := e.State == store.Pending && e.Attempts == 0 && e.LastFailure.IsZero() // its row keeps the previous error
+	return e.Message != "" && !redriven && class != sink.ClassStopped && class != sink.ClassHeld &&
 		(e.Class != classDeferred || !strings.HasPrefix(e.Message, cause.Snoozed))
 }
 

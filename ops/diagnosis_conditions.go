@@ -35,6 +35,7 @@ func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
 		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
 		q.checkMatches, q.checkCleanup, q.checkDiscards, q.checkRefusals, q.checkRunning,
+		q.checkOtherPublisher, q.checkCaptureSettings,
 	} {
 		found, err := check(ctx, s)
 		all, failures = append(all, found...), errors.Join(failures, err)
@@ -59,20 +60,23 @@ func (q *Queries) checkLocks(ctx context.Context, s store.Status) ([]Finding, er
 	if err != nil {
 		return nil, err
 	}
-	found, err := q.cfg.server().CheckIdleTransactions(ctx, q.cfg.Table, q.delayOf(s))
+	found, checked := q.checkRowLocks(ctx, s)
+	if len(found) == 0 {
+		found, err = q.cfg.server().CheckIdleTransactions(ctx, q.cfg.Table, delayOf(s, q.cfg.mapped() && !checked))
+	}
 	return storeFindings(found), err
 }
 
-// delayOf returns the strongest sign of a lock in the state of the destinations.
-func (q *Queries) delayOf(s store.Status) (delay dbcheck.Delay) {
-	adopted := q.cfg.Table != "outbox_events" && !s.Workers
+// delayOf returns the strongest sign of a lock in the state of the destinations. mayBeLocked
+// reports that the application can have locked pending rows.
+func delayOf(s store.Status, mayBeLocked bool) (delay dbcheck.Delay) {
 	for _, d := range s.Destinations {
 		unheld := slices.ContainsFunc(d.Leases, func(l store.LeaseStatus) bool { return !l.Held() })
 		missed := slices.ContainsFunc(d.Schedules, func(r store.ScheduleStatus) bool {
 			return !r.NextAt.IsZero() && time.Since(r.NextAt) > unexplainedAge
 		})
 		switch {
-		case missed, isLate(d) && (adopted || unheld && !s.Workers):
+		case missed, isLate(d) && !s.Workers && (mayBeLocked || unheld):
 			return dbcheck.Stalled
 		case isLate(d):
 			delay = dbcheck.Late
@@ -126,9 +130,17 @@ func (q *Queries) checkRows(ctx context.Context, s store.Status) ([]Finding, err
 	return slices.DeleteFunc(storeFindings(d.Findings), func(f Finding) bool { return !slices.Contains(delayingCodes, f.Code) }), nil
 }
 
-// checkRegistered reports work that is in no backlog, because nothing has registered its destination.
+// unstarted reports whether no relay or worker has ever served a mapped table. A worker creates
+// the table's lease, and a relay acquires it.
+func (c ServiceConfig) unstarted(s store.Status) bool {
+	return c.mapped() && !slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool {
+		return slices.ContainsFunc(d.Leases, func(l store.LeaseStatus) bool { return l.Epoch > 0 || s.Workers || c.Tasks })
+	})
+}
+
+// checkRegistered reports work whose destination nothing has registered.
 func (q *Queries) checkRegistered(ctx context.Context, s store.Status) (findings []Finding, _ error) {
-	if q.cfg.Tasks && len(s.Destinations) == 0 {
+	if q.cfg.Tasks && q.cfg.unstarted(s) {
 		page, err := q.scan(ctx, store.ScanParams{States: []store.State{store.Pending}, Limit: 1})
 		if len(page.Events) > 0 {
 			findings = append(findings, Finding{Code: "worker-absent", Message: "tasks are waiting, and no worker has polled for tasks yet"}.

@@ -86,6 +86,9 @@ func (s settingsInUse) serves(taskType string) bool {
 
 // locate adds the target and the limit that an error concerns to its advice.
 func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
+	if strings.HasPrefix(a.Text, foreignAdvice) {
+		return a
+	}
 	var targets, timeouts []string
 	for _, p := range s.of(destination, rowType) {
 		targets, timeouts = append(targets, p.Target), append(timeouts, p.Timeout)

@@ -15,6 +15,7 @@ type optionalInterfaces struct {
 	failureCounter   store.FailureCounter
 	historian        store.Historian
 	inspector        store.Inspector
+	interference     store.InterferenceChecker
 	keyBlocker       store.KeyBlocker
 	leaseInspector   store.LeaseInspector
 	operator         store.Operator
@@ -35,6 +36,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.failureCounter, _ = s.(store.FailureCounter)
 	o.historian, _ = s.(store.Historian)
 	o.inspector, _ = s.(store.Inspector)
+	o.interference, _ = s.(store.InterferenceChecker)
 	o.keyBlocker, _ = s.(store.KeyBlocker)
 	o.leaseInspector, _ = s.(store.LeaseInspector)
 	o.operator, _ = s.(store.Operator)

@@ -44,6 +44,9 @@ func refinedClass(e *store.Entry) sink.Class {
 
 const timeoutAdvice = "No response arrived in time, and the receiver may have done the work."
 
+// foreignAdvice is for an error without a class. Relays and workers always record one.
+const foreignAdvice = "Another program recorded this error. Make sure that it no longer processes this table"
+
 // NeedsReview reports whether to look at an event before a redrive: rejected content would fail
 // again, and work that timed out may have been done.
 func (a Advice) NeedsReview() bool {
@@ -94,6 +97,8 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("transient", "The fault is probably temporary. Redrive when the destination is healthy.")
 	case class == sink.ClassExpired:
 		return advise("transient", "Retries reached their maximum age. Redrive if the content is still relevant.")
+	case e.Class == "" && e.Message != "":
+		return advise("unknown", foreignAdvice+then)
 	}
 	return advise("unknown", "Read the error, and repair its cause"+then)
 }

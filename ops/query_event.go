@@ -74,7 +74,7 @@ func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) 
 
 // neighbors reads only one page, because a table need not have an index on the key.
 func (q *Queries) neighbors(ctx context.Context, row string, p store.ScanParams, n int) ([]Event, error) {
-	p.Limit, p.Content = n+1, q.listedContent()
+	p.Limit, p.Content, p.InKeyOrder = n+1, q.listedContent(), true
 	page, err := q.scan(ctx, p)
 	events := searchResult{events: page.Events}.list()
 	return slices.DeleteFunc(events, func(e Event) bool { return e.Row == row || e.Key != p.Key }), err

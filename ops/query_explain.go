@@ -108,7 +108,9 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	}
 	switch {
 	case e.State == store.Failed:
-		out.Reasons, out.Next = slices.Insert(out.Reasons, 0, reason), ""
+		if out.Reasons = slices.Insert(out.Reasons, 0, reason); !hasCode(obstacles, "other-publisher") {
+			out.Next = ""
+		}
 	case reason.Code != "queued" || len(out.Reasons) == 0:
 		out.Reasons = append(out.Reasons, reason)
 	}
@@ -141,7 +143,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		applies := f.Destination == "" || f.Destination == e.Destination ||
 			slices.ContainsFunc(x.settings.of(e.Destination, e.Type), func(s processSettings) bool { return s.Destination == f.Destination })
 		switch {
-		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ":
+		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ" && f.Code != "other-publisher":
 		case f.Code == "delivery-failing":
 			if e.State != store.Scheduled && x.settings.serves(e.Type) {
 				found = append(found, x.currentError(failing)...)

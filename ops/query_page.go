@@ -37,6 +37,7 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 		return EventPage{}, err
 	}
 	s.params.After, s.params.Descending = from.position, r.Descending != from.backward
+	s.params.InKeyOrder = s.params.FromRow+s.params.ToRow == ""
 	found, err := s.take(ctx, limit)
 	if err == nil && len(found.events) == 0 {
 		err = q.checkDestination(ctx, s.params.Destination)

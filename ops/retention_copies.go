@@ -43,7 +43,7 @@ const (
 func (r *Runner) sweepCopies(ctx context.Context) {
 	c := r.ops.cfg
 	scanner := c.optional.scanner
-	if scanner == nil || c.Table == "outbox_events" {
+	if scanner == nil || !c.mapped() {
 		return
 	}
 	step := func(ctx context.Context, work func() error) error {

@@ -199,15 +199,19 @@ func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p st
 	} else if len(batch) == 0 {
 		return nil, nil
 	}
+	unstarted, err := r.ops.unstarted(ctx, r.op.Unstarted)
+	if err != nil {
+		return nil, err
+	}
 	p.Destination, p.Rows, p.Holds = batch[0].Destination, itemRows(batch), holdsItems(batch)
 	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
-		changes, _ := applied(p.Action, batch, changed)
+		changes, _ := applied(p.Action, unstarted, batch, changed)
 		return r.ops.db.Items.Save(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
 	})
 	if err != nil && !errors.Is(err, store.ErrRowRejected) {
 		return nil, wrap(r.op.Verb+" events", err)
 	}
-	changes, unchanged := applied(p.Action, batch, changed)
+	changes, unchanged := applied(p.Action, unstarted, batch, changed)
 	r.committed(changes)
 	if err != nil {
 		for range unchanged {
@@ -218,14 +222,18 @@ func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p st
 	return unchanged, nil
 }
 
-// applied splits a batch by whether the store changed the rows.
-func applied(action store.Action, batch []opsdb.Item, changed []string) (changes opsdb.ItemChanges, unchanged []opsdb.Item) {
+// applied splits a batch by whether the store changed the rows. Before the first start, no outcome is
+// awaited: an event that stayed FAILED until then would be overtaken.
+func applied(action store.Action, unstarted bool, batch []opsdb.Item, changed []string) (changes opsdb.ItemChanges, unchanged []opsdb.Item) {
 	state, detail := opsdb.ItemReleased, ""
 	switch action {
 	case store.Discard, store.Restore:
 		state = opsdb.ItemSucceeded
 	case store.RequestCancel:
 		detail = "cancellation requested"
+	}
+	if unstarted {
+		state, detail = opsdb.ItemSucceeded, "made pending before the first start"
 	}
 	changes, changed = opsdb.ItemChanges{}, slices.Sorted(slices.Values(changed))
 	for _, i := range batch {

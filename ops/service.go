@@ -148,6 +148,9 @@ func (c ServiceConfig) withDefaults() ServiceConfig {
 	return c
 }
 
+// mapped reports whether the table is an adopted one or a task table.
+func (c ServiceConfig) mapped() bool { return c.Tasks || c.Store.Capabilities().Mapped }
+
 // Config returns the configuration, with defaults filled in.
 func (s *Service) Config() ServiceConfig { return s.cfg }
 

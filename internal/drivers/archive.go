@@ -50,7 +50,7 @@ func openBucket(s *config.S3, files archive.Config) (*archive.Archive, error) {
 	return archive.NewS3(bucket, files)
 }
 
-// archiveCatalog implements ops.ArchiveCatalog and ops.ArchiveWriteChecker.
+// archiveCatalog implements ops.ArchiveCatalog and its optional interfaces.
 type archiveCatalog struct {
 	archive *archive.Archive
 	err     error // from opening it
@@ -76,6 +76,13 @@ func (c archiveCatalog) Describe(ctx context.Context, name string) (ops.ArchiveI
 		return ops.ArchiveInfo{}, c.err
 	}
 	return DescribeArchive(ctx, c.archive, name)
+}
+
+func (c archiveCatalog) ListWithoutData(ctx context.Context) ([]string, error) {
+	if c.err != nil {
+		return nil, c.err
+	}
+	return c.archive.ListWithoutData(ctx)
 }
 
 func (c archiveCatalog) CheckWrite(ctx context.Context) error {

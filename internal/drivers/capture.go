@@ -69,6 +69,18 @@ func (s sourceChecks) captureSetup(ctx context.Context) (findings []ops.Finding,
 	return append(findings, captureFindings(risks)...), err
 }
 
+// captureSpec is the part of captureSetup that reads only outbox_capture.
+func (s sourceChecks) captureSpec(ctx context.Context) ([]ops.Finding, error) {
+	state, err := capture.DB{DB: s.db, Dialect: s.source.Dialect()}.State(ctx)
+	if state == nil {
+		return nil, err
+	}
+	if err := (&capture.Status{State: *state}).CheckSpec(CaptureSpec(s.source)); err != nil {
+		return []ops.Finding{ops.ErrorFinding("capture-mismatch", err)}, nil
+	}
+	return nil, nil
+}
+
 func captureFindings(found []store.Finding) (findings []ops.Finding) {
 	for _, f := range found {
 		findings = append(findings, ops.Finding{Code: f.Code, Message: f.Message, Fix: f.Fix})

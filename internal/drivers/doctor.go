@@ -94,6 +94,9 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	cfg.Settings = c.DeliverySettings(src)
 	cfg.Doctor.ReadOnlyRole = checks.exemptFromRelayPrivileges
 	cfg.Doctor.Checks = checks.list(cfg.Store != nil)
+	if src.Captured != nil {
+		cfg.Doctor.CheckCapture = checks.captureSpec
+	}
 	if checks.hasFile() && cfg.DB != nil {
 		describeRetention(cfg, c, src)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -51,6 +52,9 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 	} else if c != nil {
 		describeWorkers(&cfg, c.WorkersOf(src.Name))
 	}
+	if table, ok := st.(interface{ ExpectDestination(store.Destination) }); ok && c != nil && TableSet(src) == migrate.Rows {
+		table.ExpectDestination(firstDestination(c, src))
+	}
 	if cfg.DB, cfg.Dialect, err = OpenExistingDB(src); err != nil {
 		_ = st.Close() // err is the error to report
 		return nil, err
@@ -78,6 +82,19 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 		return nil, err
 	}
 	return &Service{service}, nil
+}
+
+// firstDestination returns what the first relay or worker of c registers for an adopted table.
+func firstDestination(c *config.Config, src config.Source) store.Destination {
+	if workers := c.WorkersOf(src.Name); src.IsTasks() && len(workers) == 1 {
+		return store.Destination{Name: workers[0].Name, FromEarliest: true}
+	} else if src.IsTasks() {
+		return store.Destination{Name: worker.SharedQueue, FromEarliest: true}
+	}
+	if all := c.DestinationsOf(src.Name); len(all) > 0 {
+		return store.Destination{Name: all[0].Name, FromEarliest: all[0].From == "earliest"}
+	}
+	return store.Destination{}
 }
 
 // describeDestinations gives cfg the filters and SLAs of an event table's destinations.

@@ -161,7 +161,7 @@ func rowsLocked(d *drill) {
 	d.check(tx.QueryRow("select pg_backend_pid() from shop_outbox for no key update").Scan(&id))
 	d.startDelivery()
 
-	d.wantCause("old-transaction", "1", fmt.Sprintf("[Ss]ession %d .* has locked or written rows of shop_outbox", id))
+	d.wantCause("old-transaction", "1", fmt.Sprintf("[Ss]ession %d .* has locked .*rows of (table )?shop_outbox", id))
 	waiter := make(chan error, 1)
 	go func() {
 		_, err := d.db.Exec("update shop_outbox set payload = payload")
@@ -181,7 +181,7 @@ func idleWriter(d *drill) {
 	d.check(tx.QueryRow("select connection_id() from shop_outbox for update").Scan(&id))
 	d.startDelivery()
 
-	d.wantCause("old-transaction", "1", fmt.Sprintf("[Ss]ession %d .* has locked rows in this database", id))
+	d.wantCause("old-transaction", "1", fmt.Sprintf("[Ss]ession %d .* has locked (pending )?rows", id))
 	d.check(tx.Rollback())
 	d.awaitState("published", 1)
 }

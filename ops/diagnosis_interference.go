@@ -1,0 +1,39 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// recentClaim is how long the diagnosis reports a claim of another program.
+const recentClaim = 10 * time.Minute
+
+// checkOtherPublisher is silent while no relay runs, because the other program is then the table's publisher.
+func (q *Queries) checkOtherPublisher(ctx context.Context, s store.Status) ([]Finding, error) {
+	checker := q.cfg.optional.interference
+	if checker == nil || !s.Workers && !slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone }) {
+		return nil, nil
+	}
+	claim, err := checker.LastForeignClaim(ctx)
+	if claim.Name == "" || claim.Age > recentClaim {
+		return nil, err
+	}
+	return []Finding{Finding{Code: "other-publisher", Message: fmt.Sprintf("another program, %.80q, claims rows of table %s, most recently %v ago",
+		claim.Name, q.cfg.Table, max(0, claim.Age).Round(time.Second))}.
+		remedy("stop that program before you redrive anything; to see its last row", rowCommand("show", claim.Row))}, nil
+}
+
+// checkRowLocks reports locks on pending rows. checked is false if they can exist although none is reported.
+func (q *Queries) checkRowLocks(ctx context.Context, s store.Status) (found []store.Finding, checked bool) {
+	checker := q.cfg.optional.interference
+	mayBeLate := func(d store.DestinationStatus) bool { return isLate(d) || d.Pending.N > 0 && d.OldestPending == 0 } // created_at is optional
+	if checker == nil || !slices.ContainsFunc(s.Destinations, mayBeLate) {
+		return nil, false
+	}
+	found, err := checker.CheckRowLocks(ctx) // a viewer on MySQL lacks the privilege
+	return found, err == nil
+}
