@@ -87,9 +87,10 @@ func hasCode(findings []Finding, code string) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == code })
 }
 
-// remedy completes a finding whose fix is one command.
+// remedy completes a finding whose fix is one command. Details follow the action after a semicolon.
 func (f Finding) remedy(action, command string) Finding {
 	f.Fix, f.Next = action+": "+command, command
+	f.Remedy, _, _ = strings.Cut(action, "; ")
 	return f
 }
 
@@ -102,8 +103,11 @@ func (f Finding) Sentence() string {
 // Brief returns one line for the cause and one for its remedy, to which Next leads. Message and Fix
 // have their main point first, and the details after a semicolon.
 func (f Finding) Brief() (cause, remedy string) {
+	const maxFixWords = 20
 	cause, _, _ = strings.Cut(f.Message, "; ")
-	remedy, _, _ = strings.Cut(strings.TrimSuffix(f.Fix, ": "+f.Next), "; ")
+	if remedy = f.Fix; len(strings.Fields(remedy)) > maxFixWords {
+		remedy, _, _ = strings.Cut(remedy, "; ")
+	}
 	return cmp.Or(f.Summary, cause), cmp.Or(f.Remedy, remedy)
 }
 

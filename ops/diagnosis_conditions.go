@@ -45,7 +45,9 @@ func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding
 	}
 	for i, f := range all {
 		all[i] = f.completed()
-		all[i].Message, all[i].Fix = q.cfg.Redact(all[i].Message), q.cfg.Redact(all[i].Fix)
+		for _, text := range []*string{&all[i].Message, &all[i].Fix, &all[i].Summary, &all[i].Remedy} {
+			*text = q.cfg.Redact(*text)
+		}
 	}
 	return all
 }
@@ -110,10 +112,11 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 		if failure := sample.Database; failure.Error != "" {
 			action := "correct this error, and restart that process if its configuration changes; rows that were in flight can then be repeated"
 			if statementTimeout.MatchString(failure.Error) {
-				action = "a statement that times out usually waits for a row lock; find and end the transaction that holds it, or check the database's load"
+				action = "end the transaction that holds a row lock, or check the database's load"
 			}
+			subject := cmp.Or(sample.Relay, "a process") + " makes no progress, because its statements fail: "
 			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),
-				Message: fmt.Sprintf("%s cannot claim rows or record results, because its statements fail: %s", cmp.Or(sample.Relay, "a process"), failure.Error)}.
+				Message: subject + failure.Error, Summary: subject + briefError(failure.Error)}.
 				remedy(action+"; to check the schema and privileges", "outrider doctor")}, nil
 		}
 	}
@@ -152,7 +155,7 @@ func (q *Queries) checkRegistered(ctx context.Context, s store.Status) (findings
 	for _, d := range q.cfg.Doctor.Destinations {
 		if running && !slices.ContainsFunc(s.Destinations, func(known store.DestinationStatus) bool { return known.Name == d.Name }) {
 			findings = append(findings, Finding{Code: "destination-unserved", Destination: d.Name,
-				Message: "the destination is configured, but no relay has registered it", Fix: "restart or reload the relays with this configuration"})
+				Message: d.Name + " is configured, but no relay has registered it", Fix: "restart or reload the relays with this configuration"})
 		}
 	}
 	return findings, nil
@@ -172,7 +175,7 @@ func (q *Queries) checkRenamed(ctx context.Context, s store.Status) (findings []
 			}
 			if row != "" {
 				findings = append(findings, Finding{Code: "destination-renamed", Destination: d.Name,
-					Message: fmt.Sprintf("it may be the new name of %[1]s, which no relay serves; events that wait for %[1]s predate it, and were not sent to it", old.Name)}.
+					Message: fmt.Sprintf("%[2]s may be the new name of %[1]s, whose waiting events it has not sent; they predate it, and no relay serves %[1]s", old.Name, d.Name)}.
 					remedy("if so, send them, which repeats any of them that "+old.Name+" has delivered", replayExcluded(d.Name, " row:"+row+"..")))
 			}
 		}

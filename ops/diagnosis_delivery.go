@@ -58,7 +58,12 @@ func (o Overview) relayReasons() (reasons []Finding) {
 	if len(waiting) > 0 {
 		stopped = Finding{Code: "relay-absent", Message: "no relay is running, and events are waiting; the backlog is " + strings.Join(waiting, ", ")}
 	}
-	return append(reasons, stopped.remedy("start a relay, or check that the running one uses this database", RunCommand))
+	stopped = stopped.remedy("start a relay, or check that the running one uses this database", RunCommand)
+	if slices.ContainsFunc(o.Status.Destinations, DestinationStatus.hasInheritedFailures) { // failed-events has the next command
+		stopped.Remedy, stopped.Next = "resolve the FAILED events first, or newer ones overtake them; then start a relay", ""
+		stopped.Fix = stopped.Remedy
+	}
+	return append(reasons, stopped)
 }
 
 // RunCommand is the Finding.Next that starts a relay. Only the caller knows its flags.
@@ -167,6 +172,11 @@ func (o Overview) operationReasons() (reasons []Finding) {
 			remedy("review it", "outrider ops show "+op.ID))
 	}
 	return reasons
+}
+
+// hasInheritedFailures reports FAILED rows of a destination that no relay has served yet. They block no key.
+func (d DestinationStatus) hasInheritedFailures() bool {
+	return d.Failed.N > 0 && len(d.Leases) == 0
 }
 
 func (d DestinationStatus) undelivered() store.Count {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -22,8 +23,8 @@ func (q *Queries) checkOtherPublisher(ctx context.Context, s store.Status) ([]Fi
 	if claim.Name == "" || claim.Age > recentClaim {
 		return nil, err
 	}
-	return []Finding{Finding{Code: "other-publisher", Message: fmt.Sprintf("another program, %.80q, claims rows of table %s, most recently %v ago",
-		claim.Name, q.cfg.Table, max(0, claim.Age).Round(time.Second))}.
+	return []Finding{Finding{Code: "other-publisher", Message: fmt.Sprintf("another program, %.80q, claims rows of table %s, most recently %s ago",
+		claim.Name, q.cfg.Table, words.Age(claim.Age))}.
 		remedy("stop that program before you redrive anything; to see its last row", rowCommand("show", claim.Row))}, nil
 }
 

@@ -20,7 +20,7 @@ type Finding struct {
 	Destination string   `json:"destination,omitempty"`
 	Message     string   `json:"message"`
 	Fix         string   `json:"fix"`
-	// Summary and Remedy are set if the first clause of Message or Fix is not its short form; see Brief.
+	// Summary and Remedy are optional short forms of Message and Fix; see Brief.
 	Summary string `json:"summary,omitempty"`
 	Remedy  string `json:"remedy,omitempty"`
 	// Next is the command to run next, if there is one. It only reads or previews, unless it ends

@@ -23,7 +23,7 @@ type List struct {
 	Key         string `placeholder:"KEY" help:"Only events with this key."`
 	Destination string `placeholder:"NAME" help:"Only this destination."`
 	Where       string `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h id:100..200'."`
-	Reverse     bool   `help:"List the highest row ID first."`
+	Reverse     bool   `help:"List in the opposite order."`
 	After       string `placeholder:"ROW" help:"Start after this row ID or cursor, to get the next page."`
 	Limit       int    `default:"50" help:"Events per page, 1 to 1000."`
 }
@@ -33,7 +33,7 @@ func (c *List) Scope() selection.Scope {
 }
 
 func (*List) Help() string {
-	return "Events are listed in row order, oldest first, once per destination. " +
+	return "Events are listed in row order, once per destination. With --key, they are in the order of delivery, oldest first. " +
 		"For events, ATTEMPTS counts failed attempts only, and is not kept for PUBLISHED ones. " +
 		"For tasks, it includes the running or successful attempt."
 }

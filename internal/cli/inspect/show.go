@@ -68,6 +68,9 @@ func (c *Show) write(t *selection.Table, w io.Writer, r ops.EventDetail) {
 	} else if !r.AvailableAt.IsZero() {
 		rows = append(rows, []string{"due", output.When(r.AvailableAt)})
 	}
+	if len(r.Destinations) > 0 && r.Destinations[0].ClaimedBy != "" {
+		rows = append(rows, []string{"claimed by", output.Line(r.Destinations[0].ClaimedBy, 255)})
+	}
 	if r.Traceparent != "" {
 		rows = append(rows, []string{"trace", r.Traceparent})
 	}

@@ -64,6 +64,7 @@ type entryView struct {
 	Message       string          `json:"message,omitempty"`
 	CreatedAt     output.Instant  `json:"created_at"`
 	LastFailure   *output.Instant `json:"last_failure,omitempty"`
+	ClaimedBy     string          `json:"claimed_by,omitempty"`
 	DueIn         float64         `json:"due_in_seconds,omitempty"`
 
 	Task *ops.TaskDetails `json:"task,omitempty"`
@@ -134,6 +135,7 @@ func viewEntry(e ops.Event) entryView {
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
 		State: output.StateName(e), Reason: e.Reason, Delivery: string(e.Delivery), Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: output.Instant{Time: e.CreatedAt.UTC()}, LastFailure: output.TimeOrNil(e.LastFailure), DueIn: output.Seconds(output.Duration(e.DueInSeconds)), Task: e.Task,
+		ClaimedBy: e.ClaimedBy,
 	}
 }
 

@@ -57,7 +57,7 @@ const endsByItself = "the server ends an idle transaction of Outrider's within a
 
 // endSession returns the fix for a session that holds a lock.
 func (s Server) endSession(id int64) string {
-	return endsByItself + "; let any other finish, or end the session now: " + EndSession(s.Dialect, id)
+	return "let its transaction finish, or end the session now: " + EndSession(s.Dialect, id) + "; " + endsByItself
 }
 
 // EndSession returns the statement that ends a session.
@@ -125,7 +125,7 @@ func (s Server) mysqlWaiter(ctx context.Context) (store.Finding, error) {
 	err := s.DB.QueryRowContext(ctx, `select info, time from information_schema.processlist
 		where db = database() and time >= 2 and info regexp ? and info regexp '\\b(update|insert|delete)\\b' order by time desc limit 1`,
 		stateTable).Scan(&statement, &seconds)
-	return store.Finding{Fix: endsByItself + "; to see the session, run this command as a user with the PROCESS privilege",
+	return store.Finding{Fix: "to see the session, run this command as a user with the PROCESS privilege; " + endsByItself,
 		Message: fmt.Sprintf("a statement on table %s has run for %ds, probably because a transaction has locked its rows; this user cannot see transactions",
 			regexp.MustCompile(`(?i)`+stateTable).FindString(statement), seconds)}, err
 }
