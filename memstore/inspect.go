@@ -60,7 +60,7 @@ func (x *cell) entry(now time.Time) store.Entry {
 		Key: r.Key, Unordered: r.Unordered,
 		State: state, Reason: reason,
 		Attempts: x.attempts, Class: x.class, Message: x.message,
-		CreatedAt: r.CreatedAt, LastFailure: x.lastFailed,
+		CreatedAt: r.CreatedAt, LastFailure: x.lastFailed, Interrupted: x.again && state != store.InHand,
 	}
 	switch state {
 	case store.Waiting:

@@ -67,7 +67,7 @@ func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
 		e.ConfirmedBy = slices.MaxFunc(confirmed, func(a, b store.DeliveryRecord) int { return a.SettledAt.Compare(b.SettledAt) }).Relay
 	case e.State == store.Published: // by an earlier release, another publisher or a manual update
 		e.Delivery = store.DeliveryNotRecorded
-	case has(store.DeliveryUnknown), e.State == store.InHand, mayHaveProcessed(e):
+	case has(store.DeliveryUnknown), e.State == store.InHand, e.Interrupted, mayHaveProcessed(e):
 		e.Delivery = store.DeliveryUnknown
 	case len(records) > 0 && !includesFirstOutcome(records):
 		e.Delivery = store.DeliveryNotRecorded

@@ -154,7 +154,7 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 		return time.Duration(*seconds * float64(time.Second))
 	}
 	var pending, waiting, scheduled, publishing, failed, blocked, held int64
-	var inHand, stuckInHand, stuckApart int64
+	var inHand, stuckInHand, stuckApart, inKeys, stuckInKeys int64
 	var oldest, oldestWaiting, oldestFailed, oldestBlocked *float64
 	err := v.q.QueryRow(ctx, unreadStatusSQL,
 		name, countCap+1, int64(unheld)).Scan(&pending, &oldest, &inHand, &stuckInHand)
@@ -178,8 +178,12 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 			(select extract(epoch from clock_timestamp() - min(x.created_at))::float8
 				from (select head from (select head from outbox_held_keys where destination = $1 and head is not null limit $2) keys
 					order by head limit 100) h
-				cross join lateral (select created_at from outbox_exceptions where destination = $1 and id = h.head limit 1) x)`,
-		name, countCap+1, int64(unheld)).Scan(&waiting, &scheduled, &publishing, &stuckApart, &d.FailedByType, &blocked, &held, &oldestWaiting, &oldestFailed, &oldestBlocked)
+				cross join lateral (select created_at from outbox_exceptions where destination = $1 and id = h.head limit 1) x),
+			claimed.n, claimed.stuck
+		from (select coalesce(sum(in_hand), 0) as n, coalesce(sum(in_hand) filter (where (($3::bigint >> lane::int) & 1) = 1), 0) as stuck
+			from (select in_hand, lane from outbox_held_keys where destination = $1 limit $2) h) claimed`,
+		name, countCap+1, int64(unheld)).Scan(&waiting, &scheduled, &publishing, &stuckApart, &d.FailedByType, &blocked, &held, &oldestWaiting, &oldestFailed, &oldestBlocked,
+		&inKeys, &stuckInKeys)
 	if err != nil {
 		return d, err
 	}
@@ -196,9 +200,10 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	if d.Pending, err = v.countPending(ctx, name, backlog{unread: pending, inHand: inHand, blocked: behind.events, blockedKeys: held}); err != nil {
 		return d, err
 	}
+	d.Pending.N = max(0, d.Pending.N-inKeys)
 	d.Waiting, d.Scheduled, d.Failed, d.BlockedKeys = capped(waiting), capped(scheduled), capped(failed), capped(blocked)
-	d.Publishing = capped(publishing + min(inHand, countCap+1))
-	d.Stuck = capped(stuckApart + min(stuckInHand, countCap+1))
+	d.Publishing = capped(publishing + inKeys + min(inHand, countCap+1))
+	d.Stuck = capped(stuckApart + stuckInKeys + min(stuckInHand, countCap+1))
 	d.OldestPending = max(age(oldest), age(oldestWaiting), age(behind.oldest))
 	d.OldestFailed, d.OldestBlocked = age(oldestFailed), age(oldestBlocked)
 	d.Excluded, err = v.countExcluded(ctx, name)

@@ -55,9 +55,6 @@ type scanSource struct {
 func (s scanSource) Destinations() []string { return s.names }
 
 func (s scanSource) Candidates(ctx context.Context, l streamscan.Lookup) ([]streamscan.Candidate, error) {
-	if l.Index == streamscan.Blocked && l.NotPending {
-		return nil, nil // all events in a blocked key count as pending
-	}
 	query, args := lookupSQL(l)
 	rows, err := s.q.Query(ctx, l.Ordered(query), append([]any{l.From, l.To, l.Limit}, args...)...)
 	if err != nil {

@@ -19,9 +19,9 @@ func lookupSQL(l streamscan.Lookup) (query string, args []any) {
 	case l.Index == streamscan.States:
 		return statesSQL, []any{l.Destination, l.State, l.Key}
 	case l.Index == streamscan.Blocked && l.Key != "":
-		return blockedSQL(`and h.event_key = $5`, l.Descending), []any{l.Destination, l.Key}
+		return blockedSQL(`and h.event_key = $5`, l), []any{l.Destination, l.Key}
 	case l.Index == streamscan.Blocked:
-		return blockedSQL(``, l.Descending), []any{l.Destination}
+		return blockedSQL(``, l), []any{l.Destination}
 	case l.Key != "":
 		return `
 			select id, created_at from outbox_events where coalesce(event_key, aggregate_id) = any(array[$4]) and id between $1 and $2
@@ -46,20 +46,23 @@ const statesSQL = `
 
 // blockedSQL probes each blocked key once, and reads on only in the keys that come first.
 // In ascending order, a full page from the oldest keys rules out the keys that start later.
-func blockedSQL(condition string, descending bool) string {
+func blockedSQL(condition string, l streamscan.Lookup) string {
 	const successors = `
 		select e.id from outbox_events e
-		where coalesce(e.event_key, e.aggregate_id) = any(array[h.event_key]) and e.id > h.after and e.id <= $2
+		where coalesce(e.event_key, e.aggregate_id) = any(array[h.event_key]) and e.id > h.after and e.id <= h.last
 		order by coalesce(e.event_key, e.aggregate_id) {order}, e.id {order}`
-	pageEnd := `$2`
-	if !descending {
+	pageEnd, last := `$2`, `$2::bigint`
+	if l.NotPending { // all successors but the claimed ones count as pending
+		condition, last = condition+` and h.in_hand > 0`, `least($2::bigint, `+successorsStart+`h.in_hand`+successorsEnd+`)`
+	}
+	if !l.Descending {
 		pageEnd = `coalesce((
 			select e.id from (select * from blocked order by after limit 2 * $3::bigint) h
 			cross join lateral (` + successors + ` limit 1) e order by e.id offset $3 limit 1), $2)`
 	}
 	return `
 		with blocked as materialized (
-			select h.event_key, greatest($1::bigint - 1, ` + beforeSuccessors + `) as after
+			select h.event_key, greatest($1::bigint - 1, ` + beforeSuccessors + `) as after, ` + last + ` as last
 			from outbox_held_keys h where h.destination = $4 ` + condition + `),
 		keys as materialized (
 			select h.* from blocked h cross join lateral (` + successors + ` limit 1) e

@@ -243,6 +243,9 @@ type Entry struct {
 	LastFailure time.Time
 	// DueIn is how long until the next attempt; 0: now or none.
 	DueIn time.Duration
+	// Interrupted reports that a relay stopped while it had claimed the event, and that no
+	// outcome has been recorded since. The event may have been sent.
+	Interrupted bool `json:"-"`
 	// Delivery is set by package ops, not by stores. It is empty for an unfinished
 	// event about which nothing is recorded yet.
 	Delivery Delivery

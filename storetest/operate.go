@@ -15,6 +15,8 @@ var operateTests = []test{
 	{"Status", testStatus},
 	{"OldestPendingIncludesRetries", testOldestPendingIncludesRetries},
 	{"InspectLeases", testInspectLeases},
+	{"ClaimedSuccessors", testClaimedSuccessors},
+	{"Interrupted", testInterrupted},
 	{"StatusOfTheDead", testStatusOfTheDead},
 	{"StatusOfTheDeadBesideTheLiving", testStatusOfTheDeadBesideTheLiving},
 	{"StatusOfTheExpired", testStatusOfTheExpired},

@@ -20,6 +20,7 @@ type storedState struct {
 	attempts       int
 	class, message string
 	lastFailed     int64
+	recoveryBatch  int // not 0 if it was in flight at a crash
 }
 
 // keyProgress is the row of a blocked key.
@@ -27,6 +28,7 @@ type keyProgress struct {
 	head      int64 // the row ID of the event that blocks the key, or 0
 	at        int64 // the position up to which the key is settled
 	claimedTo int64 // the position at which its claim ends, or 0
+	again     int64 // the position at which the claim of a previous owner ended, or 0
 	joined    int64 // the position after which its lease reads it again, or 0
 }
 
@@ -61,10 +63,10 @@ func (v *view) readStates(ctx context.Context, destination string, ids []int64) 
 	err := v.db.queryForIDs(ctx, func(r *sql.Rows) error {
 		var id int64
 		var k keyProgress
-		err := r.Scan(&id, &k.head, &k.at, &k.claimedTo, &k.joined)
+		err := r.Scan(&id, &k.head, &k.at, &k.claimedTo, &k.again, &k.joined)
 		out.keys[id] = &k
 		return err
-	}, `select e.id, coalesce(h.head, 0), h.at, case when h.in_hand > 0 then h.in_hand_to else 0 end, h.joined
+	}, `select e.id, coalesce(h.head, 0), h.at, case when h.in_hand > 0 then h.in_hand_to else 0 end, h.again, h.joined
 		from `+d.eventsByID()+d.pick(` cross join `, ` straight_join `)+`{held_keys} h`+d.forceIndex(`primary`)+`
 			on h.destination = ?2 and `+d.blockedKeyOf(`{key}`)+`
 		where e.id in {list ?1}`, ids, destination)
@@ -74,10 +76,10 @@ func (v *view) readStates(ctx context.Context, destination string, ids []int64) 
 	err = v.db.queryForIDs(ctx, func(r *sql.Rows) error {
 		var id int64
 		var x storedState
-		err := r.Scan(&id, &x.state, &x.due, &x.attempts, &x.class, &x.message, &x.lastFailed)
+		err := r.Scan(&id, &x.state, &x.due, &x.attempts, &x.class, &x.message, &x.lastFailed, &x.recoveryBatch)
 		out.stored[id] = &x
 		return err
-	}, `select id, state, due_at, attempts, class, message, coalesce(last_failed, 0)
+	}, `select id, state, due_at, attempts, class, message, coalesce(last_failed, 0), together
 		from {exceptions}`+d.forceIndex(`primary`)+` where destination = ?2 and id in {list ?1}`, ids, destination)
 	return out, err
 }
@@ -110,8 +112,10 @@ func (d *destinationView) entry(r *row, states eventStates, now int64) store.Ent
 	}
 	if x := states.stored[r.id]; x != nil {
 		x.describe(&e, r, states.keys[r.id], now)
+		e.Interrupted = x.recoveryBatch > 0 && e.State != store.InHand
 	} else {
 		e.State, e.Reason = d.stateOf(r, states.keys[r.id])
+		e.Interrupted = e.State == store.Pending && d.wasClaimed(r, states.keys[r.id])
 	}
 	if e.State == store.Scheduled {
 		e.DueIn = time.Duration(rec.AvailableAt.UnixMicro()-now) * time.Microsecond
@@ -154,6 +158,16 @@ func (d *destinationView) stateOf(r *row, k *keyProgress) (store.State, string) 
 	}
 	state, reason := d.stateByPosition(r, k)
 	return r.marker.State(d.name, state, reason)
+}
+
+// wasClaimed reports whether an event lies in an unsettled claim of a previous owner. k can be nil.
+func (d *destinationView) wasClaimed(r *row, k *keyProgress) bool {
+	for _, claim := range d.lanes[r.rec.Lane].Redo {
+		if claim.From < r.pos && r.pos <= claim.To {
+			return true
+		}
+	}
+	return k != nil && k.at < r.pos && r.pos <= k.again
 }
 
 // missedPayload reports whether an event was erased before the destination started, or reinserted

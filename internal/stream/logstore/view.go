@@ -40,6 +40,8 @@ type leaseProgress struct {
 	base int64
 	// Open lists the claims in flight. Each covers the positions in (From, To].
 	Open []struct{ From, To int64 } `json:"open"`
+	// Redo lists those of a previous owner that have not been claimed again.
+	Redo []struct{ From, To int64 } `json:"redo"`
 }
 
 // inspect calls read within inspectTimeout. An empty destination selects all.

@@ -64,6 +64,7 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 		e.Attempts-- // the attempt that succeeded or is in flight
 	}
 	s.setState(&e, r, status, x)
+	e.Interrupted = x != nil && x.Redeliver && e.State != store.InHand && e.State != store.Published
 	return e
 }
 
