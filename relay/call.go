@@ -27,6 +27,8 @@ type call struct {
 	generation atomic.Uint32
 	unreported atomic.Int64
 	failed     atomic.Int64  // results other than Delivered
+	answeredAt atomic.Int64  // one more than the time of the first delivery, or 0
+	latestAt   atomic.Int64  // the time of the latest one, unless the first was fast
 	accepted   atomic.Uint32 // twice the generation, plus one after Batch.Accepted
 	status     atomic.Int32
 	stale      atomic.Bool // Batch.Stale returned true
@@ -41,13 +43,16 @@ type call struct {
 	collectedFailed int64  // failed at the last collection
 	total           tally  // of the collected results
 	resend          bool   // its messages have failed before
+	overlaps        bool   // the sink had to finish other calls when it began
+	longestRun      int    // its most messages of one key, unless the sink has OrderInFlight
 	background      bool   // the next call does not wait for it
 }
 
 // callListener is what the calls of one worker report to. It is safe for concurrent use.
 type callListener struct {
 	waker    waker
-	failures atomic.Int64      // results other than Delivered, in all calls
+	failures atomic.Int64 // results other than Delivered, in all calls
+	now      func() time.Duration
 	fault    func(what string) // reports a violation of the Sink contract
 }
 
@@ -57,6 +62,9 @@ const (
 	callReturned
 	callHung // it ignored its cancellation
 )
+
+// fastResponse is the response time up to which a call reads the clock only for its first delivery.
+const fastResponse = 10 * time.Millisecond
 
 // States of a slot. The higher bits hold the generation.
 const (
@@ -164,6 +172,8 @@ func (c *call) reset() {
 	c.status.Store(callRunning)
 	c.stale.Store(false)
 	c.failed.Store(0)
+	c.answeredAt.Store(0)
+	c.longestRun = 0
 	c.collected, c.collectedFailed, c.total, c.permit, c.background, c.resend = 0, 0, tally{}, permit{}, false, false
 }
 
@@ -193,6 +203,10 @@ func (h *callHandle) report(j int, r sink.Result) {
 		if r, ok = withKnownClass(r); !ok {
 			l.fault("reported an unknown error class")
 		}
+	} else if first := time.Duration(c.answeredAt.Load()); first == 0 || first > c.began+fastResponse {
+		now := int64(l.now())
+		c.answeredAt.CompareAndSwap(0, now+1)
+		c.latestAt.Store(now)
 	}
 	h.results[j] = r
 	h.slots[j].Store(h.slot(slotReported))

@@ -71,6 +71,10 @@ type activeClaim struct {
 	detached     int                   // records that the store has, or will have, as store.InHand
 	lateOutcomes map[int]store.Outcome // of detached records, for a later settlement
 
+	sent        bool          // a call has begun for it
+	firstSent   time.Duration // when the first one did
+	paceChecked time.Duration // see pace.check
+
 	stalled       bool // nothing of it could be sent; see claimQueue.retryStalled
 	probesAtFetch int  // probePolicy.count when it was fetched
 }
@@ -98,7 +102,7 @@ func (cl *activeClaim) reset() {
 	clear(cl.reoffers)
 	clear(cl.lateOutcomes)
 	cl.receipts.reset()
-	cl.claim, cl.detached, cl.mixed, cl.stalled = nil, 0, false, false
+	cl.claim, cl.detached, cl.mixed, cl.stalled, cl.sent = nil, 0, false, false, false
 }
 
 func (cl *activeClaim) record(i int) *outrider.Record { return &cl.claim.Records[i] }

@@ -16,7 +16,7 @@ type claimQueue struct {
 	due      *activeClaim
 	detached []*activeClaim // settled, except for their detached records
 	dueFirst bool           // Fresh and Due claims take turns to be sent
-	stale    bool           // the store refused a start, so the unstarted claims must be forgotten
+	stale    bool           // the unstarted claims must be forgotten, as after a refused start
 
 	spare   []*activeClaim
 	scratch []*activeClaim // the result of all
@@ -211,6 +211,11 @@ func (q *claimQueue) refused(starts []*activeClaim) {
 		cl.stage = stageFetched
 	}
 	q.stale = true
+}
+
+// forgetLargerThan has the unstarted claims forgotten if one has more than n records.
+func (q *claimQueue) forgetLargerThan(n int) {
+	q.stale = q.stale || slices.ContainsFunc(q.fresh, func(cl *activeClaim) bool { return cl.stage == stageFetched && len(cl.state) > n })
 }
 
 // removeUnstarted removes and returns the claims of a kind that were only fetched, in order.

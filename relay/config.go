@@ -185,6 +185,9 @@ type Destination struct {
 	// SlowAfter is how long a message may take before its batch is settled
 	// without it. Its key waits, others do not. 0: 1 s.
 	SlowAfter time.Duration
+
+	// Limits describes the limits of Sink, for DestinationHealth.Waits. The relay does not enforce them.
+	Limits Limits
 }
 
 // Retry is a destination's retry policy. Failed attempts are counted with the

@@ -58,6 +58,9 @@ func (d *destination) health() DestinationHealth {
 	d.eachWorker(func(w *worker) {
 		h.Leases++
 		h.Lanes += int(w.status.lanes.Load())
+		if wait, ok := w.waits.current(d.relay.now()); ok {
+			h.Waits = append(h.Waits, wait)
+		}
 	})
 	d.availability.report(&h, d.relay.now())
 	h.Failures = d.failureHealth(d.relay.now())

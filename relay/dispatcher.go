@@ -15,8 +15,9 @@ const (
 	maxRecentCalls = 16
 	// maxOpenCalls limits all open calls of a lease.
 	maxOpenCalls = 512
-	// initialKeyRun is the first value of dispatcher.keyRun.
-	initialKeyRun = 64
+	// initialKeyRun is the first value of dispatcher.keyRun. It is small, because the relay cannot
+	// take back the messages of a call, and it doubles with each fast call.
+	initialKeyRun = 4
 	// recoveryTimeout limits the calls of a crash-recovery batch, which block all others.
 	// A message that crashes the process does so quickly.
 	recoveryTimeout = 5 * time.Second
@@ -33,10 +34,12 @@ type dispatcher struct {
 	spare         []*call
 	knownFailures int64 // listener.failures that the worker has collected
 	keyRun        int   // messages of one key in a call; 0: no limit
+
+	latency time.Duration // until the first delivery, in the latest call that had one
 }
 
 func newDispatcher(d *destination, w waker) *dispatcher {
-	out := &dispatcher{relay: d.relay, dest: d, listener: callListener{waker: w, fault: d.sinkFault}}
+	out := &dispatcher{relay: d.relay, dest: d, listener: callListener{waker: w, now: d.relay.now, fault: d.sinkFault}}
 	switch {
 	case !d.ordered:
 		out.keyRun = 1
@@ -65,6 +68,23 @@ func (d *dispatcher) oldestCall(cl *activeClaim) *call {
 		}
 	}
 	return nil
+}
+
+// flowing reports whether a call delivers steadily. Its outstanding messages are then not slow
+// themselves, but queued in the sink. A long run of one key is excluded, because it delays other keys.
+func (d *dispatcher) flowing(c *call, now time.Duration) bool {
+	return !d.dest.orderedInFlight && d.latency < d.dest.SlowAfter && c.longestRun <= initialKeyRun &&
+		c.answeredAt.Load() != 0 && now-time.Duration(c.latestAt.Load()) <= 2*d.latency
+}
+
+// unansweredFor returns the age of the oldest open call that has no result, or 0.
+func (d *dispatcher) unansweredFor(now time.Duration) time.Duration {
+	for _, c := range d.open {
+		if int(c.unreported.Load()) == len(c.msgs) {
+			return now - c.began
+		}
+	}
+	return 0
 }
 
 // keysInFlight yields the key of each outstanding message, including those of settled claims.
@@ -134,6 +154,10 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	}
 	msgs, h := c.msgs, c.open(d.knownFailures)
 	c.began, c.deliveredBefore = now, dest.availability.delivered()
+	if cl := c.claim; !cl.sent {
+		cl.sent, cl.firstSent, cl.paceChecked = true, now, now
+	}
+	c.overlaps = !dest.orderedInFlight && len(d.open) > 0
 	d.open = append(d.open, c)
 	dest.publishing.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -177,6 +201,7 @@ const (
 func (d *dispatcher) collect(now time.Duration, handle func(*call, callProgress)) (recheckAt time.Duration) {
 	failures := d.listener.failures.Load() // first: every failure counted here has its slot set
 	for _, c := range d.open {
+		d.measureLatency(c)
 		if p := d.progress(c, now); p != progressNone {
 			handle(c, p)
 		}
@@ -196,6 +221,14 @@ func (d *dispatcher) collect(now time.Duration, handle func(*call, callProgress)
 		return true
 	})
 	return recheck.at
+}
+
+// measureLatency lets an overlapping call only lower the latency, because it can have queued behind the others.
+func (d *dispatcher) measureLatency(c *call) {
+	at := c.answeredAt.Load()
+	if took := time.Duration(at-1) - c.began; at != 0 && (!c.overlaps || d.latency == 0 || took < d.latency) {
+		d.latency = took
+	}
 }
 
 // progress checks a call. To keep the common case cheap, deliveries are collected only when
@@ -245,7 +278,7 @@ func (d *dispatcher) adaptKeyRun(c *call, now time.Duration) {
 	switch took := now - c.began; {
 	case took > d.dest.SlowAfter/2:
 		d.keyRun = max(1, d.keyRun/2)
-	case took < d.dest.SlowAfter/8 && d.keyRun < d.relay.cfg.MaxRecords:
+	case took < d.dest.SlowAfter/8 && c.longestRun >= d.keyRun && d.keyRun < d.relay.cfg.MaxRecords:
 		d.keyRun *= 2
 	}
 }

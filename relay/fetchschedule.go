@@ -12,6 +12,7 @@ type fetch struct {
 	kind        store.Kind
 	seq         int64
 	share       share
+	keyShare    int
 	settlements int  // fetchSchedule.settlements when it began
 	tentative   bool // see store.ClaimParams
 	// commit is set if the same call also commits these settlements; see store.Advancer.

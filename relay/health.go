@@ -47,6 +47,8 @@ type DestinationHealth struct {
 	Paused bool `json:"paused,omitempty"`
 	// Failures are the errors of the events that will be sent again, the most common first.
 	Failures []FailureHealth `json:"failures,omitempty"`
+	// Waits has what limits the deliveries of each busy lease, if that is known.
+	Waits []Wait `json:"waits,omitempty"`
 }
 
 // FailureHealth is an error with which some undelivered events failed last.

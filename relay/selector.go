@@ -69,6 +69,9 @@ func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved
 		}
 		if keyRun > 0 {
 			perKey[rec.Key]++
+			if rec.Key != "" {
+				c.longestRun = max(c.longestRun, perKey[rec.Key])
+			}
 		}
 	}
 	cl.advance()

@@ -75,6 +75,9 @@ func (p *slowPolicy) detachSlow(cl *activeClaim, now time.Duration) (recheckAt t
 // c is the oldest call that has one. The limit grows with its age: otherwise the events that
 // accumulate meanwhile would include as many slow ones, and the next claim would wait as long.
 func (p *slowPolicy) few(c *call, slow, total int, now time.Duration) bool {
+	if p.calls.flowing(c, now) {
+		return false
+	}
 	inLease := slow + p.claims.detachedRecords()
 	if c.claim.claim.Kind == store.Due { // these have delivery state rows already
 		return inLease <= maxDetached

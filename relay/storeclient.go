@@ -32,7 +32,7 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 	cfg := &s.relay.cfg
 	params := store.ClaimParams{
 		Lease: lease, Kind: f.kind,
-		MaxRecords: f.share.records, MaxBytes: f.share.bytes, KeyShare: cfg.KeyShare,
+		MaxRecords: f.share.records, MaxBytes: f.share.bytes, KeyShare: f.keyShare,
 		MaxExceptions: cfg.MaxExceptions, OrderSkip: s.dest.Order == Skip, Tentative: f.tentative,
 	}
 	began := s.relay.now()

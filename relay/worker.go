@@ -10,8 +10,8 @@ import (
 
 // worker delivers the events of one lease. Its goroutine owns the components and passes the
 // decisions of one to the next. Store calls and sink calls run in other goroutines, which
-// report through the mailbox. Other goroutines may use only mailbox, status, done, stop and
-// loseLease until done is closed.
+// report through the mailbox. Other goroutines may use only mailbox, status, done, stop,
+// loseLease and waits.current until done is closed.
 type worker struct {
 	relay   *Relay
 	dest    *destination
@@ -38,6 +38,8 @@ type worker struct {
 	calls    *dispatcher
 	resolver *resolver
 	slow     *slowPolicy
+	pace     *pace
+	waits    *waitMeter
 
 	status    workerStatus
 	done      chan struct{} // closed when the worker has exited
@@ -71,6 +73,9 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: history}
 	w.selector = &selector{dest: d, keys: w.keys, late: w.late, history: history, probes: w.probes, resolver: w.resolver}
 	w.slow = &slowPolicy{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}
+	w.pace = &pace{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}
+	w.pace.start()
+	w.waits = &waitMeter{dest: d, claims: w.claims, calls: w.calls}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)
 	w.status.lanes.Store(int64(l.Lanes.Len()))
@@ -120,6 +125,7 @@ func (w *worker) step() {
 	w.settle() // after fetch, so that a settlement can wait for the next claim's start
 
 	w.reportStatus()
+	w.alarm.set(w.waits.observe(w.relay.now()))
 }
 
 // receive applies the manager's commands and the results of store calls.

@@ -29,6 +29,7 @@ func (w *worker) bypassStalls() {
 	now := w.relay.now()
 	w.alarm.set(w.calls.reportSlow(now))
 	w.alarm.set(w.slow.moveCallsToBackground(now))
+	w.alarm.set(w.pace.check(now))
 	for _, cl := range w.claims.heads() {
 		if cl != nil {
 			w.deferDuringOutage(cl, now)

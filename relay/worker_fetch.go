@@ -49,12 +49,14 @@ func (w *worker) beginAdvance() *commit {
 
 // startFetch reports whether the budget allowed the fetch.
 func (w *worker) startFetch(kind store.Kind) bool {
-	reserved, ok := w.dest.budget.reserve(w.mailbox.waker, w.dest.claimSize())
+	size, keyShare := w.pace.next(kind)
+	reserved, ok := w.dest.budget.reserve(w.mailbox.waker, size)
 	if !ok {
 		w.fetches.budgetRefused()
 		return false
 	}
 	f := w.fetches.begin(kind, reserved)
+	f.keyShare = keyShare
 	f.tentative = !w.late.reconciling() // a reconciliation does not forget claims
 	if w.prefersAdvance(kind) {
 		f.commit = w.beginAdvance()

@@ -91,6 +91,7 @@ func (w *worker) finishFirstSettlement(cl *activeClaim, outcomes []store.Outcome
 	cl.stage = stageSettled
 	w.keys.committed(cl.seq, w.fetches.lastSeq)
 	w.fetches.claimSettled(cl.claim)
+	w.pace.settled(cl, w.relay.now())
 	w.outcomesCommitted(cl, outcomes)
 	if cl.detached == 0 {
 		w.retireClaim(cl)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
 	"github.com/outrider-dev/outrider/internal/text/redact"
+	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -41,6 +42,8 @@ type sinkTraits struct {
 	targetIsURL    bool                        // the target is the whole --to URL, not its path
 	hasQuery       bool                        // the --to URL can end with ?options
 	targetProblem  func(route.Template) string // returns why a target is invalid, or ""
+
+	limits relay.Limits // see Destination.Limits
 
 	checkFiles func(h hostChecker, path string)             // checks the block's files, other than those of tls
 	advise     func(a *advisor, path string, d Destination) // adds warnings; path is that of the destination
@@ -85,6 +88,19 @@ func (d Destination) sinkKey() string { return d.givenSinks()[0].key }
 // MessagingSystem returns the name of the destination's sink in traces.
 func (d Destination) MessagingSystem() string {
 	return cmp.Or(d.Sink().traits().traceName, d.sinkKey())
+}
+
+// Limits returns the limits of the destination's sink, for the diagnosis of a backlog.
+func (d Destination) Limits() relay.Limits {
+	if given := d.givenSinks(); len(given) > 0 {
+		return given[0].traits().limits
+	}
+	return relay.Limits{}
+}
+
+// inFlightLimit describes the key max_in_flight, whose units can have several messages.
+func inFlightLimit(n, messages int) relay.Limits {
+	return relay.Limits{Concurrency: n * messages, ConcurrencySetting: "max_in_flight", ConcurrencyValue: n}
 }
 
 // Address returns the destination's servers and target, without secrets.

@@ -29,6 +29,7 @@ func (c *awsSink) traitsFor(service awstarget.Service, urlForm string) sinkTrait
       # Uses AWS_ACCESS_KEY_ID or AWS_PROFILE if one is set, and otherwise the workload role.
       aws: {from_environment: true}`,
 		tls: &c.TLS, timeoutKey: "timeout", timeout: c.Timeout,
+		limits:        inFlightLimit(c.MaxInFlight, 10),
 		targetProblem: func(t route.Template) string { return c.targetProblem(service, t) },
 	}
 }

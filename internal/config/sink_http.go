@@ -67,6 +67,10 @@ type Header struct {
 }
 
 func (c *HTTP) traits() sinkTraits {
+	limits := inFlightLimit(min(c.MaxInFlight, c.MaxPerHost), 1)
+	if limits.PerSecond = c.MaxPerSecond; c.MaxPerHost <= c.MaxInFlight {
+		limits.ConcurrencySetting = "max_per_host"
+	}
 	return sinkTraits{
 		schemes: []string{"http", "https"}, urlForm: "https://host/path",
 		starter: `http:
@@ -75,6 +79,7 @@ func (c *HTTP) traits() sinkTraits {
       # To sign requests:
       # secrets: [{env: WEBHOOK_SECRET}]`,
 		tls: &c.TLS, timeoutKey: "timeout", timeout: c.Timeout, cloudEvents: isCloudEvents(c.Format),
+		limits:      limits,
 		targetIsURL: true, targetProblem: httpURLProblem, advise: c.advise,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/sinkkit/kafkakey"
+	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -113,6 +114,7 @@ func (c *Kafka) traits() sinkTraits {
       # tls: {}
       # sasl: {mechanism: SCRAM-SHA-512, user: outrider, password: {env: KAFKA_PASSWORD}}`,
 		tls: &c.TLS, timeoutKey: "delivery_timeout", timeout: c.DeliveryTimeout, targetProblem: kafkaTopicProblem,
+		limits:      relay.Limits{Linger: c.Linger},
 		cloudEvents: isCloudEvents(c.Format) || slices.ContainsFunc(c.PerTopic, func(t KafkaTopics) bool { return isCloudEvents(t.Format) }),
 	}
 }

@@ -64,6 +64,7 @@ func (c *PubSub) traits() sinkTraits {
       default_credentials: true
 {{- end}}`,
 		traceName: "gcp_pubsub", tls: &c.TLS, timeoutKey: "timeout", timeout: c.Timeout, targetProblem: pubSubTopicProblem, advise: c.advise,
+		limits: inFlightLimit(c.MaxInFlight, 1),
 		checkFiles: func(h hostChecker, path string) {
 			if info, err := os.Stat(string(c.CredentialsFile)); err == nil && !info.Mode().IsRegular() {
 				h.bad(path+".credentials_file", "%s is not a regular file", c.CredentialsFile)

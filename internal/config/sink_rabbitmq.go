@@ -38,6 +38,7 @@ func (c *RabbitMQ) traits() sinkTraits {
 		starter: `rabbitmq:
       urls: {{list .URLs}}{{template "login" .}}`,
 		tls: &c.TLS, password: c.Password, timeoutKey: "confirm_timeout", timeout: c.ConfirmTimeout, targetProblem: rabbitMQTargetProblem,
+		limits: inFlightLimit(c.MaxInFlight, 1),
 	}
 }
 

@@ -60,6 +60,7 @@ func (c *Redis) traits() sinkTraits {
 		starter: `redis:
       addresses: {{list .Addresses}}{{template "login" .}}`,
 		tls: &c.TLS, password: c.Password, timeoutKey: "timeout", timeout: c.Timeout, advise: c.advise,
+		limits: inFlightLimit(c.MaxInFlight, 1),
 	}
 }
 

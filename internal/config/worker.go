@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -182,6 +184,16 @@ func (r *Rate) UnmarshalText(text []byte) error {
 		return nil
 	}
 	return errors.New("expected a rate from 1/d to 1000000/s, such as 5/s, 100/m or 1000/h")
+}
+
+// PerUnit formats the rate in the shortest unit that gives a whole number, such as 20/m.
+func (r Rate) PerUnit() string {
+	for _, unit := range []string{"s", "m", "h", "d"} {
+		if n := float64(r) * rateUnits[unit].Seconds(); math.Abs(n-math.Round(n)) < 1e-6 {
+			return fmt.Sprintf("%.0f/%s", n, unit)
+		}
+	}
+	return fmt.Sprintf("%g/s", float64(r))
 }
 
 // Endpoint describes the worker's endpoint as a webhook destination.

@@ -47,6 +47,7 @@ func relayDestination(d config.Destination, sinks map[string]sink.Sink) relay.De
 		Breaker:        relay.Breaker(d.Breaker),
 		PublishTimeout: d.PublishTimeout,
 		SlowAfter:      d.SlowAfter,
+		Limits:         d.Limits(),
 	}
 	for _, r := range d.Retries {
 		out.Retries = append(out.Retries, relay.RetryRule{Match: r.Match.Match, Retry: relayRetry(r.Retry)})

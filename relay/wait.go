@@ -1,0 +1,61 @@
+package relay
+
+import "time"
+
+// WaitKind is what undelivered events or tasks wait for.
+type WaitKind string
+
+// The values of WaitKind.
+const (
+	WaitKey      WaitKind = "key"      // the earlier events of a few keys
+	WaitSetting  WaitKind = "setting"  // a rate, or another setting
+	WaitReceiver WaitKind = "receiver" // responses, while no limit is reached
+	WaitRelay    WaitKind = "relay"    // the relay itself, or its database
+	WaitSlots    WaitKind = "slots"    // running tasks, which fill a concurrency limit
+	WaitGroup    WaitKind = "group"    // running tasks of the same group, if that is full
+)
+
+// Wait describes what has limited a relay or a task worker during the last seconds. It does not
+// imply that work is late. Its JSON form is stored in samples.
+type Wait struct {
+	Kind WaitKind `json:"kind"`
+	// Setting is the configuration key of the limit, if there is one, and Value its value.
+	// Shared reports that it limits all processes together.
+	Setting string `json:"setting,omitempty"`
+	Value   string `json:"value,omitempty"`
+	Shared  bool   `json:"shared,omitempty"`
+
+	// Keys has up to five of the KeyCount keys with the most claimed events, the busiest first.
+	// It omits keys that are longer than 1,000 bytes.
+	Keys     []string `json:"keys,omitempty"`
+	KeyCount int      `json:"key_count,omitempty"`
+	// Latency is the receiver's time per event. If Unanswered is set, it is the age of a request
+	// that has no response yet.
+	Latency    time.Duration `json:"latency_ns,omitempty"`
+	Unanswered bool          `json:"unanswered,omitempty"`
+	// PerSecond is the rate of deliveries.
+	PerSecond float64 `json:"per_second,omitempty"`
+	// Replays reports that a bulk operation has released most of the claimed events.
+	Replays bool `json:"replays,omitempty"`
+
+	// Worker, Type and Priority describe the tasks that wait. An empty Type stands for all types.
+	// OfType reports that Setting belongs to the type instead of the worker.
+	Worker   string `json:"worker,omitempty"`
+	Type     string `json:"type,omitempty"`
+	Priority int    `json:"priority,omitempty"`
+	OfType   bool   `json:"of_type,omitempty"`
+}
+
+// Limits describes the limits that a destination's sink applies, so that Health can name them.
+// A zero value is unknown, or no limit.
+type Limits struct {
+	// Concurrency is the number of messages in flight. ConcurrencySetting is its configuration
+	// key, and ConcurrencyValue that key's value, which can count requests instead.
+	Concurrency        int
+	ConcurrencySetting string
+	ConcurrencyValue   int
+	// PerSecond is max_per_second. It also sets the size of the first claims.
+	PerSecond int
+	// Linger is how long the sink waits for more messages before it sends a batch.
+	Linger time.Duration
+}
