@@ -86,12 +86,14 @@ func (s *scheduler) run(ctx context.Context) {
 			continue
 		case e := <-s.events:
 			if !s.apply(e) {
+				s.running.Store(int64(s.working))
 				continue
 			}
 		case <-poll.C:
 		case <-s.wake:
 		}
 		poll.Reset(s.fillSlots(ctx))
+		s.publishSlots()
 	}
 }
 
@@ -194,6 +196,7 @@ func (s *scheduler) beginAlone() {
 func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 	wait := s.cfg.Poll
 	if d := time.Until(s.next.Add(-claimAhead)); d > 0 {
+		s.rate.delayedUntil(s.next)
 		return nil, d
 	}
 	held := s.refusals.Held()
@@ -216,6 +219,11 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		t, later, err := s.take(ctx, k, held)
 		s.logAvailability(ctx, k, err)
 		recorded := s.answerOffers()
+		if len(k.rates) > 0 && t != nil {
+			k.reached.sharedRate.delayedUntil(t.Start)
+		} else if len(k.rates) > 0 && later > 0 {
+			k.reached.sharedRate.delayedUntil(time.Now().Add(later))
+		}
 		switch {
 		case err != nil: // it may concern only this type
 			k.later = time.Now().Add(s.cfg.Poll)
@@ -282,6 +290,7 @@ func (s *scheduler) applyRate(t *store.Task) {
 	}
 	if t.Start.Before(s.next) {
 		t.Start = s.next
+		s.rate.delayedUntil(s.next)
 	}
 	s.next = time.Now().Add(max(0, time.Until(t.Start)) + each(s.cfg.Rate))
 }

@@ -131,6 +131,8 @@ type kind struct {
 	later  time.Time // before when it is of no use to ask for one
 	idleAt time.Time // when its last claim found nothing; zero if it found a task
 	away   bool      // the store has given an error
+
+	reached *reached // shared by all copies
 }
 
 // Worker does tasks.
@@ -142,6 +144,9 @@ type Worker struct {
 	paused          atomic.Bool
 	refusals        refusal.Tracker // by task type
 	throttledGroups refusal.Tracker // by groupOf
+
+	running atomic.Int64 // see publishSlots
+	rate    deadline     // of Config.Rate
 }
 
 // New makes a Worker.
@@ -186,7 +191,7 @@ func New(cfg Config) (*Worker, error) {
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)
 		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
-		k := kind{Type: t, name: name}
+		k := kind{Type: t, name: name, reached: &reached{}}
 		// In this order everywhere: workers wait for each other.
 		if cfg.SharedRate > 0 {
 			k.rates = append(k.rates, store.Rate{Name: "", Every: each(cfg.SharedRate)})

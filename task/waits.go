@@ -1,0 +1,89 @@
+package task
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Limit names a field of Config or Type.
+type Limit string
+
+// The limits that can delay a task.
+const (
+	LimitConcurrency      Limit = "Concurrency"
+	LimitGroupConcurrency Limit = "GroupConcurrency"
+	LimitRate             Limit = "Rate"
+	LimitSharedRate       Limit = "SharedRate"
+	LimitEvery            Limit = "Every"
+)
+
+// Wait is a limit that would delay the next task of a type. It does not imply that there is such a task.
+// LimitGroupConcurrency only reports that a task of the type is running, so that its group can be full.
+type Wait struct {
+	// Type is empty for Config.Do.
+	Type  string
+	Limit Limit
+	// OfType reports that the limit is a field of Type instead of Config.
+	OfType bool
+}
+
+// reached is what the scheduler publishes about a kind.
+type reached struct {
+	busy       atomic.Int64
+	sharedRate deadline
+}
+
+// deadline is a time until which a rate counts as reached.
+type deadline struct{ at atomic.Pointer[time.Time] }
+
+// rateMemory covers the time from a delayed start to the next claim.
+const rateMemory = time.Second
+
+// delayedUntil records that a rate delays a start until t, unless that has passed.
+func (d *deadline) delayedUntil(t time.Time) {
+	if time.Until(t) > 0 {
+		d.at.Store(new(t.Add(rateMemory)))
+	}
+}
+
+func (d *deadline) active() bool {
+	at := d.at.Load()
+	return at != nil && time.Until(*at) > 0
+}
+
+// publishSlots makes the occupied slots visible to Waits. It follows the claims, so that a slot
+// which is filled again at once never appears to be free.
+func (s *scheduler) publishSlots() {
+	s.running.Store(int64(s.working))
+	for _, k := range s.kinds {
+		k.reached.busy.Store(int64(k.busy))
+	}
+}
+
+// Waits returns the limits that the worker has reached. For each type, the limit of a group comes
+// first. It can be called while Run is running.
+func (w *Worker) Waits() (waits []Wait) {
+	var busy int
+	for _, k := range w.kinds {
+		busy += int(k.reached.busy.Load())
+	}
+	for _, k := range w.kinds {
+		own := int(k.reached.busy.Load())
+		if k.GroupConcurrency > 0 && own > 0 {
+			waits = append(waits, Wait{k.name, LimitGroupConcurrency, true})
+		}
+		// A task that waits for its start or for Every has a slot too, so concurrency comes last.
+		switch {
+		case k.reached.sharedRate.active():
+			waits = append(waits, Wait{k.name, LimitSharedRate, k.SharedRate > 0 && (w.cfg.SharedRate == 0 || k.SharedRate <= w.cfg.SharedRate)})
+		case w.rate.active():
+			waits = append(waits, Wait{k.name, LimitRate, false})
+		case own < k.Concurrency && busy < w.cfg.Concurrency:
+		case w.cfg.Every > 0 && int(w.running.Load()) < busy:
+			waits = append(waits, Wait{k.name, LimitEvery, false})
+		default:
+			waits = append(waits, Wait{k.name, LimitConcurrency, own >= k.Concurrency && k.Concurrency < w.cfg.Concurrency})
+		}
+	}
+	return waits
+}
