@@ -41,6 +41,12 @@ type CauseReport struct {
 	Unserved []Finding `json:"unserved,omitempty"`
 	// Delivering lists the destinations that have recently delivered more than is in flight, but less than is pending.
 	Delivering []string `json:"delivering,omitempty"`
+	// Limits has what undelivered events or tasks wait for, whether or not they are late.
+	Limits []Finding `json:"limits,omitempty"`
+	// Unmeasured is why Limits can be incomplete, with the remedy.
+	Unmeasured string `json:"unmeasured,omitempty"`
+
+	tasks *taskLimits
 }
 
 // Cause is an error that delays events. FAILED events are not included; see Queries.Failures.
@@ -122,6 +128,14 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		if err == nil {
 			err = c.addReported(ctx, processes)
 		}
+		var limits []Finding
+		if waits := processes.waits(d.Name); c.tasks {
+			report.tasks = &taskLimits{waits: waits, running: c.running, now: c.now}
+			limits = report.tasks.findings(c.pending, c.partial, d.Name)
+		} else if err == nil {
+			limits, err = c.eventLimits(ctx, waits)
+		}
+		report.Limits, report.Unmeasured = append(report.Limits, convertAll(limits, Finding.completed)...), processes.unmeasured()
 		if err != nil {
 			return CauseReport{Causes: []Cause{}}, fmt.Errorf("find the current errors of destination %s: %w", d.Name, err)
 		}
@@ -158,6 +172,8 @@ type causeCollector struct {
 	settings  settingsInUse
 	reporters map[*Cause][]string // the relays that have sampled a cause
 	unserved  []store.Entry       // pending tasks that no worker runs
+
+	pending, running []store.Entry // the other tasks
 }
 
 // addStored groups the errors that the store has recorded with undelivered events.
@@ -205,6 +221,11 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	if e.State == store.Pending && !c.settings.serves(e.Type) {
 		c.unserved = append(c.unserved, *e)
 		return
+	}
+	if e.Task != nil && e.State == store.Pending {
+		c.pending = append(c.pending, *e)
+	} else if e.Task != nil && e.State == store.InHand {
+		c.running = append(c.running, *e)
 	}
 	if !hasError(e) {
 		return

@@ -208,6 +208,6 @@ func TestUnansweredEventsDoNotCallForMoreRelays(t *testing.T) {
 	testkit.Until(f, "doctor blames the destination", func() bool {
 		late, _ := o.finding("sla-exceeded")
 		equal(f, "advises more relays", strings.Contains(late.Fix, "add relays"), false)
-		return strings.Contains(late.Fix, "rows are in flight")
+		return late.Because == "receiver-slow"
 	})
 }

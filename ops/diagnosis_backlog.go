@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -74,7 +76,8 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	return f
 }
 
-// lateReasons reports the SLAs that are exceeded. Each refers to the first of causes that can explain it.
+// lateReasons reports the SLAs that are exceeded. Each refers to the first of causes that can explain it,
+// or to a limit, which it adds.
 func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 	for _, age := range o.SLA.Ages {
 		if !age.Breached {
@@ -91,9 +94,20 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 		if i := slices.IndexFunc(o.Status.Destinations, func(d DestinationStatus) bool { return d.Name == age.Destination }); i >= 0 {
 			d = o.Status.Destinations[i]
 		}
-		advice := o.capacityAdvice(d)
 		if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
-			f.Because, advice = causes[i].Code, "resolve the finding "+causes[i].Code
+			f.Because = causes[i].Code
+		}
+		if limit, ok := o.limitOf(age, f.Because); ok {
+			if f.Because != "delivery-failing" {
+				f.Because = limit.Code
+			}
+			if !slices.Contains(reasons, limit) {
+				reasons = append(reasons, limit)
+			}
+		}
+		advice := o.unknownDelay(d)
+		if f.Because != "" {
+			advice = "resolve the finding " + f.Because
 		}
 		reasons = append(reasons, f.remedy(advice+"; to see what is waiting", listUndelivered(age.Destination)))
 	}
@@ -116,18 +130,33 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 	return reasonRank(f.Code) < reasonRank("sla-exceeded") && (f.Destination == "" || f.Destination == d.Name || o.Status.Tasks)
 }
 
-// capacityAdvice is for a delay without a cause. It advises more processes only if the existing ones deliver.
-func (o Overview) capacityAdvice(d DestinationStatus) string {
-	delivering := slices.Contains(o.Causes.Delivering, d.Name)
-	switch {
-	case d.Publishing.N > 0 && !delivering:
-		return "rows are in flight and have no result yet; check the destination's response times and rate limits, the database's row locks, and the logs"
-	case delivering && o.Status.Tasks:
-		return "tasks are completed without errors, but too slowly; add workers, or raise their concurrency and rate"
-	case delivering:
-		return "events are delivered without errors, but too slowly; add relays, or raise their limits"
-	case o.Status.Tasks && len(o.Status.Processes) == 0 && d.Publishing.N == 0:
+// limitOf returns the limit that keeps the rows of an exceeded SLA waiting, unless another cause accounts for it.
+func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
+	for _, f := range o.Causes.Limits {
+		late := f.Type == age.Type || f.Type == "" || age.Type == "" && !f.Since.IsZero() && time.Since(f.Since).Seconds() > age.MaxAgeSeconds
+		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
+			otherCause == "keys-blocked" && isRelayRate(f) // an event that waits for the rate blocks its key
+		if f.Destination == age.Destination && late && independent {
+			return f, true
+		}
+	}
+	return Finding{}, false
+}
+
+func isRelayRate(f Finding) bool { return strings.HasPrefix(f.Limit, "max_per_second:") }
+
+// isNamedRate reports whether an error is only the relay's own rate limit, which lateReasons names instead.
+func (o Overview) isNamedRate(c Cause) bool {
+	return strings.HasPrefix(c.Error, cause.RateLimit) && slices.ContainsFunc(o.SLA.Ages, func(age SLAAge) bool {
+		f, _ := o.limitOf(age, "")
+		return age.Breached && age.Destination == c.Destination && isRelayRate(f)
+	})
+}
+
+// unknownDelay is the advice for a delay without a cause.
+func (o Overview) unknownDelay(d DestinationStatus) string {
+	if o.Status.Tasks && len(o.Status.Processes) == 0 && d.Publishing.N == 0 {
 		return "no task is running, and no worker has reported; start a worker, or read its log"
 	}
-	return "no error is recorded; check whether the backlog shrinks, and read the logs"
+	return cmp.Or(o.Causes.Unmeasured, "the cause is unknown, because the latest samples show no error and no limit")
 }

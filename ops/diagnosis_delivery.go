@@ -107,7 +107,7 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 // errorReasons reports the most common current error of each destination.
 func (o Overview) errorReasons() (reasons []Finding) {
 	for _, c := range o.Causes.Causes {
-		if !slices.ContainsFunc(reasons, func(f Finding) bool { return f.Destination == c.Destination }) {
+		if !o.isNamedRate(c) && !slices.ContainsFunc(reasons, func(f Finding) bool { return f.Destination == c.Destination }) {
 			reasons = append(reasons, c.finding())
 		}
 	}
@@ -163,8 +163,8 @@ func (d DestinationStatus) undelivered() store.Count {
 	return d.Pending.Add(d.Publishing).Add(d.Waiting)
 }
 
-func listUndelivered(destination string) string {
-	return "outrider list" + commandOption("where", "state:pending,waiting,publishing "+FilterTerm("destination", destination))
+func listUndelivered(destination string, terms ...string) string {
+	return "outrider list" + commandOption("where", "state:pending,waiting,publishing "+strings.Join(append(terms, FilterTerm("destination", destination)), " "))
 }
 
 func countText(c store.Count) string {

@@ -81,10 +81,18 @@ func (t longTask) finding(now time.Time) Finding {
 	switch {
 	case cancelRequested(t.Entry):
 		return f.remedy("it has not stopped since its cancellation was requested; "+restart+"; for details", rowCommand("show", t.Row))
-	case t.Task.StartedAt.IsZero(), t.Task.Replaced:
-		// Only a worker that obeys a request to cancel records the start. A request would also discard a replacement.
+	case !cancelable(t.Entry):
 		return f.remedy(normal+restart+"; for details", rowCommand("show", t.Row))
 	}
-	return f.remedy(normal+restart+"; to cancel the task, if its handler checks for cancellation",
-		previewCommand("discard", "state:running "+FilterTerm("row", t.Row)))
+	return f.remedy(normal+restart+"; to cancel the task, if its handler checks for cancellation", cancelCommand(t.Entry))
+}
+
+// cancelable reports whether a request to cancel can stop a running task. Only a worker that obeys
+// such a request records the start. A request would also discard a replacement.
+func cancelable(e store.Entry) bool {
+	return !e.Task.StartedAt.IsZero() && !e.Task.Replaced && !cancelRequested(e)
+}
+
+func cancelCommand(e store.Entry) string {
+	return previewCommand("discard", "state:running "+FilterTerm("row", e.Row))
 }

@@ -43,6 +43,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit",
 		"aws-refresh-failing",
+		"key-busy", "limit-reached", "receiver-slow",
 		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid",
 	},
 	SeverityInfo: {

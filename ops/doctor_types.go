@@ -29,6 +29,7 @@ type Finding struct {
 	// The facts that locate the condition are set where they are known. Limit has a key and its
 	// value. Relay names the processes, if only some are affected. Until is when a wait ends.
 	Type   string    `json:"type,omitempty"`
+	Key    string    `json:"key,omitempty"`
 	Group  string    `json:"group,omitempty"`
 	Target string    `json:"target,omitempty"`
 	Relay  string    `json:"relay,omitempty"`

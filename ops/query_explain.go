@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -159,6 +160,9 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
 			Message: fmt.Sprintf("no running relay holds lane %d", lane), Fix: "a takeover may be in progress"})
 	}
+	if len(found) == 0 {
+		found = x.overview.limitOfEntry(e, *failing)
+	}
 	return found, nil
 }
 
@@ -258,7 +262,7 @@ func stateReason(e store.Entry) StateReason {
 }
 
 func lastErrorText(e store.Entry) string {
-	if e.Class == "" && e.Message == "" {
+	if (e.Class == "" || e.Class == string(sink.ClassHeld)) && e.Message == "" {
 		return ""
 	}
 	text := " Last error"

@@ -13,13 +13,18 @@ const (
 	// causePollInterval is how often a sampler checks its relay, in memory, for a new error.
 	causePollInterval  = time.Second
 	maxSampledFailures = 5
+	maxSampledWaits    = 100
+	// waitPolls is the number of consecutive checks after which a wait is worth an early sample.
+	waitPolls = 3
 )
 
 // awaitSample waits for the end of an interval, or until an error has ended or a new one has
-// lasted for causePollInterval. At most every second sample is early.
+// lasted for causePollInterval. At most every second sample is early. A sample is also early when
+// the process begins to wait for a limit. The next one is then as much later, so that this adds none.
 func (s *sampler) awaitSample(ctx context.Context, wait time.Duration) error {
-	end, mayBeEarly := time.Now().Add(wait), !s.sampledEarly
-	s.sampledEarly = false
+	end, mayBeEarly := time.Now().Add(wait+s.advanced), !s.sampledEarly
+	waiting, mayAdvance := 0, !s.sampledWaits && s.advanced == 0
+	s.sampledEarly, s.advanced = false, 0
 	isNew := func(id string) bool { return !slices.Contains(s.sampledCauses, id) }
 	for mayBeEarly && time.Until(end) > causePollInterval {
 		if err := sleep(ctx, causePollInterval); err != nil {
@@ -30,8 +35,18 @@ func (s *sampler) awaitSample(ctx context.Context, wait time.Duration) error {
 		if s.sampledEarly = ended || slices.ContainsFunc(leadingCauses(health, causePollInterval), isNew); s.sampledEarly {
 			return nil
 		}
+		if waiting++; !hasWaits(health) {
+			waiting = 0
+		} else if waiting >= waitPolls && mayAdvance {
+			s.advanced = time.Until(end)
+			return nil
+		}
 	}
 	return sleep(ctx, time.Until(end))
+}
+
+func hasWaits(h relay.Health) bool {
+	return slices.ContainsFunc(h.Destinations, func(d relay.DestinationHealth) bool { return len(d.Waits) > 0 })
 }
 
 // leadingCauses identifies the database's error, and each destination's most common error and open

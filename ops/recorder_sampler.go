@@ -34,6 +34,8 @@ type sampler struct {
 
 	sampledCauses []string // see leadingCauses
 	sampledEarly  bool
+	sampledWaits  bool          // the last sample had some
+	advanced      time.Duration // by how much it was early for them
 }
 
 // run returns when ctx ends or after an error.
@@ -101,7 +103,7 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 		now = s.end.Add(time.Microsecond)
 	}
 	health := s.health()
-	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health), TracksFailures: true, Relay: health.Name}
+	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health), TracksFailures: true, TracksWaits: true, Relay: health.Name}
 	if health.StoreError != "" {
 		next.Database = timeseries.Failure{Error: s.monitor.cfg.Redact(cause.Summary(health.StoreError)), Age: health.StoreFailing}
 	}
@@ -128,7 +130,7 @@ func (s *sampler) measure(destinations []store.DestinationStatus, health relay.H
 		failed[d.Name] = &d.Failed.N
 	}
 	measurements := map[string]timeseries.Measurement{}
-	s.sampledCauses = leadingCauses(health, 0)
+	s.sampledCauses, s.sampledWaits = leadingCauses(health, 0), hasWaits(health)
 	for _, d := range health.Destinations {
 		m := s.of(d.Name).take()
 		m.Backlog, m.FailedRows, m.SLAs = backlogs[d.Name], failed[d.Name], s.monitor.slas[d.Name]
@@ -139,7 +141,7 @@ func (s *sampler) measure(destinations []store.DestinationStatus, health relay.H
 		if d.Circuit != relay.CircuitClosed.String() {
 			m.Breaker = timeseries.Breaker{State: d.Circuit, Down: d.Down, Error: cause.Summary(d.Error)}
 		}
-		m.Failures = sampledFailures(d.Failures)
+		m.Failures, m.Waits = sampledFailures(d.Failures), d.Waits[:min(len(d.Waits), maxSampledWaits)]
 		measurements[d.Name] = m
 	}
 	return measurements

@@ -27,6 +27,12 @@ func TestDiagnosis(t *testing.T) {
 		{"StatementsFail", "", statementsFail, "sqlite-adopted", ""},
 		{"DiscardUndone", "", discardUndone, "sqlite-native", events + tasks},
 		{"HandlerSlow", "", handlerSlow, "sqlite-workers", workers},
+		{"KeyBusy", "", keyBusy, "postgres-native", "postgres-adopted mysql-native mysql-stream mysql-adopted sqlite-native sqlite-adopted"},
+		{"RateReached", "", rateReached, "sqlite-workers", workers},
+		{"GroupFull", "", groupFull, "sqlite-workers", workers},
+		{"SlotsTaken", "", slotsTaken, "", workers},
+		{"HostLimitReached", "", hostLimitReached, "", "postgres-native sqlite-adopted"},
+		{"HostRateReached", "", hostRateReached, "", "postgres-native sqlite-adopted"},
 		{"ContentRejected", "", contentRejected, "sqlite-adopted", events},
 	} {
 		for _, table := range s.tables() {

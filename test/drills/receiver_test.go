@@ -13,7 +13,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -32,6 +34,8 @@ type message struct {
 // receiver is the consumer: a webhook endpoint and a task handler.
 type receiver struct {
 	url string
+
+	latency atomic.Int64 // of each response
 
 	mu       sync.Mutex
 	statuses map[string]int // by payload; the default is success
@@ -64,6 +68,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	status := r.receive(message{id: req.Header.Get("webhook-id"), payload: string(body), replayID: req.Header.Get("replay_id")})
+	time.Sleep(time.Duration(r.latency.Load()))
 	if status == noResponse {
 		<-req.Context().Done()
 	} else if status > 0 {

@@ -2,7 +2,12 @@
 // samples of several relays into steps of equal length.
 package timeseries
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/relay"
+)
 
 // Sample is what one relay measured during an interval. Its JSON form is stored.
 type Sample struct {
@@ -15,6 +20,8 @@ type Sample struct {
 	Destinations map[string]Measurement `json:"destinations"`
 	// TracksFailures is false for a relay whose version does not set Measurement.Failures.
 	TracksFailures bool `json:"tracks_failures,omitempty"`
+	// TracksWaits is the same for Measurement.Waits.
+	TracksWaits bool `json:"tracks_waits,omitempty"`
 	// Relay is the relay's name, or empty.
 	Relay string `json:"relay,omitempty"`
 	// Database is the current error of the relay's own statements. Summaries omit it.
@@ -36,8 +43,9 @@ type Measurement struct {
 	FailedRows *int64 `json:"failed_rows,omitempty"`
 
 	Breaker Breaker `json:"breaker,omitzero"`
-	// Failures are omitted from summaries, which are kept longer.
-	Failures []Failure `json:"failures,omitempty"`
+	// Failures and Waits are omitted from summaries, which are kept longer.
+	Failures []Failure    `json:"failures,omitempty"`
+	Waits    []relay.Wait `json:"waits,omitempty"`
 	// SLAs has the configured maximum age by event type, and under "" for all others.
 	SLAs map[string]time.Duration `json:"slas,omitempty"`
 }
@@ -86,7 +94,7 @@ func (s *Sample) Append(next Sample) {
 		s.Destinations = map[string]Measurement{}
 	}
 	s.Recorder, s.End, s.TTL, s.TracksFailures, s.Relay = next.Recorder, next.End, next.TTL, next.TracksFailures, next.Relay
-	s.Span += next.Span
+	s.Span, s.TracksWaits = s.Span+next.Span, next.TracksWaits
 	for name, n := range next.Destinations {
 		m, known := s.Destinations[name]
 		m.addCounts(n)
@@ -118,7 +126,7 @@ func peak(a, b *Backlog) *Backlog {
 	return &Backlog{Events: max(a.Events, b.Events), Oldest: max(a.Oldest, b.Oldest)}
 }
 
-// Live returns the latest sample of each relay that is still running at now.
+// Live returns the latest sample of each relay that is still running at now, the newest first.
 func Live(samples []Sample, now time.Time) []Sample {
 	latest := map[int64]Sample{}
 	for _, s := range samples {
@@ -132,5 +140,6 @@ func Live(samples []Sample, now time.Time) []Sample {
 			live = append(live, s)
 		}
 	}
+	slices.SortFunc(live, func(a, b Sample) int { return b.End.Compare(a.End) })
 	return live
 }

@@ -1,0 +1,136 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// waits returns what the processes of a destination have recently waited for, the newest sample first.
+func (r *processReports) waits(destination string) (waits []relay.Wait) {
+	for _, s := range r.samples {
+		if r.now.Sub(s.End) < s.TTL/2 { // the process may have been killed since
+			waits = append(waits, s.Destinations[destination].Waits...)
+		}
+	}
+	return waits
+}
+
+// unmeasured returns why samples cannot name a limit, and the remedy. It is empty if they can.
+func (r *processReports) unmeasured() string {
+	switch {
+	case errors.Is(r.err, ErrNoOpsTables):
+		return "the cause is unknown without the ops tables; create them with outrider migrate up --set ops"
+	case r.err != nil:
+		return "the cause is unknown, because outbox_samples cannot be read; check this role's privileges"
+	case len(r.samples) == 0:
+		return "the cause is unknown, because no process records samples; check metrics.sample_every"
+	}
+	for _, s := range r.samples {
+		if !s.TracksWaits {
+			return "the cause is unknown, because an older process does not record its limits; upgrade it"
+		}
+	}
+	return ""
+}
+
+// eventLimits describes the waits of a destination's relays.
+func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (findings []Finding, _ error) {
+	d := c.backlog
+	subject := counted(d.Pending.Add(d.Publishing).Add(d.Waiting), "event", " for "+d.Name)
+	for _, w := range waits {
+		f, action, command := Finding{Code: "limit-reached", Destination: d.Name, Limit: settingOf(w)}, "", listUndelivered(d.Name)
+		switch w.Kind {
+		case relay.WaitKey:
+			keys, err := c.busyKeys(ctx, w)
+			if findings = append(findings, keys...); err != nil {
+				return nil, err
+			}
+			continue
+		case relay.WaitSetting:
+			f.Message = fmt.Sprintf("%s on %s per relay%s", subject, f.Limit, receiverTime(w))
+			if action = "if the receiver can take more, raise " + w.Setting + " or add relays"; w.Setting == "linger" {
+				action = "lower linger; more relays do not help"
+			}
+		case relay.WaitReceiver:
+			f.Code, f.Message, action = "receiver-slow", subject+" on responses"+receiverTime(w), "find out why the receiver is slow, and speed it up"
+		case relay.WaitRelay:
+			f.Message = fmt.Sprintf("%s on a relay that reads and records %.0f per second", subject, w.PerSecond)
+			action = "check the database's load; if the relay's CPU is saturated, add relays"
+		default:
+			continue
+		}
+		if w.Replays {
+			action, command = "let the redrive or replay that takes the capacity finish, or pause it", "outrider ops list"
+		}
+		findings = append(findings, f.remedy(action, command))
+	}
+	return findings, nil
+}
+
+// busyKeys has a finding for each key that a wait names. It counts the events of a single key.
+func (c *causeCollector) busyKeys(ctx context.Context, w relay.Wait) (findings []Finding, _ error) {
+	name := c.backlog.Name
+	for _, key := range w.Keys {
+		message := fmt.Sprintf("events for %s wait in order on %d keys, such as %q", name, w.KeyCount, key)
+		if w.KeyCount == 1 {
+			page, err := c.queries.scan(ctx, store.ScanParams{Destination: name, Key: key, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: store.MaxRows})
+			n := store.Count{N: int64(len(page.Events)), Estimate: page.Next != ""}
+			if err != nil || n == (store.Count{}) { // it has caught up since the sample
+				return nil, err
+			}
+			message = fmt.Sprintf("%s in order on key %q", counted(n, "event", " for "+name), key)
+		}
+		findings = append(findings, Finding{Code: "key-busy", Destination: name, Key: key, Message: message + receiverTime(w)}.
+			remedy("speed up the receiver, or use finer keys; more relays do not help", listUndelivered(name, FilterTerm("key", key))))
+	}
+	return findings, nil
+}
+
+func receiverTime(w relay.Wait) string {
+	unit := time.Microsecond
+	for unit < time.Second && w.Latency >= 100*unit { // two digits
+		unit *= 10
+	}
+	switch {
+	case w.Unanswered:
+		return fmt.Sprintf("; the receiver has not responded for %v", w.Latency.Round(unit))
+	case w.Latency > 0:
+		return fmt.Sprintf("; the receiver takes %v each", w.Latency.Round(unit))
+	}
+	return ""
+}
+
+func settingOf(w relay.Wait) string {
+	if w.Setting == "" {
+		return ""
+	}
+	return w.Setting + ": " + w.Value
+}
+
+// counted returns a phrase such as "2 events for billing wait".
+func counted(n store.Count, noun, detail string) string {
+	if n == (store.Count{N: 1}) {
+		return "1 " + noun + detail + " waits"
+	}
+	return countText(n) + " " + noun + "s" + detail + " wait"
+}
+
+// limitOfEntry returns the limit that delays an event or task. head is the entry itself, or the one that blocks its key.
+func (o Overview) limitOfEntry(e, head store.Entry) []Finding {
+	if e.Task != nil && e.State == store.Pending && o.Causes.tasks != nil {
+		return o.Causes.tasks.finding(e, "tasks"+ofType(e.Type)+" wait")
+	}
+	moving := head.State == store.Pending || head.State == store.InHand || head.State == store.Waiting && !hasError(&head)
+	for _, f := range o.Causes.Limits {
+		if moving && e.Task == nil && f.Destination == e.Destination && cmp.Or(f.Key, e.Key) == e.Key {
+			return []Finding{f}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package ops
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// taskLimits finds the limit that delays a pending task, from the workers' waits and the running tasks.
+type taskLimits struct {
+	waits   []relay.Wait
+	running []store.Entry
+	now     time.Time
+}
+
+// findings has one for each type and limit. The one with the oldest task is first.
+func (l *taskLimits) findings(pending []store.Entry, partial bool, destination string) (findings []Finding) {
+	queues := map[[2]string][]store.Entry{}
+	var order [][2]string
+	for _, e := range pending {
+		key := [2]string{e.Type}
+		if w, _ := l.waitOf(e); w.Kind == relay.WaitGroup {
+			key[1] = e.Task.Group
+		}
+		if queues[key] = append(queues[key], e); len(queues[key]) == 1 {
+			order = append(order, key)
+		}
+	}
+	for _, key := range order[:min(len(order), maxListedGroups)] {
+		findings = append(findings, l.finding(queues[key][0], counted(store.Count{N: int64(len(queues[key])), Estimate: partial}, "task", ofType(key[0])))...)
+	}
+	for _, w := range l.waits { // the search can have ended before the first task of a type
+		if partial && w.Type != "" && w.Kind != relay.WaitGroup && queues[[2]string{w.Type}] == nil {
+			findings = append(findings, l.finding(store.Entry{Destination: destination, Type: w.Type, Task: &store.TaskDetails{}}, "tasks"+ofType(w.Type)+" wait")...)
+		}
+	}
+	return findings
+}
+
+func ofType(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " of type " + name
+}
+
+// waitOf returns the wait that applies to a task, and the tasks that hold its slots. A full group takes precedence.
+func (l *taskLimits) waitOf(e store.Entry) (found relay.Wait, holders []store.Entry) {
+	for _, w := range l.waits {
+		group := w.Kind == relay.WaitGroup
+		if w.Type != "" && w.Type != e.Type || group && e.Task.Group == "" || !group && found.Kind != "" {
+			continue
+		}
+		var running []store.Entry
+		for _, r := range l.running {
+			competes := r.Type == e.Type || !w.OfType && l.waitIn(w.Worker, r.Type) >= 0
+			if competes && (w.Kind == relay.WaitSlots || group && r.Task.Group == e.Task.Group) {
+				running = append(running, r)
+			}
+		}
+		if limit, _ := strconv.Atoi(w.Value); !group {
+			found, holders = w, running
+		} else if len(running) >= limit {
+			return w, running
+		}
+	}
+	return found, holders
+}
+
+// waitIn returns the index of a worker's wait for a type, or -1. A full worker has one for each of its types.
+func (l *taskLimits) waitIn(worker, taskType string) int {
+	return slices.IndexFunc(l.waits, func(w relay.Wait) bool { return w.Worker == worker && (w.Type == "" || w.Type == taskType) })
+}
+
+// finding describes the limit of a task, if it has one. subject is the start of the message.
+func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
+	w, holders := l.waitOf(e)
+	if w.Kind == "" {
+		return nil
+	}
+	f := Finding{Code: "limit-reached", Destination: e.Destination, Type: e.Type, Limit: settingOf(w), Since: jsonTime(e.CreatedAt)}
+	verb, owner, scope, more := "raise", "worker "+w.Worker, "per process", ", or add workers"
+	if w.OfType {
+		owner = "type " + w.Type
+	}
+	if w.Shared {
+		scope, more = "across all workers", "; more workers do not help"
+	}
+	switch w.Setting {
+	case "group_concurrency":
+		f.Group, scope = e.Task.Group, fmt.Sprintf("in group %q", e.Task.Group)
+	case "every":
+		verb = "lower"
+	case "poll":
+		verb, more = "lower", ""
+	}
+	f.Message = fmt.Sprintf("%s on %s %s", subject, f.Limit, scope)
+	action := fmt.Sprintf("%s %s of %s", verb, w.Setting, owner)
+	if len(holders) == 0 {
+		return []Finding{f.remedy(action+more, "outrider list --state pending")}
+	}
+
+	start := func(r store.Entry) time.Time { since, _ := runningSince(r); return since }
+	slices.SortFunc(holders, func(a, b store.Entry) int { return start(a).Compare(start(b)) })
+	first, command := holders[0], "outrider list --state running"
+	latest, known := runningSince(holders[len(holders)-1])
+	stalled := known && l.now.Sub(latest) > unexplainedAge
+	sameType := len(slices.DeleteFunc(slices.Clone(holders), func(r store.Entry) bool { return r.Type != first.Type }))
+	crowded := first.Type != e.Type && 2*sameType > len(holders) && (sameType > 1 || !stalled)
+	switch {
+	case crowded && l.waits[l.waitIn(w.Worker, first.Type)].Priority > w.Priority, !crowded && !stalled && first.Task.Priority > e.Task.Priority:
+		f.Message += ", behind higher priorities" + ofType(first.Type)
+	case crowded:
+		f.Message += fmt.Sprintf("; type %s holds %d of %d slots", first.Type, sameType, len(holders))
+	case stalled:
+		f.Message += fmt.Sprintf("; task %s has run for %v", first.Row, l.now.Sub(start(first)).Truncate(time.Second))
+		if cancelable(first) {
+			return []Finding{f.remedy("if task "+first.Row+" hangs, cancel it; otherwise "+action, cancelCommand(first))}
+		}
+		return []Finding{f.remedy("if task "+first.Row+" hangs, restart its handler; otherwise "+action, rowCommand("show", first.Row))}
+	}
+	if crowded {
+		action = "limit the concurrency of type " + first.Type + ", raise that of " + owner
+	}
+	return []Finding{f.remedy(action+more, command)}
+}

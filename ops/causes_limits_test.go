@@ -1,0 +1,103 @@
+package ops_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// sample replaces the samples of a table with one of a running process.
+func (f *fixture) sample(table, fields string) {
+	f.exec(`delete from outbox_samples`)
+	f.exec(fmt.Sprintf(`insert into outbox_samples values ('%s', 0, %d, 1, '{"span":1,"ttl":%d,"tracks_failures":true,%s}')`,
+		table, time.Now().UnixMicro(), time.Hour, fields))
+}
+
+// claimAll claims the pending events of the destination main, and sends nothing.
+func (f *fixture) claimAll() (store.Session, store.Lease) {
+	ctx := f.Context()
+	s, err := f.store.Join(ctx, store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	f.check(err)
+	f.Cleanup(func() { _ = s.Leave(ctx) })
+	leases, err := s.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
+	f.check(err)
+	c, err := s.Claim(ctx, store.ClaimParams{Lease: leases[0], MaxRecords: 100, MaxBytes: 1 << 20})
+	f.check(err)
+	f.check(s.Commit(ctx, store.CommitParams{Lease: leases[0], Start: []*store.Claim{c}}))
+	return s, leases[0]
+}
+
+func TestDelayOfEventsIsNamedOrUnknown(t *testing.T) {
+	t.Parallel()
+	f := open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db"))
+	f.enqueue(3)
+	f.claimAll()
+	late := f.monitored(ops.SLA{Destination: "main", MaxAge: time.Nanosecond})
+	want := func(code, text string) {
+		t.Helper()
+		if r := f.reason(late, code); !strings.Contains(r.Message+"; "+r.Fix, text) {
+			t.Errorf("%s lacks %q: %+v", code, text, r)
+		}
+	}
+	want("sla-exceeded", "unknown, because no process records samples")
+	f.sample("outbox_events", `"destinations":{"main":{}}`)
+	want("sla-exceeded", "unknown, because an older process")
+
+	waits := func(wait string) {
+		f.sample("outbox_events", `"tracks_waits":true,"destinations":{"main":{"waits":[`+wait+`]}}`)
+	}
+	waits(`{"kind":"key","keys":["has caught up"],"key_count":1},{"kind":"of a later release"}`)
+	want("sla-exceeded", "unknown, because the latest samples show no error and no limit")
+	waits(`{"kind":"key","keys":["a b","c"],"key_count":7,"latency_ns":1234000000}`)
+	want("key-busy", `in order on 7 keys, such as "a b"; the receiver takes 1.2s each`)
+	waits(`{"kind":"setting","setting":"max_per_host","value":"64","replays":true}`)
+	want("limit-reached", "3 events for main wait on max_per_host: 64 per relay; let the redrive or replay")
+	equal(f, "the cause of the delay", f.reason(late, "sla-exceeded").Because, "limit-reached")
+	equal(f, "the finding within the SLA", f.reason(f.monitored(), "limit-reached"), ops.Finding{})
+
+	f.exec("drop table outbox_samples")
+	report, err := f.monitored().Causes(f.Context(), ops.CausesRequest{})
+	f.check(err)
+	equal(f, "the reason without the table", report.Unmeasured, "the cause is unknown, because outbox_samples cannot be read; check this role's privileges")
+}
+
+func TestTypeThatHoldsAllSlotsIsNamedWithoutAnSLA(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		b.addRunning(3)
+		created := f.taskTimeAgo(time.Hour)
+		if f.dialect == outrider.MySQL {
+			created = `created_at - interval 1 hour`
+		}
+		f.exec(`update outbox_tasks set task_type = 'export', claimed_at = ` + f.taskTimeAgo(0) + `, started_at = ` + f.taskTimeAgo(time.Minute))
+		f.exec(`update outbox_tasks set task_type = 'mail', status = 'PENDING', created_at = ` + created + ` where id = 3`)
+		const full = `{"kind":"slots","setting":"concurrency","value":"2","worker":"app","type":`
+		f.sample("outbox_tasks", `"tracks_waits":true,"destinations":{"tasks":{"waits":[`+full+`"export"},`+full+`"mail"}]}}`)
+
+		limit := f.reason(b.service, "limit-reached")
+		equal(f, "the message", limit.Message, "1 task of type mail waits on concurrency: 2 per process; type export holds 2 of 2 slots")
+		equal(f, "the fix", limit.Fix, "limit the concurrency of type export, raise that of worker app, or add workers: outrider list --state running")
+	})
+}
+
+func TestEventsOfAStoppedRelayMayHaveBeenDelivered(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		f.enqueue(1)
+		session, lease := f.claimAll()
+		_, err := session.Release(f.Context(), lease, 0)
+		f.check(err)
+		f.enqueue(1)
+		for row, want := range map[string]string{"1": "PENDING maybe", "2": "PENDING no"} {
+			explained, err := f.monitored().Explain(f.Context(), ops.DiagnosisRequest{ID: row})
+			f.check(err)
+			x := explained.Explanations[0]
+			equal(f, "row "+row, x.Event.State+" "+x.Resend.Delivered, want)
+		}
+	})
+}
