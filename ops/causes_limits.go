@@ -44,7 +44,8 @@ func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (f
 	d := c.backlog
 	subject := counted(d.Pending.Add(d.Publishing).Add(d.Waiting), "event", " for "+d.Name)
 	for _, w := range waits {
-		f, action, command := Finding{Code: "limit-reached", Destination: d.Name, Limit: settingOf(w)}, "", listUndelivered(d.Name)
+		f, command := Finding{Code: "limit-reached", Destination: d.Name, Limit: settingOf(w)}, listUndelivered(d.Name)
+		var action string
 		switch w.Kind {
 		case relay.WaitKey:
 			keys, err := c.busyKeys(ctx, w)

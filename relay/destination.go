@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +65,9 @@ func (d *destination) health() DestinationHealth {
 	})
 	d.availability.report(&h, d.relay.now())
 	h.Failures = d.failureHealth(d.relay.now())
+	if d.Limits.PerSecond > 0 && len(h.Failures) > 0 && strings.HasPrefix(h.Failures[0].Error, cause.RateLimit) {
+		h.Waits = []Wait{d.Limits.rateWait()} // the sink itself reports it, so a measurement cannot miss it
+	}
 	return h
 }
 

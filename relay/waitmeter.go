@@ -89,7 +89,7 @@ func (m *waitMeter) measure(from, to waitMark) Wait {
 	}
 	// A higher rate is spread over several hosts.
 	if rate := float64(limits.PerSecond); rate > 0 && w.PerSecond >= 0.8*rate && w.PerSecond <= 1.5*rate {
-		return Wait{Kind: WaitSetting, Setting: "max_per_second", Value: fmt.Sprint(limits.PerSecond)}
+		return limits.rateWait()
 	}
 	if 10*(to.failures-from.failures) > delivered { // the errors are the cause
 		return Wait{}
@@ -126,6 +126,10 @@ func (m *waitMeter) measure(from, to waitMark) Wait {
 		w.Kind = WaitRelay
 	}
 	return w
+}
+
+func (l Limits) rateWait() Wait {
+	return Wait{Kind: WaitSetting, Setting: "max_per_second", Value: fmt.Sprint(l.PerSecond)}
 }
 
 // claimedLoad describes the started claims of a worker.

@@ -41,11 +41,10 @@ func relayBehind(d *drill) {
 	d.destination = d.receiver.destination(1) + ", sla: {max_age: 1s}"
 	d.enqueue(placed, numbers(backlog)...)
 	d.startDelivery()
-	d.awaitOutput("status", "(?s)rate limit of 1 .*64 of 64.*BREACHED")
+	d.awaitOutput("status", "(?s)max_per_second: 1 .*64 of 64.*BREACHED")
 
-	d.status().prints("SLA of 1.*s BREACHED", "rate limit of 1 requests per second")
-	advice := d.doctor().find(fixOf("delivery-failing") + `.*max_per_second.*\(see (outrider [^)]+)\)`)
-	d.startPrinted(advice).exits(0).prints(`max_per_second\W+1\s`)
+	d.status().prints("SLA of 1.*s BREACHED", "wait on max_per_second: 1 per relay").omits("failing")
+	d.doctor().prints(fixOf("limit-reached") + `.*raise max_per_second or add relays`)
 	d.destination = d.receiver.destination(0) + ", sla: {max_age: 1s}"
 	limited := d.relay
 	d.startDelivery()

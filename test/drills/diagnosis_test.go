@@ -32,7 +32,6 @@ func TestDiagnosis(t *testing.T) {
 		{"GroupFull", "", groupFull, "sqlite-workers", workers},
 		{"SlotsTaken", "", slotsTaken, "", workers},
 		{"HostLimitReached", "", hostLimitReached, "", "postgres-native sqlite-adopted"},
-		{"HostRateReached", "", hostRateReached, "", "postgres-native sqlite-adopted"},
 		{"ContentRejected", "", contentRejected, "sqlite-adopted", events},
 	} {
 		for _, table := range s.tables() {

@@ -32,15 +32,6 @@ func hostLimitReached(d *drill) {
 	d.doctor().prints("limit-reached", "raise max_per_host or add relays")
 }
 
-func hostRateReached(d *drill) {
-	d.destination = d.receiver.destination(10) + ", sla: {max_age: 1s}"
-	d.enqueue(placed, numbers(600)...)
-	d.startDelivery()
-
-	d.awaitOutput("status", "events for orders wait on max_per_second: 10 per relay")
-	d.doctor().prints("limit-reached", "raise max_per_second or add relays").omits("delivery-failing")
-}
-
 func rateReached(d *drill) {
 	d.worker = "concurrency: 8, types: [{name: OrderPlaced, rate: 20/m}], sla: {max_age: 1s}"
 	d.enqueue(placed, numbers(150)...)
