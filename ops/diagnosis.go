@@ -17,6 +17,7 @@ var reasonOrder = []string{
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher",
 	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
+	"key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
 	"schedule-paused", "schedule-skipping",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/words"
+	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -162,6 +163,9 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
 			Message: fmt.Sprintf("no running relay holds lane %d of %s", lane, e.Destination), Fix: "a takeover may be in progress"})
 	}
+	if len(found) == 0 {
+		found = x.overview.limitOfEntry(e, *failing)
+	}
 	return found, nil
 }
 
@@ -264,7 +268,7 @@ func stateReason(e store.Entry) StateReason {
 func (e Event) LastErrorText() string { return lastErrorText(e.Entry()) }
 
 func lastErrorText(e store.Entry) string {
-	if e.Class == "" && e.Message == "" {
+	if (e.Class == "" || e.Class == string(sink.ClassHeld)) && e.Message == "" {
 		return ""
 	}
 	text := " Last error"

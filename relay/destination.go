@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -58,9 +59,15 @@ func (d *destination) health() DestinationHealth {
 	d.eachWorker(func(w *worker) {
 		h.Leases++
 		h.Lanes += int(w.status.lanes.Load())
+		if wait, ok := w.waits.current(d.relay.now()); ok {
+			h.Waits = append(h.Waits, wait)
+		}
 	})
 	d.availability.report(&h, d.relay.now())
 	h.Failures = d.failureHealth(d.relay.now())
+	if d.Limits.PerSecond > 0 && len(h.Failures) > 0 && strings.HasPrefix(h.Failures[0].Error, cause.RateLimit) {
+		h.Waits = []Wait{d.Limits.rateWait()} // the sink itself reports it, so a measurement cannot miss it
+	}
 	return h
 }
 
