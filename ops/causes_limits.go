@@ -25,7 +25,7 @@ func (r *processReports) waits(destination string) (waits []relay.Wait) {
 func (r *processReports) unmeasured() string {
 	switch {
 	case errors.Is(r.err, ErrNoOpsTables):
-		return "the cause is unknown without the ops tables; create them with outrider migrate up --set ops"
+		return "the cause is unknown without the ops tables; create them: outrider migrate up --set ops"
 	case r.err != nil:
 		return "the cause is unknown, because outbox_samples cannot be read; check this role's privileges"
 	case len(r.samples) == 0:
@@ -42,7 +42,7 @@ func (r *processReports) unmeasured() string {
 // eventLimits describes the waits of a destination's relays.
 func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (findings []Finding, _ error) {
 	d := c.backlog
-	subject := counted(d.Pending.Add(d.Publishing).Add(d.Waiting), "event", " for "+d.Name)
+	subject := rowsText(d.Pending.Add(d.Publishing).Add(d.Waiting), d.Name, false, "waits", "wait")
 	for _, w := range waits {
 		f, command := Finding{Code: "limit-reached", Destination: d.Name, Limit: settingOf(w)}, listUndelivered(d.Name)
 		var action string
@@ -85,7 +85,7 @@ func (c *causeCollector) busyKeys(ctx context.Context, w relay.Wait) (findings [
 			if err != nil || n == (store.Count{}) { // it has caught up since the sample
 				return nil, err
 			}
-			message = fmt.Sprintf("%s in order on key %q", counted(n, "event", " for "+name), key)
+			message = fmt.Sprintf("%s in order on key %q", rowsText(n, name, false, "waits", "wait"), key)
 		}
 		findings = append(findings, Finding{Code: "key-busy", Destination: name, Key: key, Message: message + receiverTime(w)}.
 			remedy("speed up the receiver, or use finer keys; more relays do not help", listUndelivered(name, FilterTerm("key", key))))
@@ -112,14 +112,6 @@ func settingOf(w relay.Wait) string {
 		return ""
 	}
 	return w.Setting + ": " + w.Value
-}
-
-// counted returns a phrase such as "2 events for billing wait".
-func counted(n store.Count, noun, detail string) string {
-	if n == (store.Count{N: 1}) {
-		return "1 " + noun + detail + " waits"
-	}
-	return countText(n) + " " + noun + "s" + detail + " wait"
 }
 
 // limitOfEntry returns the limit that delays an event or task. head is the entry itself, or the one that blocks its key.

@@ -31,7 +31,8 @@ func (l *taskLimits) findings(pending []store.Entry, partial bool, destination s
 		}
 	}
 	for _, key := range order[:min(len(order), maxListedGroups)] {
-		findings = append(findings, l.finding(queues[key][0], counted(store.Count{N: int64(len(queues[key])), Estimate: partial}, "task", ofType(key[0])))...)
+		typed := ofType(key[0])
+		findings = append(findings, l.finding(queues[key][0], rowsText(store.Count{N: int64(len(queues[key])), Estimate: partial}, "", true, typed+" waits", typed+" wait"))...)
 	}
 	for _, w := range l.waits { // the search can have ended before the first task of a type
 		if partial && w.Type != "" && w.Kind != relay.WaitGroup && queues[[2]string{w.Type}] == nil {

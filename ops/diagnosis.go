@@ -15,8 +15,7 @@ var reasonOrder = []string{
 	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing",
 	"privileges-missing", "old-transaction", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
-	"other-publisher",
-	"pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
+	"other-publisher", "pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
@@ -34,7 +33,7 @@ var unfounded = map[string][]string{
 }
 
 // symptoms has, for some codes, the causes from which they follow if the destination is the same.
-var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events"}}
+var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events", "key-busy", "limit-reached"}}
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
 // either, cause before symptom. A report that cannot be read is itself a reason.
@@ -56,14 +55,19 @@ func (o Overview) allReasons() []Finding {
 	reasons = append(reasons, o.lateReasons(omitUnfounded(reasons))...)
 	slices.SortStableFunc(reasons, CompareReasons)
 	for i, f := range reasons {
-		if j := slices.IndexFunc(reasons, func(c Finding) bool {
-			return c.Destination == f.Destination && slices.Contains(symptoms[f.Code], c.Code)
-		}); j >= 0 {
+		if j := slices.IndexFunc(reasons, f.followsFrom); j >= 0 {
 			f.Because = reasons[j].Code
 		}
 		reasons[i] = f.completed()
 	}
 	return reasons
+}
+
+func (f Finding) followsFrom(c Finding) bool {
+	if f.Code == "task-running-long" { // the limit names the task that holds the slot
+		return c.Code == "limit-reached" && c.Next == f.Next
+	}
+	return c.Destination == f.Destination && slices.Contains(symptoms[f.Code], c.Code)
 }
 
 // CompareReasons orders findings as Overview.Reasons does, to combine those of several tables.
@@ -88,10 +92,10 @@ func hasCode(findings []Finding, code string) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == code })
 }
 
-// remedy completes a finding whose fix is one command. Details follow the action after a semicolon.
+// remedy completes a finding whose fix is one command. The action can end with "; to" and the command's purpose.
 func (f Finding) remedy(action, command string) Finding {
 	f.Fix, f.Next = action+": "+command, command
-	f.Remedy, _, _ = strings.Cut(action, "; ")
+	f.Remedy, _, _ = strings.Cut(action, "; to ")
 	return f
 }
 
@@ -129,7 +133,7 @@ func rowsText(n store.Count, destination string, tasks bool, singular, plural st
 		noun, suffix = "task", ""
 	}
 	if n.N == 1 && !n.Estimate {
-		return "1 " + noun + suffix + " " + singular
+		return "1 " + noun + suffix + " " + strings.TrimSpace(singular)
 	}
-	return countText(n) + " " + noun + "s" + suffix + " " + plural
+	return countText(n) + " " + noun + "s" + suffix + " " + strings.TrimSpace(plural)
 }

@@ -105,13 +105,13 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 		if !age.Breached {
 			continue
 		}
-		what := "the oldest pending row"
-		if age.Type != "" {
-			what += " of type " + age.Type
+		what := "the oldest event" + ofType(age.Type) + " for " + age.Destination
+		if o.Status.Tasks {
+			what = "the oldest task" + ofType(age.Type)
 		}
 		limit := secondsToDuration(age.MaxAgeSeconds)
 		f := Finding{Code: "sla-exceeded", Destination: age.Destination, Type: age.Type, Limit: "sla.max_age: " + limit.String(),
-			Message: fmt.Sprintf("%s has waited %v; the limit is %v", what, wholeSeconds(age.AgeSeconds), limit)}
+			Message: fmt.Sprintf("%s has waited %v, beyond its SLA of %v", what, wholeSeconds(age.AgeSeconds), limit)}
 		var d DestinationStatus
 		if i := slices.IndexFunc(o.Status.Destinations, func(d DestinationStatus) bool { return d.Name == age.Destination }); i >= 0 {
 			d = o.Status.Destinations[i]
@@ -120,6 +120,7 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 			f.Because = causes[i].Code
 		}
 		if limit, ok := o.limitOf(age, f.Because); ok {
+			limit.Summary = limit.Message // its details locate the cause
 			if f.Because != "delivery-failing" {
 				f.Because = limit.Code
 			}

@@ -110,7 +110,7 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 	}
 	for _, sample := range q.readProcessReports(ctx).samples { // Causes reports why they cannot be read
 		if failure := sample.Database; failure.Error != "" {
-			action := "correct this error, and restart that process if its configuration changes; rows that were in flight can then be repeated"
+			action := "correct this error; a restart of that process can repeat rows that were in flight"
 			if statementTimeout.MatchString(failure.Error) {
 				action = "end the transaction that holds a row lock, or check the database's load"
 			}

@@ -69,22 +69,19 @@ func (t longTask) finding(now time.Time) Finding {
 		name += " of type " + t.Type
 	}
 	f := Finding{Code: "task-running-long", Destination: t.Destination, Type: t.Type, Since: jsonTime(t.since), Limit: "sla.max_age: " + t.limit.String(),
-		Message: fmt.Sprintf("%s has been running for %v, which exceeds its SLA of %v", name, elapsed, t.limit)}
+		Message: fmt.Sprintf("%s has run for %v, beyond its SLA of %v", name, elapsed, t.limit)}
 	if !t.startKnown { // it may have waited in a backlog
 		f.Severity = SeverityInfo
 		f.Message = fmt.Sprintf("%s is running, and became due %v ago; the table does not store when the attempt started", name, elapsed)
 	}
-	const (
-		normal  = "if this is normal, raise the worker's sla for the type; "
-		restart = "if the handler hangs, wait for the worker's timeout, or restart the process that runs the handler"
-	)
+	const normal = "; otherwise raise the worker's sla for the type; to "
 	switch {
 	case cancelRequested(t.Entry):
-		return f.remedy("it has not stopped since its cancellation was requested; "+restart+"; for details", rowCommand("show", t.Row))
+		return f.remedy("it ignores its cancellation; wait for the worker's timeout, or restart its handler; to see it", rowCommand("show", t.Row))
 	case !cancelable(t.Entry):
-		return f.remedy(normal+restart+"; for details", rowCommand("show", t.Row))
+		return f.remedy("if it hangs, restart its handler"+normal+"see it", rowCommand("show", t.Row))
 	}
-	return f.remedy(normal+restart+"; to cancel the task, if its handler checks for cancellation", cancelCommand(t.Entry))
+	return f.remedy("if it hangs, cancel it"+normal+"cancel it, if its handler checks for cancellation", cancelCommand(t.Entry))
 }
 
 // cancelable reports whether a request to cancel can stop a running task. Only a worker that obeys

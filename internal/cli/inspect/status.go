@@ -102,7 +102,8 @@ func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
 }
 
 // inOwnField lists the reasons that are not also warnings in JSON, because other fields report them.
-var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded", "rows-discarded", "events-filtered"}
+var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded", "rows-discarded", "events-filtered",
+	"key-busy", "limit-reached", "receiver-slow"}
 
 func (t statusOfTable) view(label string) sourceView {
 	v := viewStatus(label, t.status)
