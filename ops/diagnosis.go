@@ -65,7 +65,7 @@ func (o Overview) allReasons() []Finding {
 
 func (f Finding) followsFrom(c Finding) bool {
 	if f.Code == "task-running-long" { // the limit names the task that holds the slot
-		return c.Code == "limit-reached" && c.Next == f.Next
+		return c.Code == "limit-reached" && (c.Next == f.Next || f.Severity == SeverityInfo)
 	}
 	return c.Destination == f.Destination && slices.Contains(symptoms[f.Code], c.Code)
 }
@@ -116,14 +116,17 @@ func (f Finding) Brief() (cause, remedy string) {
 	return cmp.Or(f.Summary, cause), cmp.Or(f.Remedy, remedy)
 }
 
-// briefError shortens an error for Finding.Summary. It keeps the end, which usually has the reason.
+// briefError shortens an error for Finding.Summary. It first drops the outer parts of a wrapped error.
 func briefError(text string) string {
-	const head, tail = 6, 8
-	all := strings.Fields(text)
-	if len(all) > head+tail+1 {
-		all = slices.Concat(all[:head], []string{"…"}, all[len(all)-tail:])
+	const maxWords = 15
+	for len(strings.Fields(text)) > maxWords {
+		_, inner, wrapped := strings.Cut(text, ": ")
+		if !wrapped || len(strings.Fields(inner)) < 4 {
+			return strings.Join(strings.Fields(text)[:maxWords], " ") + "…"
+		}
+		text = inner
 	}
-	return strings.Join(all, " ")
+	return text
 }
 
 // rowsText returns a text such as "32 events for billing have". Tasks have no destination of their own.

@@ -110,14 +110,14 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 	}
 	for _, sample := range q.readProcessReports(ctx).samples { // Causes reports why they cannot be read
 		if failure := sample.Database; failure.Error != "" {
-			action := "correct this error; a restart of that process can repeat rows that were in flight"
+			action := "correct this error, which a trigger, policy or changed column can cause"
 			if statementTimeout.MatchString(failure.Error) {
 				action = "end the transaction that holds a row lock, or check the database's load"
 			}
 			subject := cmp.Or(sample.Relay, "a process") + " makes no progress, because its statements fail: "
 			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),
 				Message: subject + failure.Error, Summary: subject + briefError(failure.Error)}.
-				remedy(action+"; to check the schema and privileges", "outrider doctor")}, nil
+				remedy(action+"; to check the schema and privileges, before a restart repeats rows that were in flight", "outrider doctor")}, nil
 		}
 	}
 	return nil, nil

@@ -103,7 +103,7 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 		if c.Unknown != "" {
 			f.Message += "; " + c.Unknown
 		}
-		reasons = append(reasons, f.remedy("resume it", "outrider resume "+shell.Quote(p.Destination)))
+		reasons = append(reasons, f.remedy("when that reason no longer applies, resume it", "outrider resume "+shell.Quote(p.Destination)))
 		for _, u := range c.Unconfirmed {
 			reasons = append(reasons, Finding{Code: "pause-unconfirmed", Destination: p.Destination, Relay: u.Name, Message: u.String(), Fix: u.Fix})
 		}

@@ -19,6 +19,8 @@ type Process struct {
 	Kind string `json:"kind"`
 	// Version is empty if the process has not recorded it.
 	Version string `json:"version,omitempty"`
+	// ReportedSeconds is the age of a worker's last report. A worker reports every minute.
+	ReportedSeconds float64 `json:"reported_seconds,omitempty"`
 }
 
 // PauseConfirmation tells which running processes have applied a pause. A process that has
@@ -95,7 +97,7 @@ func (p *Pauses) processes(ctx context.Context, relays []store.RelayStatus) (all
 	}
 	for _, r := range reports {
 		if r.Worker {
-			all = append(all, process{Process{Name: r.Name, Kind: "worker", Version: r.Version}, &r})
+			all = append(all, process{Process{Name: r.Name, Kind: "worker", Version: r.Version, ReportedSeconds: r.Age.Seconds()}, &r})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b process) int { return strings.Compare(a.Name, b.Name) })

@@ -66,7 +66,7 @@ func scheduleStateReasons(d DestinationStatus) (reasons []Finding) {
 			if p.Confirmation.Unknown != "" {
 				f.Message += "; " + p.Confirmation.Unknown
 			}
-			reasons, unconfirmed = append(reasons, f.remedy("resume it", "outrider resume"+commandOption("schedule", r.Name))), p.Confirmation.Unconfirmed
+			reasons, unconfirmed = append(reasons, f.remedy("when that reason no longer applies, resume it", "outrider resume"+commandOption("schedule", r.Name))), p.Confirmation.Unconfirmed
 		case !r.SkippingSince.IsZero():
 			f := Finding{Code: "schedule-skipping", Type: r.Type, Since: r.SkippingSince, Message: fmt.Sprintf(
 				"recurring task %s has skipped its occurrences for %s, because task %s is unfinished", r.Name, words.Age(time.Since(r.SkippingSince)), r.LastTask)}

@@ -9,8 +9,23 @@ import (
 // status starts a blind drill.
 func (d *drill) status() *process {
 	d.t.Helper()
-	return d.startBlindly("outrider status").exits(0)
+	p := d.startBlindly("outrider status").exits(0)
+	causes, words := strings.Count(p.output(), "\n  fix: "), 0
+	for line := range strings.Lines(p.output()) {
+		if !strings.Contains(strings.TrimSpace(line), "  ") { // not a row of a table
+			words += len(strings.Fields(line))
+		}
+	}
+	if words > maxCauseWords*max(causes, 1) || exactTime.MatchString(p.output()) {
+		d.t.Errorf("status has %d words for %d causes, or an exact time:\n%s", words, causes, p.output())
+	}
+	return p
 }
+
+// maxCauseWords limits what status prints for one cause beside its tables.
+const maxCauseWords = 50
+
+var exactTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT`)
 
 // doctor starts a blind drill.
 func (d *drill) doctor() *process {

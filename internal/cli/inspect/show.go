@@ -135,6 +135,9 @@ func (c *Show) next(t *selection.Table, events []ops.EventDetail) string {
 			if head := e.BlockedBy; head != "" {
 				return "outrider show " + output.Quote(head) + t.Args()
 			}
+			if state := output.StateOf(e); state == store.Pending || state == store.InHand {
+				return t.RowCommand("explain", e.Row)
+			}
 		}
 	}
 	return "outrider status" + t.Args()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -77,7 +78,7 @@ func slaText(a ops.SLAAge) string {
 	if a.Breached {
 		return output.Age(output.Duration(a.MaxAgeSeconds)) + " BREACHED"
 	}
-	return output.Age(output.Duration(a.MaxAgeSeconds)) + " met"
+	return output.Age(output.Duration(a.MaxAgeSeconds)) // not "met", because FAILED and scheduled rows do not count
 }
 
 // writeProcesses lists the relays and workers, and the former owners of lanes.
@@ -99,7 +100,9 @@ func writeProcesses(w io.Writer, s ops.SourceStatus) {
 	}
 	versions := map[string]string{}
 	for _, p := range s.Processes {
-		add(p.Kind + " " + p.Name)
+		if p.Kind == "worker" {
+			add("worker "+p.Name, "reported "+words.Age(output.Duration(p.ReportedSeconds))+" ago")
+		}
 		versions[p.Kind+" "+p.Name] = p.Version
 	}
 	for _, d := range s.Destinations {
@@ -110,7 +113,7 @@ func writeProcesses(w io.Writer, s ops.SourceStatus) {
 	}
 	rows := [][]string{{"PROCESS", "VERSION", "STATE"}}
 	for _, name := range names {
-		rows = append(rows, []string{output.Line(name, 90), output.Line(cmp.Or(versions[name], "-"), 80), cmp.Or(strings.Join(states[name], "; "), "running")})
+		rows = append(rows, []string{output.Line(name, 90), output.Line(cmp.Or(versions[name], "-"), 80), strings.Join(states[name], "; ")})
 	}
 	if len(rows) > 1 {
 		fmt.Fprintln(w)
