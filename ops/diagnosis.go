@@ -133,7 +133,10 @@ func briefError(text string) string {
 func rowsText(n store.Count, destination string, tasks bool, singular, plural string) string {
 	noun, suffix := "event", " for "+destination
 	if tasks {
-		noun, suffix = "task", ""
+		noun = "task"
+	}
+	if tasks || destination == "" {
+		suffix = ""
 	}
 	if n.N == 1 && !n.Estimate {
 		return "1 " + noun + suffix + " " + strings.TrimSpace(singular)

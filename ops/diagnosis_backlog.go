@@ -67,8 +67,8 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
 		g.Message = ""
 	}
-	if text := cmp.Or(cause.Display(cause.Summary(g.Message)), g.Class); text != "" {
-		f.Summary = f.Message + ": " + briefError(text)
+	if text := cause.Describe(g.Class, briefError(cause.Summary(g.Message))); text != "" {
+		f.Summary = f.Message + ": " + text
 	}
 	f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
 	f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
@@ -92,6 +92,8 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	switch {
 	case failed.N == 1 && g.Advice.Category == "data":
 		f.Next = rowCommand("show", g.Row)
+	case g.Type == "" && (g.Advice.Category == "data" || g.Advice.Category == "unknown"): // the types can need different remedies
+		f.Next = "outrider failures --by type,cause"
 	case !o.NoOpsTables:
 		f.Next = previewCommand("redrive", where)
 	}

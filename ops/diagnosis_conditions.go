@@ -1,12 +1,12 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
@@ -114,7 +114,7 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 			if statementTimeout.MatchString(failure.Error) {
 				action = "end the transaction that holds a row lock, or check the database's load"
 			}
-			subject := cmp.Or(sample.Relay, "a process") + " makes no progress, because its statements fail: "
+			subject := strings.TrimSpace("process "+sample.Relay) + " makes no progress, because its statements fail: "
 			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),
 				Message: subject + failure.Error, Summary: subject + briefError(failure.Error)}.
 				remedy(action+"; to check the schema and privileges, before a restart repeats rows that were in flight", "outrider doctor")}, nil
@@ -155,7 +155,7 @@ func (q *Queries) checkRegistered(ctx context.Context, s store.Status) (findings
 	for _, d := range q.cfg.Doctor.Destinations {
 		if running && !slices.ContainsFunc(s.Destinations, func(known store.DestinationStatus) bool { return known.Name == d.Name }) {
 			findings = append(findings, Finding{Code: "destination-unserved", Destination: d.Name,
-				Message: d.Name + " is configured, but no relay has registered it", Fix: "restart or reload the relays with this configuration"})
+				Message: "destination " + d.Name + " is configured, but no relay has registered it", Fix: "restart or reload the relays with this configuration"})
 		}
 	}
 	return findings, nil
@@ -175,7 +175,7 @@ func (q *Queries) checkRenamed(ctx context.Context, s store.Status) (findings []
 			}
 			if row != "" {
 				findings = append(findings, Finding{Code: "destination-renamed", Destination: d.Name,
-					Message: fmt.Sprintf("%[2]s may be the new name of %[1]s, whose waiting events it has not sent; they predate it, and no relay serves %[1]s", old.Name, d.Name)}.
+					Message: fmt.Sprintf("destination %[2]s may be the new name of %[1]s, whose waiting events it has not sent; they predate it, and no relay serves %[1]s", old.Name, d.Name)}.
 					remedy("if so, send them, which repeats any of them that "+old.Name+" has delivered", replayExcluded(d.Name, " row:"+row+"..")))
 			}
 		}

@@ -92,7 +92,7 @@ func (o Overview) unservedReason(d DestinationStatus) Finding {
 func (o Overview) pauseReasons() (reasons []Finding) {
 	for _, p := range o.Pauses {
 		f := Finding{Code: "destination-paused", Destination: p.Destination, Since: p.At,
-			Message: fmt.Sprintf("%s paused %s %s (%s)", p.By, p.Destination, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
+			Message: fmt.Sprintf("delivery to %s was paused by %s %s (%s)", p.Destination, p.By, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
 		c := p.Confirmation
 		if c == nil {
 			c = &PauseConfirmation{Unknown: c.Doubts()[0]}
@@ -134,7 +134,7 @@ func (o Overview) errorReasons() (reasons []Finding) {
 func (c Cause) finding(tasks bool) Finding {
 	subject := c.subject(tasks)
 	f := Finding{Code: "delivery-failing", Destination: c.Destination, Next: "outrider failures",
-		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + briefError(cause.Display(c.Error)),
+		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + cause.Describe(c.Class, briefError(c.Error)),
 		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
 		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
 	if c.Relay != "" {

@@ -46,8 +46,8 @@ func (q *Queries) checkDiscards(ctx context.Context, _ store.Status) ([]Finding,
 	}
 	types := convertAll(op.ByType, func(t Tally) string { return fmt.Sprint(t.Events, " with ", FilterTerm("type", t.Name)) })
 	f := Finding{Code: "rows-discarded", Since: op.FinishedAt,
-		Message: fmt.Sprintf("%s discarded %d of the %ss %s (%s); the selection had %s",
-			op.RequestedBy, op.Progress.Succeeded, q.noun(), words.Relative(op.FinishedAt), op.Reason, strings.Join(types, ", ")),
+		Message: fmt.Sprintf("%s discarded by %s %s (%s); the selection had %s",
+			rowsText(store.Count{N: op.Progress.Succeeded}, "", q.cfg.Tasks, "was", "were"), op.RequestedBy, words.Relative(op.FinishedAt), op.Reason, strings.Join(types, ", ")),
 		Fix: "if that was a mistake, restore them: " + previewCommand("restore", "state:discarded "+op.RowRange()) + "; a type in the filter restores only that type"}
 	if q.cfg.Doctor.DeletesDelivered {
 		f.Fix = "if that was a mistake, enqueue them again, because their rows were deleted: outrider ops show " + op.ID

@@ -119,7 +119,10 @@ func causeAdvice(c Cause) Advice {
 	a := adviceFor(&e)
 	if c.hint != "" {
 		a.Text += " Hint: " + c.hint + "."
-		a.Remedy, _, _ = strings.Cut(c.hint, "; ")
+		a.Remedy = c.hint
+		if sink.Class(e.Class) == sink.ClassUnreachable { // the hint is for a mistake in the configuration
+			a.Remedy = "restore the destination, or " + c.hint
+		}
 	}
 	return a
 }

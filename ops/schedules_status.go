@@ -61,8 +61,8 @@ func scheduleStateReasons(d DestinationStatus) (reasons []Finding) {
 	for _, r := range d.Schedules {
 		switch p := r.Pause; {
 		case p != nil:
-			f := Finding{Code: "schedule-paused", Type: r.Type, Since: p.At, Message: fmt.Sprintf("%s paused recurring task %s %s (%s)",
-				p.By, r.Name, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
+			f := Finding{Code: "schedule-paused", Type: r.Type, Since: p.At, Message: fmt.Sprintf("recurring task %s was paused by %s %s (%s)",
+				r.Name, p.By, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
 			if p.Confirmation.Unknown != "" {
 				f.Message += "; " + p.Confirmation.Unknown
 			}

@@ -128,14 +128,14 @@ func fixOf(code string) string { return `^(?:CRITICAL|WARNING) ` + code + `\b.*\
 // suggestions, and calls repair when they have no more to show. It runs at most three commands.
 func (d *drill) resolveBlindly(cause string, repair func()) {
 	d.t.Helper()
-	cause = `failing since \d{4}-\S+ \(\w+\)( or earlier)?: ` + cause
+	cause = `failing( for (at least )?\w+)?: ` + cause
 	d.awaitOutput("status", cause)
 	doctor := d.doctor().prints(cause)
 	doctor.omits("no problems|add (relays|workers)")
 	if first := doctor.find(`^(?:CRITICAL|WARNING) ([\w-]+)`); first != "delivery-failing" {
 		d.t.Fatalf("the first finding is %s", first)
 	}
-	diagnosis := d.status().prints(`\A(source .*\n)?orders: .*` + cause).follow().prints(cause)
+	diagnosis := d.status().prints(`\A(source .*\n)?(at least )?\d+ (events? for orders|tasks?) .*` + cause).follow().prints(cause)
 	if list := regexp.MustCompile(`(?m)^  list +(outrider .*)$`).FindStringSubmatch(diagnosis.output()); list != nil {
 		d.startExactly(list[1]).exits(0).prints("PENDING|PUBLISHING|Queued|Retrying|Running").omits("FAILED|Failed")
 	}

@@ -29,11 +29,11 @@ func brokerDown(d *drill) {
 	d.awaitState("published", 1)
 	proxy.SetDown(true)
 	d.enqueue(shipped, "a", "a")
-	d.awaitOutput("status", "circuit breaker open")
+	testkit.Until(d.t, "the breaker is open", func() bool { return strings.Contains(d.doctor().output(), "breaker-open") })
 
 	d.resolveBlindly("(unreachable|timeout): ", func() { proxy.SetDown(false) })
 	d.awaitState("published", 3)
-	d.awaitMatches("status", "circuit breaker open|failing", func(n int) bool { return n == 0 })
+	d.awaitMatches("status", "circuit breaker|failing", func(n int) bool { return n == 0 })
 
 	entries, err := client.XRange(d.t.Context(), stream, "-", "+").Result()
 	d.check(err)
@@ -102,7 +102,7 @@ func topicMissing(d *drill) {
 	var consumer *kgo.Client
 	d.resolveBlindly("no_target: .*"+topic, func() {
 		consumer = createTopic(d, topic)
-		d.awaitOutput("status", `\(([2-9]|\d\d+|\d+m\d+)s\)`) // the sink remembers a missing topic for a second
+		d.awaitOutput("status", `failing for (at least )?([2-9]|\d\d+|\d+m\d+)s`) // the sink remembers a missing topic for a second
 	})
 	wantRecords(d, consumer, "2", "3")
 	d.awaitState("failed", 1)
@@ -111,9 +111,9 @@ func topicMissing(d *drill) {
 func topicRedriven(d *drill) {
 	topic := failOnMissingTopic(d)
 
-	failures := d.status().follow().prints("no_target", topic)
+	status := d.status().prints("no_target", topic)
 	consumer := createTopic(d, topic)
-	failures.follow().follow().prints("2 of 2 succeeded")
+	status.follow().follow().prints("2 of 2 succeeded")
 	wantRecords(d, consumer, "1", "2")
 }
 

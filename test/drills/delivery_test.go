@@ -15,7 +15,7 @@ func relayDown(d *drill) {
 	d.enqueue(shipped, "a", "a", "b")
 	d.awaitOutput("status", "no relay is running")
 
-	status := d.status().prints("no relay is running", "3 to orders")
+	status := d.status().prints("no relay is running", `^orders +\S+ +3 `)
 	d.startExactly(status.suggestion())
 	d.wantDelivered("1 2 3", "4")
 	d.status().prints("64 of 64").omits("no relay is running")
@@ -30,7 +30,7 @@ func destinationPaused(d *drill) {
 	d.startDelivery()
 	d.awaitLanes()
 
-	status := d.status().prints(`paused by oncall \(upgrade\)`)
+	status := d.status().prints(`paused by oncall .* \(upgrade\)`)
 	d.wantPayloads(d.receiver.accepted())
 	status.follow()
 	d.wantDelivered("1 2")
@@ -43,13 +43,13 @@ func relayBehind(d *drill) {
 	d.startDelivery()
 	d.awaitOutput("status", "(?s)max_per_second: 1 .*64 of 64.*BREACHED")
 
-	d.status().prints("SLA of 1.*s BREACHED", "wait on max_per_second: 1 per relay").omits("failing")
+	d.status().prints("1s BREACHED", "wait on max_per_second: 1 per relay").omits("failing")
 	d.doctor().prints(fixOf("limit-reached") + `.*raise max_per_second or add relays`)
 	d.destination = d.receiver.destination(0) + ", sla: {max_age: 1s}"
 	limited := d.relay
 	d.startDelivery()
 	limited.stop()
-	d.awaitOutput("status", "met; no event is waiting")
+	d.awaitOutput("status", `(?m)^orders +- +0 +0 +0 `)
 	d.wantPayloads(slices.Compact(sorted(d.receiver.accepted())), numbers(backlog)...) // the shutdown can interrupt a request
 }
 

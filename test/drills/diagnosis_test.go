@@ -48,7 +48,9 @@ func (d *drill) wantCause(code, row string, patterns ...string) {
 	d.t.Helper()
 	d.awaitOutput("status", patterns[0])
 	for _, p := range []*process{d.status(), d.doctor().prints(`^(CRITICAL|WARNING) ` + code), d.run("outrider explain " + row)} {
-		p.prints(patterns...).omits(capacityAdvice)
+		for _, pattern := range patterns {
+			p.prints("(?i)" + pattern).omits(capacityAdvice) // explain begins with a capital letter
+		}
 	}
 }
 
@@ -67,8 +69,8 @@ func typeUnserved(d *drill) {
 	d.startDelivery()
 	d.awaitOutput("status", "(?s)returned 500.*BREACHED")
 
-	d.wantCause("type-unserved", "1", "no known worker lists the type OrderShipped; its pending tasks: 2")
-	d.status().prints("1 task failing").omits("[23] tasks failing")
+	d.wantCause("type-unserved", "1", "2 tasks have the type OrderShipped, which no known worker lists")
+	d.status().prints("1 task (is|has been) failing").omits("[23] tasks (are|have been) failing")
 	d.run("outrider explain 1").omits("returned 500|waits to be claimed")
 }
 
@@ -135,7 +137,7 @@ func relaysDiffer(d *drill) {
 	d.startDelivery()
 
 	d.wantCause("relays-differ", "1", `the target is \S+ in \S+, but \S+ in \S+`, outdated.url, d.receiver.url)
-	d.run("outrider failures").prints(outdated.url, "different configurations")
+	d.run("outrider failures").prints(outdated.url, "processes of orders differ")
 }
 
 func wrongTarget(d *drill) {
@@ -147,14 +149,14 @@ func wrongTarget(d *drill) {
 	d.awaitState("published", 2)
 	d.destination = d.receiver.destination(0)
 	d.startDelivery()
-	d.awaitOutput("status", "different configurations")
+	d.awaitOutput("status", "processes of orders differ")
 
-	status := d.status().prints(fmt.Sprint("/", outdated.cmd.Process.Pid, " differs from this one"))
+	status := d.status().prints(fmt.Sprint(`restart \S+/`, outdated.cmd.Process.Pid, " with this configuration"))
 	outdated.stop()
 	d.enqueue(placed, "c")
 	d.awaitState("published", 3)
 	d.run("outrider explain 1").prints(fmt.Sprint("yes, to the target of relay .*/", outdated.cmd.Process.Pid))
-	status.runPrinted("correct target:").runPrinted("^next:").prints("2 of 2 succeeded")
+	status.runPrinted("^next:").runPrinted("^next:").prints("2 of 2 succeeded")
 	d.wantPayloads(d.receiver.accepted(), "1", "2", "3")
 }
 
@@ -195,7 +197,7 @@ func typeMisspelled(d *drill) {
 	d.destination += `, match: "type:OrderPlaced,OrderShippd"`
 	d.enqueue(shipped, "a", "b")
 	d.startDelivery()
-	d.awaitOutput("status", "OrderShipped events that its match has filtered out: 2; no recent event has the type OrderShippd")
+	d.awaitOutput("status", "filtered out 2 of the recent OrderShipped events, but no recent event has the type OrderShippd")
 	d.run("outrider explain 1").prints("The match is now type:OrderPlaced,OrderShippd")
 
 	status := d.status()
@@ -235,7 +237,7 @@ func discardUndone(d *drill) {
 	d.receiver.repair()
 
 	d.run("outrider explain 1").prints("^next: outrider restore")
-	d.status().prints("oncall discarded .*: 2 .*2 with type:OrderPlaced").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
+	d.status().prints("2 events were discarded by oncall").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
 	d.wantDelivered("1", "2")
 	d.status().omits("discarded")
 }
@@ -247,15 +249,16 @@ func handlerSlow(d *drill) {
 	d.startDelivery()
 	d.awaitState("failed", 1)
 
-	d.wantCause("failed-events", "1", "The limit is timeout: 200ms", "may have done the work", d.receiver.url)
+	d.wantCause("failed-events", "1", "timeout: 200ms", "may have done the work|check what the receiver has done", d.receiver.url)
 	d.run("outrider failures").prints("timeout: 200ms", "outrider discard").omits("probably temporary|next: outrider redrive")
 }
 
 func contentRejected(d *drill) {
 	failFirstEvent(d, http.StatusRequestEntityTooLarge)
 
-	d.wantCause("failed-events", "1", "returned 413", "The message is too large")
+	d.wantCause("failed-events", "1", "returned 413", "raise the destination's (size )?limit")
 	d.run("outrider show 1").prints("^next: outrider redrive .* --payload-file FILE").omits("outrider retry")
-	d.status().runPrinted("to discard:").runPrinted("^next:").prints("1 of 1 succeeded")
+	d.status().prints("^next: outrider show 1")
+	d.run("outrider failures").runPrinted("^ +discard +").runPrinted("^next:").prints("1 of 1 succeeded")
 	d.wantDelivered("2 3", "4")
 }

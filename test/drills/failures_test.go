@@ -42,9 +42,9 @@ func poisonEdited(d *drill) {
 func keyBlocked(d *drill) {
 	failFirstEvent(d, http.StatusInternalServerError)
 
-	status := d.status().prints("row 1 has the error .*returned 500")
+	status := d.status().prints("1 event for orders has failed: .*returned 500")
 	d.receiver.repair()
-	status.choose("To redrive:").prints("may have taken effect").follow().prints("1 of 1 succeeded")
+	status.follow().prints("may have taken effect").follow().prints("1 of 1 succeeded")
 	d.wantDelivered("1 2 3", "4")
 }
 
@@ -62,9 +62,9 @@ func keyExplained(d *drill) {
 func permissionMissing(d *drill) {
 	failFirstEvent(d, http.StatusForbidden)
 
-	failures := diagnoseFailed(d).prints("auth", "Access was denied")
+	status := d.status().prints("auth", "repair the credentials")
 	d.receiver.repair()
-	failures.follow().follow().prints("1 of 1 succeeded")
+	status.follow().follow().prints("1 of 1 succeeded")
 	d.wantDelivered("1 2 3", "4")
 }
 
@@ -81,7 +81,7 @@ func failOneType(d *drill) {
 // diagnoseOneType returns the failures by type. The first group is that of failOneType.
 func diagnoseOneType(d *drill) *process {
 	d.t.Helper()
-	return d.status().follow().choose("^ +by type").prints(`^1 +2 .* new .* ` + shipped) // the trend needs the times of the failures
+	return d.status().follow().prints(`^1 +2 .* new .* ` + shipped) // the trend needs the times of the failures
 }
 
 func schemaRedriven(d *drill) {

@@ -30,7 +30,7 @@ func wantAllButTheOldFailure(d *drill) {
 	d.t.Helper()
 	d.wantDelivered(numbers(31)[1:]...)
 	d.awaitState("failed", 1)
-	d.status().omits("failing since")
+	d.status().omits("failing")
 }
 
 func constant500(d *drill) {
@@ -52,8 +52,8 @@ func constant401(d *drill) {
 func constant503(d *drill) {
 	failAll(d, http.StatusServiceUnavailable, shortBackoff)
 	testkit.Until(d.t, "the log names the response", func() bool { return strings.Contains(d.relay.output(), "returned 503") })
-	d.awaitOutput("explain 31", "failing since .*returned 503")
-	d.awaitOutput("top --once", "failing since .*returned 503")
+	d.awaitOutput("explain 31", "failing.*returned 503")
+	d.awaitOutput("top --once", "failing.*returned 503")
 
 	d.resolveBlindly(`\w+: the endpoint returned 503`, d.receiver.repair)
 	wantAllButTheOldFailure(d)

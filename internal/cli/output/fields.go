@@ -1,6 +1,10 @@
 package output
 
-import "time"
+import (
+	"slices"
+	"strings"
+	"time"
+)
 
 // FieldList collects "name: value" rows for table, and omits empty values.
 type FieldList struct {
@@ -28,6 +32,6 @@ func (f *FieldList) AddBounds(firstRow, lastRow string, oldest, newest time.Time
 		f.Add("rows", firstRow+" to "+lastRow)
 	}
 	if !oldest.IsZero() {
-		f.Add("created", format(oldest)+" to "+format(newest))
+		f.Add("created", strings.Join(slices.Compact([]string{format(oldest), format(newest)}), " to "))
 	}
 }
