@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -61,6 +62,10 @@ func Explain(err error) error {
 	if err == nil || outrider.Hint(err) != "" {
 		return err
 	}
+	function := failedFunction(err)
+	if where := " in function " + function; function != "" && !strings.Contains(err.Error(), where) {
+		err = fmt.Errorf("%w%s", err, where)
+	}
 	var pg *pgconn.PgError
 	switch {
 	case errors.As(err, new(*pgconn.ParseConfigError)):
@@ -73,6 +78,8 @@ func Explain(err error) error {
 		return outrider.WithHint(err, adviceReplicaIdentity)
 	case errors.As(err, &pg) && pglogin.FromPooler(pg) && !isLoginRefusal(err, pg.Code):
 		return outrider.WithHint(err, pglogin.HintPooler)
+	case function != "" && errors.As(err, &pg) && strings.HasPrefix(pg.Code, "42") && pg.Code != "42501":
+		return outrider.WithHint(err, "correct function "+function+", or remove the trigger that calls it")
 	case errors.As(err, &pg):
 		for n := len(pg.Code); n >= 2; n-- {
 			if a := advice[pg.Code[:n]]; a != "" {
@@ -90,6 +97,19 @@ func Explain(err error) error {
 		return outrider.WithHint(err, adviceReach)
 	}
 	return err
+}
+
+// outermostFunction matches the last line of an error's CONTEXT. Other lines can quote row data.
+var outermostFunction = regexp.MustCompile(`(?:^|\n)PL/pgSQL function ([^\n(]+)\([^\n]*\) line \d+ [^\n"]*$`)
+
+// failedFunction returns the name of the function, such as a trigger's, in which a statement failed, or "".
+func failedFunction(err error) string {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
+		if match := outermostFunction.FindStringSubmatch(pg.Where); match != nil {
+			return match[1] + "()"
+		}
+	}
+	return ""
 }
 
 // isLoginRefusal reports whether a pooler's SQLSTATE has its usual meaning. Poolers report their other

@@ -27,7 +27,7 @@ func (d *DB) Explain(err error) error {
 		return err
 	}
 	if d.Adopted != "" && showsChange(err, d.Adopted) { // the driver would advise a migration
-		return outrider.WithHint(err, "table "+d.Adopted+" has probably changed: undo the change, or correct the mapping and restart; to compare them, run: outrider doctor")
+		return outrider.WithHint(d.errs.Explain(err), "table "+d.Adopted+" has probably changed: undo the change, or correct the mapping and restart; to compare them, run: outrider doctor")
 	}
 	return d.errs.Explain(err)
 }
