@@ -2,6 +2,7 @@ package httpsink
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -216,9 +217,12 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 	case ctx.Err() != nil:
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
 	case !left:
-		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, hintReach)}
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, cmp.Or(certificateHint(err), hintReach))}
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded):
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: err}
+	}
+	if hint := certificateHint(err); hint != "" { // with TLS 1.3, a server rejects the client after the handshake
+		err = outrider.WithHint(err, hint)
 	}
 	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the response: %w", err)}
 }
@@ -227,8 +231,12 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 func (s *Sink) verdict(resp *http.Response) sink.Result {
 	code := resp.StatusCode
 	if code >= 200 && code < 300 && s.accepts(resp) {
+		receipt := strconv.Itoa(code)
+		if s.cfg.AnswerType == "" && isPage(resp) {
+			receipt += cause.HTMLPage
+		}
 		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10) // so that the connection can be used again
-		return sink.Result{Status: sink.Delivered, Receipt: strconv.Itoa(code)}
+		return sink.Result{Status: sink.Delivered, Receipt: receipt}
 	}
 	r := sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: code < 300 || code == http.StatusRequestTimeout || code >= 500}
 	hint := ""
@@ -269,6 +277,17 @@ func (s *Sink) accepts(resp *http.Response) bool {
 	}
 	kind, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	return err == nil && strings.EqualFold(kind, s.cfg.AnswerType)
+}
+
+var pageStart = regexp.MustCompile(`(?i)<(!doctype )?html\b`)
+
+// isPage also reads the start of the body, because many frameworks label any response as HTML.
+func isPage(resp *http.Response) bool {
+	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+		return false
+	}
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, kept))
+	return pageStart.Match(body)
 }
 
 // kept is how much of an answer is kept.

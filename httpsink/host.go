@@ -179,4 +179,4 @@ func (s *Sink) placed(h *host, r sink.Result) sink.Result {
 	return r
 }
 
-var errDown = fmt.Errorf("the host did not respond to %d consecutive requests; backing off for %v", hostFailures, hostPause)
+var errDown = fmt.Errorf("%d consecutive requests to the host failed; backing off for %v", hostFailures, hostPause)

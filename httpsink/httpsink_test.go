@@ -321,3 +321,22 @@ func TestAnswersAreMasked(t *testing.T) {
 		}
 	}
 }
+
+func TestReceiptOfAnHTMLPage(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		_, _ = io.Copy(w, r.Body)
+	}))
+	t.Cleanup(srv.Close)
+	for _, c := range []struct{ answerType, body, want string }{
+		{"", "\n<!DOCTYPE html><title>Sign in</title>", "200 with an HTML page"},
+		{"", "<html lang=en>", "200 with an HTML page"},
+		{"", "OK", "200"},
+		{"text/html", "<html>", "200"},
+	} {
+		r := publish(t, open(t, Config{Allow: loopback, AnswerType: c.answerType}), message(srv.URL, c.body))[0]
+		if r.Status != sink.Delivered || r.Receipt != c.want {
+			t.Errorf("%+v: got %+v", c, r)
+		}
+	}
+}

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"regexp"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -51,5 +53,23 @@ func (s *Sink) connect(ctx context.Context, u *url.URL) error {
 	}
 	config = cmp.Or(config, &tls.Config{})
 	config.ServerName = cmp.Or(config.ServerName, u.Hostname())
-	return outrider.WithHint(tls.Client(conn, config).HandshakeContext(ctx), "check the server's certificate and the tls settings")
+	err = tls.Client(conn, config).HandshakeContext(ctx)
+	return outrider.WithHint(err, cmp.Or(certificateHint(err), "check the server's certificate and the tls settings"))
+}
+
+// certificateHint returns the fix for an error about a certificate, or "" for any other.
+func certificateHint(err error) string {
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
+	alert, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case invalid.Cert != nil && invalid.Reason == x509.Expired:
+		return "have the receiver renew its TLS certificate, or correct this host's clock"
+	case errors.As(err, new(x509.HostnameError)):
+		return "correct the URL's host or tls.server_name, or have the receiver correct its certificate"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return "have the receiver send a trusted certificate chain, or add its CA to tls.ca_file"
+	case alert != nil && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate"): // the alert's type is not exported
+		return "set tls.cert_file and tls.key_file to a client certificate that the receiver accepts"
+	}
+	return ""
 }

@@ -1,11 +1,15 @@
 package httpsink
 
 import (
+	"crypto/tls"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -23,6 +27,24 @@ func TestTLS(t *testing.T) {
 		if c.OK && r.Status != sink.Delivered || !c.OK && (r.Status == sink.Delivered || r.Class != sink.ClassUnreachable) {
 			t.Errorf("%s: %v %q %v", what, r.Status, r.Class, r.Err)
 		}
+		want := map[string]string{"wrong server name": "tls.server_name", "unknown authority": "tls.ca_file", "host's authorities": "tls.ca_file"}[what]
+		if r.Err != nil && strings.Contains(r.Err.Error(), "remote error") { // the connection can also be reset first
+			want = "tls.cert_file"
+		}
+		if !strings.Contains(outrider.Hint(r.Err), want) {
+			t.Errorf("%s: the hint for %v is %q", what, r.Err, outrider.Hint(r.Err))
+		}
+	}
+}
+
+func TestExpiredCertificate(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(server.Close)
+	config := server.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+	config.Time = func() time.Time { return server.Certificate().NotAfter.Add(time.Hour) }
+	_, err := tls.Dial("tcp", server.Listener.Addr().String(), config)
+	if hint := outrider.Hint(failed(t.Context(), err, false).Err); !strings.Contains(hint, "renew") {
+		t.Errorf("the hint for %v is %q", err, hint)
 	}
 }
 

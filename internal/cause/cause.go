@@ -24,6 +24,9 @@ const (
 	NotMapped       = "capture could not map this event: "
 )
 
+// HTMLPage follows the status in the receipt of a successful response whose body is an HTML page.
+const HTMLPage = " with an HTML page"
+
 // HandlerThrew begins the body with which the Spring starter reports an exception.
 const HandlerThrew = "the handler threw an exception"
 
