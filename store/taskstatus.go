@@ -41,6 +41,8 @@ type TaskDetails struct {
 	ClaimedAt time.Time
 	// ClaimExpired reports that the claim of a running task is old enough for another worker to take it over.
 	ClaimExpired bool
+	// StuckAfter is the time from ClaimedAt until that claim expires. It is set only for a running task.
+	StuckAfter time.Duration
 
 	DueAt, StartedAt, FinishedAt time.Time
 

@@ -56,7 +56,10 @@ func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding
 	add("index-missing", sorting)
 	future, futureErr := tablecheck.FutureWarning(ctx, in.o)
 	add("times-in-future", future)
-	return findings, errors.Join(err, futureErr)
+	leases, leasesErr := readLeases(ctx, in.o)
+	foreign, foreignErr := foreignClaimWarning(ctx, in.o, leases)
+	add("stuck-publishing", foreign)
+	return findings, errors.Join(err, futureErr, leasesErr, foreignErr)
 }
 
 // tableChecks has the checks that need only the table and its mapping.

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
@@ -66,6 +67,11 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		}
 		if err == nil {
 			d.Schedules, err = readSchedules(ctx, o)
+		}
+		if err == nil && d.Publishing.N > 0 {
+			var warning string
+			warning, err = foreignClaimWarning(ctx, o, d.Leases)
+			status.Warnings = append(status.Warnings, tablecheck.NonEmpty(warning)...)
 		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
 			return err
@@ -170,6 +176,34 @@ func orphanWarning(m *mapping.Mapping, orphans []mapping.SortKey) string {
 	}
 	return fmt.Sprintf("table %s, %s: status %s will not expire because %s; unless another process is working on a row, release it with outrider retry ROW",
 		m.Name, m.Keys.Describe(orphans), m.Status.Publishing, cause)
+}
+
+// foreignClaimAge is the age from which a claim of another publisher is reported.
+const foreignClaimAge = 30 * time.Second
+
+// foreignClaimWarning reports the events for which a running relay waits because another publisher
+// has left them claimed, or is empty.
+func foreignClaimWarning(ctx context.Context, o *state.Outbox, leases []store.LeaseStatus) (warning string, err error) {
+	if o.Builtin || o.HasWorkers() || o.ClaimedAt == "" || !o.MarksClaims() || !slices.ContainsFunc(leases, store.LeaseStatus.Held) {
+		return "", nil
+	}
+	age := o.Now() + ` - ` + o.Times.Micros(o.ClaimedAt)
+	old := fmt.Sprintf(`%s and %s between %d and %d`, o.Where.Claimed+o.Where.Owned, age, foreignClaimAge.Microseconds(), o.StuckAfter.Microseconds())
+	err = o.DB.Read(ctx, func(t *state.Tx) error {
+		keys, err := o.Keys.Select(t, o.ByStatus+` where `+old+` limit ?`, countCap)
+		if err == nil {
+			keys, err = o.Claims.Unowned(t, keys)
+		}
+		if err == nil { // as in findOrphans
+			keys, err = o.Keys.Filter(t, keys, old, ``)
+		}
+		if err == nil && len(keys) > 0 {
+			warning = fmt.Sprintf("another publisher has left %s claimed, and relays wait until the claim is %s old (stuck_after); "+
+				"if that publisher has stopped, wait, or lower stuck_after and reload", o.Keys.Describe(slices.Sorted(slices.Values(keys))), words.Duration(o.StuckAfter))
+		}
+		return err
+	})
+	return warning, err
 }
 
 // isolationWarning reports the isolated rows of a set, or is empty.

@@ -79,7 +79,7 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 	}
 	switch e.State {
 	case store.InHand:
-		d.CancelRequestedAt = timeOf(stored.cancelRequestedAt)
+		d.CancelRequestedAt, d.StuckAfter = timeOf(stored.cancelRequestedAt), s.o.StuckAfter
 		d.ClaimExpired = status.claimedAt.Valid && status.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()
 		if s.o.NativeTasks {
 			d.ClaimedBy, d.Replaced = strings.CutSuffix(d.ClaimedBy, "+")
