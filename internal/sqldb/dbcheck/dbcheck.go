@@ -20,8 +20,9 @@ import (
 type Limits struct {
 	ClockSkew       time.Duration
 	TransactionAge  time.Duration
-	ConnectionShare float64 // of the server's maximum
-	LogBytes        int64   // of write-ahead log that cannot be removed
+	UnseenWrites    time.Duration // for which rows can be uncommitted, or in another schema
+	ConnectionShare float64       // of the server's maximum
+	LogBytes        int64         // of write-ahead log that cannot be removed
 }
 
 // Server checks a database server.
