@@ -35,7 +35,7 @@ func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
 		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
 		q.checkMatches, q.checkCleanup, q.checkDiscards, q.checkRefusals, q.checkRunning,
-		q.checkOtherPublisher, q.checkCaptureSettings,
+		q.checkOtherPublisher, q.checkCaptureSettings, q.checkResponses,
 	} {
 		found, err := check(ctx, s)
 		all, failures = append(all, found...), errors.Join(failures, err)
@@ -65,6 +65,9 @@ func (q *Queries) checkLocks(ctx context.Context, s store.Status) ([]Finding, er
 	found, checked := q.checkRowLocks(ctx, s)
 	if len(found) == 0 {
 		found, err = q.cfg.server().CheckIdleTransactions(ctx, q.cfg.Table, delayOf(s, q.cfg.mapped() && !checked))
+	}
+	if len(found) == 0 { // otherwise it would name the same session
+		found = q.cfg.server().CheckUnseenWrites(ctx, q.cfg.Table, q.cfg.Doctor.Schemas)
 	}
 	return storeFindings(found), err
 }

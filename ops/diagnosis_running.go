@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -19,9 +21,9 @@ type longTask struct {
 	limit      time.Duration
 }
 
-// checkRunning names the task whose attempt has run longest, if that exceeds the SLA of its type.
+// checkRunning names the tasks that have lost their worker, and the oldest attempt beyond the SLA of its type.
 // It runs no statement while no task is running.
-func (q *Queries) checkRunning(ctx context.Context, s store.Status) ([]Finding, error) {
+func (q *Queries) checkRunning(ctx context.Context, s store.Status) (findings []Finding, _ error) {
 	if !s.Workers || !slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Publishing.N > 0 }) {
 		return nil, nil
 	}
@@ -29,10 +31,18 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status) ([]Finding, 
 	if err != nil {
 		return nil, err
 	}
-	limits := q.service.effectiveSLAs(ctx)
+	limits, settings := q.service.effectiveSLAs(ctx), q.settings(ctx, s)
 	var long []longTask
+	var abandoned []store.Entry
+	busy := slices.ContainsFunc(page.Events, func(e store.Scanned) bool { return e.Task != nil && !e.Task.ClaimExpired })
 	for _, e := range page.Events {
-		if e.Task == nil || e.Task.ClaimExpired {
+		if e.Task == nil || e.Task.ClaimExpired && busy { // it may only wait for a slot
+			continue
+		}
+		if age := page.Now.Sub(e.Task.ClaimedAt); isAbandoned(e.Entry, age, settings) {
+			if (e.Task.StuckAfter - age).Abs() > 5*time.Second { // a worker also hands a task over with a claim that is about to expire
+				abandoned = append(abandoned, e.Entry)
+			}
 			continue
 		}
 		t := longTask{Entry: e.Entry, limit: cmp.Or(limits[e.Destination][e.Type], limits[e.Destination][""], DefaultMaxAge)}
@@ -40,14 +50,42 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status) ([]Finding, 
 			long = append(long, t)
 		}
 	}
+	if len(abandoned) > 0 {
+		findings = append(findings, abandonedFinding(abandoned, page.Now))
+	}
 	if len(long) == 0 {
-		return nil, nil
+		return findings, nil
 	}
 	f := slices.MinFunc(long, func(a, b longTask) int { return a.since.Compare(b.since) }).finding(page.Now)
 	if len(long) > 1 {
 		f.Message += fmt.Sprintf("; further such tasks: %d", len(long)-1)
 	}
-	return []Finding{f}, nil
+	return append(findings, f), nil
+}
+
+// isAbandoned reports whether a claim has missed two renewals, or is older than any request for its task can be.
+// A handler without a target runs in the worker's process, and can ignore its timeout.
+func isAbandoned(e store.Entry, age time.Duration, settings settingsInUse) bool {
+	workers := settings.of(e.Destination, e.Type)
+	timedOut := settings.complete && len(workers) > 0 && !slices.ContainsFunc(workers, func(w processSettings) bool {
+		timeout, err := time.ParseDuration(strings.TrimPrefix(w.Timeout, "timeout: "))
+		return err != nil || w.Target == "" || age < timeout+10*time.Second
+	})
+	return !e.Task.ClaimedAt.IsZero() && (timedOut || e.Task.ClaimExpired || e.Task.ClaimedBy != "" && age > e.Task.StuckAfter*2/3)
+}
+
+func abandonedFinding(tasks []store.Entry, now time.Time) Finding {
+	e := slices.MaxFunc(tasks, func(a, b store.Entry) int { return a.Task.ClaimedAt.Compare(b.Task.ClaimedAt) })
+	f := Finding{Code: "stuck-publishing", Destination: e.Destination, Limit: "stuck_after: " + e.Task.StuckAfter.String(),
+		Since: jsonTime(e.Task.ClaimedAt), Until: jsonTime(e.Task.ClaimedAt.Add(e.Task.StuckAfter))}
+	outlook, action := fmt.Sprintf("will run again in %s (%s)", words.Age(f.Until.Sub(now)), f.Limit), "make sure that a worker is running"
+	if e.Task.ClaimExpired {
+		outlook = "no worker has taken over"
+	} else if f.Until.Sub(now) > time.Minute { // never for Outrider's own table, whose stuck_after is not a setting
+		action = "wait, or lower stuck_after to just above the worker's timeout, and reload"
+	}
+	f.Message = rowsText(store.Count{N: int64(len(tasks))}, "", true, "is", "are") + " claimed by a worker that has stopped, and " + outlook
+	return f.remedy(action+"; to see them", "outrider list --state running")
 }
 
 // runningSince returns the start of a task's attempt, or else the earliest time at which it can have started.
@@ -69,10 +107,13 @@ func (t longTask) finding(now time.Time) Finding {
 		name += " of type " + t.Type
 	}
 	f := Finding{Code: "task-running-long", Destination: t.Destination, Type: t.Type, Since: jsonTime(t.since), Limit: "sla.max_age: " + t.limit.String(),
-		Message: fmt.Sprintf("%s has run for %v, beyond its SLA of %v", name, elapsed, t.limit)}
+		Message: fmt.Sprintf("%s was claimed %v ago, and has not finished within its SLA of %v", name, elapsed, t.limit)}
+	if t.Task.ClaimedAt.Sub(t.since) > time.Second { // only a renewal shows that a worker runs it
+		f.Message = fmt.Sprintf("%s has run for %v, beyond its SLA of %v", name, elapsed, t.limit)
+	}
 	if !t.startKnown { // it may have waited in a backlog
 		f.Severity = SeverityInfo
-		f.Message = fmt.Sprintf("%s is running, and became due %v ago; the table does not store when the attempt started", name, elapsed)
+		f.Message = fmt.Sprintf("%s is claimed, and became due %v ago; the table does not store when the attempt started", name, elapsed)
 	}
 	const normal = "; otherwise raise the worker's sla for the type; to "
 	switch {

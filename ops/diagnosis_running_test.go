@@ -47,7 +47,7 @@ func TestLongRunningTaskIsNamed(t *testing.T) {
 
 		after(`started_at = ` + f.taskTimeAgo(10*time.Minute) + ` where id = 1`)
 		long := after(`task_type = 'export', started_at = ` + f.taskTimeAgo(20*time.Minute) + ` where id = 2`)
-		if !strings.HasPrefix(long.Message, "task 2 of type export has been running for 20m") || !strings.HasSuffix(long.Message, "further such tasks: 1") {
+		if !strings.HasPrefix(long.Message, "task 2 of type export has run for 20m") || !strings.HasSuffix(long.Message, "further such tasks: 1") {
 			f.Errorf("the message is %q", long.Message)
 		}
 		equal(f, "the severity", long.Severity, ops.SeverityWarning)
@@ -62,7 +62,11 @@ func TestLongRunningTaskIsNamed(t *testing.T) {
 
 		equal(f, "the remedy for a replaced task", after(`claimed_by = 'c1+' where id = 2`).Next, "outrider show 2")
 		equal(f, "the remedy after a request to cancel", after(`claimed_by = 'c1', cancel_requested_at = started_at where id = 2`).Next, "outrider show 2")
+		equal(f, "the finding for renewed claims", f.reason(b.service, "stuck-publishing"), ops.Finding{})
+		equal(f, "tasks that have missed their renewals", after(`claimed_at = `+f.taskTimeAgo(41*time.Second)), ops.Finding{})
+		equal(f, "their limit", f.reason(b.service, "stuck-publishing").Limit, "stuck_after: 1m0s")
 		equal(f, "tasks whose worker has crashed", after(`claimed_at = `+f.taskTimeAgo(2*time.Minute)), ops.Finding{})
+		equal(f, "their cause", f.reason(b.service, "stuck-publishing").Message, "3 tasks are claimed by a worker that has stopped, and no worker has taken over")
 	})
 }
 
@@ -72,7 +76,7 @@ func TestLongRunningTaskThatCannotBeCanceled(t *testing.T) {
 		return rowstore.Table{Name: "jobs", Type: "task_type", Payload: "payload", Unordered: true, Workers: true, Unit: "us", Attempts: "attempts", CreatedAt: "created_at",
 			ClaimedBy: claimedBy, ClaimedAt: "claimed_at", StuckAfter: time.Hour, Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"}}
 	}
-	const unknownStart = "info: task 1 of type mail is running, and became due 30m"
+	const unknownStart = "info: task 1 of type mail is claimed, and became due 30m"
 	for name, c := range map[string]struct {
 		table         rowstore.Table
 		claimed       time.Duration
@@ -80,7 +84,7 @@ func TestLongRunningTaskThatCannotBeCanceled(t *testing.T) {
 	}{
 		"without the migration": {rowstore.OutboxTasks, 0, unknownStart, ""},
 		"with claimed_by":       {adopted("claimed_by"), 10 * time.Minute, unknownStart, ""},
-		"without claimed_by":    {adopted(""), 10 * time.Minute, "warning: task 1 of type mail has been running for 10m", "task-running-long"},
+		"without claimed_by":    {adopted(""), 10 * time.Minute, "warning: task 1 of type mail was claimed 10m", "task-running-long"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := openDatabase(t, "sqlite")
@@ -100,6 +104,28 @@ func TestLongRunningTaskThatCannotBeCanceled(t *testing.T) {
 				t.Errorf("the finding is %+v", long)
 			}
 			equal(f, "the cause of the delay", f.reason(b.service, "sla-exceeded").Because, c.because)
+
+			withWorker := func(target, timeout string) *ops.Service {
+				s, err := ops.NewService(ops.ServiceConfig{Store: s, DB: f.db, Dialect: f.dialect, Table: c.table.Name, Tasks: true,
+					Settings: []ops.DeliverySettings{{Destination: "tasks", Target: target, Timeout: "timeout: " + timeout}}})
+				f.check(err)
+				return s
+			}
+			equal(f, "a claim within the timeout", f.reason(withWorker("http://app", "15m0s"), "stuck-publishing"), ops.Finding{})
+			equal(f, "a handler that can ignore its timeout", f.reason(withWorker("", "1m0s"), "stuck-publishing"), ops.Finding{})
+			if c.claimed == 0 {
+				return
+			}
+			service := withWorker("http://app", "1m0s")
+			cause, remedy := f.reason(service, "stuck-publishing").Brief()
+			if !strings.HasPrefix(cause, "1 task is claimed by a worker that has stopped, and will run again in ") ||
+				!strings.HasSuffix(cause, "(stuck_after: 1h0m0s)") || !strings.Contains(remedy, "lower stuck_after") {
+				t.Errorf("a claim beyond the timeout has the cause %q and the remedy %q", cause, remedy)
+			}
+			equal(f, "its other finding", f.reason(service, "task-running-long"), ops.Finding{})
+			x, err := service.Explain(f.Context(), ops.DiagnosisRequest{ID: "1"})
+			f.check(err)
+			equal(f, "its explanation", x.Explanations[0].Reasons[0].Code, "stuck_publishing")
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 var serverLimits = dbcheck.Limits{
 	ClockSkew:       2 * time.Second,
 	TransactionAge:  5 * time.Minute,
+	UnseenWrites:    30 * time.Second,
 	ConnectionShare: 0.9,
 	LogBytes:        1 << 30,
 }
@@ -48,9 +49,9 @@ var findingCodes = map[Severity][]string{
 	},
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
-		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup",
+		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup", "rows-uncommitted", "table-unserved",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
-		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping",
+		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping", "response-html",
 	},
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
@@ -73,7 +74,7 @@ func (m *maskedStore) CountFailures(ctx context.Context, destination string, lim
 
 // receiptPosition matches an HTTP status, the number of omitted receipts, or a partition and
 // offset. The rest of a receipt is usually the target, which can contain a header's value.
-var receiptPosition = regexp.MustCompile(`^\d{3}$|^\+\d+ more$|(?:/\d{1,4})?@\d+(?:-\d+)?$`)
+var receiptPosition = regexp.MustCompile(`^\d{3}(?:` + cause.HTMLPage + `)?$|^\+\d+ more$|(?:/\d{1,4})?@\d+(?:-\d+)?$`)
 
 func (m *maskedStore) History(ctx context.Context, row string) ([]store.SettledBatch, error) {
 	batches, err := m.stored.historian.History(ctx, row)

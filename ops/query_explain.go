@@ -76,6 +76,9 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	}
 	reason, failing := stateReason(e), e
 	reason.Text = cmp.Or(taskStateText(e), reason.Text)
+	if e.State == store.Published && x.queries.gotPage(ctx, e) {
+		reason.Text = "It counts as delivered, but its batch got an HTML page, such as a login page. To reject such responses, set http.answer_type."
+	}
 	if row := blockingRow(e); row != "" {
 		heads, err := x.queries.entriesOf(ctx, []string{row})
 		if err != nil {
@@ -150,6 +153,8 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			if e.State != store.Scheduled && x.settings.serves(e.Type) {
 				found = append(found, x.currentError(failing)...)
 			}
+		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
+			found = append(found, f)
 		case f.Code == "cause-unknown":
 			x.note(f.Sentence())
 		case f.Type != "" && f.Type != e.Type && f.Code != "relays-differ", f.Code == "breaker-open" && !x.settings.serves(e.Type):

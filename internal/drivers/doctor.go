@@ -92,6 +92,11 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	checks := sourceChecks{config: c, source: src, db: cfg.DB}
 	cfg.Redact, cfg.Doctor.RelayRole = c.Redact, checks.isRelay()
 	cfg.Settings = c.DeliverySettings(src)
+	for _, s := range c.Sources {
+		if s.Postgres != nil {
+			cfg.Doctor.Schemas = append(cfg.Doctor.Schemas, s.Postgres.Schema)
+		}
+	}
 	cfg.Doctor.ReadOnlyRole = checks.exemptFromRelayPrivileges
 	cfg.Doctor.Checks = checks.list(cfg.Store != nil)
 	if src.Captured != nil {
