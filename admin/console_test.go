@@ -19,7 +19,7 @@ func TestConsolePages(t *testing.T) {
 		s := failedOutbox(t, opsTables, order(awkwardKey, `"<img src=x>"`), order("large", `"`+strings.Repeat("x", 9<<20)+`"`), binary)
 		h := newHandler(Config{Sources: []Source{SourceOf(s)}})
 		for path, text := range map[string]string{
-			"/": "FAILED rows: 3", "/tasks": "no task table", "/failures": "invalid schema", "/keys": "Blocked keys", "/schemas": "Versions in use",
+			"/": "have failed", "/tasks": "no task table", "/failures": "invalid schema", "/keys": "Blocked keys", "/schemas": "Versions in use",
 			"/event?id=1": "&lt;img src=x&gt;", "/event?id=2": "first 64 KiB", "/event?id=3": "ff 00",
 			"/operations": "Operations", "/destinations": "orders", "/relays": "Relays", "/retention": "No archive",
 			"/doctor": "SQLite", "/audit?verify=1": "Audit log", "/permissions": "Allowed",

@@ -118,7 +118,7 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	case crowded:
 		f.Message += fmt.Sprintf("; type %s holds %d of %d slots", first.Type, sameType, len(holders))
 	case stalled:
-		f.Message += fmt.Sprintf("; task %s has run for %v", first.Row, l.now.Sub(start(first)).Truncate(time.Second))
+		f.Message += fmt.Sprintf("; task %s has held a slot for %v", first.Row, l.now.Sub(start(first)).Truncate(time.Second))
 		if cancelable(first) {
 			return []Finding{f.remedy("if task "+first.Row+" hangs, cancel it; otherwise "+action, cancelCommand(first))}
 		}

@@ -50,14 +50,16 @@ func addWaiting(t *testing.T, r *retentionDB) {
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { _ = engine.Run(ctx) })
-	testkit.Until(t, "three events wait", func() bool { return strings.Contains(mustRun(t, "status", "--db", r.owner), "3 events failing") })
+	testkit.Until(t, "three events wait", func() bool { return threeFailing.MatchString(mustRun(t, "status", "--db", r.owner)) })
 }
+
+var threeFailing = regexp.MustCompile(`3 events for orders (are|have been) failing.*: no_target: `)
 
 // followFailures runs the command that failures suggests, twice.
 func followFailures(t *testing.T, on ...string) {
 	t.Helper()
 	for _, command := range []string{"status", "failures", "top --once", "explain 1"} {
-		if out := mustRun(t, append(strings.Fields(command), on...)...); !regexp.MustCompile(`3 events failing since .*: no_target: `).MatchString(out) {
+		if out := mustRun(t, append(strings.Fields(command), on...)...); !threeFailing.MatchString(out) {
 			t.Errorf("%s does not name the cause:\n%s", command, out)
 		}
 	}
@@ -115,7 +117,7 @@ workers: [{name: mail, url: %q, http: {allow: [127.0.0.1/32]}, retry_delay: 1h}]
 admin: {listen: "127.0.0.1:0"}`, strings.TrimPrefix(r.owner, "sqlite:"), app.URL)))
 	testkit.Until(t, "status names the error of the task", func() bool {
 		_, out, _ := runWithInput(t, "", "status", "--server", server)
-		return strings.Contains(out, "1 task failing") && strings.Contains(out, "next: outrider failures --server "+server+" --tasks")
+		return regexp.MustCompile(`1 task (is|has been) failing`).MatchString(out) && strings.Contains(out, "next: outrider failures --server "+server+" --tasks")
 	})
 	want := "outrider retry --waiting --destination mail --class refused --server " + server + " --tasks"
 	if _, out, _ := runWithInput(t, "", "doctor", "--server", server); !strings.Contains(out, want) {

@@ -203,7 +203,7 @@ func TestMigrateToVersion(t *testing.T) {
 // Ids are what operators copy.
 func TestListShowsIDs(t *testing.T) {
 	t.Parallel()
-	expectation{"list", &fakeStore{}, []string{"list", "--db", db}, []string{"ROW", "EVENT", "\n17 ", "0190a6e2-0000-7000-8000-000000000017  2026-"}, nil}.check(t)
+	expectation{"list", &fakeStore{}, []string{"list", "--db", db}, []string{"ROW", "EVENT", "\n17 ", "0190a6e2-0000-7000-8000-000000000017  on 2026-"}, nil}.check(t)
 	expectation{"hint", &fakeStore{}, []string{"show", "1", "--db", db}, []string{" shows both"}, nil}.check(t)
 }
 
@@ -225,14 +225,14 @@ func TestStatusCountsWaiting(t *testing.T) {
 	one := store.Count{N: 1}
 	for _, x := range []expectation{
 		{"two destinations", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one, Waiting: one, Scheduled: one}, {Name: "b", Publishing: one}, {Name: "c", Scheduled: one}}},
-			[]string{"status", "--db", db}, []string{"no relay is running, and events are waiting to be sent: 2 to a, 1 to b\n  fix: if one seems to run, check that it uses this database or file; otherwise start a relay: outrider run"}, nil},
+			[]string{"status", "--db", db}, []string{"no relay is running, and events are waiting\n  fix: start a relay", "next: outrider run"}, nil},
 		{"due later only", &countStore{destinations: []store.DestinationStatus{{Name: "a", Scheduled: one}}},
 			[]string{"status", "--db", db}, []string{"no relay is running\n"}, []string{"are waiting"}},
 		{"one that the file does not name", &countStore{destinations: []store.DestinationStatus{{Name: "a", Pending: one}, {Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"events are waiting to be sent: 1 to a\n  fix: if one seems to run, check that it uses this database or file; otherwise start a relay: outrider run -c " + file,
-				"this configuration does not define it; its backlog is 1", "outrider retire old --dry-run -c " + file}, []string{"1 to old"}},
+			[]string{"status", "-c", file, "-o", "json"}, []string{"events are waiting; the backlog is 1 for a\"", `"next": "outrider run -c ` + file,
+				"this configuration does not define it; its backlog is 1", "outrider retire old --dry-run -c " + file}, []string{"1 for old"}},
 		{"nothing that the file names", &countStore{destinations: []store.DestinationStatus{{Name: "old", Pending: one}}},
-			[]string{"status", "-c", file}, []string{"old: no running relay serves this destination"}, []string{"next: outrider run"}},
+			[]string{"status", "-c", file}, []string{"no running relay serves old"}, []string{"next: outrider run"}},
 	} {
 		x.check(t)
 	}

@@ -247,10 +247,10 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 	second := startEmbedded(t, s)
 	testkit.Until(t, "both workers have reported their settings", func() bool {
 		out := mustLaunch(t, ctl+" status --tasks")
-		if strings.Contains(out, "different configurations") {
+		if strings.Contains(out, " differ: ") {
 			t.Fatalf("the ports of the instances count as a difference:\n%s", out)
 		}
-		return regexp.MustCompile(`version .*worker .*, worker `).MatchString(out)
+		return regexp.MustCompile(`(?m)^worker .*\nworker `).MatchString(out)
 	})
 	if err := first.cmd.Process.Kill(); err != nil || second.launcher(t) != ctl {
 		t.Fatal(err, second.launcher(t))

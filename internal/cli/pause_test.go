@@ -68,7 +68,7 @@ func TestPauseNamesARelayThatCannotReadIt(t *testing.T) {
 			r.grant(t, "select, insert, delete", "outbox_samples")
 			p := startRetentionRelay(t, r.config(t, ""))
 			testkit.Until(t, "the version is recorded", func() bool {
-				return strings.Contains(mustRun(t, "status", "--db", r.owner), "version "+buildinfo.Version()+": relay ")
+				return strings.Contains(mustRun(t, "status", "--db", r.owner), "  "+buildinfo.Version()+"  ")
 			})
 			const doubt = "has not confirmed the pause and may still be sending: its role cannot read outbox_pauses"
 			wantTexts(t, mustRun(t, "pause", "orders", "--db", r.owner), "the pause is not confirmed", doubt)

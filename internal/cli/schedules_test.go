@@ -59,7 +59,7 @@ workers:
 	for _, on := range [][]string{{"-c", file}, {"--server", logged(consoleAnnouncement)[1]}} {
 		run := func(args ...string) string { return mustRun(t, append(args, on...)...) }
 		wantTexts(t, run("pause", "--schedule", "a/b c", "--reason", "month end"), "schedule a/b c paused", "workers read the pause")
-		wantTexts(t, run("status"), "none; paused", "(month end)", "resume --schedule 'a/b c'", "none; off", "skipped unless", "Failing has skipped its occurrences since")
+		wantTexts(t, run("status"), "none; paused", "(month end)", "resume --schedule 'a/b c'", "none; off", "skipped unless", "Failing has skipped its occurrences for")
 		wantTexts(t, run("retry", "--schedule", "a/b c"), "is enqueued")
 		testkit.Until(t, "the task runs", func() bool { return countTasks(t, db, `task_type = 'Report' and status <> 'DONE'`) == 0 })
 		wantTexts(t, run("resume", "--schedule", "a/b c"), "schedule a/b c resumed")

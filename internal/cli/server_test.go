@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -67,7 +68,7 @@ func TestServer(t *testing.T) {
 	for _, command := range []string{"list", "list --state failed --limit 2", "list --where key:key-1", "show 1", "failures"} {
 		args := strings.Fields(command)
 		local := strings.ReplaceAll(mustRun(t, append(args, "--db", dsn)...), " --db "+dsn, "")
-		if remote := mustRun(t, args...); remote != local {
+		if remote := mustRun(t, args...); withoutAges(remote) != withoutAges(local) {
 			t.Errorf("%s through the server:\n%s\ndirectly:\n%s", command, remote, local)
 		}
 	}
@@ -157,4 +158,9 @@ func TestConsoleOutage(t *testing.T) {
 			return status == want
 		})
 	}
+}
+
+// withoutAges makes the output of commands comparable that have run at different times.
+func withoutAges(text string) string {
+	return strings.Join(strings.Fields(regexp.MustCompile(`just now|\w+ ago`).ReplaceAllString(text, "AGE")), " ")
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -31,13 +32,13 @@ destinations:
 		defer relay.stop(t)
 		testkit.Eventually(t, func() error {
 			out := mustRun(t, "status", "--db", r.owner)
-			if !strings.Contains(out, "orders, type Paid: SLA of 1s BREACHED") || !strings.Contains(out, "met; no event is waiting") {
+			if !regexp.MustCompile(`(?m)^orders .* 1h00m\n  type Paid .* 1s BREACHED$`).MatchString(out) {
 				return fmt.Errorf("status does not show the SLAs:\n%s", out)
 			}
 			return nil
 		})
 		mustRun(t, "pause", "orders", "--reason", "broker upgrade", "--db", r.owner)
-		if out := mustRun(t, "status", "--db", r.owner); !strings.Contains(out, "(broker upgrade)") || !strings.Contains(out, "resume it: outrider resume orders") {
+		if out := mustRun(t, "status", "--db", r.owner); !strings.Contains(out, "(broker upgrade)") || !strings.Contains(out, "next: outrider resume orders") {
 			t.Errorf("status does not show the pause:\n%s", out)
 		}
 		if out := mustRun(t, "status", "--db", r.owner, "-o", "json"); !strings.Contains(out, `"max_age_seconds": 3600`) {

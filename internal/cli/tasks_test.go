@@ -79,11 +79,11 @@ func TestRunningTask(t *testing.T) {
 func TestStatusListsRecurringTasks(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	last := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
+	last := time.Now().Add(-170 * time.Hour)
 	inspect.WriteStatus(&out, ops.SourceStatus{Tasks: true, Destinations: []ops.DestinationStatus{{Name: "workers", Schedules: []ops.RecurringTask{{
 		ScheduleStatus: store.ScheduleStatus{Name: "digest", Type: "mail", Rule: "1h", LastAt: last, LastTask: "7", NextAt: last.Add(time.Hour)}, Overdue: true,
 	}}}}})
-	const want = "digest mail 1h 2026-01-02T03:00:00.000Z 7 0 2026-01-02T04:00:00.000Z (overdue)"
+	const want = "digest mail 1h 7d02h ago 7 0 7d01h ago (overdue)"
 	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
 		t.Errorf("status prints:\n%s", &out)
 	}

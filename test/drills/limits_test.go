@@ -52,7 +52,7 @@ func groupFull(d *drill) {
 		d.exec("update outbox_tasks set started_at = started_at - 60000000 where id = 1")
 	}
 
-	d.wantCause("limit-reached", "20", `tasks of type OrderPlaced wait on group_concurrency: 1 in group "acme"; task 1 has run for`, "if task 1 hangs, cancel it")
+	d.wantCause("limit-reached", "20", `tasks of type OrderPlaced wait on group_concurrency: 1 in group "acme"; task 1 has held a slot for`, "if task 1 hangs, cancel it")
 	d.run("outrider explain 20").omits("waits for a worker")
 	d.status().prints("19 tasks of type").runPrinted("^next:").prints(`selected: +1\b`)
 }

@@ -103,7 +103,7 @@ func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
 
 // inOwnField lists the reasons that are not also warnings in JSON, because other fields report them.
 var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded", "rows-discarded", "events-filtered",
-	"key-busy", "limit-reached", "receiver-slow"}
+	"key-busy", "limit-reached", "receiver-slow", "response-html", "table-unserved", "rows-uncommitted"}
 
 func (t statusOfTable) view(label string) sourceView {
 	v := viewStatus(label, t.status)
