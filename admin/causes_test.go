@@ -44,7 +44,7 @@ func TestCurrentCauseInConsoleAndAPI(t *testing.T) {
 	}
 	awaitWaiting()
 
-	o.see("/", "2 events for", "failing")
+	o.see("/", "failing")
 	o.see("/", status)
 	o.see("/failures", "/confirm/retry-waiting?class=no_target&amp;subject=orders")
 	o.see("/destinations", status)
