@@ -269,9 +269,6 @@ func stateReason(e store.Entry) StateReason {
 	return StateReason{"unmapped", "The table mapping does not select it for delivery: " + e.Reason + "." + lastErrorText(e)}
 }
 
-// LastErrorText returns the sentence about the last error that ends some reasons of an Explanation, or "".
-func (e Event) LastErrorText() string { return lastErrorText(e.Entry()) }
-
 func lastErrorText(e store.Entry) string {
 	if (e.Class == "" || e.Class == string(sink.ClassHeld)) && e.Message == "" {
 		return ""

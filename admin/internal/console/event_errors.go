@@ -30,7 +30,11 @@ func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
 	}
 	d := delivery{Explanation: x, Verbs: verbsFor(x.Event.State)}
 	for _, r := range x.Reasons {
-		d.Why = append(d.Why, withoutError(strings.TrimSuffix(r.Text, failing.LastErrorText()), failing.Class, failing.Message))
+		text, quotes := strings.CutSuffix(r.Text, ": "+cause.Describe(failing.Class, failing.Message))
+		if i := strings.LastIndex(text, " Last error"); quotes && i >= 0 {
+			text = text[:i]
+		}
+		d.Why = append(d.Why, withoutError(text, failing.Class, failing.Message))
 	}
 	if failing.State == "PUBLISHED" || failing.Class == "" && failing.Message == "" {
 		return d
