@@ -35,6 +35,9 @@ func newAvailability(d *Destination, cfg *Config, log *logger) *availability {
 // anything was delivered in between.
 func (a *availability) delivered() uint64 { return a.deliveries.Load() }
 
+// lastDeliveredAt returns when a worker last collected a delivery, or 0.
+func (a *availability) lastDeliveredAt() time.Duration { return time.Duration(a.lastDelivery.Load()) }
+
 // acceptsCalls reports whether the number of hung calls allows another call.
 func (a *availability) acceptsCalls(now time.Duration) (ok bool, retryAt time.Duration) {
 	if a.hung.overLimit(a.delivered(), now, a.hungPause) {

@@ -32,6 +32,7 @@ type call struct {
 	accepted   atomic.Uint32 // twice the generation, plus one after Batch.Accepted
 	status     atomic.Int32
 	stale      atomic.Bool // Batch.Stale returned true
+	recalled   atomic.Bool // Batch.MaySend returns false
 	abandoned  atomic.Bool // further reports are ignored
 
 	// Owned by the worker.
@@ -51,7 +52,7 @@ type call struct {
 // callListener is what the calls of one worker report to. It is safe for concurrent use.
 type callListener struct {
 	waker    waker
-	failures atomic.Int64 // results other than Delivered, in all calls
+	failures atomic.Int64 // results other than Delivered in all calls, except for recalled messages
 	now      func() time.Duration
 	fault    func(what string) // reports a violation of the Sink contract
 }
@@ -106,6 +107,11 @@ func (c *call) outstandingRecords() iter.Seq[int] {
 }
 
 func (c *call) running() bool { return c.status.Load() == callRunning }
+
+// withdrew reports whether a message was not sent because the call was recalled.
+func (c *call) withdrew(r *sink.Result) bool {
+	return r.Status == sink.NotSent && r.Class == sink.ClassHeld && c.recalled.Load()
+}
 
 // isAccepted reports whether the sink allows the next call to begin.
 func (c *call) isAccepted() bool { return c.accepted.Load() == c.generation.Load()*2+1 }
@@ -171,6 +177,7 @@ func (c *call) reset() {
 	c.msgs, c.indexes, c.claim = c.msgs[:0], c.indexes[:0], nil
 	c.status.Store(callRunning)
 	c.stale.Store(false)
+	c.recalled.Store(false)
 	c.failed.Store(0)
 	c.answeredAt.Store(0)
 	c.longestRun = 0
@@ -212,7 +219,9 @@ func (h *callHandle) report(j int, r sink.Result) {
 	h.slots[j].Store(h.slot(slotReported))
 	if r.Status != sink.Delivered {
 		c.failed.Add(1)
-		l.failures.Add(1)
+		if !c.withdrew(&r) {
+			l.failures.Add(1)
+		}
 		l.waker.signal()
 	}
 	if c.unreported.Add(-1) == 0 {

@@ -71,9 +71,10 @@ type activeClaim struct {
 	detached     int                   // records that the store has, or will have, as store.InHand
 	lateOutcomes map[int]store.Outcome // of detached records, for a later settlement
 
-	sent        bool          // a call has begun for it
-	firstSent   time.Duration // when the first one did
-	paceChecked time.Duration // see pace.check
+	sent      bool          // a call has begun for it
+	firstSent time.Duration // when the first one did
+	delivered int           // records that the destination has confirmed
+	progress  claimProgress
 
 	stalled       bool // nothing of it could be sent; see claimQueue.retryStalled
 	probesAtFetch int  // probePolicy.count when it was fetched
@@ -102,7 +103,7 @@ func (cl *activeClaim) reset() {
 	clear(cl.reoffers)
 	clear(cl.lateOutcomes)
 	cl.receipts.reset()
-	cl.claim, cl.detached, cl.mixed, cl.stalled, cl.sent = nil, 0, false, false, false
+	cl.claim, cl.detached, cl.delivered, cl.mixed, cl.stalled, cl.sent = nil, 0, 0, false, false, false
 }
 
 func (cl *activeClaim) record(i int) *outrider.Record { return &cl.claim.Records[i] }
@@ -175,6 +176,7 @@ func (cl *activeClaim) setOutcome(i int, o store.Outcome) {
 
 // markPublished resolves a record as delivered.
 func (cl *activeClaim) markPublished(i int, receipt string) {
+	cl.delivered++
 	if cl.state[i] == recInFlight { // the hot path: its outcome is still zero
 		cl.state[i], cl.outcomes[i].State = recResolved, store.Published
 		cl.unresolved--

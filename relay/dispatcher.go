@@ -15,8 +15,8 @@ const (
 	maxRecentCalls = 16
 	// maxOpenCalls limits all open calls of a lease.
 	maxOpenCalls = 512
-	// initialKeyRun is the first value of dispatcher.keyRun. It is small, because the relay cannot
-	// take back the messages of a call, and it doubles with each fast call.
+	// initialKeyRun is the first value of dispatcher.keyRun. It is small, because a long run
+	// delays other keys at a slow destination, and it doubles with each fast call.
 	initialKeyRun = 4
 	// recoveryTimeout limits the calls of a crash-recovery batch, which block all others.
 	// A message that crashes the process does so quickly.
@@ -77,14 +77,31 @@ func (d *dispatcher) flowing(c *call, now time.Duration) bool {
 		c.answeredAt.Load() != 0 && now-time.Duration(c.latestAt.Load()) <= 2*d.latency
 }
 
-// unansweredFor returns the age of the oldest open call that has no result, or 0.
+// unansweredFor returns how long the sink has had messages while nothing was delivered to the destination.
 func (d *dispatcher) unansweredFor(now time.Duration) time.Duration {
 	for _, c := range d.open {
-		if int(c.unreported.Load()) == len(c.msgs) {
-			return now - c.began
+		if c.unreported.Load() > 0 {
+			return now - max(c.began, time.Duration(c.answeredAt.Load()), d.dest.availability.lastDeliveredAt())
 		}
 	}
 	return 0
+}
+
+// unreported counts the messages that the sink has.
+func (d *dispatcher) unreported() (n int) {
+	for _, c := range d.open {
+		n += int(c.unreported.Load())
+	}
+	return n
+}
+
+// recall has the sink return the messages of a claim that it has not sent yet. Requests in flight finish.
+func (d *dispatcher) recall(cl *activeClaim) {
+	for _, c := range d.open {
+		if c.claim == cl {
+			c.recalled.Store(true)
+		}
+	}
 }
 
 // keysInFlight yields the key of each outstanding message, including those of settled claims.
@@ -155,16 +172,17 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	msgs, h := c.msgs, c.open(d.knownFailures)
 	c.began, c.deliveredBefore = now, dest.availability.delivered()
 	if cl := c.claim; !cl.sent {
-		cl.sent, cl.firstSent, cl.paceChecked = true, now, now
+		cl.sent, cl.firstSent, cl.progress = true, now, claimProgress{since: now}
 	}
-	c.overlaps = !dest.orderedInFlight && len(d.open) > 0
+	c.overlaps = !dest.orderedInFlight && slices.ContainsFunc(d.open, func(o *call) bool { return !o.recalled.Load() })
 	d.open = append(d.open, c)
 	dest.publishing.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	// Few calls last that long, so the goroutine that follows the renewals starts late.
 	expiry := time.AfterFunc(r.renewer.untilExpiry(), func() { r.renewer.cancelAtExpiry(ctx, cancel) })
+	maySend := func() bool { return !c.recalled.Load() && r.renewer.valid() }
 	go func() {
-		dest.Sink.Publish(ctx, sink.Batch{Messages: msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: r.renewer.valid})
+		dest.Sink.Publish(ctx, sink.Batch{Messages: msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: maySend})
 		expiry.Stop()
 		cancel()
 		// The status changes last, because Run can return as soon as the worker sees it.
@@ -226,7 +244,7 @@ func (d *dispatcher) collect(now time.Duration, handle func(*call, callProgress)
 // measureLatency lets an overlapping call only lower the latency, because it can have queued behind the others.
 func (d *dispatcher) measureLatency(c *call) {
 	at := c.answeredAt.Load()
-	if took := time.Duration(at-1) - c.began; at != 0 && (!c.overlaps || d.latency == 0 || took < d.latency) {
+	if took := time.Duration(at-1) - c.began; at != 0 && !c.recalled.Load() && (!c.overlaps || d.latency == 0 || took < d.latency) {
 		d.latency = took
 	}
 }
@@ -239,7 +257,7 @@ func (d *dispatcher) progress(c *call, now time.Duration) callProgress {
 		d.markHung(c, now)
 		ended = true
 	}
-	slow := now >= d.slowAt(c) && int(unreported) < c.outstanding()
+	slow := now >= min(d.slowAt(c), c.began+paceInterval) && int(unreported) < c.outstanding()
 	if c.outstanding() == 0 || !ended && unreported > 0 && failed == c.collectedFailed && !slow {
 		return progressNone
 	}

@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
 const (
 	// claimDuration is how long the delivery of a claim should take at a slow destination.
 	claimDuration = 4 * time.Second
-	// minRounds extends that to a number of response times, because concurrency drops at the end of a claim.
+	// paceInterval is the shortest time over which the rate of a claim is measured.
+	paceInterval = time.Second
+	// minRounds extends claimDuration to a number of response times, because concurrency drops at the end of a claim.
 	minRounds = 10
+	// minOverlappingRounds replaces it if responses take SlowAfter, because the next call then fills that gap.
+	minOverlappingRounds = 3
 	// maxBusyKeys is the number of blocked keys that a stream store serves in one claim.
 	maxBusyKeys = 64
 )
@@ -20,8 +23,15 @@ const (
 // claimLimit bounds a claim in addition to the configuration. 0: no limit.
 type claimLimit struct{ records, keyShare int }
 
+// claimProgress is what pace has measured of a claim.
+type claimProgress struct {
+	since     time.Duration // the start of the current interval
+	delivered int           // by then
+	fitted    int           // the records that fit, judging by the previous interval; 0: there was none
+}
+
 // pace makes the claims of a lease smaller while its destination is slow, because progress is saved
-// per claim. A claim that is half delivered after half of claimDuration changes nothing.
+// per claim. It returns the unsent rest of a claim that is too large to the store.
 //
 // It does not apply to a sink with OrderInFlight. That sink batches its messages, so smaller claims
 // would lower its throughput.
@@ -52,12 +62,37 @@ func (p *pace) next(kind store.Kind) (size share, keyShare int) {
 func lowerLimit(a, b int) int { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // target returns the intended duration of a claim.
-func (p *pace) target() time.Duration { return max(claimDuration, minRounds*p.calls.latency) }
+func (p *pace) target() time.Duration {
+	if p.calls.latency >= p.dest.SlowAfter {
+		return max(claimDuration, minOverlappingRounds*p.calls.latency)
+	}
+	return max(claimDuration, minRounds*p.calls.latency)
+}
 
-// fitting returns the claim that takes the intended time, if n records of cl were delivered so far.
-func (p *pace) fitting(cl *activeClaim, n int, now time.Duration) claimLimit {
+// fitting returns the claim that takes the intended time, if n records were delivered in elapsed.
+func (p *pace) fitting(n int, elapsed time.Duration) claimLimit {
 	within := func(each time.Duration) int { return max(1, int(p.target()/max(each, time.Microsecond))) }
-	return claimLimit{records: within((now - cl.firstSent) / time.Duration(n)), keyShare: within(p.calls.latency)}
+	return claimLimit{records: within(max(elapsed, p.calls.latency) / time.Duration(n)), keyShare: within(p.calls.latency)}
+}
+
+// dueBacklog reports whether small Due claims are working through a backlog.
+func (p *pace) dueBacklog() bool {
+	return p.limits[store.Due].records > 0 && p.claims.due != nil && p.claims.due.claim.More
+}
+
+// onlyQueued reports whether the outstanding messages of a call are not slow themselves, but wait for
+// their turn at a destination that delivers. Those of another call would queue too, until it times out.
+//
+// The next call may begin before the sink runs out of messages if responses are slow, or if Due claims
+// have a backlog, because a lease has only one of those. That would return the successors in a claim.
+func (p *pace) onlyQueued(c *call, now time.Duration) bool {
+	backlog, hasSuccessors := p.dueBacklog(), c.longestRun > 1 || c.claim.unsent > 0
+	if (!backlog || hasSuccessors) && p.calls.flowing(c, now) {
+		return true
+	}
+	enough := max(p.dest.Limits.Concurrency, p.limits[c.claim.claim.Kind].records/2)
+	return !p.dest.orderedInFlight && (backlog || p.calls.latency >= p.dest.SlowAfter) &&
+		enough > 0 && p.calls.unreported() > enough && p.calls.unansweredFor(now) <= p.target()
 }
 
 // check lowers the limits if a claim is slow, and returns when to call it again.
@@ -66,50 +101,66 @@ func (p *pace) check(now time.Duration) (recheckAt time.Duration) {
 		return 0
 	}
 	var recheck alarm
+	for _, c := range p.calls.open {
+		if p.tooLong(c, now-c.began) {
+			c.recalled.Store(true)
+		}
+	}
 	for _, cl := range p.claims.all() {
 		if cl.stage != stageStarted || !cl.sent || cl.unresolved == 0 {
 			continue
 		}
-		if now >= cl.paceChecked+p.target()/2 {
-			cl.paceChecked = now
-			p.shrink(cl, now)
+		// An interval lasts until it has a delivery. The faster of two counts, so that a pause changes nothing.
+		m, interval := &cl.progress, max(paceInterval, p.calls.latency)
+		if n := cl.delivered - m.delivered; n > 0 && now >= m.since+interval {
+			fits, before := p.fitting(n, now-m.since), m.fitted
+			*m = claimProgress{since: now, delivered: cl.delivered, fitted: fits.records}
+			if before > 0 {
+				p.shrink(cl, claimLimit{max(before, fits.records), fits.keyShare})
+			}
 		}
-		recheck.set(cl.paceChecked + p.target()/2)
+		if now < m.since+interval {
+			recheck.set(m.since + interval)
+		} else {
+			recheck.set(now + interval)
+		}
 	}
 	return recheck.at
 }
 
-// shrink limits the share of a key if a few keys make a claim slow, and the records if the others do.
-func (p *pace) shrink(cl *activeClaim, now time.Duration) {
-	delivered := cl.delivered()
-	if delivered == 0 || delivered >= cl.unresolved {
+// tooLong reports whether a call that delivers must start no further request. Its timeout would cancel
+// that, or it has the successors of a detached record, which are saved only after the call.
+func (p *pace) tooLong(c *call, age time.Duration) bool {
+	return c.answeredAt.Load() != 0 && (age >= p.dest.PublishTimeout/3*2 ||
+		age >= p.target() && c.claim.stage == stageSettled && c.longestRun > initialKeyRun)
+}
+
+// shrink ends a claim that is too large. It limits the share of a key if some keys are the cause,
+// and the records if the others are.
+func (p *pace) shrink(cl *activeClaim, fits claimLimit) {
+	if cl.unresolved <= fits.records {
 		return
 	}
-	fits := p.fitting(cl, delivered, now)
 	busy, others := cl.keysOver(fits.keyShare)
-	switch {
-	case len(busy) > maxBusyKeys && 2*fits.records >= len(busy)*fits.keyShare:
-		return // all keys are sent concurrently, which either limit would prevent
-	case len(busy) > maxBusyKeys:
-		others = cl.unresolved
-	case len(busy) > 0:
-		p.limits[store.Fresh].keyShare, p.limits[store.Due].keyShare = fits.keyShare, fits.keyShare
-		p.returnKeys(cl, busy, now)
+	tooMany := others > 2*fits.records
+	if busy == 0 && !tooMany || min(busy, fits.records/fits.keyShare/2) > maxBusyKeys { // Due claims would halve its concurrency
+		return
 	}
-	if others > fits.records {
+	p.limits[store.Due].keyShare = fits.evenShare(cl)
+	if busy > 0 {
+		p.limits[store.Fresh].keyShare = fits.keyShare
+	}
+	if tooMany {
 		p.limits[store.Fresh].records, p.limits[store.Due].records = fits.records, fits.records
 		p.claims.forgetLargerThan(2 * fits.records)
 	}
-}
-
-// returnKeys leaves the unsent records of some keys to Due claims, so that their claim can be settled.
-func (p *pace) returnKeys(cl *activeClaim, keys map[string]bool, now time.Duration) {
 	if cl.exclusive() {
 		return
 	}
+	p.calls.recall(cl)
 	for i := range p.keys.unblockedUnsent(cl) {
-		if key := cl.record(i).Key; keys[key] && !p.keys.exempt(cl, i) && !p.keys.isPaused(key) {
-			p.resolver.deferRecord(cl, i, 0, sink.ClassHeld, nil)
+		if !p.keys.isPaused(cl.record(i).Key) {
+			p.resolver.giveBack(cl, i)
 		}
 	}
 }
@@ -117,14 +168,13 @@ func (p *pace) returnKeys(cl *activeClaim, keys map[string]bool, now time.Durati
 // settled raises the limits to what the destination has just achieved.
 func (p *pace) settled(cl *activeClaim, now time.Duration) {
 	limit := &p.limits[cl.claim.Kind]
-	if *limit == (claimLimit{}) || !cl.sent {
+	if *limit == (claimLimit{}) || !cl.sent || cl.delivered == 0 {
 		return
 	}
-	delivered := cl.delivered()
-	if delivered == 0 {
-		return
+	fits := p.fitting(cl.delivered, now-cl.firstSent)
+	if cl.claim.Kind == store.Due {
+		fits.keyShare = fits.evenShare(cl)
 	}
-	fits := p.fitting(cl, delivered, now)
 	raise := func(limit *int, to int) {
 		if *limit != 0 {
 			*limit = max(*limit, to)
@@ -137,28 +187,27 @@ func (p *pace) settled(cl *activeClaim, now time.Duration) {
 	raise(&limit.keyShare, fits.keyShare)
 }
 
-// delivered counts the records that the destination has confirmed.
-func (cl *activeClaim) delivered() (n int) {
-	for i := range cl.outcomes {
-		if o := &cl.outcomes[i]; o.State == store.Published && !o.Filtered {
-			n++
-		}
+// evenShare divides the records among the keys of a claim. A Due claim is filled key by key, so a
+// larger share would leave it too few keys to send concurrently.
+func (l claimLimit) evenShare(cl *activeClaim) int {
+	keys := map[string]bool{}
+	for i := range cl.state {
+		keys[cl.record(i).Key] = true
 	}
-	return n
+	return max(1, min(l.keyShare, l.records/len(keys)))
 }
 
-// keysOver returns the keys that have more than n unresolved records, and counts the other unresolved records.
-func (cl *activeClaim) keysOver(n int) (keys map[string]bool, others int) {
+// keysOver counts the keys that have more than n unresolved records, and the other unresolved records.
+func (cl *activeClaim) keysOver(n int) (keys, others int) {
 	counts := map[string]int{}
 	for i, s := range cl.state {
 		if s <= recInFlight {
 			counts[cl.record(i).Key]++
 		}
 	}
-	keys = map[string]bool{}
 	for key, count := range counts {
 		if key != "" && count > n {
-			keys[key] = true
+			keys++
 		} else {
 			others += count
 		}

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,14 +9,47 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 // receiver is a webhook with a response time and a limit of concurrent requests.
 type receiver struct {
-	latency atomic.Int64
-	slots   chan struct{}
+	sink.Sink
+	latency  atomic.Int64
+	canceled atomic.Int64 // requests that were cut off
+	slots    chan struct{}
+}
+
+// Publish queues messages for a slot, and checks MaySend when it has one, as httpsink does.
+func (r *receiver) Publish(ctx context.Context, b sink.Batch) {
+	q, done := sink.NewQueue(b), make(chan func())
+	for open := 0; q.Left() > 0; {
+		for ; open < 64; open++ {
+			i, ok := q.NextToSend()
+			if !ok {
+				break
+			}
+			go func() {
+				r.slots <- struct{}{}
+				var result sink.Result
+				r.Sink.Publish(ctx, sink.Batch{Messages: b.Messages[i : i+1], LeaseValid: b.LeaseValid, Report: func(_ int, res sink.Result) { result = res }})
+				<-r.slots
+				done <- func() { q.Done(i, result) }
+			}()
+		}
+		if open > 0 {
+			(<-done)()
+			open--
+		}
+	}
+}
+
+// use makes it the sink of a relay.
+func (r *receiver) use(cfg *Config) {
+	d := &cfg.Destinations[0]
+	d.Sink, d.Limits = r, Limits{Concurrency: cap(r.slots), ConcurrencySetting: "max_per_host", ConcurrencyValue: cap(r.slots)}
 }
 
 func withReceiver(t *testing.T, latency time.Duration, concurrency int, f func(*world, *receiver)) {
@@ -23,12 +57,12 @@ func withReceiver(t *testing.T, latency time.Duration, concurrency int, f func(*
 	r := &receiver{}
 	r.latency.Store(int64(latency))
 	inWorld(t, memsink.Config{NoOrderInFlight: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
-		r.slots <- struct{}{}
-		defer func() { <-r.slots }()
-		sleep(ctx, time.Duration(r.latency.Load()))
+		if sleep(ctx, time.Duration(r.latency.Load())); ctx.Err() != nil {
+			r.canceled.Add(1)
+		}
 		return memsink.Deliver
 	}}, func(w *world) {
-		r.slots = make(chan struct{}, concurrency)
+		r.Sink, r.slots = w.sink, make(chan struct{}, concurrency)
 		f(w, r)
 	})
 }
@@ -52,38 +86,76 @@ func TestProgressIsSavedWithinSecondsAtASlowReceiver(t *testing.T) {
 		keys        []string
 		latency     time.Duration
 		concurrency int
-		from        time.Duration // the first two claims of many keys have the configured size
-		perSecond   int           // what the receiver can take
+		usable      int           // by these keys
+		fastFor     time.Duration // the receiver responds within a millisecond at first
+		trickle     bool
+		configure   func(*Config)
 	}{
-		"one key":             {many(1500, 1), 200 * ms, 64, 0, 5},
-		"one key, 20 ms":      {many(3000, 1), 20 * ms, 64, 0, 50},
-		"one key, 2 s":        {many(1500, 1), 2000 * ms, 64, 0, 0},
-		"five keys":           {many(3000, 5), 200 * ms, 64, 0, 25},
-		"ten keys in turn":    {clustered(3000, 10), 200 * ms, 64, 0, 50},
-		"many keys":           {many(3500, 3500), 200 * ms, 8, 52 * time.Second, 40},
-		"unordered":           {make([]string, 3500), 200 * ms, 8, 52 * time.Second, 40},
-		"keys in a few slots": {many(3500, 100), 200 * ms, 8, 52 * time.Second, 40},
+		"one key":                   {keys: many(1500, 1), latency: 200 * ms, concurrency: 64, usable: 1},
+		"one key, 20 ms":            {keys: many(4000, 1), latency: 20 * ms, concurrency: 64, usable: 1},
+		"one key, 2 s":              {keys: many(1500, 1), latency: 2000 * ms, concurrency: 64, usable: 1},
+		"one key slows down":        {keys: many(3000, 1), latency: 200 * ms, concurrency: 64, usable: 1, fastFor: 1500 * ms},
+		"five keys":                 {keys: many(3000, 5), latency: 200 * ms, concurrency: 64, usable: 5},
+		"ten keys in turn":          {keys: clustered(4000, 10), latency: 200 * ms, concurrency: 64, usable: 10},
+		"many keys":                 {keys: many(3500, 3500), latency: 200 * ms, concurrency: 8},
+		"unordered":                 {keys: make([]string, 3500), latency: 200 * ms, concurrency: 8},
+		"keys in a few slots":       {keys: many(3500, 100), latency: 200 * ms, concurrency: 8},
+		"short keys in a few slots": {keys: many(3500, 500), latency: 200 * ms, concurrency: 8},
+		"keys in many slots":        {keys: many(4000, 100), latency: 1500 * ms, concurrency: 64},
+		"two slots":                 {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2},
+		"two slots, 5 s":            {keys: many(500, 500), latency: 5000 * ms, concurrency: 2},
+		"two slots, new events":     {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2, trickle: true},
+		"700 ms, new events":        {keys: many(2400, 2400), latency: 700 * ms, concurrency: 16, trickle: true},
+		"many slots":                {keys: many(4000, 4000), latency: 1500 * ms, concurrency: 64, trickle: true},
+		"many keys slow down":       {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2, fastFor: 800 * ms},
+		"unknown concurrency": {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2,
+			configure: func(cfg *Config) { cfg.Destinations[0].Limits = Limits{} }},
+		"few exceptions": {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2,
+			configure: func(cfg *Config) { cfg.MaxRecords, cfg.MaxExceptions = 500, 100 }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withReceiver(t, c.latency, c.concurrency, func(w *world, _ *receiver) {
-				ids := w.add(c.keys...)
+			withReceiver(t, c.latency, c.concurrency, func(w *world, to *receiver) {
+				keys, ids := slices.Clone(c.keys), w.add(c.keys...)
+				if c.fastFor > 0 {
+					to.latency.Store(int64(ms))
+				}
+				var retries atomic.Int64
 				r := w.start(func(cfg *Config) {
-					if c.from > 0 {
-						cfg.MaxRecords = 1000
+					to.use(cfg)
+					cfg.Hooks.Event = func(_ string, _ *outrider.Record, o EventOutcome) {
+						if o.Outcome == Retried {
+							retries.Add(1)
+						}
+					}
+					if c.configure != nil {
+						c.configure(cfg)
 					}
 				})
-				time.Sleep(c.from)
-				for range 4 {
+				time.Sleep(c.fastFor)
+				to.latency.Store(int64(c.latency))
+				before, step := w.sink.Len(), max(7500*ms, 5*c.latency)
+				for n := range 8 { // longer than publish_timeout
 					arrived := w.sink.Len()
-					time.Sleep(max(6*time.Second, 5*c.latency))
+					if c.trickle {
+						keys = append(keys, fmt.Sprint("new", n))
+						ids = append(ids, w.add(keys[len(keys)-1])...)
+					}
+					time.Sleep(step)
 					if saved := len(ids) - w.undelivered(); saved < arrived {
-						t.Fatalf("%d events are saved; six seconds ago, %d had arrived", saved, arrived)
+						t.Fatalf("%d events are saved; %v ago, %d had arrived", saved, step, arrived)
 					}
 				}
-				if want := c.perSecond * int((c.from + 24*time.Second).Seconds()); w.sink.Len() < want*95/100 {
-					t.Errorf("%d events have arrived, although the receiver could take %d", w.sink.Len(), want)
+				got, want := w.sink.Len()-before, cmp.Or(c.usable, c.concurrency)*int(8*step/c.latency)
+				if got < want*92/100 {
+					t.Errorf("%d events have arrived, although the receiver could take %d", got, want)
 				}
+				if to.canceled.Load()+retries.Load() > 0 {
+					t.Errorf("%d requests were canceled, and %d retries reported", to.canceled.Load(), retries.Load())
+				}
+				to.latency.Store(int64(ms))
+				w.wait(len(ids), time.Minute)
 				r.end()
+				w.mustArriveInOrder(keys, ids, 0)
 			})
 		})
 	}
@@ -104,7 +176,7 @@ func TestClaimsGrowAgainWhenTheReceiverRecovers(t *testing.T) {
 		keys := many(5000, 1)
 		ids := w.add(keys...)
 		var n settleCounter
-		r := w.start(n.hook)
+		r := w.start(func(cfg *Config) { to.use(cfg); n.hook(cfg) })
 		time.Sleep(20 * time.Second)
 		before := n.commits.Load()
 		to.latency.Store(int64(time.Millisecond))
@@ -125,10 +197,10 @@ func TestFastDrainsGetNoFurtherCommits(t *testing.T) {
 		commits int64
 	}{{1, time.Millisecond, 24}, {100, time.Millisecond, 5}, {12_000, time.Millisecond, 5}} {
 		t.Run(fmt.Sprint(c.keys, " keys at ", c.latency), func(t *testing.T) {
-			withReceiver(t, c.latency, 64, func(w *world, _ *receiver) {
+			withReceiver(t, c.latency, 64, func(w *world, to *receiver) {
 				ids := w.add(many(12_000, c.keys)...)
 				var n settleCounter
-				r := w.start(n.hook)
+				r := w.start(func(cfg *Config) { to.use(cfg); n.hook(cfg) })
 				w.wait(len(ids), time.Minute)
 				r.end()
 				if got := n.commits.Load(); got > c.commits || n.settled.Load() != int64(len(ids)) {

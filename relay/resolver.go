@@ -116,6 +116,9 @@ func (r *resolver) applyResult(c *call, j int, a assessment, rc resultContext) {
 	case cl.state[i] == recInFlight && r.applyOutOfOrder(cl, i, res, rc.now):
 	case res.Status == sink.Delivered:
 		cl.markPublished(i, res.Receipt)
+	case c.withdrew(res):
+		r.keys.pauseAfterFailure(cl, i, rc.now)
+		r.giveBack(cl, i)
 	default:
 		r.keys.pauseAfterFailure(cl, i, rc.now)
 		r.applyVerdict(c, j, classify(res, r.failureContext(c, j, a, rc)), rc)
@@ -226,6 +229,16 @@ func (r *resolver) retryLater(cl *activeClaim, i int, res *sink.Result) {
 func (r *resolver) deferRecord(cl *activeClaim, i int, delay time.Duration, class sink.Class, err error) {
 	r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, Due: delay}, class, err)
 	r.resolve(cl, i, cl.waiting(i, delay, class, err))
+}
+
+// giveBack leaves a record that was not sent to a Due claim. It records no error. A record
+// outside its key's order stays claimed if it can, because the store would let the key overtake it.
+func (r *resolver) giveBack(cl *activeClaim, i int) {
+	if cl.record(i).Key != "" && r.keys.exempt(cl, i) && cl.state[i] != recDetached {
+		cl.setState(i, recUnsent)
+		return
+	}
+	r.deferRecord(cl, i, 0, sink.ClassHeld, nil)
 }
 
 // fail marks a record as failed.

@@ -23,6 +23,7 @@ type slowPolicy struct {
 	keys     *keyOrder
 	calls    *dispatcher
 	resolver *resolver
+	pace     *pace
 }
 
 // moveCallsToBackground lets the next call begin, with other keys, while a call waits for
@@ -35,20 +36,26 @@ func (p *slowPolicy) moveCallsToBackground(now time.Duration) (recheckAt time.Du
 	for _, c := range p.calls.open {
 		switch {
 		case c.background || c.outstanding() == 0:
+		case c.claim.claim.Kind == store.Fresh && p.pace.dueBacklog() && p.calls.unreported() < p.dest.Limits.Concurrency:
+			p.moveToBackground(c, now) // a few new events would leave the receiver idle
 		case !c.resend && now < p.calls.slowAt(c):
 			recheck.set(p.calls.slowAt(c))
 		case !c.resend && !p.few(c, c.outstanding(), len(c.msgs), now):
 			recheck.set(now + p.dest.SlowAfter/4)
 		default:
-			c.background = true
-			for i := range c.outstandingRecords() {
-				p.keys.pause(c.claim.record(i).Key, now)
-			}
-			p.keys.resumeIdle(p.calls.keysInFlight)
-			p.claims.retryStalled()
+			p.moveToBackground(c, now)
 		}
 	}
 	return recheck.at
+}
+
+func (p *slowPolicy) moveToBackground(c *call, now time.Duration) {
+	c.background = true
+	for i := range c.outstandingRecords() {
+		p.keys.pause(c.claim.record(i).Key, now)
+	}
+	p.keys.resumeIdle(p.calls.keysInFlight)
+	p.claims.retryStalled()
 }
 
 // detachSlow makes a claim settleable if it waits only for a few slow messages.
@@ -75,7 +82,7 @@ func (p *slowPolicy) detachSlow(cl *activeClaim, now time.Duration) (recheckAt t
 // c is the oldest call that has one. The limit grows with its age: otherwise the events that
 // accumulate meanwhile would include as many slow ones, and the next claim would wait as long.
 func (p *slowPolicy) few(c *call, slow, total int, now time.Duration) bool {
-	if p.calls.flowing(c, now) {
+	if p.pace.onlyQueued(c, now) {
 		return false
 	}
 	inLease := slow + p.claims.detachedRecords()

@@ -11,6 +11,7 @@ func testSlowPolicy(t *testing.T, keys ...string) (*slowPolicy, *call) {
 	t.Helper()
 	r := testResolver(testDestination(t, memsink.Config{NoOrderInFlight: true}, nil))
 	p := &slowPolicy{dest: r.dest, claims: &claimQueue{}, keys: r.keys, calls: newDispatcher(r.dest, newWaker()), resolver: r}
+	p.pace = &pace{dest: p.dest, claims: p.claims, calls: p.calls}
 	c, _ := p.calls.openCall(startedClaim(1, keys...), 1)
 	return p, c
 }

@@ -29,8 +29,8 @@ type Wait struct {
 	// It omits keys that are longer than 1,000 bytes.
 	Keys     []string `json:"keys,omitempty"`
 	KeyCount int      `json:"key_count,omitempty"`
-	// Latency is the receiver's time per event. If Unanswered is set, it is the age of a request
-	// that has no response yet.
+	// Latency is the receiver's time per event. If Unanswered is set, it is how long requests
+	// have been open without any delivery.
 	Latency    time.Duration `json:"latency_ns,omitempty"`
 	Unanswered bool          `json:"unanswered,omitempty"`
 	// PerSecond is the rate of deliveries.

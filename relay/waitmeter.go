@@ -99,6 +99,9 @@ func (m *waitMeter) measure(from, to waitMark) Wait {
 	sending := 2*(to.sent-from.sent) >= span
 	// A concurrency that is exceeded applies to each of several hosts.
 	limited := limits.Concurrency > 0 && w.PerSecond*w.Latency.Seconds() <= 2*float64(limits.Concurrency)
+	// A small claim has few keys, however many the backlog has.
+	full := limited && limits.Concurrency > 1 && len(load.perKey) >= limits.Concurrency &&
+		w.PerSecond*w.Latency.Seconds() >= 0.7*float64(limits.Concurrency)
 	size := m.dest.claimSize().records
 
 	switch {
@@ -106,14 +109,15 @@ func (m *waitMeter) measure(from, to waitMark) Wait {
 		return Wait{Kind: WaitSetting, Setting: "linger", Value: limits.Linger.String()}
 	case sending && w.Unanswered:
 		w.Kind = WaitReceiver
-	case sending && !m.dest.orderedInFlight && load.longest >= minBusyKey && load.longest*cmp.Or(limits.Concurrency, maxBusyKeys) >= load.records:
+	case sending && !full && !m.dest.orderedInFlight && load.longest >= minBusyKey && load.longest*cmp.Or(limits.Concurrency, maxBusyKeys) >= load.records:
 		if w.Keys, w.KeyCount = load.busiestKeys(); len(w.Keys) > 0 {
 			w.Kind = WaitKey
 		}
-	case sending && limited && load.largest > limits.Concurrency:
+	case sending && limited && max(load.largest, m.calls.unreported()) > limits.Concurrency:
 		w.Kind, w.Setting, w.Value = WaitSetting, limits.ConcurrencySetting, fmt.Sprint(limits.ConcurrencyValue)
-		if delivered > 0 { // a receiver that queues requests answers the first one early
-			w.Latency = max(w.Latency, span*time.Duration(limits.Concurrency)/time.Duration(delivered))
+		// A receiver that queues requests answers the first one early. The span can miss one round.
+		if n := time.Duration(limits.Concurrency); delivered > 0 && span*n/(time.Duration(delivered)+n) > w.Latency {
+			w.Latency = span * n / time.Duration(delivered)
 		}
 	case load.backlog && load.largest >= size && size <= max(smallClaim, limits.Concurrency):
 		w.Kind, w.Setting, w.Value = WaitSetting, "max_records", fmt.Sprint(size)

@@ -29,9 +29,12 @@ func TestHealthNamesWhatEventsWaitFor(t *testing.T) {
 		"nothing to send": {many(4, 4), ms, eight, 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withReceiver(t, c.latency, 8, func(w *world, _ *receiver) {
+			withReceiver(t, c.latency, 8, func(w *world, to *receiver) {
 				w.add(c.keys...)
-				r := w.start(func(cfg *Config) { cfg.Destinations[0].Limits, cfg.MaxRecords = c.limits, c.maxRecords })
+				r := w.start(func(cfg *Config) {
+					to.use(cfg)
+					cfg.Destinations[0].Limits, cfg.MaxRecords = c.limits, c.maxRecords
+				})
 				time.Sleep(12500 * ms)
 				var got string
 				for _, x := range r.Health().Destinations[0].Waits {
@@ -39,6 +42,31 @@ func TestHealthNamesWhatEventsWaitFor(t *testing.T) {
 				}
 				if got != c.want {
 					t.Errorf("got %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestAReceiverIsUnansweredOnlyWhileNothingIsDelivered(t *testing.T) {
+	const latency = 1500 * time.Millisecond
+	for name, keys := range map[string][]string{"different keys": many(2400, 2400), "100 keys": many(2400, 100), "only new events": nil} {
+		t.Run(name, func(t *testing.T) {
+			withReceiver(t, latency, 2, func(w *world, to *receiver) {
+				w.add(keys...)
+				r := w.start(to.use)
+				for n := range 60 {
+					w.add(fmt.Sprint("a", n), fmt.Sprint("b", n), fmt.Sprint("c", n))
+					time.Sleep(time.Second)
+					got := r.Health().Destinations[0].Waits
+					if n >= 10 && (len(got) != 1 || got[0].Setting != "max_per_host" || got[0].Latency != latency || got[0].Unanswered) {
+						t.Fatalf("after %d seconds: %+v", n+1, got)
+					}
+				}
+				to.latency.Store(int64(time.Hour))
+				time.Sleep(12 * time.Second)
+				if got := r.Health().Destinations[0].Waits; len(got) != 1 || !got[0].Unanswered || got[0].Latency < 8*time.Second || got[0].Latency > 12*time.Second {
+					t.Errorf("12 seconds after the last response: %+v", got)
 				}
 			})
 		})

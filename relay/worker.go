@@ -72,9 +72,9 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w.probes = &probePolicy{maxExceptions: r.cfg.MaxExceptions, keys: w.keys, history: history}
 	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: history}
 	w.selector = &selector{dest: d, keys: w.keys, late: w.late, history: history, probes: w.probes, resolver: w.resolver}
-	w.slow = &slowPolicy{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}
 	w.pace = &pace{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}
 	w.pace.start()
+	w.slow = &slowPolicy{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver, pace: w.pace}
 	w.waits = &waitMeter{dest: d, claims: w.claims, calls: w.calls}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	w.sendCtx, w.cancelSends = context.WithCancel(w.ctx)

@@ -107,6 +107,7 @@ func (w *worker) finishFirstSettlement(cl *activeClaim, outcomes []store.Outcome
 
 func (w *worker) finishLateSettlement(cl *activeClaim, outcomes []store.Outcome) {
 	w.fetches.request(store.Due) // it may have unblocked keys
+	w.pace.settled(cl, w.relay.now())
 	w.outcomesCommitted(cl, outcomes)
 	for i := range outcomes {
 		if outcomes[i].State != store.Unchanged {
@@ -130,7 +131,9 @@ func (w *worker) outcomesCommitted(cl *activeClaim, outcomes []store.Outcome) {
 		switch o := &outcomes[i]; o.State {
 		case store.Waiting:
 			w.fetches.requestDueBy(now + o.Due)
-			w.dest.reportEvent(cl.record(i), EventOutcome{Outcome: Retried, Class: sink.Class(o.Class)})
+			if o.Class != string(sink.ClassHeld) || o.Message != "" { // otherwise it was only given back
+				w.dest.reportEvent(cl.record(i), EventOutcome{Outcome: Retried, Class: sink.Class(o.Class)})
+			}
 		case store.Failed:
 			if o.Free {
 				w.fetches.request(store.Due)
