@@ -87,10 +87,10 @@ func (d *dispatcher) unansweredFor(now time.Duration) time.Duration {
 	return 0
 }
 
-// unreported counts the messages that the sink has.
-func (d *dispatcher) unreported() (n int) {
+// outstanding counts the messages whose results have not been collected.
+func (d *dispatcher) outstanding() (n int) {
 	for _, c := range d.open {
-		n += int(c.unreported.Load())
+		n += c.outstanding()
 	}
 	return n
 }

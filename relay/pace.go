@@ -92,7 +92,7 @@ func (p *pace) onlyQueued(c *call, now time.Duration) bool {
 	}
 	enough := max(p.dest.Limits.Concurrency, p.limits[c.claim.claim.Kind].records/2)
 	return !p.dest.orderedInFlight && (backlog || p.calls.latency >= p.dest.SlowAfter) &&
-		enough > 0 && p.calls.unreported() > enough && p.calls.unansweredFor(now) <= p.target()
+		enough > 0 && p.calls.outstanding() > enough && p.calls.unansweredFor(now) <= p.target()
 }
 
 // check lowers the limits if a claim is slow, and returns when to call it again.
@@ -174,6 +174,9 @@ func (p *pace) settled(cl *activeClaim, now time.Duration) {
 	fits := p.fitting(cl.delivered, now-cl.firstSent)
 	if cl.claim.Kind == store.Due {
 		fits.keyShare = fits.evenShare(cl)
+		if limit.records > 0 { // more keys may be due by now
+			fits.keyShare = min(fits.keyShare, 2*limit.keyShare)
+		}
 	}
 	raise := func(limit *int, to int) {
 		if *limit != 0 {

@@ -231,6 +231,9 @@ func (r *resolver) deferRecord(cl *activeClaim, i int, delay time.Duration, clas
 	r.resolve(cl, i, cl.waiting(i, delay, class, err))
 }
 
+// giveBackSpacing keeps older events first. Stores order by due time, but write rows in any order.
+const giveBackSpacing = 200 * time.Microsecond
+
 // giveBack leaves a record that was not sent to a Due claim. It records no error. A record
 // outside its key's order stays claimed if it can, because the store would let the key overtake it.
 func (r *resolver) giveBack(cl *activeClaim, i int) {
@@ -238,7 +241,7 @@ func (r *resolver) giveBack(cl *activeClaim, i int) {
 		cl.setState(i, recUnsent)
 		return
 	}
-	r.deferRecord(cl, i, 0, sink.ClassHeld, nil)
+	r.deferRecord(cl, i, time.Duration(i)*giveBackSpacing, sink.ClassHeld, nil)
 }
 
 // fail marks a record as failed.

@@ -36,7 +36,7 @@ func (p *slowPolicy) moveCallsToBackground(now time.Duration) (recheckAt time.Du
 	for _, c := range p.calls.open {
 		switch {
 		case c.background || c.outstanding() == 0:
-		case c.claim.claim.Kind == store.Fresh && p.pace.dueBacklog() && p.calls.unreported() < p.dest.Limits.Concurrency:
+		case c.claim.claim.Kind == store.Fresh && p.pace.dueBacklog() && p.calls.outstanding() < p.dest.Limits.Concurrency:
 			p.moveToBackground(c, now) // a few new events would leave the receiver idle
 		case !c.resend && now < p.calls.slowAt(c):
 			recheck.set(p.calls.slowAt(c))

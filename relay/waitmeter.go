@@ -113,7 +113,7 @@ func (m *waitMeter) measure(from, to waitMark) Wait {
 		if w.Keys, w.KeyCount = load.busiestKeys(); len(w.Keys) > 0 {
 			w.Kind = WaitKey
 		}
-	case sending && limited && max(load.largest, m.calls.unreported()) > limits.Concurrency:
+	case sending && limited && max(load.largest, m.calls.outstanding()) > limits.Concurrency:
 		w.Kind, w.Setting, w.Value = WaitSetting, limits.ConcurrencySetting, fmt.Sprint(limits.ConcurrencyValue)
 		// A receiver that queues requests answers the first one early. The span can miss one round.
 		if n := time.Duration(limits.Concurrency); delivered > 0 && span*n/(time.Duration(delivered)+n) > w.Latency {
