@@ -101,7 +101,7 @@ func TestProgressIsSavedWithinSecondsAtASlowReceiver(t *testing.T) {
 		"unordered":                 {keys: make([]string, 3500), latency: 200 * ms, concurrency: 8},
 		"keys in a few slots":       {keys: many(3500, 100), latency: 200 * ms, concurrency: 8},
 		"short keys in a few slots": {keys: many(3500, 500), latency: 200 * ms, concurrency: 8},
-		"keys in many slots":        {keys: many(4000, 100), latency: 1500 * ms, concurrency: 64},
+		"keys in many slots":        {keys: many(4000, 100), latency: 1500 * ms, concurrency: 64, usable: 56}, // a key is idle between its claims
 		"two slots":                 {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2},
 		"two slots, 5 s":            {keys: many(500, 500), latency: 5000 * ms, concurrency: 2},
 		"two slots, new events":     {keys: many(2400, 2400), latency: 1500 * ms, concurrency: 2, trickle: true},
