@@ -116,8 +116,8 @@ func (m *waitMeter) measure(from, to waitMark) Wait {
 	case sending && limited && max(load.largest, m.calls.outstanding()) > limits.Concurrency:
 		w.Kind, w.Setting, w.Value = WaitSetting, limits.ConcurrencySetting, fmt.Sprint(limits.ConcurrencyValue)
 		// A receiver that queues requests answers the first one early. The span can miss one round.
-		if n := time.Duration(limits.Concurrency); delivered > 0 && span*n/(time.Duration(delivered)+n) > w.Latency {
-			w.Latency = span * n / time.Duration(delivered)
+		if busy := span * time.Duration(limits.Concurrency); delivered > 0 && busy/time.Duration(delivered+int64(limits.Concurrency)) > w.Latency {
+			w.Latency = busy / time.Duration(delivered)
 		}
 	case load.backlog && load.largest >= size && size <= max(smallClaim, limits.Concurrency):
 		w.Kind, w.Setting, w.Value = WaitSetting, "max_records", fmt.Sprint(size)
