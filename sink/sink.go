@@ -88,8 +88,8 @@ type Batch struct {
 	Stale func() bool
 
 	// LeaseValid, if not nil, reports whether the relay can still be sure that
-	// it holds the lease on these messages. It may be called from any goroutine
-	// and does not block. Sinks use it through MaySend.
+	// it holds the lease on these messages, and has not recalled them. It may be
+	// called from any goroutine and does not block. Sinks use it through MaySend.
 	LeaseValid func() bool
 }
 
