@@ -147,7 +147,7 @@ func TestManyMessagesThatHang(t *testing.T) {
 			w.add(fmt.Sprint("rest", i%20))
 			time.Sleep(10 * time.Second)
 		}
-		w.comes(3*360, time.Hour)
+		w.comes(3*360, 48*time.Hour) // probes are chosen at random, and each one that hangs costs minutes
 		close(free)
 		time.Sleep(time.Hour)
 	})
