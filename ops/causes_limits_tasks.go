@@ -85,6 +85,7 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	}
 	f := Finding{Code: "limit-reached", Destination: e.Destination, Type: e.Type, Limit: settingOf(w), Since: jsonTime(e.CreatedAt)}
 	verb, owner, scope, more := "raise", "worker "+w.Worker, "per process", ", or add workers"
+	limit := f.Limit
 	if w.OfType {
 		owner = "type " + w.Type
 	}
@@ -95,11 +96,11 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	case "group_concurrency":
 		f.Group, scope = e.Task.Group, fmt.Sprintf("in group %q", e.Task.Group)
 	case "every":
-		verb = "lower"
+		verb, limit = "lower the setting", "the setting "+limit
 	case "poll":
-		verb, more = "lower", ""
+		verb, limit, more = "lower the setting", "the setting "+limit, ""
 	}
-	f.Message = fmt.Sprintf("%s on %s %s", subject, f.Limit, scope)
+	f.Message = fmt.Sprintf("%s on %s %s", subject, limit, scope)
 	action := fmt.Sprintf("%s %s of %s", verb, w.Setting, owner)
 	if len(holders) == 0 {
 		return []Finding{f.remedy(action+more, "outrider list --state pending")}

@@ -34,8 +34,8 @@ func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding
 	var failures error
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
 		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
-		q.checkMatches, q.checkCleanup, q.checkDiscards, q.checkRefusals, q.checkRunning,
-		q.checkOtherPublisher, q.checkCaptureSettings, q.checkResponses,
+		q.checkRecent, q.checkCleanup, q.checkDiscards, q.checkRefusals, q.checkRunning,
+		q.checkOtherPublisher, q.checkCaptureSettings,
 	} {
 		found, err := check(ctx, s)
 		all, failures = append(all, found...), errors.Join(failures, err)
@@ -150,7 +150,7 @@ func (q *Queries) checkRegistered(ctx context.Context, s store.Status) (findings
 		page, err := q.scan(ctx, store.ScanParams{States: []store.State{store.Pending}, Limit: 1})
 		if len(page.Events) > 0 {
 			findings = append(findings, Finding{Code: "worker-absent", Message: "tasks are waiting, and no worker has polled for tasks yet"}.
-				remedy("start a worker; to see the tasks", "outrider list --state pending"))
+				remedy("start a worker, or reload the process that should have one; to see the tasks", "outrider list --state pending"))
 		}
 		return findings, err
 	}

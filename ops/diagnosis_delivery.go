@@ -144,7 +144,7 @@ func (c Cause) finding(tasks bool) Finding {
 		f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
 	}
 	if c.Backoff && f.Remedy != "" { // an older server has none
-		f.Remedy += ", then run: " + c.NextCommand()
+		f.Remedy += ", then end the wait of " + words.Age(time.Until(c.Until)) + ": " + c.NextCommand()
 	}
 	if c.Waiting > 0 && c.Row != "" { // the error of a row that is retried in memory is not stored
 		f.Fix += "; for the whole error: " + rowCommand("show", c.Row)

@@ -1,56 +1,56 @@
 package ops
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
-const (
-	// matchSample is the number of recent rows on which a match is checked.
-	matchSample = 200
-	// maxTypoDistance is the most characters by which a misspelled type differs from the real one.
-	maxTypoDistance = 2
-)
+// maxTypoDistance is the most characters by which a misspelled type differs from the real one.
+const maxTypoDistance = 2
 
-// checkMatches reports the types that a destination may have filtered out by mistake. Such events are in no backlog.
-func (q *Queries) checkMatches(ctx context.Context, s store.Status) (findings []Finding, _ error) {
-	settings := q.settings(ctx, s)
-	for _, d := range s.Destinations {
-		match := settings.match(d.Name)
-		if match == "" || !isAboutTypes(match) {
-			continue
+// recentType summarizes the recent events of one type.
+type recentType struct {
+	filtered       int
+	sent           bool
+	oldest, newest time.Time
+}
+
+// filteredTypes reports the types that a destination may have filtered out by mistake.
+func filteredTypes(destination, match string, events []store.Scanned) (findings []Finding) {
+	recent := map[string]recentType{}
+	for _, e := range events {
+		t, known := recent[e.Type]
+		if e.Delivery == store.DeliveryFiltered {
+			t.filtered++
 		}
-		page, err := q.scan(ctx, store.ScanParams{Destination: d.Name, Descending: true, Limit: matchSample})
-		if err != nil {
-			return findings, err
+		if !known || e.CreatedAt.Before(t.oldest) {
+			t.oldest = e.CreatedAt
 		}
-		filtered, sent := map[string]int{}, map[string]bool{}
-		for _, e := range page.Events {
-			if e.Delivery == store.DeliveryFiltered {
-				filtered[e.Type]++
-			}
-			sent[e.Type] = sent[e.Type] || e.Delivery == store.DeliveryConfirmed
+		if e.CreatedAt.After(t.newest) {
+			t.newest = e.CreatedAt
 		}
-		types := slices.Sorted(maps.Keys(filtered))
-		if changed := slices.DeleteFunc(slices.Clone(types), func(name string) bool { return !sent[name] }); len(changed) > 0 {
-			types = changed // that is better evidence than a resemblance
-		}
-		for _, name := range types {
-			if doubt := filterDoubt(match, name, sent); doubt != "" {
-				findings = append(findings, Finding{Code: "events-filtered", Destination: d.Name, Type: name,
-					Message: fmt.Sprintf("the match of %s has filtered out %d of the recent %s events, but %s; the match is now %s", d.Name, filtered[name], name, doubt, match),
-					Fix: "if that is a mistake, correct the match, reload, and send them: " +
-						previewCommand("replay"+commandOption("destination", d.Name), "delivery:filtered "+FilterTerm("type", name))})
-			}
+		t.sent = t.sent || e.Delivery == store.DeliveryConfirmed
+		recent[e.Type] = t
+	}
+	types := slices.DeleteFunc(slices.Sorted(maps.Keys(recent)), func(name string) bool { return recent[name].filtered == 0 })
+	if changed := slices.DeleteFunc(slices.Clone(types), func(name string) bool { return !recent[name].sent }); len(changed) > 0 {
+		types = changed // that is better evidence than a resemblance
+	}
+	for _, name := range types {
+		if doubt := filterDoubt(match, name, recent); doubt != "" {
+			findings = append(findings, Finding{Code: "events-filtered", Destination: destination, Type: name,
+				Message: fmt.Sprintf("the match of %s has filtered out %d of the recent %s events, but %s; the match is now %s", destination, recent[name].filtered, name, doubt, match)}.
+				remedy("if that is a mistake, correct the match, reload, and send them",
+					previewCommand("replay"+commandOption("destination", destination), "delivery:filtered "+FilterTerm("type", name))))
 		}
 	}
-	return findings[:min(len(findings), maxCauses)], nil
+	return findings[:min(len(findings), maxCauses)]
 }
 
 // isAboutTypes reports whether a match treats all events of a type alike.
@@ -58,16 +58,22 @@ func isAboutTypes(match string) bool {
 	return !slices.ContainsFunc(strings.Fields(match), func(term string) bool { return !strings.HasPrefix(strings.TrimPrefix(term, "!"), "type:") })
 }
 
-// filterDoubt returns the evidence that a type was meant to be sent, or "". sent has an entry for each recent type.
-func filterDoubt(match, filteredType string, sent map[string]bool) string {
-	if sent[filteredType] {
+// filterDoubt returns the evidence that a type was meant to be sent, or "".
+func filterDoubt(match, filteredType string, recent map[string]recentType) string {
+	if recent[filteredType].sent {
 		return "others of this type were delivered"
 	}
 	for term := range strings.FieldsSeq(match) {
 		values, included := strings.CutPrefix(term, "type:")
 		for name := range strings.SplitSeq(values, ",") {
-			if _, seen := sent[name]; included && !seen && words.Distance(strings.ToLower(name), strings.ToLower(filteredType)) <= maxTypoDistance {
+			a, b := strings.ToLower(name), strings.ToLower(filteredType)
+			listed, seen := recent[name]
+			switch {
+			case !included:
+			case !seen && words.Distance(a, b) <= maxTypoDistance:
 				return "no recent event has the type " + name
+			case (strings.Contains(a, b) || strings.Contains(b, a)) && recent[filteredType].filtered > 2 && listed.newest.Before(recent[filteredType].oldest):
+				return "they may be the renamed " + name + ", which has not occurred since"
 			}
 		}
 	}

@@ -32,6 +32,8 @@ type DoctorConfig struct {
 	ReadOnlyRole func(context.Context) bool
 	// DeletesDelivered reports that rows are deleted on delivery, and need no retention.
 	DeletesDelivered bool
+	// ApplicationPublishes reports that the application sends some rows itself, and marks them as published.
+	ApplicationPublishes bool
 	// Schemas are the PostgreSQL schemas of the configured sources, which are not reported as unserved.
 	Schemas []string
 	// CheckCapture, if set, compares the installed capture with the configuration. Status also reports its findings.

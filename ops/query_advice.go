@@ -87,6 +87,8 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
 	case strings.HasPrefix(e.Message, cause.HTTPStatus+"3"):
 		return advise("environment", "configure the address to which the URL redirects", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
+	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.HTTPStatus):
+		return advise("environment", "correct the URL, or restore its endpoint", "The URL does not exist. Correct it, or restore its endpoint"+then)
 	case class == sink.ClassNoTarget:
 		return advise("environment", "create the missing topic, queue or URL, or correct the route", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:

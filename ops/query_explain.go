@@ -98,11 +98,8 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	if e.State == store.Scheduled && x.queries.cfg.Tasks {
 		reason.Text += " To run it now: " + rowCommand("retry", e.Row)
 	}
-	if e.Reason == store.ReasonNotMatched {
-		leases, _ := x.queries.leaseStatus(ctx) // without them, the configured match is used
-		if match := x.queries.settings(ctx, leases).match(e.Destination); match != "" && isAboutTypes(match) {
-			reason.Text += " The match is now " + match + "."
-		}
+	if e.Reason == store.ReasonNotMatched || e.State == store.Published && e.Task == nil {
+		reason.Text += x.currentSettings(ctx, e)
 	}
 	if failing.State == store.Failed {
 		out.Advice = x.settings.locate(adviceFor(&failing), failing.Destination, failing.Type)
@@ -121,6 +118,22 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	}
 	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))
 	return out, nil
+}
+
+// currentSettings returns a sentence on the match that has excluded an event, or on the target of a published one.
+func (x *explainer) currentSettings(ctx context.Context, e store.Entry) string {
+	leases, _ := x.queries.leaseStatus(ctx) // without them, the configuration applies
+	settings := x.queries.settings(ctx, leases)
+	switch match, target := settings.match(e.Destination), settings.locate(Advice{}, e.Destination, e.Type).Target; {
+	case e.State != store.Published && match != "" && isAboutTypes(match):
+		return " The match is now " + match + "."
+	case e.State != store.Published || target == "":
+		return ""
+	case strings.Contains(target, ", "):
+		return " The routes now lead to " + target + "; outrider route test shows which of them it matches."
+	default:
+		return " The configured target is now " + target + "."
+	}
 }
 
 // stateReasonCodes has the values of StateReason.Code that differ from the code of their finding.

@@ -105,6 +105,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	if checks.hasFile() && cfg.DB != nil {
 		describeRetention(cfg, c, src)
 	}
+	cfg.Doctor.ApplicationPublishes = src.Table != nil && src.Table.MinAge > 0
 	cfg.Doctor.DeletesDelivered = src.Table != nil && src.Table.Delivered == "delete"
 	if cfg.Tasks {
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name), cfg.Store)...)

@@ -25,7 +25,7 @@ func (d *drill) status() *process {
 // maxCauseWords limits what status prints for one cause beside its tables.
 const maxCauseWords = 50
 
-var exactTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT`)
+var exactTime = regexp.MustCompile(`\s\d{4}-\d\d-\d\dT`) // a filter can have one
 
 // doctor starts a blind drill.
 func (d *drill) doctor() *process {

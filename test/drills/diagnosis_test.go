@@ -23,6 +23,8 @@ func TestDiagnosis(t *testing.T) {
 		{"RowsLocked", "", rowsLocked, "postgres-adopted", ""},
 		{"IdleWriter", "", idleWriter, "mysql-adopted", ""},
 		{"TypeMisspelled", "", typeMisspelled, "sqlite-native", "postgres-native mysql-stream postgres-adopted"},
+		{"TypeRenamed", "", typeRenamed, "sqlite-native", "postgres-adopted"},
+		{"PublishedElsewhere", "", publishedElsewhere, "sqlite-adopted", adopted},
 		{"ZoneWrong", "", zoneWrong, "sqlite-adopted", ""},
 		{"StatementsFail", "", statementsFail, "sqlite-adopted", ""},
 		{"DiscardUndone", "", discardUndone, "sqlite-native", events + tasks},
@@ -204,9 +206,33 @@ func typeMisspelled(d *drill) {
 	d.destination = strings.Replace(d.destination, "Shippd", "Shipped", 1)
 	d.relay.stop()
 	d.startDelivery()
-	status.runPrinted("send them:").runPrinted("next:")
+	status.runPrinted("^next:").runPrinted("next:")
 	d.wantDelivered("1", "2")
 	d.status().omits("filtered out")
+}
+
+func typeRenamed(d *drill) {
+	d.destination += `, match: "type:OrderPlaced,OrderShipped"`
+	d.enqueue("StockReserved", "a", "b", "c") // filtered on purpose
+	d.enqueue(shipped, "a")
+	d.startDelivery()
+	d.wantDelivered("4")
+	d.status().omits("filtered out")
+
+	d.enqueue(shipped+"Event", "a", "b", "c")
+	d.awaitOutput("status", "filtered out 3 of the recent OrderShippedEvent events, but they may be the renamed OrderShipped")
+}
+
+func publishedElsewhere(d *drill) {
+	const finished = "insert into shop_outbox (aggregate_type, aggregate_id, event_type, payload, status) values ('order', 'z', 'OrderPlaced', '9', 'PUBLISHED')"
+	d.enqueue(placed, "a")
+	d.exec(finished) // before the switch
+	d.startDelivery()
+	d.awaitState("published", 2)
+	d.status().prints("nothing is late")
+
+	d.exec(finished)
+	d.status().prints("1 event for orders was marked as published without a relay's record").runPrinted("^next:").prints(`selected: +1,`)
 }
 
 func zoneWrong(d *drill) {

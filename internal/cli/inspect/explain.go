@@ -24,7 +24,11 @@ func (s *eventSelection) request() ops.DiagnosisRequest {
 }
 
 func (s *eventSelection) writeHeading(t *selection.Table, w io.Writer, id, row, eventType string) {
-	fmt.Fprintln(w, output.Line(fmt.Sprintf("%s %s, row %s, type %s", t.Noun(), id, row, eventType), 400))
+	heading := fmt.Sprintf("%s %s, row %s", t.Noun(), id, row)
+	if eventType != "" {
+		heading += ", type " + eventType
+	}
+	fmt.Fprintln(w, output.Line(heading, 400))
 }
 
 // Explain is the command explain.

@@ -62,6 +62,9 @@ func (c *Status) Run(t *selection.Table) (*output.Result, error) {
 				fmt.Fprintf(w, "source %s\n", view.Sources[i].Source)
 			}
 			writeReasons(w, one.reasons, next)
+			if len(one.reasons)+len(one.status.Warnings) == 0 && len(one.monitor.SLA) > 0 { // without SLAs, nothing was checked
+				fmt.Fprint(w, "nothing is late, and nothing has failed\n\n")
+			}
 			WriteStatus(w, one.status, one.monitor.SLA...)
 			writeCapture(w, one.monitor.Capture)
 		}
@@ -103,7 +106,7 @@ func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
 
 // inOwnField lists the reasons that are not also warnings in JSON, because other fields report them.
 var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded", "rows-discarded", "events-filtered",
-	"key-busy", "limit-reached", "receiver-slow", "response-html", "table-unserved", "rows-uncommitted"}
+	"key-busy", "limit-reached", "receiver-slow", "response-html", "published-elsewhere", "ids-repeated", "table-unserved", "rows-uncommitted"}
 
 func (t statusOfTable) view(label string) sourceView {
 	v := viewStatus(label, t.status)

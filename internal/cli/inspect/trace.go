@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cli/output"
@@ -34,7 +35,7 @@ func writeTrace(w io.Writer, t ops.EventTrace) {
 	rows := [][]string{{"TIME", "DESTINATION", "STEP", "DETAIL"}}
 	for _, s := range t.Steps {
 		if len(s.Receipts) > 0 {
-			s.Text += "; receipts: " + strings.Join(s.Receipts, ", ")
+			s.Text += "; receipts: " + strings.Join(slices.Compact(s.Receipts), ", ")
 		}
 		rows = append(rows, []string{output.Stamp(s.At), output.Line(cmp.Or(s.Destination, "-"), 80), s.Kind, output.Line(s.Text, 1000)})
 	}

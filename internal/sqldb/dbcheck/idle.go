@@ -53,11 +53,11 @@ func (s Server) CheckIdleTransactions(ctx context.Context, table string, delay D
 	return []store.Finding{f}, nil
 }
 
-const endsByItself = "the server ends an idle transaction of Outrider's within a minute"
+const endsByItself = "if the session is Outrider's own, the server ends it within a minute"
 
 // endSession returns the fix for a session that holds a lock.
 func (s Server) endSession(id int64) string {
-	return "let its transaction finish, or end the session now: " + EndSession(s.Dialect, id) + "; " + endsByItself
+	return "let its transaction finish, or end the session with SQL: " + EndSession(s.Dialect, id) + "; " + endsByItself
 }
 
 // EndSession returns the statement that ends a session.

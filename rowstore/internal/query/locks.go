@@ -93,7 +93,7 @@ func (l rowLocks) holder(key mapping.SortKey) (holder, fix string, err error) {
 	case candidates > 1:
 		holder = "probably "
 	}
-	return fmt.Sprintf("%ssession %d (%s)", holder, id, client), "commit or roll back its transaction, or end the session: " + dbcheck.EndSession(l.m.Kind(), id), err
+	return fmt.Sprintf("%ssession %d (%s)", holder, id, client), "commit or roll back its transaction, or end the session with SQL: " + dbcheck.EndSession(l.m.Kind(), id), err
 }
 
 // mysqlHolder chooses among the old transactions that have locks. Only performance_schema, which is

@@ -1,0 +1,119 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// recentRows is the number of rows in which checkRecent looks for patterns.
+const recentRows = 200
+
+// checkRecent reports events that are in no backlog, but may not have had their effect. It reads
+// the latest rows of each destination once.
+func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []Finding, _ error) {
+	if s.Workers || q.cfg.Tasks || s.NeedsRebase {
+		return nil, nil
+	}
+	settings, isHTTP := q.settings(ctx, s), func(p processSettings) bool { return strings.HasPrefix(p.Target, "http") }
+	for _, d := range s.Destinations {
+		match := settings.match(d.Name)
+		byType := match != "" && isAboutTypes(match)
+		receipts := q.cfg.optional.historian != nil && slices.ContainsFunc(settings.of(d.Name, ""), isHTTP)
+		if !byType && !receipts && !q.cfg.mapped() {
+			continue
+		}
+		page, err := q.scan(ctx, store.ScanParams{Destination: d.Name, Descending: true, Limit: recentRows})
+		if err != nil {
+			return findings, err
+		}
+		if byType {
+			findings = append(findings, filteredTypes(d.Name, match, page.Events)...)
+		}
+		if receipts {
+			findings = append(findings, q.htmlResponses(ctx, d.Name, page)...)
+		}
+		if q.cfg.mapped() {
+			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events))
+		}
+	}
+	return findings, nil
+}
+
+func withDelivery(events []store.Scanned, d store.Delivery) []store.Scanned {
+	return slices.DeleteFunc(slices.Clone(events), func(e store.Scanned) bool { return e.Delivery != d })
+}
+
+// gotPage reports whether the last batch that delivered an event has the receipt of an HTML page.
+func (q *Queries) gotPage(ctx context.Context, e store.Entry) (got bool) {
+	if q.cfg.optional.historian == nil || e.Delivery != store.DeliveryConfirmed {
+		return false
+	}
+	batches, _ := q.cfg.optional.historian.History(ctx, e.Row) // trace reports the error
+	for _, b := range batches {
+		if b.Destination == e.Destination && b.Published > 0 {
+			got = slices.ContainsFunc(b.Receipts, func(r string) bool { return strings.HasSuffix(r, cause.HTMLPage) })
+		}
+	}
+	return got
+}
+
+// htmlResponses reports a destination whose latest delivery got an HTML page.
+func (q *Queries) htmlResponses(ctx context.Context, destination string, page store.ScanPage) []Finding {
+	sent := withDelivery(page.Events, store.DeliveryConfirmed)
+	if len(sent) == 0 || !q.gotPage(ctx, sent[0].Entry) {
+		return nil
+	}
+	n := 1 + sort.Search(len(sent)-1, func(i int) bool { return !q.gotPage(ctx, sent[i+1].Entry) })
+	count := store.Count{N: int64(n), Estimate: n == len(sent) && page.Next != ""}
+	return []Finding{Finding{Code: "response-html", Destination: destination,
+		Message: rowsText(count, destination, false, "counts", "count") + " as delivered, but the response was an HTML page, such as a login page"}.
+		remedy("repair the route, set http.answer_type, and replay them; if pages are expected, set it to text/html; to replay",
+			previewCommand("replay"+commandOption("destination", destination), "state:published row:"+sent[n-1].Row+".."))}
+}
+
+// finishedElsewhere reports published rows without a delivery record that were created after a relay
+// had recorded one. It finds a second publisher that writes no claimed_by.
+func (q *Queries) finishedElsewhere(ctx context.Context, d store.DestinationStatus, page store.ScanPage) []Finding {
+	sent := withDelivery(page.Events, store.DeliveryConfirmed)
+	if len(sent) == 0 || q.cfg.Doctor.ApplicationPublishes || !slices.ContainsFunc(d.Leases, store.LeaseStatus.Held) {
+		return nil
+	}
+	first := slices.MinFunc(sent, func(a, b store.Scanned) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	records, _ := deliveryRecords(ctx, q.cfg.optional.recorder, []store.Entry{first.Entry}) // the scan has just read them
+	if len(records) == 0 || len(records[0]) == 0 {
+		return nil
+	}
+	since := slices.MaxFunc(records[0], func(a, b store.DeliveryRecord) int { return a.SettledAt.Compare(b.SettledAt) }).SettledAt
+	others := slices.DeleteFunc(withDelivery(page.Events, store.DeliveryNotRecorded), func(e store.Scanned) bool {
+		return e.State != store.Published || !e.CreatedAt.After(since) || e.CreatedAt.After(page.Now)
+	})
+	if !slices.ContainsFunc(others, func(e store.Scanned) bool { return page.Now.Sub(e.CreatedAt) < recentClaim }) {
+		return nil
+	}
+	count := store.Count{N: int64(len(others)), Estimate: page.Next != ""}
+	return []Finding{Finding{Code: "published-elsewhere", Destination: d.Name, Since: jsonTime(since),
+		Message: rowsText(count, d.Name, false, "was", "were") + " marked as published without a relay's record, probably by another publisher"}.
+		remedy("stop that publisher, and replay the events that the receiver lacks",
+			previewCommand("replay"+commandOption("destination", d.Name), "state:published delivery:not_recorded created:"+since.UTC().Format(time.RFC3339Nano)+".."))}
+}
+
+// repeatedIDs reports different events that have one ID.
+func repeatedIDs(destination string, events []store.Scanned) []Finding {
+	seen := map[string]store.Scanned{}
+	for _, e := range events {
+		if other, ok := seen[e.EventID]; ok && e.EventID != "" && (other.Type != e.Type || other.Key != e.Key) {
+			return []Finding{Finding{Code: "ids-repeated", Destination: destination,
+				Message: fmt.Sprintf("rows %s and %s are different events with one ID, so consumers can drop one as a duplicate", e.Row, other.Row)}.
+				remedy("make the application's event IDs unique, and enqueue the dropped events again; to see the rows", rowCommand("show", e.EventID))}
+		}
+		seen[e.EventID] = e
+	}
+	return nil
+}

@@ -1,0 +1,25 @@
+package ops
+
+import (
+	"testing"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+func TestRepeatedIDs(t *testing.T) {
+	t.Parallel()
+	event := func(row, id, eventType, key string) store.Scanned {
+		return store.Scanned{Entry: store.Entry{Row: row, EventID: id, Type: eventType, Key: key}}
+	}
+	placed := event("1", "x", "OrderPlaced", "7")
+	for other, want := range map[*store.Scanned]int{
+		new(event("2", "x", "OrderCanceled", "7")): 1,
+		new(event("2", "x", "OrderPlaced", "8")):   1,
+		new(event("2", "x", "OrderPlaced", "7")):   0, // a true duplicate
+		new(event("2", "y", "OrderCanceled", "7")): 0,
+	} {
+		if got := repeatedIDs("crm", []store.Scanned{*other, placed}); len(got) != want {
+			t.Errorf("%+v: got %v, want %d findings", other.Entry, got, want)
+		}
+	}
+}
