@@ -326,7 +326,11 @@ func (s *Sink) mask(text string) string {
 // evidence is what an answer says beside its status, in one line.
 func (s *Sink) evidence(resp *http.Response) string {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, kept))
-	text := s.mask(strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "?")), " "))
+	text := strings.TrimSpace(strings.ReplaceAll(strings.ToValidUTF8(string(body), "?"), "\r", ""))
+	if !s.keepsLines {
+		text = strings.Join(strings.Fields(text), " ")
+	}
+	text = s.mask(text)
 	if to := resp.Header.Get("Location"); to != "" {
 		if u, err := url.Parse(to); err == nil {
 			u.RawQuery = "" // it may hold a secret

@@ -86,6 +86,8 @@ type Sink struct {
 	hostsMost int // of them, before some are forgotten
 
 	gone goneURLs
+	// keepsLines is set for tasks, whose errors can have a stack trace.
+	keepsLines bool
 }
 
 // New makes a Sink.

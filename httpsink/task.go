@@ -90,6 +90,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if err != nil {
 		return nil, err
 	}
+	webhook.keepsLines = true
 	for i, rule := range webhook.cfg.URLs {
 		webhook.cfg.URLs[i].To = rule.To.Escaped(func(v string) string { return strings.ReplaceAll(url.QueryEscape(v), "+", "%20") })
 	}

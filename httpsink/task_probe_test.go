@@ -3,10 +3,12 @@ package httpsink
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +71,17 @@ func TestUnrecognizedProbeAnswers(t *testing.T) {
 		_, err := probe(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 		if err == nil || errors.Is(err, ErrProbeRejected) || errors.Is(err, ErrProbeNotFound) != notFound {
 			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
+func TestOnlyTaskErrorsKeepTheirLines(t *testing.T) {
+	t.Parallel()
+	for keeps, want := range map[bool]string{true: ": failed\n\tat main\ntoken=***", false: ": failed at main token=***"} {
+		s := &Sink{keepsLines: keeps}
+		s.credentials.Store(&credentials{})
+		if got := s.evidence(&http.Response{Body: io.NopCloser(strings.NewReader("failed\r\n\tat main\ntoken=abc\n"))}); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -127,19 +127,19 @@ func (c *causeCollector) causeFor(class, message, id string) (found *Cause) {
 // unknown reports that events are late while a process that can hold their errors records none.
 func (c *causeCollector) unknown(ctx context.Context, processes *processReports) (UnknownCause, bool) {
 	d, reporting := c.backlog, processes.serving(c.backlog.Name)
-	process, what, silent := "relay", "in-flight events for "+d.Name, d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
+	process, what, silent := "relay", "events for "+d.Name, d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
 	if c.tasks { // only a worker that cannot connect leaves no error with a task
-		process, what = "worker", "pending tasks"
+		process, what = "worker", "tasks"
 		silent = len(c.queries.cfg.Workers) > 0 && d.Pending.N > int64(len(c.unserved)) && d.Publishing.N == 0 && reporting == 0 && len(c.causes) == 0
 	}
 	recent := d.OldestPending > 0 && d.OldestPending < unexplainedAge // 0: the table has no creation times
 	if !silent || recent || c.paused(ctx) {
 		return UnknownCause{}, false
 	}
-	u := UnknownCause{Destination: d.Name, Reason: "the errors of " + what + " are unknown, because ", Fix: "read the " + process + "s' logs"}
+	u := UnknownCause{Destination: d.Name, Reason: "why " + what + " are waiting is unknown, because ", Fix: "read the " + process + "s' logs"}
 	switch {
 	case errors.Is(processes.err, ErrNoOpsTables):
-		u.Reason += process + "s record them in the ops tables, which are missing"
+		u.Reason += process + "s record that in the ops tables, which are missing"
 		u.Fix += ", or create the tables: outrider migrate up --set ops"
 	case processes.err != nil:
 		u.Reason += c.queries.cfg.Redact(fmt.Sprintf("the %ss' samples cannot be read: %v", process, processes.err))
@@ -147,11 +147,11 @@ func (c *causeCollector) unknown(ctx context.Context, processes *processReports)
 			u.Fix += ", or grant this role SELECT on outbox_samples"
 		}
 	case c.tasks:
-		u.Reason += "no running worker records them"
+		u.Reason = "tasks are waiting, none is running, and no worker reports"
 		u.Fix = "start a worker; if one is running, read its log, and check that metrics.sample_every is not off"
 	default:
-		u.Reason += "a relay does not record them"
-		u.Fix += "; to record the errors, a relay needs this version, metrics.sample_every (in Go, an ops.Recorder) and the privileges for samples"
+		u.Reason += "a relay records no samples"
+		u.Fix += "; to record them, a relay needs this version, metrics.sample_every (in Go, an ops.Recorder) and the privileges for samples"
 	}
 	return u, true
 }

@@ -189,7 +189,7 @@ func TestUnrecordedCauseIsUnknown(t *testing.T) {
 	o.add(2000, 2000)
 	testkit.Until(f, "the cause is reported as unknown", func() bool { return len(o.causes().Unknown) == 1 })
 	unknown, _ := o.finding("cause-unknown")
-	o.wantText(unknown.Message, "a relay does not record them")
+	o.wantText(unknown.Message, "a relay records no samples")
 	late, _ := o.finding("sla-exceeded")
 	equal(f, "advises more relays", strings.Contains(late.Fix, "add relays"), false)
 

@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -109,11 +110,23 @@ func (f Finding) Sentence() string {
 // have their main point first, and the details after a semicolon.
 func (f Finding) Brief() (cause, remedy string) {
 	const maxFixWords = 20
-	cause, _, _ = strings.Cut(f.Message, "; ")
 	if remedy = f.Fix; len(strings.Fields(remedy)) > maxFixWords {
-		remedy, _, _ = strings.Cut(remedy, "; ")
+		remedy = firstClause(remedy)
 	}
-	return cmp.Or(f.Summary, cause), cmp.Or(f.Remedy, remedy)
+	return cmp.Or(f.Summary, firstClause(f.Message)), cmp.Or(f.Remedy, remedy)
+}
+
+// clauseEnd matches the semicolon that ends a clause, and the users' text in which one does not:
+// a quoted value, a filter, or a reason in parentheses.
+var clauseEnd = regexp.MustCompile(`"(?:\\.|[^"\\])*"| '[^']*'|\(.*?\)|; `)
+
+func firstClause(text string) string {
+	for _, at := range clauseEnd.FindAllStringIndex(text, -1) {
+		if text[at[0]] == ';' {
+			return text[:at[0]]
+		}
+	}
+	return text
 }
 
 // briefError shortens an error for Finding.Summary. It first drops the outer parts of a wrapped error.

@@ -27,7 +27,9 @@ func (o Overview) tableReasons() []Finding {
 	commands := map[string]string{"position-invalid": "outrider rebase --dry-run", "capture-lost": "outrider capture resync",
 		"rows-missed": "outrider rebase --force --dry-run", "stuck-publishing": "outrider list --state publishing", "rows-isolated": "outrider failures"}
 	for i, f := range reasons {
-		if f.Severity != SeverityInfo {
+		if f.Code == "position-invalid" && !strings.Contains(f.Fix, "outrider rebase") { // SQLite has another procedure
+			reasons[i].Next = "outrider doctor"
+		} else if f.Severity != SeverityInfo {
 			reasons[i].Next = cmp.Or(f.Next, commands[f.Code], "outrider doctor")
 		}
 	}
@@ -148,6 +150,9 @@ func (c Cause) finding(tasks bool) Finding {
 	}
 	if c.Waiting > 0 && c.Row != "" { // the error of a row that is retried in memory is not stored
 		f.Fix += "; for the whole error: " + rowCommand("show", c.Row)
+		if isRedirect(c.Error) { // only that has the new address
+			f.Next = rowCommand("show", c.Row)
+		}
 	}
 	if c.Outage {
 		f.Severity = SeverityCritical
@@ -176,7 +181,7 @@ func (o Overview) operationReasons() (reasons []Finding) {
 
 // hasInheritedFailures reports FAILED rows of a destination that no relay has served yet. They block no key.
 func (d DestinationStatus) hasInheritedFailures() bool {
-	return d.Failed.N > 0 && len(d.Leases) == 0
+	return d.Failed.N > 0 && !slices.ContainsFunc(d.Leases, func(l LeaseStatus) bool { return l.Epoch != "0" })
 }
 
 func (d DestinationStatus) undelivered() store.Count {

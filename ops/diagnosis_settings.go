@@ -102,7 +102,7 @@ func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
 	if a.Target = alternatives(targets); a.Target != "" && a.Category != "data" && a.Category != "mixed" {
 		a.Text += " The configured target is now " + a.Target + "."
 		if !strings.Contains(a.Target, " ") { // of several, the one that fails is unknown
-			a.Remedy += " (" + a.Target + ")"
+			a.Remedy += " (now " + a.Target + ")"
 		}
 	}
 	return a

@@ -85,14 +85,14 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("data", "fix the crash", "Processes crashed while handling this content. Fix the crash"+then)
 	case class == sink.ClassAuth:
 		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
-	case strings.HasPrefix(e.Message, cause.HTTPStatus+"3"):
-		return advise("environment", "configure the address to which the URL redirects", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
+	case isRedirect(e.Message):
+		return advise("environment", "follow the redirect in the event's error by changing the URL", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
 	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.HTTPStatus):
 		return advise("environment", "correct the URL, or restore its endpoint", "The URL does not exist. Correct it, or restore its endpoint"+then)
 	case class == sink.ClassNoTarget:
 		return advise("environment", "create the missing topic, queue or URL, or correct the route", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:
-		return advise("transient", "check what the receiver has done; raise the timeout or make it faster", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
+		return advise("transient", "skip what the receiver has done; for the rest, raise the timeout", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
 	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500") || e.Message == cause.HandlerThrew):
 		return advise("transient", "fix the handler, or restore the application", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable:
@@ -121,9 +121,12 @@ func causeAdvice(c Cause) Advice {
 	a := adviceFor(&e)
 	if c.hint != "" {
 		a.Text += " Hint: " + c.hint + "."
-		a.Remedy = c.hint
-		if sink.Class(e.Class) == sink.ClassUnreachable { // the hint is for a mistake in the configuration
+		switch {
+		case isRedirect(c.Error): // the remedy is shorter
+		case sink.Class(e.Class) == sink.ClassUnreachable: // the hint is for a mistake in the configuration
 			a.Remedy = "restore the destination, or " + c.hint
+		default:
+			a.Remedy = c.hint
 		}
 	}
 	return a
@@ -137,6 +140,8 @@ func (c Cause) NextCommand() string {
 	}
 	return "outrider retry --waiting" + commandOption("destination", c.Destination) + commandOption("class", c.Class)
 }
+
+func isRedirect(message string) bool { return strings.HasPrefix(message, cause.HTTPStatus+"3") }
 
 func awaitsDelivery(s store.State) bool {
 	return s == store.Pending || s == store.Waiting || s == store.Scheduled || s == store.InHand

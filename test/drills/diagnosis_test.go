@@ -275,7 +275,7 @@ func handlerSlow(d *drill) {
 	d.startDelivery()
 	d.awaitState("failed", 1)
 
-	d.wantCause("failed-events", "1", "timeout: 200ms", "may have done the work|check what the receiver has done", d.receiver.url)
+	d.wantCause("failed-events", "1", "timeout: 200ms", "may have done the work|skip what the receiver has done", d.receiver.url)
 	d.run("outrider failures").prints("timeout: 200ms", "outrider discard").omits("probably temporary|next: outrider redrive")
 }
 

@@ -57,14 +57,14 @@ func (c *Status) Run(t *selection.Table) (*output.Result, error) {
 	}
 	next := nextForStatus(tables)
 	return t.Result(view, func(w io.Writer) {
+		if len(failed) == 0 && !slices.ContainsFunc(tables, statusOfTable.mayHaveProblems) {
+			fmt.Fprint(w, "nothing is late, and nothing has failed\n\n")
+		}
 		for i, one := range tables {
 			if len(sources) > 1 {
 				fmt.Fprintf(w, "source %s\n", view.Sources[i].Source)
 			}
 			writeReasons(w, one.reasons, next)
-			if len(one.reasons)+len(one.status.Warnings) == 0 && len(one.monitor.SLA) > 0 { // without SLAs, nothing was checked
-				fmt.Fprint(w, "nothing is late, and nothing has failed\n\n")
-			}
 			WriteStatus(w, one.status, one.monitor.SLA...)
 			writeCapture(w, one.monitor.Capture)
 		}
@@ -94,6 +94,11 @@ func newStatusOfTable(t *selection.Table, src config.Source, o ops.Overview) sta
 	}
 	one.status.Warnings = append(one.status.Warnings, t.UnusedCopiesWarnings(src)...)
 	return one
+}
+
+// mayHaveProblems is also true without SLAs, because no age was checked then.
+func (t statusOfTable) mayHaveProblems() bool {
+	return len(t.reasons)+len(t.status.Warnings) > 0 || len(t.monitor.SLA) == 0
 }
 
 // withoutRepeatedWarnings omits the store's warnings that are among the reasons.

@@ -164,6 +164,9 @@ func operate(t *selection.Table, which *target, timeout time.Duration, change se
 		if r.Changed == 0 {
 			return nil, notOperated(ctx, svc, t, which)
 		}
+		if which.ID != "" {
+			t.NoteCopies()
+		}
 		return t.Result(operated{Changed: r.Changed}, func(w io.Writer) {
 			fmt.Fprintf(w, "%s: %s\n", t.Count(r.Changed), outcome(ctx, svc, which))
 		}, "outrider status"+t.Args()), nil

@@ -93,3 +93,13 @@ func (t *Table) UnusedCopiesWarnings(src config.Source) []string {
 	}
 	return nil
 }
+
+// NoteCopies reports that a change to a row of an adopted table has not changed its copies.
+func (t *Table) NoteCopies() {
+	if !t.SharesIDs || t.Config == nil || t.Destination != "" {
+		return
+	}
+	if copies, ok := t.Config.CopiesOf(t.chosen.Source); ok {
+		t.Say("note: this applies only to destination %s; the copy of the event for %s is unchanged", copies.Copies.First.Name, DestinationNames(copies.Copies))
+	}
+}

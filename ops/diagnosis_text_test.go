@@ -23,3 +23,16 @@ func TestRepeatedIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestBriefKeepsTheTextOfUsers(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []string{
+		`delivery to db was paused by root just now (deploy; don't resume before 5pm)`,
+		`tasks in group "a; \"b\"; c" are held`,
+		`the relay's role cannot read it`,
+	} {
+		if got, _ := (Finding{Message: cause + "; it's a detail (no. 1)"}).Brief(); got != cause {
+			t.Errorf("got %q, want %q", got, cause)
+		}
+	}
+}
