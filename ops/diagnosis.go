@@ -107,10 +107,11 @@ func (f Finding) Sentence() string {
 }
 
 // Brief returns one line for the cause and one for its remedy, to which Next leads. Message and Fix
-// have their main point first, and the details after a semicolon.
+// have their main point first, and the details after a semicolon. A Fix that ends with a semicolon
+// ends with SQL statements, and is never shortened, because all of them are needed.
 func (f Finding) Brief() (cause, remedy string) {
 	const maxFixWords = 20
-	if remedy = f.Fix; len(strings.Fields(remedy)) > maxFixWords {
+	if remedy = f.Fix; len(strings.Fields(remedy)) > maxFixWords && !strings.HasSuffix(remedy, ";") {
 		remedy = firstClause(remedy)
 	}
 	return cmp.Or(f.Summary, firstClause(f.Message)), cmp.Or(f.Remedy, remedy)

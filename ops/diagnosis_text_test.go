@@ -36,3 +36,16 @@ func TestBriefKeepsTheTextOfUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestBriefKeepsAllStatements(t *testing.T) {
+	t.Parallel()
+	const grants = "GRANT SELECT, TRIGGER ON shop.* TO app; GRANT SELECT, INSERT, UPDATE ON outbox.* TO app;"
+	for _, fix := range []string{
+		"as an administrator, run: CREATE USER app ACCOUNT LOCK; " + grants,
+		"this deletes nothing; as the table's owner, run: " + grants,
+	} {
+		if _, got := (Finding{Fix: fix}).Brief(); got != fix {
+			t.Errorf("got %q, want %q", got, fix)
+		}
+	}
+}
