@@ -123,8 +123,8 @@ func (o Overview) errorReasons() (reasons []Finding) {
 	for _, b := range o.Breakers.Destinations {
 		if b.Open > 0 {
 			reasons = append(reasons, Finding{Code: "breaker-open", Destination: b.Destination, Next: "outrider doctor",
-				Message: fmt.Sprintf("the circuit breaker of %s has been open for %v in %d of %d relays: %s", b.Destination, wholeSeconds(b.DownSeconds), b.Open, b.Relays, b.Error),
-				Fix:     "restore the destination or the relays' connection to it; delivery resumes automatically"})
+				Message: fmt.Sprintf("the circuit breaker of %s has been open for %v in %d of %d processes: %s", b.Destination, wholeSeconds(b.DownSeconds), b.Open, b.Relays, b.Error),
+				Fix:     "repair the cause of that error; delivery resumes automatically"})
 		}
 	}
 	for _, u := range o.Causes.Unknown {
@@ -139,13 +139,16 @@ func (c Cause) finding(tasks bool) Finding {
 		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + cause.Describe(c.Class, briefError(c.Error)),
 		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
 		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
+	if c.Class == classDeferred { // this class says only that no attempt was used
+		f.Summary = subject + ": " + cause.Display(briefError(c.Error))
+	}
 	if c.Relay != "" {
 		f.Summary += " (only in " + c.Relay + ")"
 	}
 	if c.Backoff {
 		f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
 	}
-	if c.Backoff && f.Remedy != "" { // an older server has none
+	if c.Backoff && time.Until(c.Until) > shortWait && f.Remedy != "" { // an older server has no remedy
 		f.Remedy += ", then end the wait of " + words.Age(time.Until(c.Until)) + ": " + c.NextCommand()
 	}
 	if c.Waiting > 0 && c.Row != "" { // the error of a row that is retried in memory is not stored

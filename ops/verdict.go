@@ -140,7 +140,7 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	if unsent && !resent && !tried {
 		return safe("No attempt is recorded.")
 	}
-	if e.Task != nil {
+	if e.Task != nil && e.Class != classDeferred {
 		return unsure("An attempt can have taken effect before it failed.")
 	}
 	return unsure("Only its last error is recorded, so an attempt that took effect cannot be ruled out.")
