@@ -22,7 +22,7 @@ func TestRDSIAM(t *testing.T) {
 			s := &scenario{deployment: newDeployment(t, v, (*deployment).useRDS), want: states{}}
 			s.startPaused()
 			s.cleanUp()
-			want := v.Dialect + ".aws: the credentials come from role arn:aws:iam::123456789012:role/relay, assumed with access keys (usable until "
+			want := v.Dialect + ".aws: the credentials come from role arn:aws:iam::123456789012:role/relay, assumed with access keys (usable for "
 			if report := s.remote(access.Viewer, "doctor").want(t, 0); !strings.Contains(report, want) || incompleteCheck.MatchString(report) {
 				t.Errorf("doctor does not report the credentials:\n%s", report)
 			}

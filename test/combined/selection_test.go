@@ -34,7 +34,7 @@ func (s *scenario) selectRows() {
 	})
 	stale := s.rowOf("stale-1")
 	for report, want := range map[string]string{
-		s.run(grants.Viewer, "status"):                             "are not cleaned up: 1",
+		s.run(grants.Viewer, "status"):                             "1 event for orders is past expires_at",
 		s.get(access.Viewer, "/events"):                            "does not meet the condition in where",
 		s.get(access.Viewer, "/api/v1/events?where=state:expired"): `"expired"`,
 		s.remote(access.Viewer, "doctor").String():                 "rows-expired",
