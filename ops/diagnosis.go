@@ -20,7 +20,7 @@ var reasonOrder = []string{
 	"key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
-	"schedule-paused", "schedule-skipping", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
+	"schedule-paused", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-filtered", "rows-discarded",
 }
 
@@ -65,8 +65,11 @@ func (o Overview) allReasons() []Finding {
 }
 
 func (f Finding) followsFrom(c Finding) bool {
-	if f.Code == "task-running-long" { // the limit names the task that holds the slot
+	switch f.Code {
+	case "task-running-long": // the limit names the task that holds the slot
 		return c.Code == "limit-reached" && (c.Next == f.Next || f.Severity == SeverityInfo)
+	case "schedule-skipping":
+		return c.Code == "task-running-long" && c.Type == f.Type
 	}
 	return c.Destination == f.Destination && slices.Contains(symptoms[f.Code], c.Code)
 }

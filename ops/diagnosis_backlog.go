@@ -65,6 +65,9 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	g := o.Failures.Groups[i]
 	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
 		g.Message = ""
+		if hasCode(o.Status.Conditions, "rows-isolated") {
+			f.Because = "rows-isolated"
+		}
 	}
 	if text := cause.Describe(g.Class, briefError(cause.Summary(g.Message))); text != "" {
 		f.Summary = f.Message + ": " + text

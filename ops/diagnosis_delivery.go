@@ -78,6 +78,9 @@ func (o Overview) unservedReason(d DestinationStatus) Finding {
 		Fix:     "add it to a relay's configuration, or retire it: " + retire}
 	if d.Unconfigured {
 		f.Message += "; this configuration does not define it"
+		if hasCode(o.Status.Conditions, "destination-renamed") { // its events must be sent before it is retired
+			f.Because = "destination-renamed"
+		}
 	}
 	if backlog := d.undelivered(); backlog.N > 0 {
 		f.Message += "; its backlog is " + countText(backlog)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -40,7 +41,7 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 			findings = append(findings, q.htmlResponses(ctx, d.Name, page)...)
 		}
 		if q.cfg.mapped() {
-			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events))
+			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events), heldByMinAge(d.Name, page))
 		}
 	}
 	return findings, nil
@@ -116,4 +117,22 @@ func repeatedIDs(destination string, events []store.Scanned) []Finding {
 		seen[e.EventID] = e
 	}
 	return nil
+}
+
+// heldByMinAge reports events that the application has not sent itself, and that a relay may not send
+// yet. They count as scheduled, so they exceed no SLA.
+func heldByMinAge(destination string, page store.ScanPage) []Finding {
+	held := slices.DeleteFunc(slices.Clone(page.Events), func(e store.Scanned) bool {
+		return e.Reason != store.ReasonMinAge || page.Now.Sub(e.CreatedAt) < unexplainedAge
+	})
+	if len(held) == 0 {
+		return nil
+	}
+	oldest := slices.MinFunc(held, func(a, b store.Scanned) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	limit := "min_age: " + words.Duration((page.Now.Sub(oldest.CreatedAt) + oldest.DueIn).Round(time.Second))
+	count := store.Count{N: int64(len(held)), Estimate: page.Next != ""}
+	return []Finding{Finding{Code: "events-young", Destination: destination, Limit: limit, Since: jsonTime(oldest.CreatedAt),
+		Message: rowsText(count, destination, false, "waits", "wait") + " on " + limit}.
+		remedy("if the application should send them itself, repair that; otherwise lower min_age; to see them",
+			"outrider list"+commandOption("where", "state:scheduled "+FilterTerm("destination", destination)))}
 }

@@ -86,7 +86,7 @@ func (s settingsInUse) serves(taskType string) bool {
 
 // locate adds the target and the limit that an error concerns to its advice.
 func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
-	if strings.HasPrefix(a.Text, foreignAdvice) {
+	if strings.HasPrefix(a.Text, foreignAdvice) || strings.HasPrefix(a.Text, databaseAdvice) {
 		return a
 	}
 	var targets, timeouts []string

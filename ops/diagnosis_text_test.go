@@ -1,8 +1,12 @@
 package ops
 
 import (
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -46,6 +50,57 @@ func TestBriefKeepsAllStatements(t *testing.T) {
 	} {
 		if _, got := (Finding{Fix: fix}).Brief(); got != fix {
 			t.Errorf("got %q, want %q", got, fix)
+		}
+	}
+}
+
+func TestMinAgeIsNamed(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	scheduled := func(reason string, age time.Duration) store.Scanned {
+		return store.Scanned{Entry: store.Entry{State: store.Scheduled, Reason: reason, CreatedAt: now.Add(-age), DueIn: time.Hour - age}}
+	}
+	page := store.ScanPage{Now: now, Events: []store.Scanned{scheduled(store.ReasonMinAge, time.Second), scheduled("", time.Minute)}}
+	if got := heldByMinAge("crm", page); len(got) != 0 {
+		t.Errorf("got %v for a new event and a delayed one", got)
+	}
+	page.Events = append(page.Events, scheduled(store.ReasonMinAge, time.Minute), scheduled(store.ReasonMinAge, 12*time.Minute))
+	if got, want := heldByMinAge("crm", page), "2 events for crm wait on min_age: 1 hour"; len(got) != 1 || got[0].Message != want {
+		t.Errorf("got %v, want %q", got, want)
+	}
+}
+
+func TestAdviceFitsTheError(t *testing.T) {
+	t.Parallel()
+	template, err := route.ParseTemplate("t.{header.tenant}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, missing := template.Expand(&outrider.Record{})
+	for _, test := range []struct{ class, message, want string }{
+		{"no_target", missing.Error(), "a retry fails again"},
+		{"no_target", "topic orders does not exist", "Create it"},
+		{"claim_rejected", "invalid input syntax for type json", "could not be read or updated"},
+	} {
+		if got := adviceFor(&store.Entry{State: store.Failed, Class: test.class, Message: test.message}); !strings.Contains(got.Text, test.want) {
+			t.Errorf("%s: got %q, want %q", test.message, got.Text, test.want)
+		}
+	}
+}
+
+func TestVerdictInventsNoFailure(t *testing.T) {
+	t.Parallel()
+	if got := resendByDelivery(&store.Entry{State: store.Discarded, Task: &store.TaskDetails{}}, false); strings.Contains(got.Text, "failed") {
+		t.Errorf("got %q for a task that was canceled before its first attempt", got.Text)
+	}
+}
+
+func TestSkippedOccurrencesFollowFromTheRunningTask(t *testing.T) {
+	t.Parallel()
+	skipping := Finding{Code: "schedule-skipping", Type: "Import"}
+	for taskType, want := range map[string]bool{"Import": true, "Export": false} {
+		if got := skipping.followsFrom(Finding{Code: "task-running-long", Type: taskType}); got != want {
+			t.Errorf("%s: got %v, want %v", taskType, got, want)
 		}
 	}
 }

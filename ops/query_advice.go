@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -49,6 +50,9 @@ const timeoutAdvice = "No response arrived in time, and the receiver may have do
 // foreignAdvice is for an error without a class. Relays and workers always record one.
 const foreignAdvice = "Another program recorded this error. Make sure that it no longer processes this table"
 
+// databaseAdvice is for a row that was isolated, which has nothing to do with its target.
+const databaseAdvice = "The row could not be read or updated. Repair the cause that the error names"
+
 // NeedsReview reports whether to look at an event before a redrive: rejected content would fail
 // again, and work that timed out may have been done.
 func (a Advice) NeedsReview() bool {
@@ -87,6 +91,9 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
 	case isRedirect(e.Message):
 		return advise("environment", "follow the redirect in the event's error by changing the URL", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
+	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.MissingField):
+		return advise("environment", "correct the producer, and add a route for events without that field", "The route needs a field that the event lacks, so a retry fails again. "+
+			"Correct the producer. Add a route that matches the existing events"+then)
 	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.HTTPStatus):
 		return advise("environment", "correct the URL, or restore its endpoint", "The URL does not exist. Correct it, or restore its endpoint"+then)
 	case class == sink.ClassNoTarget:
@@ -103,6 +110,8 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("transient", "wait until the destination is healthy", "The fault is probably temporary. Redrive when the destination is healthy.")
 	case class == sink.ClassExpired:
 		return advise("transient", "check that the content is still relevant", "Retries reached their maximum age. Redrive if the content is still relevant.")
+	case errtext.IsDatabaseClass(e.Class):
+		return advise("unknown", "repair the cause of the database's error", databaseAdvice+then)
 	case e.Class == "" && e.Message != "":
 		return advise("unknown", "make sure that the program that recorded this error has stopped", foreignAdvice+then)
 	}

@@ -168,6 +168,9 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			}
 		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
 			found = append(found, f)
+		case f.Code == "breaker-open" && hasCode(found, "delivery-failing"): // it has the same error
+		case f.Code == "events-young" && e.Reason == store.ReasonMinAge:
+			found = append(found, f)
 		case f.Code == "cause-unknown":
 			x.note(f.Sentence())
 		case f.Type != "" && f.Type != e.Type && f.Code != "relays-differ", f.Code == "breaker-open" && !x.settings.serves(e.Type):
@@ -274,7 +277,7 @@ func stateReason(e store.Entry) StateReason {
 		return StateReason{"needs_rebase", "Whether it was delivered is unknown, because the stored positions are invalid. Delivery has stopped until the outbox is rebased."}
 	}
 	if e.Reason == store.ReasonWhere {
-		return StateReason{"unmatched", "It is not sent while it does not meet the condition in the mapping's where." + lastErrorText(e)}
+		return StateReason{"unmatched", "It is not sent while it does not meet the condition in the mapping's where. To send it, change the row or that condition." + lastErrorText(e)}
 	}
 	if e.Reason == store.ReasonExpired {
 		return StateReason{"expired", "Its deadline in expires_at has passed, so it is not sent." + lastErrorText(e)}

@@ -140,6 +140,9 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	if unsent && !resent && !tried {
 		return safe("No attempt is recorded.")
 	}
+	if !tried {
+		return unsure("It has no error, but the records do not rule out an earlier attempt.")
+	}
 	if e.Task != nil && e.Class != classDeferred {
 		return unsure("An attempt can have taken effect before it failed.")
 	}

@@ -22,6 +22,7 @@ const (
 	HandlerDeferred = "the handler deferred the task"
 	TaskTimedOut    = "the task timed out"
 	NotMapped       = "capture could not map this event: "
+	MissingField    = "the event has no "
 )
 
 // HTMLPage follows the status in the receipt of a successful response whose body is an HTML page.

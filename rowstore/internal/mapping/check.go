@@ -163,7 +163,7 @@ func (c checker) column(key, name string, constant bool, classes ...sqldb.Class)
 	}
 	column := c.Columns[name]
 	if column == nil {
-		hint := "available columns: " + strings.Join(slices.Sorted(maps.Keys(c.Columns)), ", ")
+		hint := "check every column name in the mapping; available columns: " + strings.Join(slices.Sorted(maps.Keys(c.Columns)), ", ")
 		if constant {
 			hint += "; to use a constant instead of a column, prefix it with ="
 		}
