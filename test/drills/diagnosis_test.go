@@ -263,7 +263,7 @@ func discardUndone(d *drill) {
 	d.receiver.repair()
 
 	d.run("outrider explain 1").prints("^next: outrider restore")
-	d.status().prints("2 events were discarded by oncall").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
+	d.status().prints("2 (events|tasks) were discarded by oncall").runPrinted("restore them:").runPrinted("^next:").runPrinted("^next:")
 	d.wantDelivered("1", "2")
 	d.status().omits("discarded")
 }

@@ -45,7 +45,7 @@ func constant500(d *drill) {
 func constant401(d *drill) {
 	failAll(d, http.StatusUnauthorized, shortBackoff)
 
-	d.resolveBlindly(`\w+: the endpoint returned 401`, d.receiver.repair)
+	d.resolveBlindly(`(\w+: )?the endpoint returned 401`, d.receiver.repair)
 	wantAllButTheOldFailure(d)
 }
 
@@ -55,7 +55,7 @@ func constant503(d *drill) {
 	d.awaitOutput("explain 31", "failing.*returned 503")
 	d.awaitOutput("top --once", "failing.*returned 503")
 
-	d.resolveBlindly(`\w+: the endpoint returned 503`, d.receiver.repair)
+	d.resolveBlindly(`(\w+: )?the endpoint returned 503`, d.receiver.repair)
 	wantAllButTheOldFailure(d)
 }
 
