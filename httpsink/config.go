@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/secret"
@@ -188,7 +189,7 @@ func parseURL(to string) (*url.URL, error) {
 }
 
 // errForbidden is about an address.
-var errForbidden = errors.New("address is not public and not in the allow list")
+var errForbidden = errors.New(cause.NotAllowed)
 
 // guard looks at the address that is about to be dialled: a name can lead to another one
 // than when it was looked at before.

@@ -60,6 +60,10 @@ func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (f
 			}
 		case relay.WaitReceiver:
 			f.Code, f.Message, action = "receiver-slow", subject+" on responses"+receiverTime(w), "find out why the receiver is slow, and speed it up"
+			if w.Unanswered { // other requests can succeed meanwhile
+				action = "find out why the receiver is slow, or on which event it hangs"
+				command = "outrider list" + commandOption("where", "state:publishing "+FilterTerm("destination", d.Name))
+			}
 		case relay.WaitRelay:
 			f.Message = fmt.Sprintf("%s on a relay that reads and records %.0f per second", subject, w.PerSecond)
 			action = "check the database's load; if the relay's CPU is saturated, add relays"
@@ -100,7 +104,7 @@ func receiverTime(w relay.Wait) string {
 	}
 	switch {
 	case w.Unanswered:
-		return fmt.Sprintf("; the receiver has not responded for %v", w.Latency.Round(unit))
+		return fmt.Sprintf("; a request has been unanswered for at least %v", w.Latency.Round(unit))
 	case w.Latency > 0:
 		return fmt.Sprintf("; the receiver takes %v each", w.Latency.Round(unit))
 	}

@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
@@ -72,7 +74,8 @@ func scheduleReasons(d DestinationStatus) (reasons []Finding) {
 		switch {
 		case r.Problem != "":
 			f.Code, f.Message = "schedule-failing", fmt.Sprintf("recurring task %s is not enqueued: %s", r.Name, r.Problem)
-			f.Fix = "correct this problem; the workers' logs can have details"
+			_, fix, _ := strings.Cut(r.Problem, "; ")
+			f.Fix = cmp.Or(fix, "correct this problem; the workers' logs can have details")
 		case r.Overdue:
 			f.Code, f.Since = "schedule-overdue", r.NextAt
 			f.Message = fmt.Sprintf("recurring task %s was due %s, and has not been enqueued", r.Name, words.Relative(r.NextAt))

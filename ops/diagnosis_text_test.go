@@ -80,6 +80,10 @@ func TestAdviceFitsTheError(t *testing.T) {
 	for _, test := range []struct{ class, message, want string }{
 		{"no_target", missing.Error(), "a retry fails again"},
 		{"no_target", "topic orders does not exist", "Create it"},
+		{"auth", "dial tcp 10.0.0.1:80: 10.0.0.1: address is not public and not in the allow list", "private address"},
+		{"auth", "the endpoint returned 403 Forbidden", "credentials"},
+		{"refused", "the endpoint returned 409 Conflict", "discard it"},
+		{"timeout", "the endpoint returned 504 Gateway Timeout", "proxy's timeout"},
 		{"claim_rejected", "invalid input syntax for type json", "could not be read or updated"},
 	} {
 		if got := adviceFor(&store.Entry{State: store.Failed, Class: test.class, Message: test.message}); !strings.Contains(got.Text, test.want) {

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cause"
@@ -45,7 +46,12 @@ func refinedClass(e *store.Entry) sink.Class {
 	return sink.Class(e.Class)
 }
 
-const timeoutAdvice = "No response arrived in time, and the receiver may have done the work."
+// These begin the advice for errors after which the receiver may have the event.
+const (
+	timeoutAdvice  = "No response arrived in time, and the receiver may have done the work."
+	proxyAdvice    = "A proxy stopped waiting for the receiver, which may have done the work."
+	conflictAdvice = "The receiver reports a conflict, and may already have the content."
+)
 
 // foreignAdvice is for an error without a class. Relays and workers always record one.
 const foreignAdvice = "Another program recorded this error. Make sure that it no longer processes this table"
@@ -56,7 +62,7 @@ const databaseAdvice = "The row could not be read or updated. Repair the cause t
 // NeedsReview reports whether to look at an event before a redrive: rejected content would fail
 // again, and work that timed out may have been done.
 func (a Advice) NeedsReview() bool {
-	return a.Category == "data" || strings.HasPrefix(a.Text, timeoutAdvice)
+	return a.Category == "data" || slices.ContainsFunc([]string{timeoutAdvice, proxyAdvice, conflictAdvice}, func(text string) bool { return strings.HasPrefix(a.Text, text) })
 }
 
 // adviceFor returns the remedy for the last error of an event, which is FAILED or will be retried.
@@ -87,6 +93,12 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("data", "raise the destination's size limit or edit the payload", "The message is too large. Raise the destination's limit or edit the payload"+then)
 	case class == sink.ClassWorkerDied:
 		return advise("data", "fix the crash", "Processes crashed while handling this content. Fix the crash"+then)
+	case strings.HasSuffix(e.Message, cause.NotAllowed):
+		return advise("environment", "if you trust this address, add its network to the allow setting", "Outrider does not connect to this private address. Allow it or correct the URL, and reload"+then)
+	case strings.HasPrefix(e.Message, cause.HTTPStatus+"409"):
+		return advise("unknown", "resolve the conflict unless the receiver already has the content", conflictAdvice+" If so, discard it. Otherwise resolve the conflict"+then)
+	case strings.HasPrefix(e.Message, cause.HTTPStatus+"504"):
+		return advise("transient", "check what the receiver has done, and raise its proxy's timeout", proxyAdvice+" Check that first. Raise the proxy's timeout or make the receiver faster"+then)
 	case class == sink.ClassAuth:
 		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
 	case isRedirect(e.Message):

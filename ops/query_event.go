@@ -131,7 +131,7 @@ func (q *Queries) details(ctx context.Context, r DiagnosisRequest) ([]store.Deta
 		return nil, err
 	}
 	if len(details) == 0 {
-		hint := "its transaction may be open or rolled back, retention may have removed it, or a failover or restore may have lost it"
+		hint := "it may be in another database or table, its transaction may be open or rolled back, retention may have removed it, or a failover or restore may have lost it"
 		if q.cfg.Archive != nil {
 			hint += "; removed rows are in the archive (outrider archive list), from which outrider replay --from-archive sends them again"
 		}

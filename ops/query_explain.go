@@ -245,7 +245,7 @@ func stateReason(e store.Entry) StateReason {
 		if e.Delivery != store.DeliveryConfirmed {
 			return StateReason{"published", "It is finished, but whether it was sent is not recorded."}
 		}
-		return StateReason{"published", "It was processed successfully."}
+		return StateReason{"published", "Its receiver reported success."}
 	case store.Failed:
 		return StateReason{"failed", "It will not be retried automatically." + lastErrorText(e)}
 	case store.Discarded:
@@ -280,7 +280,7 @@ func stateReason(e store.Entry) StateReason {
 		return StateReason{"unmatched", "It is not sent while it does not meet the condition in the mapping's where. To send it, change the row or that condition." + lastErrorText(e)}
 	}
 	if e.Reason == store.ReasonExpired {
-		return StateReason{"expired", "Its deadline in expires_at has passed, so it is not sent." + lastErrorText(e)}
+		return StateReason{"expired", "Its deadline in expires_at has passed, so it is not sent. Set a later deadline, or discard it." + lastErrorText(e)}
 	}
 	return StateReason{"unmapped", "The table mapping does not select it for delivery: " + e.Reason + "." + lastErrorText(e)}
 }

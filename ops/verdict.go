@@ -143,7 +143,7 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	if !tried {
 		return unsure("It has no error, but the records do not rule out an earlier attempt.")
 	}
-	if e.Task != nil && e.Class != classDeferred {
+	if e.Task != nil && e.Attempts > 0 {
 		return unsure("An attempt can have taken effect before it failed.")
 	}
 	return unsure("Only its last error is recorded, so an attempt that took effect cannot be ruled out.")

@@ -25,6 +25,9 @@ const (
 	MissingField    = "the event has no "
 )
 
+// NotAllowed ends the error for an address that a destination's allow setting does not include.
+const NotAllowed = "address is not public and not in the allow list"
+
 // HTMLPage follows the status in the receipt of a successful response whose body is an HTML page.
 const HTMLPage = " with an HTML page"
 

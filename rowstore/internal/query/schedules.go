@@ -56,7 +56,7 @@ func scheduleStatus(r state.ScheduleRow) store.ScheduleStatus {
 	case s.Off: // a worker of an earlier release can have recorded a problem
 	case r.Lapsed() && r.Due():
 		s.NextAt = timeOrZero(r.NextAt)
-		s.Problem = "no running worker declares this schedule; start its worker, or delete the row from outbox_task_schedules"
+		s.Problem = "no running worker declares this schedule; declare it again, or start its worker; if it is obsolete, delete its row from outbox_task_schedules"
 	case r.Lapsed():
 	case r.PlannedRule == r.RuleKey():
 		s.NextAt, s.Problem = timeOrZero(r.NextAt), r.Problem
