@@ -80,7 +80,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		reason.Text = "It counts as delivered, but its batch got an HTML page, such as a login page. To reject such responses, set http.answer_type."
 	}
 	if row := blockingRow(e); row != "" {
-		heads, err := x.queries.entriesOf(ctx, []string{row})
+		heads, err := x.queries.blockersOf(ctx, []string{row})
 		if err != nil {
 			return out, err
 		}

@@ -42,7 +42,7 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 	})
 	out := BlockedKeyList{Keys: []BlockedKey{}, Partial: !s.done || len(keys) > limit}
 	keys = keys[:min(len(keys), limit)]
-	heads, err := q.entriesOf(ctx, convertAll(keys, func(k entryKey) string { return k.row }))
+	heads, err := q.blockersOf(ctx, convertAll(keys, func(k entryKey) string { return k.row }))
 	for _, k := range keys {
 		if head, ok := heads[k]; ok {
 			out.Keys = append(out.Keys, BlockedKey{
@@ -52,4 +52,14 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 		}
 	}
 	return out, err
+}
+
+// blockersOf reads the rows that an earlier query named as blocking their keys. It omits
+// those that have finished since then, which is common on a busy key.
+func (q *Queries) blockersOf(ctx context.Context, rows []string) (map[entryKey]store.Entry, error) {
+	entries, err := q.entriesOf(ctx, rows)
+	maps.DeleteFunc(entries, func(_ entryKey, e store.Entry) bool {
+		return e.State == store.Published || e.State == store.Discarded || e.State == store.Excluded
+	})
+	return entries, err
 }
