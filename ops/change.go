@@ -177,8 +177,7 @@ func (c directChange) unfinishedByID(ctx context.Context) ([]store.Entry, error)
 		entries = append(entries, d.Entries...)
 	}
 	return slices.DeleteFunc(entries, func(e store.Entry) bool {
-		finished := e.State == store.Published || e.State == store.Discarded || e.State == store.Excluded
-		return finished || c.Destination != "" && c.Destination != e.Destination
+		return isFinished(e.State) || c.Destination != "" && c.Destination != e.Destination
 	}), err
 }
 

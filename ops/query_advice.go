@@ -167,3 +167,7 @@ func isRedirect(message string) bool { return strings.HasPrefix(message, cause.H
 func awaitsDelivery(s store.State) bool {
 	return s == store.Pending || s == store.Waiting || s == store.Scheduled || s == store.InHand
 }
+
+func isFinished(s store.State) bool {
+	return s == store.Published || s == store.Discarded || s == store.Excluded
+}

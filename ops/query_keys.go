@@ -58,8 +58,6 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 // those that have finished since then, which is common on a busy key.
 func (q *Queries) blockersOf(ctx context.Context, rows []string) (map[entryKey]store.Entry, error) {
 	entries, err := q.entriesOf(ctx, rows)
-	maps.DeleteFunc(entries, func(_ entryKey, e store.Entry) bool {
-		return e.State == store.Published || e.State == store.Discarded || e.State == store.Excluded
-	})
+	maps.DeleteFunc(entries, func(_ entryKey, e store.Entry) bool { return isFinished(e.State) })
 	return entries, err
 }
