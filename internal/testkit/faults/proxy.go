@@ -25,6 +25,7 @@ type Proxy struct {
 	wg      sync.WaitGroup
 
 	roundTrips atomic.Int64
+	delay      atomic.Int64 // see SetDelay
 }
 
 // link is a client's connection, and the one to its server.
@@ -173,11 +174,12 @@ func (p *Proxy) serve(client net.Conn) {
 	var once sync.Once
 	var requested atomic.Bool
 	done := make(chan struct{})
+	responses := p.delayed(server, done)
 	go func() {
 		defer close(done)
 		buf := make([]byte, 64<<10)
 		for {
-			n, err := server.Read(buf)
+			n, err := responses.Read(buf)
 			if l.hung.Load() {
 				return
 			}
