@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -18,9 +19,23 @@ const ClassDeferred = taskfail.ClassDeferred
 // Change builds the SET clause of an update of event rows. Each method returns the Change, and
 // adds nothing for a column that is not mapped.
 type Change struct {
-	m    *mapping.Mapping
-	set  []string
-	args []any
+	m   *mapping.Mapping
+	set []assignment
+}
+
+type assignment struct {
+	column, expression string
+	args               []any
+}
+
+// clause returns the SET clause, without the keyword, and its arguments.
+func (c *Change) clause() (set string, args []any) {
+	list := make([]string, len(c.set))
+	for i, a := range c.set {
+		list[i] = c.m.Quote(a.column) + ` = ` + a.expression
+		args = append(args, a.args...)
+	}
+	return strings.Join(list, `, `), args
 }
 
 // Empty reports whether the Change sets no column.
@@ -29,7 +44,7 @@ func (c *Change) Empty() bool { return len(c.set) == 0 }
 // Set assigns an expression to a column.
 func (c *Change) Set(column, expression string, args ...any) *Change {
 	if column != "" {
-		c.set, c.args = append(c.set, c.m.Quote(column)+` = `+expression), append(c.args, args...)
+		c.set = append(c.set, assignment{column, expression, args})
 	}
 	return c
 }

@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
@@ -30,20 +29,27 @@ func (e *EventRows) Change() *Change { return &Change{m: e.m} }
 
 // Update applies a change to those of some rows that satisfy a condition, and increments their version.
 func (e *EventRows) Update(t *Tx, keys []mapping.SortKey, c *Change, where string, args ...any) error {
-	m, set := e.m, c.set
+	return e.exec(t, keys, func([]mapping.SortKey) (string, []any) { return e.updateStatement(c) }, where, args)
+}
+
+func (e *EventRows) updateStatement(c *Change) (string, []any) {
+	m := e.m
 	if m.Version != "" {
-		set = append(slices.Clone(set), m.Quote(m.Version)+` = `+Increment(m, m.Version, `0`))
+		c = (&Change{m, slices.Clip(c.set)}).Set(m.Version, Increment(m, m.Version, `0`))
 	}
-	return e.exec(t, keys, `update `+e.qualifier+m.ByID+` set `+strings.Join(set, `, `), c.args, where, args)
+	set, args := c.clause()
+	return `update ` + e.qualifier + m.ByID + ` set ` + set, args
 }
 
 // Delete deletes those of some rows that satisfy a condition.
 func (e *EventRows) Delete(t *Tx, keys []mapping.SortKey, where string, args ...any) error {
-	return e.exec(t, keys, `delete from `+e.qualifier+e.m.Quoted, nil, where, args)
+	return e.exec(t, keys, func([]mapping.SortKey) (string, []any) { return `delete from ` + e.qualifier + e.m.Quoted, nil }, where, args)
 }
 
-func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, statement string, statementArgs []any, where string, whereArgs []any) error {
+// exec runs a statement for each chunk of rows. build returns the part that precedes WHERE.
+func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, build func(chunk []mapping.SortKey) (string, []any), where string, whereArgs []any) error {
 	err := t.inChunks(keys, func(chunk []mapping.SortKey) error {
+		statement, statementArgs := build(chunk)
 		in, list := e.m.Keys.In(chunk)
 		_, err := t.Exec(statement+` where `+t.Narrow(in, where), slices.Concat(statementArgs, list, whereArgs)...)
 		return err
