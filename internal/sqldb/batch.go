@@ -91,11 +91,14 @@ func (b *Batch) SendOn(ctx context.Context, conn *sql.Conn) error {
 func (t *Tx) Batched() bool { return t.batch != nil }
 
 // Expect calls f, and reports whether its statements matched n rows. In a Batch, f must call Exec once.
+// In WritePipelined, each of its statements takes a round trip.
 func (t *Tx) Expect(n int, f func() error) (bool, error) {
 	b := t.batch
 	if b == nil {
-		before := t.Affected
+		before, queue := t.Affected, t.pipeline
+		t.pipeline = nil
 		err := f()
+		t.pipeline = queue
 		return t.Affected-before == int64(n), err
 	}
 	last := len(b.statements)

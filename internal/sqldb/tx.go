@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 
@@ -46,7 +47,8 @@ type Tx struct {
 	// Affected is the total number of rows that calls of Exec have matched.
 	Affected int64
 
-	batch *Batch // see DB.Record
+	batch    *Batch    // see DB.Record
+	pipeline *pipeline // see DB.WritePipelined
 }
 
 // On returns a Tx for a connection or transaction that the caller manages.
@@ -60,6 +62,9 @@ func (t *Tx) Exec(query string, args ...any) (int64, error) {
 		t.batch.add(query, args)
 		return -1, nil
 	}
+	if t.pipeline != nil {
+		return -1, t.pipeline.add(t.Ctx, Statement{Query: query, Args: args})
+	}
 	result, err := t.Conn.ExecContext(t.Ctx, t.DB.Bind(query), args...)
 	if err != nil {
 		return 0, err
@@ -71,6 +76,9 @@ func (t *Tx) Exec(query string, args ...any) (int64, error) {
 
 // Control runs a statement that has no arguments and writes no rows, such as SAVEPOINT.
 func (t *Tx) Control(statement string) error {
+	if t.pipeline != nil {
+		return t.pipeline.add(t.Ctx, Statement{Query: statement})
+	}
 	_, err := t.Conn.ExecContext(t.Ctx, statement)
 	return err
 }
@@ -90,6 +98,11 @@ func (t *Tx) Insert(generated, query string, args ...any) (n int64, err error) {
 
 // Row runs a query that returns one row.
 func (t *Tx) Row(dest []any, query string, args ...any) error {
+	if t.pipeline != nil {
+		missing := sql.ErrNoRows
+		err := t.Rows(func(r *sql.Rows) error { missing = nil; return r.Scan(dest...) }, query, args...)
+		return cmp.Or(err, missing)
+	}
 	return t.DB.rewritten(query, func(query string) error {
 		return t.Conn.QueryRowContext(t.Ctx, t.DB.Bind(query), args...).Scan(dest...)
 	})
@@ -97,6 +110,9 @@ func (t *Tx) Row(dest []any, query string, args ...any) error {
 
 // Rows calls scan for each row of a query. If scan is nil, the rows are discarded.
 func (t *Tx) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
+	if t.pipeline != nil {
+		return cmp.Or(t.Queue(scan, query, args...), t.Flush())
+	}
 	return t.DB.rewritten(query, func(query string) error { return Query(t.Ctx, t.Conn, scan, t.DB.Bind(query), args...) })
 }
 
@@ -108,6 +124,10 @@ func Query(ctx context.Context, conn Conn, scan func(*sql.Rows) error, query str
 		return err
 	}
 	defer rows.Close() // Err reports any failure
+	return scanAll(rows, scan)
+}
+
+func scanAll(rows *sql.Rows, scan func(*sql.Rows) error) error {
 	for rows.Next() {
 		if scan == nil {
 			continue

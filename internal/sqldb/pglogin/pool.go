@@ -162,6 +162,9 @@ func (c *pooledConn) ExecContext(ctx context.Context, query string, args []drive
 }
 
 func (c *pooledConn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	if statements, ok := pipelined(args); ok {
+		return queryAll(ctx, c.Conn.Conn(), statements)
+	}
 	return c.Conn.QueryContext(ctx, query, c.withMode(args))
 }
 
