@@ -129,6 +129,9 @@ type TaskBatch struct {
 	// Singly, if set, reports whether only one task of a type may be claimed, because its handler
 	// has an outage. The empty name stands for any type.
 	Singly func(taskType string) bool
+	// Unrecorded, if set, returns the tasks whose outcomes the caller is still trying to record. Take
+	// does not return them again, even if their claims have expired.
+	Unrecorded func() []*Task
 	// Claimed is set by the store.
 	Claimed []*Task
 

@@ -35,7 +35,7 @@ func TestFrozenProcess(t *testing.T) {
 	running.Wait()
 }
 
-// point is the end of a kind of transaction, when it holds all of its locks.
+// point is the last request of a kind of transaction, before which it holds its locks.
 type point struct {
 	scenario
 	kind string
@@ -46,12 +46,12 @@ type point struct {
 func (p point) String() string { return p.name() + "-" + p.kind }
 
 func (p point) matches(tx faults.Transaction) bool {
-	text := strings.Join(tx.Done, "; ")
+	text := strings.Join(tx.Done, "; ") + "; " + tx.Next // a pipeline sends its writes with COMMIT
 	return regexp.MustCompile(`(?is)`+p.statements).MatchString(text) && !privilegeCheck.MatchString(text)
 }
 
 var (
-	commit         = regexp.MustCompile(`(?i)\bcommit\s*$`)
+	commit         = regexp.MustCompile(`(?i)\bcommit\s*(; select 1)?$`)
 	privilegeCheck = regexp.MustCompile(`where (1 = 0|false)`)
 )
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"maps"
 	"slices"
@@ -51,6 +52,12 @@ func (f *Flags) last() string {
 		return `(select flags.row_id` + from + ` order by 1 desc limit 1)`
 	}
 	return `(select max(flags.row_id)` + from + `)`
+}
+
+// QueueLast reads the highest flagged sort key with the next round trip of the transaction. A query that locks
+// rows cannot select it, because it can return rows that are newer than the snapshot of its subqueries.
+func (f *Flags) QueueLast(t *Tx, key *[]byte) error {
+	return t.Queue(func(r *sql.Rows) error { return r.Scan(key) }, `select `+f.last())
 }
 
 // Put flags rows.

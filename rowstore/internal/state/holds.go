@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -25,17 +26,24 @@ type Holds struct{ source string }
 
 // Read returns the remaining time of each hold, by type.
 func (h Holds) Read(t *Tx) (held map[string]time.Duration, err error) {
-	err = t.Rows(func(r *sql.Rows) error {
+	if err = h.Queue(t, &held); err == nil {
+		err = t.Flush()
+	}
+	return held, err
+}
+
+// Queue is Read with the next round trip of the transaction.
+func (h Holds) Queue(t *Tx, held *map[string]time.Duration) error {
+	return t.Queue(func(r *sql.Rows) error {
 		var name string
 		var micros int64
 		err := r.Scan(&name, &micros)
-		if held == nil {
-			held = map[string]time.Duration{}
+		if *held == nil {
+			*held = map[string]time.Duration{}
 		}
-		held[name] = mapping.Duration(micros)
+		(*held)[name] = mapping.Duration(micros)
 		return err
 	}, `select name, next_at - `+t.Now()+` from {rates} where source = ? and next_at > `+t.Now(), h.source)
-	return held, err
 }
 
 // ReadIfAllowed is Read outside a transaction. It returns nothing to a role without the privilege.
@@ -65,16 +73,23 @@ func (h Holds) Writable(ctx context.Context, db *DB) (bool, error) {
 	return err == nil, err
 }
 
-// Extend holds a type for at least d.
-func (h Holds) Extend(t *Tx, taskType string, d time.Duration) error {
-	if utf8.RuneCountInString(taskType) > maxHeldType || !utf8.ValidString(taskType) {
+// Extend holds each type for at least its duration. It locks them in the order of their names.
+func (h Holds) Extend(t *Tx, holds map[string]time.Duration) error {
+	var args []any
+	for _, name := range slices.Sorted(maps.Keys(holds)) {
+		if utf8.RuneCountInString(name) <= maxHeldType && utf8.ValidString(name) {
+			args = append(args, h.source, name, storekit.CeilMicros(holds[name]))
+		}
+	}
+	if len(args) == 0 {
 		return nil
 	}
-	if err := LockRate(t, h.source, taskType); err != nil {
-		return err
+	later := ` on conflict (source, name) do update set next_at = excluded.next_at where {rates}.next_at < excluded.next_at`
+	if t.Kind() == outrider.MySQL {
+		later = ` on duplicate key update next_at = greatest(next_at, values(next_at))`
 	}
-	micros := storekit.CeilMicros(d)
-	_, err := t.Exec(`update {rates} set next_at = `+t.Now()+` + ? where source = ? and name = ? and next_at < `+t.Now()+` + ?`, micros, h.source, taskType, micros)
+	values := strings.Repeat(`, (?, ?, `+t.Now()+` + ?)`, len(args)/3)[2:]
+	_, err := t.Exec(`insert into {rates} (source, name, next_at) values `+values+later, args...)
 	return err
 }
 

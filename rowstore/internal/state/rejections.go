@@ -112,6 +112,17 @@ func (d *DB) Record(ctx context.Context, f func(*Tx) error) *sqldb.Batch {
 	return d.DB.Record(ctx, func(t *sqldb.Tx) error { return f(&Tx{Tx: t, Rejected: &Rejections{}}) })
 }
 
+// WritePipelined is sqldb.DB.WritePipelined for a function that WriteRows can also run. It leaves rejected rows to WriteRows.
+func (d *DB) WritePipelined(ctx context.Context, f func(*Tx) error) error {
+	return d.DB.WritePipelined(ctx, func(t *sqldb.Tx) error {
+		rejected := &Rejections{}
+		if err := f(&Tx{Tx: t, Rejected: rejected}); len(rejected.Rows) == 0 {
+			return err
+		}
+		return sqldb.ErrNotPipelined
+	})
+}
+
 // ErrRestart rolls back a transaction of WriteRows and repeats it without the rejected rows. It
 // may be returned only after a rejection was added, which bounds the number of restarts.
 var ErrRestart = errors.New("restart the transaction without the rejected rows")

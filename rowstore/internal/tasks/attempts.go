@@ -37,44 +37,62 @@ func (l attemptLog) addStart(change *state.Change, limit int) {
 	}
 }
 
+// storedAttempt is the running attempt of a locked row. The methods of the zero value add nothing.
+type storedAttempt struct {
+	number                int // 0 if the attempt belongs to a task that has been replaced
+	worker, earlierErrors string
+	started, renewed, now sql.NullInt64 // microseconds, by the database's clock
+}
+
+// queue queues a query that calls found with the attempt of each task.
+func (l attemptLog) queue(t *state.Tx, claims []*claim, found func(*claim, storedAttempt)) error {
+	o := l.o
+	if !o.Steering.Detected() || len(claims) == 0 {
+		return nil
+	}
+	var a storedAttempt
+	index, scanner := byRow(o.Mapping, claims), o.Keys.Scanner()
+	dest := scanner.Dest(&a.earlierErrors, &a.number, &a.worker, &a.started, &a.renewed, &a.now)
+	in, args := o.Keys.In(keysOf(claims))
+	return t.Queue(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		for _, c := range index[o.Keys.IDKey(scanner.Key())] {
+			found(c, a)
+		}
+		return err
+	}, `select `+o.Keys.Columns()+`, coalesce(errors, ''), attempts, coalesce(worker, ''), `+o.Times.WallMicros(o.ClaimedAt, `started_at`)+`, `+
+		o.Times.Micros(o.ClaimedAt)+`, `+o.Now()+` from `+o.ByID+` where `+in, args...)
+}
+
 // addFailure adds the error of the attempt that has just ended.
-func (l attemptLog) addFailure(t *state.Tx, c *claim, change *state.Change, class, message string) error {
-	return l.add(t, c, change, l.o.Now(), store.AttemptError{Class: class, Message: message})
+func (a storedAttempt) addFailure(change *state.Change, class, message string) error {
+	return a.add(change, a.now, store.AttemptError{Class: class, Message: message})
 }
 
 // addInterruption adds the run that the worker's shutdown has just ended.
-func (l attemptLog) addInterruption(t *state.Tx, c *claim, change *state.Change) error {
-	return l.add(t, c, change, l.o.Now(), store.AttemptError{Class: string(sink.ClassStopped), Interrupted: true,
+func (a storedAttempt) addInterruption(change *state.Change) error {
+	return a.add(change, a.now, store.AttemptError{Class: string(sink.ClassStopped), Interrupted: true,
 		Message: "the worker stopped before the handler had ended; this used no attempt"})
 }
 
 // addCrash adds the attempt whose claim has expired.
-func (l attemptLog) addCrash(t *state.Tx, c *claim, change *state.Change) error {
-	return l.add(t, c, change, l.o.Times.Micros(l.o.ClaimedAt), store.AttemptError{Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired"})
+func (a storedAttempt) addCrash(change *state.Change) error {
+	return a.add(change, a.renewed, store.AttemptError{Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired"})
 }
 
-// add appends to the errors of a locked row. ended is an expression for microseconds.
-func (l attemptLog) add(t *state.Tx, c *claim, change *state.Change, ended string, entry store.AttemptError) error {
-	o := l.o
-	if !o.Steering.Detected() {
+// add appends to the errors of the row.
+func (a storedAttempt) add(change *state.Change, ended sql.NullInt64, entry store.AttemptError) error {
+	if a.number == 0 {
 		return nil
 	}
 	entry.Message = state.Truncate(store.CleanText(entry.Message), store.MaxMessage)
-	var earlier string
-	var from, to sql.NullInt64
-	in, args := o.Keys.In(c.keys())
-	err := t.Row([]any{&earlier, &entry.Attempt, &entry.Worker, &from, &to}, `select coalesce(errors, ''), attempts, coalesce(worker, ''), `+
-		o.Times.WallMicros(o.ClaimedAt, `started_at`)+`, `+ended+` from `+o.ByID+` where `+in, args...)
-	if err != nil || entry.Attempt == 0 { // the attempt belongs to a task that has been replaced
-		return err
-	}
-	entry.StartedAt, entry.EndedAt = timeOf(from), timeOf(to)
-	lines := slices.Collect(strings.Lines(earlier))
+	entry.Attempt, entry.Worker, entry.StartedAt, entry.EndedAt = a.number, a.worker, timeOf(a.started), timeOf(ended)
+	lines := slices.Collect(strings.Lines(a.earlierErrors))
 	var text strings.Builder
 	text.WriteString(strings.Join(lines[max(0, len(lines)+1-store.MaxAttemptErrors):], ""))
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
-	err = encoder.Encode(entry)
+	err := encoder.Encode(entry)
 	change.Set("errors", `?`, text.String())
 	return err
 }

@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"maps"
@@ -39,6 +38,7 @@ type claimer struct {
 // selection is the tasks that a search has locked.
 type selection struct {
 	keys    []mapping.SortKey
+	claims  []*claim    // their content, or nil unless the search has read it
 	expired bool        // keys is one task whose claim has expired
 	stored  storedClaim // that claim, once findSelected has read it
 	again   bool        // another search can find more at once
@@ -88,11 +88,18 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		var wait time.Duration
 		var isolated, contended bool
 		successes := exchange{recorder: c.recorder, successes: p.Batch.Successes}
-		err := c.o.Isolation.Write(ctx, c.o.DB, func(t *state.Tx) error {
+		err := c.isolation.write(ctx, func(tx *state.Tx) error {
 			tasks, wait, contended = nil, 0, false
+			t := &claimTx{Tx: tx, unrecorded: p.Batch.Unrecorded, prefetched: map[string]any{}}
+			if err := successes.lock(tx); err != nil {
+				return err
+			}
+			if err := c.prefetch(t, p, n); err != nil {
+				return err
+			}
 			left, err := successes.write(t)
 			free := min(n, max(p.Batch.Size, 1)-left)
-			if isolated = c.isolation.classifyRejected(t); isolated || err != nil || free <= 0 {
+			if isolated = c.isolation.classifyRejected(tx); isolated || err != nil || free <= 0 {
 				return err
 			}
 			tasks, wait, err = c.claimNext(t, p, free)
@@ -114,19 +121,43 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		if contended {
 			return nil, 0, errContended
 		}
+		if wait == 0 && len(p.Batch.Successes) > 0 && c.o.Where.Selected() != `` {
+			wait = time.Millisecond // the search has not seen the successes, on which the mapping's condition can depend
+		}
 		if !isolated {
 			return tasks, wait, nil
 		}
 	}
 }
 
-func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*store.Task, wait time.Duration, err error) {
-	began := time.Now()
-	allowed, ok, err := c.allowedTypes(t, p)
-	if !ok || err != nil {
-		return nil, 0, err
+// prefetch reads the holds, together with what the search will probably need.
+func (c *claimer) prefetch(t *claimTx, p store.TakeParams, n int) error {
+	if c.readsHolds {
+		if err := c.o.Holds.Queue(t.Tx, &t.held); err != nil {
+			return err
+		}
 	}
-	start, err := c.rate.next(t, p.Rates)
+	switch allowed, ok := c.allowedTypes(t, p); {
+	case !ok, !t.Pipelined(), len(p.Rates) > 0, !c.isolation.none.Load():
+	case c.o.Steering.Detected():
+		c.fair.index.due(nil).prefetch(t, maxBatch)
+		c.fair.prefetch(t, allowed, n)
+	case c.takesTurns(allowed):
+		c.finder.expired(allowed).prefetch(t, 1)
+		c.types.prefetch(t, c.pending(), allowed, n, func(allowed filter, n int) { c.finder.prefetch(t, allowed, n) })
+	default:
+		c.finder.prefetch(t, allowed, n)
+	}
+	return t.receive()
+}
+
+func (c *claimer) claimNext(t *claimTx, p store.TakeParams, n int) (tasks []*store.Task, wait time.Duration, err error) {
+	began := time.Now()
+	allowed, ok := c.allowedTypes(t, p)
+	if !ok {
+		return nil, 0, nil
+	}
+	start, err := c.rate.next(t.Tx, p.Rates)
 	if err != nil || start.wait() > 0 {
 		return nil, start.wait(), err
 	}
@@ -140,24 +171,24 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 	if err := c.yield(t, p.YieldTo); err != nil {
 		return nil, 0, err
 	}
-	if start, err = c.rate.reserve(t, p.Rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
+	if start, err = c.rate.reserve(t.Tx, p.Rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
 		return nil, start.wait(), err
 	}
-	claims, err := c.read(t, found.keys)
+	claims, err := c.read(t, found)
 	if err == nil {
-		claims, err = c.stillAllowed(t, claims, allowed)
+		claims, err = c.stillAllowed(t.Tx, claims, allowed)
 	}
 	if err == nil && found.expired && len(claims) > 0 {
-		err = c.recovery.resume(t, claims[0], found.stored)
+		err = c.recovery.resume(t.Tx, claims[0], found.stored)
 	}
 	if err == nil && len(claims) > 0 {
-		err = c.mark(t, claims, found, p.MaxAttempts)
+		err = c.mark(t.Tx, claims, found, p.MaxAttempts)
 	}
 	if len(t.Rejected.Rows) > 0 {
 		return nil, 0, state.ErrRestart // also undoes the reservation
 	}
 	if err == nil {
-		err = c.contents.afterClaim(t, claims)
+		err = c.contents.afterClaim(t.Tx, claims)
 	}
 	for _, claimed := range claims {
 		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
@@ -168,120 +199,75 @@ func (c *claimer) claimNext(t *state.Tx, p store.TakeParams, n int) (tasks []*st
 }
 
 // allowedTypes is typeFilter without the types that are held.
-func (c *claimer) allowedTypes(t *state.Tx, p store.TakeParams) (allowed filter, ok bool, err error) {
-	var held map[string]time.Duration
-	if c.readsHolds {
-		held, err = c.o.Holds.Read(t)
-	}
-	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(held))
+func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams) (allowed filter, ok bool) {
+	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(t.held))
 	allowed, ok = typeFilter(c.o.Spec, p)
 	if allowed.recoversCanceled = p.RecoversCanceled; p.Batch != nil {
 		allowed.singly = p.Batch.Singly
 	}
-	return allowed, ok && (p.Type == "" || held[p.Type] == 0), err
+	return allowed, ok && (p.Type == "" || t.held[p.Type] == 0)
 }
 
 // findSelected is find, except that it ends an expired claim instead of returning it if the attempt
 // must not be repeated. The row can then match as a pending one.
-func (c *claimer) findSelected(t *state.Tx, allowed filter, n int) (found selection, err error) {
+func (c *claimer) findSelected(t *claimTx, allowed filter, n int) (found selection, err error) {
 	for {
 		if found, err = c.find(t, allowed, n); err != nil || !found.expired {
 			return found, err
 		}
-		before := t.Affected
-		switch found.stored, err = c.recovery.endObsolete(t, found.keys[0], !allowed.recoversCanceled); {
+		unchanged, err := t.Expect(0, func() (err error) {
+			found.stored, err = c.recovery.endObsolete(t.Tx, found.keys[0], !allowed.recoversCanceled)
+			return err
+		})
+		switch {
 		case len(t.Rejected.Rows) > 0:
 			return selection{}, state.ErrRestart
-		case err != nil, t.Affected == before:
+		case err != nil, unchanged:
 			return found, err
 		}
+		t.forget()
 	}
 }
 
-// find is search without the isolated tasks.
-func (c *claimer) find(t *state.Tx, allowed filter, n int) (found selection, err error) {
+// find is search without the isolated tasks, and without those whose outcome the worker has yet to record.
+func (c *claimer) find(t *claimTx, allowed filter, n int) (found selection, err error) {
 	if c.isolation.none.Load() && !t.Rejected.Searching {
 		if found, err = c.search(t, allowed, n); err != nil || !found.expired {
 			return found, err
 		}
 	}
-	if allowed.isolated, err = c.isolation.list(t); err != nil {
+	if allowed.isolated, err = c.isolation.list(t.Tx); err != nil {
 		return selection{}, err
 	}
+	allowed.unrecorded = t.unrecordedKeys()
+	t.forget() // a prefetched claim can be that of a success
 	return c.search(t, allowed, n)
 }
 
-func (c *claimer) search(t *state.Tx, allowed filter, n int) (selection, error) {
-	o := c.o
+func (c *claimer) search(t *claimTx, allowed filter, n int) (selection, error) {
 	ordered := func(allowed filter, n int) (found selection, err error) {
 		found.keys, found.expired, err = c.finder.next(t, allowed, n)
 		return found, err
 	}
-	takesTurns := o.NativeTasks && allowed.onlyType == ""
-	if !takesTurns {
+	if !c.takesTurns(allowed) {
 		n = allowed.limit(allowed.onlyType, n)
 	}
 	switch {
-	case o.Steering.Detected():
+	case c.o.Steering.Detected():
 		return c.fair.next(t, allowed, n)
-	case !takesTurns:
+	case !c.takesTurns(allowed):
 		return ordered(allowed, n)
 	}
-	where, args := allowed.where(o.Mapping)
-	if expired, err := c.finder.lockExpired(t, where, args); err != nil || len(expired.keys) > 0 {
-		return selection{keys: expired.keys, expired: true}, err
+	if expired, err := c.finder.expired(allowed).first(t, 1); err != nil || len(expired) > 0 {
+		return selection{keys: keysOfRows(expired), expired: true}, err
 	}
-	return c.types.lock(t, o.ByStatus+` where `+o.Where.Pending, allowed, n, ordered)
+	return c.types.lock(t, c.pending(), allowed, n, ordered)
 }
 
-// read reads tasks in the order of keys, and applies their overrides. It rejects those that are unreadable.
-func (c *claimer) read(t *state.Tx, keys []mapping.SortKey) (claims []*claim, err error) {
-	o, reader := c.o, c.o.NewSendReader()
-	found, rows := make(map[mapping.SortKey]*claim, len(keys)), make(map[mapping.SortKey]*state.Row, len(keys))
-	var group string
-	if o.Steering.Detected() {
-		reader.Also(`, group_key`, &group)
-	}
-	in, args := o.Keys.In(keys)
-	err = t.Rows(func(r *sql.Rows) error {
-		next := &claim{}
-		err := reader.Scan(r, &next.row)
-		next.group = group
-		found[next.row.Key], rows[next.row.Key] = next, &next.row
-		return err
-	}, `select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{mapping.AnySize}, args...)...)
-	if err == nil {
-		err = o.Evaluate(t, rows)
-	}
-	if err == nil {
-		within := func(f func(*state.Tx) error) error { return f(t) }
-		err = c.reuse.Check(rows, within, within)
-	}
-	if errors.Is(err, history.ErrRenumbered) {
-		return c.read(t, keys)
-	}
-	var flagged []*state.Row
-	for _, key := range keys {
-		if row := rows[key]; row != nil {
-			if claims = append(claims, found[key]); key <= reader.LastFlag() {
-				flagged = append(flagged, row)
-			}
-		}
-	}
-	if err == nil && len(flagged) > 0 {
-		err = o.Flags.Apply(t, flagged...)
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, claimed := range claims {
-		if claimed.row.Unreadable != nil {
-			t.Rejected.Add(claimed.row.Key, claimed.row.Unreadable)
-			err = claimed.row.Unreadable
-		}
-	}
-	return claims, err
-}
+func (c *claimer) takesTurns(allowed filter) bool { return c.o.NativeTasks && allowed.onlyType == "" }
+
+// pending is the argument of typeTurns for a table without the index of ready tasks.
+func (c *claimer) pending() string { return c.o.ByStatus + ` where ` + c.o.Where.Pending }
 
 // stillAllowed returns those of some tasks that can be claimed. One may have been selected only
 // because SQL failed on it before the application corrected it.
@@ -323,5 +309,5 @@ func (c *claimer) mark(t *state.Tx, claims []*claim, found selection, maxAttempt
 	if o.ClaimedBy != "" {
 		return nil
 	}
-	return c.owners.readFences(t, claims)
+	return c.owners.queueFences(t, claims)
 }

@@ -19,7 +19,8 @@ const (
 // combiner merges concurrent requests into batches, and runs one batch at a time. The requests that
 // arrive during a batch form the next one.
 type combiner[T any] struct {
-	run func(context.Context, []T)
+	run   func(context.Context, []T)
+	limit int // of a batch; default: maxBatch
 
 	mu       sync.Mutex
 	queue    []*combined[T]
@@ -65,7 +66,7 @@ func (c *combiner[T]) next() (calls []*combined[T]) {
 		c.mu.Lock()
 	}
 	c.queue = slices.DeleteFunc(c.queue, func(call *combined[T]) bool { return call.ctx.Err() != nil })
-	n := min(len(c.queue), maxBatch)
+	n := min(len(c.queue), cmp.Or(c.limit, maxBatch))
 	calls, c.queue, c.running = c.queue[:n], slices.Clone(c.queue[n:]), n > 0
 	c.previous = cmp.Or(n, c.previous)
 	return calls

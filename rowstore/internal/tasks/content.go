@@ -18,63 +18,66 @@ type content struct {
 // that the worker's own updates fire.
 type contentGuard struct{ m *mapping.Mapping }
 
-// read returns nothing unless changes are tracked.
-func (g contentGuard) read(t *state.Tx, claims []*claim) (map[mapping.SortKey]content, error) {
+// queue queues a query that calls found with the content of each task. It does nothing unless changes are tracked.
+func (g contentGuard) queue(t *state.Tx, claims []*claim, found func(*claim, content)) error {
 	m := g.m
 	if !m.Fingerprint.Tracked || len(claims) == 0 {
-		return nil, nil
+		return nil
 	}
 	var row content
-	found, scanner := make(map[mapping.SortKey]content, len(claims)), m.Keys.Scanner()
+	index, scanner := byRow(m, claims), m.Keys.Scanner()
 	dest := scanner.Dest(&row.fingerprint)
 	if m.Kind() == outrider.SQLite {
 		dest = scanner.Dest(&row.text)
 	}
 	in, args := m.Keys.In(keysOf(claims))
-	err := t.Rows(func(r *sql.Rows) error {
+	return t.Queue(func(r *sql.Rows) error {
 		err := r.Scan(dest...)
 		if m.Kind() == outrider.SQLite {
 			row.fingerprint = mapping.HashText(row.text)
 		}
-		found[m.Keys.IDKey(scanner.Key())] = row
+		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
+			found(c, row)
+		}
 		return err
 	}, `select `+m.Keys.Columns()+`, `+m.Fingerprint.Stored+` from `+m.ByID+` where `+in, args...)
-	return found, err
 }
 
 // afterClaim records the content of new claims. Their rows have been locked since they were read.
 func (g contentGuard) afterClaim(t *state.Tx, claims []*claim) error {
-	found, err := g.read(t, claims)
-	if found == nil || err != nil {
-		return err
-	}
-	for _, c := range claims {
-		row := found[g.m.Keys.IDKey(c.row.Key)]
+	return g.queue(t, claims, func(c *claim, row content) {
 		c.row.Fingerprint = row.fingerprint
 		c.content.Store(&row)
-	}
-	return nil
+	})
+}
+
+// queueChanged is queue for the tasks whose rows no longer hold what their handlers received.
+func (g contentGuard) queueChanged(t *state.Tx, claims []*claim, found func(*claim)) error {
+	return g.queue(t, claims, func(c *claim, row content) {
+		if row != *c.content.Load() {
+			found(c)
+		}
+	})
 }
 
 // ignoringUpdate runs update on locked tasks, so that what a trigger writes is not a change.
 func (g contentGuard) ignoringUpdate(t *state.Tx, claims []*claim, update func() error) error {
-	before, err := g.read(t, claims)
-	if err != nil {
+	changed := map[*claim]bool{}
+	if err := g.queueChanged(t, claims, func(c *claim) { changed[c] = true }); err != nil {
 		return err
 	}
-	if err := update(); err != nil || before == nil {
+	if err := update(); err != nil {
 		return err
 	}
-	after, err := g.read(t, claims)
-	if err != nil {
-		return err
-	}
-	for _, c := range claims {
-		if id := g.m.Keys.IDKey(c.row.Key); before[id] == *c.content.Load() {
-			c.content.Store(new(after[id]))
+	err := g.queue(t, claims, func(c *claim, row content) {
+		if !changed[c] {
+			c.content.Store(&row)
 		}
+	})
+	if err != nil {
+		return err
 	}
-	return nil
+	return t.Flush() // Complete needs the new content as soon as the rows are unlocked
 }
 
 // unchanged returns a further condition that a row holds what its handler received.

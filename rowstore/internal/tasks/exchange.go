@@ -17,22 +17,34 @@ type exchange struct {
 	written   []*settlement // by the last run of the transaction
 }
 
-// write returns the number of successes that it has not written.
-func (x *exchange) write(t *state.Tx) (left int, err error) {
-	if x.written = nil; len(x.successes) == 0 || t.Rejected.Searching || len(t.Rejected.Rows) > 0 {
-		return len(x.successes), nil
+// lock queues the queries that write needs.
+func (x *exchange) lock(t *state.Tx) (err error) {
+	x.written = nil
+	if len(x.successes) == 0 || t.Rejected.Searching || len(t.Rejected.Rows) > 0 {
+		return nil
 	}
 	all := make([]*settlement, len(x.successes))
 	for i, s := range x.successes {
 		all[i] = &settlement{outcome: s.Outcome}
 		if all[i].claim, err = claimOf(s.Task); err != nil {
-			return 0, err
+			return err
 		}
 	}
-	x.written, err = all, x.recorder.lockAndWrite(t, all, false)
-	for _, s := range all {
-		if s.err != nil {
-			left++
+	x.written = all
+	return x.recorder.lock(t, all)
+}
+
+// write returns the number of successes that it has not written.
+func (x *exchange) write(t *claimTx) (left int, err error) {
+	err = x.recorder.writeLocked(t.Tx, x.written)
+	left = len(x.successes)
+	for _, s := range x.written {
+		if s.stored == nil || s.err != nil {
+			continue
+		}
+		left--
+		if s.stored.replaced || s.outdated { // its row is pending again
+			t.forget()
 		}
 	}
 	return left, err
@@ -42,7 +54,7 @@ func (x *exchange) write(t *state.Tx) (left int, err error) {
 func (x *exchange) ended(ctx context.Context, err error) {
 	var recorded []*settlement
 	for i, s := range x.written {
-		if s.err != nil {
+		if s.stored == nil || s.err != nil {
 			continue
 		}
 		if x.successes[i].Recorded = err == nil; err == nil {

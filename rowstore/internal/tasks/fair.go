@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,60 +51,74 @@ func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinde
 	return &fairFinder{index: newReadyIndex(o), finder: finder, slots: groupSlots{o}, types: types}
 }
 
+// prefetch sends the queries that next needs after the promotion, unless tasks have groups.
+func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
+	f.finder.expired(allowed).prefetch(t, 1)
+	ofType := func(allowed filter, n int) {
+		if !f.grouped.get(allowed.onlyType) {
+			f.index.of(t, allowed.onlyType, allowed.isolated).head().prefetch(t, allowed.limit(allowed.onlyType, n))
+		}
+	}
+	if allowed.onlyType != "" {
+		ofType(allowed, n)
+	} else {
+		f.types.prefetch(t, f.index.ready, allowed, n, ofType)
+	}
+}
+
 // next is like finder.next.
-func (f *fairFinder) next(t *state.Tx, allowed filter, n int) (s selection, err error) {
-	if s.again, err = f.index.promote(t, allowed.isolated); err != nil {
+func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err error) {
+	again, err := f.index.promote(t, allowed.isolated)
+	if err != nil {
 		return s, err
+	}
+	if t.Pipelined() && len(t.prefetched) == 0 {
+		f.prefetch(t, allowed, n)
 	}
 	if f.recovered.get(allowed.onlyType).IsZero() {
 		f.recovered.set(allowed.onlyType, time.Now())
 	}
-	expiredFirst := time.Since(f.recovered.get(allowed.onlyType)) >= expiredInterval
-	if expiredFirst {
-		if s.keys, err = f.lockExpired(t, allowed); err != nil || len(s.keys) > 0 {
-			s.expired = true
-			return s, err
-		}
+	first, second := f.lockReady, f.lockExpired
+	if time.Since(f.recovered.get(allowed.onlyType)) >= expiredInterval {
+		first, second = second, first
 	}
-	if s.keys, err = f.lockReady(t, allowed, n); err != nil || len(s.keys) > 0 || expiredFirst {
-		return s, err
+	if s, err = first(t, allowed, n); err == nil && len(s.keys) == 0 {
+		s, err = second(t, allowed, n)
 	}
-	s.keys, err = f.lockExpired(t, allowed)
-	s.expired = len(s.keys) > 0
+	s.again = again
 	return s, err
 }
 
-func (f *fairFinder) lockExpired(t *state.Tx, allowed filter) ([]mapping.SortKey, error) {
-	where, args := allowed.where(f.finder.m)
-	expired, err := f.finder.lockExpired(t, where, args)
-	if err == nil && len(expired.keys) == 0 {
+// lockExpired locks the task whose claim expired first.
+func (f *fairFinder) lockExpired(t *claimTx, allowed filter, _ int) (selection, error) {
+	expired, err := f.finder.expired(allowed).first(t, 1)
+	if err == nil && len(expired) == 0 {
 		f.recovered.set(allowed.onlyType, time.Now())
 	}
-	return expired.keys, err
+	return selection{keys: keysOfRows(expired), expired: len(expired) > 0}, err
 }
 
 // lockReady locks up to n tasks of one type. If the filter allows several, they take turns.
-func (f *fairFinder) lockReady(t *state.Tx, allowed filter, n int) ([]mapping.SortKey, error) {
-	search := func(allowed filter, n int) (s selection, err error) {
-		s.keys, err = f.lockOfType(f.index.of(t, allowed.onlyType, allowed.isolated), allowed, n)
-		return s, err
+func (f *fairFinder) lockReady(t *claimTx, allowed filter, n int) (selection, error) {
+	search := func(allowed filter, n int) (selection, error) {
+		return f.lockOfType(f.index.of(t, allowed.onlyType, allowed.isolated), allowed, n)
 	}
 	if allowed.onlyType != "" {
-		s, err := search(allowed, n)
-		return s.keys, err
+		return search(allowed, n)
 	}
-	s, err := f.types.lock(t, f.index.ready, allowed, n, search)
-	return s.keys, err
+	return f.types.lock(t, f.index.ready, allowed, n, search)
 }
 
 // lockOfType needs one query unless the first tasks have groups.
-func (f *fairFinder) lockOfType(r readyTasks, allowed filter, n int) (keys []mapping.SortKey, err error) {
+func (f *fairFinder) lockOfType(r readyTasks, allowed filter, n int) (selection, error) {
 	if !f.grouped.get(r.taskType) {
-		if keys, grouped, err := r.lockFirst(n); err != nil || !grouped {
-			return keys, err
+		claims, err := r.head().first(r.t, n)
+		if err != nil || !slices.ContainsFunc(claims, func(c *claim) bool { return c.group != "" }) {
+			return selection{keys: keysOf(claims), claims: claims}, err
 		}
 	}
-	free, err := f.slots.read(r.t, r.taskType, allowed)
+	var keys []mapping.SortKey
+	free, err := f.slots.read(r.t.Tx, r.taskType, allowed)
 	f.grouped.set(r.taskType, err != nil)
 	for limit := math.MaxInt16; err == nil && len(keys) == 0 && limit >= math.MinInt16; limit-- {
 		var ok bool
@@ -112,7 +127,7 @@ func (f *fairFinder) lockOfType(r readyTasks, allowed filter, n int) (keys []map
 		}
 		keys, err = f.lockInTurn(r, limit, free, n, allowed.keepsTurn)
 	}
-	return keys, err
+	return selection{keys: keys}, err
 }
 
 // lockInTurn visits each group of a priority at most once, from the one after the last turn, until it has n tasks.

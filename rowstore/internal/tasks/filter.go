@@ -15,7 +15,8 @@ type filter struct {
 	onlyType    string
 	exceptTypes []string // ignored if onlyType is set
 	isolated    []mapping.SortKey
-	groupLimit  int // see store.TakeParams; where ignores it
+	unrecorded  []mapping.SortKey // their claims are not recovered; where ignores it
+	groupLimit  int               // see store.TakeParams; where ignores it
 
 	singly           func(taskType string) bool // see store.TaskBatch; it can be nil
 	keepsTurn        bool                       // the search claims nothing, so no group loses its turn

@@ -8,7 +8,6 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
 // finder selects and locks the tasks that are claimed next.
@@ -31,160 +30,156 @@ func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
 	return f
 }
 
-func claimOrderTerms(m *mapping.Mapping) (terms string) {
-	for _, term := range m.ClaimOrder {
-		name, desc, nulls := mapping.ParseClaimTerm(term)
-		column, direction := m.Qualified(name), ``
-		if desc {
-			direction = ` desc`
-		}
-		switch { // MySQL has no NULLS clause, and sorts NULL before all values
-		case nulls == "":
-		case m.Kind() != outrider.MySQL:
-			direction += ` nulls ` + nulls
-		case nulls == "last" && !desc:
-			terms += column + ` is null, `
-		case nulls == "first" && desc:
-			terms += column + ` is null desc, `
-		}
-		for _, expression := range m.Times.SortTerms(m.Columns[name], column) {
-			terms += expression + direction + `, `
-		}
-	}
-	return terms
-}
-
 // next locks up to n pending tasks that are due, in order. If the next task is still claimed by a worker
 // that has crashed or stopped renewing it, next returns only that one, with expired set.
 //
 // A task is due if it was never attempted, its retry delay has passed, or its claim has expired.
 // Each case is a range of an index on the status, optionally the type, and dueColumn. A single
 // condition would sort all rows.
-func (f *finder) next(t *state.Tx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
-	m := f.m
-	where, args := allowed.where(m)
-	where += m.Where.Aged + f.available
+func (f *finder) next(t *claimTx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
 	if f.claimOrder != "" {
-		return f.nextInClaimOrder(t, where, args, n)
+		return f.nextInClaimOrder(t, allowed, n)
 	}
-	due := m.Qualified(f.dueColumn)
-	order := due + `, ` // PostgreSQL needs this term to avoid a sort, whereas MySQL would sort because of it
-	if m.Kind() == outrider.MySQL {
-		order = ``
+	pending, err := f.lockPending(t, f.fresh(allowed), n)
+	if err != nil || len(pending) > 0 {
+		return keysOfRows(pending), false, err
 	}
-	pending, err := f.lockPending(t, order, where+` and `+due+` is null`, args, n)
-	if err != nil || len(pending.keys) > 0 {
-		return pending.keys, false, err
-	}
-	pending, err = f.lockPending(t, m.Times.SortBy(f.dueColumn)+`, `, where+` and `+m.Times.Compare(f.dueColumn, `<=`, `?`), withAge(args, f.dueAfter), n)
-	if err != nil {
+	f.expired(allowed).prefetch(t, 1)
+	if pending, err = f.lockPending(t, f.retries(allowed), n); err != nil {
 		return nil, false, err
 	}
-	abandoned, err := f.lockExpired(t, where, args)
-	if err != nil || len(abandoned.keys) == 0 {
-		return pending.keys, false, err
+	abandoned, err := f.expired(allowed).first(t, 1)
+	if err != nil || len(abandoned) == 0 {
+		return keysOfRows(pending), false, err
 	}
-	if earlier, _ := slices.BinarySearch(pending.times, abandoned.times[0]+1); earlier > 0 {
-		return pending.keys[:earlier], false, nil
+	if earlier := slices.DeleteFunc(pending, func(r lockedRow) bool { return r.micros > abandoned[0].micros }); len(earlier) > 0 {
+		return keysOfRows(earlier), false, nil
 	}
-	return abandoned.keys, true, nil
+	return keysOfRows(abandoned), true, nil
 }
 
-// nextInClaimOrder is next for a mapping with a ClaimOrder.
-func (f *finder) nextInClaimOrder(t *state.Tx, where string, args []any, n int) (keys []mapping.SortKey, expired bool, err error) {
-	m := f.m
-	due := where + ` and (` + m.Qualified(f.dueColumn) + ` is null or ` + m.Times.Compare(f.dueColumn, `<=`, `?`) + `)`
-	for _, status := range m.Where.PendingRanges() {
-		found, err := f.lockSorted(t, status+due, withAge(args, f.dueAfter), n)
-		if err != nil {
-			return nil, false, err
+// prefetch sends the first queries of next.
+func (f *finder) prefetch(t *claimTx, allowed filter, n int) {
+	if f.claimOrder == "" {
+		for _, r := range f.fresh(allowed) {
+			f.locking(r).prefetch(t, n)
 		}
-		keys = append(keys, found...)
+		return
 	}
-	abandoned, err := f.lockSorted(t, f.expiredClaims(where), withAge(args, m.StuckAfter), 1)
-	if keys = append(keys, abandoned...); err != nil || len(keys) < 2 {
-		return keys, len(abandoned) > 0, err
+	for _, r := range append(f.due(allowed), f.expiredRange(allowed)) {
+		f.sorting(r).prefetch(t, n+spareCandidates)
 	}
-	in, list := m.Keys.In(keys)
-	sorted, err := f.lock(t, m.ClaimedAt, f.claimOrder, in, list, n)
-	if i := slices.IndexFunc(sorted.keys, func(key mapping.SortKey) bool { return slices.Contains(abandoned, key) }); i >= 0 {
-		return sorted.keys[:max(i, 1)], i == 0, err
-	}
-	return sorted.keys, false, err
 }
 
-// lockExpired locks the task whose claim expired first.
-func (f *finder) lockExpired(t *state.Tx, where string, args []any) (lockedRows, error) {
-	m := f.m
-	return f.lock(t, m.ClaimedAt, m.Times.SortBy(m.ClaimedAt)+`, `, f.expiredClaims(where), withAge(args, m.StuckAfter), 1)
+// indexRange describes tasks that one index lookup can find.
+type indexRange struct {
+	where  string
+	args   []any
+	order  string // empty, or ORDER BY terms that each end with a comma
+	column string // of lockedRow.micros
 }
 
-// expiredClaims returns the condition for expired claims. Its last placeholder is for withAge.
-func (f *finder) expiredClaims(where string) string {
-	return f.m.Where.Claimed + f.m.Where.Owned + where + ` and ` + f.m.Times.Compare(f.m.ClaimedAt, `<=`, `?`)
+// eligible is filter.where with the conditions that apply to tasks in any state.
+func (f *finder) eligible(allowed filter) (where string, args []any) {
+	where, args = allowed.where(f.m)
+	return where + f.m.Where.Aged + f.available, args
 }
 
-// withAge returns a copy of args with the argument of Times.Compare for times at least age ago.
-func withAge(args []any, age time.Duration) []any {
-	return append(slices.Clip(args), -storekit.CeilMicros(age))
-}
-
-// lockedRows has rows in order, with their times in one column.
-type lockedRows struct {
-	keys  []mapping.SortKey
-	times []int64
-}
-
-// lockPending is lock for the pending tasks that satisfy further conditions, and for dueColumn.
-func (f *finder) lockPending(t *state.Tx, order, where string, args []any, n int) (found lockedRows, err error) {
-	var keys []mapping.SortKey
+// pending returns a range for each status value of pending tasks.
+func (f *finder) pending(allowed filter, order, condition string, conditionArgs ...any) (ranges []indexRange) {
+	where, args := f.eligible(allowed)
 	for _, status := range f.m.Where.PendingRanges() {
-		if found, err = f.lock(t, f.dueColumn, order, status+where, args, n); err != nil {
-			return found, err
-		}
-		keys = append(keys, found.keys...)
+		ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Concat(args, conditionArgs), order, f.dueColumn})
 	}
-	if len(keys) == len(found.keys) {
-		return found, nil
-	}
-	in, list := f.m.Keys.In(keys)
-	return f.lock(t, f.dueColumn, order, in, list, n)
+	return ranges
 }
 
-// lockSorted locks the first n unlocked rows in the claim order. It sorts without locks and then locks
-// only as many as it needs, because MySQL locks all rows that it sorts, and other workers would find none.
-func (f *finder) lockSorted(t *state.Tx, where string, args []any, n int) (locked []mapping.SortKey, _ error) {
+// fresh returns the tasks that were never attempted.
+func (f *finder) fresh(allowed filter) []indexRange {
+	due := f.m.Qualified(f.dueColumn)
+	order := due + `, ` // PostgreSQL needs this term to avoid a sort, whereas MySQL would sort because of it
+	if f.m.Kind() == outrider.MySQL {
+		order = ``
+	}
+	return f.pending(allowed, order, due+` is null`)
+}
+
+// retries returns the tasks whose delay has passed.
+func (f *finder) retries(allowed filter) []indexRange {
+	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Times.Compare(f.dueColumn, `<=`, `?`), ago(f.dueAfter))
+}
+
+// due returns the tasks of both fresh and retries.
+func (f *finder) due(allowed filter) []indexRange {
+	return f.pending(allowed, ``, `(`+f.m.Qualified(f.dueColumn)+` is null or `+f.m.Times.Compare(f.dueColumn, `<=`, `?`)+`)`, ago(f.dueAfter))
+}
+
+// expiredRange returns the tasks whose claims have expired, in that order.
+func (f *finder) expiredRange(allowed filter) indexRange {
 	m := f.m
-	for limit := n + 15; ; limit *= 4 {
-		keys, err := m.Keys.Select(t, m.ByStatus+` where `+where+` order by `+f.claimOrder+m.Keys.OrderBy()+` limit ?`, append(slices.Clip(args), limit)...)
-		if err != nil {
-			return nil, err
-		}
-		for rest := keys; len(rest) > 0 && len(locked) < n; {
-			size := min(len(rest), n-len(locked))
-			in, list := m.Keys.In(rest[:size])
-			found, err := f.lock(t, f.dueColumn, ``, m.Narrow(in, where), slices.Concat(list, args), size)
-			if err != nil {
-				return nil, err
-			}
-			locked, rest = append(locked, found.keys...), rest[size:]
-		}
-		if len(locked) > 0 || len(keys) < limit || limit > mapping.MaxBatch {
-			return locked, nil
-		}
-	}
+	allowed.isolated = slices.Concat(allowed.isolated, allowed.unrecorded)
+	where, args := f.eligible(allowed)
+	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, ago(m.StuckAfter)),
+		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt}
 }
 
-// lock locks the first n unlocked rows that satisfy a condition. order is empty or ends with a comma.
-func (f *finder) lock(t *state.Tx, column, order, where string, args []any, n int) (found lockedRows, err error) {
+// expired locks the tasks of expiredRange.
+func (f *finder) expired(allowed filter) lookup[lockedRow] { return f.locking(f.expiredRange(allowed)) }
+
+// ago returns the argument of Times.Compare for a time in the past.
+func ago(age time.Duration) int64 { return -storekit.CeilMicros(age) }
+
+// lockedRow is a row with its time in one column.
+type lockedRow struct {
+	key    mapping.SortKey
+	micros int64
+}
+
+func keysOfRows(rows []lockedRow) (keys []mapping.SortKey) {
+	for _, r := range rows {
+		keys = append(keys, r.key)
+	}
+	return keys
+}
+
+// locking locks the first unlocked rows of a range.
+func (f *finder) locking(r indexRange) lookup[lockedRow] {
 	m, scanner := f.m, f.m.Keys.Scanner()
 	var micros sql.NullInt64
 	dest := scanner.Dest(&micros)
-	err = t.Rows(func(r *sql.Rows) error {
-		err := r.Scan(dest...)
-		found.keys, found.times = append(found.keys, scanner.Key()), append(found.times, micros.Int64)
-		return err
-	}, `select `+m.Keys.Columns()+`, `+m.Times.Micros(column)+` from `+m.ByStatus+` where `+where+`
-		order by `+order+m.Keys.OrderBy()+` limit ?`+m.SkipLocked(), append(slices.Clip(args), n)...)
-	return found, err
+	return lookup[lockedRow]{
+		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + m.ByStatus + ` where ` + r.where + `
+		order by ` + r.order + m.Keys.OrderBy() + ` limit ?` + m.SkipLocked(),
+		args: r.args,
+		scan: func(rows *sql.Rows) (lockedRow, error) {
+			err := rows.Scan(dest...)
+			return lockedRow{scanner.Key(), micros.Int64}, err
+		},
+	}
+}
+
+// lockPending locks the first n tasks of some ranges that have the same order.
+func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lockedRow, _ error) {
+	for _, r := range ranges {
+		f.locking(r).prefetch(t, n)
+	}
+	sorted := true
+	for _, r := range ranges {
+		found, err := f.locking(r).first(t, n)
+		if err != nil {
+			return nil, err
+		}
+		sorted = sorted && (len(all) == 0 || len(found) == 0)
+		all = append(all, found...)
+	}
+	if sorted {
+		return all, nil
+	}
+	return f.sortLocked(t, all, ranges[0].order, n)
+}
+
+// sortLocked returns the first n of some rows.
+func (f *finder) sortLocked(t *claimTx, rows []lockedRow, order string, n int) ([]lockedRow, error) {
+	in, ids := f.m.Keys.In(keysOfRows(rows))
+	return f.locking(indexRange{in, ids, order, f.dueColumn}).first(t, n)
 }

@@ -2,12 +2,14 @@ package tasks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
@@ -27,6 +29,15 @@ type isolation struct {
 	// isolated when its own claim is rejected, or when the other's claim expires.
 	none    atomic.Bool
 	checked atomic.Pointer[time.Time]
+}
+
+// write runs a transaction with a pipeline. If that is not possible, it sends the statements singly,
+// and isolates the tasks that the database rejects.
+func (s *isolation) write(ctx context.Context, f func(*state.Tx) error) error {
+	if err := s.o.DB.WritePipelined(ctx, f); !errors.Is(err, sqldb.ErrNotPipelined) {
+		return err
+	}
+	return s.o.Isolation.Write(ctx, s.o.DB, f)
 }
 
 // recheck restores isolated tasks whose cause was corrected, if that check is due.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,6 +29,7 @@ type recorder struct {
 	qualified   *state.EventRows
 	writesHolds bool
 	batches     combiner[*settlement]
+	singles     combiner[*settlement] // those of a batch that the server has refused
 }
 
 // handlerTx is a handler's transaction. It supports only ExecContext.
@@ -49,7 +51,7 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	}
 	t := &state.Tx{Tx: r.o.DB.On(ctx, handlerTx{to: to})}
 	unchanged, args := r.contents.unchanged(c)
-	err = r.finish(t, r.qualified, c.keys(), result, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
+	err = r.finish(t, r.qualified, c.keys(), map[mapping.SortKey]string{c.row.Key: result}, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
 	if err == nil && t.Affected == 0 && r.o.NativeTasks {
 		err = r.qualified.Update(t, c.keys(), releaseReplacement(r.o), r.owners.owned(), fmt.Sprint(c.fence, replacedMark))
 		c.replaced.Store(t.Affected > 0)
@@ -64,43 +66,37 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	return nil
 }
 
-// write writes the outcomes of locked tasks. Successes with the same result share a statement.
+// write writes the outcomes of locked tasks.
 func (r *recorder) write(t *state.Tx, all []*settlement) error {
-	successes := map[string][]*settlement{}
+	var successes []*settlement
+	var others []state.RowChange
 	for _, s := range all {
-		if s.outcome.State != store.Published || s.stored.replaced {
-			if err := r.writeOther(t, s); err != nil {
-				return err
-			}
+		if s.outcome.State == store.Published && !s.stored.replaced {
+			successes = append(successes, s)
 			continue
 		}
-		result := s.outcome.Message
-		if r.o.Result == "" {
-			result = ""
-		}
-		successes[result] = append(successes[result], s)
-	}
-	for result, group := range successes {
-		if err := r.writeSuccesses(t, group, result); err != nil {
+		change, err := r.changeOf(s)
+		if err != nil {
 			return err
 		}
+		others = append(others, state.RowChange{Key: s.row.Key, Change: change})
 	}
-	return nil
+	if err := r.writeHolds(t, all); err != nil {
+		return err
+	}
+	if err := r.o.Rows.UpdateEach(t, others, r.o.Where.Claimed); err != nil {
+		return err
+	}
+	return r.writeSuccesses(t, successes)
 }
 
-// writeOther writes an outcome that does not complete the row.
-func (r *recorder) writeOther(t *state.Tx, s *settlement) error {
-	if err := r.writeHolds(t, s); err != nil {
-		return err
-	}
+// changeOf returns the change for an outcome that does not complete the row.
+func (r *recorder) changeOf(s *settlement) (change *state.Change, err error) {
 	o, outcome := r.o, s.outcome
 	if s.stored.replaced {
-		return o.Rows.Update(t, s.keys(), releaseReplacement(o), o.Where.Claimed)
+		return releaseReplacement(o), nil
 	}
-	change, err := s.slot.keep(t, o, outcome)
-	switch {
-	case err != nil:
-		return err
+	switch change = s.slot.keep(o, outcome, s.attempt.now.Int64); {
 	case change != nil: // a request to cancel waits for the handler
 	case s.stored.canceled || outcome.State == store.Discarded:
 		outcome.State = store.Discarded
@@ -111,28 +107,35 @@ func (r *recorder) writeOther(t *state.Tx, s *settlement) error {
 		change = r.unfinished(outcome)
 	}
 	if outcome.Interrupted {
-		err = r.attempts.addInterruption(t, s.claim, change)
+		err = s.attempt.addInterruption(change)
 	} else if outcome.Attempts == s.row.Record.Attempts && outcome.Class != "" { // a deferral is not an attempt
-		err = r.attempts.addFailure(t, s.claim, change, outcome.Class, outcome.Message)
+		err = s.attempt.addFailure(change, outcome.Class, outcome.Message)
 	}
-	if err != nil {
-		return err
-	}
-	return o.Rows.Update(t, s.keys(), change, o.Where.Claimed)
+	return change, err
 }
 
-func (r *recorder) writeHolds(t *state.Tx, s *settlement) (err error) {
-	o, taskType := r.o, s.row.Record.Type
-	if s.outcome.Hold > 0 && r.writesHolds {
-		err = o.Holds.Extend(t, taskType, s.outcome.Hold)
+// writeHolds extends each hold once, by the longest time that an outcome asks for.
+func (r *recorder) writeHolds(t *state.Tx, all []*settlement) error {
+	if !r.writesHolds {
+		return nil
 	}
-	if err != nil || s.outcome.GroupHold <= 0 || s.group == "" || !r.writesHolds {
+	types, groups := map[string]time.Duration{}, map[string]time.Duration{}
+	for _, s := range all {
+		if name := s.row.Record.Type; s.outcome.Hold > 0 {
+			types[name] = max(types[name], s.outcome.Hold)
+		}
+		if s.outcome.GroupHold > 0 && s.group != "" {
+			name := state.GroupName(s.row.Record.Type, s.group)
+			groups[name] = max(groups[name], s.outcome.GroupHold)
+		}
+	}
+	if err := r.o.Holds.Extend(t, types); err != nil || len(groups) == 0 {
 		return err
 	}
-	if err := o.GroupHolds.Extend(t, state.GroupName(taskType, s.group), s.outcome.GroupHold); err != nil {
+	if err := r.o.GroupHolds.Extend(t, groups); err != nil {
 		return err
 	}
-	return o.GroupHolds.DeleteEnded(t)
+	return r.o.GroupHolds.DeleteEnded(t)
 }
 
 // releaseReplacement ends the claim of a row that already holds the next run, whatever the outcome of this one.
@@ -184,49 +187,70 @@ func (r *recorder) addFailure(change *state.Change, outcome *store.Outcome) {
 }
 
 // writeSuccesses finishes the tasks whose rows still hold what their handlers received.
-func (r *recorder) writeSuccesses(t *state.Tx, all []*settlement, result string) error {
-	o, sent := r.o, make([]*state.Row, len(all))
-	for i, s := range all {
+func (r *recorder) writeSuccesses(t *state.Tx, all []*settlement) error {
+	o, results, outdated := r.o, map[mapping.SortKey]string{}, map[*state.Row]*settlement{}
+	var current []mapping.SortKey
+	for _, s := range all {
 		if expected := s.content.Load(); expected != nil {
 			s.row.Fingerprint = expected.fingerprint
 		}
-		sent[i] = &s.row
+		if s.outcome.Message != "" {
+			results[s.row.Key] = s.outcome.Message
+		}
+		if s.outdated {
+			outdated[&s.row] = s
+		} else {
+			current = append(current, s.row.Key)
+		}
 	}
-	changed, err := o.Revisions.CompleteUnchanged(t, sent, o.Where.Claimed, nil, func(rows []*state.Row, where string, args []any) error {
-		return r.finish(t, o.Rows, state.KeysOf(rows), result, where, args)
-	})
-	for i := 0; err == nil && i < len(changed); i++ {
-		s := all[slices.Index(sent, changed[i].Sent)]
-		s.changed = changed[i : i+1]
-		err = r.writeChanged(t, s)
-	}
-	return err
-}
-
-// writeChanged makes a task pending again because its content has changed, or FAILED if it always does.
-func (r *recorder) writeChanged(t *state.Tx, c *settlement) error {
-	o, change := r.o, r.o.Rows.Change()
-	if c.row.LastRevision() {
-		change.Status(store.Failed).Failure(&store.Outcome{State: store.Failed, Attempts: c.row.Record.Attempts, Class: state.ClassRowChanged,
-			Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", state.MaxRevisions)})
-	} else {
-		change.Reset()
-	}
-	if err := o.Rows.Update(t, c.keys(), change, o.Where.Claimed); err != nil {
+	if err := r.finish(t, o.Rows, current, results, o.Where.Claimed, nil); err != nil || len(outdated) == 0 {
 		return err
 	}
-	return o.Revisions.Count(t, c.changed)
+	changed, err := o.Revisions.CompleteUnchanged(t, slices.Collect(maps.Keys(outdated)), o.Where.Claimed, nil, func(rows []*state.Row, where string, args []any) error {
+		return r.finish(t, o.Rows, state.KeysOf(rows), results, where, args)
+	})
+	if err != nil {
+		return err
+	}
+	changes := make([]state.RowChange, len(changed))
+	for i, c := range changed {
+		outdated[c.Sent].changed = changed[i : i+1]
+		changes[i] = state.RowChange{Key: c.Sent.Key, Change: r.repetition(c.Sent)}
+	}
+	if err := o.Rows.UpdateEach(t, changes, o.Where.Claimed); err != nil {
+		return err
+	}
+	return o.Revisions.Count(t, changed)
+}
+
+// repetition makes a task pending again because its content has changed, or FAILED if it always does.
+func (r *recorder) repetition(row *state.Row) *state.Change {
+	change := r.o.Rows.Change()
+	if !row.LastRevision() {
+		return change.Reset()
+	}
+	return change.Status(store.Failed).Failure(&store.Outcome{State: store.Failed, Attempts: row.Record.Attempts, Class: state.ClassRowChanged,
+		Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", state.MaxRevisions)})
 }
 
 // finish marks or deletes those of some successful tasks that satisfy a condition.
-func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.SortKey, result, where string, args []any) error {
+func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.SortKey, results map[mapping.SortKey]string, where string, args []any) error {
 	o := r.o
 	if o.Delivered != mapping.ByMark {
 		return rows.Delete(t, keys, where, args...)
 	}
-	change := rows.Change().Finish(store.Published)
-	if o.Result != "" && result != "" {
-		change.Set(o.Result, `?`, state.FitText(o.Columns[o.Result], result))
+	var plain []mapping.SortKey
+	var withResult []state.RowChange
+	for _, key := range keys {
+		if result := results[key]; o.Result == "" || result == "" {
+			plain = append(plain, key)
+		} else {
+			change := rows.Change().Finish(store.Published).Set(o.Result, `?`, state.FitText(o.Columns[o.Result], result))
+			withResult = append(withResult, state.RowChange{Key: key, Change: change})
+		}
 	}
-	return rows.Update(t, keys, change, where, args...)
+	if err := rows.Update(t, plain, rows.Change().Finish(store.Published), where, args...); err != nil {
+		return err
+	}
+	return rows.UpdateEach(t, withResult, where, args...)
 }

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"database/sql"
 	"errors"
 	"strings"
@@ -24,7 +25,7 @@ type claim struct {
 	completing atomic.Bool // Complete was called, and its transaction may be open
 	replaced   atomic.Bool // Complete has found a replacement, and has released the row instead of finishing it
 
-	// These are set for a table without claimed_by; see current.
+	// These are set for a table without claimed_by; see queueCurrent.
 	term      *dbserver.Term
 	claimedAt int64
 
@@ -46,6 +47,16 @@ func keysOf(claims []*claim) []mapping.SortKey {
 		keys[i] = c.row.Key
 	}
 	return keys
+}
+
+// byRow indexes claims by mapping.Keys.IDKey. A row can have a lost claim besides its current one.
+func byRow(m *mapping.Mapping, claims []*claim) map[mapping.SortKey][]*claim {
+	index := make(map[mapping.SortKey][]*claim, len(claims))
+	for _, c := range claims {
+		id := m.Keys.IDKey(c.row.Key)
+		index[id] = append(index[id], c)
+	}
+	return index
 }
 
 // ownership checks whether a worker still owns a task.
@@ -83,12 +94,12 @@ type storedClaim struct {
 	canceled  bool // its cancellation is requested
 }
 
-// read returns the stored claims of those of some tasks that are claimed, by mapping.Keys.IDKey. lock is a locking clause or "".
-func (w ownership) read(t *state.Tx, claims []*claim, lock string) (map[mapping.SortKey]storedClaim, error) {
+// queueStored queues a query that calls found for those of some tasks whose rows are claimed. lock is a locking clause or "".
+func (w ownership) queueStored(t *state.Tx, claims []*claim, lock string, found func(*claim, storedClaim)) error {
 	m := w.m
 	var owner sql.NullString
 	var number, claimedAt sql.NullInt64
-	found, scanner := make(map[mapping.SortKey]storedClaim, len(claims)), m.Keys.Scanner()
+	index, scanner := byRow(m, claims), m.Keys.Scanner()
 	columns, dest := m.Text(m.ClaimedBy), scanner.Dest(&owner)
 	if m.ClaimedBy == "" {
 		columns, dest = w.fence()+`, `+m.Times.Micros(m.ClaimedAt), scanner.Dest(&number, &claimedAt)
@@ -98,7 +109,7 @@ func (w ownership) read(t *state.Tx, claims []*claim, lock string) (map[mapping.
 		columns, dest = columns+`, cancel_requested_at is not null`, append(dest, &canceled)
 	}
 	in, args := m.Keys.In(keysOf(claims))
-	err := t.Rows(func(r *sql.Rows) error {
+	return t.Queue(func(r *sql.Rows) error {
 		err := r.Scan(dest...)
 		stored := storedClaim{fence: owner.String, canceled: canceled}
 		if m.ClaimedBy == "" {
@@ -106,59 +117,80 @@ func (w ownership) read(t *state.Tx, claims []*claim, lock string) (map[mapping.
 		} else if m.NativeTasks {
 			stored.fence, stored.replaced = cutReplaced(owner.String)
 		}
-		found[m.Keys.IDKey(scanner.Key())] = stored
+		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
+			found(c, stored)
+		}
 		return err
 	}, `select `+m.Keys.Columns()+`, `+columns+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Claimed)+lock, args...)
-	return found, err
 }
 
-// readFences sets the fences of new claims, for a table without claimed_by.
-func (w ownership) readFences(t *state.Tx, claims []*claim) error {
-	found, err := w.read(t, claims, ``)
-	for _, c := range claims {
-		stored := found[w.m.Keys.IDKey(c.row.Key)]
-		c.fence, c.claimedAt, c.term = stored.fence, stored.claimedAt, t.DB.Server.Term()
-	}
-	return err
+// queueFences queues the query that sets the fences of new claims, for a table without claimed_by.
+func (w ownership) queueFences(t *state.Tx, claims []*claim) error {
+	term := t.DB.Server.Term()
+	return w.queueStored(t, claims, ``, func(c *claim, stored storedClaim) {
+		c.fence, c.claimedAt, c.term = stored.fence, stored.claimedAt, term
+	})
 }
 
-// current returns those of some claims that the worker still owns. After a change of the server, another
+// queueCurrent is queueStored for the claims that the worker still owns. After a change of the server, another
 // task can have the same row ID and version, so the time must match too. The random value of claimed_by
 // needs no such check.
-func (w ownership) current(t *state.Tx, claims []*claim, lock string) (map[*claim]*storedClaim, error) {
-	found, err := w.read(t, claims, lock)
-	owned := make(map[*claim]*storedClaim, len(claims))
-	for _, c := range claims {
-		stored, claimed := found[w.m.Keys.IDKey(c.row.Key)]
-		if claimed && stored.fence == c.fence && (!c.term.Ended() || stored.claimedAt == c.claimedAt) {
-			owned[c] = &stored
+func (w ownership) queueCurrent(t *state.Tx, claims []*claim, lock string, found func(*claim, storedClaim)) error {
+	return w.queueStored(t, claims, lock, func(c *claim, stored storedClaim) {
+		if stored.fence == c.fence && (!c.term.Ended() || stored.claimedAt == c.claimedAt) {
+			found(c, stored)
 		}
-	}
-	return owned, err
+	})
 }
 
 // owned returns the condition that a claim is current. Its argument is the claim's fence.
 func (w ownership) owned() string { return w.m.Where.Claimed + ` and ` + w.fence() + ` = ?` }
 
-// whyLost returns store.ErrCompleted if the handler's transaction has ended a claim that is no
-// longer current, and otherwise store.ErrFenced.
-func (w ownership) whyLost(t *state.Tx, c *claim) (reason, err error) {
-	if !c.completing.Load() {
-		return store.ErrFenced, nil
+// errLocked reports that the worker still owns a task, but cannot change it now.
+var errLocked = errors.New("another transaction has locked the task's row")
+
+// whySkipped returns a reason for each of some claims that SKIP LOCKED did not find current: errLocked,
+// store.ErrCompleted if the handler's transaction has ended the claim, or store.ErrFenced.
+func (w ownership) whySkipped(t *state.Tx, claims []*claim) (map[*claim]error, error) {
+	reasons := make(map[*claim]error, len(claims))
+	if len(claims) == 0 {
+		return reasons, nil
 	}
-	if c.replaced.Load() { // the row now describes another run
-		return store.ErrCompleted, nil
+	locked, uncompleted := map[*claim]bool{}, map[*claim]bool{}
+	if err := w.queueCurrent(t, claims, ``, func(c *claim, _ storedClaim) { locked[c] = true }); err != nil {
+		return nil, err
 	}
-	m := w.m
-	in, args := m.Keys.In(c.keys())
-	foreign := `not (` + m.Where.StatusIs(m.Status.Published) + `)` // a deleted row counts as completed
-	if m.ClaimedBy != "" {
-		foreign, args = foreign+` or coalesce(`+m.Quote(m.ClaimedBy)+`, '') <> ?`, append(args, c.fence)
+	if err := cmp.Or(w.queueUncompleted(t, claims, func(c *claim) { uncompleted[c] = true }), t.Flush()); err != nil {
+		return nil, err
 	}
-	var n int
-	err = t.Row([]any{&n}, `select count(*) from `+m.ByID+` where `+in+` and (`+foreign+`)`, args...)
-	if n == 0 {
-		return store.ErrCompleted, err
+	for _, c := range claims {
+		switch {
+		case locked[c]:
+			reasons[c] = errLocked
+		case c.completing.Load() && (c.replaced.Load() || !uncompleted[c]): // a replaced row describes another run
+			reasons[c] = store.ErrCompleted
+		default:
+			reasons[c] = store.ErrFenced
+		}
 	}
-	return store.ErrFenced, err
+	return reasons, nil
+}
+
+// queueUncompleted queues a query that calls found for the tasks that were not completed under their claims.
+// A deleted row counts as completed.
+func (w ownership) queueUncompleted(t *state.Tx, claims []*claim, found func(*claim)) error {
+	m, index, scanner := w.m, byRow(w.m, claims), w.m.Keys.Scanner()
+	var done bool
+	var owner sql.NullString
+	dest := scanner.Dest(&done, &owner)
+	in, args := m.Keys.In(keysOf(claims))
+	return t.Queue(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
+			if !done || m.ClaimedBy != "" && c.fence != owner.String {
+				found(c)
+			}
+		}
+		return err
+	}, `select `+m.Keys.Columns()+`, case when `+m.Where.StatusIs(m.Status.Published)+` then 1 else 0 end, `+m.Text(m.ClaimedBy)+` from `+m.ByID+` where `+in, args...)
 }

@@ -79,7 +79,8 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	finder, types, attempts := newFinder(o.Mapping, retryDelay), &typeTurns{}, newAttemptLog(o)
 	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, attempts: attempts, reuse: reuse,
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
-	outcomes.batches.run = func(ctx context.Context, all []*settlement) { outcomes.settle(ctx, all, false) }
+	outcomes.batches.run = outcomes.settle
+	outcomes.singles.run, outcomes.singles.limit = outcomes.settle, 1
 	return &Queue{
 		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
 			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},

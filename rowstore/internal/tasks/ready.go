@@ -43,16 +43,23 @@ func newReadyIndex(o *state.Outbox) readyIndex {
 	return x
 }
 
-// promote makes up to maxBatch tasks ready whose time has come, and reports whether more may be due.
-func (x readyIndex) promote(t *state.Tx, isolated []mapping.SortKey) (more bool, _ error) {
+// due locks the tasks whose time has come, but which are not yet ready.
+func (x readyIndex) due(isolated []mapping.SortKey) lookup[mapping.SortKey] {
 	o, order := x.o, `available_at`
 	if o.Kind() == outrider.MySQL {
 		order = `wait_until`
 	}
 	where, args := filter{isolated: isolated}.where(o.Mapping)
-	keys, err := o.Keys.Select(t, x.timed+where+` order by `+order+` limit ?`+o.SkipLocked(), append(args, maxBatch)...)
-	if err == nil {
-		err = o.Rows.Update(t, keys, o.Rows.Change().Set("reached_at", `available_at`), `1 = 1`)
+	return keyLookup(o.Mapping, x.timed+where+` order by `+order+` limit ?`+o.SkipLocked(), args)
+}
+
+// promote makes up to maxBatch due tasks ready, and reports whether more may be due.
+func (x readyIndex) promote(t *claimTx, isolated []mapping.SortKey) (more bool, _ error) {
+	o := x.o
+	keys, err := x.due(isolated).first(t, maxBatch)
+	if err == nil && len(keys) > 0 {
+		t.forget()
+		err = o.Rows.Update(t.Tx, keys, o.Rows.Change().Set("reached_at", `available_at`), `1 = 1`)
 	}
 	if len(t.Rejected.Rows) > 0 {
 		return false, state.ErrRestart
@@ -70,30 +77,28 @@ func found(err error) (bool, error) {
 // readyTasks selects the ready tasks of one type in a transaction.
 type readyTasks struct {
 	readyIndex
-	t        *state.Tx
+	t        *claimTx
 	taskType string
 	from     string
 	args     []any
 }
 
-func (x readyIndex) of(t *state.Tx, taskType string, isolated []mapping.SortKey) readyTasks {
+func (x readyIndex) of(t *claimTx, taskType string, isolated []mapping.SortKey) readyTasks {
 	where, args := filter{isolated: isolated}.where(x.o.Mapping)
 	return readyTasks{x, t, taskType, x.ready + where + ` and task_type = ?`, append(args, taskType)}
 }
 
 func (r readyTasks) with(args ...any) []any { return slices.Concat(r.args, args) }
 
-// lockFirst locks the first n unlocked tasks, and reports whether any has a group. Within a priority, those come first.
-func (r readyTasks) lockFirst(n int) (keys []mapping.SortKey, grouped bool, err error) {
-	var group string
-	scanner := r.o.Keys.Scanner()
-	dest := scanner.Dest(&group)
-	err = r.t.Rows(func(rows *sql.Rows) error {
-		err := rows.Scan(dest...)
-		keys, grouped = append(keys, scanner.Key()), grouped || group != ""
-		return err
-	}, `select `+r.o.Keys.Columns()+`, group_key from `+r.from+` order by priority desc, group_key desc, `+r.inGroup+` limit ?`+r.o.SkipLocked(), r.with(n)...)
-	return keys, grouped, err
+// head locks and reads the first unlocked tasks. Within a priority, those with a group come first.
+func (r readyTasks) head() lookup[*claim] {
+	o, reader := r.o, newTaskReader(r.o)
+	from := r.from + ` order by priority desc, group_key desc, ` + r.inGroup + ` limit ?` + o.SkipLocked()
+	if o.Records.Join != `` { // the join must follow the lock, which can return a newer version of the row
+		from = `(select ` + o.Records.Inputs + `, group_key from ` + from + `) locked` + o.Records.Join
+	}
+	return lookup[*claim]{query: `select ` + reader.Columns + ` from ` + from, args: append([]any{mapping.AnySize}, r.args...), scan: reader.scan,
+		after: func() error { return o.Flags.QueueLast(r.t.Tx, &r.t.lastFlag) }}
 }
 
 // highestPriority returns the highest priority of a task that does not exceed a limit.

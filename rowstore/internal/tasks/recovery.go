@@ -1,6 +1,8 @@
 package tasks
 
 import (
+	"cmp"
+
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -18,8 +20,8 @@ type recovery struct {
 func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey, discard bool) (stored storedClaim, err error) {
 	o, expired := r.o, &claim{}
 	if expired.row.Key = key; o.NativeTasks {
-		all, err := r.owners.read(t, []*claim{expired}, ``)
-		if stored = all[o.Keys.IDKey(key)]; err != nil {
+		err := r.owners.queueStored(t, []*claim{expired}, ``, func(_ *claim, found storedClaim) { stored = found })
+		if err = cmp.Or(err, t.Flush()); err != nil {
 			return stored, err
 		}
 	}
@@ -57,5 +59,10 @@ func (r recovery) addCrash(t *state.Tx, c *claim, stored storedClaim, change *st
 	if _, interrupted := stored.interrupted(); interrupted {
 		return nil
 	}
-	return r.attempts.addCrash(t, c, change)
+	var crashed storedAttempt
+	err := r.attempts.queue(t, []*claim{c}, func(_ *claim, found storedAttempt) { crashed = found })
+	if err = cmp.Or(err, t.Flush()); err != nil {
+		return err
+	}
+	return crashed.addCrash(change)
 }

@@ -1,10 +1,15 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -52,28 +57,13 @@ func (r *renewer) Renew(ctx context.Context, task *store.Task) (time.Time, error
 
 // renewAll renews claims in one transaction. It waits for no row lock.
 func (r *renewer) renewAll(ctx context.Context, calls []*renewal) {
-	o, claims := r.o, make([]*claim, len(calls))
-	for i, call := range calls {
-		claims[i] = call.claim
+	ctx, o := connpool.As(ctx, connpool.Renewal), r.o
+	renew := func(t *state.Tx) error { return r.lockAndExtend(t, calls) }
+	var rejected *state.Rejections
+	err := o.Background.WritePipelined(ctx, renew)
+	if errors.Is(err, sqldb.ErrNotPipelined) {
+		rejected, err = o.Background.WriteRows(ctx, renew)
 	}
-	rejected, err := o.Background.WriteRows(connpool.As(ctx, connpool.Renewal), func(t *state.Tx) error {
-		locked, err := r.owners.current(t, claims, o.SkipLocked())
-		if err != nil {
-			return err
-		}
-		var owned []*claim
-		for _, call := range calls {
-			if call.extended, call.err = locked[call.claim] != nil, nil; call.extended {
-				call.completing.Store(false) // the handler's transaction was rolled back
-				owned = append(owned, call.claim)
-			} else if err := r.checkSkipped(t, call); err != nil {
-				return err
-			}
-		}
-		return r.contents.ignoringUpdate(t, owned, func() error {
-			return o.Rows.Update(t, keysOf(owned), o.Rows.Change().Now(o.ClaimedAt), o.Where.Claimed)
-		})
-	})
 	for _, call := range calls {
 		if err != nil {
 			call.err = err
@@ -83,16 +73,31 @@ func (r *renewer) renewAll(ctx context.Context, calls []*renewal) {
 	}
 }
 
-// checkSkipped sets the results for a task that is locked by another transaction, or no longer owned.
-func (r *renewer) checkSkipped(t *state.Tx, call *renewal) error {
-	current, err := r.owners.current(t, []*claim{call.claim}, ``)
+func (r *renewer) lockAndExtend(t *state.Tx, calls []*renewal) error {
+	o, skipped := r.o, make(map[*claim]bool, len(calls))
+	for _, call := range calls {
+		skipped[call.claim] = true
+	}
+	var owned []*claim
+	err := r.owners.queueCurrent(t, slices.Collect(maps.Keys(skipped)), o.SkipLocked(), func(c *claim, _ storedClaim) {
+		c.completing.Store(false) // the handler's transaction was rolled back
+		owned = append(owned, c)
+		delete(skipped, c)
+	})
+	if err = cmp.Or(err, t.Flush()); err != nil {
+		return err
+	}
+	reasons, err := r.owners.whySkipped(t, slices.Collect(maps.Keys(skipped)))
 	if err != nil {
 		return err
 	}
-	if current[call.claim] == nil {
-		call.err, err = r.owners.whyLost(t, call.claim)
-		return err
+	for _, call := range calls {
+		call.extended, call.err = !skipped[call.claim], reasons[call.claim]
+		if errors.Is(call.err, errLocked) { // no worker can claim the row while the handler's transaction locks it
+			call.extended, call.err = call.completing.Load(), nil
+		}
 	}
-	call.extended = call.completing.Load() // no worker can claim the row while the handler's transaction locks it
-	return nil
+	return r.contents.ignoringUpdate(t, owned, func() error {
+		return o.Rows.Update(t, keysOf(owned), o.Rows.Change().Now(o.ClaimedAt), o.Where.Claimed)
+	})
 }

@@ -1,29 +1,43 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// settlement is one call of End, with its results.
+// An outcome whose row is locked is tried again at an interval that doubles between these values. The
+// upper one is short, because other workers can recover an expired claim as soon as its row is unlocked.
+const (
+	minLockedDelay = 4 * time.Millisecond
+	maxLockedDelay = 128 * time.Millisecond
+)
+
+// settlement is one attempt to record an outcome, with its results.
 type settlement struct {
 	*claim
 	outcome store.Outcome
 
-	stored  *storedClaim       // of the locked row
-	skipped bool               // the batch did not settle it, so it needs a transaction of its own
+	// These are set by lock.
+	stored   *storedClaim  // nil unless the transaction has locked the row under this claim
+	attempt  storedAttempt // unless the outcome is a success
+	outdated bool          // the outcome is a success, but the content has changed
+
+	refused bool               // the server has refused its batch, possibly because of another row
 	changed []state.ChangedRow // set if the outcome was a success for outdated content
 	err     error
 }
 
-// End implements store.Tasks. Concurrent calls share a transaction, which skips locked rows. Only
-// the call for such a row waits for it.
+// End implements store.Tasks. Concurrent calls share a transaction, which skips locked rows. The
+// call for such a row holds no connection between its attempts.
 func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outcome) error {
 	c, err := claimOf(task)
 	if err != nil {
@@ -32,14 +46,14 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	if !slices.Contains([]store.State{store.Published, store.Pending, store.Waiting, store.Failed, store.Discarded}, outcome.State) {
 		return fmt.Errorf("rowstore: record the outcome of task %s: %v is not a valid task outcome", task.Row, outcome.State)
 	}
-	s := &settlement{claim: c, outcome: outcome}
-	if err = r.batches.do(ctx, s); err != nil {
-		c.abandoned.Store(true)
-	} else {
-		if s.skipped {
-			r.settle(ctx, []*settlement{s}, true)
+	err = r.tryToEnd(ctx, c, outcome)
+	for delay := minLockedDelay; errors.Is(err, errLocked); delay = min(2*delay, maxLockedDelay) {
+		// Calls wake at the same multiples of the delay, so that they share a transaction again.
+		if !ctxtime.Sleep(ctx, delay-time.Duration(time.Now().UnixNano())%delay) {
+			err = fmt.Errorf("%w: %w", err, ctx.Err())
+			break
 		}
-		err = s.err
+		err = r.tryToEnd(ctx, c, outcome)
 	}
 	endedBefore := c.ambiguous.Load() || c.abandoned.Load() && c.settled.Load()
 	if err == nil || errors.Is(err, store.ErrFenced) && endedBefore {
@@ -48,18 +62,45 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	return fmt.Errorf("rowstore: record the outcome of task %s: %w", task.Row, err)
 }
 
-// settle records outcomes in one transaction. Unless wait is set, it skips the tasks that it cannot lock.
-func (r *recorder) settle(ctx context.Context, all []*settlement, wait bool) {
-	err := r.o.Isolation.Write(ctx, r.o.DB, func(t *state.Tx) error { return r.lockAndWrite(t, all, wait) })
+func (r *recorder) tryToEnd(ctx context.Context, c *claim, outcome store.Outcome) error {
+	s := &settlement{claim: c, outcome: outcome}
+	err := r.batches.do(ctx, s)
+	if err == nil && s.refused {
+		err = r.singles.do(ctx, s)
+	}
+	if err != nil {
+		c.abandoned.Store(true)
+		return err
+	}
+	return s.err
+}
+
+// settle records outcomes in one transaction.
+func (r *recorder) settle(ctx context.Context, all []*settlement) {
+	err := r.isolation.write(ctx, func(t *state.Tx) error {
+		if err := cmp.Or(r.lock(t, all), t.Flush()); err != nil {
+			return err
+		}
+		reasons, err := r.owners.whySkipped(t, claimsOf(all, func(s *settlement) bool { return s.stored == nil }))
+		if err != nil {
+			return err
+		}
+		for _, s := range all {
+			if s.stored == nil {
+				s.err = reasons[s.claim]
+			}
+		}
+		return r.writeLocked(t, all)
+	})
 	if err != nil { // the migration may have been reverted, and no claim may follow to notice it
 		r.o.Steering.Forget()
 		_, _ = r.o.Steering.Present(ctx) // the next claim reports an error
 	}
 	for _, s := range all {
 		if err != nil {
-			s.skipped, s.err = len(all) > 1, err // one row may be the cause
+			s.refused, s.err = len(all) > 1 && r.o.DB.IsServerError(err), err
 		}
-		if errors.Is(err, storekit.ErrAmbiguous) {
+		if errors.Is(err, storekit.ErrAmbiguous) && s.stored != nil {
 			s.ambiguous.Store(true)
 		} else if s.err == nil {
 			s.settled.Store(true)
@@ -70,63 +111,54 @@ func (r *recorder) settle(ctx context.Context, all []*settlement, wait bool) {
 	}
 }
 
-// lockAndWrite sets the error of each settlement that it does not write.
-func (r *recorder) lockAndWrite(t *state.Tx, all []*settlement, wait bool) error {
+// lock queues the queries that lock the tasks which the worker still owns, and that read what their outcomes depend on.
+func (r *recorder) lock(t *state.Tx, all []*settlement) error {
+	of := make(map[*claim]*settlement, len(all))
 	for _, s := range all {
-		s.skipped, s.changed, s.err = false, nil, nil
+		*s = settlement{claim: s.claim, outcome: s.outcome} // the transaction can be repeated
+		of[s.claim] = s
 	}
-	owned, err := r.lock(t, all, wait)
-	if err != nil || len(owned) == 0 {
+	err := r.owners.queueCurrent(t, claimsOf(all, nil), r.o.SkipLocked(), func(c *claim, stored storedClaim) { of[c].stored = &stored })
+	if err != nil {
 		return err
 	}
-	before := t.Affected
+	successes := claimsOf(all, func(s *settlement) bool { return s.outcome.State == store.Published })
+	if err := r.contents.queueChanged(t, successes, func(c *claim) { of[c].outdated = true }); err != nil {
+		return err
+	}
+	others := claimsOf(all, func(s *settlement) bool { return s.outcome.State != store.Published })
+	return r.attempts.queue(t, others, func(c *claim, attempt storedAttempt) { of[c].attempt = attempt })
+}
+
+// writeLocked writes the outcomes whose rows lock has locked. By the end of the transaction, it sets the
+// errors of the tasks whose rows were rejected, or which a trigger has left unchanged.
+func (r *recorder) writeLocked(t *state.Tx, all []*settlement) error {
+	owned, before := slices.DeleteFunc(slices.Clone(all), func(s *settlement) bool { return s.stored == nil }), t.Affected
 	if err := r.write(t, owned); err != nil {
 		return err
 	}
-	return r.checkWritten(t, owned, t.Affected-before >= int64(len(owned)))
-}
-
-// lock locks the tasks that the worker still owns, and returns them.
-func (r *recorder) lock(t *state.Tx, all []*settlement, wait bool) (owned []*settlement, _ error) {
-	clause := r.o.SkipLocked()
-	if wait {
-		clause = r.o.ForUpdate()
-	}
-	current, err := r.owners.current(t, claimsOf(all), clause)
-	for _, s := range all {
-		switch s.stored = current[s.claim]; {
-		case err != nil:
-		case s.stored != nil:
-			owned = append(owned, s)
-		default: // only a completion is certain without the lock
-			s.err, err = r.owners.whyLost(t, s.claim)
-			s.skipped = !wait && !errors.Is(s.err, store.ErrCompleted)
-		}
-	}
-	return owned, err
-}
-
-// checkWritten sets the errors of the tasks whose rows were rejected, or which a trigger has left unchanged.
-func (r *recorder) checkWritten(t *state.Tx, written []*settlement, complete bool) (err error) {
-	var unchanged map[*claim]*storedClaim
-	if !complete {
-		unchanged, err = r.owners.current(t, claimsOf(written), ``)
-	}
-	for _, s := range written {
+	for _, s := range owned {
 		if t.Rejected.Has(s.row.Key) {
 			t.Rejected.SetOutcome(s.row.Key, &s.outcome)
 			s.err = t.Rejected.ErrOf(r.o.Mapping, s.row.Key)
-		} else if unchanged[s.claim] != nil {
-			s.err = store.ErrFenced
 		}
 	}
-	return err
+	if t.Affected-before >= int64(len(owned)) { // a pipeline does not count rows
+		return nil
+	}
+	claims := claimsOf(owned, nil)
+	return r.owners.queueCurrent(t, claims, ``, func(c *claim, _ storedClaim) {
+		s := owned[slices.Index(claims, c)]
+		s.err = cmp.Or(s.err, store.ErrFenced)
+	})
 }
 
-func claimsOf(all []*settlement) []*claim {
-	claims := make([]*claim, len(all))
-	for i, s := range all {
-		claims[i] = s.claim
+// claimsOf returns the claims of the settlements that match. If match is nil, all do.
+func claimsOf(all []*settlement, match func(*settlement) bool) (claims []*claim) {
+	for _, s := range all {
+		if match == nil || match(s) {
+			claims = append(claims, s.claim)
+		}
 	}
 	return claims
 }
@@ -134,6 +166,7 @@ func claimsOf(all []*settlement) []*claim {
 // report logs the changed tasks and remembers the finished ones, after their transaction has committed.
 func (r *recorder) report(ctx context.Context, all []*settlement) {
 	var finished []*state.Row
+	var changed []state.ChangedRow
 	for _, s := range all {
 		switch {
 		case errors.Is(s.err, store.ErrRowRejected):
@@ -141,10 +174,11 @@ func (r *recorder) report(ctx context.Context, all []*settlement) {
 		case s.err == nil && len(s.changed) > 0 && s.row.LastRevision():
 			r.o.Log.Error("task marked FAILED because its row changes during every run; retry or skip it", "table", r.o.Name, "row", s.row.Record.Row)
 		case s.err == nil && len(s.changed) > 0:
-			r.o.Revisions.Report(s.changed)
+			changed = append(changed, s.changed...)
 		case s.err == nil && s.outcome.State == store.Published, errors.Is(s.err, store.ErrCompleted):
 			finished = append(finished, &s.row)
 		}
 	}
+	r.o.Revisions.Report(changed)
 	r.reuse.Remember(ctx, finished)
 }

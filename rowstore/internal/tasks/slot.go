@@ -32,29 +32,25 @@ func (s storedClaim) interrupted() (until int64, ok bool) {
 	return until, ok
 }
 
-// keep returns the change that passes a claim on, or nil if the outcome frees the slot.
-func (s groupSlot) keep(t *state.Tx, o *state.Outbox, outcome store.Outcome) (*state.Change, error) {
+// keep returns the change that passes a claim on, or nil if the outcome frees the slot. now is the database's time.
+func (s groupSlot) keep(o *state.Outbox, outcome store.Outcome, now int64) *state.Change {
 	var delay time.Duration
 	switch {
 	case !s.limited:
-		return nil, nil
+		return nil
 	case outcome.KeepSlot > 0 && outcome.Interrupted:
 		s.until = 0
 	case s.recovered && outcome.State == store.Pending: // it was not sent
 	case s.recovered && outcome.KeepSlot > 0:
-		var now int64
-		if err := t.Row([]any{&now}, `select `+t.Now()); err != nil {
-			return nil, err
-		}
 		if s.until == 0 {
 			s.until = now + outcome.KeepSlot.Microseconds()
 		}
 		if delay = min(resendInterval, time.Duration(s.until-now)*time.Microsecond); delay <= 0 {
-			return nil, nil
+			return nil
 		}
 	default:
-		return nil, nil
+		return nil
 	}
 	return o.Rows.Change().Attempts(outcome.Attempts).Set(o.ClaimedBy, `?`, interruptedOwner+strconv.FormatInt(s.until, 10)).
-		After(o.ClaimedAt, delay-o.StuckAfter), nil
+		After(o.ClaimedAt, delay-o.StuckAfter)
 }

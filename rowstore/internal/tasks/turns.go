@@ -1,12 +1,11 @@
 package tasks
 
 import (
+	"database/sql"
 	"errors"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
 const (
@@ -25,9 +24,30 @@ type typeTurns struct {
 	listedAt time.Time
 }
 
+// prefetch sends the queries with which lock will probably list the types, and calls ofType for the first.
+func (r *typeTurns) prefetch(t *claimTx, from string, allowed filter, n int, ofType func(filter, int)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := r.queue
+	if len(known) == 0 && r.last != nil {
+		known = []string{*r.last}
+	}
+	if len(r.queue) == 0 || time.Since(r.listedAt) > typeListAge {
+		typeAfter(from, nil).prefetch(t, 1)
+		for _, name := range known {
+			typeAfter(from, &name).prefetch(t, 1)
+		}
+	}
+	if len(known) > 0 && !slices.Contains(allowed.exceptTypes, known[0]) {
+		ofType(allowed.only(known[0]), share(n, len(known)))
+	}
+}
+
+func share(n, types int) int { return (n + types - 1) / types }
+
 // lock searches one type after another, until it finds tasks. Each type gets a share of n. from is
 // the part of a query from the table to the end of a condition, and selects the candidates.
-func (r *typeTurns) lock(t *state.Tx, from string, allowed filter, n int, search func(filter, int) (selection, error)) (selection, error) {
+func (r *typeTurns) lock(t *claimTx, from string, allowed filter, n int, search func(filter, int) (selection, error)) (selection, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.listedAt) > typeListAge {
@@ -42,11 +62,11 @@ func (r *typeTurns) lock(t *state.Tx, from string, allowed filter, n int, search
 			listed = true
 			continue
 		}
-		name, share := r.queue[0], (n+len(r.queue)-1)/len(r.queue)
+		name, size := r.queue[0], share(n, len(r.queue))
 		if r.queue, r.last = r.queue[1:], &name; slices.Contains(allowed.exceptTypes, name) {
 			continue
 		}
-		switch found, err := search(allowed.only(name), allowed.limit(name, share)); {
+		switch found, err := search(allowed.only(name), allowed.limit(name, size)); {
 		case errors.Is(err, errContended):
 			contended = err
 		case err != nil, len(found.keys) > 0:
@@ -58,27 +78,34 @@ func (r *typeTurns) lock(t *state.Tx, from string, allowed filter, n int, search
 }
 
 // list reads one index entry per type. It begins after the last turn, and continues with the first name.
-func (r *typeTurns) list(t *state.Tx, from string) error {
+func (r *typeTurns) list(t *claimTx, from string) error {
 	r.listedAt = time.Now()
 	for after := r.last; len(r.queue) < maxListedTypes; {
-		var name string
-		where, args := ``, []any{}
-		if after != nil {
-			where, args = ` and task_type > ?`, []any{*after}
-		}
-		switch ok, err := found(t.Row([]any{&name}, `select task_type from `+from+where+` order by task_type limit 1`, args...)); {
-		case err != nil, ok && slices.Contains(r.queue, name):
+		switch next, err := typeAfter(from, after).first(t, 1); {
+		case err != nil, len(next) > 0 && slices.Contains(r.queue, next[0]):
 			return err
-		case ok:
-			r.queue, after = append(r.queue, name), &name
-		case after == nil:
-			r.last = nil // an idle worker then needs one query
-			return nil
-		case r.last == nil:
+		case len(next) > 0:
+			r.queue, after = append(r.queue, next[0]), &next[0]
+			if r.last != nil && next[0] == *r.last {
+				return nil
+			}
+		case after == nil, r.last == nil:
 			return nil
 		default:
 			after = nil
 		}
 	}
 	return nil
+}
+
+// typeAfter selects the type that follows another, or the first if that is nil.
+func typeAfter(from string, after *string) lookup[string] {
+	var args []any
+	if after != nil {
+		from, args = from+` and task_type > ?`, []any{*after}
+	}
+	return lookup[string]{query: `select task_type from ` + from + ` order by task_type limit ?`, args: args, scan: func(rows *sql.Rows) (name string, err error) {
+		err = rows.Scan(&name)
+		return name, err
+	}}
 }

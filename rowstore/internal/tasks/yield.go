@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -13,7 +12,7 @@ const maxContendedYield = time.Second
 
 // yield returns errContended if a task of a higher type waits only for the rate that a claim is about to
 // reserve. The order of a worker's claims cannot ensure that: the rate can become free between two of them.
-func (c *claimer) yield(t *state.Tx, higher []store.TakeParams) error {
+func (c *claimer) yield(t *claimTx, higher []store.TakeParams) error {
 	for _, p := range higher {
 		switch waiting, err := c.couldClaim(t, p); {
 		case errors.Is(err, errContended) && c.contention.age(p.Type) > maxContendedYield:
@@ -26,12 +25,12 @@ func (c *claimer) yield(t *state.Tx, higher []store.TakeParams) error {
 	return nil
 }
 
-func (c *claimer) couldClaim(t *state.Tx, p store.TakeParams) (bool, error) {
-	allowed, ok, err := c.allowedTypes(t, p)
-	if !ok || err != nil {
-		return false, err
+func (c *claimer) couldClaim(t *claimTx, p store.TakeParams) (bool, error) {
+	allowed, ok := c.allowedTypes(t, p)
+	if !ok {
+		return false, nil
 	}
-	if start, err := c.rate.next(t, p.Rates); err != nil || start.wait() > 0 {
+	if start, err := c.rate.next(t.Tx, p.Rates); err != nil || start.wait() > 0 {
 		return false, err
 	}
 	allowed.keepsTurn = true

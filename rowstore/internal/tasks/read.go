@@ -1,0 +1,89 @@
+package tasks
+
+import (
+	"database/sql"
+	"errors"
+	"slices"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/history"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+)
+
+// taskReader scans tasks with their content. The placeholder in its Columns takes mapping.AnySize.
+type taskReader struct {
+	*state.SendReader
+	group string
+}
+
+func newTaskReader(o *state.Outbox) *taskReader {
+	r := &taskReader{SendReader: o.NewSendReader()}
+	if o.Steering.Detected() {
+		r.Also(`, group_key`, &r.group)
+	}
+	return r
+}
+
+func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
+	c := &claim{}
+	err := r.Scan(rows, &c.row)
+	c.group = r.group
+	return c, err
+}
+
+// read returns the selected tasks in order, and applies their overrides. It rejects those that are unreadable.
+func (c *claimer) read(t *claimTx, found selection) (claims []*claim, err error) {
+	o, claims, lastFlag := c.o, found.claims, mapping.SortKey(t.lastFlag)
+	if claims == nil {
+		if claims, lastFlag, err = c.readByKey(t.Tx, found.keys); err != nil {
+			return nil, err
+		}
+	}
+	rows := make(map[mapping.SortKey]*state.Row, len(claims))
+	for _, claimed := range claims {
+		rows[claimed.row.Key] = &claimed.row
+	}
+	if err = o.Evaluate(t, rows); err == nil {
+		within := func(f func(*state.Tx) error) error { return f(t.Tx) }
+		err = c.reuse.Check(rows, within, within)
+	}
+	if errors.Is(err, history.ErrRenumbered) {
+		return c.read(t, selection{keys: found.keys})
+	}
+	claims = slices.DeleteFunc(claims, func(c *claim) bool { return rows[c.row.Key] == nil })
+	var flagged []*state.Row
+	for _, claimed := range claims {
+		if claimed.row.Key <= lastFlag {
+			flagged = append(flagged, &claimed.row)
+		}
+	}
+	if err == nil && len(flagged) > 0 {
+		err = o.Flags.Apply(t.Tx, flagged...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, claimed := range claims {
+		if claimed.row.Unreadable != nil {
+			t.Rejected.Add(claimed.row.Key, claimed.row.Unreadable)
+			err = claimed.row.Unreadable
+		}
+	}
+	return claims, err
+}
+
+func (c *claimer) readByKey(t *state.Tx, keys []mapping.SortKey) (claims []*claim, lastFlag mapping.SortKey, err error) {
+	o, reader, found := c.o, newTaskReader(c.o), make(map[mapping.SortKey]*claim, len(keys))
+	in, args := o.Keys.In(keys)
+	err = t.Rows(func(r *sql.Rows) error {
+		next, err := reader.scan(r)
+		found[next.row.Key] = next
+		return err
+	}, `select `+reader.Columns+` from `+o.ByID+o.Records.Join+` where `+in, append([]any{mapping.AnySize}, args...)...)
+	for _, key := range keys {
+		if found[key] != nil {
+			claims = append(claims, found[key])
+		}
+	}
+	return claims, reader.LastFlag(), err
+}

@@ -1,0 +1,78 @@
+package rowstore_test
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+func (db *database) lockTasks(t *testing.T, last int) *sql.Tx {
+	t.Helper()
+	tx, err := db.BeginTx(t.Context(), nil)
+	for id := 1; id <= last && err == nil; id++ {
+		_, err = tx.Exec(fmt.Sprint(`update outbox_tasks set error = 'locked' where id = `, id))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tx
+}
+
+func TestLockedOutcomesHoldNoConnection(t *testing.T) {
+	t.Parallel()
+	onProxiedTasks(t, []string{"Postgres", "MySQL"}, func(t *testing.T, p *proxiedTasks) {
+		p.insert(t, "outbox_tasks", 60, `'', null`)
+		q := p.tasks(t, rowstore.OutboxTasks, time.Hour)
+		tasks := takeBatch(t, q, 40)
+		tx := p.lockTasks(t, 40)
+		results, wait := endAll(t, q, tasks)
+		for range 20 {
+			if err := q.End(t.Context(), take(t, q), store.Outcome{State: store.Published, Attempts: 1}); err != nil {
+				t.Fatal(err)
+			}
+			waiting := `select count(*) from pg_stat_activity where datname = current_database() and wait_event in ('transactionid', 'tuple')`
+			if p.dialect == outrider.MySQL {
+				waiting = `select count(*) from performance_schema.data_locks where object_schema = database() and lock_status = 'WAITING'`
+			}
+			if n := p.text(t, waiting); n != "0" {
+				t.Fatalf("%s connections wait for a row", n)
+			}
+		}
+		_, err := tx.Exec(`update outbox_tasks set claimed_by = 'another' where id = 1`)
+		err = errors.Join(err, tx.Commit())
+		if wait(); err != nil || !errors.Is(results[0], store.ErrFenced) || errors.Join(results[1:]...) != nil {
+			t.Error(results, err)
+		}
+		p.expectColumn(t, `select count(*) from outbox_tasks where status = 'DONE' and attempts = 1`, "59")
+	})
+}
+
+func TestWorkerDoesNotRecoverATaskWhoseOutcomeItHas(t *testing.T) {
+	t.Parallel()
+	onProxiedTasks(t, testkit.Variants(t, serverKinds...), func(t *testing.T, p *proxiedTasks) {
+		for _, table := range []rowstore.Table{rowstore.OutboxTasks, jobTable(), jobTable(func(m *rowstore.Table) { m.ClaimOrder = []string{"priority"} })} {
+			p.exec(t, `delete from `+table.Name)
+			p.insert(t, table.Name, 3, `'', null`)
+			q := p.tasks(t, table, time.Hour)
+			tasks := takeBatch(t, q, 3)
+			p.exec(t, `update `+table.Name+` set claimed_at = '20200101'`)
+			done := store.Outcome{State: store.Published, Attempts: 1}
+			batch := &store.TaskBatch{Size: 3, Successes: []*store.TaskSuccess{{Task: tasks[0], Outcome: done}}, Unrecorded: func() []*store.Task { return tasks[1:2] }}
+			recovered, _, err := q.Take(t.Context(), store.TakeParams{Batch: batch})
+			if err != nil || recovered == nil || recovered.Row != tasks[2].Row || !batch.Successes[0].Recorded {
+				t.Fatalf("%s: recovered %+v: %v", table.Name, recovered, err)
+			}
+			if err := q.End(t.Context(), tasks[1], done); err != nil {
+				t.Error(err)
+			}
+			p.expectColumn(t, `select count(*) from `+table.Name+` where status = 'DONE' and attempts = 1`, "2")
+		}
+	})
+}
