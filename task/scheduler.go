@@ -62,6 +62,7 @@ type jobEvent struct {
 
 func newScheduler(w *Worker) *scheduler {
 	s := &scheduler{Worker: w, latest: &cohort{}, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
+	s.batch.Unrecorded = w.unrecorded.list
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
 		s.batching = b.AcceptsBatch(w.cfg.Tasks)
 	}

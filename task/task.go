@@ -147,6 +147,8 @@ type Worker struct {
 
 	running atomic.Int64 // see publishSlots
 	rate    deadline     // of Config.Rate
+
+	unrecorded taskSet // see store.TaskBatch
 }
 
 // New makes a Worker.

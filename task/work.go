@@ -108,6 +108,7 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 		return
 	}
 	o := w.try(ctx, h, j)
+	defer w.unrecorded.add(t)()
 	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
 		o.Hold = w.refusals.Share(t.Type)
 	}
@@ -315,35 +316,6 @@ func (h *hand) keep(ctx context.Context, cancel context.CancelCauseFunc) {
 		case errors.Is(err, store.ErrFenced):
 			cancel(errLost)
 			return
-		}
-	}
-}
-
-// end notes what became of a task, for as long as it is this worker's, and tells whether that
-// could be.
-func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
-	// A worker that is to stop has done the task all the same. If it is late, nobody may have
-	// taken the task yet.
-	ctx, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
-	for rest := 50 * time.Millisecond; ; rest = min(2*rest, 5*time.Second) {
-		ending, cancel := context.WithTimeout(ctx, min(storeTimeout, time.Until(deadline)))
-		err := w.cfg.Tasks.End(ending, h.Task, o)
-		cancel()
-		if h.completed = errors.Is(err, store.ErrCompleted); err == nil || h.completed {
-			return true
-		}
-		log := w.cfg.Logger.With("id", h.ID, "row", h.Row)
-		switch {
-		case errors.Is(err, store.ErrFenced):
-			log.Warn("task outcome discarded because the worker no longer holds its claim, for example after a change to the row or a failover")
-			return false
-		case errors.Is(err, store.ErrRowRejected):
-			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
-			return false
-		}
-		if !pause(ctx, rest) || time.Now().After(deadline) {
-			log.Error("cannot record the task outcome; the task will run again", "error", err)
-			return false
 		}
 	}
 }

@@ -1,0 +1,70 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// end records an outcome, and reports whether it has succeeded. It keeps trying after the claim has expired,
+// because a lock or an outage that prevents the write also keeps other workers from the task. It gives up
+// then only if the worker is stopping.
+func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
+	defer w.unrecorded.add(h.Task)()
+	detached, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
+	for delay, warned := 50*time.Millisecond, false; ; delay = min(2*delay, 5*time.Second) {
+		began := time.Now()
+		ending, cancel := context.WithTimeout(detached, storeTimeout)
+		stop := context.AfterFunc(ctx, func() {
+			pause(ending, max(time.Until(deadline), lastWrite))
+			cancel()
+		})
+		err := w.cfg.Tasks.End(ending, h.Task, o)
+		stop()
+		cancel()
+		h.completed = errors.Is(err, store.ErrCompleted)
+		if err == nil || h.completed {
+			return true
+		}
+		log, late := w.cfg.Logger.With("id", h.ID, "row", h.Row), !time.Now().Before(deadline)
+		switch {
+		case errors.Is(err, store.ErrFenced):
+			log.Warn("task outcome discarded because the worker no longer holds its claim, for example after a change to the row or a failover")
+			return false
+		case errors.Is(err, store.ErrRowRejected):
+			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
+			return false
+		case late && ctx.Err() != nil:
+			log.Error("cannot record the task outcome; the task will run again", "error", err)
+			return false
+		case !warned && (late || errors.Is(err, context.DeadlineExceeded)):
+			log.Warn("task outcome is not yet recorded; retrying", "error", err)
+			warned = true
+		}
+		pause(detached, delay-time.Since(began))
+	}
+}
+
+// lastWrite is how long a stopping worker waits for an outcome whose claim has expired.
+const lastWrite = time.Second
+
+// taskSet is safe for concurrent use. The zero value is empty.
+type taskSet struct{ tasks sync.Map }
+
+func (s *taskSet) add(t *store.Task) (remove func()) {
+	s.tasks.Store(t, nil)
+	return func() { s.tasks.Delete(t) }
+}
+
+func (s *taskSet) list() (tasks []*store.Task) {
+	for key := range s.tasks.Range {
+		if t, ok := key.(*store.Task); ok {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
