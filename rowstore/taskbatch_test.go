@@ -71,7 +71,8 @@ func TestTaskInABatchFailsAlone(t *testing.T) {
 		add(t, o, db, 20, slices.Repeat([]outrider.Task{{Type: "mail"}}, 20)...)
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		tasks := takeBatch(t, q, 20)
-		db.exec(t, `create unique index one_done on outbox_tasks (status, result)`)
+		prefix := map[outrider.Dialect]string{outrider.MySQL: `(20)`}[db.dialect]
+		db.exec(t, `create unique index one_done on outbox_tasks (status, result`+prefix+`)`)
 		db.exec(t, `insert into outbox_tasks (task_type, status, result) values ('other', 'DONE', 'taken')`)
 		db.exec(t, `update outbox_tasks set result = 'taken' where id = 5`)
 		db.exec(t, `update outbox_tasks set claimed_by = 'another' where id = 9`)

@@ -91,7 +91,7 @@ func TestRoundTripsPerClaim(t *testing.T) {
 		{"adopted, without claimed_by", jobTable(func(m *rowstore.Table) { m.ClaimedBy = "" }), plain, typed, 3},
 		{"adopted, claim order", jobTable(func(m *rowstore.Table) { m.ClaimOrder = []string{"priority desc"} }), plain, typed, 5},
 		{"adopted, where", jobTable(func(m *rowstore.Table) { m.Where = "priority >= 0" }), plain, typed, 3},
-		{"adopted, expression", jobTable(func(m *rowstore.Table) { m.Payload = rowstore.SQL("concat('x', payload)") }), plain, typed, 5},
+		{"adopted, expression", jobTable(func(m *rowstore.Table) { m.Payload = rowstore.SQL("coalesce(payload, '{}')") }), plain, typed, 5},
 	}
 	servers := []string{"Postgres", "PgBouncer", "MySQL"}
 	onProxiedTasks(t, testkit.Form(servers, append(servers, "MariaDB")), func(t *testing.T, p *proxiedTasks) {
