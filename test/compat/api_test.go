@@ -60,7 +60,8 @@ func incompatibleChanges(t *testing.T, before, after string) string {
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	api := exportAPI(t, current.dir(t))
-	onReleases(t, releases, func(t *testing.T, released *build) {
+	// Each release kept the API of the previous one, so the short form compares only the newest.
+	onReleases(t, upgradesSince(firstRelease), func(t *testing.T, released *build) {
 		before := released.recordedFile(t, "api.zip", func(path string) { writeFile(t, path, readFile(t, exportAPI(t, released.dir(t)))) })
 		if changes := incompatibleChanges(t, before, api); changes != "" {
 			t.Errorf("incompatible changes to the released API:\n%s", changes)

@@ -27,7 +27,8 @@ var (
 	secondRelease = newRelease("ee3bd76") // 0.2.0 adds the ops tables, capture, archives and the admin API
 	thirdRelease  = newRelease("e627a29") // 0.3.0 adds MySQL's stream layout, delivery records, copies and archive format 2
 	fourthRelease = newRelease("514a691") // 0.4.0 adds stored IDs on MySQL, and task groups, priorities and schedules
-	releases      = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease}
+	fifthRelease  = newRelease("f629343") // 0.5.0 adds paused schedules and recorded limits, without a migration
+	releases      = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}
 	current       = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
 )
 

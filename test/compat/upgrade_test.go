@@ -32,7 +32,7 @@ var undelivered = map[string]string{"failed": "FAILED", "blocked": "PENDING: hel
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	migrations := []string{"NotMigrated", "MigratedFirst", "MigratedWhileRunning"}
-	onReleases(t, testkit.Form(since(olderSchema), releases), func(t *testing.T, released *build) {
+	onReleases(t, testkit.Form(slices.Compact([]*build{olderSchema, releases[len(releases)-1]}), releases), func(t *testing.T, released *build) {
 		short := []string{"MySQLStream/NotMigrated"}
 		if released == olderSchema {
 			short = append(short, "Postgres/MigratedFirst", "MySQL/MigratedWhileRunning", "SQLite/MigratedFirst")
