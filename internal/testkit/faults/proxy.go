@@ -52,9 +52,18 @@ func NewTLSProxy(t testing.TB, target string, c *tls.Config) *Proxy {
 
 func proxy(t testing.TB, target string, c *tls.Config) *Proxy {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	p, err := listen(target, c)
 	if err != nil {
 		t.Fatal(err)
+	}
+	t.Cleanup(p.close)
+	return p
+}
+
+func listen(target string, c *tls.Config) (*Proxy, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
 	}
 	if c != nil {
 		l = tls.NewListener(l, c)
@@ -62,12 +71,13 @@ func proxy(t testing.TB, target string, c *tls.Config) *Proxy {
 	p := &Proxy{listener: l, links: map[*link]struct{}{}}
 	p.MoveTo(target)
 	p.wg.Go(p.accept)
-	t.Cleanup(func() {
-		_ = l.Close()
-		p.SetDown(true)
-		p.wg.Wait()
-	})
-	return p
+	return p, nil
+}
+
+func (p *Proxy) close() {
+	_ = p.listener.Close()
+	p.SetDown(true)
+	p.wg.Wait()
 }
 
 // Addr is where the proxy listens.
