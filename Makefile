@@ -9,6 +9,10 @@ PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
 TIMEOUT ?= $(if $(OUTRIDER_TEST_FULL),2h,45m)
+# Delays each response of the database in test/combined, the crash tests and the benchmarks: make crash DELAY=2ms
+ifdef DELAY
+export OUTRIDER_TEST_DELAY := $(DELAY)
+endif
 
 # All checks build with the same flags, so that they share the build cache. With -trimpath, other clones share
 # it too. Debug information takes a fifth of the build time, and inlining in go-redis as long as the standard library.
@@ -245,7 +249,10 @@ test-publishers: servers ## verify and replace a Spring Modulith publisher and a
 .PHONY: bench-workers
 bench-workers: example-tools ## measure the shared rate of HTTP workers, and embedded mode
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -skip DBScheduler -benchtime $(or $(PAIRS),5)x
-	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench DBScheduler -benchtime $(or $(PAIRS),5)x
+
+.PHONY: bench-scheduler
+bench-scheduler: example-tools ## compare embedded mode with db-scheduler: make bench-scheduler BENCH=Slow DELAY=2ms
+	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'DBScheduler/($(BENCH))' -benchtime $(or $(PAIRS),5)x
 
 .PHONY: example-tools
 example-tools: servers node_modules jdk-and-python
@@ -314,7 +321,7 @@ accounts: servers ## compare all reports on events with a receiver's ledger: mak
 
 # The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
 .PHONY: crash
-crash: servers ## run the long crash tests, which kill and pause relays and servers
+crash: servers ## run the long crash tests, which kill and pause relays and servers: make crash DELAY=2ms
 	@scripts/need strace:strace
 	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v $(ARGS) ./test/chaos ./examples/classify
@@ -365,7 +372,7 @@ WITH_FSYNC = eval "$$(scripts/servers env)" && \
 	trap "fsync reset" EXIT && fsync set "= on"
 
 .PHONY: bench-tasks
-bench-tasks: servers ## compare the task queue with River and with plain SQL: make bench-tasks BENCH=Postgres PAIRS=3
+bench-tasks: servers ## compare the task queue with River and with plain SQL: make bench-tasks BENCH=River DELAY=2ms PAIRS=3
 	@$(WITH_FSYNC) && OUTRIDER_BIN=$$(scripts/program) OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -C bench/tasks -mod=mod -timeout=1h -run '^$$' -bench '$(or $(BENCH),.)' -benchtime $(or $(PAIRS),5)x $(ARGS)
 

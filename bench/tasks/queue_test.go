@@ -18,11 +18,12 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
-	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -42,30 +43,42 @@ type queue struct {
 
 type database struct {
 	*testing.B
-	pool    *sql.DB
-	dsn     string
 	dialect outrider.Dialect
+	// pool prepares and observes a measurement, without a delay.
+	pool *sql.DB
+	// dsn and application are for the workers and for enqueueing. They have the delay.
+	dsn         string
+	application *sql.DB
 
 	concurrency int
+	backlog     int // tasks of a drain
+	handlerTime time.Duration
 }
 
 func newDatabase(b *testing.B, dialect outrider.Dialect) *database {
-	d := &database{B: b, dialect: dialect, concurrency: 200}
-	var err error
-	if dialect == outrider.Postgres {
-		d.dsn = testdb.Postgres(b)
-		d.pool, err = sql.Open("pgx", d.dsn)
-	} else {
-		d.dsn = testdb.MySQL(b)
-		d.pool, err = sql.Open("mysql", testdb.MySQLDriverDSN(b, d.dsn))
+	create := testdb.Postgres
+	if dialect == outrider.MySQL {
+		create = testdb.MySQL
 	}
-	d.check(err)
-	b.Cleanup(func() { d.check(d.pool.Close()) })
+	direct := create(b)
+	d := &database{B: b, dialect: dialect, dsn: faults.Distant(b, direct), concurrency: 200, backlog: 30_000}
+	d.pool, d.application = d.open(direct), d.open(d.dsn)
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks} {
-		_, err = migrate.Up(b.Context(), d.pool, migrate.Options{Dialect: dialect, Set: set})
+		_, err := migrate.Up(b.Context(), d.pool, migrate.Options{Dialect: dialect, Set: set})
 		d.check(err)
 	}
 	return d
+}
+
+func (d *database) open(dsn string) *sql.DB {
+	driver := "pgx"
+	if d.dialect == outrider.MySQL {
+		driver, dsn = "mysql", testdb.MySQLDriverDSN(d, dsn)
+	}
+	pool, err := sql.Open(driver, dsn)
+	d.check(err)
+	d.Cleanup(func() { d.check(pool.Close()) })
+	return pool
 }
 
 func (d *database) check(err error) {
@@ -94,7 +107,11 @@ func (d *database) nativeQueue(name string, start func(handle func()) (stop func
 	var kept int64
 	d.check(d.pool.QueryRowContext(d.Context(), `select coalesce(max(id), 0) from outbox_tasks`).Scan(&kept))
 	const insert = `insert into outbox_tasks (task_type, payload) select 'job', '{"n": 1}'`
-	return queue{name: name, db: d, start: start, enqueue: func() { d.exec(insert) },
+	return queue{name: name, db: d, start: start,
+		enqueue: func() {
+			_, err := d.application.ExecContext(d.Context(), insert)
+			d.check(err)
+		},
 		unfinished: fmt.Sprintf(`select count(*) from outbox_tasks where task_type = 'job' and status in ('PENDING', 'RUNNING') and available_at is null and id > %d`, kept),
 		fill: func(n int) {
 			if kept == 0 {
@@ -115,20 +132,10 @@ func background(ctx context.Context, run func(context.Context)) (stop func()) {
 	return func() { cancel(); running.Wait() }
 }
 
-func (d *database) openTable() *rowstore.Store {
-	if d.dialect == outrider.MySQL {
-		table, err := mystore.OpenTable(d.Context(), mystore.Config{DSN: d.dsn}, rowstore.OutboxTasks)
-		d.check(err)
-		return table.Store
-	}
-	table, err := pgstore.OpenTable(d.Context(), pgstore.Config{DSN: d.dsn}, rowstore.OutboxTasks)
-	d.check(err)
-	return table
-}
-
 // holdFirstGroup throttles one task.
 func (d *database) holdFirstGroup() {
-	table := d.openTable()
+	table, err := pgstore.OpenTable(d.Context(), pgstore.Config{DSN: d.dsn}, rowstore.OutboxTasks)
+	d.check(err)
 	tasks, err := table.Tasks(d.Context(), "tasks", time.Minute)
 	d.check(err)
 	first, _, err := tasks.Take(d.Context(), store.TakeParams{Type: "job"})
@@ -139,14 +146,15 @@ func (d *database) holdFirstGroup() {
 
 func (d *database) goHandlers(name string) queue {
 	return d.nativeQueue(name, func(handle func()) func() {
-		table := d.openTable()
-		tasks, err := table.Tasks(d.Context(), "tasks", time.Minute)
+		svc, err := service.New(d.Context(), service.Config{
+			Database: d.dsn, Worker: service.Worker{Concurrency: d.concurrency}, Logger: slog.New(slog.DiscardHandler),
+			Tasks: map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}})
 		d.check(err)
-		worker, err := task.New(task.Config{Tasks: tasks, Concurrency: d.concurrency, Logger: slog.New(slog.DiscardHandler),
-			Types: map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}})
-		d.check(err)
-		stop := background(d.Context(), worker.Run)
-		return func() { stop(); d.check(table.Close()) }
+		return background(d.Context(), func(ctx context.Context) {
+			if err := svc.Run(ctx); err != nil {
+				d.Error(err)
+			}
+		})
 	})
 }
 
@@ -200,7 +208,7 @@ func (d *database) plainSQL() queue {
 }
 
 func (d *database) runBatch(ctx context.Context, handle func()) error {
-	tx, err := d.pool.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+	tx, err := d.application.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
 		return err
 	}
@@ -233,6 +241,6 @@ func (d *database) runBatch(ctx context.Context, handle func()) error {
 	for range ids {
 		handle()
 	}
-	_, err = d.pool.ExecContext(ctx, update+`status = 'DONE', done_at = `+now+where+` and claimed_by = 'me'`)
+	_, err = d.application.ExecContext(ctx, update+`status = 'DONE', done_at = `+now+where+` and claimed_by = 'me'`)
 	return err
 }

@@ -11,8 +11,12 @@ import (
 	"github.com/riverqueue/river/rivermigrate"
 )
 
-// tunedCooldown is River's shortest FetchCooldown. The default is 100 ms.
-const tunedCooldown = time.Millisecond
+// River is tuned for throughput and latency. By default, it fetches at most every 100 ms, and polls every second.
+const (
+	riverConnections  = 20
+	fetchCooldown     = 2 * time.Millisecond
+	fetchPollInterval = 20 * time.Millisecond
+)
 
 type job struct {
 	N int `json:"n"`
@@ -20,9 +24,11 @@ type job struct {
 
 func (job) Kind() string { return "job" }
 
-// river returns River's queue. A cooldown of 0 is the default.
-func (d *database) river(cooldown time.Duration) queue {
-	pool, err := pgxpool.New(d.Context(), d.dsn)
+func (d *database) river() queue {
+	config, err := pgxpool.ParseConfig(d.dsn)
+	d.check(err)
+	config.MaxConns = riverConnections
+	pool, err := pgxpool.NewWithConfig(d.Context(), config)
 	d.check(err)
 	d.Cleanup(pool.Close)
 	driver, logger := riverpgxv5.New(pool), slog.New(slog.DiscardHandler)
@@ -30,7 +36,7 @@ func (d *database) river(cooldown time.Duration) queue {
 	d.check(err)
 	_, err = migrator.Migrate(d.Context(), rivermigrate.DirectionUp, nil)
 	d.check(err)
-	inserter, err := river.NewClient(driver, &river.Config{FetchCooldown: cooldown, Logger: logger})
+	inserter, err := river.NewClient(driver, &river.Config{FetchCooldown: fetchCooldown, Logger: logger})
 	d.check(err)
 	return queue{name: "river", db: d, unfinished: `select count(*) from river_job where state in ('available', 'running')`,
 		fill: func(n int) {
@@ -44,7 +50,7 @@ func (d *database) river(cooldown time.Duration) queue {
 		start: func(handle func()) func() {
 			workers := river.NewWorkers()
 			river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[job]) error { handle(); return nil }))
-			client, err := river.NewClient(driver, &river.Config{FetchCooldown: cooldown, Workers: workers, Logger: logger,
+			client, err := river.NewClient(driver, &river.Config{FetchCooldown: fetchCooldown, FetchPollInterval: fetchPollInterval, Workers: workers, Logger: logger,
 				Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: d.concurrency}}})
 			d.check(err)
 			d.check(client.Start(d.Context()))

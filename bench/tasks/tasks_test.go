@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,14 +11,18 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 const (
-	backlog = 30_000
 	million = 1_000_000
-	// interval is the time between tasks under a steady load, and window how long that load or an idle measurement lasts.
+	// interval is the time between tasks under a steady load, and window how long an idle measurement lasts.
 	interval, window = 20 * time.Millisecond, 5 * time.Second
 )
+
+var scale = flag.Float64("scale", 1, "multiplies the number of tasks in each measurement")
+
+func scaled(tasks int) int { return max(2, int(float64(tasks)**scale)) }
 
 // compare measures two sides in alternating order, and reports the medians of both and of their ratio.
 func compare(b *testing.B, unit string, names [2]string, measure func(side int) float64) {
@@ -37,12 +42,27 @@ func compare(b *testing.B, unit string, names [2]string, measure func(side int) 
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-func compareDrains(b *testing.B, sides ...queue) {
-	compare(b, "tasks/s", [2]string{sides[0].name, sides[1].name}, func(side int) float64 { return sides[side].drain() })
+func compareQueues(b *testing.B, unit string, measure func(queue) float64, sides ...queue) {
+	compare(b, unit, [2]string{sides[0].name, sides[1].name}, func(side int) float64 { return measure(sides[side]) })
+	b.ReportMetric(sides[0].db.roundTrip(), "rtt-ms")
+}
+
+func compareDrains(b *testing.B, sides ...queue) { compareQueues(b, "tasks/s", queue.drain, sides...) }
+
+// roundTrip returns the median milliseconds of a ping on the workers' route to the database.
+func (d *database) roundTrip() float64 {
+	var times []float64
+	for range 51 {
+		began := time.Now()
+		d.check(d.application.PingContext(d.Context()))
+		times = append(times, time.Since(began).Seconds()*1000)
+	}
+	return median(times)
 }
 
 // drain returns the rate from the first handler's call until the last task is recorded as complete.
 func (q queue) drain() float64 {
+	backlog := scaled(q.db.backlog)
 	q.fill(backlog)
 	var handled atomic.Int64
 	var began time.Time
@@ -52,21 +72,23 @@ func (q queue) drain() float64 {
 		case 1:
 			began = time.Now()
 			close(first)
-		case backlog:
+		case int64(backlog):
 			close(last)
 		}
+		time.Sleep(q.db.handlerTime)
 	})()
 	<-first
 	<-last
 	for left := 1; left > 0; time.Sleep(time.Millisecond) {
 		q.db.check(q.db.pool.QueryRowContext(q.db.Context(), q.unfinished).Scan(&left))
 	}
-	return backlog / time.Since(began).Seconds()
+	return float64(backlog) / time.Since(began).Seconds()
 }
 
-// latency returns the median milliseconds from a commit to its handler. Tasks start in the order of their commits.
+// latency returns the median milliseconds from a commit's acknowledgment to its handler. Tasks start in the order of their commits.
 func (q queue) latency() float64 {
-	const warmUp, n = 50, 50 + int(window/interval)
+	const warmUp = 40
+	n := warmUp + scaled(100)
 	q.fill(0)
 	started := make(chan time.Time, n)
 	defer q.start(func() { started <- time.Now() })()
@@ -85,14 +107,31 @@ func (q queue) latency() float64 {
 	return median(delays[warmUp:])
 }
 
-func BenchmarkPostgres(b *testing.B) {
-	d := newDatabase(b, outrider.Postgres)
-	compareDrains(b, d.goHandlers("go"), d.river(tunedCooldown))
+// BenchmarkRiver compares Go handlers with River's.
+func BenchmarkRiver(b *testing.B) {
+	b.Run("Slow", func(b *testing.B) {
+		d := newDatabase(b, outrider.Postgres)
+		d.concurrency, d.backlog, d.handlerTime = 10, 1000, 20*time.Millisecond
+		compareDrains(b, d.goHandlers("go"), d.river())
+	})
+	empty := func(b *testing.B) {
+		d := newDatabase(b, outrider.Postgres)
+		compareDrains(b, d.goHandlers("go"), d.river())
+	}
+	b.Run("Empty", empty)
+	b.Run("Latency", func(b *testing.B) {
+		d := newDatabase(b, outrider.Postgres)
+		compareQueues(b, "p50-ms", queue.latency, d.goHandlers("go"), d.river())
+	})
+	b.Run("Loopback", func(b *testing.B) {
+		b.Setenv(faults.EnvDelay, "0")
+		empty(b)
+	})
 }
 
 func BenchmarkHTTP(b *testing.B) {
 	d := newDatabase(b, outrider.Postgres)
-	compareDrains(b, d.httpWorker(), d.river(tunedCooldown))
+	compareDrains(b, d.httpWorker(), d.river())
 }
 
 // BenchmarkTenSlots runs at concurrency 10, where commits limit the rate.
@@ -105,12 +144,6 @@ func BenchmarkTenSlots(b *testing.B) {
 func BenchmarkMySQL(b *testing.B) {
 	d := newDatabase(b, outrider.MySQL)
 	compareDrains(b, d.goHandlers("go"), d.plainSQL())
-}
-
-func BenchmarkLatency(b *testing.B) {
-	d := newDatabase(b, outrider.Postgres)
-	sides := []queue{d.goHandlers("go"), d.river(0)}
-	compare(b, "p50-ms", [2]string{"go", "river"}, func(side int) float64 { return sides[side].latency() })
 }
 
 func BenchmarkMillion(b *testing.B) {
