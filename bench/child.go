@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 // What is measured runs in a process of its own, so that its processor time and
@@ -80,8 +82,17 @@ type process struct {
 }
 
 // start starts a child. It ends with its standard input, so it does not outlive
-// this process.
-func start(spec childSpec, acks func([]ack)) (*process, error) {
+// this process. Its database responds after the delay in faults.EnvDelay.
+func start(spec childSpec, acks func([]ack)) (_ *process, err error) {
+	var stopProxy func()
+	if spec.DSN, stopProxy, err = faults.StartDistant(spec.DSN); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			stopProxy()
+		}
+	}()
 	text, err := json.Marshal(spec)
 	if err != nil {
 		return nil, err
@@ -106,7 +117,10 @@ func start(spec childSpec, acks func([]ack)) (*process, error) {
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
-	go p.follow(out)
+	go func() {
+		defer stopProxy()
+		p.follow(out)
+	}()
 	return p, nil
 }
 

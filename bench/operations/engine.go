@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
-	"os"
 	"os/exec"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
@@ -25,6 +24,7 @@ type eventStore interface {
 
 // engine has what differs between servers.
 type engine struct {
+	server         string // URL, with any delay
 	name, variable string
 	dialect        outrider.Dialect
 	dropOptions    string
@@ -38,7 +38,7 @@ type engine struct {
 }
 
 func (e engine) url(database string) (*url.URL, error) {
-	dsn, err := url.Parse(os.Getenv(e.variable))
+	dsn, err := url.Parse(e.server)
 	if err != nil || dsn.Host == "" {
 		return nil, fmt.Errorf("%s is not a URL; run make bench-ops", e.variable)
 	}

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 var scenarios = map[string]func(*bench, context.Context) error{
@@ -99,12 +101,22 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		defer pprof.StopCPUProfile()
 	}
 	for _, name := range o.engines {
-		b := &bench{options: o, engine: engines[name], report: report{out}, databases: map[string]*database{}}
-		if err := errors.Join(b.runScenarios(ctx), b.close(context.WithoutCancel(ctx))); err != nil {
+		if err := runOn(ctx, engines[name], o, out); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+func runOn(ctx context.Context, e engine, o options, out io.Writer) error {
+	server, stopProxy, err := faults.StartDistant(os.Getenv(e.variable))
+	if err != nil {
+		return err
+	}
+	defer stopProxy()
+	e.server = server
+	b := &bench{options: o, engine: e, report: report{out}, databases: map[string]*database{}}
+	return errors.Join(b.runScenarios(ctx), b.close(context.WithoutCancel(ctx)))
 }
 
 // bench runs scenarios on one server.
