@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -151,7 +152,7 @@ func classify(t *testing.T, flags []string, sites, kills int, rate float64) {
 	server := httptest.NewServer(asked)
 	defer server.Close()
 
-	args := append([]string{"--db", dsn, "--api", server.URL, "--rate", fmt.Sprint(rate), "--timeout", "500ms", "--lease", "3s", "--rest", "100ms", "--attempts", "100"}, flags...)
+	args := append([]string{"--db", faults.Distant(t, dsn), "--api", server.URL, "--rate", fmt.Sprint(rate), "--timeout", "500ms", "--lease", "3s", "--rest", "100ms", "--attempts", "100"}, flags...)
 	instances := []*instance{start(t, args...), start(t, args...), start(t, args...)}
 	defer func() {
 		// An instance that has made no call can still be starting, which SIGTERM ends with an error.

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -57,7 +58,7 @@ func TestClocks(t *testing.T) {
 	t.Cleanup(func() { _ = db.Close() })
 	w := newWriters(t, db, outrider.Postgres, 8, 20, 1)
 	d := openDesk(t)
-	run := &clocks{t: t, db: db, desk: d, program: program, dsn: dsn,
+	run := &clocks{t: t, db: db, desk: d, program: program, dsn: faults.Distant(t, dsn),
 		c: &campaign{t: t, writers: w, seen: d.tail, began: time.Now()}}
 	ahead, behind := run.start("ahead-1", skew), run.start("behind-1", -skew)
 	run.fair()

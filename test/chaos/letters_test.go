@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
@@ -31,17 +32,21 @@ func TestDeadLetters(t *testing.T) {
 	for name, open := range map[string]func() (outrider.Dialect, string, func(context.Context) (store.Store, error)){
 		"Postgres": func() (outrider.Dialect, string, func(context.Context) (store.Store, error)) {
 			dsn := testdb.Postgres(t)
-			return outrider.Postgres, dsn, func(ctx context.Context) (store.Store, error) { return pgstore.Open(ctx, pgstore.Config{DSN: dsn}) }
+			return outrider.Postgres, dsn, func(ctx context.Context) (store.Store, error) {
+				return pgstore.Open(ctx, pgstore.Config{DSN: faults.Distant(t, dsn)})
+			}
 		},
 		"MySQL": func() (outrider.Dialect, string, func(context.Context) (store.Store, error)) {
 			dsn := testdb.MySQL(t)
-			return outrider.MySQL, dsn, func(ctx context.Context) (store.Store, error) { return mystore.Open(ctx, mystore.Config{DSN: dsn}) }
+			return outrider.MySQL, dsn, func(ctx context.Context) (store.Store, error) {
+				return mystore.Open(ctx, mystore.Config{DSN: faults.Distant(t, dsn)})
+			}
 		},
 		"MySQLStream": func() (outrider.Dialect, string, func(context.Context) (store.Store, error)) {
 			dsn := testdb.MySQL(t)
 			openMySQLStream(t, dsn)
 			return outrider.MySQL, dsn, func(ctx context.Context) (store.Store, error) {
-				return mystore.OpenStream(ctx, mystore.Config{DSN: dsn})
+				return mystore.OpenStream(ctx, mystore.Config{DSN: faults.Distant(t, dsn)})
 			}
 		},
 		"SQLite": func() (outrider.Dialect, string, func(context.Context) (store.Store, error)) {

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 // supervisor runs relays as processes, and starts each again as soon as it has
@@ -52,6 +54,7 @@ type process struct {
 // supervise starts n relays, and stops them at the end of the test.
 func supervise(t testing.TB, spec relaySpec, n int) *supervisor {
 	t.Helper()
+	spec.Postgres, spec.MySQL = faults.Distant(t, spec.Postgres), faults.Distant(t, spec.MySQL)
 	s := &supervisor{t: t, spec: spec, dir: t.TempDir(), slots: make([]*process, n)}
 	t.Cleanup(s.stop)
 	s.mu.Lock()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -100,7 +101,7 @@ func runWorker(s workerSpec) error {
 // startWorker returns a function that kills the process and waits for it.
 func startWorker(t *testing.T, dsn string) (kill func()) {
 	t.Helper()
-	spec, err := json.Marshal(workerSpec{dsn})
+	spec, err := json.Marshal(workerSpec{faults.Distant(t, dsn)})
 	noError(t, err)
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env, cmd.Stderr = append(os.Environ(), envWorker+"="+string(spec)), t.Output()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/mystore"
@@ -31,7 +32,7 @@ func (l *hintLog) Write(line []byte) (int, error) {
 
 func (o *outbox) startRelay(to *memsink.Sink, log *hintLog) (stop func() error) {
 	logger := slog.New(slog.NewTextHandler(log, nil))
-	s, err := mystore.OpenStream(o.t.Context(), mystore.Config{DSN: o.dsn, Logger: logger})
+	s, err := mystore.OpenStream(o.t.Context(), mystore.Config{DSN: faults.Distant(o.t, o.dsn), Logger: logger})
 	o.must(err)
 	r, err := relay.New(patient.Relay(relay.Config{Store: s, Logger: logger, Gate: relay.NewGate(),
 		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}}))
