@@ -19,6 +19,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -39,7 +40,7 @@ type deployment struct {
 func deploy(t testing.TB, dir string, database func(testing.TB) string) *deployment {
 	t.Helper()
 	d := &deployment{TB: t, dir: dir}
-	d.dsn = database(t)
+	d.dsn = faults.Distant(t, database(t))
 	driver, dsn := "pgx", d.dsn
 	if strings.HasPrefix(dsn, "mysql:") {
 		driver, dsn = "mysql", testdb.MySQLDriverDSN(t, dsn)

@@ -20,30 +20,32 @@ const schedulerTable = `create table scheduled_tasks (task_name text not null, t
 
 // BenchmarkDBScheduler compares embedded mode with db-scheduler in one application.
 func BenchmarkDBScheduler(b *testing.B) {
-	const tasks = 40_000
 	dir := filepath.Join(installSpring(b), "scheduler")
 	if err := os.CopyFS(dir, os.DirFS("testdata/scheduler")); err != nil {
 		b.Fatal(err)
 	}
-	for _, threads := range []int{50, 10} {
-		b.Run(fmt.Sprint(threads), func(b *testing.B) {
+	for _, c := range []struct {
+		name                          string
+		threads, tasks, handlerMillis int
+	}{{"Empty50", 50, 40_000, 0}, {"Empty10", 10, 40_000, 0}, {"Slow10", 10, 3000, 20}} {
+		b.Run(c.name, func(b *testing.B) {
 			d := deploySpring(b, "scheduler", testdb.Postgres)
 			d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
 			d.exec(schedulerTable)
-			defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", threads),
-				fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", threads)).kill()
+			defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", c.threads),
+				fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", c.threads), fmt.Sprint("--handler-millis=", c.handlerMillis)).kill()
 			drain := func(table, rows, unfinished string) float64 {
-				d.exec(fmt.Sprintf(`truncate %s; insert into %[1]s %s from generate_series(1, %d) n; analyze %[1]s`, table, rows, tasks))
+				d.exec(fmt.Sprintf(`truncate %s; insert into %[1]s %s from generate_series(1, %d) n; analyze %[1]s`, table, rows, c.tasks))
 				began := time.Now()
 				d.measureUntil("the tasks are done", func() bool { return d.count(`(select 1 from `+table+unfinished+` limit 1) unfinished`) == 0 })
-				return tasks / time.Since(began).Seconds()
+				return float64(c.tasks) / time.Since(began).Seconds()
 			}
 			sides := []func() float64{
 				func() float64 {
-					return drain("outbox_tasks", `(task_type) select 'Empty'`, ` where status in ('PENDING', 'RUNNING')`)
+					return drain("outbox_tasks", `(task_type) select 'Job'`, ` where status in ('PENDING', 'RUNNING')`)
 				},
 				func() float64 {
-					return drain("scheduled_tasks", `(task_name, task_instance, execution_time, picked, version) select 'Empty', n, now(), false, 1`, ``)
+					return drain("scheduled_tasks", `(task_name, task_instance, execution_time, picked, version) select 'Job', n, now(), false, 1`, ``)
 				},
 			}
 			for _, warmUp := range sides {
