@@ -197,6 +197,7 @@ func (d *deployment) expect(want states) {
 		return reached(listed)
 	})
 
+	defer d.db.suspendDelay()()
 	d.sameAccounts("list --server", listed, decode[eventList](d.t, d.remote(access.Viewer, "list", "-o", "json", "--limit", "1000").want(d.t, 0)).accounts())
 	d.sameAccounts("GET /events", listed, decode[eventList](d.t, d.get(access.Viewer, "/api/v1/events?limit=1000")).accounts())
 	for _, a := range listed {

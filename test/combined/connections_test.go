@@ -42,6 +42,7 @@ type guest struct {
 	*deployment
 	layout
 	maxConns  int
+	leaseTTL  time.Duration
 	onlyWatch bool // only the store's poll finds new events
 	dsn       string
 }
@@ -70,8 +71,9 @@ func (g *guest) prepare() {
 		values := struct {
 			settings
 			MaxConns                int
+			LeaseTTL                time.Duration
 			StreamLayout, OnlyWatch bool
-		}{g.settings, g.maxConns, g.stream, g.onlyWatch}
+		}{g.settings, g.maxConns, g.leaseTTL, g.stream, g.onlyWatch}
 		if values.DSN = g.db.dsn(role); role == grants.Relay {
 			values.DSN = g.dsn
 		}

@@ -6,11 +6,13 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -30,6 +32,8 @@ type database struct {
 	variant
 	url         *url.URL
 	connections map[grants.Role]*sql.DB
+	delay       time.Duration
+	proxy       *faults.Proxy // nil without a delay
 }
 
 // superuser creates the users and grants their privileges. No Outrider process has this role.
@@ -58,6 +62,7 @@ func newDatabase(t *testing.T, v variant, sqliteFile string) *database {
 	address, err := url.Parse(dsn)
 	check(t, err)
 	db := &database{t: t, variant: v, url: address, connections: map[grants.Role]*sql.DB{}}
+	db.applyDelay()
 	db.connect(superuser)
 	if db.hasUsers() {
 		db.createUsers()

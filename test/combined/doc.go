@@ -6,6 +6,8 @@
 // receivers keep a ledger of what they got. After each step, every command, API route and
 // console page must report what the ledger shows.
 //
+// In the short form, the databases are 2 ms away. OUTRIDER_TEST_DELAY sets the delay for either form.
+//
 // To add a feature, turn it on in testdata, and add a step if an operator can observe it.
 // TestEveryBlockIsConfigured fails for a configuration block that no file uses.
 package combined

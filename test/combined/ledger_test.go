@@ -9,7 +9,11 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // Event types.
@@ -81,6 +85,8 @@ func (l ledger) count(ref string, r response) int {
 // one without acknowledging it, so the last error does not show that the event arrived.
 type webhook struct {
 	*httptest.Server
+	responseTime atomic.Int64 // a time.Duration
+
 	mu       sync.Mutex
 	repaired bool
 	ledgers  map[string]ledger // by path
@@ -100,6 +106,7 @@ func (w *webhook) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 		http.Error(out, "incomplete or unsigned request", http.StatusBadRequest)
 		return
 	}
+	ctxtime.Sleep(r.Context(), time.Duration(w.responseTime.Load()))
 	switch w.record(r.URL.Path, referenceIn(string(body)), r.Header.Get("Webhook-Id")) {
 	case rejected:
 		http.Error(out, "cannot process "+string(body), http.StatusUnprocessableEntity)

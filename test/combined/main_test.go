@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 
 // asProgram is the variable that makes the test binary act as outrider.
@@ -17,6 +18,11 @@ const asProgram = "OUTRIDER_TEST_AS_PROGRAM"
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		os.Exit(cli.Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	}
+	if os.Getenv(faults.EnvDelay) == "" {
+		if err := os.Setenv(faults.EnvDelay, testkit.Form("2ms", "0")); err != nil {
+			panic(err)
+		}
 	}
 	os.Exit(m.Run())
 }

@@ -147,6 +147,7 @@ func (s *scenario) fail() {
 
 // hidePersonalData reads every report while the stored errors quote a payload.
 func (s *scenario) hidePersonalData() {
+	defer s.db.suspendDelay()()
 	if output := s.run(grants.Viewer, "failures"); !strings.Contains(output, "422") {
 		s.t.Fatalf("failures omits the rejection:\n%s", output)
 	}

@@ -13,6 +13,15 @@ import (
 // The Makefile sets it from DELAY.
 const EnvDelay = "OUTRIDER_TEST_DELAY"
 
+// Delay returns the value of EnvDelay, or 0 if that is not set.
+func Delay() (time.Duration, error) {
+	delay, err := time.ParseDuration(cmp.Or(os.Getenv(EnvDelay), "0"))
+	if err != nil || delay < 0 {
+		return 0, fmt.Errorf("%s is %q, want a duration such as 2ms", EnvDelay, os.Getenv(EnvDelay))
+	}
+	return delay, nil
+}
+
 // Distant returns a URL at which a database responds after the delay in EnvDelay, until the test ends.
 // Without a delay or a host, it starts no proxy and returns dsn.
 func Distant(t testing.TB, dsn string) string {
@@ -27,9 +36,9 @@ func Distant(t testing.TB, dsn string) string {
 
 // StartDistant is Distant for programs that are not tests.
 func StartDistant(dsn string) (distant string, stop func(), err error) {
-	delay, err := time.ParseDuration(cmp.Or(os.Getenv(EnvDelay), "0"))
-	if err != nil || delay < 0 {
-		return "", nil, fmt.Errorf("%s is %q, want a duration such as 2ms", EnvDelay, os.Getenv(EnvDelay))
+	delay, err := Delay()
+	if err != nil {
+		return "", nil, err
 	}
 	address, err := url.Parse(dsn)
 	if err != nil || delay == 0 || address.Host == "" {

@@ -1,6 +1,6 @@
 listen: 127.0.0.1:{{.MetricsPort}}
 log: {level: info, format: json}
-relay: {soft_timeout: 5s{{if .OnlyWatch}}, safety_poll: 1h, due_poll: 1h{{end}}}
+relay: {soft_timeout: 5s{{with .LeaseTTL}}, lease_ttl: {{.}}{{end}}{{if .OnlyWatch}}, safety_poll: 1h, due_poll: 1h{{end}}}
 admin:
   listen: 127.0.0.1:{{.AdminPort}}
   prefix: /outbox
@@ -29,6 +29,7 @@ sources:
       payload: payload
       created_at: created_at
       published_at: published_at
+      error: last_error
       status: {failed: FAILED, discarded: DROPPED}
     {{- end}}
     operations: {max_failure_percent: 100}
