@@ -40,7 +40,7 @@ func TestUpdateEach(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := state.NewOutbox(m, conn, conn, nil, slog.Default())
-		keys, err := m.Keys.Select(conn.With(t.Context()), `typed order by n`)
+		keys, err := m.Keys.Select(conn.With(t.Context()), `typed order by `+m.Keys.OrderBy())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestUpdateEach(t *testing.T) {
 			t.Fatalf("rejected %v: %v", m.Keys.RowIDs(rejected.Keys()), err)
 		}
 		for query, want := range map[string]int{
-			`select count(*) from typed where tries = n and why = concat('é: ', n)`:                                 rows - 2,
+			`select count(*) from typed where tries = n and why like 'é: %' and substr(why, 4) = concat(n)`:         rows - 2,
 			`select count(*) from typed where concat(doc, raw, label) = concat('[', n, ']', n, '''?', n)`:           rows - 8,
 			`select count(*) from typed where (color = 'red') = (n % 2 = 0)`:                                        rows - 8,
 			`select count(*) from typed a join typed b on b.n = a.n + 1 where b.due > a.due or a.n in (2, 3, 6, 7)`: rows - 1,
