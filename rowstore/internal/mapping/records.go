@@ -144,13 +144,23 @@ func (r *Records) Each(q sqldb.Querier, f func(*Row), query string, args ...any)
 	return nil
 }
 
-// Reread reads a row in any state, without a large payload. A deleted row is the zero value.
-func (r *Records) Reread(q sqldb.Querier, key SortKey) (row Row, err error) {
+// Reread reads rows in any state, without large payloads, in the order of keys. A deleted row is the zero value.
+func (r *Records) Reread(q sqldb.Querier, keys []SortKey) ([]Row, error) {
 	const maxPayload = 4 << 10
-	in, args := r.keys.In([]SortKey{key})
-	err = r.Each(q, func(found *Row) { row = *found },
-		`select `+r.Full+` from `+r.table.ByID+r.Join+` where `+in, append([]any{maxPayload}, args...)...)
-	return row, err
+	byID := make(map[SortKey]Row, len(keys))
+	for chunk := range slices.Chunk(keys, MaxBatch) {
+		in, args := r.keys.In(chunk)
+		err := r.Each(q, func(found *Row) { byID[r.keys.IDKey(found.Key)] = *found },
+			`select `+r.Full+` from `+r.table.ByID+r.Join+` where `+in, append([]any{maxPayload}, args...)...)
+		if err != nil {
+			return nil, err
+		}
+	}
+	rows := make([]Row, len(keys))
+	for i, key := range keys {
+		rows[i] = byID[r.keys.IDKey(key)]
+	}
+	return rows, nil
 }
 
 // Reader scans the rows of one query that selects Records.Full or Records.Bare.

@@ -53,13 +53,13 @@ func (f *Finisher) Finish(t *Tx, keys []mapping.SortKey, state store.State, wher
 	case mapping.ByDelete:
 		return f.rows.Delete(t, keys, where)
 	}
+	current, err := f.m.Records.Reread(t, keys)
+	if err != nil {
+		return err
+	}
 	var rows []*Row
-	for _, key := range keys {
-		r, err := f.m.Records.Reread(t, key)
-		if err != nil {
-			return err
-		}
-		if r.Key == key {
+	for i, r := range current {
+		if r.Key == keys[i] {
 			rows = append(rows, &Row{Row: r})
 		}
 	}

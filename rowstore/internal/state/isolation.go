@@ -75,12 +75,13 @@ func (s *Isolation) isolate(t *Tx) (states []*DeliveryState, err error) {
 	if err := t.Row([]any{&now}, `select `+t.Now()); err != nil {
 		return nil, err
 	}
-	for _, key := range t.Rejected.Keys() {
-		r, err := s.m.Records.Reread(t, key)
-		if err != nil {
-			return nil, err
-		}
-		rec, why := &r.Record, t.Rejected.Rows[key]
+	keys := t.Rejected.Keys()
+	rows, err := s.m.Records.Reread(t, keys)
+	if err != nil {
+		return nil, err
+	}
+	for i, key := range keys {
+		rec, why := &rows[i].Record, t.Rejected.Rows[key]
 		states = append(states, &DeliveryState{
 			Key: key, EventKey: rec.Key, Lane: rec.Lane, State: Failed, Live: true, BlocksKey: rec.Key != "" && !why.unblocked,
 			Attempts: max(rec.Attempts, why.attempts), Class: why.Class, Message: store.CutText(why.message()), LastFailure: now,
@@ -125,17 +126,22 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
 }
 
 // probeClaim adds the rows that cannot be read or claimed to t.Rejected. It changes no row.
-func (s *Isolation) probeClaim(t *Tx, keys []mapping.SortKey) (err error) {
-	for _, key := range t.Rejected.Others(keys) {
-		var r Row
-		if r.Row, err = s.m.Records.Reread(t, key); err != nil {
-			return err
-		}
-		if err := s.flags.Apply(t, &r); err != nil {
-			return err
-		}
+func (s *Isolation) probeClaim(t *Tx, keys []mapping.SortKey) error {
+	keys = t.Rejected.Others(keys)
+	current, err := s.m.Records.Reread(t, keys)
+	if err != nil {
+		return err
+	}
+	rows := make([]*Row, len(keys))
+	for i, r := range current {
+		rows[i] = &Row{Row: r}
+	}
+	if err := s.flags.Apply(t, rows...); err != nil {
+		return err
+	}
+	for i, r := range rows {
 		if r.Unreadable != nil {
-			t.Rejected.Add(key, r.Unreadable)
+			t.Rejected.Add(keys[i], r.Unreadable)
 		}
 	}
 	if !s.m.MarksClaims() {

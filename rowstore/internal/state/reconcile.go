@@ -30,7 +30,7 @@ type corrections struct {
 	obsolete    []mapping.SortKey
 	abandoned   []mapping.SortKey // retries of unselected rows
 	unblocked   []*DeliveryState  // FAILED states of unselected rows
-	rescheduled map[mapping.SortKey]int64
+	rescheduled []*DeliveryState
 }
 
 // All reconciles every delivery state row.
@@ -51,7 +51,7 @@ func (r *Reconciler) All(ctx context.Context, db *DB) error {
 func (r *Reconciler) Rows(ctx context.Context, db *DB, keys []mapping.SortKey) error {
 	var c corrections
 	err := db.Write(ctx, func(t *Tx) error {
-		c = corrections{rescheduled: map[mapping.SortKey]int64{}}
+		c = corrections{}
 		states, err := r.states.Read(t, keys, t.SkipLocked())
 		if err != nil || len(states) == 0 {
 			return err
@@ -69,12 +69,7 @@ func (r *Reconciler) Rows(ctx context.Context, db *DB, keys []mapping.SortKey) e
 }
 
 func (r *Reconciler) write(t *Tx, c *corrections) error {
-	for key, due := range c.rescheduled {
-		if err := r.states.Update(t, []mapping.SortKey{key}, `due_at = ?`, due); err != nil {
-			return err
-		}
-	}
-	if err := r.states.Put(t, c.unblocked); err != nil {
+	if err := r.states.Put(t, slices.Concat(c.rescheduled, c.unblocked)); err != nil {
 		return err
 	}
 	if err := r.states.Delete(t, c.obsolete); err != nil || len(c.abandoned)+len(c.unblocked) == 0 {
@@ -112,7 +107,8 @@ func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c
 		case x.State == Failed && x.BlocksKey && (!owned || mapping.IsUnselected(status)):
 			c.unblock(m.Spec, x)
 		case m.NextAttempt != "" && x.State == Waiting && max(due.Int64-x.Due, x.Due-due.Int64) > dueTolerance:
-			c.rescheduled[key] = due.Int64 // NULL means at once
+			x.Due = due.Int64 // NULL means at once
+			c.rescheduled = append(c.rescheduled, x)
 		}
 		return nil
 	}, `select `+m.Keys.Columns()+`, `+m.Where.State+`, `+m.Times.Micros(m.NextAttempt)+`, case when 1 = 1`+m.Where.Selected()+` then 1 else 0 end,
