@@ -1,6 +1,7 @@
 package rowstore_test
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"slices"
@@ -52,11 +53,11 @@ func (l *proxiedLease) join(s store.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	killer, ok := l.session.(interface{ Kill() })
-	if !ok {
-		t.Fatalf("%T cannot be killed", l.session)
+	if killer, ok := l.session.(interface{ Kill() }); ok {
+		t.Cleanup(killer.Kill)
+	} else {
+		t.Cleanup(func() { _ = l.session.Leave(context.Background()) })
 	}
-	t.Cleanup(killer.Kill)
 	leases, err := l.session.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
 	if err != nil {
 		t.Fatal(err)

@@ -44,10 +44,11 @@ type commit struct {
 	settled []*claim // for the first time
 	results []result
 
-	delivered []*state.Row
-	cleared   []mapping.SortKey      // delivered rows that have a delivery state
-	released  []mapping.SortKey      // rows that become pending again
-	states    []*state.DeliveryState // Due and LastFailure are relative to the time of the commit
+	delivered   []*state.Row
+	undelivered []state.Undelivered
+	cleared     []mapping.SortKey      // delivered rows that have a delivery state
+	released    []mapping.SortKey      // rows that become pending again
+	states      []*state.DeliveryState // Due and LastFailure are relative to the time of the commit
 
 	// Set by writeEvents.
 	resent    []state.ChangedRow     // delivered rows that have changed and must be sent again
@@ -130,6 +131,7 @@ func (m *commit) planRow(c *claim, r *state.Row, o *store.Outcome) {
 	case store.InHand:
 		x.State, x.Slow = state.Publishing, true
 	case store.Waiting, store.Failed:
+		m.undelivered = append(m.undelivered, state.Undelivered{Row: &r.Row, Outcome: o})
 		x.State, x.Due, x.LastFailure = state.Waiting, storekit.CeilMicros(o.Due), state.FailedNow
 		x.Attempts, x.Waited, x.Class, x.Message = o.Attempts, o.Waited.Microseconds(), o.Class, store.CutText(o.Message)
 		x.Starts, x.RecoveryBatch, x.Redeliver = r.Record.Starts, 0, false
@@ -161,12 +163,8 @@ func (m *commit) writeEvents(t *state.Tx) (err error) {
 	if err := o.States.Delete(t, m.cleared); err != nil {
 		return err
 	}
-	for _, r := range m.results {
-		if r.outcome.State == store.Waiting || r.outcome.State == store.Failed {
-			if err := table.markFailed(t, lease, r.row, r.outcome); err != nil {
-				return err
-			}
-		}
+	if err := table.markUndelivered(t, lease, m.undelivered); err != nil {
+		return err
 	}
 	if m.exhausted, err = o.Revisions.FailExhausted(t, lease, m.resent); err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // eventTable finds pending rows and records their results. An implementation can use SQL that is
@@ -34,8 +33,8 @@ type eventTable interface {
 	claim(t *state.Tx, lease int64, rows []*state.Row) (map[mapping.SortKey]bool, error)
 	// markDelivered is state.Finisher.MarkDelivered.
 	markDelivered(t *state.Tx, lease int64, rows []*state.Row) ([]state.ChangedRow, error)
-	// markFailed records an outcome that is Waiting or Failed.
-	markFailed(t *state.Tx, lease int64, r *state.Row, o *store.Outcome) error
+	// markUndelivered is state.EventRows.MarkUndelivered.
+	markUndelivered(t *state.Tx, lease int64, rows []state.Undelivered) error
 	// release is state.EventRows.Release.
 	release(t *state.Tx, lease int64, keys []mapping.SortKey) error
 }
@@ -177,28 +176,31 @@ func (m mappedTable) claim(t *state.Tx, lease int64, rows []*state.Row) (map[map
 }
 
 // lock locks the rows that satisfy a condition and have the version that was read, and returns them.
-// Usually all do. It then only counts them, and returns nil.
+// It returns nil if all do, which it can usually establish by counting them.
 func (m mappedTable) lock(t *state.Tx, rows []*state.Row, where string, args []any) (map[mapping.SortKey]bool, error) {
-	queries, all := m.lockQueries(rows, where, args), true
-	for _, q := range queries {
+	const maxCounts = 4 // outside a batch, each takes a round trip
+	queries := m.lockQueries(rows, where, args)
+	all := t.Batched() || len(queries) <= maxCounts
+	for i := 0; all && i < len(queries); i++ {
+		q := queries[i]
 		holds, err := t.Holds(`(select count(*) from (select 1 from `+q.from+`) those) = ?`, append(slices.Clip(q.args), q.rows)...)
 		if err != nil {
 			return nil, err
 		}
-		all = all && holds
+		all = holds
 	}
 	if all {
 		return nil, nil //nolint:nilnil // nil means all rows
 	}
-	var locked []mapping.SortKey
-	for _, q := range queries {
-		keys, err := m.o.Keys.Select(t, q.from, q.args...)
-		if err != nil {
-			return nil, err
-		}
-		locked = append(locked, keys...)
+	versions := make(map[mapping.SortKey]int64, len(rows))
+	for _, r := range rows {
+		versions[r.Key] = r.Version
 	}
-	return setOf(locked), nil
+	locked, err := m.o.Rows.LockUnchanged(t, versions, t.SkipLocked(), where, args...)
+	if !slices.ContainsFunc(rows, func(r *state.Row) bool { return !locked[r.Key] }) {
+		locked = nil
+	}
+	return locked, err
 }
 
 // lockQuery is the part of a locking query that follows FROM.
@@ -237,11 +239,8 @@ func (m mappedTable) markDelivered(t *state.Tx, lease int64, rows []*state.Row) 
 	return m.o.Finisher.MarkDelivered(t, lease, rows)
 }
 
-func (m mappedTable) markFailed(t *state.Tx, lease int64, r *state.Row, o *store.Outcome) error {
-	if o.State == store.Waiting {
-		return m.o.Rows.Retry(t, lease, &r.Row, o)
-	}
-	return m.o.Rows.Fail(t, lease, &r.Row, o)
+func (m mappedTable) markUndelivered(t *state.Tx, lease int64, rows []state.Undelivered) error {
+	return m.o.Rows.MarkUndelivered(t, lease, rows)
 }
 
 func (m mappedTable) release(t *state.Tx, lease int64, keys []mapping.SortKey) error {

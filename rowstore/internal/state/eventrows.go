@@ -1,7 +1,9 @@
 package state
 
 import (
+	"database/sql"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -72,35 +74,71 @@ func (e *EventRows) ClaimedUnder(lease int64) (string, []any) {
 	}
 }
 
-// Retry records a failed attempt of a claimed row that is to be sent again.
-func (e *EventRows) Retry(t *Tx, lease int64, r *mapping.Row, o *store.Outcome) error {
-	c := e.Change()
-	if e.m.MarksClaims() {
-		c.Release()
-	}
-	return e.updateClaimed(t, lease, r, c.Failure(o))
+// Undelivered is a claimed row with an outcome that is Waiting or Failed.
+type Undelivered struct {
+	Row     *mapping.Row
+	Outcome *store.Outcome
 }
 
-// Fail records the last attempt of a claimed row.
-func (e *EventRows) Fail(t *Tx, lease int64, r *mapping.Row, o *store.Outcome) error {
-	c := e.Change().Status(store.Failed)
-	if c.Empty() && e.m.MarksClaims() { // only the delivery state row shows that it has failed
-		c.Status(store.Pending)
+// MarkUndelivered writes the outcomes of claimed rows, unless their versions have changed. If claims are
+// marked, the version is ignored, because a row with a newer version would otherwise stay claimed forever.
+func (e *EventRows) MarkUndelivered(t *Tx, lease int64, all []Undelivered) error {
+	var changes []RowChange
+	versions := map[mapping.SortKey]int64{}
+	for _, u := range all {
+		if c := e.undeliveredChange(u); !c.Empty() {
+			changes = append(changes, RowChange{u.Row.Key, c})
+			versions[u.Row.Key] = u.Row.Version
+		}
 	}
-	return e.updateClaimed(t, lease, r, c.Failure(o))
-}
-
-// updateClaimed changes a claimed row, unless its version has changed. If claims are marked, the
-// version is ignored, because a row with a newer version would otherwise stay claimed forever.
-func (e *EventRows) updateClaimed(t *Tx, lease int64, r *mapping.Row, c *Change) error {
-	if c.Empty() {
+	if len(changes) == 0 {
 		return nil
 	}
 	where, args := e.ClaimedUnder(lease)
-	if m := e.m; m.Version != "" && !m.MarksClaims() {
-		where, args = where+` and `+m.Number(m.Version)+` = ?`, append(args, r.Version)
+	if e.m.Version != "" && !e.m.MarksClaims() {
+		unchanged, err := e.LockUnchanged(t, versions, t.ForUpdate(), where, args...)
+		if err != nil {
+			return fmt.Errorf("table %s: %w", e.m.Name, err)
+		}
+		changes = slices.DeleteFunc(changes, func(c RowChange) bool { return !unchanged[c.Key] })
 	}
-	return e.Update(t, []mapping.SortKey{r.Key}, c, where, args...)
+	return e.UpdateEach(t, changes, where, args...)
+}
+
+func (e *EventRows) undeliveredChange(u Undelivered) *Change {
+	c := e.Change()
+	switch failed := u.Outcome.State == store.Failed; {
+	case failed && e.m.HasFailedStatus():
+		c.Status(store.Failed)
+	case failed && e.m.MarksClaims(): // only the delivery state row shows that it has failed
+		c.Status(store.Pending)
+	case e.m.MarksClaims():
+		c.Release()
+	}
+	return c.Failure(u.Outcome)
+}
+
+// LockUnchanged locks those of some rows that satisfy a condition. It returns the ones that still
+// have the given version, or all if no version is mapped. lock is a locking clause.
+func (e *EventRows) LockUnchanged(t *Tx, versions map[mapping.SortKey]int64, lock, where string, args ...any) (map[mapping.SortKey]bool, error) {
+	m, unchanged := e.m, make(map[mapping.SortKey]bool, len(versions))
+	var version int64
+	scanner := m.Keys.Scanner()
+	dest := scanner.Dest(&version)
+	for chunk := range slices.Chunk(slices.Sorted(maps.Keys(versions)), mapping.MaxBatch) {
+		in, ids := m.Keys.In(chunk)
+		err := t.Rows(func(r *sql.Rows) error {
+			err := r.Scan(dest...)
+			if key := scanner.Key(); m.Version == "" || version == versions[key] {
+				unchanged[key] = true
+			}
+			return err
+		}, `select `+m.Keys.Columns()+`, `+m.Number(m.Version)+` from `+m.ByID+` where `+t.Narrow(in, where)+lock, slices.Concat(ids, args)...)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return unchanged, nil
 }
 
 // Release makes rows pending that are claimed under a lease, by its present or a former owner.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
@@ -157,18 +158,28 @@ func (v *Revisions) assertUnchanged(t *Tx, rows []*Row) error {
 
 // Count counts a change in the flag of each row, unless the row has a new event ID.
 func (v *Revisions) Count(t *Tx, changed []ChangedRow) error {
-	for _, c := range changed {
-		if c.Current.StoredID != c.Sent.StoredID {
-			continue
+	flags := v.flags.flags
+	counted := slices.DeleteFunc(slices.Clone(changed), func(c ChangedRow) bool { return c.Current.StoredID != c.Sent.StoredID })
+	for chunk := range slices.Chunk(counted, 500) {
+		var args []any
+		ids := map[mapping.SortKey]string{}
+		for _, c := range chunk {
+			ids[c.Current.Key] = c.Current.StoredID
+			args = append(args, flags.source, []byte(c.Current.Key), []byte(c.Current.StoredID), flagChanged, 0, 0, 0, c.Sent.Revision+1)
 		}
-		source, key, id := v.flags.flags.source, []byte(c.Current.Key), []byte(c.Current.StoredID)
 		// A flag with an earlier event ID would not apply to the row, so the change would not be counted.
-		_, err := t.Exec(`delete from {exceptions} where source = ? and row_id = ? and event_key <> ? and state <> ?`, source, key, id, flagOverridden)
+		stale, err := flags.Read(t, slices.Collect(maps.Keys(ids)), t.ForUpdate())
 		if err != nil {
 			return err
 		}
-		_, err = t.Exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds, attempts) values (?, ?, ?, ?, 0, 0, 0, ?)`+
-			t.Upsert(`source, row_id`, `attempts`), source, key, id, flagChanged, c.Sent.Revision+1)
+		maps.DeleteFunc(stale, func(key mapping.SortKey, x *DeliveryState) bool {
+			return x.EventKey == ids[key] || x.State == flagOverridden
+		})
+		if err := flags.Delete(t, slices.Collect(maps.Keys(stale))); err != nil {
+			return err
+		}
+		_, err = t.Exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds, attempts) values `+
+			sqldb.Placeholders(len(chunk), len(args)/len(chunk))+t.Upsert(`source, row_id`, `attempts`), args...)
 		if err != nil {
 			return err
 		}
@@ -193,6 +204,7 @@ const FailedNow = 1
 // FailExhausted marks the changed rows that are not sent again as FAILED, and returns the delivery
 // state that the caller must write for them.
 func (v *Revisions) FailExhausted(t *Tx, lease int64, changed []ChangedRow) (states []*DeliveryState, err error) {
+	var failed []Undelivered
 	for _, c := range changed {
 		if !c.Exhausted() {
 			continue
@@ -201,12 +213,10 @@ func (v *Revisions) FailExhausted(t *Tx, lease int64, changed []ChangedRow) (sta
 		x.State, x.LastFailure, x.Attempts, x.Class = Failed, FailedNow, x.Attempts+1, ClassRowChanged
 		x.Message = fmt.Sprintf("the row changed during %d deliveries; a consumer must not update the mapped columns of its event", MaxRevisions)
 		x.SetBlocking(v.m.Spec, false)
-		if err := v.rows.Fail(t, lease, c.Current, &store.Outcome{State: store.Failed, Attempts: x.Attempts, Class: x.Class, Message: x.Message}); err != nil {
-			return nil, err
-		}
+		failed = append(failed, Undelivered{c.Current, &store.Outcome{State: store.Failed, Attempts: x.Attempts, Class: x.Class, Message: x.Message}})
 		states = append(states, x)
 	}
-	return states, nil
+	return states, v.rows.MarkUndelivered(t, lease, failed)
 }
 
 // Resends counts the calls of Report with changed rows, which polling cannot see in the table.
