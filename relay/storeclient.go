@@ -101,11 +101,16 @@ func (s *storeClient) commitOrSettle(ctx context.Context, params store.CommitPar
 }
 
 // commit retries until the store accepts, refuses or fences the commit, or ctx ends. The parameters
-// never change, so the store can recognize the repetition of an ambiguous commit.
+// never change, so the store can recognize the repetition of an ambiguous commit. Each timeout
+// doubles the next one, so that a commit of any size finishes on a slow database.
 func (s *storeClient) commit(ctx context.Context, params store.CommitParams) error {
+	timeout := s.relay.cfg.LeaseTTL
 	for attempt := 0; ; attempt++ {
-		callCtx, cancel := context.WithTimeout(ctx, s.relay.cfg.LeaseTTL)
+		callCtx, cancel := context.WithTimeout(ctx, timeout)
 		err := s.session.Commit(callCtx, params)
+		if callCtx.Err() != nil {
+			timeout *= 2
+		}
 		cancel()
 		answered := err == nil || errors.Is(err, store.ErrStaleClaim)
 		if answered || errors.Is(err, store.ErrFenced) || ctx.Err() != nil {
