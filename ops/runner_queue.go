@@ -16,6 +16,8 @@ const (
 	inFlightSeconds, minInFlight, maxInFlight = 3, 100, 20_000
 	// maxArchivedBatch ends a batch of archived events, in bytes.
 	maxArchivedBatch = 2 << 20
+	// maxArchivedItems ends it too. Each takes up to three round trips, and all must fit into stepTimeout.
+	maxArchivedItems = 200
 )
 
 // releaseQueue decides which items of one destination are released next. It
@@ -50,6 +52,9 @@ func (q *releaseQueue) take(limit int, ordered bool, now time.Time) (batch, skip
 	}
 	size := 0
 	q.queued = slices.DeleteFunc(q.queued, func(i opsdb.Item) bool {
+		if i.ArchivedSize > 0 {
+			limit = min(limit, maxArchivedItems)
+		}
 		keyed := ordered && i.KeyHash != 0
 		switch {
 		case keyed && q.failedKeys[i.KeyHash]:

@@ -3,6 +3,7 @@ package ops
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,5 +26,15 @@ func TestReleaseQueueKeepsRateWithIrregularSteps(t *testing.T) {
 		if got := float64(events) / now.Sub(start).Seconds(); math.Abs(got/rate-1) > 0.02 {
 			t.Errorf("the rate is %v/s, want %v/s", got, rate)
 		}
+	}
+}
+
+func TestReleaseQueueLimitsArchivedItems(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	q := newReleaseQueue("main", 1e6, now)
+	q.queued = slices.Repeat([]opsdb.Item{{ArchivedSize: 1}}, 1000)
+	if batch, _ := q.take(1000, true, now.Add(time.Second)); len(batch) != maxArchivedItems {
+		t.Errorf("a batch has %d archived events, want %d", len(batch), maxArchivedItems)
 	}
 }
