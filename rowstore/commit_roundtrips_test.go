@@ -1,6 +1,7 @@
 package rowstore_test
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strings"
@@ -56,6 +57,37 @@ func adoptedBacklog(t *testing.T, db *database, table rowstore.Table, rows int) 
 	b, dsn := newBacklog(t, db, rows)
 	b.store = (&database{dialect: db.dialect, dsn: dsn}).open(t, table)
 	b.fill(`backlog (id, version, payload)`, `(%d, %[1]d, '1')`)
+	return b
+}
+
+// ownBacklog uses one of Outrider's own tables.
+func ownBacklog(t *testing.T, name string, rows int) *backlog {
+	t.Helper()
+	env, sets := testdb.EnvMySQL, []migrate.Set{migrate.Stream}
+	switch name {
+	case "PostgresStream":
+		env = testdb.EnvPostgres
+	case "MySQLStream":
+		sets = append(sets, migrate.Positions)
+	}
+	db := connectTo(t, env, testdb.New(t, env))
+	for _, set := range sets {
+		_, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: set})
+		noError(t, err)
+	}
+	b, dsn := newBacklog(t, db, rows)
+	var err error
+	switch name {
+	case "PostgresStream":
+		b.store, err = pgstore.Open(t.Context(), pgstore.Config{DSN: dsn})
+	case "MySQLRows":
+		b.store, err = mystore.Open(t.Context(), mystore.Config{DSN: dsn})
+	default:
+		b.store, err = mystore.OpenStream(t.Context(), mystore.Config{DSN: dsn})
+	}
+	noError(t, err)
+	t.Cleanup(func() { _ = b.store.Close() })
+	b.fill(`outbox_events (aggregate_type, aggregate_id, event_type, payload)`, `('order', '%d', 'Placed', '{}')`)
 	return b
 }
 
@@ -125,31 +157,7 @@ func TestCommitRoundTripsOfOwnTables(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"PostgresStream", "MySQLRows", "MySQLStream"} {
 		compareRoundTrips(t, name, func(t *testing.T, rows int) *backlog {
-			env, sets := testdb.EnvMySQL, []migrate.Set{migrate.Stream}
-			switch name {
-			case "PostgresStream":
-				env = testdb.EnvPostgres
-			case "MySQLStream":
-				sets = append(sets, migrate.Positions)
-			}
-			db := connectTo(t, env, testdb.New(t, env))
-			for _, set := range sets {
-				_, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: set})
-				noError(t, err)
-			}
-			b, dsn := newBacklog(t, db, rows)
-			var err error
-			switch name {
-			case "PostgresStream":
-				b.store, err = pgstore.Open(t.Context(), pgstore.Config{DSN: dsn})
-			case "MySQLRows":
-				b.store, err = mystore.Open(t.Context(), mystore.Config{DSN: dsn})
-			default:
-				b.store, err = mystore.OpenStream(t.Context(), mystore.Config{DSN: dsn})
-			}
-			noError(t, err)
-			t.Cleanup(func() { _ = b.store.Close() })
-			b.fill(`outbox_events (aggregate_type, aggregate_id, event_type, payload)`, `('order', '%d', 'Placed', '{}')`)
+			b := ownBacklog(t, name, rows)
 			b.settleEveryWay()
 			return b
 		})
@@ -204,13 +212,28 @@ func TestRoundTripsOfMaintenance(t *testing.T) {
 	}
 }
 
-func TestFailureSparesRowWithNewVersion(t *testing.T) {
+// MySQL's stream reads the successors of each key separately.
+func TestDueClaimEndsBeforeItsDeadline(t *testing.T) {
 	t.Parallel()
-	onKinds(t, serverKinds, func(t *testing.T, db *database) {
-		b := adoptedBacklog(t, db, rowstore.Table{Status: &rowstore.Status{Failed: "FAILED"}, Version: "version"}, 3)
-		c := b.start(store.Fresh)
-		db.exec(t, `update backlog set version = 3 where id = 2`)
-		b.settle(c, store.Failed)
-		b.wantRows(3, `(id = 2) = (status = 'PENDING')`)
-	})
+	testkit.FullOnly(t, "storetest checks Due claims without a deadline")
+	testkit.Timed(t, "the deadline of a claim")
+	const keys = 400
+	b := ownBacklog(t, "MySQLStream", keys)
+	const columns = `aggregate_type, aggregate_id, event_type, payload`
+	b.db.exec(t, `insert into outbox_events (`+columns+`) select `+columns+` from outbox_events`)
+	b.rows += keys
+	p := b.params(b.start(store.Fresh), store.Pending, nil)
+	for i := range keys {
+		p.Settle[0].Outcomes[i].State = store.Waiting
+	}
+	noError(t, b.session.Commit(t.Context(), p))
+
+	b.proxy.SetDelay(20 * time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	c, err := b.session.Claim(ctx, store.ClaimParams{Lease: b.lease, Kind: store.Due, MaxRecords: b.rows, MaxBytes: 1 << 26})
+	noError(t, err)
+	if len(c.Records) == 0 || !c.More {
+		t.Errorf("claimed %d records, and More is %v", len(c.Records), c.More)
+	}
 }

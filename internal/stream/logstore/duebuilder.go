@@ -121,6 +121,10 @@ func (b *dueBuilder) fill(ctx context.Context) error {
 	if err := b.readHeads(ctx); err != nil {
 		return err
 	}
+	// A head can also cost queries, for its successors and a large payload. The claim therefore ends
+	// while half of its time is left, or a distant database would make every attempt time out.
+	deadline, limited := ctx.Deadline()
+	reserve := time.Until(deadline) / 2
 	share, drains := b.keyShare(), 0
 	for _, q := range b.queues {
 		if n := q.batchSize(); n > 0 {
@@ -130,7 +134,8 @@ func (b *dueBuilder) fill(ctx context.Context) error {
 			drains++
 		}
 		room := limit - len(c.Records)
-		if room <= 0 || drains > maxDrains {
+		late := limited && len(c.Records) > 0 && time.Until(deadline) < reserve
+		if room <= 0 || drains > maxDrains || late {
 			c.More = true
 			return nil
 		}
