@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -107,8 +108,10 @@ func (c *claim) settle(outcomes []store.Outcome, now time.Time) {
 
 // fail notes a failure.
 func (x *cell) fail(o store.Outcome, now time.Time) {
-	x.lastFailed, x.waited = now, o.Waited
-	x.attempts, x.class, x.message = o.Attempts, o.Class, cut(o.Message)
+	x.attempts, x.waited = o.Attempts, o.Waited
+	if x.message == "" || !cause.IsRelease(o.Class, o.Message) { // a release keeps the last error
+		x.lastFailed, x.class, x.message = now, o.Class, cut(o.Message)
+	}
 	x.free = o.State == store.Failed && o.Free
 	if x.free {
 		x.finish(store.Failed)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -109,7 +110,7 @@ func (d *destination) status(now time.Time, live bool) store.DestinationStatus {
 		case store.Pending:
 			out.Pending.N++
 			out.OldestPending = max(out.OldestPending, age)
-			if x.holder() != nil {
+			if h := x.holder(); h != nil && !cause.IsRelease(h.class, h.message) {
 				blocked[x.key] = true
 				out.OldestBlocked = max(out.OldestBlocked, age)
 			}

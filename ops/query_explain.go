@@ -10,7 +10,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/words"
-	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -286,7 +285,7 @@ func stateReason(e store.Entry) StateReason {
 }
 
 func lastErrorText(e store.Entry) string {
-	if (e.Class == "" || e.Class == string(sink.ClassHeld)) && e.Message == "" {
+	if e.Class == "" && e.Message == "" || cause.IsRelease(e.Class, e.Message) {
 		return ""
 	}
 	text := " Last error"

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// BlockedKeys lists the keys on which at least one event waits for an earlier one.
+// BlockedKeys lists the keys on which at least one event waits for an earlier one. It omits
+// those whose first event a relay has only released, without a failure.
 func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (BlockedKeyList, error) {
 	limit, err := resultLimit(r.Limit)
 	if err != nil {
@@ -40,18 +42,28 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 	keys := slices.SortedFunc(maps.Keys(behind), func(a, b entryKey) int {
 		return cmp.Or(cmp.Compare(behind[b], behind[a]), filter.CompareRows(a.row, b.row), strings.Compare(a.destination, b.destination))
 	})
-	out := BlockedKeyList{Keys: []BlockedKey{}, Partial: !s.done || len(keys) > limit}
-	keys = keys[:min(len(keys), limit)]
-	heads, err := q.blockersOf(ctx, convertAll(keys, func(k entryKey) string { return k.row }))
-	for _, k := range keys {
-		if head, ok := heads[k]; ok {
+	out := BlockedKeyList{Keys: []BlockedKey{}, Partial: !s.done}
+	for chunk := range slices.Chunk(keys, store.MaxRows) {
+		heads, err := q.blockersOf(ctx, convertAll(chunk, func(k entryKey) string { return k.row }))
+		if err != nil {
+			return out, err
+		}
+		for _, k := range chunk {
+			head, ok := heads[k]
+			if !ok || cause.IsRelease(head.Class, head.Message) {
+				continue
+			}
+			if len(out.Keys) == limit {
+				out.Partial = true
+				return out, nil
+			}
 			out.Keys = append(out.Keys, BlockedKey{
 				Head: newEvent(head), Behind: store.Count{N: behind[k], Estimate: !s.done},
 				Where: "state:pending " + filter.Term("destination", head.Destination) + " " + filter.Term("key", head.Key),
 			})
 		}
 	}
-	return out, err
+	return out, nil
 }
 
 // blockersOf reads the rows that an earlier query named as blocking their keys. It omits

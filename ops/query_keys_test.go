@@ -42,3 +42,27 @@ func TestFinishedBlockerIsNotNamed(t *testing.T) {
 		}
 	})
 }
+
+// releasedHeads reports each FAILED event as one that its relay has released.
+type releasedHeads struct{ bulkStore }
+
+func (s releasedHeads) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
+	page, err := s.bulkStore.Scan(ctx, p)
+	for i := range page.Events {
+		if e := &page.Events[i]; e.State == store.Failed {
+			e.State, e.Class, e.Message = store.Waiting, "held", ""
+		}
+	}
+	return page, err
+}
+
+func TestKeyOfReleasedEventIsNotListed(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		newQueryFixture(f)
+		service, err := ops.NewService(ops.ServiceConfig{Store: releasedHeads{f.store.(bulkStore)}, DB: f.db, Dialect: f.dialect})
+		f.check(err)
+		list, err := service.BlockedKeys(f.Context(), ops.BlockedKeysRequest{})
+		f.check(err)
+		equal(f, "blocked keys", len(list.Keys), 0)
+	})
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
 	"github.com/outrider-dev/outrider/store"
@@ -212,6 +213,7 @@ func (l *fence) putStateRows(b *pgx.Batch, rows map[int64]storekit.DeliveryState
 		ats, starts = append(ats, at), append(starts, int32(e.Record.Starts))
 		created, failures = append(created, e.Record.CreatedAt), append(failures, e.NewFailure)
 	}
+	keepsError := `excluded.last_failed is null or x.message <> '' and ` + cause.IsReleaseSQL(`excluded.class`, `excluded.message`)
 	b.Queue(`
 		insert into outbox_exceptions as x (destination, id, lane, event_key, event_id, event_type, state, due_at,
 			attempts, class, message, created_at, waited, starts, last_failed)
@@ -225,9 +227,9 @@ func (l *fence) putStateRows(b *pgx.Batch, rows map[int64]storekit.DeliveryState
 		where `+fenced+`
 		on conflict (destination, id) do update set state = excluded.state, due_at = excluded.due_at,
 			attempts = excluded.attempts, waited = excluded.waited, together = 0, alone = false,
-			class = case when excluded.last_failed is null then x.class else excluded.class end,
-			message = case when excluded.last_failed is null then x.message else excluded.message end,
-			last_failed = coalesce(excluded.last_failed, x.last_failed)`,
+			class = case when `+keepsError+` then x.class else excluded.class end,
+			message = case when `+keepsError+` then x.message else excluded.message end,
+			last_failed = case when `+keepsError+` then x.last_failed else excluded.last_failed end`,
 		l.ID, l.Epoch, l.writes.Count()+1, ids, lanes, keys, events, types, states, ats, dues, attempts,
 		classes, messages, created, failures, l.Destination, waited, starts)
 }

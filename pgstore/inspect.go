@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
@@ -162,6 +163,7 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 		return d, err
 	}
 	err = v.q.QueryRow(ctx, `
+		with heads as materialized (select `+blockingHead+` as head from outbox_held_keys h where destination = $1 and head is not null limit $2)
 		select
 			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'WAITING' limit $2) x),
 			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'SCHEDULED' limit $2) x),
@@ -169,15 +171,14 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'PUBLISHING' and (($3::bigint >> lane::int) & 1) = 1 limit $2) x),
 			(select coalesce(json_object_agg(event_type, n), '{}') from (select event_type, count(*) as n from
 				(select event_type from outbox_exceptions where destination = $1 and state = 'FAILED' limit $2) x group by event_type) t),
-			(select count(*) from (select from outbox_held_keys where destination = $1 and head is not null limit $2) x),
+			(select count(head) from heads),
 			(select count(*) from (select from outbox_held_keys where destination = $1 limit $2) x),
 			(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions
 				where destination = $1 and state = 'WAITING' order by id limit 1),
 			(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions
 				where destination = $1 and state = 'FAILED' order by id limit 1),
 			(select extract(epoch from clock_timestamp() - min(x.created_at))::float8
-				from (select head from (select head from outbox_held_keys where destination = $1 and head is not null limit $2) keys
-					order by head limit 100) h
+				from (select head from heads order by head limit 100) h
 				cross join lateral (select created_at from outbox_exceptions where destination = $1 and id = h.head limit 1) x),
 			claimed.n, claimed.stuck
 		from (select coalesce(sum(in_hand), 0) as n, coalesce(sum(in_hand) filter (where (($3::bigint >> lane::int) & 1) = 1), 0) as stuck
@@ -214,12 +215,16 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 const beforeSuccessors = `case when h.target is null then coalesce(h.low, 9223372036854775807) - 1
 	else least(case when h.head - 1 = h.at then h.head else h.at end, h.low - 1) end`
 
+// blockingHead is the head of the key h, or NULL if its relay has only released it.
+var blockingHead = `case when (select ` + cause.IsReleaseSQL(`r.class`, `r.message`) + ` from outbox_exceptions r
+	where r.destination = h.destination and r.id = h.head) is not true then h.head end`
+
 // blockedStatusSQL counts up to $2 events in up to $2 blocked keys.
-const blockedStatusSQL = `
+var blockedStatusSQL = `
 	select count(*), extract(epoch from clock_timestamp() - min(created_at))::float8, count(distinct head),
 		(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions where destination = $1 and id = min(x.head))
 	from (
-		select h.head, p.created_at from (select * from outbox_held_keys where destination = $1 limit $2) h
+		select h.blocking as head, p.created_at from (select *, ` + blockingHead + ` as blocking from outbox_held_keys h where destination = $1 limit $2) h
 		join outbox_leases l on l.destination = h.destination and ((l.lanes >> h.lane::int) & 1) = 1
 		cross join lateral (
 			select e.id, e.created_at from outbox_events e

@@ -194,7 +194,11 @@ func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 		if !rc.canceled {
 			delay = r.backoff(cl, i, res.RetryAfter, rc.now)
 		}
-		r.deferRecord(cl, i, delay, res.Class, res.Err)
+		err := res.Err
+		if res.Status == sink.NotSent && rc.canceled && (res.Class == sink.ClassStopped || res.Class == sink.ClassHeld) {
+			err = nil // the relay itself has kept it from being sent
+		}
+		r.deferRecord(cl, i, delay, res.Class, err)
 	case verdictRetryLater:
 		r.retryLater(cl, i, res)
 	case verdictFail:

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"testing"
 
 	"github.com/outrider-dev/outrider/memsink"
@@ -70,5 +71,16 @@ func TestResultsAreCollectedOnce(t *testing.T) {
 	r.applyAllDelivered(c, 1)
 	if r.applyResults(c, false, resultContext{now: 2, canceled: true}) || r.dest.availability.delivered() != 1 {
 		t.Errorf("one message was counted as %d deliveries", r.dest.availability.delivered())
+	}
+}
+
+func TestShutdownRecordsNoErrorForUnsentMessage(t *testing.T) {
+	t.Parallel()
+	r, cl := testResolver(testDestination(t, memsink.Config{}, nil)), startedClaim(1, "a", "b")
+	c := reportedCall(cl, sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: context.Canceled},
+		sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: context.Canceled})
+	r.applyResults(c, true, resultContext{now: 1, canceled: true})
+	if unsent, sent := cl.outcomes[0], cl.outcomes[1]; unsent.Message != "" || sent.Message == "" {
+		t.Errorf("the unsent message has the error %q, and the interrupted one %q", unsent.Message, sent.Message)
 	}
 }

@@ -13,6 +13,7 @@ var operateTests = []test{
 	{"List", testList},
 	{"Pages", testPages},
 	{"Status", testStatus},
+	{"ReleaseIsNoFailure", testReleaseIsNoFailure},
 	{"OldestPendingIncludesRetries", testOldestPendingIncludesRetries},
 	{"InspectLeases", testInspectLeases},
 	{"ClaimedSuccessors", testClaimedSuccessors},

@@ -190,3 +190,43 @@ func testOldestPendingIncludesRetries(b *bench) {
 		b.t.Errorf("%d waiting, oldest pending %v; want 1 and its age", d.Waiting.N, d.OldestPending)
 	}
 }
+
+func testReleaseIsNoFailure(b *bench) {
+	if !b.harness.DistinguishesReleases {
+		b.t.Skip("no DistinguishesReleases")
+	}
+	wantBlocked := func(when string, want int64) {
+		b.t.Helper()
+		b.pause()
+		s, err := b.inspector().Status(b.ctx)
+		if err != nil || len(s.Destinations) != 1 {
+			b.t.Fatalf("status: %+v, %v", s, err)
+		}
+		if d := s.Destinations[0]; d.BlockedKeys.N != want || (d.OldestBlocked > 0) != (want > 0) {
+			b.t.Errorf("%s, %d keys are blocked for %v, want %d keys", when, d.BlockedKeys.N, d.OldestBlocked, want)
+		}
+	}
+	m := b.owner()
+	b.put(events("a", "a")...)
+	c := m.hand()
+	settleAndClaim := func(o store.Outcome, blocked int64) {
+		b.t.Helper()
+		m.settle(c, o, store.Outcome{State: store.Pending})
+		wantBlocked("after the class "+o.Class, blocked)
+		c = m.nextDue()
+		m.start(c)
+	}
+	settleAndClaim(store.Outcome{State: store.Waiting, Class: "held"}, 0)
+	wantBlocked("in flight after a release", 0)
+	settleAndClaim(store.Outcome{State: store.Waiting, Class: "stopped"}, 0)
+	failure := waiting(1, 0)
+	settleAndClaim(failure, 1)
+	settleAndClaim(store.Outcome{State: store.Waiting, Class: "held", Attempts: 1}, 1)
+	details, err := b.inspector().Show(b.ctx, c.Records[0].Row)
+	if err != nil || len(details) != 1 {
+		b.t.Fatalf("show: %+v, %v", details, err)
+	}
+	if e := details[0].Entries[0]; e.Class != failure.Class || e.Message != failure.Message || e.Attempts != 1 {
+		b.t.Errorf("a release has changed the last failure: %+v", e)
+	}
+}

@@ -43,6 +43,10 @@ type Harness struct {
 	// store.ApplyParams.Scheduled if it is a store.Applier.
 	ChangesScheduled bool
 
+	// DistinguishesReleases: a Waiting outcome with the class "held" or "stopped" and no
+	// message keeps the event's last error. If there is none, its key does not count as blocked.
+	DistinguishesReleases bool
+
 	// Serial: tests run one after another.
 	Serial bool
 

@@ -75,7 +75,7 @@ func newDatabaseGauges(source string, open func(context.Context) (figures, error
 	g.scheduled = of("scheduled_events", "Events scheduled for later delivery.", by)
 	g.expired = of("expired_events", "Rows of an adopted table that are not sent because their expires_at has passed.", by)
 	g.failed = of("failed_events", "FAILED events, which an operator must retry or skip.", by, "event_type")
-	g.blockedKeys = of("blocked_keys", "Keys whose later events are blocked by an undelivered event.", by)
+	g.blockedKeys = of("blocked_keys", "Keys whose later events are blocked by a failed, retrying or slow event.", by)
 	g.isEstimate = of("count_is_estimate", "1 if any event count of the destination is capped or estimated, otherwise 0.", by)
 	g.oldestTransaction = of("oldest_transaction_timestamp_seconds", "Start time of the oldest open transaction that prevents removal of old row versions, or 0 if there is none.")
 	g.tableBytes = of("table_bytes", "Size of the outbox tables and their indexes. On SQLite, the size of the whole database file.")

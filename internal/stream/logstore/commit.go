@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
@@ -161,6 +162,10 @@ func (l *fence) putStateRow(t *tx, id int64, s stateRow) error {
 	if s.NewFailure {
 		failed = t.after(0)
 	}
+	keepsError := `{new last_failed} is null`
+	if cause.IsRelease(s.Class, s.Message) {
+		keepsError = `message <> ''`
+	}
 	rec := s.Record
 	return t.queue(`
 		insert into {exceptions} (destination, id, {mysql position, } lane, event_key, event_id, event_type, state, due_at,
@@ -169,9 +174,9 @@ func (l *fence) putStateRow(t *tx, id int64, s stateRow) error {
 		{upsert destination, id} state = {new state}, due_at = {new due_at},
 			attempts = {new attempts}, waited = {new waited}, page = {new page}, alone = 0,
 			together = case when {new state} = 'WAITING' and {new last_failed} is null then {greatest}(together, {new together}) else 0 end,
-			class = case when {new last_failed} is null then class else {new class} end,
-			message = case when {new last_failed} is null then message else {new message} end,
-			last_failed = coalesce({new last_failed}, last_failed)`,
+			class = case when `+keepsError+` then class else {new class} end,
+			message = case when `+keepsError+` then message else {new message} end,
+			last_failed = case when `+keepsError+` then last_failed else {new last_failed} end`,
 		l.Destination, id, s.pos, rec.Lane, rec.Key, rec.ID, rec.Type, s.State, due,
 		s.Attempts, rec.Starts, s.batchSize, s.page, s.Class, s.Message, rec.CreatedAt.UnixMicro(), s.Waited.Microseconds(), failed)
 }

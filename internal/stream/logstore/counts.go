@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 	"github.com/outrider-dev/outrider/store"
@@ -28,11 +29,12 @@ type counter struct {
 	destination *destinationView
 	status      store.DestinationStatus
 	blockedKeys map[string]bool
+	released    map[string]bool // keys whose heads have not failed; see cause.IsRelease
 }
 
 // countEvents returns the status of a destination.
 func countEvents(ctx context.Context, v *view, d *destinationView) (store.DestinationStatus, error) {
-	c := &counter{view: v, destination: d, blockedKeys: map[string]bool{},
+	c := &counter{view: v, destination: d, blockedKeys: map[string]bool{}, released: map[string]bool{},
 		status: store.DestinationStatus{Name: d.name, Leases: d.leases, FailedByType: map[string]int64{}}}
 	keys, err := c.readBlockedKeys(ctx)
 	if err != nil {
@@ -87,6 +89,9 @@ func (c *counter) addInLane(state store.State, lane int, n, oldest int64) {
 }
 
 func (c *counter) addBlockedKey(key string, oldest int64) {
+	if c.released[key] {
+		return
+	}
 	c.blockedKeys[key] = true
 	c.status.OldestBlocked = max(c.status.OldestBlocked, c.age(oldest))
 }
@@ -177,10 +182,14 @@ type countedKey struct {
 func (c *counter) readBlockedKeys(ctx context.Context) (keys []countedKey, err error) {
 	err = c.view.db.query(ctx, func(r *sql.Rows) (bool, error) {
 		var k countedKey
-		err := r.Scan(&k.key, &k.pos, &k.lane, &k.hasHead, &k.claimed)
+		var released sql.NullBool
+		err := r.Scan(&k.key, &k.pos, &k.lane, &k.hasHead, &k.claimed, &released)
+		c.released[k.key] = released.Bool
 		keys = append(keys, k)
 		return true, err
-	}, `select event_key, at, lane, head is not null, in_hand from {held_keys} where destination = ? and joined = 0 limit ?`,
+	}, `select event_key, at, lane, head is not null, in_hand,
+			(select `+cause.IsReleaseSQL(`x.class`, `x.message`)+` from {exceptions} x where x.destination = h.destination and x.id = h.head)
+		from {held_keys} h where destination = ? and joined = 0 limit ?`,
 		c.destination.name, maxBlockedKeys+1)
 	if len(keys) > maxBlockedKeys {
 		keys, c.status.Pending.Estimate, c.status.BlockedKeys.Estimate = keys[:maxBlockedKeys], true, true

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -132,8 +133,10 @@ func (m *commit) planRow(c *claim, r *state.Row, o *store.Outcome) {
 		x.State, x.Slow = state.Publishing, true
 	case store.Waiting, store.Failed:
 		m.undelivered = append(m.undelivered, state.Undelivered{Row: &r.Row, Outcome: o})
-		x.State, x.Due, x.LastFailure = state.Waiting, storekit.CeilMicros(o.Due), state.FailedNow
-		x.Attempts, x.Waited, x.Class, x.Message = o.Attempts, o.Waited.Microseconds(), o.Class, store.CutText(o.Message)
+		if x.Message == "" || x.InPlace() || !cause.IsRelease(o.Class, o.Message) { // a release keeps the last error
+			x.Class, x.Message, x.LastFailure = o.Class, store.CutText(o.Message), state.FailedNow
+		}
+		x.State, x.Due, x.Attempts, x.Waited = state.Waiting, storekit.CeilMicros(o.Due), o.Attempts, o.Waited.Microseconds()
 		x.Starts, x.RecoveryBatch, x.Redeliver = r.Record.Starts, 0, false
 		if o.State == store.Failed {
 			x.State, x.Due = state.Failed, 0

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -101,7 +102,7 @@ func (c *counter) add(r *entryRow) {
 	case store.Pending:
 		d.Pending.N++
 		d.OldestPending = max(d.OldestPending, age)
-		if e.Reason != reasonNew {
+		if head := c.snap.live.Heads[e.Key]; e.Reason != reasonNew && (head == nil || !cause.IsRelease(head.Class, head.Message)) {
 			c.blocked[e.Key] = true
 			d.OldestBlocked = max(d.OldestBlocked, age)
 		}

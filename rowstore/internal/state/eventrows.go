@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -106,8 +107,8 @@ func (e *EventRows) MarkUndelivered(t *Tx, lease int64, all []Undelivered) error
 }
 
 func (e *EventRows) undeliveredChange(u Undelivered) *Change {
-	c := e.Change()
-	switch failed := u.Outcome.State == store.Failed; {
+	c, o := e.Change(), u.Outcome
+	switch failed := o.State == store.Failed; {
 	case failed && e.m.HasFailedStatus():
 		c.Status(store.Failed)
 	case failed && e.m.MarksClaims(): // only the delivery state row shows that it has failed
@@ -115,7 +116,13 @@ func (e *EventRows) undeliveredChange(u Undelivered) *Change {
 	case e.m.MarksClaims():
 		c.Release()
 	}
-	return c.Failure(u.Outcome)
+	if !cause.IsRelease(o.Class, o.Message) {
+		return c.Failure(o)
+	}
+	if o.Attempts > u.Row.Record.Attempts && !e.m.CountsClaims() { // immediate retries preceded the release
+		c.Attempts(o.Attempts)
+	}
+	return c.After(e.m.NextAttempt, o.Due) // the Reconciler would otherwise copy the old time
 }
 
 // LockUnchanged locks those of some rows that satisfy a condition. It returns the ones that still
