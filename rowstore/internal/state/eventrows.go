@@ -1,10 +1,12 @@
 package state
 
 import (
+	"database/sql"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -30,20 +32,27 @@ func (e *EventRows) Change() *Change { return &Change{m: e.m} }
 
 // Update applies a change to those of some rows that satisfy a condition, and increments their version.
 func (e *EventRows) Update(t *Tx, keys []mapping.SortKey, c *Change, where string, args ...any) error {
-	m, set := e.m, c.set
+	return e.exec(t, keys, func([]mapping.SortKey) (string, []any) { return e.updateStatement(c) }, where, args)
+}
+
+func (e *EventRows) updateStatement(c *Change) (string, []any) {
+	m := e.m
 	if m.Version != "" {
-		set = append(slices.Clone(set), m.Quote(m.Version)+` = `+Increment(m, m.Version, `0`))
+		c = (&Change{m, slices.Clip(c.set)}).Set(m.Version, Increment(m, m.Version, `0`))
 	}
-	return e.exec(t, keys, `update `+e.qualifier+m.ByID+` set `+strings.Join(set, `, `), c.args, where, args)
+	set, args := c.clause()
+	return `update ` + e.qualifier + m.ByID + ` set ` + set, args
 }
 
 // Delete deletes those of some rows that satisfy a condition.
 func (e *EventRows) Delete(t *Tx, keys []mapping.SortKey, where string, args ...any) error {
-	return e.exec(t, keys, `delete from `+e.qualifier+e.m.Quoted, nil, where, args)
+	return e.exec(t, keys, func([]mapping.SortKey) (string, []any) { return `delete from ` + e.qualifier + e.m.Quoted, nil }, where, args)
 }
 
-func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, statement string, statementArgs []any, where string, whereArgs []any) error {
+// exec runs a statement for each chunk of rows. build returns the part that precedes WHERE.
+func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, build func(chunk []mapping.SortKey) (string, []any), where string, whereArgs []any) error {
 	err := t.inChunks(keys, func(chunk []mapping.SortKey) error {
+		statement, statementArgs := build(chunk)
 		in, list := e.m.Keys.In(chunk)
 		_, err := t.Exec(statement+` where `+t.Narrow(in, where), slices.Concat(statementArgs, list, whereArgs)...)
 		return err
@@ -66,35 +75,77 @@ func (e *EventRows) ClaimedUnder(lease int64) (string, []any) {
 	}
 }
 
-// Retry records a failed attempt of a claimed row that is to be sent again.
-func (e *EventRows) Retry(t *Tx, lease int64, r *mapping.Row, o *store.Outcome) error {
-	c := e.Change()
-	if e.m.MarksClaims() {
-		c.Release()
-	}
-	return e.updateClaimed(t, lease, r, c.Failure(o))
+// Undelivered is a claimed row with an outcome that is Waiting or Failed.
+type Undelivered struct {
+	Row     *mapping.Row
+	Outcome *store.Outcome
 }
 
-// Fail records the last attempt of a claimed row.
-func (e *EventRows) Fail(t *Tx, lease int64, r *mapping.Row, o *store.Outcome) error {
-	c := e.Change().Status(store.Failed)
-	if c.Empty() && e.m.MarksClaims() { // only the delivery state row shows that it has failed
-		c.Status(store.Pending)
+// MarkUndelivered writes the outcomes of claimed rows, unless their versions have changed. If claims are
+// marked, the version is ignored, because a row with a newer version would otherwise stay claimed forever.
+func (e *EventRows) MarkUndelivered(t *Tx, lease int64, all []Undelivered) error {
+	var changes []RowChange
+	versions := map[mapping.SortKey]int64{}
+	for _, u := range all {
+		if c := e.undeliveredChange(u); !c.Empty() {
+			changes = append(changes, RowChange{u.Row.Key, c})
+			versions[u.Row.Key] = u.Row.Version
+		}
 	}
-	return e.updateClaimed(t, lease, r, c.Failure(o))
-}
-
-// updateClaimed changes a claimed row, unless its version has changed. If claims are marked, the
-// version is ignored, because a row with a newer version would otherwise stay claimed forever.
-func (e *EventRows) updateClaimed(t *Tx, lease int64, r *mapping.Row, c *Change) error {
-	if c.Empty() {
+	if len(changes) == 0 {
 		return nil
 	}
 	where, args := e.ClaimedUnder(lease)
-	if m := e.m; m.Version != "" && !m.MarksClaims() {
-		where, args = where+` and `+m.Number(m.Version)+` = ?`, append(args, r.Version)
+	if e.m.Version != "" && !e.m.MarksClaims() {
+		unchanged, err := e.LockUnchanged(t, versions, t.ForUpdate(), where, args...)
+		if err != nil {
+			return fmt.Errorf("table %s: %w", e.m.Name, err)
+		}
+		changes = slices.DeleteFunc(changes, func(c RowChange) bool { return !unchanged[c.Key] })
 	}
-	return e.Update(t, []mapping.SortKey{r.Key}, c, where, args...)
+	return e.UpdateEach(t, changes, where, args...)
+}
+
+func (e *EventRows) undeliveredChange(u Undelivered) *Change {
+	c, o := e.Change(), u.Outcome
+	switch failed := o.State == store.Failed; {
+	case failed && e.m.HasFailedStatus():
+		c.Status(store.Failed)
+	case failed && e.m.MarksClaims(): // only the delivery state row shows that it has failed
+		c.Status(store.Pending)
+	case e.m.MarksClaims():
+		c.Release()
+	}
+	if !cause.IsRelease(o.Class, o.Message) {
+		return c.Failure(o)
+	}
+	if o.Attempts > u.Row.Record.Attempts && !e.m.CountsClaims() { // immediate retries preceded the release
+		c.Attempts(o.Attempts)
+	}
+	return c.After(e.m.NextAttempt, o.Due) // the Reconciler would otherwise copy the old time
+}
+
+// LockUnchanged locks those of some rows that satisfy a condition. It returns the ones that still
+// have the given version, or all if no version is mapped. lock is a locking clause.
+func (e *EventRows) LockUnchanged(t *Tx, versions map[mapping.SortKey]int64, lock, where string, args ...any) (map[mapping.SortKey]bool, error) {
+	m, unchanged := e.m, make(map[mapping.SortKey]bool, len(versions))
+	var version int64
+	scanner := m.Keys.Scanner()
+	dest := scanner.Dest(&version)
+	for chunk := range slices.Chunk(slices.Sorted(maps.Keys(versions)), mapping.MaxBatch) {
+		in, ids := m.Keys.In(chunk)
+		err := t.Rows(func(r *sql.Rows) error {
+			err := r.Scan(dest...)
+			if key := scanner.Key(); m.Version == "" || version == versions[key] {
+				unchanged[key] = true
+			}
+			return err
+		}, `select `+m.Keys.Columns()+`, `+m.Number(m.Version)+` from `+m.ByID+` where `+t.Narrow(in, where)+lock, slices.Concat(ids, args)...)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return unchanged, nil
 }
 
 // Release makes rows pending that are claimed under a lease, by its present or a former owner.
