@@ -10,7 +10,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/awstest"
-	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -27,9 +26,10 @@ func TestSQSAndSNS(t *testing.T) {
 	for service, dialect := range map[string]string{"sqs": "postgres", "sns": "mysql"} {
 		t.Run(service, func(t *testing.T) {
 			t.Parallel()
-			address, err := url.Parse(faults.Distant(t, map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL}[dialect](t)))
+			address, err := url.Parse(map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL}[dialect](t))
 			check(t, err)
 			db := &database{t: t, variant: variant{Kind: native, Dialect: dialect}, url: address, connections: map[grants.Role]*sql.DB{}}
+			db.applyDelay()
 			a := &awsRelay{&copiedTable{deployment: &deployment{t: t, dir: t.TempDir(), db: db}}, awstest.NewMock(), service}
 			t.Cleanup(a.mock.Close)
 			for _, name := range []string{"orders.fifo", "moved.fifo", "dead.fifo"} {

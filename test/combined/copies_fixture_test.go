@@ -12,7 +12,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
-	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -34,9 +33,10 @@ func copyServers(t *testing.T) []string {
 func newCopiedTable(t *testing.T, server, columns, mapping string) *copiedTable {
 	t.Helper()
 	open := map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB}[server]
-	address, err := url.Parse(faults.Distant(t, open(t)))
+	address, err := url.Parse(open(t))
 	check(t, err)
 	db := &database{t: t, variant: variant{Kind: adopted, Dialect: strings.Replace(server, "mariadb", "mysql", 1)}, url: address, connections: map[grants.Role]*sql.DB{}}
+	db.applyDelay()
 	db.exec(superuser, "create table shop_outbox (%s)", columns)
 	c := &copiedTable{deployment: &deployment{t: t, dir: t.TempDir(), db: db}, mapping: mapping}
 	if db.Dialect == "mysql" {

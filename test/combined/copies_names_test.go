@@ -75,6 +75,7 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				return string(out)
 			}
 			local, remote := " -c "+string(superuser)+".yaml", fmt.Sprintf(" --server http://127.0.0.1:%d --token-file token", port)
+			resumeDelay := c.db.suspendDelay()
 			for _, on := range []string{local, remote} {
 				for command, want := range map[string][]string{
 					"explain 8 --destination billing":             {eventID + ", row 8,", "billing: FAILED"},
@@ -97,6 +98,7 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				}
 				wantText(t, run(next(run("failures"+on))), "order-8", "billing: FAILED")
 			}
+			resumeDelay()
 
 			repaired.Store(true)
 			start := words(next(run("redrive --where row:8 --dry-run" + remote)))
