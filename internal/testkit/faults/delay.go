@@ -51,7 +51,7 @@ func (r *delayedReader) Read(buf []byte) (int, error) {
 			return 0, r.current.err
 		}
 		r.current = <-r.chunks
-		time.Sleep(time.Until(r.current.due))
+		time.Sleep(time.Until(r.current.due)) //nolint:forbidigo // it simulates the time in transit
 	}
 	n := copy(buf, r.current.data)
 	r.current.data = r.current.data[n:]
