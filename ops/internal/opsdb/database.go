@@ -115,6 +115,9 @@ func (d *database) execAlone(ctx context.Context, query string, args ...any) err
 	})
 }
 
+// maxList is the chunk size for a list of rows that can be too long for one statement.
+const maxList = 512
+
 // inList appends values to args and returns their placeholders. It pads the list
 // to a power of two, because drivers keep a prepared statement for each length.
 func inList(args *[]any, values []string) string {

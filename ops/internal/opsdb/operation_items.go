@@ -67,6 +67,8 @@ type Item struct {
 
 	Archived     []byte // only written; see ArchivedEvents
 	ArchivedSize int    // only read
+
+	nextDetail string // set by ItemChanges.Add
 }
 
 // ItemEventID returns an event ID as an item stores it.
@@ -160,14 +162,15 @@ func matchItems(args *[]any, items []Item) string {
 }
 
 // ItemChange is a change of state.
-type ItemChange struct{ From, To, Detail string }
+type ItemChange struct{ From, To string }
 
 // ItemChanges are items, grouped by their change.
 type ItemChanges map[ItemChange][]Item
 
 // Add records an item's next state.
 func (c ItemChanges) Add(i Item, state, detail string) {
-	change := ItemChange{i.State, state, storable(detail, maxItemText)}
+	change := ItemChange{i.State, state}
+	i.nextDetail = storable(detail, maxItemText)
 	c[change] = append(c[change], i)
 }
 
@@ -187,8 +190,10 @@ func (d Items) Save(ctx context.Context, tx outrider.Execer, o *Operation, ttl t
 		return ErrFenced
 	}
 	for change, items := range changes {
-		if err := d.changeItems(ctx, tx, change, items); err != nil {
-			return err
+		for chunk := range slices.Chunk(items, maxList) {
+			if err := d.changeItems(ctx, tx, change, chunk); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -200,7 +205,9 @@ func (d Items) Renew(ctx context.Context, o *Operation, ttl time.Duration) error
 }
 
 func (d Items) changeItems(ctx context.Context, tx outrider.Execer, c ItemChange, items []Item) error {
-	set, args := `state = ?, detail = ?, archived = null`, []any{c.To, c.Detail, c.From}
+	args := []any{c.To}
+	set := `state = ?, detail = ` + nextDetails(&args, items) + `, archived = null`
+	args = append(args, c.From)
 	if c.From == ItemQueued && (c.To == ItemReleased || c.To == ItemSucceeded) {
 		set += `, applied_at = {now}`
 	}
@@ -210,6 +217,20 @@ func (d Items) changeItems(ctx context.Context, tx outrider.Execer, c ItemChange
 		return fmt.Errorf("only %d of %d items are still %s", n, len(items), c.From)
 	}
 	return err
+}
+
+// nextDetails returns an expression for the nextDetail of each item. It is padded like inList.
+func nextDetails(args *[]any, items []Item) string {
+	if !slices.ContainsFunc(items, func(i Item) bool { return i.nextDetail != items[0].nextDetail }) {
+		*args = append(*args, items[0].nextDetail)
+		return `?`
+	}
+	n := 0
+	for ; n < len(items) || n&(n-1) != 0; n++ {
+		i := items[min(n, len(items)-1)]
+		*args = append(*args, i.SortKey, i.nextDetail)
+	}
+	return `case sort_key` + strings.Repeat(` when ? then ?`, n) + ` end`
 }
 
 // SetRow records the row into which an archived event was inserted.
