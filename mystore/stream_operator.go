@@ -17,6 +17,7 @@ var (
 	_ store.FailureCounter   = (*Stream)(nil)
 	_ store.Historian        = (*Stream)(nil)
 	_ store.Inspector        = (*Stream)(nil)
+	_ store.RowFinder        = (*Stream)(nil)
 	_ store.KeyBlocker       = (*Stream)(nil)
 	_ store.LeaseInspector   = (*Stream)(nil)
 	_ store.LoadReporter     = (*Stream)(nil)
@@ -34,6 +35,11 @@ var (
 // Apply implements store.Applier.
 func (s *Stream) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
 	return s.engine.Apply(ctx, p, record)
+}
+
+// FindRows implements store.RowFinder.
+func (s *Stream) FindRows(ctx context.Context, ids []string) ([]string, error) {
+	return s.engine.FindRows(ctx, ids)
 }
 
 // BlocksKey implements store.KeyBlocker.

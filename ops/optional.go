@@ -23,6 +23,7 @@ type optionalInterfaces struct {
 	recorder         store.DeliveryRecorder
 	reinserter       store.Reinserter
 	retirer          store.Retirer
+	rowFinder        store.RowFinder
 	scanner          store.Scanner
 	scheduleOperator store.ScheduleOperator
 	timePartitioner  store.TimePartitioner
@@ -44,6 +45,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.recorder, _ = s.(store.DeliveryRecorder)
 	o.reinserter, _ = s.(store.Reinserter)
 	o.retirer, _ = s.(store.Retirer)
+	o.rowFinder, _ = s.(store.RowFinder)
 	o.scanner, _ = s.(store.Scanner)
 	o.scheduleOperator, _ = s.(store.ScheduleOperator)
 	o.timePartitioner, _ = s.(store.TimePartitioner)

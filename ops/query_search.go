@@ -173,20 +173,37 @@ func (q *Queries) resolveIDs(ctx context.Context, ids []string) ([]string, error
 		for key := range entries {
 			isRow[key.row] = true
 		}
+		var others []string
 		for _, id := range chunk {
 			if isRow[id] {
 				rows = append(rows, id)
-				continue
+			} else if id != "" && filter.Storable(id) {
+				others = append(others, id)
 			}
-			details, err := q.lookUp(ctx, id)
-			if err != nil {
-				return nil, err
-			}
-			rows = append(rows, convertAll(details, func(d store.Detail) string { return d.Record.Row })...)
 		}
+		found, err := q.findRows(ctx, others)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, found...)
 	}
 	slices.SortFunc(rows, filter.CompareRows)
 	return slices.Compact(rows), nil
+}
+
+// findRows is store.RowFinder.FindRows for any store.
+func (q *Queries) findRows(ctx context.Context, ids []string) (rows []string, _ error) {
+	if finder := q.cfg.optional.rowFinder; finder != nil && len(ids) > 0 {
+		return finder.FindRows(ctx, ids)
+	}
+	for _, id := range ids {
+		details, err := q.lookUp(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, convertAll(details, func(d store.Detail) string { return d.Record.Row })...)
+	}
+	return rows, nil
 }
 
 type entryKey struct{ row, destination string }

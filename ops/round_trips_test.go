@@ -5,12 +5,16 @@ import (
 	"database/sql"
 	"fmt"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // proxied opens the database of f again. few fails if work takes more than limit round
@@ -53,5 +57,42 @@ func TestRoundTripsToSaveDifferentErrors(t *testing.T) {
 			}))
 		})
 		equal(f, "items with their own error", f.count(`outbox_operation_items where state = 'failed' and detail = row_id`), 600)
+	})
+}
+
+// eachStore runs a test whose service is proxied, while its relay is not.
+func eachStore(t *testing.T, test func(b *bulkFixture, few func(int, func()))) {
+	t.Helper()
+	onDatabases(t, []string{"postgres", "mysql", "mysql-stream", "sqlite"}, func(f *fixture) {
+		distant, few := proxied(f)
+		b := &bulkFixture{fixture: distant, table: "outbox_events", events: f.store.(bulkStore)}
+		b.service = b.newService(ops.ServiceConfig{Store: distant.store})
+		test(b, few)
+	})
+}
+
+func TestRoundTripsToResolveEventIDs(t *testing.T) {
+	eachStore(t, func(b *bulkFixture, few func(int, func())) {
+		b.startRelay([]relay.Destination{{Name: "main"}})
+		stored := "'0190a000-0000-7000-8000-a00000000000'" // the other IDs can be derived from row IDs
+		if b.dialect == outrider.MySQL {
+			stored = "x" + strings.ReplaceAll(stored, "-", "")
+		}
+		b.exec(`insert into outbox_events (event_id, aggregate_type, aggregate_id, event_type, payload) values (` + stored + `, 'order', 'k', 'Placed', '0')`)
+		b.add(20, 1)
+		b.await(store.Published, 21)
+		page, err := b.events.Scan(b.Context(), store.ScanParams{})
+		b.check(err)
+		r := ops.PreviewRequest{Verb: ops.VerbReplay, IDs: []string{"no ID", "999999", page.Events[10].Row}}
+		for _, e := range page.Events[:10] {
+			r.IDs = append(r.IDs, strings.ToUpper(e.EventID))
+		}
+		custom, err := b.newService(ops.ServiceConfig{Store: struct{ bulkStore }{b.events}}).Preview(b.Context(), bulkRequester, r)
+		b.check(err)
+		equal(b.fixture, "events without a RowFinder", custom.Events, 11)
+		for n := range 2000 {
+			r.IDs = append(r.IDs, fmt.Sprintf("00000000-0000-4000-8000-%012d", n))
+		}
+		few(500, func() { equal(b.fixture, "events", b.preview(r).Events, 11) }) // most are the fixed cost of a preview
 	})
 }

@@ -18,7 +18,10 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Inspector = (*Store)(nil)
+var (
+	_ store.Inspector = (*Store)(nil)
+	_ store.RowFinder = (*Store)(nil)
+)
 
 // countCap bounds what is counted one by one; beyond it a count is "at least".
 const countCap = 10000
@@ -347,4 +350,32 @@ func (v view) find(ctx context.Context, id string) ([]int64, error) {
 		}
 	}
 	return nil, Explain(fmt.Errorf("pgstore: find %s: %w", id, err))
+}
+
+// FindRows implements store.RowFinder.
+func (s *Store) FindRows(ctx context.Context, ids []string) (rows []string, err error) {
+	var events []string
+	for _, id := range ids {
+		if n, err := strconv.ParseInt(id, 10, 64); err == nil {
+			rows = append(rows, strconv.FormatInt(n, 10))
+		} else if event, err := outrider.ParseID(id); err == nil {
+			events = append(events, event)
+		}
+	}
+	err = s.inspect(ctx, func(ctx context.Context, v view) error {
+		found, err := v.q.Query(ctx, `
+			with wanted as (select unnest($1::text[])::uuid as event_id),
+				e as (select id, event_id from outbox_events join wanted using (event_id))
+			select id::text from e
+			union all
+			select id::text from outbox_exceptions where event_id in (table wanted except select event_id from e)`, events)
+		if err == nil {
+			rows, err = pgx.AppendRows(rows, found, pgx.RowTo[string])
+		}
+		return err
+	})
+	if err != nil {
+		return nil, Explain(fmt.Errorf("pgstore: find rows: %w", err))
+	}
+	return rows, nil
 }

@@ -13,6 +13,7 @@ import (
 var (
 	_ store.Inspector        = (*Store)(nil)
 	_ store.LeaseInspector   = (*Store)(nil)
+	_ store.RowFinder        = (*Store)(nil)
 	_ store.Scanner          = (*Store)(nil)
 	_ store.FailureCounter   = (*Store)(nil)
 	_ store.Diagnoser        = (*Store)(nil)
@@ -67,6 +68,11 @@ func (s *Store) CheckRowLocks(ctx context.Context) ([]store.Finding, error) {
 // LastForeignClaim implements store.InterferenceChecker. It requires Table.ClaimedBy.
 func (s *Store) LastForeignClaim(ctx context.Context) (store.ForeignClaim, error) {
 	return s.query.LastForeignClaim(ctx)
+}
+
+// FindRows implements store.RowFinder.
+func (s *Store) FindRows(ctx context.Context, ids []string) ([]string, error) {
+	return s.query.FindRows(ctx, ids)
 }
 
 // BlocksKey reports whether the entry is the first event that blocks its key.

@@ -12,6 +12,14 @@ type KeyBlocker interface {
 	BlocksKey(ctx context.Context, e Entry) (bool, error)
 }
 
+// RowFinder is a store that resolves many IDs in a few queries. It is optional.
+type RowFinder interface {
+	// FindRows returns the row IDs for at most MaxRows IDs, which it interprets like
+	// Inspector.Show. The result is unordered, and can include duplicates and the
+	// requested row IDs that do not exist.
+	FindRows(ctx context.Context, ids []string) ([]string, error)
+}
+
 // DiscardDescriber is a store whose discards can change an application's table. It is optional.
 type DiscardDescriber interface {
 	// DiscardWrites describes the change for an operator. It is empty if there is none.

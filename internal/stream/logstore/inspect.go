@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
@@ -121,6 +122,46 @@ func (db *database) withEventID(columns, eventID string, limit int) (query strin
 		stored, derivedFrom = u[:], rowid.OfDerived(db.number.Load(), u)
 	}
 	return `(` + query + `) union all (select ` + columns + ` from outbox_events e where e.id = ? and e.event_id is null)`, []any{stored, limit, derivedFrom}
+}
+
+// FindRows implements store.RowFinder.
+func (s *Store) FindRows(ctx context.Context, ids []string) (rows []string, err error) {
+	err = s.inspect(ctx, "find rows", "", func(ctx context.Context, v *view) error {
+		found, err := v.findRows(ctx, ids)
+		rows = streamscan.RowNames(found)
+		return err
+	})
+	return rows, err
+}
+
+func (v *view) findRows(ctx context.Context, ids []string) (rows []int64, err error) {
+	var events, stored, derivedFrom []any
+	for _, id := range ids {
+		rowID, eventID := parseTargetID(id)
+		if eventID == "" {
+			rows = append(rows, rowID)
+			continue
+		}
+		events = append(events, eventID)
+		if v.db.dialect.kind != outrider.MySQL {
+			stored = append(stored, eventID)
+		} else if u, ok := rowid.ParseUUID(eventID); ok {
+			stored, derivedFrom = append(stored, u[:]), append(derivedFrom, rowid.OfDerived(v.db.number.Load(), u))
+		}
+	}
+	add := func(list []any, query string, args ...any) {
+		if err == nil && len(list) > 0 {
+			var found []int64
+			found, err = v.db.queryIDs(ctx, query+sqldb.Placeholders(1, len(list)), append(args, list...)...)
+			rows = append(rows, found...)
+		}
+	}
+	add(stored, `select e.id from outbox_events e`+v.db.dialect.forceIndex(`outbox_events_event_id_idx`)+` where e.event_id in `)
+	add(derivedFrom, `select e.id from `+v.db.dialect.eventsByID()+` where e.event_id is null and e.id in `)
+	for _, name := range v.names {
+		add(events, `select id from {exceptions} where destination = ? and event_id in `, name)
+	}
+	return rows, err
 }
 
 // BlocksKey implements store.KeyBlocker.

@@ -213,18 +213,24 @@ func (r *Records) recheckCondition(q sqldb.Querier, rows []*Row) error {
 
 // TextEquals returns the condition that an expression has a value, which is its one argument.
 func (t *Table) TextEquals(setting, text string) (string, []any) {
-	value := t.Text(setting)
+	value, arg, ok := t.textOperands(setting, text)
+	if !ok {
+		return `1 = 0`, nil
+	}
+	return value + ` = ?`, []any{arg}
+}
+
+// textOperands returns the two sides of TextEquals. ok is false if they cannot be equal.
+func (t *Table) textOperands(setting, text string) (value string, arg any, ok bool) {
+	value = t.Text(setting)
 	switch x := t.sql.values[setting]; {
 	case x.Binary:
-		id, ok := t.ParseValue(&sqldb.Column{Class: sqldb.Binary}, text)
-		if !ok {
-			return `1 = 0`, nil
-		}
-		return value + ` = ?`, []any{id}
+		arg, ok = t.ParseValue(&sqldb.Column{Class: sqldb.Binary}, text)
+		return value, arg, ok
 	case t.Kind() == outrider.MySQL:
 		value = `cast(` + value + ` as char)`
 	case t.Kind() == outrider.SQLite:
 		value = `cast(` + value + ` as text)`
 	}
-	return value + ` = ?`, []any{text}
+	return value, text, true
 }

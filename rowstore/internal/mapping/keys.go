@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -225,34 +227,49 @@ func (k *Keys) ParseListedID(text string) (id any, ok bool) {
 	return k.ParseID(text)
 }
 
-// Named returns the condition for the rows that have a row ID or event ID, or "" if none can.
-// number is the outbox's number.
-func (k *Keys) Named(id string, number int64) (where string, args []any) {
-	t := k.table
-	byRowID := t.Quote(t.ID) + ` = ?`
+// Named returns the condition for the rows that have one of some row IDs or event IDs, or "" if
+// none can. number is the outbox's number.
+func (k *Keys) Named(number int64, ids ...string) (where string, args []any) {
+	values := map[string][]any{}
+	for _, id := range ids {
+		for operand, value := range k.comparisons(id, number) {
+			values[operand] = append(values[operand], value)
+		}
+	}
+	if len(values) == 0 {
+		return "", nil
+	}
+	var terms []string
+	for _, operand := range slices.Sorted(maps.Keys(values)) {
+		terms = append(terms, operand+` in `+sqldb.Placeholders(1, len(values[operand])))
+		args = append(args, values[operand]...)
+	}
+	return `(` + strings.Join(terms, ` or `) + `)`, args
+}
+
+// comparisons returns the alternative ways in which a row can have an ID. Each maps the SQL
+// before an equals sign to the value after it.
+func (k *Keys) comparisons(id string, number int64) map[string]any {
+	t, found := k.table, map[string]any{}
+	rowID := t.Quote(t.ID)
 	if row, ok := k.ParseID(id); ok {
-		where, args = byRowID, []any{row}
+		found[rowID] = row
 	}
 	u, isUUID := rowid.ParseUUID(id)
 	var derivedFrom int64
 	if isUUID && t.IDColumn.Class == sqldb.Integer {
 		derivedFrom = rowid.OfDerived(number, u)
 	}
-	if t.EventID == "" {
-		if derivedFrom != 0 {
-			return byRowID, []any{derivedFrom}
+	switch {
+	case derivedFrom != 0 && (t.EventID == "" || IsExpression(t.EventID)):
+		return map[string]any{rowID: derivedFrom}
+	case t.EventID == "":
+		return found
+	case IsExpression(t.EventID):
+		if operand, event, ok := t.textOperands(t.EventID, id); ok {
+			found[operand] = event
 		}
-		return where, args
-	}
-	if IsExpression(t.EventID) {
-		if derivedFrom != 0 {
-			return byRowID, []any{derivedFrom}
-		}
-		byEventID, event := t.TextEquals(t.EventID, id)
-		if where == "" {
-			return byEventID, event
-		}
-		return `(` + where + ` or ` + byEventID + `)`, append(args, event...)
+		return found
 	}
 	col, event, ok := t.Quote(t.EventID), any(id), true
 	switch c := t.Columns[t.EventID]; {
@@ -260,19 +277,16 @@ func (k *Keys) Named(id string, number int64) (where string, args []any) {
 		event, ok = t.ParseValue(c, id)
 	case c.Class != sqldb.Binary && c.Class != sqldb.UUID:
 	case derivedFrom != 0:
-		return col + ` is null and ` + byRowID, []any{derivedFrom}
+		return map[string]any{col + ` is null and ` + rowID: derivedFrom}
 	case c.Class == sqldb.Binary:
 		event, ok = u[:], isUUID
 	default:
 		ok = isUUID
 	}
-	switch {
-	case !ok:
-		return where, args
-	case where == "":
-		return col + ` = ?`, []any{event}
+	if ok {
+		found[`(`+col+`)`] = event // a separate entry even if the column is also the row ID
 	}
-	return `(` + where + ` or ` + col + ` = ?)`, append(args, event)
+	return found
 }
 
 // ParseValue converts text to a query argument of a column's type.

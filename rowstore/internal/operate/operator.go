@@ -136,7 +136,7 @@ func (op *operation) findID(ctx context.Context, id string) error {
 	if err := o.DB.Row(ctx, []any{&number}, `select coalesce((select number from {sources} where source = ?), 0)`, o.Source); err != nil {
 		return err
 	}
-	where, args := o.Keys.Named(id, number)
+	where, args := o.Keys.Named(number, id)
 	if where == "" {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 		return nil, in.wrap("show "+id, err)
 	}
 	o := in.o
-	where, args := o.Keys.Named(id, s.number)
+	where, args := o.Keys.Named(s.number, id)
 	if where == "" {
 		return nil, nil
 	}
@@ -83,6 +83,23 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 		details[i] = store.Detail{Record: rows[i].Record, Entries: []store.Entry{rows[i].entry}}
 	}
 	return details, nil
+}
+
+// FindRows implements store.RowFinder.
+func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	s, err := in.snapshot(ctx)
+	if err != nil {
+		return nil, in.wrap("find rows", err)
+	}
+	o := in.o
+	where, args := o.Keys.Named(s.number, ids...)
+	if where == "" {
+		return nil, nil
+	}
+	keys, err := o.Keys.Select(o.DB.With(ctx), o.Quoted+` where `+where, args...)
+	return o.Keys.RowIDs(keys), in.wrap("find rows", err)
 }
 
 // BlocksKey reports whether the entry is the first event that blocks its key.
