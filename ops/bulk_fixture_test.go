@@ -110,7 +110,7 @@ func (b *bulkFixture) adopt() (s store.Store) {
 	return s
 }
 
-func (b *bulkFixture) startRelay(destinations []relay.Destination) {
+func (b *bulkFixture) startRelay(destinations []relay.Destination) (stop func()) {
 	b.sink = memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		if err := b.receive(m.Record, m.To); err != nil {
 			return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: err}
@@ -124,7 +124,7 @@ func (b *bulkFixture) startRelay(destinations []relay.Destination) {
 	r, err := relay.New(patient.Relay(relay.Config{Store: b.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
 		Destinations: destinations}))
 	b.check(err)
-	b.background(func(ctx context.Context) { _ = r.Run(ctx) })
+	return b.background(func(ctx context.Context) { _ = r.Run(ctx) })
 }
 
 func (b *bulkFixture) startWorker() {

@@ -149,6 +149,9 @@ func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
 	if err != nil || c.Key == "" {
 		return failed, err
 	}
+	if finder := c.service.cfg.optional.blockerFinder; finder != nil {
+		return c.blockersAmong(ctx, finder, failed)
+	}
 	blocker := c.service.cfg.optional.keyBlocker
 	if blocker == nil {
 		return nil, errorf(ErrInvalid, "this source cannot find the event that blocks a key; specify its ID")
@@ -160,6 +163,22 @@ func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
 			return nil, err
 		}
 		if blocks {
+			heads = append(heads, e)
+		}
+	}
+	return heads, nil
+}
+
+// blockersAmong returns the entries that block the key, with one query for each destination.
+func (c directChange) blockersAmong(ctx context.Context, finder store.BlockerFinder, failed []store.Entry) (heads []store.Entry, err error) {
+	rows := map[string]string{}
+	for _, e := range failed {
+		if _, known := rows[e.Destination]; !known {
+			if rows[e.Destination], err = finder.BlockingRow(ctx, e.Destination, c.Key); err != nil {
+				return nil, err
+			}
+		}
+		if e.Row == rows[e.Destination] {
 			heads = append(heads, e)
 		}
 	}

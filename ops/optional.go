@@ -10,6 +10,7 @@ import (
 // from a destination are a maskedStore, so a type assertion on them finds no other interface.
 type optionalInterfaces struct {
 	applier          store.Applier
+	blockerFinder    store.BlockerFinder
 	diagnoser        store.Diagnoser
 	discardDescriber store.DiscardDescriber
 	failureCounter   store.FailureCounter
@@ -32,6 +33,7 @@ type optionalInterfaces struct {
 func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	s := c.Store
 	o.applier, _ = s.(store.Applier)
+	o.blockerFinder, _ = s.(store.BlockerFinder)
 	o.diagnoser, _ = s.(store.Diagnoser)
 	o.discardDescriber, _ = s.(store.DiscardDescriber)
 	o.failureCounter, _ = s.(store.FailureCounter)

@@ -96,3 +96,22 @@ func TestRoundTripsToResolveEventIDs(t *testing.T) {
 		few(500, func() { equal(b.fixture, "events", b.preview(r).Events, 11) }) // most are the fixed cost of a preview
 	})
 }
+
+func TestRoundTripsToSkipKey(t *testing.T) {
+	eachStore(t, func(b *bulkFixture, few func(int, func())) {
+		const earlier = 120 // FAILED, but not blocking
+		stop := b.startRelay([]relay.Destination{{Name: "main", Order: relay.Skip}})
+		b.addFailed(earlier, 1)
+		stop()
+		b.startRelay([]relay.Destination{{Name: "main"}})
+		b.addFailed(1, 1)
+		few(earlier, func() {
+			result, err := b.service.Skip(b.Context(), bulkRequester, ops.ChangeRequest{Key: "k0"})
+			b.check(err)
+			equal(b.fixture, "changed", result.Changed, 1)
+		})
+		last, err := b.events.Scan(b.Context(), store.ScanParams{Descending: true, Limit: 1})
+		b.check(err)
+		equal(b.fixture, "state of the blocking event", last.Events[0].State, store.Discarded)
+	})
+}

@@ -14,6 +14,7 @@ var (
 	_ store.Inspector        = (*Store)(nil)
 	_ store.LeaseInspector   = (*Store)(nil)
 	_ store.RowFinder        = (*Store)(nil)
+	_ store.BlockerFinder    = (*Store)(nil)
 	_ store.Scanner          = (*Store)(nil)
 	_ store.FailureCounter   = (*Store)(nil)
 	_ store.Diagnoser        = (*Store)(nil)
@@ -73,6 +74,11 @@ func (s *Store) LastForeignClaim(ctx context.Context) (store.ForeignClaim, error
 // FindRows implements store.RowFinder.
 func (s *Store) FindRows(ctx context.Context, ids []string) ([]string, error) {
 	return s.query.FindRows(ctx, ids)
+}
+
+// BlockingRow implements store.BlockerFinder.
+func (s *Store) BlockingRow(ctx context.Context, destination, key string) (string, error) {
+	return s.query.BlockingRow(ctx, destination, key)
 }
 
 // BlocksKey reports whether the entry is the first event that blocks its key.

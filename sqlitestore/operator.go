@@ -15,6 +15,7 @@ var (
 	_ store.Historian        = (*Stream)(nil)
 	_ store.Inspector        = (*Stream)(nil)
 	_ store.RowFinder        = (*Stream)(nil)
+	_ store.BlockerFinder    = (*Stream)(nil)
 	_ store.KeyBlocker       = (*Stream)(nil)
 	_ store.LeaseInspector   = (*Stream)(nil)
 	_ store.Operator         = (*Stream)(nil)
@@ -33,6 +34,11 @@ func (s *Stream) Apply(ctx context.Context, p store.ApplyParams, record store.Ap
 // FindRows implements store.RowFinder.
 func (s *Stream) FindRows(ctx context.Context, ids []string) ([]string, error) {
 	return s.engine.FindRows(ctx, ids)
+}
+
+// BlockingRow implements store.BlockerFinder.
+func (s *Stream) BlockingRow(ctx context.Context, destination, key string) (string, error) {
+	return s.engine.BlockingRow(ctx, destination, key)
 }
 
 // BlocksKey implements store.KeyBlocker.

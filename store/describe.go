@@ -12,6 +12,12 @@ type KeyBlocker interface {
 	BlocksKey(ctx context.Context, e Entry) (bool, error)
 }
 
+// BlockerFinder is a KeyBlocker that finds the blocking event in one query. It is optional.
+type BlockerFinder interface {
+	// BlockingRow returns the ID of the row for which later events of a key wait, or "".
+	BlockingRow(ctx context.Context, destination, key string) (string, error)
+}
+
 // RowFinder is a store that resolves many IDs in a few queries. It is optional.
 type RowFinder interface {
 	// FindRows returns the row IDs for at most MaxRows IDs, which it interprets like

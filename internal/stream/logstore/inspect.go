@@ -166,14 +166,18 @@ func (v *view) findRows(ctx context.Context, ids []string) (rows []int64, err er
 
 // BlocksKey implements store.KeyBlocker.
 func (s *Store) BlocksKey(ctx context.Context, e store.Entry) (blocks bool, err error) {
+	row, err := s.BlockingRow(ctx, e.Destination, e.Key)
+	return row != "" && row == e.Row, err
+}
+
+// BlockingRow implements store.BlockerFinder.
+func (s *Store) BlockingRow(ctx context.Context, destination, key string) (row string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	head, _ := parseTargetID(e.Row)
-	err = s.row(ctx, []any{&blocks}, `
-		select exists (select 1 from {held_keys} h where h.destination = ? and `+s.dialect.blockedKeyOf(`?`)+` and h.head = ?)`,
-		e.Destination, e.Key, head)
+	err = s.row(ctx, []any{&row}, `
+		select coalesce(max(h.head), '') from {held_keys} h where h.destination = ? and `+s.dialect.blockedKeyOf(`?`), destination, key)
 	if err != nil {
-		return false, s.errorf("find the event that blocks a key: %w", err)
+		return "", s.errorf("find the event that blocks a key: %w", err)
 	}
-	return blocks, nil
+	return row, nil
 }

@@ -104,14 +104,22 @@ func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, erro
 
 // BlocksKey reports whether the entry is the first event that blocks its key.
 func (in *Inspector) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
+	row, err := in.BlockingRow(ctx, e.Destination, e.Key)
+	return row != "" && row == e.Row, err
+}
+
+// BlockingRow implements store.BlockerFinder.
+func (in *Inspector) BlockingRow(ctx context.Context, _, key string) (string, error) {
 	var head []byte
 	err := in.o.DB.Row(ctx, []any{&head}, `
 		select row_id from {exceptions} where source = ? and live = 1 and holds = 1 and event_key = ? order by row_id limit 1`,
-		in.o.Source, []byte(e.Key))
+		in.o.Source, []byte(key))
 	if errors.Is(err, sql.ErrNoRows) {
-		return false, nil
+		return "", nil
+	} else if err != nil {
+		return "", in.wrap("find the event that blocks a key", err)
 	}
-	return err == nil && in.o.Keys.RowID(mapping.SortKey(head)) == e.Row, in.wrap("find the event that blocks a key", err)
+	return in.o.Keys.RowID(mapping.SortKey(head)), nil
 }
 
 // RegisteredName returns the destination that the first relay or task queue registered for the
