@@ -13,16 +13,38 @@ func eventOperations(ctx context.Context, db *opsdb.DB, table, eventID string) (
 	if err != nil && !db.Operations.Missing(ctx) {
 		return nil, wrap("read the event's operations", err)
 	}
+	operations, err := operationsOf(ctx, db, table, items)
+	if err != nil {
+		return nil, err
+	}
 	var history []EventOperation
 	for _, item := range items {
-		op, err := readOperation(ctx, db, table, item.Operation)
-		if err != nil {
-			return nil, err
-		}
+		op := operations[item.Operation]
 		history = append(history, EventOperation{Operation: op.ID, Verb: op.verb(), RequestedBy: op.RequestedBy, ApprovedBy: op.ApprovedBy,
 			Reason: op.Reason, Target: op.Target, OperationItem: visibleItem(ctx, item)})
 	}
 	return history, nil
+}
+
+// operationsOf returns the operations of some items by ID.
+func operationsOf(ctx context.Context, db *opsdb.DB, table string, items []opsdb.Item) (map[string]*storedOperation, error) {
+	rows, err := db.Operations.GetAll(ctx, table, convertAll(items, func(i opsdb.Item) string { return i.Operation }))
+	if err != nil {
+		return nil, wrap("read the operations", err)
+	}
+	operations := make(map[string]*storedOperation, len(rows))
+	for n := range rows {
+		if operations[rows[n].ID], err = decodeOperation(&rows[n]); err != nil {
+			return nil, err
+		}
+	}
+	return operations, nil
+}
+
+// editedPayloads returns the payloads that some items send, by Item.Edit.
+func (o *Operations) editedPayloads(ctx context.Context, items []opsdb.Item) (map[string][]byte, error) {
+	payloads, err := o.db.Operations.Payloads(ctx, convertAll(items, func(i opsdb.Item) string { return i.Edit }))
+	return payloads, wrap("read the edited payloads", err)
 }
 
 // deliveryID identifies an event for one destination, also after archiving.
@@ -59,16 +81,13 @@ func (q *Queries) releases(ctx context.Context, eventIDs []string) (releases, er
 	if err != nil && !q.db.Operations.Missing(ctx) {
 		return nil, wrap("read earlier operations", err)
 	}
-	found, operations := releases{}, map[string]*storedOperation{}
+	applied = slices.DeleteFunc(applied, func(i opsdb.Item) bool { return i.ReplayCount == 0 })
+	operations, err := operationsOf(ctx, q.db, q.cfg.Table, applied)
+	if err != nil {
+		return nil, err
+	}
+	found := releases{}
 	for _, i := range applied {
-		if i.ReplayCount == 0 {
-			continue
-		}
-		if operations[i.Operation] == nil {
-			if operations[i.Operation], err = readOperation(ctx, q.db, q.cfg.Table, i.Operation); err != nil {
-				return nil, err
-			}
-		}
 		id := deliveryID{i.Destination, i.EventID}
 		found[id] = append(found[id], release{i, operations[i.Operation].Target})
 	}

@@ -158,6 +158,13 @@ func (s *selector) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var edited map[string][]byte
+	if s.validation != nil {
+		edited, err = s.ops.editedPayloads(ctx, convertAll(s.batch, func(e selectedEvent) opsdb.Item { return s.newItem(e, released) }))
+		if err != nil {
+			return err
+		}
+	}
 	var items []opsdb.Item
 	for n, e := range s.batch {
 		item := s.newItem(e, released)
@@ -165,7 +172,7 @@ func (s *selector) flush(ctx context.Context) error {
 			s.summary.ineligible.add(fmt.Sprintf("quarantined: the replay limit of %d is reached", limit))
 			continue
 		}
-		if reason, err := s.violation(ctx, e, item); err != nil {
+		if reason, err := s.violation(ctx, e, edited[item.Edit]); err != nil {
 			return err
 		} else if reason != "" {
 			s.summary.ineligible.addBounded(reason)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 
 // ValidateFunc checks an event against its schema. An error with a method
@@ -35,21 +34,15 @@ func (o *Operations) newPreviewValidation(r PreviewRequest) (*previewValidation,
 	return &previewValidation{validate, map[schemaUse]string{}}, err
 }
 
-// violation returns why the payload that an item would send is refused, or "".
-func (s *selector) violation(ctx context.Context, e selectedEvent, item opsdb.Item) (reason string, err error) {
+// violation returns why an event is refused, or "". edited replaces its payload unless it is nil.
+func (s *selector) violation(ctx context.Context, e selectedEvent, edited []byte) (reason string, err error) {
 	v := s.validation
 	if v == nil || e.Record == nil {
 		return "", nil
 	}
 	r := *e.Record
-	if item.Edit != "" {
-		edited, err := s.ops.db.Operations.Payload(ctx, item.Edit)
-		if err != nil {
-			return "", wrap("read the edited payload", err)
-		}
-		if edited != nil {
-			r.Payload = edited
-		}
+	if edited != nil {
+		r.Payload = edited
 	}
 	use := schemaUse{e.Destination, r.Type, r.SchemaVersion()}
 	if reason = v.unavailable[use]; reason != "" {

@@ -115,3 +115,44 @@ func TestRoundTripsToSkipKey(t *testing.T) {
 		equal(b.fixture, "state of the blocking event", last.Events[0].State, store.Discarded)
 	})
 }
+
+func TestRoundTripsToReadEdits(t *testing.T) {
+	onDatabases(t, []string{"postgres", "mysql", "sqlite"}, func(f *fixture) {
+		f, few := proxied(f)
+		db, err := opsdb.New(f.db, f.dialect)
+		f.check(err)
+		ids, rows := []string{"", "0"}, make([]string, 600)
+		for n := range rows {
+			ids, rows[n] = append(ids, fmt.Sprint(n)), fmt.Sprintf(`('%d', 'events', 'edit', 'done', '{}', '%[1]d', 0, 0)`, n)
+		}
+		f.exec(`insert into outbox_operations (id, source, verb, state, details, payload, created_at, trim_at) values ` + strings.Join(rows, ", "))
+		few(20, func() {
+			operations, err := db.Operations.GetAll(f.Context(), "events", ids)
+			f.check(err)
+			equal(f, "operations", len(operations), len(rows))
+			payloads, err := db.Operations.Payloads(f.Context(), ids)
+			f.check(err)
+			for _, id := range ids {
+				equal(f, "payload", string(payloads[id]), id)
+			}
+		})
+		_, err = db.Operations.Payloads(f.Context(), []string{"0", "unknown"})
+		equal(f, "error for an unknown edit", err, sql.ErrNoRows)
+	})
+}
+
+func TestPreviewValidatesEditedPayload(t *testing.T) {
+	b := newSQLiteBulk(t)
+	b.addFailed(1, 1)
+	b.perform(ops.PreviewRequest{Verb: ops.VerbEdit, IDs: []string{"1"}, Payload: []byte("100")}, 1)
+	b.add(1, 1)
+	b.await(store.Published, 2)
+	var payloads []string
+	validate := func(_ context.Context, _ string, r *outrider.Record) error {
+		payloads = append(payloads, string(r.Payload))
+		return nil
+	}
+	b.service = b.newService(ops.ServiceConfig{NewValidator: func() (ops.ValidateFunc, error) { return validate, nil }})
+	b.preview(ops.PreviewRequest{Verb: ops.VerbReplay, All: true, Validate: true})
+	equal(b.fixture, "validated payloads", strings.Join(payloads, " "), "100 2")
+}

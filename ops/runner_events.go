@@ -161,16 +161,14 @@ func (r *operationRun) overrides(ctx context.Context, batch []opsdb.Item) (map[s
 	if !r.op.verb().delivers() {
 		return nil, nil
 	}
+	edited, err := r.ops.editedPayloads(ctx, batch)
+	if err != nil {
+		return nil, err
+	}
 	overrides := make(map[string]store.Override, len(batch))
 	for _, i := range batch {
-		o := store.Override{Target: r.op.Target, Headers: map[string]string{HeaderReplayCount: strconv.Itoa(i.ReplayCount), HeaderReplayID: r.id}}
-		if i.Edit != "" {
-			var err error
-			if o.Payload, err = r.ops.db.Operations.Payload(ctx, i.Edit); err != nil {
-				return nil, wrap("read the edited payload", err)
-			}
-		}
-		overrides[i.Row] = o
+		overrides[i.Row] = store.Override{Target: r.op.Target, Payload: edited[i.Edit],
+			Headers: map[string]string{HeaderReplayCount: strconv.Itoa(i.ReplayCount), HeaderReplayID: r.id}}
 	}
 	return overrides, nil
 }

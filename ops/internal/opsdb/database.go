@@ -3,6 +3,7 @@ package opsdb
 import (
 	"context"
 	"database/sql"
+	"slices"
 	"strings"
 	"time"
 
@@ -95,6 +96,24 @@ func selectRows[T any](ctx context.Context, d *database, columns func(*T) []any,
 		return nil, err
 	}
 	return sqldb.Collect(rows, columns)
+}
+
+// selectIn runs a query that ends with "in" for chunks of IDs. It ignores empty and repeated
+// IDs, and returns sql.ErrNoRows if another has no row.
+func selectIn[T any](ctx context.Context, d *database, columns func(*T) []any, query string, ids []string, args ...any) (all []T, _ error) {
+	ids = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id string) bool { return id == "" })
+	for chunk := range slices.Chunk(ids, maxList) {
+		args := slices.Clone(args)
+		list := inList(&args, chunk)
+		rows, err := selectRows(ctx, d, columns, query+list, args...)
+		if err != nil {
+			return nil, err
+		} else if len(rows) < len(chunk) {
+			return nil, sql.ErrNoRows
+		}
+		all = append(all, rows...)
+	}
+	return all, nil
 }
 
 func onlyRow[T any](rows []T, err error) (row T, _ error) {

@@ -63,6 +63,26 @@ func (d Operations) Payload(ctx context.Context, id string) ([]byte, error) {
 	return onlyRow(selectRows(ctx, d.database, sqldb.OneColumn[[]byte], `select payload from outbox_operations where id = ?`, id))
 }
 
+// GetAll is Get for several IDs.
+func (d Operations) GetAll(ctx context.Context, source string, ids []string) ([]Operation, error) {
+	return selectIn(ctx, d.database, (*Operation).columns, selectOperation+`id in `, ids, source)
+}
+
+// Payloads returns the Payload of several edits by ID.
+func (d Operations) Payloads(ctx context.Context, ids []string) (map[string][]byte, error) {
+	type edit struct {
+		id      string
+		payload []byte
+	}
+	edits, err := selectIn(ctx, d.database, func(e *edit) []any { return []any{&e.id, &e.payload} },
+		`select id, payload from outbox_operations where id in `, ids)
+	payloads := make(map[string][]byte, len(edits))
+	for _, e := range edits {
+		payloads[e.id] = e.payload
+	}
+	return payloads, err
+}
+
 // Update locks an operation, calls change and saves the result, except for
 // the counts. The error is sql.ErrNoRows if the operation does not exist.
 func (d Operations) Update(ctx context.Context, source, id string, change func(context.Context, *sql.Tx, *Operation) error) error {
