@@ -10,6 +10,7 @@ import (
 // from a destination are a maskedStore, so a type assertion on them finds no other interface.
 type optionalInterfaces struct {
 	applier          store.Applier
+	blockerFinder    store.BlockerFinder
 	diagnoser        store.Diagnoser
 	discardDescriber store.DiscardDescriber
 	failureCounter   store.FailureCounter
@@ -23,6 +24,7 @@ type optionalInterfaces struct {
 	recorder         store.DeliveryRecorder
 	reinserter       store.Reinserter
 	retirer          store.Retirer
+	rowFinder        store.RowFinder
 	scanner          store.Scanner
 	scheduleOperator store.ScheduleOperator
 	timePartitioner  store.TimePartitioner
@@ -31,6 +33,7 @@ type optionalInterfaces struct {
 func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	s := c.Store
 	o.applier, _ = s.(store.Applier)
+	o.blockerFinder, _ = s.(store.BlockerFinder)
 	o.diagnoser, _ = s.(store.Diagnoser)
 	o.discardDescriber, _ = s.(store.DiscardDescriber)
 	o.failureCounter, _ = s.(store.FailureCounter)
@@ -44,6 +47,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.recorder, _ = s.(store.DeliveryRecorder)
 	o.reinserter, _ = s.(store.Reinserter)
 	o.retirer, _ = s.(store.Retirer)
+	o.rowFinder, _ = s.(store.RowFinder)
 	o.scanner, _ = s.(store.Scanner)
 	o.scheduleOperator, _ = s.(store.ScheduleOperator)
 	o.timePartitioner, _ = s.(store.TimePartitioner)

@@ -12,6 +12,20 @@ type KeyBlocker interface {
 	BlocksKey(ctx context.Context, e Entry) (bool, error)
 }
 
+// BlockerFinder is a KeyBlocker that finds the blocking event in one query. It is optional.
+type BlockerFinder interface {
+	// BlockingRow returns the ID of the row for which later events of a key wait, or "".
+	BlockingRow(ctx context.Context, destination, key string) (string, error)
+}
+
+// RowFinder is a store that resolves many IDs in a few queries. It is optional.
+type RowFinder interface {
+	// FindRows returns the row IDs for at most MaxRows IDs, which it interprets like
+	// Inspector.Show. The result is unordered, and can include duplicates and the
+	// requested row IDs that do not exist.
+	FindRows(ctx context.Context, ids []string) ([]string, error)
+}
+
 // DiscardDescriber is a store whose discards can change an application's table. It is optional.
 type DiscardDescriber interface {
 	// DiscardWrites describes the change for an operator. It is empty if there is none.

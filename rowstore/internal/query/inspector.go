@@ -60,7 +60,7 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 		return nil, in.wrap("show "+id, err)
 	}
 	o := in.o
-	where, args := o.Keys.Named(id, s.number)
+	where, args := o.Keys.Named(s.number, id)
 	if where == "" {
 		return nil, nil
 	}
@@ -85,16 +85,41 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 	return details, nil
 }
 
+// FindRows implements store.RowFinder.
+func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	s, err := in.snapshot(ctx)
+	if err != nil {
+		return nil, in.wrap("find rows", err)
+	}
+	o := in.o
+	where, args := o.Keys.Named(s.number, ids...)
+	if where == "" {
+		return nil, nil
+	}
+	keys, err := o.Keys.Select(o.DB.With(ctx), o.Quoted+` where `+where, args...)
+	return o.Keys.RowIDs(keys), in.wrap("find rows", err)
+}
+
 // BlocksKey reports whether the entry is the first event that blocks its key.
 func (in *Inspector) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
+	row, err := in.BlockingRow(ctx, e.Destination, e.Key)
+	return row != "" && row == e.Row, err
+}
+
+// BlockingRow implements store.BlockerFinder.
+func (in *Inspector) BlockingRow(ctx context.Context, _, key string) (string, error) {
 	var head []byte
 	err := in.o.DB.Row(ctx, []any{&head}, `
 		select row_id from {exceptions} where source = ? and live = 1 and holds = 1 and event_key = ? order by row_id limit 1`,
-		in.o.Source, []byte(e.Key))
+		in.o.Source, []byte(key))
 	if errors.Is(err, sql.ErrNoRows) {
-		return false, nil
+		return "", nil
+	} else if err != nil {
+		return "", in.wrap("find the event that blocks a key", err)
 	}
-	return err == nil && in.o.Keys.RowID(mapping.SortKey(head)) == e.Row, in.wrap("find the event that blocks a key", err)
+	return in.o.Keys.RowID(mapping.SortKey(head)), nil
 }
 
 // RegisteredName returns the destination that the first relay or task queue registered for the
