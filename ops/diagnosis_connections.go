@@ -17,7 +17,7 @@ func (q *Queries) checkRefusals(ctx context.Context, status store.Status) (findi
 		}
 		findings = append(findings, Finding{Code: "connections-refused", Relay: p.Name,
 			Message: fmt.Sprintf("the database server refuses further connections of %s, which continues with a pool of %d", p.Name, p.report.Refused.Open)}.
-			remedy("raise the connection limit of the server or the role, or lower max_conns; to see the limit", "outrider doctor"))
+			remedy("raise the connection limit of the server, the role or the pooler, or lower max_conns; to see the limit", "outrider doctor"))
 	}
 	return findings, nil
 }

@@ -131,7 +131,7 @@ func (f *follower) refusal() *Refusal {
 	}
 	if f.report.Refused == nil {
 		f.log.Warn("the database server refuses further connections; continuing with the open ones", "open", r.Open, "error", r.Message,
-			"hint", "raise the connection limit of the server or the role, or lower max_conns")
+			"hint", "raise the connection limit of the server, the role or the pooler, or lower max_conns")
 	}
 	return &Refusal{r.Open}
 }

@@ -20,13 +20,16 @@ const (
 	Dedicated
 )
 
-// patience is how long a caller waits for an existing connection before the pool grows.
+// patience is how long a caller waits for an existing connection before the pool grows, and then for
+// the new one before it takes any that is idle.
 func (c Class) patience() time.Duration {
 	switch c {
 	case Delivery:
 		return 20 * time.Millisecond
 	case Background:
 		return 100 * time.Millisecond
+	case Dedicated: // only a new connection can find a new primary
+		return 500 * time.Millisecond
 	default:
 		return 0
 	}

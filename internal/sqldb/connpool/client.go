@@ -56,6 +56,11 @@ func (c *Client) Close() {
 	p.mu.Lock()
 	p.clients--
 	last := p.clients == 0
+	for _, s := range p.slots {
+		if last && s.cancelLogin != nil {
+			s.cancelLogin(context.Canceled)
+		}
+	}
 	p.mu.Unlock()
 	if last {
 		p.reset()
@@ -141,13 +146,18 @@ func (p *Pool) borrow(ctx context.Context, class Class, key string) (l *Lease, r
 		if err != nil {
 			return nil, false, err
 		}
-		if s.conn == nil {
-			if retry, err := p.connect(ctx, s); retry {
+		if opening := s; s.conn == nil {
+			switch s, err = p.connect(ctx, opening); {
+			case errors.Is(err, errRefused):
+				if class == Dedicated {
+					class = Renewal
+				}
 				continue
-			} else if err != nil {
+			case err != nil:
 				return nil, false, err
+			case s == opening:
+				return &Lease{Conn: s.conn, pool: p, slot: s}, false, nil
 			}
-			return &Lease{Conn: s.conn, pool: p, slot: s}, false, nil
 		}
 		if s.conn.ResetSession(ctx) == nil && (!s.doubtful || s.conn.Ping(ctx) == nil) {
 			s.doubtful = false
@@ -158,28 +168,17 @@ func (p *Pool) borrow(ctx context.Context, class Class, key string) (l *Lease, r
 	return nil, false, ctx.Err()
 }
 
-// dedicate opens a connection outside the pool. If the server is full, it takes one from the pool instead.
-func (p *Pool) dedicate(ctx context.Context, _ Class, key string) (l *Lease, reused bool, _ error) {
-	conn, refusal := p.server.Connect(ctx)
-	if refusal == nil {
-		return &Lease{Conn: conn}, false, nil
-	}
-	p.mu.Lock()
-	spare := p.server.IsFull(refusal) && len(p.slots) > 1
-	if spare {
-		p.refusal = Refusal{time.Now(), len(p.slots), refusal.Error()}
-	}
-	p.mu.Unlock()
-	if !spare {
-		return nil, false, refusal
-	}
-	l, reused, err := p.borrow(ctx, Renewal, key)
+// dedicate borrows a connection and removes it from the pool. It is a new one, unless the server is full.
+func (p *Pool) dedicate(ctx context.Context, class Class, key string) (l *Lease, reused bool, _ error) {
+	l, reused, err := p.borrow(ctx, class, key)
 	if err != nil {
 		return nil, false, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.refusal = Refusal{time.Now(), max(1, len(p.slots)-1), refusal.Error()}
+	if l.slot.class != Dedicated { // its login was refused
+		p.refusal.Open = max(1, p.countOpen()-1)
+	}
 	p.remove(l.slot)
 	return &Lease{Conn: l.Conn}, reused, nil
 }

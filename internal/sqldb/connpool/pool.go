@@ -34,8 +34,9 @@ type Conn interface {
 
 // Server opens the connections of a Pool.
 type Server interface {
+	// Connect must limit its own duration.
 	Connect(context.Context) (Conn, error)
-	// IsFull reports whether Connect has failed because of a limit on connections.
+	// IsFull reports whether an error of Connect can be due to a limit on connections.
 	IsFull(error) bool
 	Tracker() *dbserver.Tracker
 }
@@ -67,7 +68,7 @@ type Pool struct {
 
 	mu       sync.Mutex
 	slots    []*slot // oldest first
-	inUse    [Dedicated]int
+	inUse    [Dedicated + 1]int
 	waiting  []*request // renewals, and then the others in the order of arrival
 	clients  int
 	sweeping bool // a call of sweep is scheduled
@@ -85,6 +86,8 @@ type slot struct {
 	inUse bool
 	since time.Time // the last change of inUse
 
+	cancelLogin context.CancelCauseFunc // nil until the login begins
+
 	obsolete bool // it is closed when it is released
 	doubtful bool // another connection has failed since its last use
 
@@ -99,9 +102,12 @@ type request struct {
 	key       string
 	impatient bool // it has waited for longer than class.patience
 	granted   chan *slot
+
+	opening *slot // the slot whose login it waits for, if any
+	err     error // of that login; set before the slot is sent to granted
 }
 
-// Refusal describes a login that the server has refused because of a limit on connections.
+// Refusal describes a login that the server has refused or queued because of a limit on connections.
 type Refusal struct {
 	// At is zero if there was none, or if the pool has grown since.
 	At time.Time
@@ -109,6 +115,8 @@ type Refusal struct {
 	Open int
 	// Message is that of the error.
 	Message string
+
+	term *dbserver.Term // a pooler also refuses logins while its server restarts
 }
 
 // New returns a Pool. It does not connect.
@@ -146,14 +154,27 @@ func (p *Pool) reserve(ctx context.Context, class Class, key string) (*slot, err
 			return s, nil
 		}
 	}
-	queued, position := &request{class: class, key: key, granted: make(chan *slot, 1)}, len(p.waiting)
-	if i := slices.IndexFunc(p.waiting, func(r *request) bool { return r.class != Renewal }); class == Renewal && i >= 0 {
-		position = i
-	}
-	p.waiting = slices.Insert(p.waiting, position, queued)
-	p.dispatch()
+	queued := &request{class: class, key: key, granted: make(chan *slot, 1)}
+	p.enqueue(queued)
 	p.mu.Unlock()
 	return p.await(ctx, queued)
+}
+
+// enqueue adds a waiting request. The caller holds mu.
+func (p *Pool) enqueue(r *request) {
+	position := len(p.waiting)
+	if i := slices.IndexFunc(p.waiting, func(r *request) bool { return r.class != Renewal }); r.class == Renewal && i >= 0 {
+		position = i
+	}
+	p.waiting = slices.Insert(p.waiting, position, r)
+	p.dispatch()
+}
+
+// dequeue removes a request, and reports whether it was still waiting. The caller holds mu.
+func (p *Pool) dequeue(r *request) bool {
+	before := len(p.waiting)
+	p.waiting = slices.DeleteFunc(p.waiting, func(other *request) bool { return other == r })
+	return len(p.waiting) < before
 }
 
 func (p *Pool) await(ctx context.Context, r *request) (*slot, error) {
@@ -162,7 +183,7 @@ func (p *Pool) await(ctx context.Context, r *request) (*slot, error) {
 	for {
 		select {
 		case s := <-r.granted:
-			return s, nil
+			return s, r.err
 		case <-patience.C:
 			p.mu.Lock()
 			r.impatient = true
@@ -171,7 +192,7 @@ func (p *Pool) await(ctx context.Context, r *request) (*slot, error) {
 			patience.Reset(time.Second) // refusalPause ends without an event
 		case <-ctx.Done():
 			p.mu.Lock()
-			p.waiting = slices.DeleteFunc(p.waiting, func(other *request) bool { return other == r })
+			p.dequeue(r)
 			p.mu.Unlock()
 			if len(r.granted) > 0 {
 				s := <-r.granted
@@ -198,10 +219,25 @@ func (p *Pool) dispatch() {
 }
 
 // grant returns a slot, or nil if r has to wait. The caller holds mu.
-func (p *Pool) grant(r *request, now time.Time) *slot {
-	if !p.admits(r, now) {
-		return nil
+func (p *Pool) grant(r *request, now time.Time) (s *slot) {
+	switch {
+	case r.opening != nil:
+		s = p.substitute(r, now)
+	case r.class == Dedicated:
+		s = p.addSlot()
+	case p.admits(r, now):
+		s = p.choose(r, now)
 	}
+	if s != nil {
+		s.key = r.key
+		s.uses++
+		p.occupy(s, r.class, now)
+	}
+	return s
+}
+
+// choose returns an idle slot, a new one, or nil. The caller holds mu.
+func (p *Pool) choose(r *request, now time.Time) *slot {
 	s := p.idleWith(r.key)
 	if s == nil {
 		urgent := r.class == Delivery && p.underLoad(now)
@@ -210,16 +246,16 @@ func (p *Pool) grant(r *request, now time.Time) *slot {
 		}
 		needed := urgent || len(p.slots) < p.size.Resident || s == nil && r.impatient
 		if needed && len(p.slots) < p.maxOpen(now) {
-			s = &slot{}
-			p.slots = append(p.slots, s)
-			p.scheduleSweep()
+			s = p.addSlot()
 		}
 	}
-	if s != nil {
-		s.key = r.key
-		s.uses++
-		p.occupy(s, r.class, now)
-	}
+	return s
+}
+
+func (p *Pool) addSlot() *slot {
+	s := &slot{}
+	p.slots = append(p.slots, s)
+	p.scheduleSweep()
 	return s
 }
 
@@ -260,7 +296,8 @@ func (p *Pool) idleWith(key string) *slot {
 // changing those of another one and changing them back. A delivery does not wait for background work.
 func (p *Pool) mayReturnSoon(r *request) bool {
 	return r.class != Renewal && slices.ContainsFunc(p.slots, func(s *slot) bool {
-		return s.key == r.key && (s.class != Background || r.class == Background)
+		overtaken := s.conn == nil && s.class == Renewal // see substitute
+		return !overtaken && s.key == r.key && (s.class != Background || r.class == Background)
 	})
 }
 
@@ -309,24 +346,4 @@ func (p *Pool) remove(s *slot) {
 	p.slots = slices.DeleteFunc(p.slots, func(other *slot) bool { return other == s })
 	p.inUse[s.class]--
 	p.dispatch()
-}
-
-// connect opens the connection of a new slot, or frees the slot. retry is true if the server is full,
-// and the caller can wait for one of the other connections.
-func (p *Pool) connect(ctx context.Context, s *slot) (retry bool, err error) {
-	began := time.Now()
-	conn, err := p.server.Connect(ctx)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err == nil {
-		if s.conn = conn; len(p.slots) > p.refusal.Open && began.After(p.refusal.At) {
-			p.refusal = Refusal{}
-		}
-		return false, nil
-	}
-	if retry = p.server.IsFull(err) && len(p.slots) > 1; retry {
-		p.refusal = Refusal{time.Now(), len(p.slots) - 1, err.Error()}
-	}
-	p.remove(s)
-	return retry, err
 }

@@ -21,12 +21,17 @@ type fakeServer struct {
 	mu                        sync.Mutex
 	limit, open, most, logins int
 	restarts, changes         atomic.Int64 // changes: of a connection's settings
+	queues                    atomic.Bool  // logins do not end
 }
 
 func (*fakeServer) IsFull(err error) bool      { return errors.Is(err, errFull) }
 func (*fakeServer) Tracker() *dbserver.Tracker { return dbserver.For("fake") }
 
-func (s *fakeServer) Connect(context.Context) (Conn, error) {
+func (s *fakeServer) Connect(ctx context.Context) (Conn, error) {
+	if s.queues.Load() {
+		<-ctx.Done()
+		return nil, errors.Join(errQueued, ctx.Err())
+	}
 	time.Sleep(10 * time.Millisecond)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,6 +93,7 @@ func withPool(t *testing.T, limit int, test func(fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &fakeServer{}
 		t.Cleanup(func() {
+			time.Sleep(time.Second) // for logins whose callers have taken other connections
 			if open, _, _ := server.counts(); open != 0 {
 				t.Errorf("%d connections are open after the last client was closed", open)
 			}

@@ -144,7 +144,8 @@ func (s *socket) Read(p []byte) (int, error) {
 	if err == nil {
 		return n, nil
 	}
-	if t.since(began) >= suspiciousWait && t.since(t.answered.Load()) >= suspiciousWait {
+	queued := !s.link.admitted() && t.responding() // a full pooler would give the expired connections to other clients
+	if !queued && t.since(began) >= suspiciousWait && t.since(t.answered.Load()) >= suspiciousWait {
 		t.Expire() // so that the other connections do not each wait for a timeout of their own
 	}
 	return n, cmp.Or(s.link.Err(), err)

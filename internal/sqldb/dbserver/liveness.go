@@ -65,11 +65,17 @@ func isServerTimeout(err error) bool {
 		!errors.As(err, new(*net.DNSError)) && !errors.Is(err, secret.ErrUnavailable)
 }
 
+// WasQueued reports whether a login has just timed out although the open connections get responses,
+// as happens behind a pooler that is full.
+func (t *Tracker) WasQueued(err error) bool { return isServerTimeout(err) && t.responding() }
+
+func (t *Tracker) responding() bool { return t.since(t.answered.Load()) < maxSilence }
+
 // stalled returns a connection that calls for a probe, or nil, and the timeout of that probe.
 func (t *Tracker) stalled() (*Link, time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.since(t.answered.Load()) < maxSilence {
+	if t.responding() {
 		return nil, 0
 	}
 	for l := range t.links {

@@ -40,9 +40,10 @@ type server struct{ connector connector }
 
 func (s server) Tracker() *dbserver.Tracker { return s.connector.tracker }
 
+// IsFull includes a proxy's own errors, because proxies have no common number for their limits.
 func (server) IsFull(err error) bool {
 	c := code(err)
-	return c == codeServerFull || c == codeUserFull || c == codeUserLimit
+	return c == codeServerFull || c == codeUserFull || c == codeUserLimit || c == codeUnspecified || fromProxy(c)
 }
 
 func (s server) Connect(ctx context.Context) (connpool.Conn, error) {

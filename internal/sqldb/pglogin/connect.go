@@ -1,6 +1,7 @@
 package pglogin
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -42,6 +43,9 @@ func (l *Login) prepare(ctx context.Context, c *pgx.ConnConfig, lastAttempt bool
 	})
 	c.DialFunc = link.Dialer(base.DialFunc)
 	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		// A full pooler accepts the login and queues its first query, which the driver's timeout does not cover.
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.ConnectTimeout, connectTimeout))
+		defer cancel()
 		if base.AfterConnect != nil {
 			if err := base.AfterConnect(ctx, conn); err != nil {
 				return err

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // ProbeMode returns the Mode for a process's connections. Without a pooler, each connection still
@@ -15,6 +16,8 @@ func (l *Login) ProbeMode(ctx context.Context, c *pgx.ConnConfig) (Mode, error) 
 		return ModeDetect, err
 	}
 	switch shared, err := l.SharesProcesses(ctx, c); {
+	case isFull(err), pgconn.Timeout(err) && ctx.Err() == nil:
+		return ModeTransaction, nil // the pooler has no room for the test, and this mode is safe behind any
 	case err != nil:
 		return ModeDetect, err
 	case shared:

@@ -8,7 +8,6 @@ import (
 	"regexp"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
@@ -60,12 +59,7 @@ func (s *server) resolveMode(ctx context.Context) (mode Mode, err error) {
 
 func (s *server) Tracker() *dbserver.Tracker { return s.login.tracker }
 
-func (*server) IsFull(err error) bool {
-	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && (e.Code == codeTooManyConnections || FromPooler(e) && poolerIsFull.MatchString(e.Message))
-}
-
-var poolerIsFull = regexp.MustCompile(`(?i)no more connections allowed|client connections exceeded|too many|max client connections`)
+func (*server) IsFull(err error) bool { return isFull(err) }
 
 func (s *server) Connect(ctx context.Context) (connpool.Conn, error) {
 	mode, err := s.resolveMode(ctx)
