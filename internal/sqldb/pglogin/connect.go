@@ -138,8 +138,14 @@ func (n connector) Connect(ctx context.Context) (driver.Conn, error) {
 	})
 }
 
-// shouldPing is the default rule of pgx, except for a connection that will be discarded: its server may hang.
-func shouldPing(conn *pgx.Conn, idle time.Duration) bool { return idle > time.Second && Reusable(conn) }
+// dedicatedKey marks a connection of class connpool.Dedicated, whose user reconnects after an error.
+const dedicatedKey = "outrider.dedicated"
+
+// shouldPing is the default rule of pgx, except for a dedicated connection, and for one that will be
+// discarded: its server may hang.
+func shouldPing(conn *pgx.Conn, idle time.Duration) bool {
+	return idle > time.Second && Reusable(conn) && conn.PgConn().CustomData()[dedicatedKey] == nil
+}
 
 // CurrentConfig returns the configuration for one more connection like conn. If conn came from a
 // Login, it has the current credentials, because those of conn may have expired.

@@ -103,10 +103,13 @@ func PlainUsage(schema string) Usage {
 
 // Session returns the argument of connpool.Pool.Client for a result of NewPool.
 func (u Usage) Session() connpool.Session {
-	return connpool.Session{Key: u.Settings.Session, Prepare: func(ctx context.Context, conn connpool.Conn, _ connpool.Class) error {
+	return connpool.Session{Key: u.Settings.Session, Prepare: func(ctx context.Context, conn connpool.Conn, class connpool.Class) error {
 		c, ok := conn.(*pooledConn)
 		if !ok {
 			return errors.New("the pool does not lead to PostgreSQL")
+		}
+		if class == connpool.Dedicated {
+			c.Conn.Conn().PgConn().CustomData()[dedicatedKey] = true
 		}
 		c.execMode = u.ExecMode
 		if err := c.use(ctx, u.Settings); err != nil || u.Prepare == nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -30,19 +31,18 @@ type heartbeat struct {
 	mu          sync.Mutex // guards the fields below
 	conn        *sql.Conn
 	endPresence func()
-	refreshed   time.Time // the last run of refreshClaims
+	refreshed   time.Time // when claimsToRefresh was last due
 }
 
 // renew extends the relay's life if a third of it has passed. It returns the epoch of each lease
-// that the relay owns.
+// that the relay owns. It takes one round trip, or three if it writes.
 func (h *heartbeat) renew(ctx context.Context) (r store.Renewal, epochs map[int64]int64, err error) {
 	o := h.o
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer func() {
 		if h.conn != nil && o.DB.NeedsReconnect(err) {
-			sqldb.DiscardConn(h.conn)
-			h.conn = nil
+			h.discardConn()
 			o.DB.DiscardIdle(ctx)
 		}
 	}()
@@ -51,85 +51,112 @@ func (h *heartbeat) renew(ctx context.Context) (r store.Renewal, epochs map[int6
 			return r, nil, err
 		}
 	}
-	t, err := h.connect(ctx)
-	if err != nil {
-		return r, nil, err
-	}
-	var remaining int64
-	err = t.Row([]any{&remaining}, `select coalesce((select case when gone_at > 0 or server <> `+o.Relays.Server+` then 0 else expires_at - `+t.Now()+` end
-		from {relays} where relay = ?), 0)`, h.relay)
-	if err == nil && remaining < 2*h.params.TTL.Microseconds()/3 {
-		err = asWriter(t, h.extend)
-	}
-	if err != nil {
-		return r, nil, err
-	}
-	epochs = map[int64]int64{}
-	err = t.Rows(func(rows *sql.Rows) error {
-		var lease, epoch int64
-		err := rows.Scan(&lease, &epoch)
-		epochs[lease] = epoch
-		return err
-	}, `select lease, epoch from {leases} where source = ? and owner = ?`, o.Source, h.relay)
-	if err != nil {
-		return r, nil, err
-	}
 	if err := o.Relays.RecordDisconnected(ctx, h.relay); err != nil {
 		return r, nil, err
 	}
-	var others, serving int
-	err = t.Row([]any{&others, &serving}, `select count(*), coalesce(sum(serves), 0) from {relays}
-		where source = ? and relay <> ? and expires_at > `+t.Now()+` and not `+o.Relays.Disconnected, o.Source, h.relay)
+	s, err := h.read(ctx)
+	if err != nil && ctx.Err() == nil && h.conn != nil && h.conn.PingContext(ctx) != nil {
+		h.discardConn() // it was closed while it was idle
+		s, err = h.read(ctx)
+	}
 	if err != nil {
 		return r, nil, err
 	}
-	r = h.params.Alone()
-	r.Relays += others
-	for name := range r.Serving {
-		r.Serving[name] += serving
+	if claims := h.claimsToRefresh(); len(claims) > 0 || s.remaining < 2*h.params.TTL.Microseconds()/3 {
+		if err := h.write(ctx, claims); err != nil {
+			return r, nil, err
+		}
+		if s, err = h.read(ctx); err != nil { // a lease may have been taken over before the write
+			return r, nil, err
+		}
 	}
-	return r, epochs, asWriter(t, h.refreshClaims)
+	r = h.params.Alone()
+	r.Relays += s.others
+	for name := range r.Serving {
+		r.Serving[name] += s.serving
+	}
+	return r, s.epochs, nil
 }
 
-// asWriter runs statements outside a transaction, after waiting for SQLite's current writer.
-func asWriter(t *sqldb.Tx, f func(*sqldb.Tx) error) error {
-	unlock, err := t.DB.LockWriter(t.Ctx)
+// relayState is what a renewal reads.
+type relayState struct {
+	remaining       int64           // microseconds until the relay's row expires; 0 if it is not valid
+	others, serving int             // the other live relays, and those of them that have a destination
+	epochs          map[int64]int64 // of the relay's leases
+}
+
+// read takes the relay's lock if necessary, and reads its state in the same statement. The caller holds mu.
+//
+// Taking the lock fails until the server notices that the previous connection has ended. Other relays
+// cannot notice it before that either, so that result is ignored.
+func (h *heartbeat) read(ctx context.Context) (s relayState, err error) {
+	if err := h.connect(ctx); err != nil {
+		return s, err
+	}
+	o := h.o
+	lock, args := `null`, []any(nil)
+	if o.Relays.Lock != "" {
+		lock, args = o.Relays.Lock, []any{h.relay, h.relay}
+	}
+	s.epochs = map[int64]int64{}
+	err = o.DB.On(ctx, h.conn).Rows(func(rows *sql.Rows) error {
+		var lease, epoch sql.NullInt64
+		err := rows.Scan(new(sql.NullBool), &s.remaining, &s.others, &s.serving, &lease, &epoch)
+		if lease.Valid {
+			s.epochs[lease.Int64] = epoch.Int64
+		}
+		return err
+	}, `select (`+lock+`),
+			coalesce((select expires_at - `+o.Now()+` from {relays} where relay = ? and gone_at = 0 and server = `+o.Relays.Server+`), 0),
+			live.relays, live.serving, l.lease, l.epoch
+		from (select count(*) as relays, coalesce(sum(serves), 0) as serving from {relays}
+			where source = ? and relay <> ? and expires_at > `+o.Now()+` and not `+o.Relays.Disconnected+`) live
+		left join {leases} l on l.source = ? and l.owner = ?`, append(args, h.relay, o.Source, h.relay, o.Source, h.relay)...)
+	return s, err
+}
+
+// write extends the relay's row and refreshes claims, in one round trip. The caller holds mu.
+func (h *heartbeat) write(ctx context.Context, claims []claimChunk) error {
+	db := h.o.DB.DB
+	statements := func(t *sqldb.Tx) error {
+		if err := h.extend(t); err != nil {
+			return err
+		}
+		return h.refreshClaims(t, claims)
+	}
+	if len(claims) > 0 {
+		if batch := db.Record(ctx, statements); batch != nil {
+			return batch.SendOn(ctx, h.conn)
+		}
+	}
+	unlock, err := db.LockWriter(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	return f(t)
+	return statements(db.On(ctx, h.conn))
 }
 
-// connect returns the connection that holds the relay's lock, and opens it if necessary. The caller holds mu.
-func (h *heartbeat) connect(ctx context.Context) (*sqldb.Tx, error) {
-	relays := h.o.Relays
-	if h.conn != nil && (!sqldb.Reusable(ctx, h.conn) || h.conn.PingContext(ctx) != nil) {
-		sqldb.DiscardConn(h.conn) // in the pool, it could keep the lock
-		h.conn = nil
+// connect opens the connection for the relay's lock if necessary. The caller holds mu.
+func (h *heartbeat) connect(ctx context.Context) (err error) {
+	if h.conn != nil && !sqldb.Reusable(ctx, h.conn) {
+		h.discardConn()
 	}
 	if h.conn == nil {
-		conn, err := h.o.Background.Pool.Conn(connpool.As(ctx, connpool.Dedicated))
-		if err != nil {
-			return nil, err
+		if h.conn, err = h.o.Background.Pool.Conn(connpool.As(ctx, connpool.Dedicated)); err != nil {
+			return err
 		}
-		h.conn = conn
 	}
-	if relays.Presence != nil && h.endPresence == nil {
-		end, err := relays.Presence.Take(h.relay)
-		if err != nil {
-			return nil, err
-		}
-		h.endPresence = end
+	if presence := h.o.Relays.Presence; presence != nil && h.endPresence == nil {
+		h.endPresence, err = presence.Take(h.relay)
 	}
-	t := h.o.DB.On(ctx, h.conn)
-	if relays.Lock == "" {
-		return t, nil
-	}
-	// The result is false until the server notices that the previous connection has ended. Other
-	// relays cannot notice it before that either, so the result is ignored.
-	var locked sql.NullBool
-	return t, t.Row([]any{&locked}, relays.Lock, h.relay, h.relay)
+	return err
+}
+
+// discardConn closes conn, which would keep the lock if it returned to the pool. The caller holds mu.
+func (h *heartbeat) discardConn() {
+	sqldb.DiscardConn(h.conn)
+	h.conn = nil
 }
 
 // disconnect closes the connection that holds the relay's lock.
@@ -137,9 +164,7 @@ func (h *heartbeat) disconnect() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.conn != nil {
-		sqldb.DiscardConn(h.conn) // in the pool, it would keep the lock
-		_ = h.conn.Close()
-		h.conn = nil
+		h.discardConn()
 	}
 	if h.endPresence != nil {
 		h.endPresence()
@@ -160,9 +185,15 @@ func (h *heartbeat) extend(t *sqldb.Tx) error {
 	return err
 }
 
-// refreshClaims updates claimed_at of the claimed rows, well before other publishers would consider
+// claimChunk has up to mapping.MaxBatch rows that one lease has claimed.
+type claimChunk struct {
+	lease int64
+	keys  []mapping.SortKey
+}
+
+// claimsToRefresh returns the claimed rows periodically, well before other publishers would consider
 // them stuck. The caller holds mu.
-func (h *heartbeat) refreshClaims(t *sqldb.Tx) error {
+func (h *heartbeat) claimsToRefresh() (claims []claimChunk) {
 	o := h.o
 	if o.ClaimedAt == "" || !o.MarksClaims() || time.Since(h.refreshed) < o.StuckAfter/4 {
 		return nil
@@ -173,14 +204,29 @@ func (h *heartbeat) refreshClaims(t *sqldb.Tx) error {
 		keys := slices.Sorted(maps.Keys(l.claims.rows))
 		l.mu.Unlock()
 		for chunk := range slices.Chunk(keys, mapping.MaxBatch) {
-			in, args := o.Keys.In(chunk)
-			// Recent claims are left alone, because an update can fire a trigger that changes the message.
-			where, more := o.Rows.ClaimedUnder(l.ID)
-			where, more = where+` and `+o.Times.Compare(o.ClaimedAt, `<=`, `?`), append(more, -(o.StuckAfter/8).Microseconds())
-			_, err := t.Exec(`update `+o.ByID+` set `+o.Quote(o.ClaimedAt)+` = `+o.Times.NowPlus(o.ClaimedAt, `0`)+` where `+in+` and `+where, slices.Concat(args, more)...)
-			if err != nil {
-				return fmt.Errorf("renew claimed rows: %w", err)
-			}
+			claims = append(claims, claimChunk{l.ID, chunk})
+		}
+	}
+	return claims
+}
+
+// refreshClaims updates claimed_at. It skips locked rows, so that the application cannot delay a renewal.
+func (h *heartbeat) refreshClaims(t *sqldb.Tx, claims []claimChunk) error {
+	o := h.o
+	for _, c := range claims {
+		id, set := o.Qualified(o.ID), ` set `+o.Quote(o.ClaimedAt)+` = `+o.Times.NowPlus(o.ClaimedAt, `0`)
+		in, args := o.Keys.In(c.keys)
+		// Recent claims are left alone, because an update can fire a trigger that changes the message.
+		where, more := o.Rows.ClaimedUnder(c.lease)
+		where, more = where+` and `+o.Times.Compare(o.ClaimedAt, `<=`, `?`), append(more, -(o.StuckAfter/8).Microseconds())
+		// The limit keeps MySQL from merging the subquery into the update.
+		unlocked := `(select ` + id + ` as unlocked_id from ` + o.ByID + ` where ` + o.Narrow(in, where) + ` limit ` + strconv.Itoa(mapping.MaxBatch) + o.SkipLocked() + `)`
+		query := `update ` + o.ByID + set + ` where ` + id + ` in ` + unlocked
+		if t.Kind() == outrider.MySQL {
+			query = `update ` + unlocked + ` unlocked straight_join ` + o.ByID + ` on ` + id + ` = unlocked_id` + set
+		}
+		if _, err := t.Exec(query, slices.Concat(args, more)...); err != nil {
+			return fmt.Errorf("renew claimed rows: %w", err)
 		}
 	}
 	return nil
