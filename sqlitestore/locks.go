@@ -42,8 +42,7 @@ func (l lockFiles) Take(_ context.Context, relay int64) (logstore.Lock, error) {
 // fileLock implements logstore.Lock. Calling it releases the lock.
 type fileLock func()
 
-func (fileLock) Refresh(context.Context) error { return nil }
-func (l fileLock) Release()                    { l() }
+func (l fileLock) Release() { l() }
 
 func (l lockFiles) take(relay int64) (release func(), err error) {
 	const hint = "check that the relay can create lock files in the directory of the database"

@@ -38,7 +38,7 @@ type Tx interface {
 type Backend interface {
 	// Reader serves claims and operators. On SQLite, it is also used while a transaction is open.
 	Reader() Reader
-	// Control serves renewals, which must not wait for claims or operators.
+	// Control serves the renewals of a relay without a SessionLock. They must not wait for claims or operators.
 	Control() Reader
 
 	// Write runs f in a transaction, and can repeat it after a rollback. If the result of the commit
@@ -99,7 +99,13 @@ type Presence interface {
 
 // Lock is the lock of a running relay.
 type Lock interface {
-	// Refresh takes the lock again if it was lost.
-	Refresh(ctx context.Context) error
 	Release()
+}
+
+// SessionLock is a Lock that a database connection holds.
+type SessionLock interface {
+	Lock
+	// Read calls f with that connection, on which each query takes the lock again if it was lost.
+	// It can call f again after an error.
+	Read(ctx context.Context, f func(Reader) error) error
 }

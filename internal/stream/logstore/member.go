@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,62 +69,74 @@ func (b *member) renew(ctx context.Context, leases []store.Lease) (r store.Renew
 			return r, nil, err
 		}
 	}
-	if b.lock != nil {
-		if err := b.lock.Refresh(ctx); err != nil {
-			return r, nil, b.db.explain(err)
-		}
-	}
-	epochs, expires, now, err := b.ownedLeases(ctx)
-	if err != nil {
-		return r, nil, err
-	}
-	relays, err := b.list(ctx, &b.db.control)
-	if err != nil {
-		return r, nil, err
-	}
-	r = b.params.Alone()
-	var earliest int64
-	for _, relay := range relays {
-		switch {
-		case relay.id == b.id && !relay.elsewhere:
-			earliest = relay.expires
-		case relay.id != b.id && relay.expires > now && !relay.disconnected:
-			var destinations []string
-			if err := json.Unmarshal([]byte(relay.destinations), &destinations); err != nil {
-				return r, nil, fmt.Errorf("decode the destinations of relay %q: %w", relay.name, err)
-			}
-			r.Count(destinations)
-		}
-	}
-	for _, l := range leases {
-		if epochs[l.ID] == l.Epoch {
-			earliest = min(earliest, expires[l.ID])
-		}
-	}
-	if earliest >= now+2*b.params.TTL.Microseconds()/3 {
-		return r, epochs, nil
+	s, err := b.readState(ctx, leases)
+	if err != nil || s.remaining >= 2*b.params.TTL.Microseconds()/3 {
+		return s.renewal, s.epochs, err
 	}
 	if err := b.extend(ctx, leases); err != nil {
 		return r, nil, err
 	}
-	epochs, _, _, err = b.ownedLeases(ctx) // an expired lease may have been taken over meanwhile
-	return r, epochs, err
+	s, err = b.readState(ctx, leases) // an expired lease may have been taken over meanwhile
+	return s.renewal, s.epochs, err
 }
 
-// ownedLeases returns the epoch and the expiry of the relay's leases by ID, and the database's time.
-func (b *member) ownedLeases(ctx context.Context) (epochs, expires map[int64]int64, now int64, err error) {
+// memberState is what a renewal reads.
+type memberState struct {
+	renewal store.Renewal
+	epochs  map[int64]int64 // of the relay's leases; empty if it has no row
+	// remaining is the time in microseconds until the relay's row or a lease to renew expires. It is 0
+	// if that row is missing, or names another server.
+	remaining int64
+}
+
+// readState takes one round trip, on the connection of the relay's lock if it has one.
+func (b *member) readState(ctx context.Context, leases []store.Lease) (s memberState, err error) {
+	lock, ok := b.lock.(SessionLock)
+	if !ok {
+		return b.queryState(ctx, &b.db.control, leases)
+	}
+	err = lock.Read(ctx, func(from Reader) (err error) {
+		s, err = b.queryState(ctx, &reader{from, b.db.dialect, b.db.explain}, leases)
+		return err
+	})
+	return s, b.db.explain(err)
+}
+
+func (b *member) queryState(ctx context.Context, from *reader, leases []store.Lease) (memberState, error) {
+	s := memberState{renewal: b.params.Alone(), epochs: map[int64]int64{}}
 	clock, err := b.db.clock(ctx)
 	if err != nil {
-		return nil, nil, 0, err
+		return s, err
 	}
-	epochs, expires = map[int64]int64{}, map[int64]int64{}
-	err = b.db.control.query(ctx, func(r *sql.Rows) (bool, error) {
-		var lease, epoch, at int64
-		err := r.Scan(&now, &lease, &epoch, &at)
-		epochs[lease], expires[lease] = epoch, at
-		return true, err
-	}, `select ?, coalesce(lease, 0), coalesce(epoch, 0), coalesce(expires_at, 0) from (select 1) one left join {leases} on owner_lock = ?`, clock, b.id)
-	return epochs, expires, now, err
+	var remaining []int64
+	err = from.query(ctx, func(r *sql.Rows) (bool, error) {
+		var now, lease, epoch, expires int64
+		relay, err := b.scan(r, &now, &lease, &epoch, &expires)
+		switch {
+		case err != nil:
+			return false, err
+		case relay.id == b.id:
+			s.epochs[lease] = epoch
+			if slices.ContainsFunc(leases, func(l store.Lease) bool { return l.ID == lease && l.Epoch == epoch }) {
+				relay.expires = min(relay.expires, expires)
+			}
+			if !relay.elsewhere {
+				remaining = append(remaining, relay.expires-now)
+			}
+		case relay.expires > now && !relay.disconnected:
+			var destinations []string
+			if err := json.Unmarshal([]byte(relay.destinations), &destinations); err != nil {
+				return false, fmt.Errorf("decode the destinations of relay %q: %w", relay.name, err)
+			}
+			s.renewal.Count(destinations)
+		}
+		return true, nil
+	}, `select `+relayColumns+`, ?, coalesce(l.lease, 0), coalesce(l.epoch, 0), coalesce(l.expires_at, 0)
+		from {relays} r left join {leases} l on l.owner_lock = {lock} and {lock} = ?`, clock, b.id)
+	if len(remaining) > 0 {
+		s.remaining = slices.Min(remaining)
+	}
+	return s, err
 }
 
 // extend gives leases and the relay's row a full TTL. Like Acquire, it locks leases first.

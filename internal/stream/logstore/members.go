@@ -25,19 +25,22 @@ type relayRow struct {
 	elsewhere          bool // its lock was taken on another server
 }
 
-const relaysSQL = `
-	select {lock}, relay, destinations, seen_at, expires_at, grace, {lock_free}, {other_server} from {relays} order by relay`
+const (
+	relayColumns = `{lock}, relay, destinations, seen_at, r.expires_at, grace, {lock_free}, {other_server}`
+	relaysSQL    = `select ` + relayColumns + ` from {relays} r order by relay`
+)
 
-func (m *members) scan(r *sql.Rows) (relay relayRow, err error) {
+// scan reads relayColumns, and any further columns into more.
+func (m *members) scan(r *sql.Rows, more ...any) (relay relayRow, err error) {
 	var grace int64
-	err = r.Scan(&relay.id, &relay.name, &relay.destinations, &relay.seen, &relay.expires, &grace, &relay.disconnected, &relay.elsewhere)
+	err = r.Scan(append([]any{&relay.id, &relay.name, &relay.destinations, &relay.seen, &relay.expires, &grace, &relay.disconnected, &relay.elsewhere}, more...)...)
 	relay.grace = time.Duration(grace) * time.Microsecond
 	relay.disconnected = relay.disconnected || m.presence != nil && m.presence.Free(relay.id)
 	return relay, err
 }
 
-func (m *members) list(ctx context.Context, from *reader) (relays []relayRow, err error) {
-	err = from.query(ctx, func(r *sql.Rows) (bool, error) {
+func (m *members) list(ctx context.Context) (relays []relayRow, err error) {
+	err = m.db.query(ctx, func(r *sql.Rows) (bool, error) {
 		relay, err := m.scan(r)
 		relays = append(relays, relay)
 		return true, err
@@ -47,7 +50,7 @@ func (m *members) list(ctx context.Context, from *reader) (relays []relayRow, er
 
 // disconnected returns the IDs of the disconnected relays.
 func (m *members) disconnected(ctx context.Context) (map[int64]bool, error) {
-	relays, err := m.list(ctx, &m.db.reader)
+	relays, err := m.list(ctx)
 	ids := map[int64]bool{}
 	for _, r := range relays {
 		ids[r.id] = r.disconnected
@@ -57,7 +60,7 @@ func (m *members) disconnected(ctx context.Context) (map[int64]bool, error) {
 
 func (m *members) relayStatus(ctx context.Context, now int64) ([]store.RelayStatus, error) {
 	const maxRelays = 1000
-	relays, err := m.list(ctx, &m.db.reader)
+	relays, err := m.list(ctx)
 	status := make([]store.RelayStatus, min(len(relays), maxRelays))
 	for i, r := range relays[:len(status)] {
 		status[i] = store.RelayStatus{Name: r.name, Seen: max(0, time.Duration(now-r.seen)*time.Microsecond), Gone: r.expires <= now || r.disconnected}

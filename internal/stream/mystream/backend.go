@@ -23,8 +23,8 @@ type backend struct {
 	opened    time.Time
 }
 
-func (b *backend) Reader() logstore.Reader  { return reader{db: b.db} }
-func (b *backend) Control() logstore.Reader { return reader{db: b.db, renewal: true} }
+func (b *backend) Reader() logstore.Reader  { return reader{read: b.db.Read} }
+func (b *backend) Control() logstore.Reader { return b.Reader() } // renewals read through namedLock
 
 func (b *backend) WriteControl(ctx context.Context, f func(logstore.Tx) error) error {
 	return b.Write(connpool.As(ctx, connpool.Renewal), f)
@@ -78,22 +78,15 @@ func (b *backend) Storage(ctx context.Context) (s store.Storage, err error) {
 func (b *backend) Explain(err error) error       { return b.db.Explain(err) }
 func (b *backend) IsLockConflict(err error) bool { return b.db.IsLockConflict(err) }
 
-// reader implements logstore.Reader. It sends queries unchanged.
+// reader implements logstore.Reader.
 type reader struct {
-	db      *sqldb.DB
-	renewal bool
-}
-
-func (r reader) read(ctx context.Context, f func(*sqldb.Tx) error) error {
-	if r.renewal {
-		ctx = connpool.As(ctx, connpool.Renewal)
-	}
-	return r.db.Read(ctx, f)
+	read   func(context.Context, func(*sqldb.Tx) error) error
+	prefix string // a statement without a result, which is sent together with each query
 }
 
 func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), query string, args ...any) error {
 	return r.read(ctx, func(t *sqldb.Tx) error {
-		rows, err := t.Conn.QueryContext(t.Ctx, query, args...)
+		rows, err := t.Conn.QueryContext(t.Ctx, r.prefix+query, args...)
 		if err != nil {
 			return err
 		}
@@ -108,5 +101,5 @@ func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), q
 }
 
 func (r reader) Row(ctx context.Context, dest []any, query string, args ...any) error {
-	return r.read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(t.Ctx, query, args...).Scan(dest...) })
+	return r.read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(t.Ctx, r.prefix+query, args...).Scan(dest...) })
 }

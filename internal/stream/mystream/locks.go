@@ -18,7 +18,7 @@ type namedLocks struct{ db *sqldb.DB }
 
 func (n namedLocks) Take(ctx context.Context, relay int64) (logstore.Lock, error) {
 	l := &namedLock{db: n.db, name: logstore.MySQLLockPrefix + strconv.FormatInt(relay, 10)}
-	if err := l.Refresh(ctx); err != nil {
+	if err := l.refresh(ctx); err != nil {
 		return nil, fmt.Errorf("mystore: take the relay's lock: %w", n.db.Explain(err))
 	}
 	return l, nil
@@ -37,13 +37,29 @@ type namedLock struct {
 	released bool
 }
 
-// Refresh reconnects if the connection has failed, or if its server is no longer the primary.
-func (l *namedLock) Refresh(ctx context.Context) (err error) {
+var _ logstore.SessionLock = (*namedLock)(nil)
+
+func (l *namedLock) Read(ctx context.Context, f func(logstore.Reader) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.released {
 		return errors.New("the session is closed")
 	}
+	from := reader{
+		prefix: `do ` + l.expression() + `; `,
+		read:   func(ctx context.Context, query func(*sqldb.Tx) error) error { return query(l.db.On(ctx, l.conn)) },
+	}
+	if l.conn != nil && sqldb.Reusable(ctx, l.conn) && f(from) == nil {
+		return nil
+	}
+	if err := l.refresh(ctx); err != nil {
+		return err
+	}
+	return f(from)
+}
+
+// refresh reconnects if the connection has failed, or if its server is no longer the primary.
+func (l *namedLock) refresh(ctx context.Context) (err error) {
 	if l.conn != nil {
 		if sqldb.Reusable(ctx, l.conn) && l.lock(ctx) == nil {
 			return nil
@@ -63,7 +79,12 @@ func (l *namedLock) Refresh(ctx context.Context) (err error) {
 // connection has ended, and until then other relays see the lock as taken.
 func (l *namedLock) lock(ctx context.Context) error {
 	var locked sql.NullInt64
-	return l.conn.QueryRowContext(ctx, `select if(is_used_lock(?) = connection_id(), 1, get_lock(?, 0))`, l.name, l.name).Scan(&locked)
+	return l.conn.QueryRowContext(ctx, `select `+l.expression()).Scan(&locked)
+}
+
+// expression takes the lock unless the connection has it.
+func (l *namedLock) expression() string {
+	return `if(is_used_lock('` + l.name + `') = connection_id(), 1, get_lock('` + l.name + `', 0))`
 }
 
 func (l *namedLock) Release() {
