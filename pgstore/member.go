@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -94,8 +95,11 @@ func (m *member) ensure(ctx context.Context) error {
 	if m.left {
 		return errors.New("pgstore: the session is closed")
 	}
-	if m.connected(ctx) {
-		return nil
+	if m.conn != nil && !m.conn.IsClosed() {
+		if pglogin.Reusable(m.conn) {
+			return nil
+		}
+		_ = m.conn.Close(ctx) // the new connection reports an error that persists
 	}
 	if err := m.connect(ctx); err != nil {
 		return err

@@ -37,24 +37,6 @@ const pooledSessionSQL = `
 	select exists (select from outbox_server where run = $1) and pg_snapshot_xmax(pg_current_snapshot()) >= $2::xid8
 	   and exists (select from outbox_relays where lock = $3)`
 
-// connected reports whether the lease connection is usable. A pooler keeps it open while the server
-// is down, so it is closed here if the relay has to join again. The caller holds connMu.
-func (m *member) connected(ctx context.Context) bool {
-	if m.conn == nil || m.conn.IsClosed() {
-		return false
-	}
-	valid := pglogin.Reusable(m.conn)
-	var err error
-	if valid && pglogin.Pooled(m.conn.PgConn()) {
-		err = m.conn.QueryRow(ctx, pooledSessionSQL, m.run, m.highestXID(), m.lock).Scan(&valid)
-	}
-	if valid && err == nil {
-		return true
-	}
-	_ = m.conn.Close(ctx) // the new connection reports an error that persists
-	return false
-}
-
 // identify returns the relay's number on a new lease connection, and the grace period to record.
 // A direct connection takes the advisory lock with that number. A relay behind a pooler has a
 // negative number instead. It keeps its previous one, if any, because leases that an ambiguous

@@ -2,11 +2,13 @@ package pgstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -55,7 +57,7 @@ func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int
 		gens = append(gens, gen)
 	}
 	var b pgx.Batch
-	b.Queue(heldSQL, ids, gens, m.lock, ttl).
+	b.Queue(heldSQL, ids, gens, m.lock, m.renewBelow()).
 		Query(func(rows pgx.Rows) error {
 			var id, epoch int64
 			var due bool
@@ -68,9 +70,18 @@ func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int
 			})
 			return err
 		})
-	b.Queue(`
-		update outbox_relays set seen_at = clock_timestamp(), expires_at = clock_timestamp() + $2 * interval '1 microsecond'
-		where lock = $1 and expires_at < clock_timestamp() + $2 * interval '0.67 microseconds'`, m.lock, ttl)
+	pooled, xid := pglogin.Pooled(m.conn.PgConn()), uint64(0)
+	if pooled {
+		xid = m.highestXID()
+	}
+	b.Queue(extendRelaySQL, m.run, xid, m.lock, pooled, ttl, m.renewBelow()).
+		QueryRow(func(row pgx.Row) error {
+			var valid bool
+			if err := row.Scan(&valid); err != nil || valid {
+				return err
+			}
+			return errors.New("the server no longer has the relay's session")
+		})
 	r := m.params.Alone()
 	seen := map[int64]disconnection{}
 	b.Queue(`select lock, lock >= 0 and pg_try_advisory_xact_lock_shared(lock), expires_at < clock_timestamp(),
@@ -96,6 +107,9 @@ func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int
 			return err
 		})
 	if err := m.conn.SendBatch(ctx, &b).Close(); err != nil {
+		if pooled { // a pooler keeps the connection open although the relay has to join again
+			_ = m.conn.Close(ctx)
+		}
 		return nil, store.Renewal{}, err
 	}
 	m.disconnected = seen
@@ -110,10 +124,22 @@ func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int
 	return held, r, m.extend(ctx, recheck, held)
 }
 
+// renewBelow is the remaining time, in microseconds, below which a renewal writes. A relay relies on
+// two thirds of the TTL. The margin is for a lease that extend skips because of a commit, which then fails.
+func (m *member) renewBelow() int64 { return m.params.TTL.Microseconds() * 5 / 6 }
+
+// extendRelaySQL returns whether the session is still valid, and if so extends the relay's row when that is due.
+const extendRelaySQL = `
+	with session as (select not $4 or (` + pooledSessionSQL + `) as valid),
+	     extended as (
+		update outbox_relays set seen_at = clock_timestamp(), expires_at = clock_timestamp() + $5 * interval '1 microsecond'
+		from session where valid and lock = $3 and expires_at < clock_timestamp() + $6 * interval '1 microsecond')
+	select valid from session`
+
 // heldSQL finds leases by their known write counters, so that dead row versions do not slow it down.
 // The limit keeps the planner from joining all versions of a small table.
 const heldSQL = `
-	select l.lease, l.epoch, l.expires_at < clock_timestamp() + $4 * interval '0.67 microseconds'
+	select l.lease, l.epoch, l.expires_at < clock_timestamp() + $4 * interval '1 microsecond'
 	from unnest($1::bigint[], $2::bigint[]) as k(lease, gen) cross join lateral (
 		select * from outbox_leases o where o.lease = k.lease and o.gen between k.gen and k.gen + 1 limit 1) l
 	where l.owner_lock = $3`
@@ -126,10 +152,10 @@ func (m *member) extend(ctx context.Context, ids []int64, held map[int64]int64) 
 		with due as (
 			select lease from outbox_leases
 			where lease = any($1) and owner_lock = $2
-			  and expires_at < clock_timestamp() + $3 * interval '0.67 microseconds'
+			  and expires_at < clock_timestamp() + $4 * interval '1 microsecond'
 			for update skip locked)
 		update outbox_leases l set expires_at = clock_timestamp() + $3 * interval '1 microsecond'
-		from due where l.lease = due.lease`, ids, m.lock, ttl)
+		from due where l.lease = due.lease`, ids, m.lock, ttl, m.renewBelow())
 	for _, id := range ids {
 		delete(held, id)
 	}

@@ -126,6 +126,9 @@ func testSizes(x *sole, maintain *pgstore.Store, events int, bounds map[string]i
 		x.want("what was put off", keys...)
 		claims += 50
 		for range 50 {
+			if _, err := x.db.ExecContext(x.ctx, `update outbox_relays set expires_at = now()`); err != nil { // so that the renewal writes
+				x.t.Fatal(err)
+			}
 			if r, err := x.ses.Renew(x.ctx, []store.Lease{x.lease}); err != nil || len(r.Lost) > 0 {
 				x.t.Fatalf("renewed: %+v, %v", r, err)
 			}
