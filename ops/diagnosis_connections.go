@@ -4,15 +4,25 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// checkRefusals reports each process that works with fewer connections than it has asked for.
-func (q *Queries) checkRefusals(ctx context.Context, status store.Status) (findings []Finding, _ error) {
+// checkConnections reports each process whose connections are too slow for its renewals, or fewer than it has asked for.
+func (q *Queries) checkConnections(ctx context.Context, status store.Status) (findings []Finding, _ error) {
 	processes, _ := q.service.processes(ctx, status.Relays) // without the ops tables there are no reports
 	for _, p := range processes {
-		if p.report == nil || p.report.Refused == nil || slices.ContainsFunc(findings, func(f Finding) bool { return f.Relay == p.Name }) {
+		if p.report == nil {
+			continue
+		}
+		if limit := p.report.RenewalLimit; limit != "" {
+			key, _, _ := strings.Cut(limit, ":")
+			findings = append(findings, Finding{Code: "renewals-slow", Relay: p.Name, Limit: limit,
+				Message: fmt.Sprintf("the lease renewals of %s take too long for %s, so its delivery is slow or stopped", p.Name, limit)}.
+				remedy("raise "+key+" as the relay's log advises, or run the relay closer to the database; to check the server", "outrider doctor"))
+		}
+		if p.report.Refused == nil || slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == "connections-refused" && f.Relay == p.Name }) {
 			continue
 		}
 		findings = append(findings, Finding{Code: "connections-refused", Relay: p.Name,

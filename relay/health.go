@@ -12,6 +12,9 @@ type Health struct {
 	// comes near Config.Grace (Starved).
 	Renewed time.Duration `json:"renewed_ns"`
 	Starved bool          `json:"starved"`
+	// RenewalLimit is set while renewals take so long that sending pauses between them, or stops.
+	// It has the setting to raise and its value, such as "relay.grace: 1s".
+	RenewalLimit string `json:"renewal_limit,omitempty"`
 
 	// StoreError is why the database cannot be asked at the moment, StoreHint
 	// what to do about it, and StoreFailing for how long that has been so;

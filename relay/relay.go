@@ -115,6 +115,7 @@ func (r *Relay) Health() Health {
 	h := Health{Name: r.cfg.Name}
 	h.Running, h.Relays, h.Renewed = r.renewer.report()
 	h.Starved = h.Running && !r.renewer.valid()
+	h.RenewalLimit = r.renewer.exceededLimit()
 	r.mu.Lock()
 	if r.maintain != nil {
 		h.MaintainError, h.MaintainHint = r.maintain.Error(), hint(r.maintain)

@@ -19,15 +19,51 @@ type renewer struct {
 	renewed atomic.Int64 // by Relay.now, when the call began; 0: never
 	relays  atomic.Int64
 	joined  atomic.Bool
+
+	took atomic.Int64 // the duration of the last successful renewal, or at first of the join
+	slow atomic.Int64 // consecutive renewals that took more than half of validFor
 }
 
 // validFor returns how long a relay continues without a renewal. The rest of the time until
 // the earliest takeover is for calls that have just begun.
 func (r *renewer) validFor() time.Duration {
+	_, d := r.takeoverDelay()
+	return d * 6 / 10
+}
+
+// takeoverDelay returns the time until the earliest takeover, and its key in the configuration file.
+func (r *renewer) takeoverDelay() (key string, d time.Duration) {
 	if !r.liveTakeOver {
-		return r.relay.cfg.LeaseTTL * 6 / 10
+		return "relay.lease_ttl", r.relay.cfg.LeaseTTL
 	}
-	return r.relay.cfg.Grace * 6 / 10
+	return "relay.grace", r.relay.cfg.Grace
+}
+
+// minSlowRenewals excludes the single renewals that are slow because they write or reconnect.
+const minSlowRenewals = 3
+
+// recordDuration takes the duration of a successful renewal. If renewals take more than half of
+// validFor, each one lapses before the next has returned.
+func (r *renewer) recordDuration(took time.Duration) {
+	previous := time.Duration(r.took.Swap(int64(took)))
+	if took <= r.validFor()/2 {
+		r.slow.Store(0)
+	} else if r.slow.Add(1) >= minSlowRenewals {
+		key, _ := r.takeoverDelay()
+		r.relay.log.rateLimited("slow renewals", "lease renewals take too long; delivery is slow or stopped",
+			"took", min(took, previous).Round(time.Millisecond).String(), // one of them may have written
+			"limit", r.exceededLimit(),
+			"hint", "raise "+key+" to ten times that duration, or run the relay closer to the database")
+	}
+}
+
+// exceededLimit returns Health.RenewalLimit.
+func (r *renewer) exceededLimit() string {
+	if r.slow.Load() < minSlowRenewals {
+		return ""
+	}
+	key, d := r.takeoverDelay()
+	return key + ": " + d.String()
 }
 
 // valid reports whether the relay may begin to send. Its last renewal is then so recent, by
@@ -97,14 +133,17 @@ func (m *membership) stopRenewing(patience time.Duration) {
 
 // renewTimeout limits a renewal. It starts short, so that a hung connection is replaced soon,
 // and grows with each failure, because connecting takes many round trips. Without a live takeover
-// it starts longer, so that a renewal can wait in the queue of a busy pooler.
+// it starts longer, so that a renewal can wait in the queue of a busy pooler. It allows for a distant
+// database, where a renewal that writes takes three times as long as the last one: a timeout would close
+// the connection, and the relay would appear to have stopped.
 func (m *membership) renewTimeout() time.Duration {
 	cfg := &m.relay.cfg
-	first := cfg.Grace
+	first := max(cfg.Grace, 4*time.Duration(m.relay.renewer.took.Load()))
 	if !m.relay.renewer.liveTakeOver {
 		first = max(first, cfg.LeaseTTL/3)
 	}
-	return doubled(first, max(cfg.Grace, cfg.LeaseTTL, 10*time.Second), m.renewFails)
+	limit := max(cfg.Grace, cfg.LeaseTTL, 10*time.Second)
+	return doubled(min(first, limit), limit, m.renewFails)
 }
 
 func (m *membership) renewOnce(ctx context.Context) {
@@ -126,6 +165,7 @@ func (m *membership) renewOnce(ctx context.Context) {
 		return
 	}
 	m.renewFails = 0
+	r.recordDuration(m.relay.now() - from)
 	starved := !r.valid()
 	m.lastRenewal = from
 	// Set these before renewed, which allows balancing and sending.

@@ -61,3 +61,30 @@ func TestRelayStopsBeforeExpiryWithoutLiveTakeOver(t *testing.T) {
 		r.end()
 	})
 }
+
+func TestRenewalsThatAreTooSlowNameTheSetting(t *testing.T) {
+	t.Parallel()
+	inWorld(t, memsink.Config{}, func(w *world) {
+		r := w.start()
+		w.store.SetFaults(func(ctx context.Context, op memstore.Op) error {
+			if op == memstore.OpRenew {
+				sleep(ctx, r.cfg.Grace*3/2)
+			}
+			return ctx.Err()
+		}, nil)
+		time.Sleep(7 * r.cfg.Grace)
+		w.add("a")
+		for range 10 { // no further renewal times out
+			time.Sleep(r.cfg.Grace)
+			if h := r.Health(); h.RenewalLimit != "relay.grace: 1s" || h.StoreError != "" || w.sink.Len() > 0 {
+				t.Fatalf("sent %d messages; health: %+v", w.sink.Len(), h)
+			}
+		}
+		w.store.SetFaults(nil, nil)
+		w.wait(1, 3*time.Second)
+		if limit := r.Health().RenewalLimit; limit != "" {
+			t.Errorf("after a quick renewal, the limit is still %q", limit)
+		}
+		r.end()
+	})
+}

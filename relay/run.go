@@ -23,6 +23,7 @@ func (r *Relay) join(ctx context.Context, again bool) (store.Session, error) {
 
 // run is Run.
 func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it means kctx: leases are renewed during the soft stop
+	began := r.now()
 	sess, err := r.join(ctx, false)
 	if ctx.Err() != nil && sess == nil {
 		return nil
@@ -30,6 +31,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 	if err != nil {
 		return fmt.Errorf("relay: cannot register with the store: %w", err)
 	}
+	r.renewer.took.Store(int64(r.now() - began))
 	r.renewer.joined.Store(true)
 	defer r.renewer.joined.Store(false)
 	// The background tasks end with ctx.

@@ -13,6 +13,7 @@ import (
 
 // runRelay runs r, pausing the destinations that an operator has paused.
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
+	ctx = pauses.WithRenewalLimit(ctx, func() string { return r.Health().RenewalLimit })
 	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name}, r.SetPaused, r.Run)
 }
 

@@ -109,6 +109,9 @@ func (f *follower) poll(ctx context.Context) error {
 		f.apply(slices.Sorted(maps.Keys(next.Applied)))
 	}
 	next.Refused = f.refusal()
+	if current, ok := ctx.Value(renewalLimitKey{}).(func() string); ok {
+		next.RenewalLimit = current()
+	}
 	if !f.reported || !reflect.DeepEqual(next, f.report) {
 		f.report, f.reported = next, true
 		f.reporter.change(next)

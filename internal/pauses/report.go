@@ -50,6 +50,8 @@ type Report struct {
 	Limits []Limits `json:"limits,omitempty"`
 	// Refused is set if the server has recently refused a connection because of a limit.
 	Refused *Refusal `json:"refused,omitempty"`
+	// RenewalLimit is that of relay.Health.
+	RenewalLimit string `json:"renewal_limit,omitempty"`
 
 	Age time.Duration `json:"-"`
 }
@@ -75,6 +77,13 @@ type settingsKey struct{}
 // methods cannot have more parameters.
 func WithSettings(ctx context.Context, settings []Settings) context.Context {
 	return context.WithValue(ctx, settingsKey{}, settings)
+}
+
+type renewalLimitKey struct{}
+
+// WithRenewalLimit makes Follow call current for the value of Report.RenewalLimit.
+func WithRenewalLimit(ctx context.Context, current func() string) context.Context {
+	return context.WithValue(ctx, renewalLimitKey{}, current)
 }
 
 // Confirms reports whether the process has applied this pause, and not only an earlier one.
