@@ -90,9 +90,9 @@ func WithRenewalLimit(ctx context.Context, current func() string) context.Contex
 func (r Report) Confirms(p Pause) bool { return r.Applied[p.Destination] == p.At.UnixMicro() }
 
 // reportTime returns the database's time in microseconds, or errNoTable.
-func (t Table) reportTime(ctx context.Context) (now int64, err error) {
-	if err = t.require(ctx, "outbox_samples"); err == nil {
-		err = t.DB.QueryRowContext(ctx, `select `+sqldb.For(t.Dialect).Now()).Scan(&now)
+func (t Table) reportTime(ctx context.Context, conn sqldb.Conn) (now int64, err error) {
+	if err = t.require(ctx, conn, "outbox_samples"); err == nil {
+		err = conn.QueryRowContext(ctx, `select `+sqldb.For(t.Dialect).Now()).Scan(&now)
 	}
 	return now, err
 }
@@ -102,7 +102,7 @@ func (t Table) reportTime(ctx context.Context) (now int64, err error) {
 func (t Table) Reports(ctx context.Context) (reports []Report, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	now, err := t.reportTime(ctx)
+	now, err := t.reportTime(ctx, t.DB)
 	if errors.Is(err, errNoTable) {
 		return nil, nil
 	} else if err != nil {
@@ -193,12 +193,17 @@ func (r *reporter) write(ctx context.Context, report Report) error {
 	if err != nil {
 		return err
 	}
-	now, err := t.reportTime(ctx)
+	conn, err := t.DB.Conn(ctx) // so that it waits for a busy pool only once
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // each statement reports its result
+	now, err := t.reportTime(ctx, conn)
 	if err != nil {
 		return err
 	}
 	at := max(now, r.writtenAt+1) // the clock can be coarse
-	_, err = t.DB.ExecContext(ctx, t.bind(`insert into outbox_samples (table_name, tier, sampled_at, recorder, measurements) values (?, ?, ?, ?, ?)`),
+	_, err = conn.ExecContext(ctx, t.bind(`insert into outbox_samples (table_name, tier, sampled_at, recorder, measurements) values (?, ?, ?, ?, ?)`),
 		t.Name, reportTier, at, r.id, string(data))
 	if !forbidden(err) { // after another error, the row may exist
 		r.writtenAt = at
@@ -206,7 +211,7 @@ func (r *reporter) write(ctx context.Context, report Report) error {
 	if err != nil {
 		return err
 	}
-	_, err = t.DB.ExecContext(ctx, t.bind(`delete from outbox_samples where table_name = ? and tier = ? and sampled_at < ? and (recorder = ? or sampled_at < ?)`),
+	_, err = conn.ExecContext(ctx, t.bind(`delete from outbox_samples where table_name = ? and tier = ? and sampled_at < ? and (recorder = ? or sampled_at < ?)`),
 		t.Name, reportTier, at, r.id, now-reportTTL.Microseconds())
 	return err
 }

@@ -42,9 +42,9 @@ var countTables = map[outrider.Dialect]string{
 }
 
 // require avoids a failing query, which the server would log on each poll.
-func (t Table) require(ctx context.Context, opsTable string) error {
+func (t Table) require(ctx context.Context, conn sqldb.Conn, opsTable string) error {
 	var n int
-	err := t.DB.QueryRowContext(ctx, t.bind(countTables[t.Dialect]), opsTable).Scan(&n)
+	err := conn.QueryRowContext(ctx, t.bind(countTables[t.Dialect]), opsTable).Scan(&n)
 	if err == nil && n == 0 {
 		return errNoTable
 	}
@@ -74,7 +74,7 @@ func (t Table) list(ctx context.Context, exists bool) (pauses []Pause, _ error) 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if !exists {
-		if err := t.require(ctx, "outbox_pauses"); err != nil {
+		if err := t.require(ctx, t.DB, "outbox_pauses"); err != nil {
 			return nil, err
 		}
 	}
