@@ -109,6 +109,9 @@ func (f *follower) poll(ctx context.Context) error {
 		f.apply(slices.Sorted(maps.Keys(next.Applied)))
 	}
 	next.Refused = f.refusal()
+	if current, ok := ctx.Value(renewalLimitKey{}).(func() string); ok {
+		next.RenewalLimit = current()
+	}
 	if !f.reported || !reflect.DeepEqual(next, f.report) {
 		f.report, f.reported = next, true
 		f.reporter.change(next)
@@ -131,7 +134,7 @@ func (f *follower) refusal() *Refusal {
 	}
 	if f.report.Refused == nil {
 		f.log.Warn("the database server refuses further connections; continuing with the open ones", "open", r.Open, "error", r.Message,
-			"hint", "raise the connection limit of the server or the role, or lower max_conns")
+			"hint", "raise the connection limit of the server, the role or the pooler, or lower max_conns")
 	}
 	return &Refusal{r.Open}
 }

@@ -50,6 +50,8 @@ type Report struct {
 	Limits []Limits `json:"limits,omitempty"`
 	// Refused is set if the server has recently refused a connection because of a limit.
 	Refused *Refusal `json:"refused,omitempty"`
+	// RenewalLimit is that of relay.Health.
+	RenewalLimit string `json:"renewal_limit,omitempty"`
 
 	Age time.Duration `json:"-"`
 }
@@ -77,13 +79,20 @@ func WithSettings(ctx context.Context, settings []Settings) context.Context {
 	return context.WithValue(ctx, settingsKey{}, settings)
 }
 
+type renewalLimitKey struct{}
+
+// WithRenewalLimit makes Follow call current for the value of Report.RenewalLimit.
+func WithRenewalLimit(ctx context.Context, current func() string) context.Context {
+	return context.WithValue(ctx, renewalLimitKey{}, current)
+}
+
 // Confirms reports whether the process has applied this pause, and not only an earlier one.
 func (r Report) Confirms(p Pause) bool { return r.Applied[p.Destination] == p.At.UnixMicro() }
 
 // reportTime returns the database's time in microseconds, or errNoTable.
-func (t Table) reportTime(ctx context.Context) (now int64, err error) {
-	if err = t.require(ctx, "outbox_samples"); err == nil {
-		err = t.DB.QueryRowContext(ctx, `select `+sqldb.For(t.Dialect).Now()).Scan(&now)
+func (t Table) reportTime(ctx context.Context, conn sqldb.Conn) (now int64, err error) {
+	if err = t.require(ctx, conn, "outbox_samples"); err == nil {
+		err = conn.QueryRowContext(ctx, `select `+sqldb.For(t.Dialect).Now()).Scan(&now)
 	}
 	return now, err
 }
@@ -93,7 +102,7 @@ func (t Table) reportTime(ctx context.Context) (now int64, err error) {
 func (t Table) Reports(ctx context.Context) (reports []Report, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	now, err := t.reportTime(ctx)
+	now, err := t.reportTime(ctx, t.DB)
 	if errors.Is(err, errNoTable) {
 		return nil, nil
 	} else if err != nil {
@@ -184,12 +193,17 @@ func (r *reporter) write(ctx context.Context, report Report) error {
 	if err != nil {
 		return err
 	}
-	now, err := t.reportTime(ctx)
+	conn, err := t.DB.Conn(ctx) // so that it waits for a busy pool only once
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // each statement reports its result
+	now, err := t.reportTime(ctx, conn)
 	if err != nil {
 		return err
 	}
 	at := max(now, r.writtenAt+1) // the clock can be coarse
-	_, err = t.DB.ExecContext(ctx, t.bind(`insert into outbox_samples (table_name, tier, sampled_at, recorder, measurements) values (?, ?, ?, ?, ?)`),
+	_, err = conn.ExecContext(ctx, t.bind(`insert into outbox_samples (table_name, tier, sampled_at, recorder, measurements) values (?, ?, ?, ?, ?)`),
 		t.Name, reportTier, at, r.id, string(data))
 	if !forbidden(err) { // after another error, the row may exist
 		r.writtenAt = at
@@ -197,7 +211,7 @@ func (r *reporter) write(ctx context.Context, report Report) error {
 	if err != nil {
 		return err
 	}
-	_, err = t.DB.ExecContext(ctx, t.bind(`delete from outbox_samples where table_name = ? and tier = ? and sampled_at < ? and (recorder = ? or sampled_at < ?)`),
+	_, err = conn.ExecContext(ctx, t.bind(`delete from outbox_samples where table_name = ? and tier = ? and sampled_at < ? and (recorder = ? or sampled_at < ?)`),
 		t.Name, reportTier, at, r.id, now-reportTTL.Microseconds())
 	return err
 }

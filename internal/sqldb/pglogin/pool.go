@@ -8,7 +8,6 @@ import (
 	"regexp"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
@@ -60,12 +59,7 @@ func (s *server) resolveMode(ctx context.Context) (mode Mode, err error) {
 
 func (s *server) Tracker() *dbserver.Tracker { return s.login.tracker }
 
-func (*server) IsFull(err error) bool {
-	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && (e.Code == codeTooManyConnections || FromPooler(e) && poolerIsFull.MatchString(e.Message))
-}
-
-var poolerIsFull = regexp.MustCompile(`(?i)no more connections allowed|client connections exceeded|too many|max client connections`)
+func (*server) IsFull(err error) bool { return isFull(err) }
 
 func (s *server) Connect(ctx context.Context) (connpool.Conn, error) {
 	mode, err := s.resolveMode(ctx)
@@ -109,10 +103,13 @@ func PlainUsage(schema string) Usage {
 
 // Session returns the argument of connpool.Pool.Client for a result of NewPool.
 func (u Usage) Session() connpool.Session {
-	return connpool.Session{Key: u.Settings.Session, Prepare: func(ctx context.Context, conn connpool.Conn, _ connpool.Class) error {
+	return connpool.Session{Key: u.Settings.Session, Prepare: func(ctx context.Context, conn connpool.Conn, class connpool.Class) error {
 		c, ok := conn.(*pooledConn)
 		if !ok {
 			return errors.New("the pool does not lead to PostgreSQL")
+		}
+		if class == connpool.Dedicated {
+			c.Conn.Conn().PgConn().CustomData()[dedicatedKey] = true
 		}
 		c.execMode = u.ExecMode
 		if err := c.use(ctx, u.Settings); err != nil || u.Prepare == nil {
