@@ -3,6 +3,8 @@ package task
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,17 +16,17 @@ import (
 // because a lock or an outage that prevents the write also keeps other workers from the task. It gives up
 // then only if the worker is stopping.
 func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
-	defer w.unrecorded.add(h.Task)()
+	w.unrecorded.add(h.Task)
+	defer w.unrecorded.remove(h.Task)
 	detached, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
 	for delay, warned := 50*time.Millisecond, false; ; delay = min(2*delay, 5*time.Second) {
 		began := time.Now()
-		ending, cancel := context.WithTimeout(detached, storeTimeout)
-		stop := context.AfterFunc(ctx, func() {
-			pause(ending, max(time.Until(deadline), lastWrite))
-			cancel()
-		})
+		parent, timeout := detached, min(storeTimeout, deadline.Sub(began))
+		if timeout <= 0 {
+			parent, timeout = ctx, storeTimeout
+		}
+		ending, cancel := context.WithTimeout(parent, timeout)
 		err := w.cfg.Tasks.End(ending, h.Task, o)
-		stop()
 		cancel()
 		h.completed = errors.Is(err, store.ErrCompleted)
 		if err == nil || h.completed {
@@ -45,26 +47,33 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 			log.Warn("task outcome is not yet recorded; retrying", "error", err)
 			warned = true
 		}
-		pause(detached, delay-time.Since(began))
+		pause(parent, delay-time.Since(began))
 	}
 }
-
-// lastWrite is how long a stopping worker waits for an outcome whose claim has expired.
-const lastWrite = time.Second
 
 // taskSet is safe for concurrent use. The zero value is empty.
-type taskSet struct{ tasks sync.Map }
-
-func (s *taskSet) add(t *store.Task) (remove func()) {
-	s.tasks.Store(t, nil)
-	return func() { s.tasks.Delete(t) }
+type taskSet struct {
+	mu    sync.Mutex
+	tasks map[*store.Task]bool
 }
 
-func (s *taskSet) list() (tasks []*store.Task) {
-	for key := range s.tasks.Range {
-		if t, ok := key.(*store.Task); ok {
-			tasks = append(tasks, t)
-		}
+func (s *taskSet) add(t *store.Task) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tasks == nil {
+		s.tasks = map[*store.Task]bool{}
 	}
-	return tasks
+	s.tasks[t] = true
+}
+
+func (s *taskSet) remove(t *store.Task) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.tasks, t)
+}
+
+func (s *taskSet) list() []*store.Task {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.tasks))
 }

@@ -40,7 +40,7 @@ func TestOutcomeOutlastsItsClaim(t *testing.T) {
 		want      []string
 	}{
 		"while the worker runs": {time.Hour, 2 * time.Hour, []string{"a PUBLISHED 1"}},
-		"but not its shutdown":  {time.Hour + 2*lastWrite, time.Hour, nil},
+		"but not its shutdown":  {time.Hour + time.Second, time.Hour, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := &lockedQueue{queue: &queue{}, duration: c.lock}

@@ -13,9 +13,6 @@ import (
 const (
 	// claimAhead is how long before its start under Config.Rate a task is claimed.
 	claimAhead = time.Second
-	// A claim fills at most half of the slots, so that it overlaps with the outcomes of the other half.
-	// Below minBatchLimit, the additional transactions would cost more than that gains.
-	minBatchLimit = 50
 	// maxQueuedEvents limits the buffer between running tasks and the scheduler.
 	maxQueuedEvents = 4096
 )
@@ -26,7 +23,12 @@ type scheduler struct {
 	kinds  []*kind // in the order in which they are asked for a task
 	events chan jobEvent
 
-	busy    int       // occupied slots, including those that wait for Config.Every
+	// busy is the number of occupied slots, and the sum of kind.busy. A task occupies one from its claim
+	// until it is settled and Config.Every has passed, except while its success is in offers. A claim
+	// takes one task less for each offer that it does not record, so busy stays within Config.Concurrency,
+	// unless a trigger silently ignores the update of a success.
+	busy int
+
 	working int       // tasks that have not been settled
 	alone   *job      // nothing else is claimed until it has ended
 	next    time.Time // the earliest start of the next task under Config.Rate
@@ -38,8 +40,7 @@ type scheduler struct {
 
 	exchanging bool // claims record successes
 	offers     []*offer
-	latest     *cohort
-	claimTook  time.Duration
+	claimTook  time.Duration // the duration of the last claim
 }
 
 // job is a claimed task.
@@ -50,7 +51,8 @@ type job struct {
 	begun     bool          // free is closed
 	unwanted  bool          // the task is released instead of run
 	exchanged bool          // a claim has recorded its success, and has freed its slot
-	cohort    *cohort       // until its handler has ended
+	returned  bool          // its handler has ended
+	cohort    *cohort
 }
 
 // jobEvent reports that a task was settled, that its slot is free, or both; or that it has succeeded.
@@ -61,12 +63,12 @@ type jobEvent struct {
 }
 
 func newScheduler(w *Worker) *scheduler {
-	s := &scheduler{Worker: w, latest: &cohort{}, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
+	s := &scheduler{Worker: w, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
 	s.batch.Unrecorded = w.unrecorded.list
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
 		s.batching = b.AcceptsBatch(w.cfg.Tasks)
 	}
-	if x, ok := w.cfg.Tasks.(store.TaskExchanger); ok && s.batching && w.cfg.Every == 0 && w.cfg.Concurrency <= minBatchLimit {
+	if x, ok := w.cfg.Tasks.(store.TaskExchanger); ok && s.batching && w.cfg.Every == 0 {
 		s.exchanging = x.AcceptsSuccesses(w.cfg.Tasks)
 	}
 	for _, k := range w.kinds {
@@ -100,9 +102,9 @@ func (s *scheduler) run(ctx context.Context) {
 
 // apply records an event, and reports whether it can allow another task to start.
 func (s *scheduler) apply(e jobEvent) bool {
-	if e.cohort != nil {
+	if !e.returned {
+		e.returned = true
 		e.cohort.running--
-		e.cohort = nil
 	}
 	if e.offer != nil {
 		return s.accept(e.offer)
@@ -168,11 +170,9 @@ func (s *scheduler) occupy(j *job) {
 
 // startClaimed starts the tasks of a batch together, so that their outcomes can share a transaction too.
 func (s *scheduler) startClaimed(ctx context.Context) {
-	if len(s.claimed) > 0 {
-		s.latest = &cohort{len(s.claimed), time.Now().Add(min(s.claimTook, maxGather))}
-	}
+	together := &cohort{running: len(s.claimed)}
 	for _, j := range s.claimed {
-		j.cohort = s.latest
+		j.cohort = together
 		go func() {
 			s.work(ctx, j, func(o store.Outcome) bool { return s.exchanging && s.offerSuccess(j, o) })
 			s.events <- jobEvent{job: j, settled: true, freed: s.cfg.Every == 0 && !j.exchanged}
@@ -281,7 +281,7 @@ func (s *scheduler) batchSize(i int) int {
 	for i+sharing < len(s.kinds) && s.kinds[i+sharing].Priority == k.Priority {
 		sharing++
 	}
-	return min(s.cfg.Concurrency-s.busy, k.Concurrency-k.busy, max(1, s.cfg.Concurrency/sharing), max(minBatchLimit, s.cfg.Concurrency/2))
+	return min(s.cfg.Concurrency-s.busy, k.Concurrency-k.busy, max(1, s.cfg.Concurrency/sharing))
 }
 
 // applyRate delays the start of a task as Config.Rate requires.

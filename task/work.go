@@ -108,7 +108,8 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 		return
 	}
 	o := w.try(ctx, h, j)
-	defer w.unrecorded.add(t)()
+	w.unrecorded.add(t)
+	defer w.unrecorded.remove(t)
 	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
 		o.Hold = w.refusals.Share(t.Type)
 	}

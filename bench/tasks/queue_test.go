@@ -53,6 +53,7 @@ type database struct {
 	concurrency int
 	backlog     int // tasks of a drain
 	handlerTime time.Duration
+	idleTypes   int // that have a Go handler, but no tasks
 }
 
 func newDatabase(b *testing.B, dialect outrider.Dialect) *database {
@@ -146,9 +147,13 @@ func (d *database) holdFirstGroup() {
 
 func (d *database) goHandlers(name string) queue {
 	return d.nativeQueue(name, func(handle func()) func() {
+		types := map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}
+		for i := range d.idleTypes {
+			types[fmt.Sprint("idle", i)] = types["job"]
+		}
 		svc, err := service.New(d.Context(), service.Config{
 			Database: d.dsn, Worker: service.Worker{Concurrency: d.concurrency}, Logger: slog.New(slog.DiscardHandler),
-			Tasks: map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}})
+			Tasks: types})
 		d.check(err)
 		return background(d.Context(), func(ctx context.Context) {
 			if err := svc.Run(ctx); err != nil {

@@ -109,11 +109,15 @@ func (q queue) latency() float64 {
 
 // BenchmarkRiver compares Go handlers with River's.
 func BenchmarkRiver(b *testing.B) {
-	b.Run("Slow", func(b *testing.B) {
-		d := newDatabase(b, outrider.Postgres)
-		d.concurrency, d.backlog, d.handlerTime = 10, 1000, 20*time.Millisecond
-		compareDrains(b, d.goHandlers("go"), d.river())
-	})
+	slow := func(idleTypes int) func(*testing.B) {
+		return func(b *testing.B) {
+			d := newDatabase(b, outrider.Postgres)
+			d.concurrency, d.backlog, d.handlerTime, d.idleTypes = 10, 1000, 20*time.Millisecond, idleTypes
+			compareDrains(b, d.goHandlers("go"), d.river())
+		}
+	}
+	b.Run("Slow", slow(0))
+	b.Run("Types", slow(5))
 	empty := func(b *testing.B) {
 		d := newDatabase(b, outrider.Postgres)
 		compareDrains(b, d.goHandlers("go"), d.river())
