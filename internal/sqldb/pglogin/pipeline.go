@@ -48,7 +48,7 @@ type resultSets struct {
 
 type resultSet struct {
 	columns []string
-	values  []driver.Value // row after row
+	rows    [][]driver.Value
 }
 
 func (r *resultSets) add(types *pgtype.Map, rows pgx.Rows) error {
@@ -61,13 +61,14 @@ func (r *resultSets) add(types *pgtype.Map, rows pgx.Rows) error {
 		set.columns = append(set.columns, field.Name)
 	}
 	for rows.Next() {
+		row := make([]driver.Value, len(fields))
 		for i, raw := range rows.RawValues() {
-			value, err := decode(types, &fields[i], raw)
-			if err != nil {
+			var err error
+			if row[i], err = decode(types, &fields[i], raw); err != nil {
 				return err
 			}
-			set.values = append(set.values, value)
 		}
+		set.rows = append(set.rows, row)
 	}
 	r.later = append(r.later, set)
 	return rows.Err()
@@ -77,7 +78,7 @@ func decode(types *pgtype.Map, field *pgconn.FieldDescription, raw []byte) (valu
 	if raw == nil {
 		return value, nil
 	}
-	if known, ok := types.TypeForOID(field.DataTypeOID); ok {
+	if known, ok := types.TypeForOID(field.DataTypeOID); ok && field.DataTypeOID != pgtype.TextOID {
 		return known.Codec.DecodeDatabaseSQLValue(types, field.DataTypeOID, field.Format, raw)
 	}
 	return string(raw), nil // pgx requests other types as text
@@ -88,10 +89,11 @@ func (r *resultSets) HasNextResultSet() bool { return len(r.later) > 0 }
 func (*resultSets) Close() error             { return nil }
 
 func (r *resultSets) Next(dest []driver.Value) error {
-	if len(r.current.values) == 0 {
+	if len(r.current.rows) == 0 {
 		return io.EOF
 	}
-	r.current.values = r.current.values[copy(dest, r.current.values):]
+	copy(dest, r.current.rows[0])
+	r.current.rows = r.current.rows[1:]
 	return nil
 }
 

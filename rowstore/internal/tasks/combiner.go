@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -76,19 +75,22 @@ func (c *combiner[T]) next() (calls []*combined[T]) {
 func (c *combiner[T]) runBatch(calls []*combined[T]) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(calls[0].ctx))
 	defer cancel()
-	var abandoned atomic.Int64
-	abandon := func() {
-		if abandoned.Add(1) == int64(len(calls)) {
-			cancel()
+	go func() {
+		defer cancel()
+		for _, call := range calls {
+			select {
+			case <-call.ctx.Done():
+			case <-ctx.Done():
+				return
+			}
 		}
-	}
-	requests, stops := make([]T, len(calls)), make([]func() bool, len(calls))
+	}()
+	requests := make([]T, len(calls))
 	for i, call := range calls {
-		requests[i], stops[i] = call.request, context.AfterFunc(call.ctx, abandon)
+		requests[i] = call.request
 	}
 	c.run(ctx, requests)
-	for i, call := range calls {
-		stops[i]()
+	for _, call := range calls {
 		close(call.done)
 	}
 }

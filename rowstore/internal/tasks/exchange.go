@@ -23,8 +23,8 @@ func (x *exchange) lock(t *state.Tx) (err error) {
 	if len(x.successes) == 0 || t.Rejected.Searching || len(t.Rejected.Rows) > 0 {
 		return nil
 	}
-	all := make([]*settlement, len(x.successes))
-	for i, s := range x.successes {
+	all := make([]*settlement, min(len(x.successes), maxBatch))
+	for i, s := range x.successes[:len(all)] {
 		all[i] = &settlement{outcome: s.Outcome}
 		if all[i].claim, err = claimOf(s.Task); err != nil {
 			return err

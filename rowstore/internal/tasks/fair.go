@@ -27,6 +27,7 @@ type fairFinder struct {
 
 	lastGroup sharedMap[lane, string]      // the group whose turn it was
 	grouped   sharedMap[string, bool]      // whether the last search of a type met a group
+	drained   sharedMap[string, bool]      // whether it found no task
 	recovered sharedMap[string, time.Time] // when a type last had no expired claim
 }
 
@@ -53,7 +54,9 @@ func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinde
 
 // prefetch sends the queries that next needs after the promotion, unless tasks have groups.
 func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
-	f.finder.expired(allowed).prefetch(t, 1)
+	if f.recoversFirst(allowed) || f.drained.get(allowed.onlyType) { // this query reads all running tasks
+		f.finder.expired(allowed).prefetch(t, 1)
+	}
 	ofType := func(allowed filter, n int) {
 		if !f.grouped.get(allowed.onlyType) {
 			f.index.of(t, allowed.onlyType, allowed.isolated).head().prefetch(t, allowed.limit(allowed.onlyType, n))
@@ -75,18 +78,24 @@ func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err e
 	if t.Pipelined() && len(t.prefetched) == 0 {
 		f.prefetch(t, allowed, n)
 	}
-	if f.recovered.get(allowed.onlyType).IsZero() {
-		f.recovered.set(allowed.onlyType, time.Now())
-	}
 	first, second := f.lockReady, f.lockExpired
-	if time.Since(f.recovered.get(allowed.onlyType)) >= expiredInterval {
+	if f.recoversFirst(allowed) {
 		first, second = second, first
 	}
 	if s, err = first(t, allowed, n); err == nil && len(s.keys) == 0 {
 		s, err = second(t, allowed, n)
 	}
 	s.again = again
+	f.drained.set(allowed.onlyType, len(s.keys) == 0)
 	return s, err
+}
+
+// recoversFirst reports whether expired claims have waited long enough for ready tasks.
+func (f *fairFinder) recoversFirst(allowed filter) bool {
+	if f.recovered.get(allowed.onlyType).IsZero() {
+		f.recovered.set(allowed.onlyType, time.Now())
+	}
+	return time.Since(f.recovered.get(allowed.onlyType)) >= expiredInterval
 }
 
 // lockExpired locks the task whose claim expired first.
