@@ -86,8 +86,12 @@ func (i *Item) columns() []any {
 func (d Items) Insert(ctx context.Context, items []Item) error {
 	const values = `(?, ?, ?, ?, ?, ?, 'queued', ?, ?, ?, ?, ?, ?, ?)`
 	whole := untrusted.Restrict(ctx, false) // other callers read the items
+	size := 250
+	if slices.ContainsFunc(items, func(i Item) bool { return i.Archived != nil }) { // they have payloads
+		size = 50
+	}
 	return d.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		for chunk := range slices.Chunk(items, 50) {
+		for chunk := range slices.Chunk(items, size) {
 			var args []any
 			for _, i := range chunk {
 				args = append(args, i.Operation, i.SortKey, i.Destination, i.Row, i.EventID, i.KeyHash, i.ReplayCount, i.Edit,
