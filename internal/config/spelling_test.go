@@ -53,7 +53,7 @@ func TestEquivalentSpellings(t *testing.T) {
 		want := settingsOf(t, minimal(fmt.Sprintf(format, spellings[0])))
 		for _, spelling := range spellings {
 			file := minimal(fmt.Sprintf(format, spelling))
-			if !reflect.DeepEqual(settingsOf(t, file), want) {
+			if !reflect.DeepEqual(settingsOf(t, file), want) { //nolint:govet // only an open pool would contain errors
 				t.Errorf("%s differs from %s", spelling, spellings[0])
 			}
 			if err := check(file); err != nil {
