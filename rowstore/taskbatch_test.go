@@ -3,6 +3,7 @@ package rowstore_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -180,6 +181,25 @@ func TestNewTaskWakesAWorker(t *testing.T) {
 			db.website(t, "PENDING", 0, 0, 0)
 			db.until(t, "the task is done", `select count(*) = 0 from outbox_tasks where status <> 'DONE'`)
 			db.until(t, "the adopted task is done", `select count(*) = 0 from website_category_classification_outbox where status <> 'COMPLETED'`)
+		}
+	})
+}
+
+func TestResultsFitTheCharacterSet(t *testing.T) {
+	t.Parallel()
+	onProxiedTasks(t, []string{"MySQL"}, func(t *testing.T, p *proxiedTasks) {
+		for charset, want := range map[string]string{"latin1": "é??", "utf8mb3": "é한?", "utf8mb4": "é한😀"} {
+			p.exec(t, `delete from jobs`)
+			p.exec(t, `alter table jobs modify result varchar(20) charset `+charset)
+			p.insert(t, "jobs", 2, `'', null`)
+			q, batch := p.tasks(t, jobTable(), time.Hour), &store.TaskBatch{Size: 2}
+			for i, x := range takeBatch(t, q, 2) {
+				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Message: fmt.Sprint("é한😀", i)}})
+			}
+			if _, _, err := q.Take(t.Context(), store.TakeParams{Batch: batch}); err != nil {
+				t.Fatal(err)
+			}
+			p.expectColumn(t, `select group_concat(coalesce(result, status) order by id) from jobs`, want+"0,"+want+"1")
 		}
 	})
 }

@@ -49,6 +49,18 @@ func (c *Change) Set(column, expression string, args ...any) *Change {
 	return c
 }
 
+// Text sets a column to as much of a message as its length and its character set can hold.
+func (c *Change) Text(column, text string) *Change {
+	if column == "" {
+		return c
+	}
+	value := `?`
+	if charset := c.m.Columns[column].Charset; charset != "" && charset != "utf8mb4" { // other characters would fail every update
+		value = `convert(? using ` + charset + `)`
+	}
+	return c.Set(column, value, FitText(c.m.Columns[column], text))
+}
+
 // Clear sets those of some columns to NULL that allow it.
 func (c *Change) Clear(columns ...string) *Change {
 	for _, name := range columns {
@@ -135,13 +147,7 @@ func (c *Change) Failure(o *store.Outcome) *Change {
 	if m.AttemptsCount == "failures" {
 		c.Attempts(o.Attempts)
 	}
-	if m.Error != "" {
-		value := `?`
-		if charset := m.Columns[m.Error].Charset; charset != "" && charset != "utf8mb4" { // other characters would fail every update
-			value = `convert(? using ` + charset + `)`
-		}
-		c.Set(m.Error, value, FitText(m.Columns[m.Error], o.Class+": "+o.Message))
-	}
+	c.Text(m.Error, o.Class+": "+o.Message)
 	if o.State == store.Waiting {
 		c.After(m.NextAttempt, o.Due)
 	}

@@ -245,7 +245,7 @@ func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.Sor
 		if result := results[key]; o.Result == "" || result == "" {
 			plain = append(plain, key)
 		} else {
-			change := rows.Change().Finish(store.Published).Set(o.Result, `?`, state.FitText(o.Columns[o.Result], result))
+			change := rows.Change().Finish(store.Published).Text(o.Result, result)
 			withResult = append(withResult, state.RowChange{Key: key, Change: change})
 		}
 	}
