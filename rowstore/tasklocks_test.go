@@ -76,3 +76,23 @@ func TestWorkerDoesNotRecoverATaskWhoseOutcomeItHas(t *testing.T) {
 		}
 	})
 }
+
+func TestForeignKeyDoesNotDelayATask(t *testing.T) {
+	t.Parallel()
+	onProxiedTasks(t, []string{"Postgres"}, func(t *testing.T, p *proxiedTasks) {
+		p.exec(t, `create table job_logs (job int references jobs)`)
+		p.insert(t, "jobs", 1, `'', null`)
+		q := p.tasks(t, jobTable(), time.Hour)
+		running, tx := take(t, q), p.lockTasks(t, 0)
+		defer tx.Rollback()
+		if _, err := tx.Exec(`insert into job_logs select id from jobs`); err != nil {
+			t.Fatal(err)
+		}
+		if until, err := q.Renew(t.Context(), running); err != nil || until.IsZero() {
+			t.Fatalf("renewed until %v: %v", until, err)
+		}
+		if err := q.End(t.Context(), running, store.Outcome{State: store.Published, Attempts: 1}); err != nil {
+			t.Error(err)
+		}
+	})
+}

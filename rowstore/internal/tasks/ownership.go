@@ -2,11 +2,15 @@ package tasks
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -63,6 +67,26 @@ func byRow(m *mapping.Mapping, claims []*claim) map[mapping.SortKey][]*claim {
 type ownership struct {
 	m        *mapping.Mapping
 	steering *state.Steering
+	// skipLocked takes the lock that the writes to a claimed row need, so that they do not wait.
+	skipLocked string
+}
+
+// newOwnership uses PostgreSQL's weaker row lock if no write deletes a row or changes a unique key. An open
+// transaction that only refers to a task, through a foreign key, then delays neither its renewal nor its outcome.
+func newOwnership(ctx context.Context, o *state.Outbox) (ownership, error) {
+	w := ownership{o.Mapping, o.Steering, o.SkipLocked()}
+	if o.Kind() != outrider.Postgres || o.Delivered != mapping.ByMark {
+		return w, nil
+	}
+	written := func(column string) bool {
+		_, assigned := o.Spec.OnDelivery[column]
+		return assigned || o.IsControlColumn(column)
+	}
+	indexes, err := sqldb.Indexes(o.DB.With(ctx), o.Dialect, o.Name)
+	if !slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Unique && x.Where == "" && slices.ContainsFunc(x.Key, written) }) {
+		w.skipLocked = ` for no key update skip locked`
+	}
+	return w, err
 }
 
 // replacedMark follows claimed_by in outbox_tasks if the application has replaced a running task. The row

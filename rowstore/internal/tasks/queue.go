@@ -75,7 +75,11 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: tasks: %w", err)
 	}
-	isolated, owners, contents := &isolation{o: o}, ownership{o.Mapping, o.Steering}, contentGuard{o.Mapping}
+	owners, err := newOwnership(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: tasks: %w", err)
+	}
+	isolated, contents := &isolation{o: o}, contentGuard{o.Mapping}
 	finder, types, attempts := newFinder(o.Mapping, retryDelay), &typeTurns{}, newAttemptLog(o)
 	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, attempts: attempts, reuse: reuse,
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
@@ -84,7 +88,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	return &Queue{
 		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
 			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
-		renewer:       newRenewer(o),
+		renewer:       newRenewer(o, owners),
 		recorder:      outcomes,
 		cleaner:       &cleaner{o, security},
 		cancellations: &cancellations{o: o},

@@ -30,8 +30,8 @@ type renewal struct {
 	err      error
 }
 
-func newRenewer(o *state.Outbox) *renewer {
-	r := &renewer{o: o, owners: ownership{o.Mapping, o.Steering}, contents: contentGuard{o.Mapping}}
+func newRenewer(o *state.Outbox, owners ownership) *renewer {
+	r := &renewer{o: o, owners: owners, contents: contentGuard{o.Mapping}}
 	r.batches.run = r.renewAll
 	return r
 }
@@ -79,7 +79,7 @@ func (r *renewer) lockAndExtend(t *state.Tx, calls []*renewal) error {
 		skipped[call.claim] = true
 	}
 	var owned []*claim
-	err := r.owners.queueCurrent(t, slices.Collect(maps.Keys(skipped)), o.SkipLocked(), func(c *claim, _ storedClaim) {
+	err := r.owners.queueCurrent(t, slices.Collect(maps.Keys(skipped)), r.owners.skipLocked, func(c *claim, _ storedClaim) {
 		c.completing.Store(false) // the handler's transaction was rolled back
 		owned = append(owned, c)
 		delete(skipped, c)

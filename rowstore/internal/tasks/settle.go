@@ -118,7 +118,7 @@ func (r *recorder) lock(t *state.Tx, all []*settlement) error {
 		*s = settlement{claim: s.claim, outcome: s.outcome} // the transaction can be repeated
 		of[s.claim] = s
 	}
-	err := r.owners.queueCurrent(t, claimsOf(all, nil), r.o.SkipLocked(), func(c *claim, stored storedClaim) { of[c].stored = &stored })
+	err := r.owners.queueCurrent(t, claimsOf(all, nil), r.owners.skipLocked, func(c *claim, stored storedClaim) { of[c].stored = &stored })
 	if err != nil {
 		return err
 	}
