@@ -3,9 +3,11 @@ package relay
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -152,6 +154,10 @@ func (m *membership) renewOnce(ctx context.Context) {
 	from := m.relay.now()
 	rctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(m.renewTimeout()))
 	a, err := m.sess.Renew(rctx, leases)
+	if err != nil && rctx.Err() != nil {
+		key, _ := r.takeoverDelay()
+		err = outrider.WithHint(err, strings.TrimPrefix(hint(err)+"; if the database is only slow or distant, raise "+key, "; "))
+	}
 	cancel()
 	if ctx.Err() != nil || m.releasing.Load() {
 		return
