@@ -51,7 +51,7 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status) (findings []
 		}
 	}
 	if len(abandoned) > 0 {
-		findings = append(findings, abandonedFinding(abandoned, page.Now))
+		findings = append(findings, q.blameLock(ctx, abandonedFinding(abandoned, page.Now), len(abandoned)))
 	}
 	if len(long) == 0 {
 		return findings, nil
@@ -86,6 +86,22 @@ func abandonedFinding(tasks []store.Entry, now time.Time) Finding {
 	}
 	f.Message = rowsText(store.Count{N: int64(len(tasks))}, "", true, "is", "are") + " claimed by a worker that has stopped, and " + outlook
 	return f.remedy(action+"; to see them", "outrider list --state running")
+}
+
+// blameLock corrects the finding for n abandoned tasks if rows are locked. Their worker can then be alive,
+// and a restart would lose the outcomes that it holds.
+func (q *Queries) blameLock(ctx context.Context, f Finding, n int) Finding {
+	checker := q.cfg.optional.interference
+	if checker == nil {
+		return f
+	}
+	locks, _ := checker.CheckRowLocks(ctx) // a viewer on MySQL lacks the privilege
+	if len(locks) == 0 {
+		return f
+	}
+	f.Message = rowsText(store.Count{N: int64(n)}, "", true, "has", "have") + " an overdue claim, and " + locks[0].Message
+	f.Fix, f.Remedy = locks[0].Fix, ""
+	return f
 }
 
 // runningSince returns the start of a task's attempt, or else the earliest time at which it can have started.

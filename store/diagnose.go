@@ -37,7 +37,7 @@ type Finding struct {
 // InterferenceChecker is a Store whose rows other programs can lock or claim. Its methods change
 // nothing, and examine a bounded number of rows.
 type InterferenceChecker interface {
-	// CheckRowLocks reports a session that keeps some of the first pending rows locked.
+	// CheckRowLocks reports a session that keeps some of the first pending rows locked, or rows whose claims are overdue.
 	CheckRowLocks(ctx context.Context) ([]Finding, error)
 	// LastForeignClaim returns the latest claim that another program has made since Outrider
 	// began to serve the table, or the zero value.

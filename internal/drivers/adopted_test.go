@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,6 +99,23 @@ func TestLockedRowsNameTheirSession(t *testing.T) {
 		a.contains("explain", a.explain(locked).Reasons, statement)
 		a.open(adoptedMapping, oneWorker)
 		a.contains("the fix for tasks", withCode(a.reasons(), "old-transaction").Fix, statement)
+	})
+}
+
+func TestLockedTaskIsNotBlamedOnItsWorker(t *testing.T) {
+	onAdopted(t, []string{"postgres"}, servers, func(a *adopted) {
+		a.open(adoptedMapping, oneWorker)
+		id := a.add("a", "PUBLISHING")[0]
+		a.claim(id, "outrider-1", time.Hour)
+		tx, err := a.db.BeginTx(a.Context(), nil)
+		a.check(err)
+		_, err = tx.Exec(`update outbox_events set attempts = 1 where id = '` + id + `'`)
+		a.check(err)
+		testkit.Until(a.T, "the lock is reported", func() bool {
+			return strings.Contains(withCode(a.reasons(), "stuck-publishing").Message, "claimed rows of table outbox_events, including row "+id)
+		})
+		a.check(tx.Rollback())
+		a.contains("the message", withCode(a.reasons(), "stuck-publishing").Message, "a worker that has stopped")
 	})
 }
 

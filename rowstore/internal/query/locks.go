@@ -30,8 +30,20 @@ func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	locks := rowLocks{o.Mapping, o.DB.With(ctx)}
 	from, args := o.Where.FirstPending(mapping.PendingQuery{}, store.DiagnosisSample)
+	found, err := in.checkLocksOf(ctx, "pending", o.Where.Pending, from, args...)
+	if err != nil || len(found) > 0 || !o.MarksClaims() || o.ClaimedAt == "" {
+		return found, err
+	}
+	// Renewals skip locked rows too.
+	from = o.ByStatus + ` where ` + o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<=`, `?`) + ` limit ?`
+	return in.checkLocksOf(ctx, "claimed", o.Where.Claimed, from, -o.StuckAfter.Microseconds()/2, store.DiagnosisSample)
+}
+
+// checkLocksOf examines the rows that from selects. They are in a state that has a name and a condition.
+func (in *Inspector) checkLocksOf(ctx context.Context, name, condition, from string, args ...any) ([]store.Finding, error) {
+	o := in.o
+	locks := rowLocks{o.Mapping, o.DB.With(ctx), condition}
 	keys, err := o.Keys.Select(locks.q, from, args...)
 	if err == nil {
 		keys, err = locks.lockedAmong(keys)
@@ -47,31 +59,32 @@ func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error)
 		return nil, in.wrap("find locked rows", err)
 	}
 	return []store.Finding{{Code: "old-transaction", Fix: fix,
-		Message: fmt.Sprintf("%s has locked pending rows of table %s, including row %s", holder, o.Name, o.Keys.RowID(keys[0]))}}, nil
+		Message: fmt.Sprintf("%s has locked %s rows of table %s, including row %s", holder, name, o.Name, o.Keys.RowID(keys[0]))}}, nil
 }
 
 // rowLocks finds the locks that claims skip. Such a lock has no waiter.
 type rowLocks struct {
-	m *mapping.Mapping
-	q sqldb.Querier
+	m     *mapping.Mapping
+	q     sqldb.Querier
+	state string // the condition for the rows of interest
 }
 
 // postgresHolders continues a query with the sessions whose transactions are old, or of unknown age.
 const postgresHolders = ` from pg_locks l join pg_stat_activity a using (pid) where l.locktype = 'transactionid' and l.mode = 'ExclusiveLock'
 	and coalesce(a.xact_start < clock_timestamp() - interval '` + lockSeconds + ` s', true)`
 
-// lockedAmong returns those of some rows that are pending and locked. PostgreSQL records the
+// lockedAmong returns those of some rows that are still in the state, and locked. PostgreSQL records the
 // holder in the row. MySQL shows a lock only to a statement that requests it.
 func (l rowLocks) lockedAmong(keys []mapping.SortKey) ([]mapping.SortKey, error) {
 	m := l.m
 	if m.Kind() == outrider.Postgres {
-		return m.Keys.Filter(l.q, keys, m.Where.Pending+` and xmax in (select l.transactionid`+postgresHolders+`)`, ``)
+		return m.Keys.Filter(l.q, keys, l.state+` and xmax in (select l.transactionid`+postgresHolders+`)`, ``)
 	}
 	free, err := m.Keys.Filter(l.q, keys, `1 = 1`, m.SkipLocked())
 	if err != nil {
 		return nil, err
 	}
-	return m.Keys.Filter(l.q, mapping.Without(keys, free), m.Where.Pending, ``)
+	return m.Keys.Filter(l.q, mapping.Without(keys, free), l.state, ``)
 }
 
 // holder describes the session that has locked a row, and the fix. Both are empty if no transaction is old enough.
