@@ -149,8 +149,11 @@ func (r *streamRun) suspendAndResume(at point) {
 	}
 	await(r.t, patience, "the resumed relay to be fenced", func() bool { return suspended.gauges.Fenced.Load() > 0 })
 	await(r.t, patience, "the resumed relay to own leases", func() bool { return owners() == 2 })
-	r.writers.allow(allowed + r.plan.events)
-	await(r.t, patience, "the last events", func() bool { return deliveredEverywhere() && r.calm() })
+	// An event is late only if a poll falls into its transaction, and a distant relay polls less often.
+	for round := 1; round == 1 || round <= 20 && rowsIn(r.t, r.db, `outbox_stream_late`) == 0; round++ {
+		r.writers.allow(allowed + round*r.plan.events)
+		await(r.t, patience, "the last events", func() bool { return deliveredEverywhere() && r.calm() })
+	}
 	r.writers.close()
 	r.sup.stop()
 }

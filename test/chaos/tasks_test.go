@@ -174,7 +174,10 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 		kills[round%2]()
 		kills[round%2] = startWorker(t, dsn)
 	}
-	await(t, patience, "all tasks", func() bool { return number(`select count(*) from outbox_tasks where status <> 'DONE'`) == 0 })
+	for left := round * p.events; left > 0; { // a distant database needs minutes for the whole backlog
+		left -= p.events
+		await(t, patience, fmt.Sprint("all tasks but ", left), func() bool { return number(`select count(*) from outbox_tasks where status <> 'DONE'`) <= left })
+	}
 	kills[0]()
 	kills[1]()
 
