@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -66,6 +67,9 @@ func TestInterruptedTaskKeepsItsSlot(t *testing.T) {
 
 		running.KeepSlot = time.Microsecond
 		step(running)
+		if db.dialect == outrider.SQLite { // its clock has milliseconds
+			db.until(t, "the clock has advanced", `select `+sqldb.SQLiteNow+` > `+db.text(t, `select `+sqldb.SQLiteNow))
+		}
 		step(running) // the timeout has passed
 		expectRows(t, claimAll(t, q, 2, 1), "2")
 		db.expectColumn(t, `select count(*) from outbox_tasks where status = 'PENDING' and attempts = 0

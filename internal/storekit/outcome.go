@@ -63,4 +63,9 @@ func Delayed(rec *outrider.Record) DeliveryState {
 }
 
 // CeilMicros returns d in microseconds. It rounds up, so that a delay never ends early.
-func CeilMicros(d time.Duration) int64 { return int64((d + time.Microsecond - 1) / time.Microsecond) }
+func CeilMicros(d time.Duration) int64 {
+	if d%time.Microsecond > 0 { // the division rounds a negative duration up
+		return d.Microseconds() + 1
+	}
+	return d.Microseconds()
+}

@@ -42,7 +42,7 @@ func TestStateAfter(t *testing.T) {
 }
 
 func TestCeilMicros(t *testing.T) {
-	for d, want := range map[time.Duration]int64{0: 0, 1: 1, 1000: 1, 1001: 2} {
+	for d, want := range map[time.Duration]int64{0: 0, 1: 1, 1000: 1, 1001: 2, -1: 0, -1000: -1, -1001: -1, -time.Minute: -60_000_000} {
 		if got := CeilMicros(d); got != want {
 			t.Errorf("CeilMicros(%v) = %d, want %d", d, got, want)
 		}
