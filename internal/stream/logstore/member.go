@@ -132,7 +132,7 @@ func (b *member) queryState(ctx context.Context, from *reader, leases []store.Le
 		}
 		return true, nil
 	}, `select `+relayColumns+`, ?, coalesce(l.lease, 0), coalesce(l.epoch, 0), coalesce(l.expires_at, 0)
-		from {relays} r left join {leases} l on l.owner_lock = {lock} and {lock} = ?`, clock, b.id)
+		from {relays} m left join {leases} l on l.owner_lock = {lock} and {lock} = ?`, clock, b.id)
 	if len(remaining) > 0 {
 		s.remaining = slices.Min(remaining)
 	}

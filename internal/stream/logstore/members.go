@@ -26,8 +26,8 @@ type relayRow struct {
 }
 
 const (
-	relayColumns = `{lock}, relay, destinations, seen_at, r.expires_at, grace, {lock_free}, {other_server}`
-	relaysSQL    = `select ` + relayColumns + ` from {relays} r order by relay`
+	relayColumns = `{lock}, relay, destinations, seen_at, m.expires_at, grace, {lock_free}, {other_server}`
+	relaysSQL    = `select ` + relayColumns + ` from {relays} m order by relay`
 )
 
 // scan reads relayColumns, and any further columns into more.
