@@ -132,7 +132,7 @@ func pagesAfter(t *testing.T, s *Store, rounds int) map[string]int {
 			{leaseRead, `select from outbox_leases where lease = $1`, `1`},
 			{"a lease's update", `update outbox_leases set writes = writes where lease = $1 and epoch = $2 and writes = $3 and gen = $3::bigint >> 5`,
 				fmt.Sprintf(`1, %d, %d`, l.Epoch, l.writes.Count())},
-			{"a renewal", heldSQL, fmt.Sprintf(`'{1}', '{%d}', 1, 1000`, l.writes.Count()>>5)},
+			{"a renewal", lastingSQL, fmt.Sprintf(`'{1}', '{%d}', 1, 1000`, l.writes.Count()>>5)},
 		} {
 			_, pages := explain(t, conn.Conn, c.sql, c.args)
 			if _, again := explain(t, conn.Conn, c.sql, c.args); again < pages {

@@ -33,8 +33,9 @@ func DetectPooler(ctx context.Context, dsn string) (bool, error) {
 
 // pooledSessionSQL detects what would have broken a direct connection: a crash of the server, or
 // the return to an earlier state. It also finds a row that maintenance deleted after it had expired.
+// It is part of memberStateSQL.
 const pooledSessionSQL = `
-	select exists (select from outbox_server where run = $1) and pg_snapshot_xmax(pg_current_snapshot()) >= $2::xid8
+	select exists (select from outbox_server where run = $6) and pg_snapshot_xmax(pg_current_snapshot()) >= $7::xid8
 	   and exists (select from outbox_relays where lock = $3)`
 
 // identify returns the relay's number on a new lease connection, and the grace period to record.

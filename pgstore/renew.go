@@ -42,131 +42,129 @@ func (m *member) connectAndRenew(ctx context.Context, leases []store.Lease) (map
 	}
 }
 
-// renew extends the leases, returns the epochs of those that are still owned, and counts the live
-// relays. It tests their locks in shared mode, so that two tests do not mistake each other for the owner.
+// renew extends the relay's row and its leases once a third of their time has passed. It returns the
+// epochs of the leases that are still owned, and counts the live relays.
 func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int64, store.Renewal, error) {
-	ttl := m.params.TTL.Microseconds()
-	held := map[int64]int64{} // epochs
-	var ids, gens, recheck []int64
-	for _, l := range leases {
-		ids = append(ids, l.ID)
-		gen := int64(0)
-		if have := m.leases.Get(l); have != nil {
-			gen = have.writes.Count() >> 5
-		}
-		gens = append(gens, gen)
+	s, err := m.readState(ctx, leases)
+	if err != nil {
+		return nil, store.Renewal{}, err
 	}
-	var b pgx.Batch
-	b.Queue(heldSQL, ids, gens, m.lock, m.renewBelow()).
-		Query(func(rows pgx.Rows) error {
-			var id, epoch int64
-			var due bool
-			_, err := pgx.ForEachRow(rows, []any{&id, &epoch, &due}, func() error {
-				held[id] = epoch
-				if due {
-					recheck = append(recheck, id)
-				}
-				return nil
-			})
-			return err
-		})
+	r, held := m.countRelays(s.others), map[int64]int64{}
+	var due []int64
+	for _, l := range leases {
+		if epoch, ok := s.lasting[l.ID]; ok {
+			held[l.ID] = epoch
+		} else {
+			due = append(due, l.ID) // or it is lost, or has had many writes since
+		}
+	}
+	if s.due || len(due) > 0 {
+		r.Shortfall, err = m.extend(ctx, due, held)
+	}
+	return held, r, err
+}
+
+// promised is the time for which a lease must last after a renewal.
+func (m *member) promised() time.Duration { return m.params.TTL * 2 / 3 }
+
+// memberState is what a renewal reads.
+type memberState struct {
+	due     bool            // the relay's row must be extended
+	lasting map[int64]int64 // the epochs of the leases that need no extension
+	others  []otherRelay
+}
+
+// otherRelay is a row of outbox_relays.
+type otherRelay struct {
+	Lock          int64
+	Free, Expired bool
+	Grace         time.Duration
+	Destinations  []string
+}
+
+// lastingSQL finds leases by their known write counters, so that dead row versions do not slow it down.
+// The limit keeps the planner from joining all versions of a small table.
+const lastingSQL = `
+	select json_object_agg(l.lease, l.epoch)
+	from unnest($1::bigint[], $2::bigint[]) as k(lease, gen) cross join lateral (
+		select * from outbox_leases o where o.lease = k.lease and o.gen between k.gen and k.gen + 1 limit 1) l
+	where l.owner_lock = $3 and l.expires_at >= clock_timestamp() + $4 * interval '1 microsecond'`
+
+// memberStateSQL tests the locks in shared mode, so that two tests do not mistake each other for the owner.
+const memberStateSQL = `
+	select not $5 or (` + pooledSessionSQL + `),
+		exists (select from outbox_relays where lock = $3 and expires_at < clock_timestamp() + $4 * interval '1 microsecond'),
+		(` + lastingSQL + `),
+		(select json_agg(json_build_object('Lock', lock, 'Free', lock >= 0 and pg_try_advisory_xact_lock_shared(lock),
+			'Expired', expires_at < clock_timestamp(), 'Grace', (extract(epoch from grace) * 1e9)::bigint, 'Destinations', destinations))
+		 from outbox_relays where lock <> $3)`
+
+func (m *member) readState(ctx context.Context, leases []store.Lease) (s memberState, err error) {
+	ids, gens := make([]int64, len(leases)), make([]int64, len(leases))
+	for i, l := range leases {
+		ids[i] = l.ID
+		if have := m.leases.Get(l); have != nil {
+			gens[i] = have.writes.Count() >> 5
+		}
+	}
 	pooled, xid := pglogin.Pooled(m.conn.PgConn()), uint64(0)
 	if pooled {
 		xid = m.highestXID()
 	}
-	b.Queue(extendRelaySQL, m.run, xid, m.lock, pooled, ttl, m.renewBelow()).
-		QueryRow(func(row pgx.Row) error {
-			var valid bool
-			if err := row.Scan(&valid); err != nil || valid {
-				return err
-			}
-			return errors.New("the server no longer has the relay's session")
-		})
-	r := m.params.Alone()
-	seen := map[int64]disconnection{}
-	b.Queue(`select lock, lock >= 0 and pg_try_advisory_xact_lock_shared(lock), expires_at < clock_timestamp(),
-			(extract(epoch from grace) * 1000000)::bigint, destinations
-		from outbox_relays where lock <> $1`, m.lock).
-		Query(func(rows pgx.Rows) error {
-			var lock, grace int64
-			var free, expired bool
-			var destinations []string
-			_, err := pgx.ForEachRow(rows, []any{&lock, &free, &expired, &grace, &destinations}, func() error {
-				switch {
-				case free:
-					d, ok := m.disconnected[lock]
-					if !ok {
-						d = disconnection{time.Now(), time.Duration(grace) * time.Microsecond} //nolint:forbidigo // an interval in this process
-					}
-					seen[lock] = d
-				case !expired:
-					r.Count(destinations)
-				}
-				return nil
-			})
-			return err
-		})
-	if err := m.conn.SendBatch(ctx, &b).Close(); err != nil {
-		if pooled { // a pooler keeps the connection open although the relay has to join again
-			_ = m.conn.Close(ctx)
-		}
-		return nil, store.Renewal{}, err
+	var valid bool
+	err = m.conn.QueryRow(ctx, memberStateSQL, ids, gens, m.lock, m.promised().Microseconds(), pooled, m.run, xid).
+		Scan(&valid, &s.due, &s.lasting, &s.others)
+	if err == nil && !valid {
+		err = errors.New("the server no longer has the relay's session")
 	}
-	m.disconnected = seen
-	for _, id := range ids {
-		if _, ok := held[id]; !ok {
-			recheck = append(recheck, id) // it is lost, or has had many writes since
-		}
+	if err != nil && pooled { // a pooler keeps the connection open although the relay has to join again
+		_ = m.conn.Close(ctx)
 	}
-	if len(recheck) == 0 {
-		return held, r, nil
-	}
-	return held, r, m.extend(ctx, recheck, held)
+	return s, err
 }
 
-// renewBelow is the remaining time, in microseconds, below which a renewal writes. A relay relies on
-// two thirds of the TTL. The margin is for a lease that extend skips because of a commit, which then fails.
-func (m *member) renewBelow() int64 { return m.params.TTL.Microseconds() * 5 / 6 }
-
-// extendRelaySQL returns whether the session is still valid, and if so extends the relay's row when that is due.
-const extendRelaySQL = `
-	with session as (select not $4 or (` + pooledSessionSQL + `) as valid),
-	     extended as (
-		update outbox_relays set seen_at = clock_timestamp(), expires_at = clock_timestamp() + $5 * interval '1 microsecond'
-		from session where valid and lock = $3 and expires_at < clock_timestamp() + $6 * interval '1 microsecond')
-	select valid from session`
-
-// heldSQL finds leases by their known write counters, so that dead row versions do not slow it down.
-// The limit keeps the planner from joining all versions of a small table.
-const heldSQL = `
-	select l.lease, l.epoch, l.expires_at < clock_timestamp() + $4 * interval '1 microsecond'
-	from unnest($1::bigint[], $2::bigint[]) as k(lease, gen) cross join lateral (
-		select * from outbox_leases o where o.lease = k.lease and o.gen between k.gen and k.gen + 1 limit 1) l
-	where l.owner_lock = $3`
-
-// extend renews leases that no commit has renewed or is renewing, and updates their entries in held.
-func (m *member) extend(ctx context.Context, ids []int64, held map[int64]int64) error {
-	ttl := m.params.TTL.Microseconds()
-	var b pgx.Batch
-	b.Queue(`
-		with due as (
-			select lease from outbox_leases
-			where lease = any($1) and owner_lock = $2
-			  and expires_at < clock_timestamp() + $4 * interval '1 microsecond'
-			for update skip locked)
-		update outbox_leases l set expires_at = clock_timestamp() + $3 * interval '1 microsecond'
-		from due where l.lease = due.lease`, ids, m.lock, ttl, m.renewBelow())
-	for _, id := range ids {
-		delete(held, id)
+// countRelays counts the live relays, and records the disconnected ones.
+func (m *member) countRelays(others []otherRelay) store.Renewal {
+	r, disconnected := m.params.Alone(), map[int64]disconnection{}
+	for _, other := range others {
+		switch {
+		case other.Free:
+			d, ok := m.disconnected[other.Lock]
+			if !ok {
+				d = disconnection{time.Now(), other.Grace} //nolint:forbidigo // an interval in this process
+			}
+			disconnected[other.Lock] = d
+		case !other.Expired:
+			r.Count(other.Destinations)
+		}
 	}
-	b.Queue(`select lease, epoch from outbox_leases where lease = any($1) and owner_lock = $2`, ids, m.lock).
-		Query(func(rows pgx.Rows) error {
-			var id, epoch int64
-			_, err := pgx.ForEachRow(rows, []any{&id, &epoch}, func() error {
-				held[id] = epoch
-				return nil
-			})
-			return err
-		})
-	return m.conn.SendBatch(ctx, &b).Close()
+	m.disconnected = disconnected
+	return r
+}
+
+// extendSQL gives all rows the same expiry, so that they become due together. It returns the
+// remaining microseconds of each lease that is still owned.
+const extendSQL = `
+	with relay as (
+		update outbox_relays set seen_at = clock_timestamp(), expires_at = statement_timestamp() + $3 * interval '1 microsecond' where lock = $2),
+	unlocked as (select lease from outbox_leases where lease = any($1) and owner_lock = $2 for update skip locked),
+	extended as (
+		update outbox_leases l set expires_at = statement_timestamp() + $3 * interval '1 microsecond'
+		from unlocked where l.lease = unlocked.lease returning l.lease, l.expires_at)
+	select lease, epoch, (extract(epoch from greatest(e.expires_at, l.expires_at, statement_timestamp()) - statement_timestamp()) * 1e6)::bigint
+	from outbox_leases l left join extended e using (lease) where lease = any($1) and owner_lock = $2`
+
+// extend gives the relay's row and some leases a full TTL, and adds those that are still owned to held.
+// It does not wait for a lease that a commit has locked. That commit can fail, so it returns store.Renewal.Shortfall.
+func (m *member) extend(ctx context.Context, ids []int64, held map[int64]int64) (shortfall time.Duration, _ error) {
+	rows, err := m.conn.Query(ctx, extendSQL, ids, m.lock, m.params.TTL.Microseconds())
+	if err != nil {
+		return 0, err
+	}
+	var id, epoch, remaining int64
+	_, err = pgx.ForEachRow(rows, []any{&id, &epoch, &remaining}, func() error {
+		held[id], shortfall = epoch, max(shortfall, m.promised()-time.Duration(remaining)*time.Microsecond)
+		return nil
+	})
+	return shortfall, err
 }

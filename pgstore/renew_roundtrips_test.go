@@ -38,7 +38,7 @@ func TestRoundTripsPerRenewal(t *testing.T) {
 			lease := acquire(t, session)
 
 			// The times are the minutes until the lease and the relay's row expire. Requests can last for 40.
-			for _, test := range []struct{ before, after, roundTrips int }{{55, 55, 1}, {45, 60, 2}} {
+			for _, test := range []struct{ before, after, roundTrips int }{{42, 42, 1}, {39, 60, 2}} {
 				roundTrips := proxy.RoundTripsOf(func() {
 					_, err := db.Exec(`with r as (update outbox_relays set expires_at = now() + make_interval(mins => $1))
 						update outbox_leases set expires_at = now() + make_interval(mins => $1)`, test.before)
@@ -54,5 +54,41 @@ func TestRoundTripsPerRenewal(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The open transaction stands for a commit that extends the lease and then fails.
+func TestRenewalPromisesNoMoreThanALockedLeaseHas(t *testing.T) {
+	t.Parallel()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, db := openMigrated(t, pgstore.Config{DSN: reusedOutbox(t)})
+	session, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "d"}}})
+	check(session, err)
+	defer func() { check(nil, session.Leave(t.Context())) }()
+	leases := []store.Lease{acquire(t, session)}
+	renew := func(wantMinutes int) {
+		t.Helper()
+		var began, expiry time.Time
+		check(nil, db.QueryRow(`select now()`).Scan(&began))
+		r, err := session.Renew(t.Context(), leases)
+		check(r, err)
+		check(nil, db.QueryRow(`select expires_at from outbox_leases`).Scan(&expiry))
+		if left := max(0, expiry.Sub(began)); len(r.Lost) > 0 || 40*time.Minute-r.Shortfall > left || int(r.Shortfall.Minutes()) != wantMinutes {
+			t.Errorf("renewal = %+v with %v left, want a shortfall of %d minutes", r, left, wantMinutes)
+		}
+	}
+	for left, shortfall := range map[int]int{42: 0, 39: 1, 5: 35, -5: 40} {
+		check(db.Exec(`update outbox_leases set expires_at = now() + make_interval(mins => $1)`, left))
+		commit, err := db.Begin()
+		check(commit, err)
+		check(commit.Exec(`update outbox_leases set expires_at = now() + interval '1 hour'`))
+		renew(shortfall)
+		check(nil, commit.Rollback())
+		renew(0)
 	}
 }

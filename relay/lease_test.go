@@ -157,7 +157,8 @@ func TestLSE09_StarvedRelayStopsSending(t *testing.T) {
 type cutOffStore struct {
 	*memstore.Store
 	renew, rest atomic.Bool
-	lose        atomic.Bool // renewals report every lease as lost
+	lose        atomic.Bool               // renewals report every lease as lost
+	expiry      atomic.Pointer[time.Time] // of a lease that renewals cannot extend; the TTL is 15 seconds
 }
 
 type cutOffSession struct {
@@ -178,6 +179,9 @@ func (s *cutOffSession) Renew(ctx context.Context, l []store.Lease) (store.Renew
 		return store.Renewal{}, errors.New("cut off")
 	}
 	r, err := s.Session.Renew(ctx, l)
+	if expiry := s.s.expiry.Load(); expiry != nil {
+		r.Shortfall = 10*time.Second - max(0, time.Until(*expiry))
+	}
 	if s.s.lose.Load() {
 		for _, lease := range l {
 			r.Lost = append(r.Lost, lease.ID)

@@ -18,9 +18,10 @@ type renewer struct {
 	// liveTakeOver is false if other relays take over a lease only after it has expired.
 	liveTakeOver bool
 
-	renewed atomic.Int64 // by Relay.now, when the call began; 0: never
-	relays  atomic.Int64
-	joined  atomic.Bool
+	renewed   atomic.Int64 // by Relay.now, when the call began; 0: never
+	shortfall atomic.Int64 // store.Renewal.Shortfall of that call
+	relays    atomic.Int64
+	joined    atomic.Bool
 
 	took atomic.Int64 // the duration of the last successful renewal, or at first of the join
 	slow atomic.Int64 // consecutive renewals that took more than half of validFor
@@ -72,7 +73,7 @@ func (r *renewer) exceededLimit() string {
 // its own monotonic clock, that no other relay can have taken its leases.
 func (r *renewer) valid() bool {
 	at := r.renewed.Load()
-	return at != 0 && r.relay.now()-time.Duration(at) < r.validFor()
+	return at != 0 && r.relay.now()-time.Duration(at) < min(r.validFor(), r.relay.cfg.LeaseTTL*6/10-time.Duration(r.shortfall.Load()))
 }
 
 // untilTTL returns the time until a full LeaseTTL has passed since the last renewal.
@@ -81,8 +82,10 @@ func (r *renewer) untilTTL() time.Duration {
 }
 
 // untilExpiry is the time until a lease can expire in the store. A renewal
-// guarantees two thirds of the TTL; see store.Session.Renew.
-func (r *renewer) untilExpiry() time.Duration { return r.untilTTL() - r.relay.cfg.LeaseTTL/3 }
+// guarantees two thirds of the TTL, less its shortfall; see store.Session.Renew.
+func (r *renewer) untilExpiry() time.Duration {
+	return r.untilTTL() - r.relay.cfg.LeaseTTL/3 - time.Duration(r.shortfall.Load())
+}
 
 // cancelAtExpiry cancels a call of a sink when its lease can have expired. This
 // stops requests in flight, and sinks that do not check sink.Batch.MaySend. It
@@ -180,7 +183,12 @@ func (m *membership) renewOnce(ctx context.Context) {
 		d.serving.Store(int64(a.Serving[d.Name]))
 	}
 	m.lost(leases, a.Lost)
+	r.shortfall.Store(int64(a.Shortfall))
 	r.renewed.Store(int64(from))
+	if a.Shortfall > m.relay.cfg.LeaseTTL/2 {
+		m.relay.log.rateLimited("locked lease", "a lease is locked and cannot be renewed; delivery stops before it expires",
+			"hint", "run outrider status to find the lock; if commits are slow, raise relay.lease_ttl")
+	}
 	if starved {
 		m.relay.workers.each(func(w *worker) { w.mailbox.waker.signal() })
 	}

@@ -3,11 +3,13 @@ package relay
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
+	"github.com/outrider-dev/outrider/sink"
 )
 
 // Behind a busy transaction pooler, a renewal takes longer than Grace.
@@ -85,6 +87,38 @@ func TestRenewalsThatAreTooSlowNameTheSetting(t *testing.T) {
 		if limit := r.Health().RenewalLimit; limit != "" {
 			t.Errorf("after a quick renewal, the limit is still %q", limit)
 		}
+		r.end()
+	})
+}
+
+func TestRequestsEndBeforeALockedLeaseExpires(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	var canceled atomic.Bool
+	inWorld(t, memsink.Config{NoOrderInFlight: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
+		if requests.Add(1) > 1 {
+			return memsink.Deliver
+		}
+		<-ctx.Done()
+		canceled.Store(true)
+		return answer(sink.Unknown, sink.ClassStopped)
+	}}, func(w *world) {
+		s := &cutOffStore{Store: w.store}
+		w.add("hangs")
+		r := w.start(func(c *Config) { c.Store, c.LeaseTTL = s, 15*time.Second })
+		time.Sleep(time.Second)
+		s.expiry.Store(new(time.Now().Add(10 * time.Second)))
+		time.Sleep(8 * time.Second)
+		w.add("in time")
+		time.Sleep(1100 * time.Millisecond)
+		w.add("too late")
+		early := canceled.Load()
+		time.Sleep(901 * time.Millisecond)
+		if early || !canceled.Load() || requests.Load() != 2 {
+			t.Errorf("%d requests, want 2; canceled before the expiry: %v, and at it: %v", requests.Load(), early, canceled.Load())
+		}
+		s.expiry.Store(nil)
+		w.wait(3, time.Minute)
 		r.end()
 	})
 }

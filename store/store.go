@@ -116,6 +116,7 @@ type Session interface {
 	// they are. It tells how many relays are alive, and what they serve. It
 	// uses a connection of its own, never one of those that carry Claim and
 	// Commit. Cheap: meant for several calls per second.
+	// Renewal.Shortfall reports a lease that it could not extend.
 	//
 	// ErrFenced means that the session has ended, as it can when the database
 	// server is replaced. The caller then joins again and calls Leave.
@@ -183,6 +184,9 @@ type Renewal struct {
 	// session's own, this one included. A destination's lanes are shared out
 	// among those, and among nobody else.
 	Serving map[string]int
+	// Shortfall is 0 unless a lease could not be extended because it was locked. It is then the
+	// time by which the first lease to expire falls short of two thirds of the TTL.
+	Shortfall time.Duration
 }
 
 // Alone is the Renewal of a relay that is the only one. Drivers begin with it.
