@@ -3,6 +3,7 @@ package pgstore
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -50,8 +51,11 @@ func localSettings(settings string, path searchPath) string {
 	return `set local transaction isolation level read committed;` + strings.Join(localParameters(settings, path), ";")
 }
 
+var setStatement = regexp.MustCompile(`set (\w+) = '?([^';]+)'?;`)
+
+// localParameters combines the settings in one statement, because each transaction repeats them.
 func localParameters(settings string, path searchPath) []string {
-	statements := strings.Split(strings.ReplaceAll(settings, "set ", "set local ")+flushCommits(true), ";")
+	statements := []string{`select` + setStatement.ReplaceAllString(settings, `pg_catalog.set_config('$1', '$2', true),`) + ` (` + flushCommits(true) + `)`}
 	if setPath, ok := strings.CutPrefix(path.statement(true), ";"); ok {
 		statements = append(statements, setPath)
 	}

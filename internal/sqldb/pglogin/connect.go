@@ -141,10 +141,12 @@ func (n connector) Connect(ctx context.Context) (driver.Conn, error) {
 // dedicatedKey marks a connection of class connpool.Dedicated, whose user reconnects after an error.
 const dedicatedKey = "outrider.dedicated"
 
-// shouldPing is the default rule of pgx, except for a dedicated connection, and for one that will be
-// discarded: its server may hang.
+// pingAfter exceeds the interval at which an idle process reads its pauses, so that no ping precedes each read.
+const pingAfter = 3 * time.Second
+
+// shouldPing excludes a dedicated connection, and one that will be discarded: its server may hang.
 func shouldPing(conn *pgx.Conn, idle time.Duration) bool {
-	return idle > time.Second && Reusable(conn) && conn.PgConn().CustomData()[dedicatedKey] == nil
+	return idle > pingAfter && Reusable(conn) && conn.PgConn().CustomData()[dedicatedKey] == nil
 }
 
 // CurrentConfig returns the configuration for one more connection like conn. If conn came from a

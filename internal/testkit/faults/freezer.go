@@ -29,6 +29,8 @@ type Freeze struct {
 	Limit int
 	// At reports whether to freeze now. Its calls do not overlap. nil: never.
 	At func(Transaction) bool
+
+	observe func(request string) // may be nil
 }
 
 // Freezer is a proxy that makes its clients appear frozen in a transaction. From then on it forwards
@@ -162,7 +164,7 @@ func (f *Freezer) forwardResponses(s *session) {
 	}
 }
 
-var idleLimit = regexp.MustCompile(`(?:\bwait_timeout = |idle_in_transaction_session_timeout = ')(\d\d)(?:\D|$)`)
+var idleLimit = regexp.MustCompile(`(?:\bwait_timeout = |idle_in_transaction_session_timeout(?: =|',) ')(\d\d)(?:\D|$)`)
 
 func (f *Freezer) forwardRequests(s *session) {
 	for from := bufio.NewReaderSize(s.client, 64<<10); ; {
@@ -201,6 +203,9 @@ func (f *Freezer) admit(s *session, request []byte) bool {
 	}
 	if text == "" {
 		return true
+	}
+	if f.config.observe != nil {
+		f.config.observe(text)
 	}
 	if tx := (Transaction{id, s.done, text}); len(s.done) > 0 && f.config.At != nil && f.config.At(tx) {
 		f.frozen = &tx

@@ -82,6 +82,7 @@ func (p *postgresProtocol) state() (int64, bool) { return p.pid, p.open }
 const (
 	mysqlOK      = 0x00
 	mysqlQuery   = 0x03
+	mysqlPing    = 0x0e
 	mysqlPrepare = 0x16
 	mysqlExecute = 0x17
 	mysqlEOF     = 0xfe
@@ -111,6 +112,8 @@ func (p *mysqlProtocol) sent(packet []byte) (text string) {
 	switch packet[4] {
 	case mysqlQuery:
 		text = string(packet[5:])
+	case mysqlPing:
+		text = "-- ping"
 	case mysqlPrepare:
 		p.prepared = string(packet[5:])
 	case mysqlExecute:
