@@ -15,6 +15,7 @@ import (
 	"context"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/rowstore/internal/delivery"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/maintenance"
@@ -102,7 +103,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 // Watch implements store.Watcher. It polls the first pending rows, at an interval between
 // BusyPoll and IdlePoll that follows the arrival rate.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
-	return s.watcher.Watch(ctx, notify)
+	return s.watcher.Watch(dbserver.Trust(ctx, dbserver.TrustWhileWatching), notify)
 }
 
 // Maintain implements store.Maintainer. It removes the delivery state of rows that others have

@@ -141,8 +141,10 @@ func (d *DB) Read(ctx context.Context, f func(*Tx) error) error {
 	if d.Stateless() {
 		return d.WriteOnce(ctx, f)
 	}
-	if err := d.guard(ctx); err != nil {
-		return err
+	if d.Guard != nil {
+		if err := d.Guard(ctx); err != nil {
+			return err
+		}
 	}
 	err := f(d.On(ctx, d.Pool))
 	if d.NeedsReconnect(err) {
@@ -167,11 +169,24 @@ func (d *DB) ReadOnly(ctx context.Context, f func(*Tx) error) (err error) {
 	return f(d.On(ctx, tx))
 }
 
+// Search runs reads that usually find no work. They rely on an earlier result of the Guard, which
+// runs afterward if they have found some.
+func (d *DB) Search(ctx context.Context, read func(context.Context) error, found func() bool) error {
+	if d.Guard == nil {
+		return read(ctx)
+	}
+	if err := read(dbserver.Trust(ctx, dbserver.TrustWhileIdle)); err != nil || !found() {
+		return err
+	}
+	return d.guard(ctx)
+}
+
+// guard protects a write, so it ignores dbserver.Trust.
 func (d *DB) guard(ctx context.Context) error {
 	if d.Guard == nil {
 		return nil
 	}
-	return d.Guard(ctx)
+	return d.Guard(dbserver.Trust(ctx, 0))
 }
 
 // writeAttempts limits the attempts of a transaction that has lock conflicts.

@@ -19,7 +19,7 @@ type driverConn = connpool.Conn
 //
 // A proxy can replace the server behind an open connection. A store's connection therefore sends an
 // assertion before each statement or transaction, in the same packet. If the assertion fails, the
-// server skips the rest of the packet.
+// server skips the rest of the packet. A poll can omit it; see dbserver.Trust.
 type trackedConn struct {
 	driverConn
 	tracker   *dbserver.Tracker
@@ -31,7 +31,8 @@ type trackedConn struct {
 	unverified bool // the assertion is omitted
 
 	inTx     bool
-	verified bool // the assertion has succeeded in the current transaction
+	verified bool      // the assertion has succeeded in the current transaction
+	passed   time.Time // when it last succeeded before a query
 }
 
 // prefix returns the text to send before a statement.
@@ -54,7 +55,14 @@ func (c *trackedConn) ExecContext(ctx context.Context, query string, args []driv
 
 // QueryContext implements driver.QueryerContext. The driver skips the result of the assertion.
 func (c *trackedConn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	rows, err := c.driverConn.QueryContext(ctx, c.prefix(query)+query, args)
+	prefix := c.prefix(query)
+	if !c.inTx && dbserver.Trusts(ctx, c.passed) {
+		prefix = ""
+	}
+	rows, err := c.driverConn.QueryContext(ctx, prefix+query, args)
+	if err == nil && prefix != "" {
+		c.passed = time.Now()
+	}
 	return rows, c.finish(err)
 }
 

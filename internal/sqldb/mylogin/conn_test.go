@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
@@ -31,6 +32,15 @@ func TestStatementsDoNotRunOnAnotherServer(t *testing.T) {
 	for name, run := range map[string]func(*sql.Conn) error{
 		"empty result": func(c *sql.Conn) error { return c.QueryRowContext(ctx, `select n from t`).Scan(new(int)) },
 		"pipeline":     func(c *sql.Conn) error { return Pipeline(ctx, c, []string{insert}, nil) },
+		"poll": func(c *sql.Conn) error {
+			return c.QueryRowContext(dbserver.Trust(ctx, time.Nanosecond), `select 1`).Scan(new(int))
+		},
+		"write after a trusting poll": func(c *sql.Conn) error {
+			trusting := dbserver.Trust(ctx, time.Hour)
+			check(nil, c.QueryRowContext(trusting, `select 1`).Scan(new(int)))
+			_, err := c.ExecContext(trusting, insert)
+			return err
+		},
 		"transaction": func(c *sql.Conn) error {
 			tx, err := c.BeginTx(ctx, nil)
 			check(tx, err)
@@ -40,6 +50,7 @@ func TestStatementsDoNotRunOnAnotherServer(t *testing.T) {
 	} {
 		conn, err := pool.Conn(ctx)
 		check(conn, err)
+		check(nil, conn.QueryRowContext(ctx, `select 1`).Scan(new(int)))
 		check(conn.ExecContext(ctx, `set session server_id = @@server_id + 1`))
 		if err := run(conn); !errors.Is(err, dbserver.ErrChanged) {
 			t.Errorf("%s: error = %v", name, err)

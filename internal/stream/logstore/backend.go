@@ -105,7 +105,7 @@ type Lock interface {
 // SessionLock is a Lock that a database connection holds.
 type SessionLock interface {
 	Lock
-	// Read calls f with that connection, on which each query takes the lock again if it was lost.
-	// It can call f again after an error.
-	Read(ctx context.Context, f func(Reader) error) error
+	// Read calls f with that connection. If f fails or does not find the lock, Read takes the lock
+	// again and repeats f once.
+	Read(ctx context.Context, f func(Reader) (locked bool, err error)) error
 }

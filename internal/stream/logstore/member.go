@@ -87,6 +87,7 @@ type memberState struct {
 	// remaining is the time in microseconds until the relay's row or a lease to renew expires. It is 0
 	// if that row is missing, or names another server.
 	remaining int64
+	locked    bool // the relay's row names this server, and its lock is taken
 }
 
 // readState takes one round trip, on the connection of the relay's lock if it has one.
@@ -95,9 +96,11 @@ func (b *member) readState(ctx context.Context, leases []store.Lease) (s memberS
 	if !ok {
 		return b.queryState(ctx, &b.db.control, leases)
 	}
-	err = lock.Read(ctx, func(from Reader) (err error) {
-		s, err = b.queryState(ctx, &reader{from, b.db.dialect, b.db.explain}, leases)
-		return err
+	// The query itself detects another server. Taking the lock again then checks its identity.
+	trusting := dbserver.Trust(ctx, b.params.TTL)
+	err = lock.Read(ctx, func(from Reader) (locked bool, err error) {
+		s, err = b.queryState(trusting, &reader{from, b.db.dialect, b.db.explain}, leases)
+		return s.locked, err
 	})
 	return s, b.db.explain(err)
 }
@@ -116,7 +119,7 @@ func (b *member) queryState(ctx context.Context, from *reader, leases []store.Le
 		case err != nil:
 			return false, err
 		case relay.id == b.id:
-			s.epochs[lease] = epoch
+			s.epochs[lease], s.locked = epoch, !relay.disconnected && !relay.elsewhere
 			if slices.ContainsFunc(leases, func(l store.Lease) bool { return l.ID == lease && l.Epoch == epoch }) {
 				relay.expires = min(relay.expires, expires)
 			}

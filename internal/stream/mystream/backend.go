@@ -80,13 +80,12 @@ func (b *backend) IsLockConflict(err error) bool { return b.db.IsLockConflict(er
 
 // reader implements logstore.Reader.
 type reader struct {
-	read   func(context.Context, func(*sqldb.Tx) error) error
-	prefix string // a statement without a result, which is sent together with each query
+	read func(context.Context, func(*sqldb.Tx) error) error
 }
 
 func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), query string, args ...any) error {
 	return r.read(ctx, func(t *sqldb.Tx) error {
-		rows, err := t.Conn.QueryContext(t.Ctx, r.prefix+query, args...)
+		rows, err := t.Conn.QueryContext(t.Ctx, query, args...)
 		if err != nil {
 			return err
 		}
@@ -101,5 +100,5 @@ func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), q
 }
 
 func (r reader) Row(ctx context.Context, dest []any, query string, args ...any) error {
-	return r.read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(t.Ctx, r.prefix+query, args...).Scan(dest...) })
+	return r.read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(t.Ctx, query, args...).Scan(dest...) })
 }

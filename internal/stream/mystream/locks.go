@@ -39,23 +39,23 @@ type namedLock struct {
 
 var _ logstore.SessionLock = (*namedLock)(nil)
 
-func (l *namedLock) Read(ctx context.Context, f func(logstore.Reader) error) error {
+func (l *namedLock) Read(ctx context.Context, f func(logstore.Reader) (bool, error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.released {
 		return errors.New("the session is closed")
 	}
-	from := reader{
-		prefix: `do ` + l.expression() + `; `,
-		read:   func(ctx context.Context, query func(*sqldb.Tx) error) error { return query(l.db.On(ctx, l.conn)) },
-	}
-	if l.conn != nil && sqldb.Reusable(ctx, l.conn) && f(from) == nil {
-		return nil
+	from := reader{read: func(ctx context.Context, query func(*sqldb.Tx) error) error { return query(l.db.On(ctx, l.conn)) }}
+	if l.conn != nil && sqldb.Reusable(ctx, l.conn) {
+		if locked, err := f(from); locked && err == nil {
+			return nil
+		}
 	}
 	if err := l.refresh(ctx); err != nil {
 		return err
 	}
-	return f(from)
+	_, err := f(from)
+	return err
 }
 
 // refresh reconnects if the connection has failed, or if its server is no longer the primary.

@@ -29,7 +29,7 @@ func (l *lease) claimDue(ctx context.Context, p store.ClaimParams) (*claim, erro
 	defer l.beginRead()()
 	c := newClaim(l, store.Due)
 	b := &dueBuilder{builder: builder{l: l, p: p, c: c}}
-	if err := b.build(ctx); err != nil {
+	if err := l.o.DB.Search(ctx, b.build, func() bool { return len(c.rows) > 0 }); err != nil {
 		l.abandon(c)
 		return nil, fmt.Errorf("rowstore: read due events of lease %d: %w", l.ID, l.o.DB.Explain(err))
 	}

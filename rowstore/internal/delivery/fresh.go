@@ -41,7 +41,7 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 	}
 	defer l.beginRead()()
 	b := &freshBuilder{builder: builder{l: l, p: p, c: c}}
-	if err := b.build(ctx); err != nil {
+	if err := l.o.DB.Search(ctx, b.build, func() bool { return len(c.rows) > 0 }); err != nil {
 		l.abandon(c)
 		return nil, fmt.Errorf("rowstore: read lease %d: %w", l.ID, l.o.DB.Explain(err))
 	}

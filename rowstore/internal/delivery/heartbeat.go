@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -99,7 +100,8 @@ func (h *heartbeat) read(ctx context.Context) (s relayState, err error) {
 		lock, args = o.Relays.Lock, []any{h.relay, h.relay}
 	}
 	s.epochs = map[int64]int64{}
-	err = o.DB.On(ctx, h.conn).Rows(func(rows *sql.Rows) error {
+	// On another server, the row is not valid, and the write that follows checks the identity.
+	err = o.DB.On(dbserver.Trust(ctx, h.params.TTL), h.conn).Rows(func(rows *sql.Rows) error {
 		var lease, epoch sql.NullInt64
 		err := rows.Scan(new(sql.NullBool), &s.remaining, &s.others, &s.serving, &lease, &epoch)
 		if lease.Valid {

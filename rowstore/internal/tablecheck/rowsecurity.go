@@ -14,6 +14,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
@@ -64,7 +65,7 @@ func (r *RowSecurity) Enforce(ctx context.Context, db *sqldb.DB) error {
 // Guard repeats Check if it is due. As a sqldb.DB.Guard, it detects policies that change while a
 // store is open.
 func (r *RowSecurity) Guard(ctx context.Context) error {
-	if passed := r.passed.Load(); passed != nil && time.Since(*passed) < rowSecurityInterval {
+	if passed := r.passed.Load(); passed != nil && (time.Since(*passed) < rowSecurityInterval || dbserver.Trusts(ctx, *passed)) {
 		return nil
 	}
 	if err := r.Check(ctx); err != nil {
