@@ -49,6 +49,8 @@ type ScheduleParams struct {
 	Paused bool
 	// Prune deletes schedules that workers no longer declare. Set it only if Declared is complete.
 	Prune bool
+	// MaxWait limits ScheduleResult.Wait, and thus how long a new schedule can go unnoticed. Default: 3 s.
+	MaxWait time.Duration
 	// Logger receives the next runs of each new declaration, and skipped occurrences. Default: that of the store.
 	Logger *slog.Logger
 }

@@ -137,6 +137,21 @@ type TaskBatch struct {
 
 	// Successes is empty unless the store is a TaskExchanger. Size includes their slots.
 	Successes []*TaskSuccess
+
+	// Forecast is set if the caller does not expect a task. A store may ignore it.
+	Forecast *TaskForecast
+}
+
+// TaskForecast lets one query answer the calls of Take for several types. Take does not try to claim a
+// task of a type that is not due, unless it has successes to record.
+type TaskForecast struct {
+	// Types are the values of TakeParams.Type in these calls.
+	Types []string
+	// Within also counts the tasks that become due in this time, which is at most a minute. Unless it is 0, Take only sets Due.
+	Within time.Duration
+	// Due is set by the store if it is nil. It reports whether each type has a task to claim or to
+	// recover, regardless of rates, holds and groups. A missing type is unknown.
+	Due map[string]bool
 }
 
 // TaskExchanger is a TaskBatcher whose Take records TaskBatch.Successes in the transaction of its claim.

@@ -9,12 +9,16 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // pruneDelay is how long a worker runs before it deletes undeclared schedules. After an outage,
 // the other workers have that long to declare theirs again.
 const pruneDelay = 5 * time.Minute
+
+// schedulePoll is how soon a busy worker notices a schedule that another process has written.
+const schedulePoll = 3 * time.Second
 
 // Schedule is the rule of a recurring task. Set either Cron or Every. The schedule is named after
 // its task type, and needs the table outbox_tasks with all its migrations.
@@ -82,10 +86,13 @@ func (w *Worker) startSchedules(ctx context.Context) (wait func()) {
 
 func (w *Worker) runSchedules(ctx context.Context, runner store.ScheduleRunner) {
 	p, started, log := w.scheduleParams(), time.Now(), w.cfg.Logger
-	p.Logger = log
+	silence := idle.From(ctx)
+	if p.Logger = log; silence != nil {
+		p.MaxWait = idle.MaxInterval
+	}
 	var last store.ScheduleResult
 	var lastErr error
-	for pause(ctx, last.Wait) {
+	for awaitSchedules(ctx, silence, last.Wait) {
 		p.Paused, p.Prune = w.paused.Load(), time.Since(started) > pruneDelay
 		running, cancel := context.WithTimeout(ctx, storeTimeout)
 		result, err := runner.RunSchedules(running, p)
@@ -109,4 +116,12 @@ func (w *Worker) runSchedules(ctx context.Context, runner store.ScheduleRunner) 
 			last.Wait = cmp.Or(last.Wait, w.cfg.Poll)
 		}
 	}
+}
+
+// awaitSchedules waits for the next call of RunSchedules. A wait beyond MaxWait is a backoff of the store.
+func awaitSchedules(ctx context.Context, silence *idle.Silence, wait time.Duration) bool {
+	if silence == nil || wait > idle.MaxInterval {
+		return pause(ctx, wait)
+	}
+	return silence.Sleep(ctx, schedulePoll, wait)
 }

@@ -22,6 +22,7 @@ type scheduler struct {
 	*Worker
 	kinds  []*kind // in the order in which they are asked for a task
 	events chan jobEvent
+	polls  *idlePolls
 
 	// busy is the number of occupied slots, and the sum of kind.busy. A task occupies one from its claim
 	// until it is settled and Config.Every has passed, except while its success is in offers. A claim
@@ -62,8 +63,8 @@ type jobEvent struct {
 	offer          *offer
 }
 
-func newScheduler(w *Worker) *scheduler {
-	s := &scheduler{Worker: w, events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
+func newScheduler(ctx context.Context, w *Worker) *scheduler {
+	s := &scheduler{Worker: w, polls: newIdlePolls(ctx, w), events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
 	s.batch.Unrecorded = w.unrecorded.list
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
 		s.batching = b.AcceptsBatch(w.cfg.Tasks)
@@ -88,12 +89,17 @@ func (s *scheduler) run(ctx context.Context) {
 			stop, stopping = nil, true
 			continue
 		case e := <-s.events:
+			s.polls.source.End()
 			if !s.apply(e) {
 				s.running.Store(int64(s.working))
 				continue
 			}
 		case <-poll.C:
+		case <-s.polls.silenceEnded:
+			s.polls.silenceEnded = nil
 		case <-s.wake:
+			s.polls.woken = true
+			s.polls.source.End()
 		}
 		poll.Reset(s.fillSlots(ctx))
 		s.publishSlots()
@@ -195,7 +201,8 @@ func (s *scheduler) beginAlone() {
 
 // claim returns the next task, or when to try again.
 func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
-	wait := s.cfg.Poll
+	s.polls.beginRound()
+	wait := s.polls.interval
 	if d := time.Until(s.next.Add(-claimAhead)); d > 0 {
 		s.rate.delayedUntil(s.next)
 		return nil, d
@@ -217,6 +224,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			continue
 		}
 		s.batch.Size, s.batch.Singly, s.batchKind = s.batchSize(i), s.refusals.Paced, k
+		s.batch.Forecast = s.polls.forecastFor(k)
 		t, later, err := s.take(ctx, k, held)
 		s.logAvailability(ctx, k, err)
 		recorded := s.answerOffers()
@@ -227,12 +235,12 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		}
 		switch {
 		case err != nil: // it may concern only this type
-			k.later = time.Now().Add(s.cfg.Poll)
+			k.later, wait = time.Now().Add(s.cfg.Poll), min(wait, s.cfg.Poll)
 		case t == nil && later > 0:
 			k.later = time.Now().Add(later)
 			wait = min(wait, later)
 		case t == nil && recorded:
-			k.idleAt = time.Now()
+			k.idleAt, wait = time.Now(), min(wait, s.polls.foundNothing(k))
 		case t != nil:
 			k.idleAt = time.Time{}
 			s.endTurn(i)
@@ -266,7 +274,11 @@ func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Dura
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		defer func(began time.Time) { s.claimTook = time.Since(began) }(time.Now())
+		defer func(began time.Time) {
+			if s.batch.Forecast == nil || len(s.batch.Successes) > 0 { // otherwise there may have been no claim
+				s.claimTook = time.Since(began)
+			}
+		}(time.Now())
 	}
 	return s.cfg.Tasks.Take(ctx, p)
 }

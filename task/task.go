@@ -255,7 +255,7 @@ func (w *Worker) Run(ctx context.Context) {
 		defer func() { <-watched }()
 	}
 	defer w.startSchedules(ctx)()
-	newScheduler(w).run(ctx)
+	newScheduler(ctx, w).run(ctx)
 }
 
 // storeTimeout bounds each call of the store.

@@ -170,7 +170,7 @@ func (s *Times) NowPlus(name, plus string) string {
 }
 
 // Compare returns the condition "column op now + plus microseconds". plus occurs once in it, so
-// it may be a placeholder. It must not be positive with < and <=, nor negative with >.
+// it may be a placeholder. It must not exceed a minute with < and <=, nor be negative with >.
 func (s *Times) Compare(name, op, plus string) string {
 	col := s.table.Qualified(name)
 	if !s.loose[name] {
@@ -178,7 +178,7 @@ func (s *Times) Compare(name, op, plus string) string {
 	}
 	coarse := col + ` is not null`
 	if strings.HasPrefix(op, `<`) {
-		coarse = s.mayPrecede(name, `0`)
+		coarse = s.mayPrecede(name, strconv.FormatInt(time.Minute.Microseconds(), 10))
 	} else if s.table.Columns[name].Class == sqldb.Integer {
 		coarse = col + ` >= ` + s.NowPlus(name, `0`) // includes text
 	}

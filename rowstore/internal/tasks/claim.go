@@ -83,6 +83,9 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
 	}
 	c.isolation.recheck(ctx)
+	if !c.needsClaim(ctx, p) {
+		return nil, 0, nil
+	}
 	for {
 		var tasks []*store.Task
 		var wait time.Duration

@@ -3,6 +3,7 @@ package tasks
 import (
 	"database/sql"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -17,6 +18,7 @@ type finder struct {
 	dueAfter   time.Duration // from the time in dueColumn until the task is due
 	claimOrder string        // ORDER BY terms for Spec.ClaimOrder, each followed by a comma
 	available  string        // the end of a condition that Spec.AvailableAt has passed, or empty
+	ahead      time.Duration // see after
 }
 
 func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
@@ -24,11 +26,19 @@ func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
 	if m.NextAttempt == "" {
 		f.dueColumn, f.dueAfter = m.ClaimedAt, retryDelay
 	}
-	if m.AvailableAt != "" {
-		f.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, `0`) + `)`
-	}
-	return f
+	return f.after(0)
 }
+
+// after returns a finder whose ranges have at least the tasks that will be due after some seconds.
+func (f *finder) after(ahead time.Duration) *finder {
+	later, m := *f, f.m
+	if later.ahead = ahead; m.AvailableAt != "" {
+		later.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, microsLiteral(ahead)) + `)`
+	}
+	return &later
+}
+
+func microsLiteral(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }
 
 // next locks up to n pending tasks that are due, in order. If the next task is still claimed by a worker
 // that has crashed or stopped renewing it, next returns only that one, with expired set.
@@ -81,8 +91,10 @@ type indexRange struct {
 
 // eligible is filter.where with the conditions that apply to tasks in any state.
 func (f *finder) eligible(allowed filter) (where string, args []any) {
-	where, args = allowed.where(f.m)
-	return where + f.m.Where.Aged + f.available, args
+	if where, args = allowed.where(f.m); f.ahead == 0 {
+		where += f.m.Where.Aged
+	}
+	return where + f.available, args
 }
 
 // pending returns a range for each status value of pending tasks.
@@ -106,12 +118,12 @@ func (f *finder) fresh(allowed filter) []indexRange {
 
 // retries returns the tasks whose delay has passed.
 func (f *finder) retries(allowed filter) []indexRange {
-	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Times.Compare(f.dueColumn, `<=`, `?`), ago(f.dueAfter))
+	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Times.Compare(f.dueColumn, `<=`, `?`), f.ago(f.dueAfter))
 }
 
 // due returns the tasks of both fresh and retries.
 func (f *finder) due(allowed filter) []indexRange {
-	return f.pending(allowed, ``, `(`+f.m.Qualified(f.dueColumn)+` is null or `+f.m.Times.Compare(f.dueColumn, `<=`, `?`)+`)`, ago(f.dueAfter))
+	return f.pending(allowed, ``, `(`+f.m.Qualified(f.dueColumn)+` is null or `+f.m.Times.Compare(f.dueColumn, `<=`, `?`)+`)`, f.ago(f.dueAfter))
 }
 
 // expiredRange returns the tasks whose claims have expired, in that order.
@@ -119,7 +131,7 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 	m := f.m
 	allowed.isolated = slices.Concat(allowed.isolated, allowed.unrecorded)
 	where, args := f.eligible(allowed)
-	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, ago(m.StuckAfter)),
+	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, f.ago(m.StuckAfter)),
 		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt}
 }
 
@@ -127,7 +139,12 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 func (f *finder) expired(allowed filter) lookup[lockedRow] { return f.locking(f.expiredRange(allowed)) }
 
 // ago returns the argument of Times.Compare for a time in the past.
-func ago(age time.Duration) int64 { return -storekit.CeilMicros(age) }
+func (f *finder) ago(age time.Duration) int64 { return -storekit.CeilMicros(age - f.ahead) }
+
+// inOrder returns the part after FROM of a query for a range.
+func (f *finder) inOrder(r indexRange) string {
+	return f.m.ByStatus + ` where ` + r.where + ` order by ` + r.order + f.m.Keys.OrderBy()
+}
 
 // lockedRow is a row with its time in one column.
 type lockedRow struct {
@@ -148,9 +165,8 @@ func (f *finder) locking(r indexRange) lookup[lockedRow] {
 	var micros sql.NullInt64
 	dest := scanner.Dest(&micros)
 	return lookup[lockedRow]{
-		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + m.ByStatus + ` where ` + r.where + `
-		order by ` + r.order + m.Keys.OrderBy() + ` limit ?` + m.SkipLocked(),
-		args: r.args,
+		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + f.inOrder(r) + ` limit ?` + m.SkipLocked(),
+		args:  r.args,
 		scan: func(rows *sql.Rows) (lockedRow, error) {
 			err := rows.Scan(dest...)
 			return lockedRow{scanner.Key(), micros.Int64}, err

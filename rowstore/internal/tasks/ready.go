@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -16,9 +17,10 @@ import (
 // after it passed. Scheduled tasks therefore cost a claim nothing, whatever their groups and priorities.
 // Any later change of available_at makes the task wait again.
 type readyIndex struct {
-	o            *state.Outbox
-	ready, timed string // the part of a query from the table to the end of a condition
-	inGroup      string // ORDER BY terms
+	o       *state.Outbox
+	ready   string // the part of a query from the table to the end of a condition
+	timed   string // the same for tasks that are not ready, up to the comparison of their time
+	inGroup string // ORDER BY terms
 }
 
 func newReadyIndex(o *state.Outbox) readyIndex {
@@ -31,7 +33,7 @@ func newReadyIndex(o *state.Outbox) readyIndex {
 	switch o.Kind() {
 	case outrider.MySQL:
 		from := o.ForceIndex(o.Quoted, state.ReadyIndex) + pending
-		x.ready, x.timed = from+`wait_until is null`, from+`wait_until <= `+o.Now()
+		x.ready, x.timed = from+`wait_until is null`, from
 		return x
 	case outrider.SQLite:
 		ready, timed = ready+` indexed by `+state.ReadyIndex, timed+` indexed by outbox_tasks_timed_idx`
@@ -39,18 +41,22 @@ func newReadyIndex(o *state.Outbox) readyIndex {
 		x.inGroup = `available_at nulls first, ` + o.Keys.OrderBy()
 	}
 	x.ready = ready + pending + waitUntil + ` is null`
-	x.timed = timed + pending + waitUntil + ` is not null and ` + o.Times.Compare(o.NextAttempt, `<=`, `0`)
+	x.timed = timed + pending + waitUntil + ` is not null and `
 	return x
 }
 
 // due locks the tasks whose time has come, but which are not yet ready.
 func (x readyIndex) due(isolated []mapping.SortKey) lookup[mapping.SortKey] {
-	o, order := x.o, `available_at`
-	if o.Kind() == outrider.MySQL {
-		order = `wait_until`
+	where, args := filter{isolated: isolated}.where(x.o.Mapping)
+	return keyLookup(x.o.Mapping, x.dueWithin(0, where)+` limit ?`+x.o.SkipLocked(), args)
+}
+
+// dueWithin returns the part after FROM of a query for the tasks that can be promoted after some time, in order.
+func (x readyIndex) dueWithin(d time.Duration, where string) string {
+	if x.o.Kind() == outrider.MySQL {
+		return x.timed + `wait_until <= ` + nowPlus(x.o, d) + where + ` order by wait_until`
 	}
-	where, args := filter{isolated: isolated}.where(o.Mapping)
-	return keyLookup(o.Mapping, x.timed+where+` order by `+order+` limit ?`+o.SkipLocked(), args)
+	return x.timed + x.o.Times.Compare(x.o.NextAttempt, `<=`, microsLiteral(d)) + where + ` order by available_at`
 }
 
 // promote makes up to maxBatch due tasks ready, and reports whether more may be due.

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// schedulePoll is how soon a worker notices a row that another process has written.
+	// schedulePoll is the default of ScheduleParams.MaxWait.
 	schedulePoll = 3 * time.Second
 	// lockedSchedulePoll applies while another transaction has locked a row that needs a change.
 	lockedSchedulePoll = 500 * time.Millisecond
@@ -52,7 +52,8 @@ func newRecurrer(o *state.Outbox) *recurrer {
 func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	result := store.ScheduleResult{Wait: schedulePoll, Problems: map[string]string{}}
+	p.MaxWait = cmp.Or(p.MaxWait, schedulePoll)
+	result := store.ScheduleResult{Wait: p.MaxWait, Problems: map[string]string{}}
 	rows, err := c.read(ctx, p)
 	polled := err == nil
 	if polled {
@@ -61,7 +62,7 @@ func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (st
 	if err == nil {
 		return result, nil
 	}
-	c.checked = false
+	c.checked, result.Wait = false, min(result.Wait, schedulePoll)
 	switch {
 	case len(p.Declared) == 0 && sqldb.IsTableDenied(err):
 		result.Wait = deniedSchedulePoll
@@ -92,7 +93,7 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 	runs, types := inOr(o, `task_type`, p.Types, `1 = 1`)
 	wanted := state.ScheduleRuleChanged + ` or ` + state.ScheduleStepRefused
 	if !p.Paused {
-		wanted += ` or next_at <= ` + nowPlus(o, schedulePoll)
+		wanted += ` or next_at <= ` + nowPlus(o, p.MaxWait)
 	}
 	wanted = `declared_at is null and (` + wanted + `)`
 	if p.Prune {

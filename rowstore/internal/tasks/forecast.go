@@ -1,0 +1,72 @@
+package tasks
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// typesPerForecast keeps a query within the databases' limits on columns and arguments.
+const typesPerForecast = 200
+
+// needsClaim reports whether Take must open a transaction; see store.TaskForecast.
+func (c *claimer) needsClaim(ctx context.Context, p store.TakeParams) bool {
+	f := p.Batch.Forecast
+	if f == nil || len(p.Batch.Successes) > 0 {
+		return true
+	}
+	if f.Due == nil {
+		c.forecast(ctx, f)
+	}
+	due, known := f.Due[p.Type]
+	return !known || due && f.Within == 0
+}
+
+// forecast sets f.Due, without locks. After an error, types remain unknown, and their claims show
+// whether it concerns them.
+func (c *claimer) forecast(ctx context.Context, f *store.TaskForecast) {
+	f.Due = map[string]bool{}
+	finder := c.finder.after(f.Within)
+	for types := range slices.Chunk(f.Types, typesPerForecast) {
+		var columns []string
+		var args, dest []any
+		due := make([]bool, len(types))
+		for i, name := range types {
+			searches, searchArgs := c.searches(finder, name)
+			column := `0`
+			if len(searches) > 0 { // EXISTS would discard the order, without which PostgreSQL can scan the table
+				column = `coalesce((select 1 from ` + strings.Join(searches, ` limit 1), (select 1 from `) + ` limit 1), 0)`
+			}
+			columns, args, dest = append(columns, column), append(args, searchArgs...), append(dest, &due[i])
+		}
+		if c.o.DB.Row(ctx, dest, `select `+strings.Join(columns, `, `), args...) != nil {
+			return
+		}
+		for i, name := range types {
+			f.Due[name] = due[i]
+		}
+	}
+}
+
+// searches returns the parts after FROM of queries that together find every task that a claim
+// of a type could take or recover.
+func (c *claimer) searches(f *finder, taskType string) (searches []string, args []any) {
+	allowed, ok := typeFilter(c.o.Spec, store.TakeParams{Type: taskType})
+	var ranges []indexRange
+	switch {
+	case !ok:
+		return nil, nil
+	case !c.takesTurns(allowed):
+		ranges = append(f.fresh(allowed), f.retries(allowed)...)
+	case c.o.Steering.Detected():
+		searches = []string{c.fair.index.ready + ` order by task_type, priority desc`, c.fair.index.dueWithin(f.ahead, ``)}
+	default: // no index has the due times of all types in order
+		searches = []string{c.pending() + ` order by task_type`}
+	}
+	for _, r := range append(ranges, f.expiredRange(allowed)) {
+		searches, args = append(searches, f.inOrder(r)), append(args, r.args...)
+	}
+	return searches, args
+}
