@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
@@ -73,7 +74,8 @@ func (r *Runner) Run(ctx context.Context) {
 		failing      bool
 	)
 	defer workers.Wait()
-	for delay := time.Duration(0); sleep(ctx, delay) == nil; {
+	silence := idle.From(ctx)
+	for delay := r.cfg.Poll; ctx.Err() == nil; silence.Sleep(ctx, delay, max(delay, idle.MaxInterval)) {
 		maintain := failing || time.Since(maintainedAt) > maintenanceInterval
 		ids, err := r.poll(ctx, maintain)
 		if err != nil && !failing && ctx.Err() == nil && !errors.Is(err, ErrNoOpsTables) {
@@ -89,6 +91,7 @@ func (r *Runner) Run(ctx context.Context) {
 			workers.Go(func() { r.ops.trimOperations(ctx) })
 		}
 		for _, id := range ids {
+			silence.End()
 			if _, running := active.LoadOrStore(id, true); !running {
 				workers.Go(func() {
 					defer active.Delete(id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -31,7 +32,8 @@ type fetch struct {
 // Fresh (new events) or Due (retries, delayed events and unblocked keys).
 type fetchSchedule struct {
 	cfg     *Config
-	watched bool // the store announces new events, so polling is only a fallback
+	watched bool             // the store announces new events, so polling is only a fallback
+	follows [2]*idle.Silence // by store.Kind
 
 	current     *fetch // in progress; a lease has at most one
 	lastSeq     int64
@@ -40,6 +42,8 @@ type fetchSchedule struct {
 
 	pollInterval time.Duration // of Fresh polls
 	fastDueUntil time.Duration // see dueInterval
+
+	silenceEnded <-chan struct{} // nil unless a poll has been postponed; see idleInterval
 
 	lastWasDue bool // the last fetch was Due
 	dueEmpty   bool // the last fetch was Due and found nothing
@@ -191,7 +195,7 @@ func (s *fetchSchedule) freshInterval(f *fetch, again bool) time.Duration {
 	switch {
 	case again:
 	case s.watched: // slow fetches use at most a tenth of the time
-		return max(s.cfg.SafetyPoll, min(9*f.took, 10*time.Second))
+		return max(s.idleInterval(store.Fresh, s.cfg.SafetyPoll), min(9*f.took, 10*time.Second))
 	case len(f.claim.Records) > 0:
 		s.pollInterval = s.cfg.PollMin
 	default:
@@ -211,7 +215,23 @@ func (s *fetchSchedule) dueInterval(c *store.Claim, now time.Duration) time.Dura
 	if now < s.fastDueUntil {
 		return interval / speedup
 	}
+	return s.idleInterval(store.Due, interval)
+}
+
+// idleInterval lengthens the interval of a poll while the source has no work.
+func (s *fetchSchedule) idleInterval(kind store.Kind, normal time.Duration) time.Duration {
+	interval, ended := s.follows[kind].Interval(normal)
+	if ended != nil {
+		s.silenceEnded = ended
+	}
 	return interval
+}
+
+// resumePolls undoes idleInterval after silenceEnded is closed.
+func (s *fetchSchedule) resumePolls(now time.Duration) {
+	fresh, due := &s.kinds[store.Fresh], &s.kinds[store.Due]
+	fresh.pollAt, due.pollAt = min(fresh.pollAt, now+s.cfg.SafetyPoll), min(due.pollAt, now+s.cfg.DuePoll)
+	s.silenceEnded = nil
 }
 
 // claimSettled requests the fetches that the first settlement of a claim makes worthwhile.

@@ -26,6 +26,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/idle"
 )
 
 // Relay is one relay. Make it with New.
@@ -44,6 +46,10 @@ type Relay struct {
 	cut     chan struct{}
 	cutOnce sync.Once
 	renewer renewer
+
+	// Run sets these from its context. They can be nil.
+	silence *idle.Silence
+	follows [2]*idle.Silence // what the polls of each store.Kind follow
 
 	mu       sync.Mutex
 	maintain error // of the latest maintenance, for Health

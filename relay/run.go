@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -23,6 +24,8 @@ func (r *Relay) join(ctx context.Context, again bool) (store.Session, error) {
 
 // run is Run.
 func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it means kctx: leases are renewed during the soft stop
+	r.silence = idle.From(ctx)
+	r.follows[store.Fresh], r.follows[store.Due] = idle.For(ctx, idle.SafetyPoll), idle.For(ctx, idle.DuePoll)
 	began := r.now()
 	sess, err := r.join(ctx, false)
 	if ctx.Err() != nil && sess == nil {

@@ -66,6 +66,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 		keys:    newKeyOrder(r.sequences),
 		late:    newLateAcks(),
 	}
+	w.fetches.follows = r.follows
 	history := newFailureHistory(d.Breaker.Unknowns)
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
 	w.calls = newDispatcher(d, w.mailbox.waker)
@@ -101,6 +102,8 @@ func (w *worker) run() {
 		select {
 		case <-w.mailbox.waker:
 		case <-timer.C:
+		case <-w.fetches.silenceEnded:
+			w.fetches.resumePolls(w.relay.now())
 		case <-w.ctx.Done():
 		}
 	}
@@ -143,6 +146,9 @@ func (w *worker) receive() {
 		case c.cancel:
 			w.cancelSends()
 		}
+	}
+	if in.newEvents || in.commit != nil {
+		w.relay.silence.End()
 	}
 	if in.newEvents {
 		w.fetches.request(store.Fresh)

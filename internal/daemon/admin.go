@@ -16,6 +16,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -39,7 +40,7 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	requests := newDrainer(handler)
+	requests := newDrainer(d.silences.endAfterChanges(handler))
 	if d.console = requests; c.Mounted() {
 		d.cleanups.add("admin requests", requests.drain)
 		return nil
@@ -73,7 +74,7 @@ func (d *Daemon) addPrivateAdmin(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	requests := newDrainer(handler)
+	requests := newDrainer(d.silences.endAfterChanges(handler))
 	d.privateAdmin = requests
 	d.cleanups.add("private admin requests", requests.drain)
 	return nil
@@ -113,7 +114,7 @@ func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
 // delivers no events. ready is called with the console's address.
 func ServeConsole(ctx context.Context, o Options, ready func(url string) error) (err error) {
 	o.Config = drivers.SharePools(o.Config)
-	d := &Daemon{log: o.Logger, endpoints: newEndpoints()}
+	d := &Daemon{log: o.Logger, endpoints: newEndpoints(), silences: newSilences(o.Config)}
 	defer func() { err = errors.Join(err, d.Close(ctx)) }()
 	if err := checkConsoleSources(ctx, o); err != nil {
 		return err
@@ -126,7 +127,9 @@ func ServeConsole(ctx context.Context, o Options, ready func(url string) error) 
 	}
 	var running sync.WaitGroup
 	for _, src := range o.Config.Sources {
-		running.Go(func() { RunOperations(ctx, o.Config, src, o.Logger.With("source", src.Name)) })
+		running.Go(func() {
+			RunOperations(idle.With(ctx, d.silences[src.Name]), o.Config, src, o.Logger.With("source", src.Name))
+		})
 	}
 	used := slices.DeleteFunc(o.Config.TLSBlocks(), func(b config.TLSBlock) bool { return b.Owner != "admin" })
 	newCertificates(used, o.Logger).run(ctx)

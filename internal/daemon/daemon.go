@@ -21,6 +21,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/sink"
@@ -69,6 +70,7 @@ type Daemon struct {
 	monitors []*monitor
 	captures []*captureService
 	cleanups cleanups
+	silences silences
 	// retention has a service for each table with a retention period.
 	retention []*retentionService
 	// operations has a function for each source that runs its bulk operations.
@@ -104,7 +106,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	o.Config = drivers.SharePools(o.Config) // a reload has new pools, so it does not wait for the limit
 	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact,
-		converted: make(chan struct{}), options: o}
+		converted: make(chan struct{}), options: o, silences: newSilences(o.Config)}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
 		d.endpoints = newEndpoints()
 	}
@@ -210,7 +212,7 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 		return err
 	}
 	if !s.conf.Secondary() { // these cover both tables of a source
-		d.operations = append(d.operations, func(ctx context.Context) { RunOperations(ctx, c, s.conf, s.log) })
+		d.operations = append(d.operations, func(ctx context.Context) { RunOperations(idle.With(ctx, d.silences[s.conf.Name]), c, s.conf, s.log) })
 		if err := d.addRetention(s, c, registry); err != nil {
 			return err
 		}
@@ -239,6 +241,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 			running.Go(func() { s.watchLayout(ctx, d.converted) })
 		}
 		running.Go(func() {
+			ctx := idle.Fix(idle.With(ctx, d.silences[s.conf.Name]), d.options.Config.FixedRelayPolls()...)
 			if errs[i] = s.run(ctx, d.idle); errs[i] != nil {
 				stop()
 			}

@@ -35,7 +35,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		s.workers.config = worker.Config{Relay: o.Config.Relay, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
 			if w.Handlers != nil {
-				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w})
+				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w)})
 				continue
 			}
 			client, err := drivers.OpenTaskSink(w, s.conf.Table)
@@ -48,7 +48,8 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 			d.cleanups.add("worker "+w.Name, client.Close)
 			sinks[w.Name] = client
 			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{
-				Worker: w, Probe: client.Probe, HandledTypes: client.HandledTypes, DeclaredSchedules: client.Schedules, Cancel: client.Cancel,
+				Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w),
+				Probe: client.Probe, HandledTypes: client.HandledTypes, DeclaredSchedules: client.Schedules, Cancel: client.Cancel,
 			})
 		}
 	}

@@ -15,11 +15,13 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/buildinfo"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 )
 
-// pollEvery is how often a follower reads the pauses.
-const pollEvery = time.Second
+// A follower reads the pauses every pollEvery, or every idlePollEvery if the polls of its source have
+// slowed down. Both leave time to confirm a pause before the operator's command stops waiting.
+const pollEvery, idlePollEvery = time.Second, 2 * time.Second
 
 // follower applies the pauses of a table in one process.
 type follower struct {
@@ -50,7 +52,7 @@ func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply 
 	running.Go(func() { f.reporter.run(ctx) })
 	f.awaitFirstRead(ctx)
 	running.Go(func() {
-		for ctxtime.Sleep(ctx, pollEvery) {
+		for idle.From(ctx).Sleep(ctx, pollEvery, idlePollEvery) {
 			f.warn(ctx, f.poll(ctx))
 		}
 	})

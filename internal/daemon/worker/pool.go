@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -27,7 +28,9 @@ const SharedQueue = "tasks"
 // Endpoint is a worker's configuration and its connection to the application.
 type Endpoint struct {
 	config.Worker
-	Sink sink.Sink
+	// FixedPolls do not slow down while the source has no work.
+	FixedPolls []idle.Poll
+	Sink       sink.Sink
 	// Probe checks that the application accepts connections. Sink and the functions are nil with Handlers.
 	Probe func(context.Context) error
 	// HandledTypes is httpsink.TaskSink.HandledTypes.
@@ -105,7 +108,7 @@ func (p *Pool) Run(ctx context.Context) {
 	defer p.Cut()
 	var running sync.WaitGroup
 	for _, w := range p.workers {
-		running.Go(func() { w.scheduler.Run(ctx) })
+		running.Go(func() { w.scheduler.Run(idle.Fix(ctx, w.FixedPolls...)) })
 		running.Go(func() { w.claims.schedules.followEndpoint(ctx, w.log) })
 	}
 	<-ctx.Done()
