@@ -146,10 +146,12 @@ type Relay struct {
 	PollMax time.Duration `yaml:"poll_max" default:"100ms" min:"100us" max:"1h"`
 
 	// Fallback polling interval when the store signals new events.
+	// Unless it is set, it grows on an idle source whose `idle_poll` is `1s` or more.
 	SafetyPoll time.Duration `yaml:"safety_poll" default:"1s" min:"10ms" max:"1h"`
 
 	// Interval between checks for events that were released externally, for example by
 	// `outrider retry`.
+	// Unless it is set, it grows like `safety_poll`.
 	DuePoll time.Duration `yaml:"due_poll" default:"500ms" min:"10ms" max:"1h"`
 
 	// Interval between maintenance runs, which for example create partitions and recheck isolated
@@ -251,6 +253,7 @@ type Postgres struct {
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
 	// Maximum polling interval, which limits the delay of the first event after an idle period.
+	// From `1s`, the source's other polls also slow down while it has no work, to at most 10 seconds.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
 
 	// Uses LISTEN/NOTIFY to wake an idle relay, with polling as a fallback. Requires the trigger
@@ -283,6 +286,7 @@ type MySQL struct {
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
 	// Maximum polling interval, which limits the delay of the first event after an idle period.
+	// From `1s`, the source's other polls also slow down while it has no work, to at most 10 seconds.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"50ms" min:"1ms" max:"10m"`
 
 	// Layout of the native outbox. `stream` keeps a position for each destination instead of
@@ -308,6 +312,7 @@ type SQLite struct {
 	BusyPoll time.Duration `yaml:"busy_poll" default:"2ms" min:"100us" max:"1m"`
 
 	// Maximum polling interval, which limits the delay of the first event after an idle period.
+	// From `1s`, the source's other polls also slow down while it has no work, to at most 10 seconds.
 	IdlePoll time.Duration `yaml:"idle_poll" default:"25ms" min:"1ms" max:"10m"`
 }
 

@@ -65,7 +65,8 @@ type Worker struct {
 	// Longest time that a task should wait to be completed. `event_types` lists task types.
 	SLA *SLA `yaml:"sla" means:"5m for all task types"`
 
-	// Polling interval while no task is due.
+	// Polling interval while no task is due. Unless it is set, it grows on an idle source whose
+	// `idle_poll` is `1s` or more.
 	Poll time.Duration `yaml:"poll" default:"250ms" min:"1ms" max:"1h"`
 
 	// Recurring tasks that the worker enqueues. They need `outbox_tasks` with all its migrations.
