@@ -114,11 +114,16 @@ type running struct {
 
 func (w *world) start(change ...func(*Config)) *running {
 	w.t.Helper()
+	return w.startIn(context.Background(), change...)
+}
+
+func (w *world) startIn(ctx context.Context, change ...func(*Config)) *running {
+	w.t.Helper()
 	r, err := New(w.config(change...))
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(ctx)
 	run := &running{Relay: r, t: w.t, stop: stop, done: make(chan struct{})}
 	w.relays = append(w.relays, run)
 	go func() {

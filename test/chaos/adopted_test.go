@@ -51,7 +51,7 @@ func TestCrashAdopted(t *testing.T) {
 			}
 			p := size(plan{kills: 3, events: 1000}, plan{kills: 20, events: 20_000})
 			seed := crashSeed(t)
-			spec := relaySpec{NATS: runNATS(t), Topic: natsSubject, TTL: 5 * time.Second, Grace: time.Second, MaxStarts: aimed}
+			spec := relaySpec{NATS: runNATS(t), Topic: natsSubject, TTL: 5 * time.Second, Grace: time.Second, MaxStarts: aimed, IdlePoll: time.Second}
 			dialect, ddl := outrider.Postgres, "postgres.sql"
 			var db *sql.DB
 			var err error

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/natssink"
@@ -52,6 +53,8 @@ type relaySpec struct {
 
 	MaxStarts int // 0: as by default
 
+	IdlePoll time.Duration // unless it is 0, the other polls slow down too
+
 	Poisoned, Exit bool // a message ends the process: poisonedSink
 	SlowDisk       bool // see slowDisk
 
@@ -72,21 +75,21 @@ const (
 
 func (s relaySpec) openStore(ctx context.Context, log *slog.Logger) (nativeStore, error) {
 	if s.Table != nil && s.MySQL != "" {
-		return mystore.OpenTable(ctx, mystore.Config{DSN: s.MySQL, Logger: log}, *s.Table)
+		return mystore.OpenTable(ctx, mystore.Config{DSN: s.MySQL, IdlePoll: s.IdlePoll, Logger: log}, *s.Table)
 	}
 	if s.Table != nil {
-		return pgstore.OpenTable(ctx, pgstore.Config{DSN: s.Postgres, Logger: log}, *s.Table)
+		return pgstore.OpenTable(ctx, pgstore.Config{DSN: s.Postgres, IdlePoll: s.IdlePoll, Logger: log}, *s.Table)
 	}
 	if s.SQLite != "" {
-		return sqlitestore.OpenStream(ctx, sqlitestore.Config{Path: s.SQLite, Logger: log})
+		return sqlitestore.OpenStream(ctx, sqlitestore.Config{Path: s.SQLite, IdlePoll: s.IdlePoll, Logger: log})
 	}
 	if s.Stream {
-		return mystore.OpenStream(ctx, mystore.Config{DSN: s.MySQL, Logger: log})
+		return mystore.OpenStream(ctx, mystore.Config{DSN: s.MySQL, IdlePoll: s.IdlePoll, Logger: log})
 	}
 	if s.MySQL != "" {
-		return mystore.Open(ctx, mystore.Config{DSN: s.MySQL, Logger: log})
+		return mystore.Open(ctx, mystore.Config{DSN: s.MySQL, IdlePoll: s.IdlePoll, Logger: log})
 	}
-	return pgstore.Open(ctx, pgstore.Config{DSN: s.Postgres, Logger: log})
+	return pgstore.Open(ctx, pgstore.Config{DSN: s.Postgres, IdlePoll: s.IdlePoll, Logger: log})
 }
 
 func (s relaySpec) openSink() (sink.Sink, error) {
@@ -115,6 +118,9 @@ func runRelay(spec relaySpec) error {
 		}
 	}()
 
+	if spec.IdlePoll > 0 {
+		ctx = idle.With(ctx, idle.NewSilence(idle.MaxInterval))
+	}
 	st, err := spec.openStore(ctx, log)
 	if err != nil {
 		return err

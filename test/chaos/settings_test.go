@@ -226,6 +226,9 @@ func settingsRun(t *testing.T, kind string, seed uint64, events int) {
 	}
 	t.Log(string(text))
 	spec := relaySpec{Settings: s, TTL: pick(r, 1500*time.Millisecond, 5*time.Second), Grace: time.Second}
+	if seed%2 == 0 {
+		spec.IdlePoll = time.Second
+	}
 	var db *sql.DB
 	dialect := outrider.MySQL
 	switch kind {

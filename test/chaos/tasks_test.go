@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -93,7 +94,7 @@ func runWorker(s workerSpec) error {
 		"Tick": {Do: do, Schedule: task.Schedule{Every: time.Second}},
 	}})
 	if err == nil {
-		worker.Run(ctx)
+		worker.Run(idle.With(ctx, idle.NewSilence(idle.MaxInterval)))
 	}
 	return err
 }

@@ -20,6 +20,7 @@ import (
 type settings struct {
 	source
 	Retention  bool
+	SlowPolls  bool // idle_poll: 1s
 	LeaseTTL   time.Duration
 	relayCount int
 	twoHosts   bool // the DSN names B after the proxy

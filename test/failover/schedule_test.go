@@ -60,7 +60,8 @@ func TestSchedules(t *testing.T) {
 		if name := c.source.name() + "-" + c.fault.name; requested != "" || slices.Contains(shortForm, name) {
 			t.Run(fmt.Sprintf("%03d-%s", seed, name), func(t *testing.T) {
 				t.Parallel()
-				runSchedule(t, uint64(seed), c.source, c.fault)
+				slowPolls := seed%5 == 4 || c.fault.idle && seed < len(combinations)
+				runSchedule(t, uint64(seed), c.source, c.fault, slowPolls)
 			})
 		}
 	}
@@ -71,10 +72,15 @@ type schedule struct {
 	random *rand.Rand
 }
 
-func runSchedule(t *testing.T, seed uint64, src source, f fault) {
+func runSchedule(t *testing.T, seed uint64, src source, f fault, slowPolls bool) {
 	t.Helper()
 	s := &schedule{random: rand.New(rand.NewPCG(seed, 0))}
-	s.deployment = deploy(t, settings{source: src, seed: seed, twoHosts: f.twoHosts, relayCount: 1 + s.random.IntN(2), Retention: s.oneIn(3)})
+	s.deployment = deploy(t, settings{source: src, seed: seed, twoHosts: f.twoHosts, relayCount: 1 + s.random.IntN(2), Retention: s.oneIn(3), SlowPolls: slowPolls})
+	if f.idle && slowPolls {
+		for range 12 { // the intervals grow meanwhile
+			s.linger()
+		}
+	}
 	if f.idle {
 		await(t, s.checkStatus)
 		f.cause(s)

@@ -2,7 +2,7 @@ listen: 127.0.0.1:0
 relay: {lease_ttl: {{.LeaseTTL}}, soft_timeout: 1s, settle_timeout: 1s}
 sources:
   - name: shop
-    {{if eq .Engine "postgres"}}postgres{{else}}mysql{{end}}: {dsn: "{{.DSN}}", busy_poll: 20ms, idle_poll: 50ms}
+    {{if eq .Engine "postgres"}}postgres{{else}}mysql{{end}}: {dsn: "{{.DSN}}", busy_poll: 20ms, idle_poll: {{if .SlowPolls}}1s{{else}}50ms{{end}}}
     {{- if eq .Kind "capture"}}
     capture: trigger
     {{- end}}
