@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
@@ -18,6 +19,8 @@ const (
 	idleIntervals = 4
 	// sampleGrace is how late a sample can be before its relay counts as stopped.
 	sampleGrace = 10 * time.Second
+	// maxQuietAge limits how long samples repeat an empty backlog while the source has no work.
+	maxQuietAge = 5 * time.Minute
 )
 
 // sampler writes one uninterrupted sequence of samples.
@@ -31,6 +34,10 @@ type sampler struct {
 	idle, summary timeseries.Sample
 	wasIdle       bool
 	written       int
+
+	lastRead     []store.DestinationStatus
+	readAt       time.Time
+	silenceEnded <-chan struct{} // nil unless the source was silent at that time
 
 	sampledCauses []string // see leadingCauses
 	sampledEarly  bool
@@ -58,13 +65,22 @@ func (s *sampler) run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(ctxtime.Limit(lastSampleTimeout), cancel) })()
 	for wait := min(s.interval, time.Second); s.awaitSample(ctx, wait) == nil; {
 		started := time.Now()
-		destinations := s.readBacklogs(ctx)
+		destinations := s.currentBacklogs(ctx)
 		wait = min(max(s.interval, 10*time.Since(started)), maxSampleInterval)
 		if err := s.sample(writing, destinations, (idleIntervals+1)*wait+sampleGrace); err != nil {
 			return err
 		}
 	}
 	return s.sample(writing, nil, 0)
+}
+
+// currentBacklogs omits the queries if the backlogs were empty, and the same silence still lasts.
+func (s *sampler) currentBacklogs(ctx context.Context) []store.DestinationStatus {
+	_, ended := idle.From(ctx).Interval(time.Second)
+	if ended == nil || ended != s.silenceEnded || !s.wasIdle || time.Since(s.readAt) >= maxQuietAge {
+		s.lastRead, s.readAt, s.silenceEnded = s.readBacklogs(ctx), time.Now(), ended
+	}
+	return s.lastRead
 }
 
 // readBacklogs returns nil after an error. The relay's own counts are still recorded.
