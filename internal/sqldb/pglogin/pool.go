@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -129,6 +130,20 @@ type pooledConn struct {
 
 var parameterName = regexp.MustCompile(`(?:^|;)\s*set (\w+) =|set_config\('([\w.]+)'`)
 
+var firstSetting = regexp.MustCompile(`^\s*set \w+ = (\w+|'[\w ]+');`)
+
+// changeSettings returns the statements that replace one Settings.Session with another. It omits the
+// settings with which both begin.
+func changeSettings(from, to string) (statements string) {
+	for first := firstSetting.FindString(from); first != "" && strings.HasPrefix(to, first); first = firstSetting.FindString(from) {
+		from, to = from[len(first):], to[len(first):]
+	}
+	for _, name := range parameterName.FindAllStringSubmatch(from, -1) {
+		statements += "reset " + name[1] + name[2] + ";"
+	}
+	return statements + to
+}
+
 // use replaces the settings. The statements are one transaction, so an error changes nothing. RESET ALL
 // would also undo what a pooler in session mode has set on behalf of the DSN.
 func (c *pooledConn) use(ctx context.Context, s Settings) error {
@@ -137,11 +152,7 @@ func (c *pooledConn) use(ctx context.Context, s Settings) error {
 	case c.transport != nil:
 		c.transport.use(s)
 	default:
-		reset := ""
-		for _, name := range parameterName.FindAllStringSubmatch(c.settings, -1) {
-			reset += "reset " + name[1] + name[2] + ";"
-		}
-		if err := c.Conn.Conn().PgConn().Exec(ctx, reset+s.Session).Close(); err != nil {
+		if err := c.Conn.Conn().PgConn().Exec(ctx, changeSettings(c.settings, s.Session)).Close(); err != nil {
 			return err
 		}
 	}
