@@ -376,6 +376,11 @@ bench-tasks: servers ## compare the task queue with River and with plain SQL: ma
 	@$(WITH_FSYNC) && OUTRIDER_BIN=$$(scripts/program) OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -C bench/tasks -mod=mod -timeout=1h -run '^$$' -bench '$(or $(BENCH),.)' -benchtime $(or $(PAIRS),5)x $(ARGS)
 
+.PHONY: bench-idle
+bench-idle: servers ## count an idle process's statements in 4 minutes, or its delays in 11: make bench-idle BENCH=Delay ARGS='-layouts mysql'
+	@eval "$$(scripts/servers env)" && OUTRIDER_BIN=$$(scripts/program) OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test ./test/idle -timeout=1h -run '^$$' -bench '$(or $(BENCH),Statements)' -benchtime 1x $(ARGS)
+
 .PHONY: bench-ops
 bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and redrive: make bench-ops ARGS='-db mysql queries'
 	@scripts/need zstd:zstd mariadb:mariadb-client-core

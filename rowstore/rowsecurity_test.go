@@ -152,6 +152,25 @@ func TestRowSecurityEnabledWhileRelaying(t *testing.T) {
 	db.until(t, "delivery resumes", `select every(published_at is not null) from tenant_events`)
 }
 
+// A tentative claim writes nothing, and could otherwise be sent once the hidden row is visible again.
+func TestRowSecurityIsCheckedOnlyIfAClaimFindsRows(t *testing.T) {
+	t.Parallel()
+	testkit.Timed(t, "the age of the last check")
+	db, _ := withRelayRole(t)
+	db.exec(t, tenantEventsDDL)
+	l := &proxiedLease{t: t, db: db}
+	l.join(db.open(t, tenantEvents("mark")))
+	db.exec(t, `alter table tenant_events enable row level security; create policy west on tenant_events using (org = 'west')`)
+	time.Sleep(1100 * time.Millisecond)
+	for _, want := range []error{nil, rowstore.ErrRowSecurity} {
+		_, err := l.session.Claim(t.Context(), store.ClaimParams{Lease: l.lease, MaxRecords: 10, MaxBytes: 1 << 20, Tentative: true})
+		if !errors.Is(err, want) {
+			t.Fatalf("error = %v, want %v", err, want)
+		}
+		db.exec(t, `insert into tenant_events (org, payload) values ('west', '2')`)
+	}
+}
+
 func TestRowSecurityEnabledWhileWorking(t *testing.T) {
 	t.Parallel()
 	db, _ := withRelayRole(t)

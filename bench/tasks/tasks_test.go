@@ -2,9 +2,6 @@ package tasks
 
 import (
 	"flag"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -16,8 +13,8 @@ import (
 
 const (
 	million = 1_000_000
-	// interval is the time between tasks under a steady load, and window how long an idle measurement lasts.
-	interval, window = 20 * time.Millisecond, 5 * time.Second
+	// interval is the time between tasks under a steady load.
+	interval = 20 * time.Millisecond
 )
 
 var scale = flag.Float64("scale", 1, "multiplies the number of tasks in each measurement")
@@ -165,52 +162,4 @@ func BenchmarkMillion(b *testing.B) {
 			compareDrains(b, full.goHandlers(name), newDatabase(b, outrider.Postgres).goHandlers("empty"))
 		})
 	}
-}
-
-// BenchmarkIdle compares the CPU time of a process and its database sessions. It requires Linux and a local server.
-func BenchmarkIdle(b *testing.B) {
-	d := newDatabase(b, outrider.Postgres)
-	compare(b, "cpu-%", [2]string{"worker", "relay"}, func(side int) float64 {
-		pid, stop := []func() (int, func()){
-			func() (int, func()) { return d.runHTTPWorker(func() {}) },
-			func() (int, func()) { return d.run("destinations: [{name: out, to: out, log: {}, from: now}]") },
-		}[side]()
-		defer stop()
-		time.Sleep(window / 2) // polling slows down
-		pids := append(d.sessions(), pid)
-		before := d.cpuTime(pids)
-		time.Sleep(window)
-		return 100 * (d.cpuTime(pids) - before).Seconds() / window.Seconds()
-	})
-}
-
-func (d *database) sessions() (pids []int) {
-	rows, err := d.pool.QueryContext(d.Context(), `select pid from pg_stat_activity where datname = current_database() and backend_type = 'client backend'`)
-	d.check(err)
-	defer rows.Close() //nolint:errcheck // Err reports any failure
-	for rows.Next() {
-		var pid int
-		d.check(rows.Scan(&pid))
-		pids = append(pids, pid)
-	}
-	d.check(rows.Err())
-	return pids
-}
-
-func (d *database) cpuTime(pids []int) (total time.Duration) {
-	for _, pid := range pids {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
-		if d.check(err); len(threads) == 0 {
-			d.Fatalf("process %d has ended, or is on another machine", pid)
-		}
-		for _, file := range threads {
-			text, err := os.ReadFile(file)
-			d.check(err)
-			var nanoseconds int64
-			_, err = fmt.Sscan(string(text), &nanoseconds)
-			d.check(err)
-			total += time.Duration(nanoseconds)
-		}
-	}
-	return total
 }

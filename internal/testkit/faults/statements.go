@@ -64,18 +64,6 @@ func (s Statements) Total() (total int) {
 	return total
 }
 
-var modifies = regexp.MustCompile(`(^|[()] ?)(insert|update|delete|replace) `)
-
-// Writes returns the number of calls that can change rows, whether or not they did.
-func (s Statements) Writes() (writes int) {
-	for statement, n := range s {
-		if modifies.MatchString(statement) {
-			writes += n
-		}
-	}
-	return writes
-}
-
 // String lists the statements by frequency.
 func (s Statements) String() string {
 	var text strings.Builder
