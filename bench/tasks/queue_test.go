@@ -164,33 +164,30 @@ func (d *database) goHandlers(name string) queue {
 }
 
 // run starts the outrider command with one source and more configuration.
-func (d *database) run(more string) (pid int, stop func()) {
+func (d *database) run(more string) (stop func()) {
 	file := filepath.Join(d.TempDir(), "outrider.yaml")
 	d.check(os.WriteFile(file, fmt.Appendf(nil, "listen: \"off\"\nsources: [{name: shop, postgres: {dsn: %q}}]\n%s\n", d.dsn, more), 0o600))
 	cmd := exec.CommandContext(d.Context(), os.Getenv("OUTRIDER_BIN"), "run", "-c", file)
 	d.check(cmd.Start())
-	return cmd.Process.Pid, func() {
+	return func() {
 		d.check(cmd.Process.Signal(os.Interrupt))
 		d.check(cmd.Wait())
 	}
 }
 
-func (d *database) runHTTPWorker(handle func()) (pid int, stop func()) {
+func (d *database) runHTTPWorker(handle func()) (stop func()) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			handle()
 		}
 	}))
-	pid, stopWorker := d.run(fmt.Sprintf("workers: [{name: tasks, url: %q, concurrency: %d, types: [job], http: {allow: [127.0.0.1/32], secrets: [whsec_%s]}}]",
+	stopWorker := d.run(fmt.Sprintf("workers: [{name: tasks, url: %q, concurrency: %d, types: [job], http: {allow: [127.0.0.1/32], secrets: [whsec_%s]}}]",
 		server.URL, d.concurrency, strings.Repeat("a", 32)))
-	return pid, func() { stopWorker(); server.Close() }
+	return func() { stopWorker(); server.Close() }
 }
 
 func (d *database) httpWorker() queue {
-	return d.nativeQueue("http", func(handle func()) func() {
-		_, stop := d.runHTTPWorker(handle)
-		return stop
-	})
+	return d.nativeQueue("http", d.runHTTPWorker)
 }
 
 // plainSQL claims and completes full batches on MySQL in two connections, without a worker.

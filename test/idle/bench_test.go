@@ -24,7 +24,11 @@ func prepareSelected(b *testing.B, all []layout) (processes []*process) {
 			for _, s := range []settings{l.settings, l.quiet()} {
 				p := prepare(b, l.name, s, l.name == "postgres")
 				if processes = append(processes, p); l.name == "postgres" {
-					p.exec(`vacuum analyze`) // otherwise autovacuum would process the catalogs after the migrations
+					// Otherwise autovacuum would process the new catalogs during the measurement.
+					p.exec(`alter database template1 is_template false`)
+					p.exec(`drop database template1`)
+					p.exec(`analyze`)
+					p.exec(`vacuum`)
 				}
 			}
 		}

@@ -20,17 +20,17 @@ type layout struct {
 }
 
 var layouts = []layout{
-	{"postgres", settings{Dialect: "postgres", Events: true, Types: 10}, 0, 0},
-	{"mysql-websites", settings{Dialect: "mysql", Table: "websites", Types: 1}, 0, 0},
-	{"postgres-adopted-events", settings{Dialect: "postgres", Table: "events", Events: true}, 0, 0},
-	{"postgres-adopted-tasks", settings{Dialect: "postgres", Table: "jobs", Types: 10}, 0, 0},
-	{"postgres-trigger-capture", settings{Dialect: "postgres", Table: "events", Capture: "trigger", Events: true}, 0, 0},
-	{"postgres-log-capture", settings{Dialect: "postgres", Table: "events", Capture: "log", Events: true}, 0, 0},
-	{"mysql-stream", settings{Dialect: "mysql", Layout: "stream", Events: true}, 0, 0},
-	{"mysql-rows", settings{Dialect: "mysql", Events: true, Types: 10}, 0, 0},
-	{"mysql-adopted-events", settings{Dialect: "mysql", Table: "events", Events: true}, 0, 0},
-	{"mysql-adopted-tasks", settings{Dialect: "mysql", Table: "jobs", Types: 10}, 0, 0},
-	{"mysql-trigger-capture", settings{Dialect: "mysql", Table: "events", Capture: "trigger", Events: true}, 0, 0},
+	{"postgres", settings{Dialect: "postgres", Events: true, Types: 10}, 85, 18},
+	{"mysql-websites", settings{Dialect: "mysql", Table: "websites", Types: 1}, 22, 9},
+	{"postgres-adopted-events", settings{Dialect: "postgres", Table: "events", Events: true}, 36, 14},
+	{"postgres-adopted-tasks", settings{Dialect: "postgres", Table: "jobs", Types: 10}, 20, 8},
+	{"postgres-trigger-capture", settings{Dialect: "postgres", Table: "events", Capture: "trigger", Events: true}, 55, 14},
+	{"postgres-log-capture", settings{Dialect: "postgres", Table: "events", Capture: "log", Events: true}, 60, 20},
+	{"mysql-stream", settings{Dialect: "mysql", Layout: "stream", Events: true}, 62, 22},
+	{"mysql-rows", settings{Dialect: "mysql", Events: true, Types: 10}, 58, 22},
+	{"mysql-adopted-events", settings{Dialect: "mysql", Table: "events", Events: true}, 42, 17},
+	{"mysql-adopted-tasks", settings{Dialect: "mysql", Table: "jobs", Types: 10}, 22, 9},
+	{"mysql-trigger-capture", settings{Dialect: "mysql", Table: "events", Capture: "trigger", Events: true}, 62, 22},
 	{"sqlite", settings{Dialect: "sqlite", Events: true, Types: 10}, 0, 0},
 }
 
@@ -43,8 +43,8 @@ func (s settings) quiet() settings {
 // Timers pace all statements, so a slow machine only lowers the rates. It can prolong the work at
 // the start, and therefore a process is measured again until it is within its limits.
 func TestStatementsAndWrites(t *testing.T) {
+	testkit.Timed(t, "the rate of renewals with the default lease_ttl")
 	const period = 5 * time.Second // a third of lease_ttl
-	const writeLimit = 3.0 / 5     // a relay's row, its lease, and a sample or report
 	limits := map[*process]float64{}
 	for i, l := range layouts {
 		limits[prepare(t, l.name, l.settings, false)] = l.limit
@@ -61,6 +61,10 @@ func TestStatementsAndWrites(t *testing.T) {
 	testkit.Eventually(t, func() (err error) {
 		for p, u := range measure(slices.Collect(maps.Keys(limits)), period) {
 			result := fmt.Sprintf("%s: %.1f statements and %.1f writes a second", p.name, u.statements, u.writes)
+			writeLimit := 0.5 // a relay's row and its lease, once in each period
+			if p.Capture == "log" {
+				writeLimit++ // the checkpoint
+			}
 			if u.statements > limits[p] || u.writes > writeLimit {
 				err = errors.Join(err, fmt.Errorf("%s, want at most %v and %v:\n%v", result, limits[p], writeLimit, u.list))
 				continue

@@ -24,6 +24,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -71,7 +72,7 @@ func prepare(t testing.TB, name string, s settings, ownServer bool) *process {
 	}
 	var text strings.Builder
 	check(t, template.Must(template.ParseFiles("testdata/outrider.yaml")).Execute(&text, p))
-	check(t, os.WriteFile(filepath.Join(p.dir, "outrider.yaml"), []byte(text.String()), 0o600))
+	check(t, os.WriteFile(filepath.Join(p.dir, "outrider.yaml"), []byte(patient.YAML(text.String())), 0o600))
 	for _, source := range p.Sources {
 		if out, err := p.command("migrate", "up", "--source", source).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", name, err, out)

@@ -1,4 +1,5 @@
 listen: 127.0.0.1:0
+relay: {lease_ttl: 15s} # the default, which determines the writes
 sources:
 {{- range .Sources}}
   - name: {{.}}
