@@ -53,6 +53,7 @@ func walPositions(processes []*process) map[*process]float64 {
 //
 // The first change of a page after a checkpoint logs the whole page. The WAL of PostgreSQL's default
 // cycle is therefore estimated as one minute that begins with a checkpoint, and four without one.
+// That omits autovacuum, which BenchmarkDelay includes.
 func BenchmarkStatements(b *testing.B) {
 	schemas := layout{name: "postgres-20-schemas", settings: settings{Dialect: "postgres", Events: true, Schemas: 20}}
 	processes := prepareSelected(b, append(slices.Clone(layouts), schemas))

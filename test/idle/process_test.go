@@ -94,7 +94,11 @@ func (p *process) createDatabase(ownServer bool) {
 		p.open("mysql", testdb.MySQLDriverDSN(p.t, p.DSN))
 		p.DSN = testdb.WithParams(p.DSN, "tls=false")
 	case ownServer:
-		p.DSN = capturetest.NewCluster(p.t).DSN("postgres")
+		level := "replica" // PostgreSQL's default
+		if p.Capture == "log" {
+			level = "logical"
+		}
+		p.DSN = capturetest.NewCluster(p.t, "wal_level = "+level).DSN("postgres")
 		p.open("pgx", p.DSN)
 	default:
 		p.DSN = testdb.Postgres(p.t)
