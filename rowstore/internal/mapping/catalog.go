@@ -9,35 +9,42 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// addIndexHints sets t.ByID and t.ByStatus for MySQL. Its statistics lag behind an outbox, and
-// the wrong index reads every row that was ever sent.
-func addIndexHints(ctx context.Context, db *sqldb.DB, t *Table) error {
-	indexes, err := sqldb.Indexes(db.With(ctx), db.Dialect, t.Name)
-	if err != nil {
+// readIndexes sets t.Indexes and t.DueKey, and the index hints for MySQL. Its statistics lag behind
+// an outbox, and the wrong index reads every row that was ever sent.
+func readIndexes(ctx context.Context, db *sqldb.DB, t *Table) (err error) {
+	if t.Indexes, err = sqldb.Indexes(db.With(ctx), db.Dialect, t.Name); err != nil {
 		return fmt.Errorf("rowstore: read the indexes of %s: %w", t.Name, db.Explain(err))
 	}
-	if slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Primary && x.BeginsWith(t.ID) }) {
+	if t.DueKey = t.findDueKey(); t.Kind() != outrider.MySQL {
+		return nil
+	}
+	if slices.ContainsFunc(t.Indexes, func(x sqldb.Index) bool { return x.Primary && x.BeginsWith(t.ID) }) {
 		t.ByID = t.ForceIndex(t.Quoted, `primary`)
 	}
-	if best := bestStatusIndex(t, indexes); best != "" {
-		hinted := t.ForceIndex(t.Quoted, t.Quote(best))
+	hint := func(index, otherwise string) string {
+		hinted := t.ForceIndex(t.Quoted, t.Quote(index))
 		// The server refuses a hint for an invisible index.
-		if db.Rows(ctx, nil, `select 1 from `+hinted+` limit 0`) == nil {
-			t.ByStatus = hinted
+		if index == "" || hinted == otherwise || db.Rows(ctx, nil, `select 1 from `+hinted+` limit 0`) != nil {
+			return otherwise
 		}
+		return hinted
+	}
+	t.ByStatus = hint(bestStatusIndex(t, t.AvailableAt), t.Quoted)
+	if t.ByDue = t.ByStatus; t.DueKey != nil {
+		t.ByDue = hint(bestStatusIndex(t, t.DueKey...), t.ByStatus)
 	}
 	return nil
 }
 
 // bestStatusIndex returns the index with the longest prefix of the columns by which pending rows
-// are selected and sorted, or "".
-func bestStatusIndex(t *Table, indexes []sqldb.Index) string {
+// are selected and sorted, or "". The columns in due follow the status, unless they are empty.
+func bestStatusIndex(t *Table, due ...string) string {
 	want := []string{t.PublishedAt}
 	if t.Status != nil {
 		want[0] = t.Status.Column
 	}
-	if t.AvailableAt != "" {
-		want = append(want, t.AvailableAt)
+	if due[0] != "" {
+		want = append(want, due...)
 	}
 	if t.OldestFirst() {
 		want = append(want, t.CreatedAt)
@@ -46,7 +53,7 @@ func bestStatusIndex(t *Table, indexes []sqldb.Index) string {
 		want = append(want, c.Name)
 	}
 	want = append(want, t.ID)
-	return bestIndex(indexes, want)
+	return bestIndex(t.Indexes, want)
 }
 
 // bestIndex returns the index that begins with the longest prefix of some columns, or "".

@@ -256,6 +256,9 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 	if !q.TimeOnly {
 		sorted = append(append(sorted, t.OrderColumns...), t.IDColumn)
 	}
+	if strings.HasPrefix(q.Where, c.Undelayed()) && t.SortsUndelayed(sorted[0].Name) {
+		sorted = slices.Insert(sorted, 0, t.Columns[t.AvailableAt])
+	}
 	orderBy := func(table string) string {
 		terms := make([]string, len(sorted))
 		for i, column := range sorted {

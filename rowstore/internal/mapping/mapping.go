@@ -36,6 +36,13 @@ type Table struct {
 	// ByStatus and ByID are Quoted with the index hint for finding pending rows, and rows by ID.
 	ByStatus, ByID string
 
+	// Indexes are those that the table had when it was opened.
+	Indexes []sqldb.Index
+	// DueKey has the columns by which an index separates due tasks from scheduled ones, or is nil.
+	// ByDue is Quoted with the hint for that index, or else ByStatus.
+	DueKey []string
+	ByDue  string
+
 	sql    expressions
 	guards *usersql.Guards
 }
@@ -125,10 +132,8 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 	if m.Times, err = newTimes(ctx, db, t); err != nil {
 		return nil, err
 	}
-	if t.Kind() == outrider.MySQL {
-		if err := addIndexHints(ctx, db, t); err != nil {
-			return nil, err
-		}
+	if err := readIndexes(ctx, db, t); err != nil {
+		return nil, err
 	}
 	m.Keys = &Keys{table: t, times: m.Times}
 	m.OnDelivery = newOnDelivery(t)
@@ -151,7 +156,7 @@ func newTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 			"check the table name, the schema, the database in the DSN and the user's privileges; quote a name that contains a dot: "+db.Quote("cap.published"))
 	}
 	quoted := db.QuoteTable(spec.Name)
-	t := &Table{Spec: spec, Dialect: db.Dialect, Quoted: quoted, ByStatus: quoted, ByID: quoted,
+	t := &Table{Spec: spec, Dialect: db.Dialect, Quoted: quoted, ByStatus: quoted, ByID: quoted, ByDue: quoted,
 		Builtin: spec.NativeTasks || db.Prefix == mysqlPrefix, Columns: map[string]*sqldb.Column{}}
 	for i := range list {
 		t.Columns[list[i].Name] = &list[i]

@@ -25,7 +25,8 @@ func ageIndexWarning(ctx context.Context, o *state.Outbox) (string, error) {
 		if len(age) > 1 { // only an expression index has the order
 			return x.Name == index
 		}
-		return x.BeginsWith(o.CreatedAt) || x.BeginsWith(marker, o.CreatedAt)
+		return x.BeginsWith(o.CreatedAt) || x.BeginsWith(marker, o.CreatedAt) ||
+			x.BeginsWith(o.AvailableAt, o.CreatedAt) || x.BeginsWith(marker, o.AvailableAt, o.CreatedAt)
 	})
 	if err == nil && !skip {
 		err = o.Background.Row(ctx, []any{&skip}, `select not exists (select 1 from `+o.Quoted+` where `+o.Where.Pending+` limit 1 offset ?)`, sortedBacklog)
@@ -34,6 +35,9 @@ func ageIndexWarning(ctx context.Context, o *state.Outbox) (string, error) {
 		return "", err
 	}
 	on, terms, partial := o.Quoted, append(age, o.Quote(o.ID)), ``
+	if o.AvailableAt != "" {
+		terms = slices.Insert(terms, 0, o.Quote(o.AvailableAt))
+	}
 	switch {
 	case o.Status == nil && o.Delivered != mapping.ByMark:
 	case o.Status == nil && o.Kind() == outrider.Postgres: // IS NULL on the first column would not preserve the order of the second

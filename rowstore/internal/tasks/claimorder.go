@@ -57,7 +57,7 @@ func (f *finder) nextInClaimOrder(t *claimTx, allowed filter, n int) (keys []map
 
 // sorting reads the first rows of a range in the claim order, without locks.
 func (f *finder) sorting(r indexRange) lookup[mapping.SortKey] {
-	return keyLookup(f.m, f.m.ByStatus+` where `+r.where+` order by `+f.claimOrder+f.m.Keys.OrderBy()+` limit ?`, r.args)
+	return keyLookup(f.m, f.m.ByDue+` where `+r.where+` order by `+f.claimOrder+f.m.Keys.OrderBy()+` limit ?`, r.args)
 }
 
 // lockSorted locks the first n unlocked rows in the claim order. It sorts without locks and then locks
@@ -71,7 +71,7 @@ func (f *finder) lockSorted(t *claimTx, r indexRange, n int) (locked []lockedRow
 		for rest := keys; len(rest) > 0 && len(locked) < n; {
 			size := min(len(rest), n-len(locked))
 			in, ids := f.m.Keys.In(rest[:size])
-			found, err := f.locking(indexRange{f.m.Narrow(in, r.where), slices.Concat(ids, r.args), ``, f.dueColumn}).first(t, size)
+			found, err := f.lockingIn(f.m.ByID, indexRange{f.m.Narrow(in, r.where), slices.Concat(ids, r.args), ``, f.dueColumn}).first(t, size)
 			if err != nil {
 				return nil, err
 			}

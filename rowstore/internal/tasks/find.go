@@ -20,9 +20,9 @@ type finder struct {
 }
 
 func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
-	f := &finder{m: m, dueColumn: m.NextAttempt, claimOrder: claimOrderTerms(m)}
+	f := &finder{m: m, dueColumn: m.DueColumn(), claimOrder: claimOrderTerms(m)}
 	if m.NextAttempt == "" {
-		f.dueColumn, f.dueAfter = m.ClaimedAt, retryDelay
+		f.dueAfter = retryDelay
 	}
 	if m.AvailableAt != "" {
 		f.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, `0`) + `)`
@@ -85,11 +85,13 @@ func (f *finder) eligible(allowed filter) (where string, args []any) {
 	return where + f.m.Where.Aged + f.available, args
 }
 
-// pending returns a range for each status value of pending tasks.
-func (f *finder) pending(allowed filter, order, condition string, conditionArgs ...any) (ranges []indexRange) {
-	where, args := f.eligible(allowed)
-	for _, status := range f.m.Where.PendingRanges() {
-		ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Concat(args, conditionArgs), order, f.dueColumn})
+// pending returns the ranges of the pending tasks that are available and satisfy one of some conditions.
+func (f *finder) pending(allowed filter, order string, conditions ...string) (ranges []indexRange) {
+	where, args := allowed.where(f.m)
+	for _, status := range f.m.Where.Reached(f.m.Where.PendingRanges(), f.m.AvailableAt, 0) {
+		for _, condition := range conditions {
+			ranges = append(ranges, indexRange{status + where + f.m.Where.Aged + ` and ` + condition, slices.Clip(args), order, f.dueColumn})
+		}
 	}
 	return ranges
 }
@@ -106,12 +108,16 @@ func (f *finder) fresh(allowed filter) []indexRange {
 
 // retries returns the tasks whose delay has passed.
 func (f *finder) retries(allowed filter) []indexRange {
-	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Times.Compare(f.dueColumn, `<=`, `?`), ago(f.dueAfter))
+	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Where.Passed(f.dueColumn, f.dueAfter)...)
 }
 
 // due returns the tasks of both fresh and retries.
-func (f *finder) due(allowed filter) []indexRange {
-	return f.pending(allowed, ``, `(`+f.m.Qualified(f.dueColumn)+` is null or `+f.m.Times.Compare(f.dueColumn, `<=`, `?`)+`)`, ago(f.dueAfter))
+func (f *finder) due(allowed filter) (ranges []indexRange) {
+	where, args := allowed.where(f.m)
+	for _, due := range f.m.Where.DueTasks(f.dueAfter) {
+		ranges = append(ranges, indexRange{due + where + f.m.Where.Aged, slices.Clip(args), ``, f.dueColumn})
+	}
+	return ranges
 }
 
 // expiredRange returns the tasks whose claims have expired, in that order.
@@ -143,12 +149,15 @@ func keysOfRows(rows []lockedRow) (keys []mapping.SortKey) {
 }
 
 // locking locks the first unlocked rows of a range.
-func (f *finder) locking(r indexRange) lookup[lockedRow] {
+func (f *finder) locking(r indexRange) lookup[lockedRow] { return f.lockingIn(f.m.ByDue, r) }
+
+// lockingIn is locking for the table with an index hint.
+func (f *finder) lockingIn(table string, r indexRange) lookup[lockedRow] {
 	m, scanner := f.m, f.m.Keys.Scanner()
 	var micros sql.NullInt64
 	dest := scanner.Dest(&micros)
 	return lookup[lockedRow]{
-		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + m.ByStatus + ` where ` + r.where + `
+		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + table + ` where ` + r.where + `
 		order by ` + r.order + m.Keys.OrderBy() + ` limit ?` + m.SkipLocked(),
 		args: r.args,
 		scan: func(rows *sql.Rows) (lockedRow, error) {
@@ -181,5 +190,5 @@ func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lock
 // sortLocked returns the first n of some rows.
 func (f *finder) sortLocked(t *claimTx, rows []lockedRow, order string, n int) ([]lockedRow, error) {
 	in, ids := f.m.Keys.In(keysOfRows(rows))
-	return f.locking(indexRange{in, ids, order, f.dueColumn}).first(t, n)
+	return f.lockingIn(f.m.ByID, indexRange{in, ids, order, f.dueColumn}).first(t, n)
 }
