@@ -4,23 +4,41 @@ import (
 	"strconv"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/watch"
 )
 
-// watchedRows is the number of rows that a poll reads. A task that it misses is found by the worker's own, slower poll.
-const watchedRows = 100
-
-// watchedTasks returns the part of a query after FROM that selects some due tasks at a constant cost.
-// With integer IDs, these are among the newest rows, which include those that commit out of order.
-func (f *finder) watchedTasks() string {
-	m, limit := f.m, strconv.Itoa(watchedRows)
-	due := m.Where.Pending + m.Where.Aged + f.available + ` and (` + m.Qualified(f.dueColumn) + ` is null`
-	if m.NextAttempt != "" {
-		due += ` or ` + m.Times.Compare(f.dueColumn, `<=`, `0`)
-	}
-	due += `)`
+// watchedTasks returns the arguments of Watcher.Of. A task that they miss is found by the worker's own, slower poll.
+// With integer IDs, every poll reads the newest rows, which include those that commit out of order.
+func (f *finder) watchedTasks() (newest []string, older func(*state.Outbox) []string) {
+	m := f.m
 	if m.IDColumn.Class != sqldb.Integer {
-		return m.ByStatus + ` where ` + due + ` limit ` + limit
+		return f.dueRanges(), func(*state.Outbox) []string { return nil }
 	}
 	id := m.Quote(m.ID) // the cast keeps an unsigned difference from overflowing
-	return m.ByID + ` where ` + m.Narrow(id+` > (select cast(max(`+id+`) as `+m.Bigint()+`) - `+limit+` from `+m.Quoted+`)`, due)
+	recent := id + ` > (select cast(max(` + id + `) as ` + m.Bigint() + `) - ` + strconv.Itoa(watch.RangeRows) + ` from ` + m.Quoted + `)`
+	due := m.Where.Pending + m.Where.Aged + f.available + ` and (` + m.Qualified(f.dueColumn) + ` is null or ` +
+		m.Times.Compare(f.dueColumn, `<=`, strconv.FormatInt(ago(f.dueAfter), 10)) + `)`
+	// COALESCE keeps the database from using an index on the status.
+	return []string{m.ByID + ` where ` + recent + ` and coalesce(` + due + `, false)`}, f.indexedRanges
+}
+
+// indexedRanges returns the ranges of all due tasks, if an index separates them from the scheduled ones.
+func (f *finder) indexedRanges(o *state.Outbox) []string {
+	switch {
+	case o.Steering.Detected():
+		x := newReadyIndex(o)
+		return []string{x.ready + ` order by task_type, priority desc`, x.timed + o.IndexOrder(o.NextAttempt)}
+	case o.NativeTasks || o.DueKey == nil:
+		return nil
+	}
+	return f.dueRanges()
+}
+
+func (f *finder) dueRanges() (ranges []string) {
+	m := f.m
+	for _, where := range m.Where.DueTasks(f.dueAfter) {
+		ranges = append(ranges, m.ByDue+` where `+where+m.Where.Aged+m.IndexOrder(m.DueKey...))
+	}
+	return ranges
 }

@@ -3,12 +3,9 @@ package watch
 
 import (
 	"context"
-	"database/sql"
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -24,28 +21,33 @@ const (
 	maxThrottle = 50 * time.Millisecond
 	// maxPollGap limits the time between slow polls.
 	maxPollGap = 10 * time.Second
+	// fullPollGap is the shortest time between polls that also read summary.changes and summary.due.
+	fullPollGap = 250 * time.Millisecond
 )
 
 // Watcher watches one table. It is safe for concurrent use.
 type Watcher struct {
 	o          *state.Outbox
 	busy, idle time.Duration
-	from       string // the part of a query after FROM that selects the polled rows
+	ids        string // selects the rows that every poll reads
 	args       []any
-	backlog    atomic.Bool  // the last Fresh claim could not hold all pending rows
-	claimed    atomic.Int64 // the rows of all Fresh claims
+	changes    string                       // the expression for summary.changes
+	due        func(*state.Outbox) []string // the ranges of summary.due
+	backlog    atomic.Bool                  // the last Fresh claim could not hold all pending rows
+	claimed    atomic.Int64                 // the rows of all Fresh claims
 }
 
 // New returns a Watcher. busy and idle are its shortest and its longest interval.
 func New(o *state.Outbox, busy, idle time.Duration) *Watcher {
 	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed() + o.Where.Aged, Stored: true}, 1000)
-	return &Watcher{o: o, busy: busy, idle: idle, from: from, args: args}
+	return &Watcher{o: o, busy: busy, idle: idle, ids: `select ` + o.Quote(o.ID) + ` as x from ` + from, args: args, due: dueEvents,
+		changes: `coalesce((select changes from {sources} where source = ` + o.Literal(o.Source) + `), 0)`}
 }
 
-// Of returns a Watcher that polls other rows than the first pending ones. from is the part of a query after FROM.
+// Of returns a Watcher of tasks. Every poll reads the ranges in newest, and a full poll also those of due.
 // Its longest interval is twice as long, which pays for the worker's own polls.
-func (w *Watcher) Of(from string) *Watcher {
-	return &Watcher{o: w.o, busy: w.busy, idle: 2 * w.idle, from: from}
+func (w *Watcher) Of(newest []string, due func(*state.Outbox) []string) *Watcher {
+	return &Watcher{o: w.o, busy: w.busy, idle: 2 * w.idle, ids: selectIDs(w.o.Mapping, newest), changes: `0`, due: due}
 }
 
 // Claimed records the result of a Fresh claim.
@@ -61,10 +63,8 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 	claimed := w.claimed.Load()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	query, args := summaryQuery(w.o.Mapping, w.from, w.args)
-	var polled, nextNewest time.Time
-	var took, lastTook time.Duration
-	var newest sql.NullString
+	slow := throttle{o: w.o}
+	var polledFully time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -77,72 +77,51 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 			timer.Reset(p.wait)
 			continue
 		}
-		if w.backlog.Load() && time.Since(polled) < min(slowPause*took, maxPollGap) {
+		if w.backlog.Load() && slow.within(slowPause*slow.took) {
 			timer.Reset(p.wait)
 			continue
 		}
-		began := time.Now()
-		if began.Sub(polled) < min(pollPause*took, maxPollGap) {
-			if !began.Before(nextNewest) { // without an index, this query is slow too, and must not postpone the poll
-				var row sql.NullString
-				if err := w.o.Background.Row(ctx, []any{&row}, newestQuery(w.o.Mapping)); err == nil && row != newest {
-					newest = row
-					notify()
-				}
-				nextNewest = time.Now().Add(min(pollPause*time.Since(began), maxPollGap))
+		if slow.postpones(ctx) {
+			if slow.seesNewRow(ctx) {
+				notify()
 			}
 			timer.Reset(p.wait)
 			continue
 		}
-		var seen summary
-		err := w.o.Background.Row(ctx, []any{&seen.lastID, &seen.changes, &seen.pending, &seen.checksum}, query, args...)
+		began, full := time.Now(), time.Since(polledFully) >= fullPollGap
+		if full {
+			polledFully = began
+		}
+		seen, err := w.poll(ctx, p.previous, full)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		seen.changes += w.o.Revisions.Resends()
-		polled = time.Now()
-		took, lastTook = min(polled.Sub(began), lastTook), polled.Sub(began) // one slow poll does not show a slow query
-		if p.observe(polled, seen, took, err) {
+		if slow.record(began); p.observe(slow.polled, seen, slow.took, err) {
 			notify()
 		}
 		timer.Reset(p.wait)
 	}
 }
 
-// newestQuery selects a value of the newest row, as far as an index shows it. It runs between polls
-// that are slow, as in a table that keeps all rows and has no status.
-func newestQuery(m *mapping.Mapping) string {
-	switch {
-	case m.IDColumn.Class == sqldb.Integer:
-		return `select max(` + m.Quote(m.ID) + `) from ` + m.Quoted
-	case m.CreatedAt != "":
-		return `select max(` + m.Quote(m.CreatedAt) + `) from ` + m.Quoted
+// poll updates a summary with one statement.
+func (w *Watcher) poll(ctx context.Context, s summary, full bool) (summary, error) {
+	dest, more := []any{&s.lastID, &s.pending, &s.checksum}, ``
+	if full {
+		dest, more = append(dest, &s.changes, &s.due), `, `+w.changes+`, `+checksumOf(w.o.Mapping, w.due(w.o))
 	}
-	return `select null`
+	err := w.o.Background.Row(ctx, dest, summaryQuery(w.o.Mapping, w.ids, more), w.args...)
+	s.resends = w.o.Revisions.Resends()
+	return s, err
 }
 
 // summary is the result of one poll.
 type summary struct {
 	lastID   int64 // the highest integer ID, because many waiting rows can precede a new row
-	changes  int64 // counts operator actions and resends
+	changes  int64 // counts operator actions
+	resends  int64
 	pending  int   // the number of the first pending rows
 	checksum int64 // of their IDs
-}
-
-// checksums has, for each database, an aggregate of the IDs in column x.
-var checksums = map[outrider.Dialect]string{
-	outrider.MySQL:    `cast(coalesce(bit_xor(crc32(x)), 0) as signed)`,
-	outrider.Postgres: `coalesce(bit_xor(hashtextextended(x::text, 0)), 0)`,
-	outrider.SQLite:   `coalesce(sum(length(x) + unicode(substr(x, -1))), 0)`,
-}
-
-func summaryQuery(m *mapping.Mapping, from string, args []any) (string, []any) {
-	lastID := `0`
-	if m.IDColumn.Class == sqldb.Integer {
-		lastID = `coalesce((` + newestQuery(m) + `), 0)`
-	}
-	return `select ` + lastID + `, coalesce((select changes from {sources} where source = ?), 0), count(*), ` + checksums[m.Kind()] + `
-		from (select ` + m.Quote(m.ID) + ` as x from ` + from + `) w`, append([]any{m.Source}, args...)
+	due      int64 // a checksum of other rows that are due
 }
 
 // poller compares consecutive polls, and lengthens the interval while nothing is committed.
@@ -183,11 +162,12 @@ func (p *poller) observe(now time.Time, seen summary, took time.Duration, err er
 	}
 	before, first := p.previous, !p.begun
 	if p.skipped { // the claims have counted the arrivals, and any pending row can be new
-		before = summary{lastID: seen.lastID, changes: before.changes}
+		before.lastID, before.pending, before.checksum = seen.lastID, 0, 0
 	}
 	p.previous, p.begun, p.skipped = seen, true, false
 	// The last pending rows disappear when a relay claims or settles them.
-	changed := seen != before && (seen.pending > 0 || seen.lastID != before.lastID || seen.changes != before.changes)
+	changed := seen != before && (seen.pending > 0 || seen.lastID != before.lastID || seen.changes != before.changes ||
+		seen.resends != before.resends || seen.due != before.due && seen.due != 0)
 	var arrivals int64
 	if changed && !first {
 		arrivals = max(1, seen.lastID-before.lastID, int64(seen.pending-before.pending))

@@ -3,6 +3,10 @@ package watch
 import (
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 
 func TestPollerSignalsOnlyPossibleWork(t *testing.T) {
@@ -20,6 +24,8 @@ func TestPollerSignalsOnlyPossibleWork(t *testing.T) {
 		{"the last pending row is settled", summary{lastID: 5}, false},
 		{"a delayed row", summary{lastID: 6}, true},
 		{"an operator's change", summary{lastID: 6, changes: 1}, true},
+		{"the delayed row is due", summary{lastID: 6, changes: 1, due: 6}, true},
+		{"it is claimed", summary{lastID: 6, changes: 1}, false},
 	} {
 		if got := p.observe(time.Time{}, step.seen, 0, nil); got != step.want {
 			t.Errorf("%s: signaled %t, want %t", step.name, got, step.want)
@@ -71,5 +77,26 @@ func TestPollingResumesAfterAStream(t *testing.T) {
 	p.previous.pending = 1
 	if !p.observe(time.Unix(12, 0), p.previous, 0, nil) {
 		t.Error("a pending row was compared with a poll from before the stream")
+	}
+}
+
+func TestFallbackNeedsAnIndex(t *testing.T) {
+	t.Parallel()
+	for where, want := range map[string]string{``: `select max("created_at") from t`, `status = 'PENDING'`: ``} {
+		table := &mapping.Table{Spec: &mapping.Spec{CreatedAt: "created_at"}, Dialect: sqldb.For(outrider.Postgres), Quoted: "t", IDColumn: &sqldb.Column{Class: sqldb.UUID},
+			Indexes: []sqldb.Index{{Key: []string{"status", "created_at"}, Ordered: true}, {Key: []string{"created_at"}, Ordered: true, Where: where}}}
+		if got := newestQuery(&mapping.Mapping{Table: table}); got != want {
+			t.Errorf("index where %q: got %q, want %q", where, got, want)
+		}
+	}
+}
+
+func TestSlowNetworkIsNotASlowQuery(t *testing.T) {
+	t.Parallel()
+	for roundTrip, want := range map[time.Duration]bool{0: true, time.Minute: false} {
+		slow := throttle{polled: time.Now(), measured: time.Now(), took: time.Minute, roundTrip: roundTrip}
+		if got := slow.postpones(t.Context()); got != want {
+			t.Errorf("round trip of %v: postponed %t, want %t", roundTrip, got, want)
+		}
 	}
 }
