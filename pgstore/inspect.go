@@ -168,18 +168,16 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	err = v.q.QueryRow(ctx, `
 		with heads as materialized (select `+blockingHead+` as head from outbox_held_keys h where destination = $1 and head is not null limit $2)
 		select
-			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'WAITING' limit $2) x),
-			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'SCHEDULED' limit $2) x),
-			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'PUBLISHING' limit $2) x),
+			(select count(*) from (select from `+inState("WAITING")+` limit $2) x),
+			(select count(*) from (select from `+inState("SCHEDULED")+` limit $2) x),
+			(select count(*) from (select from `+inState("PUBLISHING")+` limit $2) x),
 			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'PUBLISHING' and (($3::bigint >> lane::int) & 1) = 1 limit $2) x),
 			(select coalesce(json_object_agg(event_type, n), '{}') from (select event_type, count(*) as n from
-				(select event_type from outbox_exceptions where destination = $1 and state = 'FAILED' limit $2) x group by event_type) t),
+				(select event_type from `+inState("FAILED")+` limit $2) x group by event_type) t),
 			(select count(head) from heads),
 			(select count(*) from (select from outbox_held_keys where destination = $1 limit $2) x),
-			(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions
-				where destination = $1 and state = 'WAITING' order by id limit 1),
-			(select extract(epoch from clock_timestamp() - created_at)::float8 from outbox_exceptions
-				where destination = $1 and state = 'FAILED' order by id limit 1),
+			(select extract(epoch from clock_timestamp() - created_at)::float8 from `+inState("WAITING")+` limit 1),
+			(select extract(epoch from clock_timestamp() - created_at)::float8 from `+inState("FAILED")+` limit 1),
 			(select extract(epoch from clock_timestamp() - min(x.created_at))::float8
 				from (select head from heads order by head limit 100) h
 				cross join lateral (select created_at from outbox_exceptions where destination = $1 and id = h.head limit 1) x),
@@ -212,6 +210,12 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	d.OldestFailed, d.OldestBlocked = age(oldestFailed), age(oldestBlocked)
 	d.Excluded, err = v.countExcluded(ctx, name)
 	return d, err
+}
+
+// inState returns the part of a query after FROM for the state rows of destination $1 in one state, by ID.
+// With an equality, the planner can choose the primary key, and read the rows of all other states.
+func inState(state string) string {
+	return `outbox_exceptions where destination = $1 and state between '` + state + `' and '` + state + `' order by state, id`
 }
 
 // beforeSuccessors is an id below all events that a lease has left to the blocked key h.

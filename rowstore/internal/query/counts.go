@@ -1,12 +1,14 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/streamscan"
@@ -47,49 +49,94 @@ func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKe
 	return c.total, err
 }
 
-func (c *counter) countUnfinished(ctx context.Context) error {
-	type part struct {
-		where  string
-		capped *store.Count // becomes an estimate if the part exceeds countCap
-	}
+// countedRange describes rows that an index returns in order.
+type countedRange struct {
+	table, where, order string
+	args                []any
+	byID                bool // the order is that of the IDs
+}
+
+func (r countedRange) from() string { return r.table + ` where ` + r.where + r.order }
+
+func (r countedRange) with(args ...any) []any { return slices.Concat(r.args, args) }
+
+func (c *counter) countUnfinished(ctx context.Context) (err error) {
 	o, d := c.snap.o, &c.total
-	undelayed := o.Where.Pending + o.Where.Undelayed()
-	var parts []part
-	if o.AvailableAt != "" {
-		parts = append(parts, part{o.Where.Pending + ` and ` + o.Quote(o.AvailableAt) + ` is not null order by ` + o.Qualified(o.AvailableAt), &d.Scheduled})
+	if o.HasWorkers() && o.Status != nil && o.DueKey != nil {
+		err = c.countPendingTasks(ctx)
+	} else {
+		err = c.countPending(ctx)
 	}
-	parts = append(parts, part{undelayed + ` order by ` + o.Keys.OrderBy(), &d.Pending})
-	if o.MarksClaims() {
-		parts = append(parts, part{o.Where.Claimed, &d.Publishing})
+	if err == nil && o.MarksClaims() {
+		err = c.countRows(ctx, o.Where.Claimed+` limit ?`, &d.Publishing)
 	}
-	if o.Builtin {
-		if err := c.countFailed(ctx); err != nil {
-			return err
-		}
-	} else if o.HasFailedStatus() {
-		parts = append(parts, part{o.Where.StatusIs(o.Status.Failed), &d.Failed})
-	}
-	for _, p := range parts {
-		rows, err := c.snap.entries(ctx, o.Records.Bare, o.ByStatus+` where `+p.where+` limit ?`, countCap+1)
-		if err != nil {
-			return err
-		}
-		if len(rows) > countCap {
-			rows, p.capped.Estimate = rows[:countCap], true
-		}
-		for i := range rows {
-			c.add(&rows[i])
-		}
-	}
-	if d.Pending.Estimate {
-		rest, err := countBeyondCap(ctx, o, undelayed)
-		if err != nil {
-			return err
-		}
-		d.Pending = d.Pending.Add(rest)
+	switch {
+	case err != nil:
+	case o.Builtin:
+		err = c.countFailed(ctx)
+	case o.HasFailedStatus():
+		err = c.countRows(ctx, firstFailed(o), &d.Failed)
 	}
 	d.BlockedKeys.N = int64(len(c.blocked))
-	return nil
+	return err
+}
+
+func (c *counter) countPending(ctx context.Context) error {
+	o, d := c.snap.o, &c.total
+	order := o.Keys.OrderBy()
+	if o.AvailableAt != "" {
+		at := o.Qualified(o.AvailableAt)
+		for _, where := range o.Where.PendingRanges() {
+			if err := c.countRows(ctx, where+` and `+at+` is not null order by `+at+indexLimit(o), &d.Scheduled); err != nil {
+				return err
+			}
+		}
+		if o.SortsUndelayed(cmp.Or(cmp.Or(o.Order...), o.ID)) {
+			order = at + `, ` + order
+		}
+	}
+	r := countedRange{table: o.ByStatus, where: o.Where.Pending + o.Where.Undelayed(), order: ` order by ` + order, byID: canSample(o)}
+	if err := c.countRows(ctx, r.where+r.order+` limit ?`, &d.Pending); err != nil || !d.Pending.Estimate {
+		return err
+	}
+	if !r.byID {
+		r.order = ``
+	}
+	rest, err := countBeyond(ctx, o, r, countCap)
+	d.Pending = d.Pending.Add(rest)
+	return err
+}
+
+// countRows adds up to countCap rows. If there are more, capped becomes an estimate. where ends with a LIMIT clause.
+func (c *counter) countRows(ctx context.Context, where string, capped *store.Count) error {
+	o := c.snap.o
+	rows, err := c.snap.entries(ctx, o.Records.Bare, o.ByStatus+` where `+where, countCap+1)
+	if len(rows) > countCap {
+		rows, capped.Estimate = rows[:countCap], true
+	}
+	for i := range rows {
+		c.add(&rows[i])
+	}
+	return err
+}
+
+// indexLimit returns the LIMIT clause for rows in the order of an index. It hides the number from
+// PostgreSQL, which would read and sort the whole range unless it expects many more rows than that.
+func indexLimit(o *state.Outbox) string {
+	if o.Kind() == outrider.Postgres {
+		return ` limit (select ?::bigint)`
+	}
+	return ` limit ?`
+}
+
+// firstFailed returns the condition and the LIMIT clause for the first failed rows.
+func firstFailed(o *state.Outbox) string {
+	status, failed := o.Status.Column, o.Status.Failed
+	if o.Kind() != outrider.Postgres || !o.LeadsIndex(status) || failed == "NULL" {
+		return o.Where.StatusIs(failed) + ` limit ?`
+	}
+	// With a single value, PostgreSQL ignores the order, and can choose an index that also has the scheduled rows.
+	return o.Where.StatusIn([]string{failed, failed}) + o.IndexOrder(status) + indexLimit(o)
 }
 
 func (c *counter) add(r *entryRow) {
@@ -147,7 +194,7 @@ func (c *counter) countFailed(ctx context.Context) error {
 			d.OldestFailed = max(d.OldestFailed, mapping.Duration(c.snap.now-created.Int64))
 		}
 		return err
-	}, `select `+o.Text(o.Type)+`, `+o.Times.Micros(o.CreatedAt)+` from `+o.ByStatus+` where `+o.Where.StatusIs(o.Status.Failed)+` limit ?`, countCap+1)
+	}, `select `+o.Text(o.Type)+`, `+o.Times.Micros(o.CreatedAt)+` from `+o.ByStatus+` where `+firstFailed(o), countCap+1)
 }
 
 // countUnselected sets Expired. It also adds the rows that are FAILED only in their delivery state,
@@ -200,27 +247,38 @@ func (c *counter) countExcluded(ctx context.Context) error {
 	return err
 }
 
-// countBeyondCap estimates the number of rows that satisfy a condition, less the first countCap.
-func countBeyondCap(ctx context.Context, o *state.Outbox, where string) (store.Count, error) {
-	id, order, limit := `0`, ``, int64(countUnsampled)
-	if o.IDColumn.Class == sqldb.Integer && len(o.OrderColumns) == 0 {
-		id, order, limit = o.Quote(o.ID), ` order by `+o.Keys.OrderBy(), countBeforeSampling
+func canSample(o *state.Outbox) bool {
+	return o.IDColumn.Class == sqldb.Integer && len(o.OrderColumns) == 0
+}
+
+// countBeyond estimates the number of rows in a range, less those that were counted.
+func countBeyond(ctx context.Context, o *state.Outbox, r countedRange, counted int64) (store.Count, error) {
+	id, edge, limit := `0`, `min`, int64(countUnsampled)
+	if canSample(o) {
+		id, limit = o.Quote(o.ID), countBeforeSampling
+	}
+	if r.byID {
+		edge = `max`
 	}
 	var n int64
-	var highest sql.NullString
-	err := o.DB.Row(ctx, []any{&n, &highest}, `select count(*), max(outrider_id)
-		from (select `+id+` as outrider_id from `+o.ByStatus+` where `+where+order+` limit ?) counted`, limit)
-	count := store.Count{N: max(0, n-countCap), Estimate: true, Approximate: n < limit}
-	last, unsigned := strconv.ParseInt(highest.String, 10, 64)
-	if err != nil || n < limit || order == `` || unsigned != nil {
+	var start sql.NullString
+	err := o.DB.Row(ctx, []any{&n, &start}, `select count(*), `+edge+`(outrider_id)
+		from (select `+id+` as outrider_id from `+r.from()+` limit ?) counted`, r.with(limit)...)
+	count := store.Count{N: max(0, n-counted), Estimate: true, Approximate: n < limit}
+	last, unsigned := strconv.ParseInt(start.String, 10, 64)
+	if err != nil || n < limit || !canSample(o) || unsigned != nil {
 		return count, err
 	}
 	rows := ` from ` + o.ByID + ` where ` + id + ` between ` + o.Placeholder(o.IDColumn) + ` and ` + o.Placeholder(o.IDColumn)
 	n, err = streamscan.Estimate(ctx, func(ctx context.Context, from, to int64, limit int) (sample streamscan.Sample, err error) {
 		err = o.DB.Row(ctx, []any{&sample.Rows, &sample.Matches, &sample.First, &sample.Last, &sample.Highest}, `
 			select count(*), count(outrider_match), coalesce(min(outrider_id), 0), coalesce(max(outrider_id), 0), coalesce((select max(`+id+`)`+rows+`), 0)
-			from (select `+id+` as outrider_id, case when `+where+` then 1 end as outrider_match`+rows+order+` limit ?) sample`, from, to, from, to, limit)
+			from (select `+id+` as outrider_id, case when `+r.where+` then 1 end as outrider_match`+rows+` order by `+o.Keys.OrderBy()+` limit ?) sample`,
+			append([]any{from, to}, r.with(from, to, limit)...)...)
 		return sample, err
 	}, last+1)
+	if !r.byID { // the samples include the rows that were counted
+		n = max(0, n-limit)
+	}
 	return count.Add(store.Count{N: n, Approximate: true}), err
 }

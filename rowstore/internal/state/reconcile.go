@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
@@ -13,6 +14,9 @@ import (
 // dueTolerance is how far, in microseconds, a stored time can be from the one that was written,
 // because some columns round to whole seconds.
 const dueTolerance = 1_500_000
+
+// reconciledRows limits the rows that one call of All examines, apart from the live ones.
+const reconciledRows = 10 * MaintenanceBatch
 
 // Reconciler brings the delivery state in line with changes that others have made to event rows. It
 // deletes the state of rows that were deleted, finished or given another status, so that no key
@@ -23,6 +27,7 @@ type Reconciler struct {
 	states  *DeliveryStates
 	sources *Sources
 	log     *slog.Logger
+	resume  atomic.Value // the mapping.SortKey after which All continues
 }
 
 // corrections are the changes to one batch of delivery state rows.
@@ -33,18 +38,30 @@ type corrections struct {
 	rescheduled []*DeliveryState
 }
 
-// All reconciles every delivery state row.
+// All reconciles the delivery state rows. If there are many, it reconciles the live ones, which
+// affect claims, and a part of the others. The next call continues after that part.
 func (r *Reconciler) All(ctx context.Context, db *DB) error {
-	for after := mapping.SortKey(""); ; {
-		keys, err := r.states.batchAfter(db.With(ctx), after)
-		if err != nil || len(keys) == 0 {
-			return err
-		}
-		if err := r.Rows(ctx, db, keys); err != nil || len(keys) < MaintenanceBatch {
-			return err
-		}
-		after = keys[len(keys)-1]
+	start, _ := r.resume.Load().(mapping.SortKey)
+	keys, err := ReadKeys(db.With(ctx), `select row_id from `+r.m.ForceIndex(`{exceptions}`, `primary`)+` where source = ? and row_id > ? order by row_id limit ?`,
+		r.m.Source, []byte(start), reconciledRows)
+	var next mapping.SortKey
+	if len(keys) == reconciledRows {
+		next = keys[len(keys)-1]
 	}
+	if err == nil && (start != "" || next != "") {
+		err = r.states.EachLive(db.With(ctx), func(x *DeliveryState) { keys = append(keys, x.Key) }, ``)
+	}
+	if err != nil {
+		return err
+	}
+	r.resume.Store(next)
+	slices.Sort(keys)
+	for batch := range slices.Chunk(slices.Compact(keys), MaintenanceBatch) {
+		if err := r.Rows(ctx, db, batch); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Rows reconciles the state of some rows, except those that another transaction has locked.
