@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -62,7 +64,7 @@ func selects(condition, column, word string) bool {
 	return strings.Contains(text, strings.ToLower(column)) && names != not.MatchString(text)
 }
 
-// findIndex reports the lack of an index that begins with the marker or covers only pending rows.
+// findIndex reports the lack of an index that selects the rows that are due.
 func (rv *review) findIndex() {
 	t := rv.mapping
 	marker, pending := rv.evidence.marker()
@@ -70,27 +72,67 @@ func (rv *review) findIndex() {
 		return
 	}
 	var names []string
+	var usable []sqldb.Index
 	for _, x := range rv.table.Indexes {
 		names = append(names, x.String())
 		if x.Where == "" && x.Columns[0] == marker || x.Where != "" && len(t.AlsoPending) == 0 && selects(x.Where, marker, pending) {
-			return
+			usable = append(usable, x)
 		}
 	}
 	evidence := "the table has no index"
 	if len(names) > 0 {
 		evidence = "existing indexes: " + strings.Join(names, "; ")
 	}
-	quoted := []string{rv.db.Quote(marker)}
-	for _, c := range append(append([]string{}, t.Order...), t.ID) {
-		if name := rv.db.Quote(c); !slices.Contains(quoted, name) {
+	due := t.AvailableAt
+	if rv.report.Tasks { // a relay reads next_attempt from the rows that it has selected
+		due = cmp.Or(due, t.NextAttempt)
+	}
+	switch {
+	case len(usable) == 0:
+		rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, rv.createIndex("_pending", due))
+	case due != "" && !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, due) }):
+		rv.add("no-index", "no index selects the pending rows by "+due+", so every poll reads all scheduled rows", evidence, rv.createIndex("_due", due))
+	case rv.table.Partial() && t.Status != nil && (rv.lacksIndex(t.Status.Publishing) || rv.lacksIndex(t.Status.Failed)):
+		rv.add("partial-index", "no index selects the claimed and failed rows, so metrics and maintenance scan the whole table", evidence, rv.createIndex("_by_status", due))
+	}
+}
+
+// searchesBy reports whether an index has a column, and no column with mostly distinct values precedes it.
+func (rv *review) searchesBy(x sqldb.Index, column string) bool {
+	t, i := rv.mapping, slices.Index(x.Key, column)
+	return i >= 0 && !slices.ContainsFunc(x.Key[:i], func(c string) bool { return c == t.ID || c == t.CreatedAt || slices.Contains(t.Order, c) })
+}
+
+// lacksIndex reports whether a status value is mapped, and no index selects its rows.
+func (rv *review) lacksIndex(value string) bool {
+	status := rv.mapping.Status.Column
+	return value != "" && !slices.ContainsFunc(rv.table.Indexes, func(x sqldb.Index) bool {
+		return x.Where == "" && x.BeginsWith(status) || selects(x.Where, status, value)
+	})
+}
+
+// createIndex returns the statement for the advised index. due can be empty.
+func (rv *review) createIndex(suffix, due string) string {
+	t := rv.mapping
+	marker, _ := rv.evidence.marker()
+	first, where := []string{marker, due}, ""
+	switch {
+	case rv.report.Tasks:
+		first = []string{marker, cmp.Or(t.NextAttempt, t.ClaimedAt), due}
+	case due != "" && t.Status == nil && rv.db.Dialect == outrider.Postgres: // IS NULL on the first column would not preserve the order of the second
+		first, where = []string{due}, " where "+rv.db.Quote(marker)+" is null"
+	}
+	var quoted []string
+	for _, c := range slices.Concat(first, t.Order, []string{t.ID}) {
+		if name := rv.db.Quote(c); c != "" && !slices.Contains(quoted, name) {
 			quoted = append(quoted, name)
 		}
 	}
-	fix := fmt.Sprintf("create index %s%s on %s (%s)", rv.concurrently(), rv.indexName("_pending"), rv.table.Quoted, strings.Join(quoted, ", "))
+	fix := fmt.Sprintf("create index %s%s on %s (%s)%s", rv.concurrently(), rv.indexName(suffix), rv.table.Quoted, strings.Join(quoted, ", "), where)
 	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "partitioned" {
 		fix += "; to avoid blocking writes, first create the same index concurrently on each partition"
 	}
-	rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, fix)
+	return fix
 }
 
 // concurrently returns the option that builds an index without blocking writes. PostgreSQL does not

@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // What a danger sign is seen by, and what is none. The table is t.
@@ -76,6 +77,44 @@ func TestSigns(t *testing.T) {
 				t.Errorf("%+v, want it seen by %q, and fixed by %q", f, x.seen, x.fix)
 			}
 		})
+	}
+}
+
+func TestAdvisedIndexHasTheDueTime(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "sqlite")
+	execScript(t, db, `create table t (id integer primary key, kind text, payload text, status text, attempts int, run_at datetime, locked_at datetime);
+		with recursive c(i) as (select 1 union all select i + 1 from c where i < 10001) insert into t (status) select 'PUBLISHED' from c`)
+	jobs := rowstore.Table{Workers: true, NextAttempt: "run_at"}
+	for _, x := range []struct {
+		table       rowstore.Table
+		index, want string
+	}{
+		{jobs, `(kind)`, `no-index: create index "t_pending" on "t" ("status", "run_at", "id")`},
+		{jobs, `(status, id, run_at)`, `no-index: create index "t_due" on "t" ("status", "run_at", "id")`},
+		{jobs, `(status, kind, run_at)`, ``},
+		{jobs, `(run_at) where status = 'PENDING'`, `partial-index: create index "t_by_status" on "t" ("status", "run_at", "id")`},
+		{rowstore.Table{Workers: true}, `(status, id)`, ``},
+		{rowstore.Table{Workers: true, AvailableAt: "run_at"}, `(status, id)`, `no-index: create index "t_due" on "t" ("status", "locked_at", "run_at", "id")`},
+		{rowstore.Table{AvailableAt: "run_at"}, `(status, id)`, `no-index: create index "t_due" on "t" ("status", "run_at", "id")`},
+		{rowstore.Table{NextAttempt: "run_at"}, `(status, id)`, ``},
+	} {
+		execScript(t, db, `drop index if exists i; create index i on t `+x.index)
+		m := x.table
+		m.Name, m.Payload, m.Attempts, m.ClaimedAt, m.Status = "t", "payload", "attempts", "locked_at", &rowstore.Status{Publishing: "RUNNING", Failed: "FAILED"}
+		r, err := Judge(t.Context(), db, dialect, m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got string
+		for _, f := range r.Finding {
+			if strings.HasSuffix(f.Name, "-index") {
+				got += f.Name + ": " + f.Fix
+			}
+		}
+		if got != x.want {
+			t.Errorf("index on %s: got %q, want %q", x.index, got, x.want)
+		}
 	}
 }
 
