@@ -221,7 +221,12 @@ func (p idleProcess) poll() {
 	}
 	take(p.t, p.tasks)
 	take(p.t, p.tasks, "mail")
-	_, err := p.tasks.Warnings(p.t.Context())
+	forecast := &store.TaskForecast{Types: []string{"", "mail"}, Within: 10 * time.Second}
+	_, _, err := p.tasks.Take(p.t.Context(), store.TakeParams{Batch: &store.TaskBatch{Forecast: forecast}})
+	if err != nil || len(forecast.Due) != 2 {
+		p.t.Errorf("the forecast is %v: %v", forecast.Due, err)
+	}
+	_, err = p.tasks.Warnings(p.t.Context())
 	noError(p.t, err)
 }
 

@@ -75,12 +75,13 @@ func (c *Conditions) Reached(conditions []string, column string, delay time.Dura
 // Passed returns disjoint conditions for a time that is at least delay ago. On SQLite, an integer
 // column can also hold text, which follows the scheduled rows in an index.
 func (c *Conditions) Passed(column string, delay time.Duration) []string {
-	t, passed := c.table, c.times.Compare(column, `<=`, strconv.FormatInt(-storekit.CeilMicros(delay), 10))
+	plus := strconv.FormatInt(-storekit.CeilMicros(delay), 10)
+	t, passed := c.table, c.times.Compare(column, `<=`, plus)
 	if !c.times.loose[column] || t.Columns[column].Class != sqldb.Integer || !slices.Contains(t.DueKey, column) {
 		return []string{passed}
 	}
 	passed += ` and ` + t.Qualified(column)
-	return []string{passed + ` <= ` + c.times.NowPlus(column, `0`), passed + ` >= ''`}
+	return []string{passed + ` <= ` + c.times.NowPlus(column, plus), passed + ` >= ''`}
 }
 
 // DueTasks returns disjoint conditions for the pending tasks that are due. delay is the time from

@@ -71,7 +71,7 @@ func (f *finder) lockSorted(t *claimTx, r indexRange, n int) (locked []lockedRow
 		for rest := keys; len(rest) > 0 && len(locked) < n; {
 			size := min(len(rest), n-len(locked))
 			in, ids := f.m.Keys.In(rest[:size])
-			found, err := f.lockingIn(f.m.ByID, indexRange{f.m.Narrow(in, r.where), slices.Concat(ids, r.args), ``, f.dueColumn}).first(t, size)
+			found, err := f.locking(indexRange{f.m.Narrow(in, r.where), slices.Concat(ids, r.args), ``, f.dueColumn, true}).first(t, size)
 			if err != nil {
 				return nil, err
 			}

@@ -3,6 +3,7 @@ package tasks
 import (
 	"database/sql"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -17,6 +18,7 @@ type finder struct {
 	dueAfter   time.Duration // from the time in dueColumn until the task is due
 	claimOrder string        // ORDER BY terms for Spec.ClaimOrder, each followed by a comma
 	available  string        // the end of a condition that Spec.AvailableAt has passed, or empty
+	ahead      time.Duration // see after
 }
 
 func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
@@ -24,11 +26,19 @@ func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
 	if m.NextAttempt == "" {
 		f.dueAfter = retryDelay
 	}
-	if m.AvailableAt != "" {
-		f.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, `0`) + `)`
-	}
-	return f
+	return f.after(0)
 }
+
+// after returns a finder whose ranges have at least the tasks that will be due after some seconds.
+func (f *finder) after(ahead time.Duration) *finder {
+	later, m := *f, f.m
+	if later.ahead = ahead; m.AvailableAt != "" {
+		later.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, microsLiteral(ahead)) + `)`
+	}
+	return &later
+}
+
+func microsLiteral(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }
 
 // next locks up to n pending tasks that are due, in order. If the next task is still claimed by a worker
 // that has crashed or stopped renewing it, next returns only that one, with expired set.
@@ -77,20 +87,23 @@ type indexRange struct {
 	args   []any
 	order  string // empty, or ORDER BY terms that each end with a comma
 	column string // of lockedRow.micros
+	byID   bool   // where lists the IDs
 }
 
 // eligible is filter.where with the conditions that apply to tasks in any state.
 func (f *finder) eligible(allowed filter) (where string, args []any) {
-	where, args = allowed.where(f.m)
-	return where + f.m.Where.Aged + f.available, args
+	if where, args = allowed.where(f.m); f.ahead == 0 {
+		where += f.m.Where.Aged
+	}
+	return where + f.available, args
 }
 
 // pending returns the ranges of the pending tasks that are available and satisfy one of some conditions.
 func (f *finder) pending(allowed filter, order string, conditions ...string) (ranges []indexRange) {
-	where, args := allowed.where(f.m)
-	for _, status := range f.m.Where.Reached(f.m.Where.PendingRanges(), f.m.AvailableAt, 0) {
+	where, args := f.eligible(allowed)
+	for _, status := range f.m.Where.Reached(f.m.Where.PendingRanges(), f.m.AvailableAt, -f.ahead) {
 		for _, condition := range conditions {
-			ranges = append(ranges, indexRange{status + where + f.m.Where.Aged + ` and ` + condition, slices.Clip(args), order, f.dueColumn})
+			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order, f.dueColumn, false})
 		}
 	}
 	return ranges
@@ -108,16 +121,12 @@ func (f *finder) fresh(allowed filter) []indexRange {
 
 // retries returns the tasks whose delay has passed.
 func (f *finder) retries(allowed filter) []indexRange {
-	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Where.Passed(f.dueColumn, f.dueAfter)...)
+	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Where.Passed(f.dueColumn, f.dueAfter-f.ahead)...)
 }
 
 // due returns the tasks of both fresh and retries.
-func (f *finder) due(allowed filter) (ranges []indexRange) {
-	where, args := allowed.where(f.m)
-	for _, due := range f.m.Where.DueTasks(f.dueAfter) {
-		ranges = append(ranges, indexRange{due + where + f.m.Where.Aged, slices.Clip(args), ``, f.dueColumn})
-	}
-	return ranges
+func (f *finder) due(allowed filter) []indexRange {
+	return f.pending(allowed, ``, f.m.Where.Reached([]string{`1 = 1`}, f.dueColumn, f.dueAfter-f.ahead)...)
 }
 
 // expiredRange returns the tasks whose claims have expired, in that order.
@@ -125,15 +134,24 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 	m := f.m
 	allowed.isolated = slices.Concat(allowed.isolated, allowed.unrecorded)
 	where, args := f.eligible(allowed)
-	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, ago(m.StuckAfter)),
-		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt}
+	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, f.ago(m.StuckAfter)),
+		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt, false}
 }
 
 // expired locks the tasks of expiredRange.
 func (f *finder) expired(allowed filter) lookup[lockedRow] { return f.locking(f.expiredRange(allowed)) }
 
 // ago returns the argument of Times.Compare for a time in the past.
-func ago(age time.Duration) int64 { return -storekit.CeilMicros(age) }
+func (f *finder) ago(age time.Duration) int64 { return -storekit.CeilMicros(age - f.ahead) }
+
+// inOrder returns the part after FROM of a query for a range.
+func (f *finder) inOrder(r indexRange) string {
+	table := f.m.ByDue
+	if r.byID {
+		table = f.m.ByID
+	}
+	return table + ` where ` + r.where + ` order by ` + r.order + f.m.Keys.OrderBy()
+}
 
 // lockedRow is a row with its time in one column.
 type lockedRow struct {
@@ -149,17 +167,13 @@ func keysOfRows(rows []lockedRow) (keys []mapping.SortKey) {
 }
 
 // locking locks the first unlocked rows of a range.
-func (f *finder) locking(r indexRange) lookup[lockedRow] { return f.lockingIn(f.m.ByDue, r) }
-
-// lockingIn is locking for the table with an index hint.
-func (f *finder) lockingIn(table string, r indexRange) lookup[lockedRow] {
+func (f *finder) locking(r indexRange) lookup[lockedRow] {
 	m, scanner := f.m, f.m.Keys.Scanner()
 	var micros sql.NullInt64
 	dest := scanner.Dest(&micros)
 	return lookup[lockedRow]{
-		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + table + ` where ` + r.where + `
-		order by ` + r.order + m.Keys.OrderBy() + ` limit ?` + m.SkipLocked(),
-		args: r.args,
+		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + f.inOrder(r) + ` limit ?` + m.SkipLocked(),
+		args:  r.args,
 		scan: func(rows *sql.Rows) (lockedRow, error) {
 			err := rows.Scan(dest...)
 			return lockedRow{scanner.Key(), micros.Int64}, err
@@ -190,5 +204,5 @@ func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lock
 // sortLocked returns the first n of some rows.
 func (f *finder) sortLocked(t *claimTx, rows []lockedRow, order string, n int) ([]lockedRow, error) {
 	in, ids := f.m.Keys.In(keysOfRows(rows))
-	return f.lockingIn(f.m.ByID, indexRange{in, ids, order, f.dueColumn}).first(t, n)
+	return f.locking(indexRange{in, ids, order, f.dueColumn, true}).first(t, n)
 }
