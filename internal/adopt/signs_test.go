@@ -101,7 +101,8 @@ func TestAdvisedIndexHasTheDueTime(t *testing.T) {
 	} {
 		execScript(t, db, `drop index if exists i; create index i on t `+x.index)
 		m := x.table
-		m.Name, m.Payload, m.Attempts, m.ClaimedAt, m.Status = "t", "payload", "attempts", "locked_at", &rowstore.Status{Publishing: "RUNNING", Failed: "FAILED"}
+		m.Name, m.ID, m.Payload, m.Attempts, m.ClaimedAt = "t", "id", "payload", "attempts", "locked_at"
+		m.Status = &rowstore.Status{Column: "status", Pending: "PENDING", Publishing: "RUNNING", Published: "PUBLISHED", Failed: "FAILED"}
 		r, err := Judge(t.Context(), db, dialect, m)
 		if err != nil {
 			t.Fatal(err)
