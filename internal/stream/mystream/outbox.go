@@ -44,7 +44,7 @@ const resolveTimeout = 15 * time.Second
 func New(cfg Config) *Outbox {
 	db := sqldb.New(cfg.Pool, outrider.MySQL, sqldb.Options{Errors: cfg.Errors, Pipeline: cfg.Pipeline})
 	b := &backend{cfg: cfg, db: db, sequencer: myorder.New(db, myorder.Config{Logger: cfg.Logger}), opened: time.Now()}
-	o := &Outbox{cfg: cfg, backend: b, order: &order{Sequencer: b.sequencer}}
+	o := &Outbox{cfg: cfg, backend: b, order: &order{Sequencer: b.sequencer, found: make(chan struct{}, 1)}}
 	o.Engine = logstore.New(b, logstore.Config{
 		Name: "mystore", Dialect: outrider.MySQL, Order: o.order, Presence: namedLocks{db},
 		Server: db.Server, ResolveTimeout: resolveTimeout, Logger: cfg.Logger,

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
 )
@@ -14,17 +13,43 @@ import (
 type order struct {
 	*myorder.Sequencer
 	watchers atomic.Int32 // those whose last poll succeeded
+	// found holds a value after a lease's own poll has found events.
+	found chan struct{}
 }
 
 func (o *order) Watched() bool { return o.watchers.Load() > 0 }
 
 func (o *order) Refresh(ctx context.Context) (v myorder.View, err error) {
 	if o.Watched() {
-		_, err = o.Poll(ctx)
+		_, err = o.PollWith(ctx, nil)
 	} else {
 		_, err = o.Advance(ctx)
 	}
 	return o.View(), err
+}
+
+// PollWith is the poll of a lease, as after Relay.Wake. It wakes the watcher, which notifies the other
+// leases, and repeats a poll that has stopped at a hole in the IDs.
+func (o *order) PollWith(ctx context.Context, prefetch myorder.Prefetch) (myorder.Progress, error) {
+	end := o.End()
+	p, err := o.Sequencer.PollWith(ctx, prefetch)
+	if p.More || p.End != end {
+		select {
+		case o.found <- struct{}{}:
+		default:
+		}
+	}
+	return p, err
+}
+
+// sleep waits until d has passed or wake has a value. It returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	case <-wake:
+	}
+	return ctx.Err() == nil
 }
 
 // Watch implements store.Watcher. Its polls are those of the sequencer, so new events already have
@@ -36,13 +61,14 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 	defer func() { o.order.watchers.Add(-counted) }()
 	announced := int64(-1)
 	var prefetch myorder.Prefetch
-	for wait := time.Duration(0); ctxtime.Sleep(ctx, wait); {
+	var wake <-chan struct{}
+	for wait := time.Duration(0); sleep(ctx, wait, wake); {
 		var err error
 		p, delegated := myorder.Progress{End: o.order.End()}, prefetch != nil && o.Engine.LeasePolls()
 		if !delegated {
-			p, err = o.order.PollWith(ctx, prefetch)
+			p, err = o.order.Sequencer.PollWith(ctx, prefetch)
 		}
-		prefetch = nil
+		prefetch, wake = nil, nil
 		if err != nil {
 			o.order.watchers.Add(-counted)
 			if counted, announced, wait = 0, -1, o.cfg.IdlePoll; ctx.Err() == nil {
@@ -64,6 +90,8 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 		wait = pacer.Interval()
 		if delay, steady := pacer.SteadyInterval(); steady && arrivals < myorder.MaxPrefetch/2 {
 			wait, prefetch = delay, o.Engine.Prefetch() // the next poll is likely to find a few events
+		} else if !steady && p.Pause == 0 {
+			wake = o.order.found
 		}
 		if p.More {
 			wait = min(wait, o.cfg.BusyPoll)
