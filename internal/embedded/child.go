@@ -102,7 +102,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	commands := new(launcherServer)
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
-	go func() { defer stop(); c.readRequests(ctx, awaits) }()
+	go func() { defer stop(); c.readRequests(ctx, awaits, commands.supervisor.Load) }()
 	if err := c.checkConnection(ctx, s); err != nil {
 		return err
 	}
@@ -135,6 +135,9 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 		if !c.awaitReady(ctx, supervisor) {
 			return
 		}
+		if s.signalsCommits() {
+			c.out.send("signals", "")
+		}
 		relay := c.config.Relay
 		c.out.send("ready", fmt.Sprint((max(0, relay.SoftTimeout) + relay.SettleTimeout).Milliseconds()))
 		(&awaiter{child: c, daemon: supervisor, events: events, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
@@ -159,15 +162,19 @@ func (c *child) awaitReady(ctx context.Context, supervisor *daemon.Supervisor) b
 }
 
 // readRequests returns at the end of the input.
-func (c *child) readRequests(ctx context.Context, awaits chan<- request) {
+func (c *child) readRequests(ctx context.Context, awaits chan<- request, supervisor func() *daemon.Supervisor) {
 	for c.in.Scan() {
 		var r request
 		err := decode(c.in.Bytes(), &r)
-		if err == nil && r.Database != nil {
+		switch {
+		case err != nil:
+		case r.Database != nil:
 			err = c.login.renew(*r.Database)
-		} else if err == nil && r.Written != nil {
+		case r.Written != nil:
 			go c.checkWrite(ctx, *r.Written)
-		} else if err == nil {
+		case r.Committed != "":
+			c.wake(supervisor(), r.Committed)
+		default:
 			awaits <- r
 		}
 		if err != nil {

@@ -142,6 +142,7 @@ func (c *configurer) connect(source config.Block) {
 	if key == "postgres" && c.Schema != "" {
 		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
 	}
+	c.setIdlePoll(source, key)
 }
 
 // limitConnections sets max_conns of each source that has a server. Parse checks the value.
@@ -217,6 +218,11 @@ func (c *configurer) adaptToTest() {
 	}
 	for _, s := range c.draft.Items("sources") {
 		s.Remove("retention", "heartbeat")
+		for _, key := range []string{"postgres", "mysql", "sqlite"} {
+			if s.Has(key) {
+				s.Map(key).Remove("idle_poll")
+			}
+		}
 	}
 	c.draft.Map("relay").Set("due_poll", "20ms")
 	c.draft.Remove("admin")

@@ -3,7 +3,7 @@
 // README.md specifies the protocol.
 //
 // settings.go has the parent's messages, and output.go the child's. configure.go, workers.go and kafka.go
-// derive the configuration. child.go runs the daemon, and await.go serves a test.
+// derive the configuration. child.go runs the daemon, signals.go wakes it, and await.go serves a test.
 // The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded
 
@@ -41,7 +41,7 @@ type Settings struct {
 	Kafka *Kafka `json:"kafka"`
 	Tasks *Tasks `json:"tasks"`
 
-	// Properties has keys that begin with destinations., worker. or retention.
+	// Properties has keys that begin with destinations., worker. or retention., and those of signals.go.
 	Properties map[string]string `json:"properties"`
 	// Console is the address of the console, or empty.
 	Console string `json:"console"`
@@ -99,6 +99,8 @@ type request struct {
 	Database *Database `json:"database"`
 	// Written is a write through a data source that routes.
 	Written *written `json:"written"`
+	// Committed is "events" or "tasks", after the parent has committed some.
+	Committed string `json:"committed"`
 	// AwaitMillis is the timeout of a test's wait.
 	AwaitMillis int64 `json:"await_ms"`
 	// Begin makes later waits ignore the rows that remain or have failed after this one.

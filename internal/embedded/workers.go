@@ -12,6 +12,9 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 )
 
+// addedTaskSource names the source that is added for outbox_tasks if the first one has an adopted table.
+const addedTaskSource = "outbox-tasks"
+
 // workers points the file's workers at the application, and adds what is needed for each handler to have one.
 func (c *configurer) workers() error {
 	if c.Tasks == nil {
@@ -103,7 +106,7 @@ func (c *configurer) nativeWorker() config.Block {
 	if !isAdopted(c.first) {
 		return c.addWorker(c.first)
 	}
-	source := c.draft.Item("sources", "outbox-tasks")
+	source := c.draft.Item("sources", addedTaskSource)
 	c.connect(source)
 	return c.addWorker(source)
 }
