@@ -24,7 +24,7 @@ func TestInitFromPrompts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := c.Sources[0]; s.SQLite.Path != database || s.Retention.Published != 7*24*time.Hour || s.Retention.Discarded != 30*24*time.Hour {
+	if s := c.Sources[0]; s.SQLite.Path != database || s.SQLite.IdlePoll != time.Second || s.Retention.Published != 7*24*time.Hour || s.Retention.Discarded != 30*24*time.Hour {
 		t.Errorf("%+v, %+v", s.SQLite, s.Retention)
 	}
 	mustRun(t, "migrate", "up", "-c", "outrider.yaml")

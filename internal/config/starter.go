@@ -17,6 +17,12 @@ import (
 //go:embed starter.yaml.tmpl
 var starterTemplate string
 
+// StarterIdlePoll ends the connection block of a source in the files that init and adopt write.
+const StarterIdlePoll = `      # Fewer queries while idle. After a long silence, the first event can wait up to 1 s,
+      # a task up to 2 s, and an operator's retry or bulk operation up to 10 s.
+      idle_poll: 1s
+`
+
 // StarterOptions describe a first configuration.
 type StarterOptions struct {
 	File                string // where it will be written
@@ -117,6 +123,7 @@ func networksOf(target string) []string {
 func (s *starter) render(name string) ([]byte, error) {
 	t, err := texttemplate.New("starter").Funcs(texttemplate.FuncMap{
 		"text": yamltext.Quote, "path": func(p Path) string { return yamltext.Quote(string(p)) }, "list": yamlList,
+		"idlePoll": func() string { return StarterIdlePoll },
 		"password": func(p Secret) string {
 			return "{env: " + s.variable("OUTRIDER_BROKER_PASSWORD", "the destination's password", p) + "}"
 		},

@@ -77,6 +77,7 @@ func (c *Adopt) writeAdopted(t *selection.Table, w io.Writer, src config.Source,
 		if src.RDSLogin() != nil {
 			fmt.Fprintln(w, "      # Copy the source's aws block and its TLS settings here.")
 		}
+		fmt.Fprint(w, config.StarterIdlePoll)
 		r.WriteMapping(w, "    ")
 		fmt.Fprint(w, section.Text)
 	default:

@@ -36,7 +36,7 @@ func (c *Adopt) source(t *selection.Table) (src config.Source, err error) {
 
 // writeEmbedded writes a file without addresses, and the properties that complete it as comments.
 func writeEmbedded(w io.Writer, src config.Source, r *adopt.Report) {
-	fmt.Fprintf(w, "sources:\n  - name: %s\n", adoptedSource)
+	fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n%s", adoptedSource, src.Dialect(), config.StarterIdlePoll)
 	r.WriteShortMapping(w, "    ")
 	properties := []string{"embedded.file=classpath:outrider.yaml", "migrations.enabled=true", "migrations.sets=rows,ops"}
 	if schema := src.PostgresSchema(); schema != "" {
