@@ -37,6 +37,12 @@ public class OutriderEmbeddedProperties {
   /** The max_conns setting of each source, from 2 to 1000. Default: that of the source. */
   private @Nullable Integer maxConns;
 
+  /**
+   * Maximum interval at which the child polls the application's database, from 1ms to 10m.
+   * Default: idle_poll of the file, or else 1s on Outrider's own tables.
+   */
+  private @Nullable Duration idlePoll;
+
   /** Time that the child has to become ready. */
   private Duration startTimeout = Duration.ofSeconds(60);
 
@@ -118,6 +124,14 @@ public class OutriderEmbeddedProperties {
 
   public void setMaxConns(@Nullable Integer maxConns) {
     this.maxConns = maxConns;
+  }
+
+  public @Nullable Duration getIdlePoll() {
+    return idlePoll;
+  }
+
+  public void setIdlePoll(@Nullable Duration idlePoll) {
+    this.idlePoll = idlePoll;
   }
 
   public Duration getStartTimeout() {

@@ -1,6 +1,7 @@
 package dev.outrider.embedded;
 
 import dev.outrider.internal.Json;
+import dev.outrider.jdbc.Table;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.Writer;
@@ -33,6 +34,8 @@ final class Child {
   private final CompletableFuture<Integer> ended = new CompletableFuture<>();
   private final List<String> failure = new CopyOnWriteArrayList<>();
   private final List<String> otherOutput = new CopyOnWriteArrayList<>();
+  /** Empty until the process announces that it accepts signals. */
+  private volatile Map<Table, CommitSignal> signals = Map.of();
 
   /** Starts the process. The listener gets the kind and text of the messages that are no logs. */
   Child(Path binary, Map<String, Object> settings, BiConsumer<String, String> listener) {
@@ -48,10 +51,11 @@ final class Child {
     inBackground("outrider-input", () -> send(settings)); // a hung process does not read
   }
 
-  static void inBackground(String name, Runnable work) {
+  static Thread inBackground(String name, Runnable work) {
     var thread = new Thread(work, name);
     thread.setDaemon(true);
     thread.start();
+    return thread;
   }
 
   private void read() {
@@ -75,6 +79,8 @@ final class Child {
       case "warn" -> LOG.warn(text);
       case "error" -> LOG.error(text);
       case "ready" -> ready.complete(Duration.ofMillis(Long.parseLong(text)));
+      case "signals" ->
+          signals = Map.of(Table.EVENTS, startSignal("events"), Table.TASKS, startSignal("tasks"));
       case "failed" -> failure.add(text);
       case "config", "sent", "remaining", "failure", "settled" -> listener.accept(parts[0], text);
       default -> {
@@ -82,6 +88,20 @@ final class Child {
           otherOutput.add(line);
         }
       }
+    }
+  }
+
+  private CommitSignal startSignal(String name) {
+    var signal = new CommitSignal(() -> send(Map.of("committed", name)));
+    ended.thenRun(inBackground("outrider-signal-" + name, signal)::interrupt);
+    return signal;
+  }
+
+  /** Signals a commit, if the process accepts signals. It does not block. */
+  void committed(Table table) {
+    CommitSignal signal = signals.get(table);
+    if (signal != null) {
+      signal.request();
     }
   }
 

@@ -8,6 +8,7 @@ import dev.outrider.task.TaskListener;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -57,6 +58,11 @@ public final class ChildSettings {
           .orElse(Map.of())
           .forEach((key, value) -> properties.put(block + "." + key, value));
     }
+    properties.put("embedded.signals", "true");
+    Duration idlePoll = embedded.getIdlePoll();
+    if (idlePoll != null) {
+      properties.put("embedded.idle-poll", idlePoll.toMillis() + "ms");
+    }
     warnAboutUnknownProperties();
   }
 
@@ -82,6 +88,10 @@ public final class ChildSettings {
   private boolean mayHaveDestinations() {
     return embedded.getFile() != null
         || properties.keySet().stream().anyMatch(key -> key.startsWith("destinations."));
+  }
+
+  Database database() {
+    return database.get();
   }
 
   DataSourceSettings dataSource() {

@@ -56,6 +56,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
       Child.inBackground("outrider-supervisor", started::watch);
       supervision = started;
       settings.dataSource().reportRoutes(this::send);
+      settings.database().watchCommits(table -> started.child.committed(table));
     }
   }
 

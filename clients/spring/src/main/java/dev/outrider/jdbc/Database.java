@@ -28,6 +28,7 @@ public final class Database {
   private final Map<Table, String> names = new ConcurrentHashMap<>();
   private volatile @Nullable Dialect dialect;
   private volatile @Nullable Routes routes;
+  private volatile @Nullable Consumer<Table> commitListener;
 
   /**
    * Creates an instance without connecting.
@@ -98,6 +99,14 @@ public final class Database {
     routes = Routes.exist(dataSource) ? new Routes(dataSource, listener) : null;
   }
 
+  /**
+   * Sets the only listener for commits of events and tasks. It is called on the committing thread,
+   * once for each table that the transaction has changed, and must not block or throw.
+   */
+  public void watchCommits(Consumer<Table> listener) {
+    commitListener = listener;
+  }
+
   /** Runs a statement without parameters, and does not prepare it. */
   public void execute(String sql) {
     jdbc.execute(sql);
@@ -113,13 +122,23 @@ public final class Database {
               bind(statement, i + 1, arguments[i]);
             }
           });
-      Routes watched = routes;
-      if (watched != null && count > 0 && table != Table.INBOX) {
-        watched.written(table);
+      if (count > 0 && table != Table.INBOX) {
+        reportWrite(table);
       }
       return count;
     } catch (DataAccessException e) {
       throw explain(table, e);
+    }
+  }
+
+  private void reportWrite(Table table) {
+    Routes watched = routes;
+    if (watched != null) {
+      watched.written(table);
+    }
+    Consumer<Table> listener = commitListener;
+    if (listener != null) {
+      new CommitCallback(listener, table).register();
     }
   }
 

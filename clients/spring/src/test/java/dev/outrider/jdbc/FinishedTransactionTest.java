@@ -15,6 +15,7 @@ import dev.outrider.TestDatabase;
 import dev.outrider.autoconfigure.OutriderAutoConfiguration;
 import dev.outrider.inbox.Inbox;
 import jakarta.transaction.Synchronization;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -102,6 +103,44 @@ class FinishedTransactionTest {
             .as(table.sqlName).isEqualTo(1 + (bean ? callbacks.size() : 0));
       }
       softly.assertAll();
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"jdbc", "jpa"})
+  void reportsEachChangedTableOnceAfterTheCommit(String kind) {
+    try (var db = TestDatabase.empty(TestDatabase.Server.POSTGRES); var pool = new HikariDataSource(); var context = new AnnotationConfigApplicationContext()) {
+      db.migrate("--set", "stream,tasks");
+      pool.setJdbcUrl(db.jdbcUrl());
+      pool.setMaximumPoolSize(2);
+      manager = kind.equals("jpa") ? jpa(pool) : new JdbcTransactionManager(pool);
+      context.registerBean(HikariDataSource.class, () -> pool);
+      context.register(OutriderAutoConfiguration.class);
+      context.refresh();
+      Outbox outbox = context.getBean(Outbox.class);
+      var reported = new ArrayList<Table>();
+      context.getBean(Database.class).watchCommits(reported::add);
+      Task task = Task.of("T", null).unique(1);
+      Runnable publish = () -> outbox.publish("order", 1, "T", null);
+
+      new TransactionTemplate(manager).executeWithoutResult(status -> {
+        publish.run();
+        in(PROPAGATION_REQUIRES_NEW, () -> outbox.enqueue(task));
+        status.setRollbackOnly();
+      });
+      in(PROPAGATION_REQUIRED, () -> {
+        publish.run();
+        in(PROPAGATION_REQUIRED, publish);
+        outbox.enqueue(task); // a duplicate changes nothing
+        assertThat(reported).containsExactly(Table.TASKS);
+      });
+      assertThat(reported).containsExactly(Table.TASKS, Table.EVENTS);
+
+      reported.clear();
+      in(PROPAGATION_REQUIRED, () -> outbox.replace(task));
+      in(PROPAGATION_REQUIRED, () -> outbox.move("T", 1, Duration.ofSeconds(1)));
+      in(PROPAGATION_REQUIRED, () -> listen(TransactionPhase.BEFORE_COMMIT, publish));
+      assertThat(reported).containsExactly(Table.TASKS, Table.TASKS, Table.EVENTS);
     }
   }
 
