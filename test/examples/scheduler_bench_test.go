@@ -1,14 +1,20 @@
 package examples
 
 import (
+	"encoding/json"
+	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
+
+var idleTime = flag.Duration("idle", 2*time.Minute, "the idle period of BenchmarkDBScheduler/Latency")
 
 // schedulerTable has the columns that db-scheduler reads, and its recommended indexes.
 const schedulerTable = `create table scheduled_tasks (task_name text not null, task_instance text not null, task_data bytea,
@@ -65,4 +71,51 @@ func BenchmarkDBScheduler(b *testing.B) {
 			b.ReportMetric(median(ratios), "ratio")
 		})
 	}
+	b.Run("Latency", benchmarkLatency)
+}
+
+// benchmarkLatency measures from commit to handler, at 50 tasks a second and after an idle period.
+// Each pair has its own application and database, so that the idle periods overlap.
+func benchmarkLatency(b *testing.B) {
+	sides := []string{"outrider", "db-scheduler"}
+	samples := map[string][]float64{}
+	var applications []*deployment
+	for b.Loop() {
+		d := deploySpring(b, "scheduler", testdb.Postgres)
+		if len(applications) == 0 {
+			d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
+		}
+		applications = append(applications, d)
+		d.exec(schedulerTable)
+		d.startApplication("java", "-Xmx256m", "-jar", d.jar, "--server.port=${PORT}", "--spring.profiles.active=latency",
+			"--outrider.migrations.enabled=true", "--outrider.worker.concurrency=10", "--handler-millis=0")
+		for _, side := range sides {
+			d.latencies(side, 2000, 500) // warms up the JVM
+		}
+		for _, side := range sides {
+			samples[side+"-steady-ms"] = append(samples[side+"-steady-ms"], median(d.latencies(side, 250, 50)))
+		}
+		slices.Reverse(sides)
+	}
+	time.Sleep(*idleTime) //nolint:forbidigo // the silence is what is measured
+	for _, d := range applications {
+		for _, side := range sides {
+			samples[side+"-idle-ms"] = append(samples[side+"-idle-ms"], d.latencies(side, 1, 1)...)
+			d.measureUntil("the task is done", func() bool { return d.count(`scheduled_tasks`)+d.count(`outbox_tasks where status <> 'DONE'`) == 0 })
+		}
+		slices.Reverse(sides)
+	}
+	for unit, values := range samples {
+		b.Logf("%s: %.1f", unit, values)
+		b.ReportMetric(median(values), unit)
+	}
+}
+
+func (d *deployment) latencies(side string, tasks, rate int) (milliseconds []float64) {
+	d.Helper()
+	response, err := http.Get(fmt.Sprintf("http://%s/latency?side=%s&tasks=%d&rate=%d", d.address, side, tasks, rate))
+	d.must(err)
+	defer response.Body.Close()
+	d.must(json.NewDecoder(response.Body).Decode(&milliseconds))
+	return milliseconds
 }

@@ -9,6 +9,7 @@ import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Profile;
 
 /** Runs tasks with Outrider and with db-scheduler, each with the same number of threads. */
 @SpringBootApplication
@@ -34,6 +35,7 @@ public class Application {
   }
 
   @Bean(initMethod = "start", destroyMethod = "stop")
+  @Profile("!latency")
   Scheduler scheduler(DataSource database, @Value("${outrider.worker.concurrency}") int threads) {
     return Scheduler.create(database, Tasks.oneTime("Job").execute((task, context) -> run()))
         .threads(threads)
