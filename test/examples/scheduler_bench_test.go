@@ -2,7 +2,6 @@ package examples
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -13,8 +12,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
-
-var idleTime = flag.Duration("idle", 2*time.Minute, "the idle period of BenchmarkDBScheduler/Latency")
 
 // schedulerTable has the columns that db-scheduler reads, and its recommended indexes.
 const schedulerTable = `create table scheduled_tasks (task_name text not null, task_instance text not null, task_data bytea,
@@ -74,7 +71,7 @@ func BenchmarkDBScheduler(b *testing.B) {
 	b.Run("Latency", benchmarkLatency)
 }
 
-// benchmarkLatency measures from commit to handler, at 50 tasks a second and after an idle period.
+// benchmarkLatency measures from commit to handler, at 50 tasks a second and after two idle minutes.
 // Each pair has its own application and database, so that the idle periods overlap.
 func benchmarkLatency(b *testing.B) {
 	sides := []string{"outrider", "db-scheduler"}
@@ -97,7 +94,7 @@ func benchmarkLatency(b *testing.B) {
 		}
 		slices.Reverse(sides)
 	}
-	time.Sleep(*idleTime) //nolint:forbidigo // the silence is what is measured
+	time.Sleep(2 * time.Minute) //nolint:forbidigo // the silence is what is measured
 	for _, d := range applications {
 		for _, side := range sides {
 			samples[side+"-idle-ms"] = append(samples[side+"-idle-ms"], d.latencies(side, 1, 1)...)
