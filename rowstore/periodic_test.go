@@ -394,3 +394,30 @@ func TestMaintenanceContinuesAfterManyFailedRows(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimsDoNotSortABacklogOnTheAdvisedIndex(t *testing.T) {
+	onIdleSources(t, serverKinds, `Postgres/delayed jobs, MySQL/delayed jobs`, func(t *testing.T, x idleTable) {
+		if !x.hasTasks() || x.sets != nil || len(x.table.ClaimOrder) > 0 {
+			return
+		}
+		const backlog = 3000
+		x.insert(t, backlog, "mail", "PENDING", x.inDays(-1))
+		x.insert(t, backlog, "mail", "PENDING", `null`)
+		for _, attempted := range []string{`null`, x.inDays(-1)} {
+			x.exec(t, `update jobs set locked_at = `+attempted+` where status = 'PENDING'`)
+			if x.dialect == outrider.Postgres {
+				x.exec(t, `vacuum analyze`)
+			}
+			n := x.readsOf(t, func(p idleProcess) {
+				for range 10 {
+					if take(t, p.tasks) == nil {
+						t.Error("a due task was not claimed")
+					}
+				}
+			})
+			if n > 5*backlog {
+				t.Errorf("attempted at %s: ten claims have read %d rows", attempted, n)
+			}
+		}
+	})
+}

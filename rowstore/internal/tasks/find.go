@@ -98,10 +98,10 @@ func (f *finder) eligible(allowed filter) (where string, args []any) {
 	return where + f.available, args
 }
 
-// pending returns the ranges of the pending tasks that are available and satisfy one of some conditions.
+// pending returns a range for each status value of pending tasks and each of some conditions.
 func (f *finder) pending(allowed filter, order string, conditions ...string) (ranges []indexRange) {
 	where, args := f.eligible(allowed)
-	for _, status := range f.m.Where.Reached(f.m.Where.PendingRanges(), f.m.AvailableAt, -f.ahead) {
+	for _, status := range f.m.Where.PendingRanges() {
 		for _, condition := range conditions {
 			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order, f.dueColumn, false})
 		}
@@ -109,24 +109,48 @@ func (f *finder) pending(allowed filter, order string, conditions ...string) (ra
 	return ranges
 }
 
-// fresh returns the tasks that were never attempted.
-func (f *finder) fresh(allowed filter) []indexRange {
+// fresh returns the tasks that were never attempted. PostgreSQL needs the columns that are NULL in
+// ORDER BY to avoid a sort, whereas MySQL would sort because of them.
+func (f *finder) fresh(allowed filter) (ranges []indexRange) {
 	due := f.m.Qualified(f.dueColumn)
-	order := due + `, ` // PostgreSQL needs this term to avoid a sort, whereas MySQL would sort because of it
-	if f.m.Kind() == outrider.MySQL {
-		order = ``
+	for i, condition := range f.splitByAvailability(due + ` is null`) {
+		order := f.availabilityOrder()
+		if f.m.Kind() != outrider.MySQL {
+			order = due + `, ` + order
+		} else if i == 0 {
+			order = ``
+		}
+		ranges = append(ranges, f.pending(allowed, order, condition)...)
 	}
-	return f.pending(allowed, order, due+` is null`)
+	return ranges
 }
 
 // retries returns the tasks whose delay has passed.
 func (f *finder) retries(allowed filter) []indexRange {
-	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Where.Passed(f.dueColumn, f.dueAfter-f.ahead)...)
+	passed := f.m.Where.Passed(f.dueColumn, f.dueAfter-f.ahead)
+	if !slices.Contains(f.m.DueKey, f.dueColumn) { // otherwise the index already omits the scheduled tasks
+		passed = f.splitByAvailability(passed...)
+	}
+	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `+f.availabilityOrder(), passed...)
 }
 
 // due returns the tasks of both fresh and retries.
 func (f *finder) due(allowed filter) []indexRange {
-	return f.pending(allowed, ``, f.m.Where.Reached([]string{`1 = 1`}, f.dueColumn, f.dueAfter-f.ahead)...)
+	return f.pending(allowed, ``, f.splitByAvailability(f.m.Where.Reached([]string{`1 = 1`}, f.dueColumn, f.dueAfter-f.ahead)...)...)
+}
+
+// splitByAvailability returns conditions that an index on Spec.AvailableAt can serve. That for NULL is first.
+func (f *finder) splitByAvailability(conditions ...string) []string {
+	return f.m.Where.Reached(conditions, f.m.AvailableAt, -f.ahead)
+}
+
+// availabilityOrder returns the ORDER BY term for Spec.AvailableAt if it follows dueColumn in the
+// index. A claim would otherwise sort the backlog.
+func (f *finder) availabilityOrder() string {
+	if !slices.Equal(f.m.DueKey, []string{f.dueColumn, f.m.AvailableAt}) {
+		return ``
+	}
+	return f.m.Times.SortBy(f.m.AvailableAt) + `, `
 }
 
 // expiredRange returns the tasks whose claims have expired, in that order.
@@ -181,7 +205,7 @@ func (f *finder) locking(r indexRange) lookup[lockedRow] {
 	}
 }
 
-// lockPending locks the first n tasks of some ranges that have the same order.
+// lockPending locks the first n tasks of some ranges, by dueColumn and then in the order of the table.
 func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lockedRow, _ error) {
 	for _, r := range ranges {
 		f.locking(r).prefetch(t, n)
@@ -198,7 +222,7 @@ func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lock
 	if sorted {
 		return all, nil
 	}
-	return f.sortLocked(t, all, ranges[0].order, n)
+	return f.sortLocked(t, all, f.m.Times.SortBy(f.dueColumn)+`, `, n)
 }
 
 // sortLocked returns the first n of some rows.
