@@ -22,9 +22,9 @@ type finder struct {
 }
 
 func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
-	f := &finder{m: m, dueColumn: m.NextAttempt, claimOrder: claimOrderTerms(m)}
+	f := &finder{m: m, dueColumn: m.DueColumn(), claimOrder: claimOrderTerms(m)}
 	if m.NextAttempt == "" {
-		f.dueColumn, f.dueAfter = m.ClaimedAt, retryDelay
+		f.dueAfter = retryDelay
 	}
 	return f.after(0)
 }
@@ -87,6 +87,7 @@ type indexRange struct {
 	args   []any
 	order  string // empty, or ORDER BY terms that each end with a comma
 	column string // of lockedRow.micros
+	byID   bool   // where lists the IDs
 }
 
 // eligible is filter.where with the conditions that apply to tasks in any state.
@@ -97,33 +98,59 @@ func (f *finder) eligible(allowed filter) (where string, args []any) {
 	return where + f.available, args
 }
 
-// pending returns a range for each status value of pending tasks.
-func (f *finder) pending(allowed filter, order, condition string, conditionArgs ...any) (ranges []indexRange) {
+// pending returns a range for each status value of pending tasks and each of some conditions.
+func (f *finder) pending(allowed filter, order string, conditions ...string) (ranges []indexRange) {
 	where, args := f.eligible(allowed)
 	for _, status := range f.m.Where.PendingRanges() {
-		ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Concat(args, conditionArgs), order, f.dueColumn})
+		for _, condition := range conditions {
+			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order, f.dueColumn, false})
+		}
 	}
 	return ranges
 }
 
-// fresh returns the tasks that were never attempted.
-func (f *finder) fresh(allowed filter) []indexRange {
+// fresh returns the tasks that were never attempted. PostgreSQL needs the columns that are NULL in
+// ORDER BY to avoid a sort, whereas MySQL would sort because of them.
+func (f *finder) fresh(allowed filter) (ranges []indexRange) {
 	due := f.m.Qualified(f.dueColumn)
-	order := due + `, ` // PostgreSQL needs this term to avoid a sort, whereas MySQL would sort because of it
-	if f.m.Kind() == outrider.MySQL {
-		order = ``
+	for i, condition := range f.splitByAvailability(due + ` is null`) {
+		order := f.availabilityOrder()
+		if f.m.Kind() != outrider.MySQL {
+			order = due + `, ` + order
+		} else if i == 0 {
+			order = ``
+		}
+		ranges = append(ranges, f.pending(allowed, order, condition)...)
 	}
-	return f.pending(allowed, order, due+` is null`)
+	return ranges
 }
 
 // retries returns the tasks whose delay has passed.
 func (f *finder) retries(allowed filter) []indexRange {
-	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `, f.m.Times.Compare(f.dueColumn, `<=`, `?`), f.ago(f.dueAfter))
+	passed := f.m.Where.Passed(f.dueColumn, f.dueAfter-f.ahead)
+	if !slices.Contains(f.m.DueKey, f.dueColumn) { // otherwise the index already omits the scheduled tasks
+		passed = f.splitByAvailability(passed...)
+	}
+	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `+f.availabilityOrder(), passed...)
 }
 
 // due returns the tasks of both fresh and retries.
 func (f *finder) due(allowed filter) []indexRange {
-	return f.pending(allowed, ``, `(`+f.m.Qualified(f.dueColumn)+` is null or `+f.m.Times.Compare(f.dueColumn, `<=`, `?`)+`)`, f.ago(f.dueAfter))
+	return f.pending(allowed, ``, f.splitByAvailability(f.m.Where.Reached([]string{`1 = 1`}, f.dueColumn, f.dueAfter-f.ahead)...)...)
+}
+
+// splitByAvailability returns conditions that an index on Spec.AvailableAt can serve. That for NULL is first.
+func (f *finder) splitByAvailability(conditions ...string) []string {
+	return f.m.Where.Reached(conditions, f.m.AvailableAt, -f.ahead)
+}
+
+// availabilityOrder returns the ORDER BY term for Spec.AvailableAt if it follows dueColumn in the
+// index. A claim would otherwise sort the backlog.
+func (f *finder) availabilityOrder() string {
+	if !slices.Equal(f.m.DueKey, []string{f.dueColumn, f.m.AvailableAt}) {
+		return ``
+	}
+	return f.m.Times.SortBy(f.m.AvailableAt) + `, `
 }
 
 // expiredRange returns the tasks whose claims have expired, in that order.
@@ -132,7 +159,7 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 	allowed.isolated = slices.Concat(allowed.isolated, allowed.unrecorded)
 	where, args := f.eligible(allowed)
 	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, f.ago(m.StuckAfter)),
-		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt}
+		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt, false}
 }
 
 // expired locks the tasks of expiredRange.
@@ -143,7 +170,11 @@ func (f *finder) ago(age time.Duration) int64 { return -storekit.CeilMicros(age 
 
 // inOrder returns the part after FROM of a query for a range.
 func (f *finder) inOrder(r indexRange) string {
-	return f.m.ByStatus + ` where ` + r.where + ` order by ` + r.order + f.m.Keys.OrderBy()
+	table := f.m.ByDue
+	if r.byID {
+		table = f.m.ByID
+	}
+	return table + ` where ` + r.where + ` order by ` + r.order + f.m.Keys.OrderBy()
 }
 
 // lockedRow is a row with its time in one column.
@@ -174,7 +205,7 @@ func (f *finder) locking(r indexRange) lookup[lockedRow] {
 	}
 }
 
-// lockPending locks the first n tasks of some ranges that have the same order.
+// lockPending locks the first n tasks of some ranges, by dueColumn and then in the order of the table.
 func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lockedRow, _ error) {
 	for _, r := range ranges {
 		f.locking(r).prefetch(t, n)
@@ -191,11 +222,11 @@ func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lock
 	if sorted {
 		return all, nil
 	}
-	return f.sortLocked(t, all, ranges[0].order, n)
+	return f.sortLocked(t, all, f.m.Times.SortBy(f.dueColumn)+`, `, n)
 }
 
 // sortLocked returns the first n of some rows.
 func (f *finder) sortLocked(t *claimTx, rows []lockedRow, order string, n int) ([]lockedRow, error) {
 	in, ids := f.m.Keys.In(keysOfRows(rows))
-	return f.locking(indexRange{in, ids, order, f.dueColumn}).first(t, n)
+	return f.locking(indexRange{in, ids, order, f.dueColumn, true}).first(t, n)
 }
