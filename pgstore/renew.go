@@ -91,9 +91,11 @@ const lastingSQL = `
 	where l.owner_lock = $3 and l.expires_at >= clock_timestamp() + $4 * interval '1 microsecond'`
 
 // memberStateSQL tests the locks in shared mode, so that two tests do not mistake each other for the owner.
+// On a read-only connection a write is always due, because its error replaces the connections.
 const memberStateSQL = `
 	select not $5 or (` + pooledSessionSQL + `),
-		exists (select from outbox_relays where lock = $3 and expires_at < clock_timestamp() + $4 * interval '1 microsecond'),
+		current_setting('transaction_read_only')::bool
+			or exists (select from outbox_relays where lock = $3 and expires_at < clock_timestamp() + $4 * interval '1 microsecond'),
 		(` + lastingSQL + `),
 		(select json_agg(json_build_object('Lock', lock, 'Free', lock >= 0 and pg_try_advisory_xact_lock_shared(lock),
 			'Expired', expires_at < clock_timestamp(), 'Grace', (extract(epoch from grace) * 1e9)::bigint, 'Destinations', destinations))
