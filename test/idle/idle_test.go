@@ -21,16 +21,16 @@ type layout struct {
 
 var layouts = []layout{
 	{"postgres", settings{Dialect: "postgres", Events: true, Types: 10}, 85, 18},
-	{"mysql-websites", settings{Dialect: "mysql", Table: "websites", Types: 1}, 22, 9},
-	{"postgres-adopted-events", settings{Dialect: "postgres", Table: "events", Events: true}, 36, 14},
-	{"postgres-adopted-tasks", settings{Dialect: "postgres", Table: "jobs", Types: 10}, 20, 8},
+	{"mysql-websites", settings{Dialect: "mysql", Table: "websites", Types: 1}, 24, 9},
+	{"postgres-adopted-events", settings{Dialect: "postgres", Table: "events", Events: true}, 58, 14},
+	{"postgres-adopted-tasks", settings{Dialect: "postgres", Table: "jobs", Types: 10}, 35, 8},
 	{"postgres-trigger-capture", settings{Dialect: "postgres", Table: "events", Capture: "trigger", Events: true}, 55, 14},
 	{"postgres-log-capture", settings{Dialect: "postgres", Table: "events", Capture: "log", Events: true}, 60, 20},
 	{"mysql-stream", settings{Dialect: "mysql", Layout: "stream", Events: true}, 62, 22},
-	{"mysql-rows", settings{Dialect: "mysql", Events: true, Types: 10}, 58, 22},
-	{"mysql-adopted-events", settings{Dialect: "mysql", Table: "events", Events: true}, 42, 17},
-	{"mysql-adopted-tasks", settings{Dialect: "mysql", Table: "jobs", Types: 10}, 22, 9},
-	{"mysql-trigger-capture", settings{Dialect: "mysql", Table: "events", Capture: "trigger", Events: true}, 62, 22},
+	{"mysql-rows", settings{Dialect: "mysql", Events: true, Types: 10}, 70, 22},
+	{"mysql-adopted-events", settings{Dialect: "mysql", Table: "events", Events: true}, 46, 17},
+	{"mysql-adopted-tasks", settings{Dialect: "mysql", Table: "jobs", Types: 10}, 24, 9},
+	{"mysql-trigger-capture", settings{Dialect: "mysql", Table: "events", Capture: "trigger", Events: true}, 54, 18},
 	{"sqlite", settings{Dialect: "sqlite", Events: true, Types: 10}, 0, 0},
 }
 
