@@ -199,7 +199,10 @@ func (r *Relay) watch(ctx context.Context) {
 	}
 	for try := 0; ctx.Err() == nil; try++ {
 		from := r.now()
-		err := w.Watch(ctx, func() { r.wake("watch") })
+		err := w.Watch(ctx, func() {
+			r.silence.End() // also in a relay that has no lease
+			r.wake("watch")
+		})
 		if ctx.Err() != nil {
 			return
 		}

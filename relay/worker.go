@@ -147,7 +147,7 @@ func (w *worker) receive() {
 			w.cancelSends()
 		}
 	}
-	if in.newEvents || in.commit != nil {
+	if in.newEvents || in.commit != nil && len(in.commit.params.Settle)+len(in.commit.params.Start) > 0 { // a poll with Advance has an empty commit
 		w.relay.silence.End()
 	}
 	if in.newEvents {

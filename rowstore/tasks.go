@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
 	"github.com/outrider-dev/outrider/store"
@@ -59,7 +60,9 @@ func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time
 
 // Watch implements store.Watcher. It polls for new tasks, at an interval between BusyPoll and twice IdlePoll
 // that follows the arrival rate. A task.Worker calls it when it runs.
-func (q *Tasks) Watch(ctx context.Context, notify func()) error { return q.queue.Watch(ctx, notify) }
+func (q *Tasks) Watch(ctx context.Context, notify func()) error {
+	return q.queue.Watch(dbserver.Trust(ctx, dbserver.TrustWhileWatching), notify)
+}
 
 // SharesHolds implements store.TaskHolder. It is false if the role cannot write the table of rates.
 func (q *Tasks) SharesHolds() bool { return q.queue.SharesHolds() }

@@ -68,7 +68,8 @@ type Metrics struct {
 	EventTypes []string `yaml:"event_types" means:"none"`
 
 	// Interval between queries for database metrics, such as pending and failed events. The
-	// queries use separate connections and are independent of scrapes.
+	// queries borrow from the source's pool, and are independent of scrapes. Unless it is set, it grows
+	// to a minute on an idle source whose `idle_poll` is `1s` or more.
 	DatabaseEvery time.Duration `yaml:"database_every" default:"15s" special:"off: no database metrics" min:"1s" max:"1h"`
 
 	// Interval between the samples that each relay stores for the console's charts. Nothing is

@@ -35,18 +35,17 @@ func (s *Source) idlePoll() time.Duration {
 	return 0
 }
 
-// FixedRelayPolls returns the polls of a relay whose own keys are set.
-func (c *Config) FixedRelayPolls() (fixed []idle.Poll) {
-	if _, set := c.at["relay.safety_poll"]; set {
-		fixed = append(fixed, idle.SafetyPoll)
-	}
-	if _, set := c.at["relay.due_poll"]; set {
-		fixed = append(fixed, idle.DuePoll)
+// FixedPolls returns the polls whose own keys are set for all sources.
+func (c *Config) FixedPolls() (fixed []idle.Poll) {
+	for poll, key := range map[idle.Poll]string{idle.SafetyPoll: "relay.safety_poll", idle.DuePoll: "relay.due_poll", idle.MetricsPoll: "metrics.database_every"} {
+		if _, set := c.at[key]; set {
+			fixed = append(fixed, poll)
+		}
 	}
 	return fixed
 }
 
-// FixedWorkerPolls is FixedRelayPolls for a worker, whose poll a Go program can also set.
+// FixedWorkerPolls is FixedPolls for a worker, whose poll a Go program can also set.
 func (c *Config) FixedWorkerPolls(w Worker) []idle.Poll {
 	i := slices.IndexFunc(c.Workers, func(other Worker) bool { return other.Name == w.Name })
 	if _, set := c.at[fmt.Sprintf("workers[%d].poll", i)]; set || w.Poll != defaults[Worker]().Poll {

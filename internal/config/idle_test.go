@@ -34,7 +34,7 @@ workers:
 		if err != nil {
 			t.Fatal(err)
 		}
-		limit, fixed := parsed.Sources[0].MaxIdleInterval(), append(parsed.FixedRelayPolls(), parsed.FixedWorkerPolls(parsed.Workers[1])...)
+		limit, fixed := parsed.Sources[0].MaxIdleInterval(), append(parsed.FixedPolls(), parsed.FixedWorkerPolls(parsed.Workers[1])...)
 		if limit != c.limit || !slices.Equal(fixed, c.fixed) {
 			t.Errorf("%+v: got the limit %v, and the fixed polls %v", c, limit, fixed)
 		}

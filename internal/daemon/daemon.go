@@ -234,6 +234,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	errs := make([]error, len(d.sources)+1)
 	var running sync.WaitGroup
 	for i, s := range d.sources {
+		ctx := idle.Fix(idle.With(ctx, d.silences[s.conf.Name]), d.options.Config.FixedPolls()...)
 		if s.gauges != nil {
 			running.Go(func() { s.gauges.run(connpool.As(ctx, connpool.Background)) })
 		}
@@ -241,7 +242,6 @@ func (d *Daemon) Run(ctx context.Context) error {
 			running.Go(func() { s.watchLayout(ctx, d.converted) })
 		}
 		running.Go(func() {
-			ctx := idle.Fix(idle.With(ctx, d.silences[s.conf.Name]), d.options.Config.FixedRelayPolls()...)
 			if errs[i] = s.run(ctx, d.idle); errs[i] != nil {
 				stop()
 			}
@@ -254,7 +254,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		running.Go(func() { c.run(ctx) })
 	}
 	for _, m := range d.monitors {
-		running.Go(func() { m.run(ctx) })
+		running.Go(func() { m.run(idle.With(ctx, d.silences[m.source.conf.Name])) })
 	}
 	for _, r := range d.retention {
 		running.Go(func() { r.run(ctx) })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -103,7 +104,16 @@ func (g *databaseGauges) run(ctx context.Context) {
 		if !ctxtime.Sleep(ctx, wait) {
 			return
 		}
+		idle.From(ctx).Postpone(ctx, g.postponement(ctx))
 	}
+}
+
+// postponement is added to the pause while the source has no work. OutriderMetricsStale allows two minutes.
+func (g *databaseGauges) postponement(ctx context.Context) time.Duration {
+	if idle.For(ctx, idle.MetricsPoll) == nil {
+		return 0
+	}
+	return max(0, time.Minute-g.every)
 }
 
 // minCollectionTimeout keeps a short interval from canceling every collection of a large backlog.
@@ -131,7 +141,7 @@ func (g *databaseGauges) ask(ctx context.Context) (pause time.Duration) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.status, g.at, g.pause = s, time.Now(), pause
+	g.status, g.at, g.pause = s, time.Now(), pause+g.postponement(ctx)
 	select {
 	case g.collected <- s:
 	default:

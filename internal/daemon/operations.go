@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -53,6 +54,7 @@ func (s operationService) run(ctx context.Context) {
 	reported := ""
 	for again := true; again; again = ctxtime.Sleep(ctx, operationsRecheck) {
 		if !s.migrated(ctx, db) {
+			idle.From(ctx).Postpone(ctx, time.Minute-operationsRecheck)
 			continue
 		}
 		if err := s.serve(ctx); err != nil && ctx.Err() == nil && err.Error() != reported {

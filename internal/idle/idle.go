@@ -8,6 +8,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 const (
@@ -18,6 +20,7 @@ const (
 )
 
 // Silence measures the time since a source last had work. It is safe for concurrent use.
+// A nil Silence lengthens no interval.
 type Silence struct {
 	limit time.Duration
 
@@ -29,7 +32,7 @@ type Silence struct {
 // NewSilence returns a Silence that begins now, and that lengthens intervals up to limit.
 func NewSilence(limit time.Duration) *Silence { return &Silence{limit: limit, since: time.Now()} }
 
-// End records work or a wake-up, and returns all polls to their normal interval. s can be nil.
+// End records work or a wake-up, and returns all polls to their normal interval.
 func (s *Silence) End() {
 	if s == nil {
 		return
@@ -43,7 +46,7 @@ func (s *Silence) End() {
 }
 
 // Interval returns the delay of a loop's next poll. If that exceeds normal, ended is closed when the
-// silence ends; otherwise it is nil. s can be nil.
+// silence ends; otherwise it is nil.
 func (s *Silence) Interval(normal time.Duration) (delay time.Duration, ended <-chan struct{}) {
 	if s == nil {
 		return normal, nil
@@ -59,20 +62,31 @@ func (s *Silence) Interval(normal time.Duration) (delay time.Duration, ended <-c
 	return delay, s.ended
 }
 
-// Sleep waits for Interval, but at most for longest. If the silence ends meanwhile, it waits at most
-// for normal from then on, so that its poll does not compete with the new work. It returns false if ctx has ended.
+// Sleep waits for Interval, but at most for longest, and at most for normal after the silence has ended.
+// It returns false if ctx has ended.
 func (s *Silence) Sleep(ctx context.Context, normal, longest time.Duration) bool {
 	delay, ended := s.Interval(normal)
-	timeout := time.After(min(delay, longest))
-	for resumed := (<-chan time.Time)(nil); ; ended, resumed = nil, time.After(normal) {
-		select {
-		case <-ended:
-			continue
-		case <-resumed:
-		case <-timeout:
-		case <-ctx.Done():
-		}
-		return ctx.Err() == nil
+	wait(ctx, min(delay, longest), ended, normal)
+	return ctx.Err() == nil
+}
+
+// Postpone delays an infrequent job by d if the silence has lasted for ten seconds, but at most for a
+// second beyond its end.
+func (s *Silence) Postpone(ctx context.Context, d time.Duration) {
+	if _, ended := s.Interval(time.Second); ended != nil {
+		wait(ctx, d, ended, time.Second)
+	}
+}
+
+// wait returns after d, or after ended is closed and afterEnd has passed. Queries that resumed at
+// once would compete with the work that has ended the silence.
+func wait(ctx context.Context, d time.Duration, ended <-chan struct{}, afterEnd time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	select {
+	case <-ended:
+		ctxtime.Sleep(ctx, afterEnd)
+	case <-ctx.Done():
 	}
 }
 
@@ -97,6 +111,7 @@ const (
 	SafetyPoll Poll = iota
 	DuePoll
 	WorkerPoll
+	MetricsPoll
 )
 
 // Fix returns a context in which some polls keep their normal interval.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -41,7 +42,7 @@ func (c *claimer) forecast(ctx context.Context, f *store.TaskForecast) {
 			}
 			columns, args, dest = append(columns, column), append(args, searchArgs...), append(dest, &due[i])
 		}
-		if c.o.DB.Row(ctx, dest, `select `+strings.Join(columns, `, `), args...) != nil {
+		if c.o.DB.Row(dbserver.Trust(ctx, dbserver.TrustWhileIdle), dest, `select `+strings.Join(columns, `, `), args...) != nil {
 			return
 		}
 		for i, name := range types {
