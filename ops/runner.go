@@ -75,13 +75,14 @@ func (r *Runner) Run(ctx context.Context) {
 	)
 	defer workers.Wait()
 	silence := idle.From(ctx)
-	for delay := r.cfg.Poll; ctx.Err() == nil; silence.Sleep(ctx, delay, max(delay, idle.MaxInterval)) {
+	for ctx.Err() == nil {
 		maintain := failing || time.Since(maintainedAt) > maintenanceInterval
 		ids, err := r.poll(ctx, maintain)
 		if err != nil && !failing && ctx.Err() == nil && !errors.Is(err, ErrNoOpsTables) {
 			r.log.Warn("cannot check for bulk operations", "error", err)
 		}
-		if delay, failing = r.cfg.Poll, err != nil; failing {
+		delay := r.cfg.Poll
+		if failing = err != nil; failing {
 			delay *= 5
 		} else if maintain {
 			if maintainedAt.IsZero() {
@@ -99,6 +100,7 @@ func (r *Runner) Run(ctx context.Context) {
 				})
 			}
 		}
+		silence.Sleep(ctx, delay, max(delay, idle.MaxInterval))
 	}
 }
 

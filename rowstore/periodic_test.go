@@ -173,9 +173,10 @@ func (x idleTable) run(t *testing.T, f func(idleProcess)) {
 	noError(t, err)
 	defer p.store.Close()
 	if x.hasTasks() {
-		p.tasks, err = p.store.(interface {
+		table, _ := p.store.(interface {
 			Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
-		}).Tasks(ctx, "main", time.Minute)
+		})
+		p.tasks, err = table.Tasks(ctx, "main", time.Minute)
 		noError(t, err)
 		p.watcher = p.tasks
 		f(p)
@@ -186,7 +187,8 @@ func (x idleTable) run(t *testing.T, f func(idleProcess)) {
 	defer func() { noError(t, p.session.Leave(ctx)) }()
 	leases, err := p.session.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})
 	noError(t, err)
-	p.lease, p.watcher = leases[0], p.store.(store.Watcher)
+	p.lease = leases[0]
+	p.watcher, _ = p.store.(store.Watcher)
 	f(p)
 }
 

@@ -94,7 +94,7 @@ func benchmarkLatency(b *testing.B) {
 		}
 		slices.Reverse(sides)
 	}
-	time.Sleep(2 * time.Minute) //nolint:forbidigo // the silence is what is measured
+	time.Sleep(2 * time.Minute) // the silence is what is measured
 	for _, d := range applications {
 		for _, side := range sides {
 			samples[side+"-idle-ms"] = append(samples[side+"-idle-ms"], d.latencies(side, 1, 1)...)
