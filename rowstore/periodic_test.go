@@ -423,3 +423,22 @@ func TestClaimsDoNotSortABacklogOnTheAdvisedIndex(t *testing.T) {
 		}
 	})
 }
+
+func TestWatcherNoticesWhatMaintenanceHasCorrected(t *testing.T) {
+	t.Parallel()
+	x := idleSource{table: adoptedJobs(rowstore.Table{NextAttempt: "run_at"}), index: "run_at"}.create(t, "SQLite")
+	x.insert(t, 1, "mail", "PENDING", x.inDays(7))
+	x.run(t, func(p idleProcess) {
+		p.claim(store.Fresh) // records that the event waits
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var signals atomic.Int64
+		go func() { _ = p.watcher.Watch(ctx, func() { signals.Add(1) }) }()
+		testkit.Until(t, "the first poll", func() bool { return signals.Load() == 1 })
+		for i, change := range []string{`run_at = ` + x.inDays(1), `run_at = null`, `status = 'DONE'`} {
+			x.exec(t, `update jobs set `+change)
+			p.maintain()
+			testkit.Until(t, "a signal after "+change, func() bool { return signals.Load() == int64(i+2) })
+		}
+	})
+}

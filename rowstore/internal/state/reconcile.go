@@ -89,10 +89,10 @@ func (r *Reconciler) write(t *Tx, c *corrections) error {
 	if err := r.states.Put(t, slices.Concat(c.rescheduled, c.unblocked)); err != nil {
 		return err
 	}
-	if err := r.states.Delete(t, c.obsolete); err != nil || len(c.abandoned)+len(c.unblocked) == 0 {
+	if err := r.states.Delete(t, c.obsolete); err != nil || len(c.obsolete)+len(c.rescheduled)+len(c.unblocked) == 0 {
 		return err
 	}
-	return r.sources.wakeRelays(t) // polling does not show that a key is free
+	return r.sources.wakeRelays(t) // polling does not show that a key is free, or that a retry has moved
 }
 
 // compare finds the states that their event rows contradict.
