@@ -25,7 +25,7 @@ func (*pauseFlags) Scope() selection.Scope { return selection.Scope{} }
 type Pause struct{ pauseFlags }
 
 func (*Pause) Help() string {
-	return "Each relay or worker stops within about a second, after its deliveries in progress. The command names those that do not confirm this within five seconds. " +
+	return "Each relay or worker stops within two seconds, after its deliveries in progress. The command names those that do not confirm this within five seconds. " +
 		"Events accumulate and use no attempts. The pause survives restarts. With a configuration file, a destination can be paused before its first start.\n\n" +
 		"With --schedule, workers drop the occurrences of one recurring task until it is resumed. The command names the workers that do not obey this."
 }
