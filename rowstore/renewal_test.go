@@ -38,7 +38,7 @@ func (l *proxiedLease) renew() {
 func TestRoundTripsPerRenewal(t *testing.T) {
 	t.Parallel()
 	onRenewingLeases(t, time.Hour, func(t *testing.T, l *proxiedLease) {
-		time.Sleep(testkit.Form(0, 3100*time.Millisecond)) // a pool would ping a connection that was idle for so long
+		time.Sleep(3100 * time.Millisecond) // a pool would ping a connection that was idle for so long
 		before := l.proxy.RoundTrips()
 		l.renew()
 		reading := l.proxy.RoundTrips() - before
