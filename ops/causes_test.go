@@ -157,9 +157,9 @@ func TestErrorRetriedInMemoryIsACause(t *testing.T) {
 		o := newOutage(f, "outbox_events", true)
 		o.answer(sink.Retry, sink.ClassThrottled, status+responseBody)
 		o.add(60, 60) // too many keys to defer, so they stay claimed
-		testkit.Until(f, "the cause is recorded", func() bool {
+		testkit.Until(f, "the cause is recorded, and old enough for its text to have a duration", func() bool {
 			causes := o.causes().Causes
-			return len(causes) > 0 && causes[0].InFlight > 0
+			return len(causes) > 0 && causes[0].InFlight > 0 && causes[0].Seconds >= 1
 		})
 		c := o.causes().Causes[0]
 		equal(f, "the start is exact", c.SinceExact, true)
