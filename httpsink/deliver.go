@@ -224,7 +224,7 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 	if hint := certificateHint(err); hint != "" { // with TLS 1.3, a server rejects the client after the handshake
 		err = outrider.WithHint(err, hint)
 	}
-	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf("connection lost before the response: %w", err)}
+	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf(cause.ConnectionLost+": %w", err)}
 }
 
 // verdict sorts an answer.

@@ -23,7 +23,12 @@ const (
 	TaskTimedOut    = "the task timed out"
 	NotMapped       = "capture could not map this event: "
 	MissingField    = "the event has no "
+	ConnectionLost  = "connection lost before the response"
+	StillRunning    = "the endpoint is still running an earlier attempt"
 )
+
+// Interrupted is the stored message of a task that a shutdown has interrupted. Its class is sink.ClassStopped.
+const Interrupted = "interrupted by a shutdown; this used no attempt"
 
 // NotAllowed ends the error for an address that a destination's allow setting does not include.
 const NotAllowed = "address is not public and not in the allow list"

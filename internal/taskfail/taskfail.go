@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -16,7 +17,7 @@ const ClassDeferred = "deferred"
 const MinDelay = 100 * time.Millisecond
 
 // ErrRunning is httpsink.ErrTaskRunning.
-var ErrRunning = errors.New("the endpoint is still running an earlier attempt, which was interrupted or has exceeded timeout")
+var ErrRunning = errors.New(cause.StillRunning + ", which was interrupted or has exceeded timeout")
 
 // Failure is the error of an attempt, with its consequences.
 type Failure struct {
