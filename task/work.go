@@ -11,7 +11,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
-	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
@@ -93,12 +92,8 @@ func Result(ctx context.Context, text string) error {
 func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) bool) {
 	t := j.Task
 	h := &hand{tasks: w.cfg.Tasks, Task: t, until: t.Until}
-	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() {
+	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() || w.refusals.Throttled(t.Type) > 0 {
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
-		return
-	}
-	if wait := w.refusals.Throttled(t.Type); wait > 0 { // since the task was claimed
-		w.end(ctx, h, store.Outcome{State: store.Waiting, Attempts: t.Attempts - 1, Due: wait})
 		return
 	}
 	began := time.Now()
@@ -107,7 +102,10 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
 		return
 	}
-	o := w.try(ctx, h, j)
+	o, responded := w.try(ctx, h, j)
+	if succeeded := o.State == store.Published || h.completed; succeeded || responded || o.State == store.Failed {
+		w.recordResponse(t, began, succeeded)
+	}
 	w.unrecorded.add(t)
 	defer w.unrecorded.remove(t)
 	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
@@ -118,12 +116,6 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 	}
 	if h.completed {
 		o = store.Outcome{State: store.Published, Attempts: t.Attempts, Message: h.result}
-	}
-	if o.State == store.Published || o.State == store.Failed {
-		w.refusals.Responded(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: o.State == store.Published})
-		if t.Group != "" {
-			w.throttledGroups.Responded(refusal.Response{Row: t.ID, Group: groupOf(t), Began: began, Success: o.State == store.Published})
-		}
 	}
 	w.tell(t, o)
 	if w.cfg.Ended != nil {
@@ -168,28 +160,28 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	}
 }
 
-// try does a task, and tells what is to be noted of it.
-func (w *Worker) try(ctx context.Context, h *hand, j *job) store.Outcome {
+// try runs a task, and returns its outcome and taskfail.Failure.Responded.
+func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, responded bool) {
 	if h.Again && h.Attempts > h.MaxAttempts && j.free == nil {
 		// Whoever had it last has died with it alone, or was given no more time.
-		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}
+		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}, false
 	}
 	err := w.do(ctx, h, j.kind)
 	if err == nil && h.completed {
 		err = errNotCommitted // or else this outcome changes nothing
 	}
 	if err == nil {
-		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}
+		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}, true
 	}
-	return w.failed(h, j.kind, err)
-}
-
-// failed returns the outcome of a handler's error.
-func (w *Worker) failed(h *hand, k *kind, err error) store.Outcome {
 	f, ok := errors.AsType[*taskfail.Failure](err)
 	if !ok {
 		f = &taskfail.Failure{Err: err, Class: sink.ClassOther}
 	}
+	return w.failed(h, j.kind, err, f), f.Responded
+}
+
+// failed returns the outcome of a handler's error, which contains f.
+func (w *Worker) failed(h *hand, k *kind, err error, f *taskfail.Failure) store.Outcome {
 	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
 	if f.Class == sink.ClassThrottled && h.Group != "" && f.KeepSlot == 0 {
 		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
@@ -209,29 +201,6 @@ func (w *Worker) failed(h *hand, k *kind, err error) store.Outcome {
 	}
 	return o
 }
-
-// usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
-// Repeated throttling also holds back the task's type.
-func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
-	if f.Class == "" || f.KeepSlot > 0 { // a snooze, a deferral, or a task that is still running
-		return false
-	}
-	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group
-		return w.throttledGroups.Refused(refusal.Refusal{Row: t.ID, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
-	}
-	return w.refusals.Refused(refusal.Refusal{
-		Row: t.ID, Group: t.Type, Result: sink.Result{Class: f.Class, RetryAfter: f.After, Err: f},
-		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.Class == sink.ClassThrottled,
-	}).Counts
-}
-
-func groupOf(t *store.Task) string { return t.Type + "\x00" + t.Group }
-
-// The hold of a throttled group is within these limits.
-const minGroupHold, maxGroupHold = time.Second, time.Hour
-
-// maxThrottleBackoff limits the wait of a type that is throttled without a requested delay.
-const maxThrottleBackoff = 30 * time.Second
 
 // do calls the handler. It goes on for a while after ctx has ended. A panic is an error, and so is
 // the end of the goroutine, as by a test that fails.
@@ -255,7 +224,7 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 			}
 			returned <- err
 		}()
-		err = k.Do(own, h.Task)
+		err = w.recordRefusal(k.Do(own, h.Task))
 	}()
 	err := <-returned
 	if err != nil && own.Err() != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -35,7 +36,19 @@ type Failure struct {
 	// type's timeout limits KeepSlot.
 	Interrupted bool
 	KeepSlot    time.Duration
+
+	// Responded reports that an endpoint has accepted the request, which ends an outage of the task's type.
+	Responded bool
 }
 
 func (f *Failure) Error() string { return f.Err.Error() }
 func (f *Failure) Unwrap() error { return f.Err }
+
+// Refusal is the error of a request that an endpoint has refused. Its meaning depends on the results
+// of other tasks, which only the worker knows. The worker records it, and continues with the error from Decide.
+type Refusal struct {
+	refusal.Refusal
+	Decide func(refusal.Verdict) error
+}
+
+func (r *Refusal) Error() string { return "the endpoint refused the task" }

@@ -34,8 +34,8 @@ func TestProbedRefusalHoldsOnlyItsInstance(t *testing.T) {
 			var requests atomic.Int32
 			old, _ := q.start(q.serve(answerProbe(test.probe, "Old\n", refuseFirst(test.task, &requests))), "retry_delay: 1h, max_attempts: 1")
 			q.await(1, `task_type = 'Old' and status = 'DONE'`)
-			testkit.Until(q, "the type is held", func() bool { return old.Held("New") > 0 })
-			if d := old.Health().Destinations[0]; d.Circuit != "open" || !strings.Contains(d.Error, strconv.Itoa(test.task)) {
+			testkit.Until(q, "the type is held", func() bool { return old.Health().Destinations[0].Circuit == "open" })
+			if d := old.Health().Destinations[0]; !strings.Contains(d.Error, strconv.Itoa(test.task)) {
 				t.Errorf("the refusal is not reported: %+v", d)
 			}
 			q.start(q.serve(respond(204)), "retry_delay: 1h, max_attempts: 1")
@@ -49,8 +49,8 @@ func TestRefusalOfAHandledTypeIsNotAMissingHandler(t *testing.T) {
 	q := newQueue(t, "A")
 	pool, _ := q.start(q.serve(answerProbe(200, "A\n", respond(503))), "retry_delay: 1h")
 	q.await(1, `status = 'PENDING' and available_at - claimed_at > 3599e6`)
-	if held := pool.Held("A"); held > 0 {
-		t.Errorf("the type is held for %v", held)
+	if d := pool.Health().Destinations[0]; d.Circuit == "open" {
+		t.Errorf("the type is held: %+v", d)
 	}
 }
 

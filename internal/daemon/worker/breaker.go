@@ -37,11 +37,10 @@ func (f *fault) updated(err error) *fault {
 
 // breaker keeps a worker from claiming tasks while its application is down. After a connection
 // error, it allows no claim until a probe succeeds. Refusals, such as a proxy's 502, hold back
-// only their task type.
+// only their task type, which task.Worker decides.
 type breaker struct {
 	probe func(context.Context) error
 	log   *slog.Logger
-	types refusal.Tracker
 
 	mu        sync.Mutex
 	connected bool // a probe has succeeded since the last connection error
@@ -104,12 +103,9 @@ func (b *breaker) close() {
 	b.down, b.retryAt = nil, time.Time{}
 }
 
-// outage returns nil unless the application is down, or refuses a task type.
+// outage returns nil unless the application is down.
 func (b *breaker) outage() *fault {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if since, err := b.types.Outage(); err != nil && b.down == nil {
-		return &fault{err, since}
-	}
 	return b.down
 }

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -19,7 +18,6 @@ type claims struct {
 	breaker *breaker
 	// rateName separates this worker's shared rate from those of the table's other workers.
 	rateName      string
-	poll          time.Duration
 	signalsCancel bool // the endpoint can be asked to stop a handler
 	schedules     *declarations
 
@@ -42,25 +40,12 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 	if wait = c.breaker.wait(ctx); wait > 0 {
 		return nil, wait, nil
 	}
-	held := c.breaker.types.Held()
-	if wait = held[p.Type]; wait > 0 && p.Type != "" {
-		return nil, min(wait, c.poll), nil
-	}
-	p.Except = slices.Concat(p.Except, slices.Sorted(maps.Keys(held)))
-	p.YieldTo = slices.DeleteFunc(p.YieldTo, func(higher store.TakeParams) bool { return held[higher.Type] > 0 })
 	if len(p.Rates) > 0 && p.Rates[0].Name == "" {
 		p.Rates = slices.Clone(p.Rates)
 		p.Rates[0].Name = c.rateName
 	}
 	p.RecoversCanceled = c.signalsCancel
-	paced := p.Batch.Singly
-	p.Batch.Singly = func(name string) bool { return paced(name) || c.breaker.types.Paced(name) }
-	if t, wait, err = c.Tasks.Take(ctx, p); t != nil {
-		c.breaker.types.Claimed(t.Type)
-	} else if wait == 0 && p.Type == "" && len(held) > 0 {
-		wait = min(slices.Min(slices.Collect(maps.Values(held))), c.poll)
-	}
-	return t, wait, err
+	return c.Tasks.Take(ctx, p)
 }
 
 // AcceptsBatch implements store.TaskBatcher.
@@ -72,12 +57,4 @@ func (c *claims) AcceptsSuccesses(store.Tasks) bool { return true }
 // FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
 func (c *claims) FollowPause(context.Context, *slog.Logger, func(bool)) (stop func()) {
 	return func() {}
-}
-
-// End implements store.Tasks. It shares the breaker's hold of a throttled type with other workers.
-func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error {
-	if o.State == store.Waiting && c.SharesHolds() {
-		o.Hold = max(o.Hold, c.breaker.types.Share(t.Type))
-	}
-	return c.Tasks.End(ctx, t, o)
 }

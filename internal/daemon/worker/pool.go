@@ -165,7 +165,7 @@ func (p *Pool) Health() relay.Health {
 	for _, w := range p.workers {
 		d.Paused = d.Paused && w.claims.paused.Load()
 		d.Waits = append(d.Waits, w.waits()...)
-		if f := w.claims.breaker.outage(); f != nil {
+		if f := w.outage(); f != nil {
 			d.Circuit, d.Down, d.Error = relay.CircuitOpen.String(), time.Since(f.since), "worker "+w.Name+": "+f.err.Error()
 		}
 		if f := w.claims.failing.Load(); f != nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
-	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
@@ -37,7 +36,7 @@ type worker struct {
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, poll: e.Poll, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -75,18 +74,11 @@ func (w *worker) setPaused(paused bool) {
 	}
 }
 
-var errThrottled = errors.New(cause.HTTPStatus + "429 Too Many Requests for other tasks of this type")
-
 // handle implements task.Handler.
 func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	if t.Canceled {
 		return w.cancelInterrupted(ctx, t)
 	}
-	types := &w.claims.breaker.types
-	if wait := types.Throttled(t.Type); wait > 0 { // since the task was claimed
-		return deferral(sink.Result{Err: errThrottled}, wait)
-	}
-	began := time.Now()
 	r := w.send(ctx, t)
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
 		return w.mayBeRunning(t, r, 0)
@@ -99,16 +91,14 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 		return &taskfail.Failure{Err: r.Err, Class: r.Class, Free: true, Deferred: true, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
 		return w.refused(ctx, t, r)
-	case r.Status == sink.Unknown:
-		return task.ErrorOf(r)
-	}
-	if types.Responded(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: r.Status == sink.Delivered}) {
-		w.log.Info("the endpoint accepts tasks again", "type", t.Type)
-	}
-	if r.Status == sink.Delivered {
+	case r.Status == sink.Delivered:
 		return task.Result(ctx, r.Receipt)
 	}
-	return task.ErrorOf(r)
+	err := task.ErrorOf(r)
+	if f, ok := errors.AsType[*taskfail.Failure](err); ok {
+		f.Responded = r.Status != sink.Unknown
+	}
+	return err
 }
 
 // hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
@@ -136,20 +126,30 @@ func (w *worker) refusesType(ctx context.Context, t *store.Task) bool {
 // refused defers a task, unless the endpoint keeps refusing it while it completes others.
 func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) error {
 	certain := r.Status == sink.NotSent && w.refusesType(ctx, t)
-	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.ID, Group: t.Type, Result: r,
-		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain})
-	if v.Began {
-		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
+	refused := refusal.Refusal{Row: t.ID, Group: t.Type, Result: r, Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain}
+	return &taskfail.Refusal{Refusal: refused, Decide: func(v refusal.Verdict) error {
+		if v.Began {
+			w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
+		}
+		switch {
+		case certain: // this instance holds the type, and another one may have the handler
+			return deferral(r, 0)
+		case v.Counts:
+			return task.ErrorOf(refusal.Counted(r))
+		case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the hold of the type paces the retries
+			return deferral(r, min(w.RetryDelay, probeInterval))
+		}
+		return deferral(r, w.RetryDelay)
+	}}
+}
+
+// outage returns nil unless the endpoint is down, or refuses a task type.
+func (w *worker) outage() *fault {
+	down := w.claims.breaker.outage()
+	if since, err := w.scheduler.Outage(); down == nil && err != nil && w.Handlers == nil {
+		return &fault{err, since}
 	}
-	switch {
-	case certain: // this instance holds the type, and another one may have the handler
-		return deferral(r, 0)
-	case v.Counts:
-		return task.ErrorOf(refusal.Counted(r))
-	case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the breaker paces the retries
-		return deferral(r, min(w.RetryDelay, probeInterval))
-	}
-	return deferral(r, w.RetryDelay)
+	return down
 }
 
 // mayBeRunning defers a task whose handler may be running, after a shutdown has canceled its request
