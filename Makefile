@@ -23,12 +23,12 @@ QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PA
 MODULE = github.com/outrider-dev/outrider
 MIN_LIMIT = 15s
 PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep '^[a-z]' test/timed.txt))
-CHECKS_IN_GO = check test-all test-stall test-go test-race lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash failover ledger model bite race
+CHECKS_IN_GO = check test-all test-stall test-go test-race lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 $(CHECKS_IN_GO): export OUTRIDER_TEST_MIN_LIMIT := $(MIN_LIMIT)
 demo test-core test-short: export GOFLAGS := $(OWN_GOFLAGS) $(QUICK_GOFLAGS)
-demo test-core test-short drills accounts crash failover ledger model bite: export CGO_ENABLED := 0
+demo test-core test-short drills accounts crash restarts failover ledger model bite: export CGO_ENABLED := 0
 # The compiler, the linker and the linter spend much of their time on garbage collection unless their heaps can grow.
 compile lint-go: export GOGC := 400
 
@@ -327,6 +327,11 @@ crash: servers ## run the long crash tests, which kill and pause relays and serv
 		$(GO) test -count=1 -timeout=1h -v $(ARGS) ./test/chaos ./examples/classify
 	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=2000000 OUTRIDER_GAPS=240000 OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles|AmongOtherWriters' $(ARGS) ./internal/stream/myorder
+
+.PHONY: restarts
+restarts: servers ## stop and reload workers under load, and compare with the handlers' ledger: make restarts SEEDS=20 ARGS='-run Restarts/017'
+	@eval "$$(scripts/servers env)" && OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -count=1 -vet=off -timeout=2h -parallel=8 ./test/restarts -restarts.seeds=$(or $(SEEDS),200) $(ARGS)
 
 .PHONY: failover
 failover: servers ## switch database servers under running relays: make failover SCHEDULES=300 ARGS='-run Schedules/017'

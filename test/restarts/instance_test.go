@@ -1,0 +1,164 @@
+package restarts
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"text/template"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
+)
+
+const distance = 2 * time.Millisecond
+
+// generation is one configuration of an instance, and the variables of testdata/outrider.yaml.
+type generation struct {
+	// Hasty selects a shutdown wait that no gated handler meets. Otherwise the wait has no practical limit.
+	Hasty, Embedded, SharedRate bool
+	Dialect, DSN, URL           string
+
+	instance *instance
+	stopped  atomic.Pointer[time.Time] // just before it was asked to stop
+}
+
+func (g *generation) String() string {
+	return fmt.Sprintf("process %d (hasty: %t)", g.instance.cmd.Process.Pid, g.Hasty)
+}
+
+// instance is one process of the program, with its own proxy to the database.
+type instance struct {
+	*scenario
+	current  *generation
+	endpoint *endpoint
+	proxy    *faults.Proxy
+	file     string
+	cmd      *exec.Cmd
+	exited   chan struct{}
+
+	mu     sync.Mutex
+	output strings.Builder
+}
+
+func (s *scenario) start(hasty bool) *instance {
+	in := &instance{scenario: s, endpoint: s.sharedEndpoint, proxy: faults.NewProxy(s.t, s.db.address.Host),
+		file: filepath.Join(s.t.TempDir(), "outrider.yaml"), exited: make(chan struct{})}
+	in.proxy.SetDelay(distance)
+	args, ready := []string{"run", "--watch", "-c", in.file}, "relaying"
+	if s.embedded {
+		in.endpoint, args, ready = newEndpoint(s.ledger), []string{"embedded"}, "\nready "
+	}
+	text := in.configure(hasty)
+	in.cmd = exec.CommandContext(s.t.Context(), testkit.Program(s.t), args...)
+	input, err := in.cmd.StdinPipe()
+	check(s.t, err)
+	output, err := in.cmd.StdoutPipe()
+	check(s.t, err)
+	in.cmd.Stderr = in.cmd.Stdout
+	check(s.t, in.cmd.Start())
+	go in.read(output)
+	s.t.Cleanup(func() {
+		if <-in.exited; s.t.Failed() {
+			s.t.Logf("process %d:%s", in.cmd.Process.Pid, &in.output)
+		}
+	})
+	if s.embedded {
+		check(s.t, json.NewEncoder(input).Encode(map[string]any{"mode": "run", "dsn": in.current.DSN, "file_text": text,
+			"tasks": map[string]string{"url": in.current.URL}, "properties": map[string]string{"embedded.interrupts": "true"}}))
+	}
+	in.awaitOutput(ready, 1)
+	return in
+}
+
+// configure begins a generation, and writes its file.
+func (in *instance) configure(hasty bool) string {
+	dsn := *in.db.address
+	dsn.Host = in.proxy.Addr()
+	g := &generation{Hasty: hasty, Embedded: in.embedded, SharedRate: in.sharedRate, Dialect: in.db.dialect, DSN: dsn.String(), instance: in}
+	server := httptest.NewServer(in.endpoint.handlerFor(g))
+	in.t.Cleanup(server.Close)
+	g.URL, in.current = server.URL, g
+	var text strings.Builder
+	check(in.t, template.Must(template.ParseFiles("testdata/outrider.yaml")).Execute(&text, g))
+	check(in.t, os.WriteFile(in.file+".new", []byte(text.String()), 0o600))
+	check(in.t, os.Rename(in.file+".new", in.file))
+	return text.String()
+}
+
+func (in *instance) read(output io.Reader) {
+	defer close(in.exited)
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		if strings.TrimSpace(lines.Text()) == "interrupt" {
+			close(in.endpoint.interrupted)
+		}
+		in.mu.Lock()
+		in.output.WriteString("\n" + lines.Text())
+		in.mu.Unlock()
+	}
+	_ = in.cmd.Wait() // awaitExit checks the exit code
+}
+
+func (in *instance) countOutput(text string) int {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return strings.Count(in.output.String(), text)
+}
+
+func (in *instance) awaitOutput(text string, count int) {
+	in.await(fmt.Sprintf("the output %q", text), func() bool {
+		if in.hasExited() {
+			in.t.Fatalf("%v has exited", in.current)
+		}
+		return in.countOutput(text) >= count
+	})
+}
+
+func (in *instance) hasExited() bool {
+	select {
+	case <-in.exited:
+		return true
+	default:
+		return false
+	}
+}
+
+// reload returns when the previous generation has begun to stop.
+func (in *instance) reload(hasty bool) {
+	const done = "configuration reloaded"
+	before := in.countOutput(done)
+	in.current.stopped.Store(new(time.Now()))
+	in.configure(hasty)
+	in.awaitOutput(done, before+1)
+}
+
+// terminate sends SIGTERM. With slowly, a response of the database is then on its way for more than a second.
+func (in *instance) terminate(slowly bool) {
+	if slowly {
+		in.proxy.SetDelay(1500 * time.Millisecond)
+		defer in.proxy.SetDelay(distance)
+		time.Sleep(60 * time.Millisecond)
+	}
+	in.current.stopped.Store(new(time.Now()))
+	check(in.t, in.cmd.Process.Signal(syscall.SIGTERM))
+}
+
+// awaitExit also checks that the process has left no claim behind.
+func (in *instance) awaitExit() {
+	in.await("the end of "+in.current.String(), in.hasExited)
+	if !in.cmd.ProcessState.Success() {
+		in.t.Fatalf("%v: %v", in.current, in.cmd.ProcessState)
+	}
+	if left := in.db.rows(fmt.Sprintf(`status = 'RUNNING' and claimed_by not like 'outrider-interrupted-%%' and worker like '%%-%d'`, in.cmd.Process.Pid)); len(left) > 0 {
+		in.t.Fatalf("%v has abandoned its claims, which will count as crashes: %v", in.current, left)
+	}
+}

@@ -1,0 +1,19 @@
+relay: {soft_timeout: {{if .Hasty}}300ms{{else}}1h{{end}}, settle_timeout: 5m}
+{{- if not .Embedded}}
+listen: "off"
+sources:
+  - name: main
+    {{.Dialect}}: {dsn: "{{.DSN}}"}
+{{- end}}
+workers:
+  - name: tasks
+    url: {{.URL}}
+    http: {allow: [127.0.0.1/32]}
+    concurrency: 8
+    timeout: 1h
+    retry_delay: 1h
+    {{if .SharedRate}}rate: 150/s{{end}}
+    types:
+      - {name: Sync, group_concurrency: 1}
+      - {name: Mail}
+      - {name: Metered, group_concurrency: 1, rate: 1/h}
