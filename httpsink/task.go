@@ -3,6 +3,8 @@ package httpsink
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,6 +44,9 @@ const (
 // running an earlier attempt.
 var ErrTaskRunning = taskfail.ErrRunning
 
+// ErrTaskInterrupted is the error of a task whose handler has ended because its endpoint is shutting down.
+var ErrTaskInterrupted = taskfail.ErrInterrupted
+
 // TaskConfig sets up a TaskSink.
 type TaskConfig struct {
 	// Config describes the requests. The worker limits their rate and concurrency, so MaxPerSecond
@@ -59,6 +64,9 @@ type TaskConfig struct {
 	// id and row, and aggregate_type, aggregate_id and type unless they are empty. Webhook-Signature
 	// covers the body, but not the headers that have the same values.
 	SendIDs bool
+	// UniqueIn declares that the aggregate IDs are unique keys, as those of outbox_tasks are. It names
+	// their table among those that share the endpoint. Default: they are not unique keys.
+	UniqueIn string
 }
 
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
@@ -69,12 +77,14 @@ type TaskConfig struct {
 //   - A signed request in the Webhook format also has Outrider-Signature, which covers the type
 //     and the aggregate ID.
 //   - An aggregate ID that a header cannot carry is sent in Outrider-Aggregate-Id-Encoded.
+//   - With TaskConfig.UniqueIn, Outrider-Unique identifies the type and the unique key of a task that has one.
 //   - Fields in a URL are percent-encoded.
 //   - An empty JSON payload is sent as {}, or as the object that TaskConfig.SendIDs describes.
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
 //     is the receipt. With "Outrider-Result-In: body" the body is, and any 2xx status is a success.
 //   - Outrider-Delay, in seconds and up to 30 days, replaces Retry-After in a Retry result.
-//   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning.
+//   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning. One with
+//     "Outrider-Refusal: interrupted" has ErrTaskInterrupted.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
 //     normally uses no attempt. 409 is Retry, and 410 affects only its own task.
 type TaskSink struct {
@@ -82,6 +92,7 @@ type TaskSink struct {
 	timeouts    map[string]time.Duration
 	unavailable []int
 	sendIDs     bool
+	uniqueIn    string
 }
 
 // NewTaskSink returns a TaskSink. It does not connect.
@@ -98,7 +109,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if c.Unavailable == nil {
 		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable}
 	}
-	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs}, nil
+	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -197,7 +208,7 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	}
 	// A unique key can be any string. The usual header never has an altered one, which could be
 	// the key of another task.
-	encodedID := ""
+	encodedID, unique := "", s.uniqueValue(m.Record)
 	if checkHeader("outrider-aggregate-id", m.AggregateID) != nil {
 		if m.Key == m.AggregateID {
 			m.Key = ""
@@ -218,6 +229,9 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	if signers := s.webhook.credentials.Load().signers; len(signers) > 0 && s.webhook.cfg.Format == Webhook {
 		own = append(own, "outrider-signature", signTask(signers, req.Header, m.Payload))
 	}
+	if unique != "" {
+		own = append(own, "outrider-unique", unique)
+	}
 	if m.MaxAttempts > 0 {
 		own = append(own, "outrider-max-attempts", strconv.Itoa(m.MaxAttempts))
 	}
@@ -232,6 +246,15 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 		req.Header["x-idempotency-key"] = values
 	}
 	return req, nil
+}
+
+// uniqueValue returns the value of Outrider-Unique, or "". Processes of different releases must agree on it.
+func (s *TaskSink) uniqueValue(r *outrider.Record) string {
+	if s.uniqueIn == "" || r.AggregateID == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(s.uniqueIn + "\x00" + r.Type + "\x00" + r.AggregateID))
+	return hex.EncodeToString(sum[:16])
 }
 
 // emptyBody returns the body of a task that has no payload.
@@ -289,8 +312,11 @@ func (s *TaskSink) readSuccess(resp *http.Response, timeout time.Duration) sink.
 }
 
 func (s *TaskSink) classify(resp *http.Response) sink.Result {
-	if resp.Header.Get("Outrider-Refusal") == "running" {
+	switch resp.Header.Get("Outrider-Refusal") {
+	case "running":
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, Err: ErrTaskRunning}
+	case "interrupted":
+		return sink.Result{Status: sink.Retry, Class: sink.ClassStopped, Err: ErrTaskInterrupted}
 	}
 	delay := handlerDelay(resp)
 	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {

@@ -382,13 +382,16 @@ type Outcome struct {
 	// GroupHold is the same for the tasks of its type and group.
 	GroupHold time.Duration
 
-	// Interrupted, for a task, reports that the worker has stopped waiting for the handler, and
-	// that this uses no attempt.
+	// Interrupted, for a task, reports that a shutdown has ended the run. That uses no attempt,
+	// and the retry delay does not apply.
 	Interrupted bool
 	// KeepSlot, if positive, reports that a handler of the task may still be running. If that run was
 	// interrupted, the task keeps its slot under TakeParams.GroupLimit: it stays claimed, and is soon
 	// claimed again. Once outcomes without Interrupted have done so for this long, it loses the slot.
 	KeepSlot time.Duration
+	// Unstarted, for a task, reports that the claim has started no handler. A store can then
+	// return its share of TakeParams.Rates.
+	Unstarted bool
 }
 
 // MaxMessage is how much of an error's text is kept.

@@ -190,6 +190,10 @@ type Task struct {
 	// it, unless it keeps its slot.
 	Canceled bool
 
+	// LostConnection reports that the task's stored error is a connection that its endpoint closed
+	// without a response. The task may have crashed that process, so its last attempt runs alone.
+	LostConnection bool
+
 	// MaxAttempts is the limit of its type. A task.Worker sets it; 0 means unknown.
 	MaxAttempts int
 

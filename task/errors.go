@@ -75,7 +75,12 @@ func ErrorOf(r sink.Result) error {
 	}
 	free := r.Status == sink.NotSent || r.Class == sink.ClassThrottled
 	f := &taskfail.Failure{Err: err, Class: cmp.Or(r.Class, sink.ClassOther), Final: r.Status == sink.Reject, Free: free, After: r.RetryAfter}
-	if r.Class == sink.ClassStopped || errors.Is(err, taskfail.ErrRunning) {
+	switch {
+	case errors.Is(err, taskfail.ErrInterrupted):
+		f.Free, f.Interrupted = true, true
+	case errors.Is(err, taskfail.ErrRunning):
+		f.KeepSlot, f.Deferred, f.After = math.MaxInt64, true, taskfail.ResendInterval
+	case r.Class == sink.ClassStopped:
 		f.KeepSlot = math.MaxInt64
 	}
 	return f

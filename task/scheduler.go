@@ -23,6 +23,8 @@ type scheduler struct {
 	kinds  []*kind // in the order in which they are asked for a task
 	events chan jobEvent
 	polls  *idlePolls
+	// claiming outlasts the context of Run. A claim that is canceled can still commit, and its tasks would count as crashed.
+	claiming context.Context
 
 	// busy is the number of occupied slots, and the sum of kind.busy. A task occupies one from its claim
 	// until it is settled and Config.Every has passed, except while its success is in offers. A claim
@@ -52,8 +54,18 @@ type job struct {
 	begun     bool          // free is closed
 	unwanted  bool          // the task is released instead of run
 	exchanged bool          // a claim has recorded its success, and has freed its slot
+	unstarted bool          // see store.Outcome; set before the task is settled
 	returned  bool          // its handler has ended
 	cohort    *cohort
+}
+
+// runsAlone reports whether this is the last attempt of a task that has been involved in a crash, of its
+// worker or of its endpoint. Another task may have caused that crash, and must not make this one fail.
+func (j *job) runsAlone() bool {
+	if j.Again && j.Attempts > j.kind.MaxAttempts {
+		return j.Attempts == j.kind.MaxAttempts+1
+	}
+	return j.LostConnection && j.LastAttempt()
 }
 
 // jobEvent reports that a task was settled, that its slot is free, or both; or that it has succeeded.
@@ -80,6 +92,9 @@ func newScheduler(ctx context.Context, w *Worker) *scheduler {
 }
 
 func (s *scheduler) run(ctx context.Context) {
+	claiming, _, release := s.withGrace(ctx)
+	defer release()
+	s.claiming = claiming
 	stop := ctx.Done()
 	poll := time.NewTimer(0)
 	defer poll.Stop()
@@ -119,6 +134,9 @@ func (s *scheduler) apply(e jobEvent) bool {
 		s.busy--
 		e.busy--
 	}
+	if e.settled && e.unstarted {
+		s.returnRates()
+	}
 	if e.settled {
 		if s.working--; s.alone == e.job {
 			s.alone = nil
@@ -144,7 +162,7 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		if j, wait = s.claim(ctx); j == nil {
 			break
 		}
-		if j.Again && j.Attempts == j.kind.MaxAttempts+1 {
+		if j.runsAlone() {
 			s.alone, j.free = j, make(chan struct{})
 		}
 		s.occupy(j)
@@ -181,8 +199,9 @@ func (s *scheduler) startClaimed(ctx context.Context) {
 		j.cohort = together
 		go func() {
 			s.work(ctx, j, func(o store.Outcome) bool { return s.exchanging && s.offerSuccess(j, o) })
-			s.events <- jobEvent{job: j, settled: true, freed: s.cfg.Every == 0 && !j.exchanged}
-			if s.cfg.Every > 0 {
+			pauses := s.cfg.Every > 0 && !j.unstarted
+			s.events <- jobEvent{job: j, settled: true, freed: !pauses && !j.exchanged}
+			if pauses {
 				pause(ctx, s.cfg.Every)
 				s.events <- jobEvent{job: j, freed: true}
 			}
@@ -212,6 +231,9 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		wait = min(wait, d)
 	}
 	for i, k := range s.kinds {
+		if ctx.Err() != nil {
+			break
+		}
 		if !k.canStart(held) || len(s.batch.Claimed) > 0 && k != s.batchKind {
 			continue
 		}
@@ -225,7 +247,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 		}
 		s.batch.Size, s.batch.Singly, s.batchKind = s.batchSize(i), s.refusals.Paced, k
 		s.batch.Forecast = s.polls.forecastFor(k)
-		t, later, err := s.take(ctx, k, held)
+		t, later, err := s.take(k, held) //nolint:contextcheck // see scheduler.claiming
 		s.logAvailability(ctx, k, err)
 		recorded := s.answerOffers()
 		if len(k.rates) > 0 && t != nil {
@@ -260,7 +282,7 @@ func (k *kind) canStart(held map[string]time.Duration) bool {
 	return k.busy < k.Concurrency && (k.name == "" || held[k.name] == 0)
 }
 
-func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Duration) (*store.Task, time.Duration, error) {
+func (s *scheduler) take(k *kind, held map[string]time.Duration) (*store.Task, time.Duration, error) {
 	p := store.TakeParams{Type: k.name, Rates: k.rates, Batch: &s.batch, GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts}
 	if len(held) > 0 {
 		p.Except = slices.Sorted(maps.Keys(held))
@@ -270,6 +292,7 @@ func (s *scheduler) take(ctx context.Context, k *kind, held map[string]time.Dura
 			p.YieldTo = append(p.YieldTo, store.TakeParams{Type: higher.name, Rates: higher.rates[1:], GroupLimit: higher.GroupConcurrency})
 		}
 	}
+	ctx := s.claiming
 	if len(s.batch.Claimed) == 0 { // otherwise the call needs no database
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, storeTimeout)
@@ -306,6 +329,20 @@ func (s *scheduler) applyRate(t *store.Task) {
 		s.rate.delayedUntil(s.next)
 	}
 	s.next = time.Now().Add(max(0, time.Until(t.Start)) + each(s.cfg.Rate))
+}
+
+// returnRates frees the start that a task has not used. The store has done that for the shared rates.
+func (s *scheduler) returnRates() {
+	if s.cfg.Rate > 0 {
+		s.next = s.next.Add(-each(s.cfg.Rate))
+		s.rate.end()
+	}
+	for _, k := range s.kinds {
+		if len(k.rates) > 0 {
+			k.later = time.Time{}
+			k.reached.sharedRate.end()
+		}
+	}
 }
 
 // endTurn moves the kind at index i behind the others of its priority.

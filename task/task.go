@@ -104,7 +104,8 @@ type Config struct {
 	// further Postpone uses an attempt. Default: 20; negative: no limit.
 	MaxPostponements int
 
-	// Grace is how long a task may go on when the worker is to stop. Default: 30 s.
+	// Grace is how long a task, or a claim that is in progress, can continue after the worker's context
+	// has ended. A task that it interrupts uses no attempt, and is due at once. Default: 30 s.
 	Grace time.Duration
 
 	// Poll is how often the worker checks for tasks that have become due. If Tasks is a store.Watcher,

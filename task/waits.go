@@ -46,6 +46,8 @@ func (d *deadline) delayedUntil(t time.Time) {
 	}
 }
 
+func (d *deadline) end() { d.at.Store(nil) }
+
 func (d *deadline) active() bool {
 	at := d.at.Load()
 	return at != nil && time.Until(*at) > 0

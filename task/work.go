@@ -11,9 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
-	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
-	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -88,12 +86,13 @@ func Result(ctx context.Context, text string) error {
 	return nil
 }
 
-// work does a task, and notes what became of it, unless exchange has recorded its success.
+// work does a task, and notes what became of it, unless exchange has recorded its success. It sets j.unstarted.
 func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) bool) {
 	t := j.Task
 	h := &hand{tasks: w.cfg.Tasks, Task: t, until: t.Until}
 	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() || w.refusals.Throttled(t.Type) > 0 {
-		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
+		j.unstarted = true
+		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1, Unstarted: true})
 		return
 	}
 	began := time.Now()
@@ -103,6 +102,7 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 		return
 	}
 	o, responded := w.try(ctx, h, j)
+	j.unstarted = o.Unstarted
 	if succeeded := o.State == store.Published || h.completed; succeeded || responded || o.State == store.Failed {
 		w.recordResponse(t, began, succeeded)
 	}
@@ -153,6 +153,8 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(cause.Display(o.Message)))
 	case o.State == store.Discarded:
 		log.Info("task canceled")
+	case o.Interrupted:
+		log.Info("task interrupted by a shutdown; it will run again, and has used no attempt")
 	case o.State == store.Waiting && o.Attempts < t.Attempts:
 		log.Info("task deferred", "why", errtext.Logged(cause.Display(o.Message)))
 	case o.State == store.Waiting:
@@ -160,59 +162,12 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	}
 }
 
-// try runs a task, and returns its outcome and taskfail.Failure.Responded.
-func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, responded bool) {
-	if h.Again && h.Attempts > h.MaxAttempts && j.free == nil {
-		// Whoever had it last has died with it alone, or was given no more time.
-		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}, false
-	}
-	err := w.do(ctx, h, j.kind)
-	if err == nil && h.completed {
-		err = errNotCommitted // or else this outcome changes nothing
-	}
-	if err == nil {
-		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}, true
-	}
-	f, ok := errors.AsType[*taskfail.Failure](err)
-	if !ok {
-		f = &taskfail.Failure{Err: err, Class: sink.ClassOther}
-	}
-	return w.failed(h, j.kind, err, f), f.Responded
-}
-
-// failed returns the outcome of a handler's error, which contains f.
-func (w *Worker) failed(h *hand, k *kind, err error, f *taskfail.Failure) store.Outcome {
-	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
-	if f.Class == sink.ClassThrottled && h.Group != "" && f.KeepSlot == 0 {
-		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
-	}
-	switch stopped := errors.Is(err, errStopped); {
-	case h.canceled.Load():
-		o.State = store.Discarded
-	case stopped, f.Free && !w.usesAttempt(h.Task, f):
-		if o.Attempts--; f.Deferred {
-			o.Class, o.Message = taskfail.ClassDeferred, f.Error()
-		}
-		o.Interrupted, o.KeepSlot = f.Interrupted || stopped && !f.Free, min(f.KeepSlot, k.Timeout)
-	case f.Final, h.Attempts >= k.MaxAttempts:
-		o.State = store.Failed
-	default:
-		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))
-	}
-	return o
-}
-
 // do calls the handler. It goes on for a while after ctx has ended. A panic is an error, and so is
 // the end of the goroutine, as by a test that fails.
 func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
-	own, cancel := context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), handKey{}, h))
-	defer cancel(nil)
+	own, cancel, release := w.withGrace(context.WithValue(ctx, handKey{}, h))
+	defer release()
 	defer time.AfterFunc(k.Timeout, func() { cancel(fmt.Errorf("%w (Timeout: %v)", errTimeout, k.Timeout)) }).Stop()
-	defer context.AfterFunc(ctx, func() {
-		if pause(own, w.cfg.Grace) {
-			cancel(errStopped)
-		}
-	})()
 	defer h.keepLater(ctx, k.Timeout+w.cfg.Grace, cancel)() // a handler that ignores its context can still succeed
 	returned := make(chan error, 1)
 	go func() {
@@ -231,6 +186,17 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 		return why(own, err)
 	}
 	return err
+}
+
+// withGrace returns a context that ends Config.Grace after ctx, with the cause errStopped. The caller must call release.
+func (w *Worker) withGrace(ctx context.Context) (_ context.Context, cancel context.CancelCauseFunc, release func()) {
+	longer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		if pause(longer, w.cfg.Grace) {
+			cancel(errStopped)
+		}
+	})
+	return longer, cancel, func() { stop(); cancel(nil) }
 }
 
 // why is the error of a handler whose context has ended.

@@ -77,6 +77,9 @@ func OpenTaskSink(w config.Worker, table *rowstore.Table) (*httpsink.TaskSink, e
 	}
 	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable}
 	c.SendIDs = table != nil && table.Payload == "" && !table.NoPayload
+	if table != nil && table.Set() == rowstore.OutboxTasks.Set() {
+		c.UniqueIn = w.Source
+	}
 	for _, t := range w.Types {
 		c.Timeouts[t.Name] = t.Timeout
 	}

@@ -108,6 +108,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	}
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
+	options.InterruptHandlers = c.interrupter()
 	events := &recorder{out: c.out, log: c.log}
 	if s.Mode == modeTest {
 		options.Stdout = writerFunc(events.record)
@@ -138,8 +139,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 		if s.signalsCommits() {
 			c.out.send("signals", "")
 		}
-		relay := c.config.Relay
-		c.out.send("ready", fmt.Sprint((max(0, relay.SoftTimeout) + relay.SettleTimeout).Milliseconds()))
+		c.out.send("ready", fmt.Sprint(c.stopLimit().Milliseconds()))
 		(&awaiter{child: c, daemon: supervisor, events: events, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
 	return supervisor.Run(ctx)

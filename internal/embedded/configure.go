@@ -86,6 +86,7 @@ func configure(s Settings, files *certificateFiles, l *login, notice func(string
 		}
 	}
 	c.limitConnections()
+	c.setShutdownWait()
 	draft.Default("listen", config.Off)
 	if s.Console != "" {
 		draft.From("outrider.embedded.console").Map("admin").Set("listen", s.Console)

@@ -3,7 +3,7 @@
 // README.md specifies the protocol.
 //
 // settings.go has the parent's messages, and output.go the child's. configure.go, workers.go and kafka.go
-// derive the configuration. child.go runs the daemon, signals.go wakes it, and await.go serves a test.
+// derive the configuration. child.go runs the daemon, signals.go wakes it, shutdown.go has the wait of its stop, and await.go serves a test.
 // The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded
 
@@ -41,7 +41,7 @@ type Settings struct {
 	Kafka *Kafka `json:"kafka"`
 	Tasks *Tasks `json:"tasks"`
 
-	// Properties has keys that begin with destinations., worker. or retention., and those of signals.go.
+	// Properties has keys that begin with destinations., worker. or retention., and those of signals.go and shutdown.go.
 	Properties map[string]string `json:"properties"`
 	// Console is the address of the console, or empty.
 	Console string `json:"console"`

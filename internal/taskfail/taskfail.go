@@ -17,6 +17,12 @@ const ClassDeferred = "deferred"
 // MinDelay keeps a task that is always deferred from occupying the worker and the database.
 const MinDelay = 100 * time.Millisecond
 
+// ResendInterval is the time between the requests for a task that its endpoint is still running.
+const ResendInterval = 3 * time.Second
+
+// ErrInterrupted is httpsink.ErrTaskInterrupted.
+var ErrInterrupted = errors.New("the endpoint has interrupted the handler, because it is shutting down")
+
 // ErrRunning is httpsink.ErrTaskRunning.
 var ErrRunning = errors.New(cause.StillRunning + ", which was interrupted or has exceeded timeout")
 
@@ -33,7 +39,7 @@ type Failure struct {
 	Deferred bool
 
 	// Interrupted and KeepSlot become the fields of store.Outcome if no attempt is used. The
-	// type's timeout limits KeepSlot.
+	// type's timeout limits KeepSlot. KeepSlot without Interrupted implies that no handler was started.
 	Interrupted bool
 	KeepSlot    time.Duration
 

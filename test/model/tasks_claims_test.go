@@ -36,7 +36,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 		m.checkOrder(t, at)
 	}
 	if len(claimed) > 0 {
-		m.checkRates(p.Rates, len(claimed), at)
+		m.checkRates(p.Rates, claimed, at)
 	} else if r := m.startable(p.Type, at); r != nil && wait == 0 && free > 0 {
 		m.violate("T1: a claim found nothing, although %v can start", r)
 	}
@@ -112,16 +112,32 @@ func (m *taskModel) checkOrder(t *store.Task, at span) {
 	}
 }
 
+// ratedClaim is a claim that has used a rate.
+type ratedClaim struct {
+	span
+	task *store.Task
+}
+
 // checkRates allows each task to be claimed one second before its start.
-func (m *taskModel) checkRates(rates []store.Rate, n int, at span) {
+func (m *taskModel) checkRates(rates []store.Rate, claimed []*store.Task, at span) {
 	for _, rate := range rates {
-		starts := append(m.starts[rate.Name], slices.Repeat([]span{at}, n)...)
+		starts := m.starts[rate.Name]
+		for _, t := range claimed {
+			starts = append(starts, ratedClaim{at, t})
+		}
 		for i, earlier := range starts {
 			if since := len(starts) - 1 - i; at.to.Add(time.Second).Sub(earlier.from) < time.Duration(since)*rate.Every {
 				m.violate("T6: %d further tasks were claimed in %v under the rate %q", since, at.to.Sub(earlier.from), rate.Name)
 			}
 		}
 		m.starts[rate.Name] = starts
+	}
+}
+
+// returnRates exempts a claim from the rates if it has started no handler.
+func (m *taskModel) returnRates(t *store.Task, o store.Outcome) {
+	for name, starts := range m.starts {
+		m.starts[name] = slices.DeleteFunc(starts, func(c ratedClaim) bool { return c.task == t && o.Unstarted })
 	}
 }
 
@@ -168,6 +184,7 @@ func (m *taskModel) end(in *instance, t *store.Task, o store.Outcome) (err error
 	stored, r := m.read(), m.claimedRow(t)
 	if m.checkFence("the outcome", r, err); r != nil {
 		m.settle(r, o, stored[r.row].status == runningTask, at)
+		m.returnRates(t, o)
 	}
 	m.compare("T5", stored)
 	return err
@@ -189,7 +206,7 @@ func (m *taskModel) settle(r *taskRow, o store.Outcome, passedOn bool, at span) 
 		c.owner, c.expires = nil, at
 	case o.State == store.Failed && !c.canceled:
 		r.status, r.claim, r.gaveUpSlot = failedTask, nil, c.returned == nil
-	case o.State == store.Waiting && o.Class != "":
+	case o.State == store.Waiting && o.Class != "" && o.Attempts == c.task.Attempts:
 		o.Due = max(o.Due, taskRetryDelay)
 		fallthrough
 	case o.State == store.Waiting:

@@ -22,7 +22,7 @@ type taskModel struct {
 	lastID  int
 	elapsed time.Duration // how far the stored times have been moved
 
-	starts     map[string][]span // the claims under each rate
+	starts     map[string][]ratedClaim // by the name of the rate
 	discard    *bulkDiscard
 	occurrence struct {
 		count    int
@@ -69,7 +69,7 @@ func (r *taskRow) String() string {
 func shortID(id string) string { return id[max(0, len(id)-4):] }
 
 func newTaskModel(db *taskDB, setup taskSetup) *taskModel {
-	m := &taskModel{taskSetup: setup, db: db, starts: map[string][]span{}}
+	m := &taskModel{taskSetup: setup, db: db, starts: map[string][]ratedClaim{}}
 	m.must(db.empty())
 	return m
 }

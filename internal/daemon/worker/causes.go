@@ -10,7 +10,7 @@ import (
 
 // trackCause records since when tasks fail with an error. The table has only their last failures.
 func (p *Pool) trackCause(t *store.Task, o store.Outcome) {
-	if o.State != store.Waiting || o.Interrupted || t.Again && o.KeepSlot > 0 { // an interruption is not a failure
+	if o.State != store.Waiting || o.Interrupted || o.KeepSlot > 0 { // neither an interruption nor the wait for its handler is a failure
 		p.causes.Finish(t.Row)
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +51,8 @@ type Config struct {
 	Endpoints []Endpoint
 	// Relay supplies the shutdown timeouts.
 	Relay config.Relay
+	// Interrupt, if set, asks the application to interrupt its handlers at the end of Relay.SoftTimeout.
+	Interrupt func()
 	// Ended is called after each recorded attempt.
 	Ended  func(queue string, t *store.Task, o store.Outcome, took time.Duration)
 	Logger *slog.Logger
@@ -100,38 +101,6 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 	p.canceled, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return p, nil
 }
-
-// Run runs tasks until ctx ends, and then waits for those in flight. Call it once.
-func (p *Pool) Run(ctx context.Context) {
-	p.running.Store(true)
-	defer p.running.Store(false)
-	defer p.Cut()
-	var running sync.WaitGroup
-	for _, w := range p.workers {
-		running.Go(func() { w.scheduler.Run(idle.Fix(ctx, w.FixedPolls...)) })
-		running.Go(func() { w.claims.schedules.followEndpoint(ctx, w.log) })
-	}
-	<-ctx.Done()
-	defer time.AfterFunc(p.cfg.Relay.SoftTimeout, p.Cut).Stop()
-	done := make(chan struct{})
-	go func() {
-		running.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return
-	case <-p.canceled.Done():
-	}
-	select {
-	case <-done:
-	case <-time.After(p.cfg.Relay.SettleTimeout):
-		p.cfg.Logger.Warn("stopping with unrecorded task outcomes; these tasks run again when their claims expire")
-	}
-}
-
-// Cut cancels the requests in flight during shutdown. They use no attempt.
-func (p *Pool) Cut() { p.cancel() }
 
 // SetPaused pauses the named workers and resumes the others. The queue's name means all
 // workers, unless one of them has that name.

@@ -19,11 +19,10 @@ var errCanceledUnseen = errors.New("the task was canceled after its worker had s
 // cancelInterrupted signals the handler that an earlier worker has started. The task keeps its group's slot
 // while the endpoint finds that handler, and is then discarded.
 func (w *worker) cancelInterrupted(ctx context.Context, t *store.Task) error {
-	result := sink.Result{Status: sink.NotSent, Err: errCanceledUnseen}
 	if w.Cancel(ctx, t.Record) == nil {
-		return w.mayBeRunning(t, result, 0)
+		return w.stillRunning(t, errCanceledUnseen)
 	}
-	return deferral(result, 0)
+	return deferral(sink.Result{Err: errCanceledUnseen}, 0)
 }
 
 // send posts a task to the endpoint. If the task is canceled, it keeps waiting, because only the response

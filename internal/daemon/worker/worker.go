@@ -45,7 +45,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Every: e.Every, Poll: e.Poll,
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
-		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + timeoutMargin, Ended: p.ended, Logger: w.log,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: p.ended, Logger: w.log,
 	}
 	if e.Backoff != nil {
 		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
@@ -81,12 +81,14 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	}
 	r := w.send(ctx, t)
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
-		return w.mayBeRunning(t, r, 0)
+		return &taskfail.Failure{Err: r.Err, Interrupted: true, KeepSlot: w.timeoutOf(t)}
 	}
 	w.claims.breaker.record(r)
 	switch {
 	case errors.Is(r.Err, httpsink.ErrTaskRunning):
-		return w.mayBeRunning(t, r, w.RetryDelay)
+		return w.stillRunning(t, r.Err)
+	case errors.Is(r.Err, httpsink.ErrTaskInterrupted):
+		return task.ErrorOf(r)
 	case r.Class == sink.ClassThrottled && t.Group != "":
 		return &taskfail.Failure{Err: r.Err, Class: r.Class, Free: true, Deferred: true, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
@@ -131,15 +133,20 @@ func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) erro
 		if v.Began {
 			w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
 		}
+		delay := w.RetryDelay
 		switch {
 		case certain: // this instance holds the type, and another one may have the handler
-			return deferral(r, 0)
+			delay = 0
 		case v.Counts:
 			return task.ErrorOf(refusal.Counted(r))
 		case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the hold of the type paces the retries
-			return deferral(r, min(w.RetryDelay, probeInterval))
+			delay = min(delay, probeInterval)
 		}
-		return deferral(r, w.RetryDelay)
+		f := deferral(r, delay)
+		if t.LostConnection && t.LastAttempt() && r.Status == sink.NotSent {
+			f.Deferred = false // the application may be restarting, and the stored error must still isolate this attempt
+		}
+		return f
 	}}
 }
 
@@ -152,15 +159,18 @@ func (w *worker) outage() *fault {
 	return down
 }
 
-// mayBeRunning defers a task whose handler may be running, after a shutdown has canceled its request
-// or the endpoint has said so.
-func (w *worker) mayBeRunning(t *store.Task, r sink.Result, delay time.Duration) error {
-	f := deferral(r, delay)
-	f.Interrupted, f.KeepSlot = r.Status == sink.Unknown, w.Timeout
-	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
-		f.KeepSlot = cmp.Or(w.Types[i].Timeout, w.Timeout)
-	}
+// stillRunning defers a task until its endpoint is asked again whether an earlier handler has ended.
+func (w *worker) stillRunning(t *store.Task, err error) error {
+	f := deferral(sink.Result{Err: err}, min(w.RetryDelay, taskfail.ResendInterval))
+	f.KeepSlot = w.timeoutOf(t)
 	return f
+}
+
+func (w *worker) timeoutOf(t *store.Task) time.Duration {
+	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
+		return cmp.Or(w.Types[i].Timeout, w.Timeout)
+	}
+	return w.Timeout
 }
 
 // deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.

@@ -195,8 +195,9 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, n int) (tasks []*sto
 	}
 	for _, claimed := range claims {
 		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
+		claimed.reserved = reservation{p.Rates, start.micros}
 		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired, Canceled: found.stored.canceled,
-			Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
+			LostConnection: claimed.lostConnection, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
 	}
 	return tasks, wait, err
 }

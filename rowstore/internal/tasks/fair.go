@@ -13,6 +13,9 @@ import (
 const (
 	// expiredInterval is how long ready tasks can delay the recovery of an expired claim, which occupies a slot of its group.
 	expiredInterval = time.Second
+	// interruptedWait is how long ready tasks go before an interrupted one, whose handler is probably still running.
+	// Without a limit, a backlog would stop its group.
+	interruptedWait = 10 * time.Second
 	// groupPage is the number of index entries that one query for group names reads.
 	groupPage = 20
 )
@@ -54,7 +57,10 @@ func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinde
 
 // prefetch sends the queries that next needs after the promotion, unless tasks have groups.
 func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
-	if f.recoversFirst(allowed) || f.drained.get(allowed.onlyType) { // this query reads all running tasks
+	if f.recoversFirst(allowed) { // these queries read all running tasks
+		f.urgent(allowed).prefetch(t, 1)
+	}
+	if f.drained.get(allowed.onlyType) {
 		f.finder.expired(allowed).prefetch(t, 1)
 	}
 	ofType := func(allowed filter, n int) {
@@ -78,12 +84,15 @@ func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err e
 	if t.Pipelined() && len(t.prefetched) == 0 {
 		f.prefetch(t, allowed, n)
 	}
-	first, second := f.lockReady, f.lockExpired
-	if f.recoversFirst(allowed) {
-		first, second = second, first
+	recoversFirst := f.recoversFirst(allowed)
+	if recoversFirst {
+		s, err = f.lockExpired(t, allowed, f.urgent(allowed))
 	}
-	if s, err = first(t, allowed, n); err == nil && len(s.keys) == 0 {
-		s, err = second(t, allowed, n)
+	if err == nil && len(s.keys) == 0 {
+		s, err = f.lockReady(t, allowed, n)
+	}
+	if err == nil && len(s.keys) == 0 && (!recoversFirst || allowed.groupLimit > 0) {
+		s, err = f.lockExpired(t, allowed, f.finder.expired(allowed))
 	}
 	s.again = again
 	f.drained.set(allowed.onlyType, len(s.keys) == 0)
@@ -98,9 +107,19 @@ func (f *fairFinder) recoversFirst(allowed filter) bool {
 	return time.Since(f.recovered.get(allowed.onlyType)) >= expiredInterval
 }
 
-// lockExpired locks the task whose claim expired first.
-func (f *fairFinder) lockExpired(t *claimTx, allowed filter, _ int) (selection, error) {
-	expired, err := f.finder.expired(allowed).first(t, 1)
+// urgent selects the expired claims that go before ready tasks. Only a type with a group limit has interrupted ones.
+func (f *fairFinder) urgent(allowed filter) lookup[lockedRow] {
+	m, r := f.finder.m, f.finder.expiredRange(allowed)
+	if allowed.groupLimit > 0 {
+		r.where += ` and (claimed_by not like ? or ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`) + `)`
+		r.args = append(r.args, interruptedOwner+"%", f.finder.ago(m.StuckAfter+interruptedWait))
+	}
+	return f.finder.locking(r)
+}
+
+// lockExpired locks the first of some expired claims.
+func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims lookup[lockedRow]) (selection, error) {
+	expired, err := claims.first(t, 1)
 	if err == nil && len(expired) == 0 {
 		f.recovered.set(allowed.onlyType, time.Now())
 	}

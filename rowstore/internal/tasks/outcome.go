@@ -163,22 +163,31 @@ func (r *recorder) unfinished(outcome store.Outcome) *state.Change {
 		change.Attempts(outcome.Attempts)
 	}
 	if outcome.State != store.Pending {
-		var extra time.Duration // without next_attempt, claimed_at carries the delay beyond retryDelay
-		if o.DelaysInClaimedAt() && outcome.State == store.Waiting {
-			extra = max(0, outcome.Due-r.retryDelay)
-		}
-		change.After(o.ClaimedAt, extra)
+		change.After(o.ClaimedAt, r.extraDelay(outcome))
 	}
 	return change
+}
+
+// extraDelay returns the difference between an outcome's delay and retryDelay. Without next_attempt, claimed_at carries it.
+func (r *recorder) extraDelay(outcome store.Outcome) time.Duration {
+	switch extra := outcome.Due - r.retryDelay; {
+	case r.o.NextAttempt != "" || outcome.State != store.Waiting:
+		return 0
+	case outcome.Interrupted, outcome.KeepSlot > 0: // it is due when its handler has ended
+		return min(0, extra)
+	case r.o.DelaysInClaimedAt():
+		return max(0, extra)
+	}
+	return 0
 }
 
 // addFailure adds the error and the next attempt of an outcome. It raises the delay of a real
 // failure to retryDelay.
 func (r *recorder) addFailure(change *state.Change, outcome *store.Outcome) {
-	switch outcome.Class {
-	case "": // the handler has only postponed the task
+	switch {
+	case outcome.Class == "": // the handler has only postponed the task
 		change.After(r.o.NextAttempt, outcome.Due)
-	case state.ClassDeferred:
+	case outcome.Class == state.ClassDeferred, outcome.Interrupted:
 		change.Failure(outcome)
 	default:
 		outcome.Due = max(outcome.Due, r.retryDelay)

@@ -22,12 +22,15 @@ type claim struct {
 	row        state.Row
 	group      string
 	slot       groupSlot
+	reserved   reservation
 	fence      any         // the value of ownership.fence while the worker owns the task: a string or an int64
 	ambiguous  atomic.Bool // an outcome may have been committed
 	abandoned  atomic.Bool // a call of End has returned without the result of its batch
 	settled    atomic.Bool // a batch has committed an outcome
 	completing atomic.Bool // Complete was called, and its transaction may be open
 	replaced   atomic.Bool // Complete has found a replacement, and has released the row instead of finishing it
+
+	lostConnection bool // see store.Task
 
 	// These are set for a table without claimed_by; see queueCurrent.
 	term      *dbserver.Term

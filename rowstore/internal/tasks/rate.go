@@ -1,8 +1,10 @@
 package tasks
 
 import (
+	"context"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -21,6 +23,9 @@ type slot struct {
 
 // wait returns the time until a task can be claimed for the slot.
 func (s slot) wait() time.Duration { return max(0, s.after-claimAhead) }
+
+// releaseTimeout limits the wait for a rate that another worker has locked, because that worker can be frozen.
+const releaseTimeout = time.Second
 
 // sharedRate applies rate limits to all workers of a table, through {rates}.
 type sharedRate struct{ source string }
@@ -62,4 +67,25 @@ func (s sharedRate) reserve(t *state.Tx, rates []store.Rate) (slot, error) {
 		}
 	}
 	return next, nil
+}
+
+// reservation is a claim's share of some rates.
+type reservation struct {
+	rates  []store.Rate
+	micros int64 // of its slot
+}
+
+// release returns a slot that no task has used, unless the rate has since moved on by more than the claims that
+// are made ahead. Call it once, after the outcome has committed, so that other outcomes do not wait for these locks.
+func (v reservation) release(ctx context.Context, o *state.Outbox) {
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(releaseTimeout))
+	defer cancel()
+	for _, r := range v.rates {
+		every := storekit.CeilMicros(r.Every)
+		_ = o.DB.Read(ctx, func(t *state.Tx) error { // after an error, only this slot is lost
+			_, err := t.Exec(`update {rates} set next_at = next_at - ? where source = ? and name = ? and next_at <= ?`,
+				every, o.Source, r.Name, v.micros+every+(2*claimAhead).Microseconds())
+			return err
+		})
+	}
 }

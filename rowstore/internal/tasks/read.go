@@ -4,20 +4,28 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/sink"
 )
+
+// lostConnectionError begins the stored error of a task whose endpoint closed the connection without a response.
+const lostConnectionError = string(sink.ClassUnreachable) + ": " + cause.ConnectionLost
 
 // taskReader scans tasks with their content. The placeholder in its Columns takes mapping.AnySize.
 type taskReader struct {
 	*state.SendReader
-	group string
+	group     string
+	lastError sql.NullString
 }
 
 func newTaskReader(o *state.Outbox) *taskReader {
 	r := &taskReader{SendReader: o.NewSendReader()}
+	r.Also(`, `+o.Text(o.Error), &r.lastError)
 	if o.Steering.Detected() {
 		r.Also(`, group_key`, &r.group)
 	}
@@ -27,7 +35,7 @@ func newTaskReader(o *state.Outbox) *taskReader {
 func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	c := &claim{}
 	err := r.Scan(rows, &c.row)
-	c.group = r.group
+	c.group, c.lostConnection = r.group, strings.HasPrefix(r.lastError.String, lostConnectionError)
 	return c, err
 }
 

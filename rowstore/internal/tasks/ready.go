@@ -101,7 +101,7 @@ func (r readyTasks) head() lookup[*claim] {
 	o, reader := r.o, newTaskReader(r.o)
 	from := r.from + ` order by priority desc, group_key desc, ` + r.inGroup + ` limit ?` + o.SkipLocked()
 	if o.Records.Join != `` { // the join must follow the lock, which can return a newer version of the row
-		from = `(select ` + o.Records.Inputs + `, group_key from ` + from + `) locked` + o.Records.Join
+		from = `(select ` + o.Records.Inputs + `, error, group_key from ` + from + `) locked` + o.Records.Join
 	}
 	return lookup[*claim]{query: `select ` + reader.Columns + ` from ` + from, args: append([]any{mapping.AnySize}, r.args...), scan: reader.scan,
 		after: func() error { return o.Flags.QueueLast(r.t.Tx, &r.t.lastFlag) }}

@@ -55,6 +55,9 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 		}
 		err = r.tryToEnd(ctx, c, outcome)
 	}
+	if err == nil && outcome.Unstarted {
+		c.reserved.release(ctx, r.o)
+	}
 	endedBefore := c.ambiguous.Load() || c.abandoned.Load() && c.settled.Load()
 	if err == nil || errors.Is(err, store.ErrFenced) && endedBefore {
 		return nil

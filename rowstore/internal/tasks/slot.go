@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -13,9 +14,6 @@ import (
 // Its claimed_by is then interruptedOwner, followed by groupSlot.until. Workers of earlier releases
 // recover it like any expired claim.
 const interruptedOwner = "outrider-interrupted-"
-
-// resendInterval is the time between the requests for a task that its endpoint is still running.
-const resendInterval = 3 * time.Second
 
 // groupSlot is a claim's share of a group's limit.
 type groupSlot struct {
@@ -45,7 +43,7 @@ func (s groupSlot) keep(o *state.Outbox, outcome store.Outcome, now int64) *stat
 		if s.until == 0 {
 			s.until = now + outcome.KeepSlot.Microseconds()
 		}
-		if delay = min(resendInterval, time.Duration(s.until-now)*time.Microsecond); delay <= 0 {
+		if delay = min(taskfail.ResendInterval, time.Duration(s.until-now)*time.Microsecond); delay <= 0 {
 			return nil
 		}
 	default:

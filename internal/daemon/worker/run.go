@@ -1,0 +1,58 @@
+package worker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/idle"
+)
+
+// InterruptWait returns how long handlers have to respond after Config.Interrupt. With the default
+// timeouts, a stop still ends within the 30 seconds that Kubernetes allows.
+func InterruptWait() time.Duration { return ctxtime.Limit(3 * time.Second) }
+
+// Run runs tasks until ctx ends, and then stops in the order that docs/internals/tasks.md describes. Call it once.
+func (p *Pool) Run(ctx context.Context) {
+	p.running.Store(true)
+	defer p.running.Store(false)
+	defer p.Cut()
+	var running sync.WaitGroup
+	for _, w := range p.workers {
+		running.Go(func() { w.scheduler.Run(idle.Fix(ctx, w.FixedPolls...)) })
+		running.Go(func() { w.claims.schedules.followEndpoint(ctx, w.log) })
+	}
+	<-ctx.Done()
+	recorded := make(chan struct{})
+	go func() {
+		running.Wait()
+		close(recorded)
+	}()
+	endsWithin := func(limit time.Duration, cut <-chan struct{}) bool {
+		select {
+		case <-recorded:
+			return true
+		case <-cut:
+		case <-time.After(limit):
+		}
+		return false
+	}
+	if endsWithin(p.cfg.Relay.SoftTimeout, p.canceled.Done()) {
+		return
+	}
+	if p.cfg.Interrupt != nil && p.inFlight.Load() > 0 {
+		if p.cfg.Interrupt(); endsWithin(InterruptWait(), p.canceled.Done()) {
+			return
+		}
+		if n := p.inFlight.Load(); n > 0 {
+			p.cfg.Logger.Warn("handlers have ignored the interrupt; their tasks are released, and can run again while they continue", "tasks", n)
+		}
+	}
+	if p.Cut(); !endsWithin(p.cfg.Relay.SettleTimeout, nil) {
+		p.cfg.Logger.Warn("stopping with unrecorded task outcomes; these tasks run again when their claims expire")
+	}
+}
+
+// Cut cancels the requests in flight during shutdown. They use no attempt.
+func (p *Pool) Cut() { p.cancel() }
