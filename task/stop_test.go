@@ -24,7 +24,7 @@ func (s slowClaims) Take(ctx context.Context, p store.TakeParams) (*store.Task, 
 }
 
 func TestStopLetsAClaimFinish(t *testing.T) {
-	for delay, want := range map[time.Duration][]string{2 * time.Second: {"a-1 pending 0"}, 9 * time.Second: {"a-1 pending 0"}, 20 * time.Second: nil} {
+	for delay, want := range map[time.Duration][]string{2 * time.Second: {"a-1 PENDING 0"}, 9 * time.Second: {"a-1 PENDING 0"}, 20 * time.Second: nil} {
 		q := &queue{}
 		q.add("a-1", "b-1")
 		do := func(context.Context, *store.Task) error {
