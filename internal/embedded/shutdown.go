@@ -18,7 +18,7 @@ func (c *configurer) setShutdownWait() {
 		wait = "none"
 	}
 	if ok {
-		c.draft.From("outrider."+shutdownWaitProperty).Map("relay").Set("soft_timeout", wait)
+		c.draft.From("outrider.tasks.shutdown-wait").Map("relay").Set("soft_timeout", wait)
 	}
 }
 
