@@ -3,6 +3,7 @@ package restarts
 import (
 	"database/sql"
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"testing"
 
@@ -89,6 +90,9 @@ func (d *database) rows(where string) (found []row) {
 	for rows.Next() {
 		var r row
 		check(d.t, rows.Scan(&r.ID, &r.Status, &r.ClaimedBy, &r.Error, &r.Attempts))
+		if id := r.ID; len(id) == 16 { // MySQL stores it as bytes
+			r.ID = fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+		}
 		found = append(found, r)
 	}
 	check(d.t, rows.Err())

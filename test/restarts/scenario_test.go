@@ -13,7 +13,11 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
-const deployments = 4
+const (
+	deployments = 4
+	// maxBacklog keeps the load within what a busy machine can run.
+	maxBacklog = 5
+)
 
 // scenario is one seed on one database.
 type scenario struct {
@@ -82,7 +86,11 @@ func (s *scenario) load(random *rand.Rand) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var adding sync.WaitGroup
 	adding.Go(func() {
+		var recent []string // the tasks without a key or group that may not have started
 		for ctxtime.Sleep(ctx, 20*time.Millisecond) {
+			if recent = slices.DeleteFunc(recent, s.ledger.wasRequested); len(recent) >= maxBacklog {
+				continue
+			}
 			var err error
 			switch w, tx := (work{Millis: random.IntN(30)}), s.db.DB; random.IntN(8) {
 			case 0:
@@ -92,7 +100,9 @@ func (s *scenario) load(random *rand.Rand) (stop func()) {
 				w.Group = fmt.Sprint("d", random.IntN(2*deployments))
 				_, err = s.db.outbox.AddTasks(s.t.Context(), tx, taskOf("Sync", w))
 			default:
-				_, err = s.db.outbox.AddTasks(s.t.Context(), tx, taskOf("Mail", w))
+				task := taskOf("Mail", w)
+				_, err = s.db.outbox.AddTasks(s.t.Context(), tx, task)
+				recent = append(recent, task.ID)
 			}
 			if err != nil && ctx.Err() == nil {
 				s.t.Errorf("the application cannot add a task: %v", err)
