@@ -21,9 +21,9 @@ const (
 
 // scenario is one seed on one database.
 type scenario struct {
-	t                    *testing.T
-	rand                 *rand.Rand
-	embedded, sharedRate bool
+	t                             *testing.T
+	rand                          *rand.Rand
+	embedded, sharedRate, metered bool
 
 	db             *database
 	ledger         *ledger
@@ -32,7 +32,7 @@ type scenario struct {
 }
 
 func newScenario(t *testing.T, seed uint64, dialect string) *scenario {
-	s := &scenario{t: t, rand: rand.New(rand.NewPCG(seed, uint64(len(dialect)))), embedded: seed%2 == 1, db: newDatabase(t, dialect),
+	s := &scenario{t: t, rand: rand.New(rand.NewPCG(seed, uint64(len(dialect)))), embedded: seed%2 == 1, metered: seed%4 == 0, db: newDatabase(t, dialect),
 		ledger: &ledger{t: t, refused: map[string]bool{}, gates: map[string]chan struct{}{}}}
 	s.sharedRate, s.sharedEndpoint = s.oneIn(2), newEndpoint(s.ledger)
 	return s
@@ -67,7 +67,7 @@ func (s *scenario) run() {
 	s.instances = []*instance{s.start(true), s.start(true)}
 	stopLoad := s.load(rand.New(rand.NewPCG(s.rand.Uint64(), 0)))
 	defer stopLoad()
-	if !s.embedded {
+	if s.metered {
 		s.interruptMeteredTask()
 	}
 	for n := range deployments {
@@ -188,11 +188,12 @@ func (s *scenario) awaitInterruption(stopping *generation, id, replacement strin
 func (s *scenario) interruptMeteredTask() {
 	first := s.db.add(s.db, "Metered", work{Group: "first", Gate: "metered"})
 	old := s.awaitCall("the start of the first metered task", first, isRunning).sender.instance
-	second := s.db.add(s.db, "Metered", work{Group: "second"})
 	old.terminate(false)
 	old.awaitExit()
 	s.db.freeRates()
 	s.instances[slices.Index(s.instances, old)] = s.start(true)
+	s.await("the refusal of the first metered task", func() bool { return s.ledger.wasRefused(first) })
+	second := s.db.add(s.db, "Metered", work{Group: "second"})
 	s.awaitCall("the metered task of another group, while the first is interrupted", second, hasSucceeded)
 	close(s.ledger.gate("metered"))
 }
