@@ -49,6 +49,9 @@ func newDatabase(t *testing.T, name string) *database {
 	d := &database{DB: open(dsn), t: t, dialect: name}
 	t.Cleanup(func() { d.Close() })
 	var err error
+	if dialect == outrider.MySQL {
+		dsn = testdb.WithParams(dsn, "tls=false") // a proxy reads the requests
+	}
 	d.address, err = url.Parse(dsn)
 	check(t, err)
 	d.outbox, err = outrider.New(outrider.Config{Dialect: dialect})

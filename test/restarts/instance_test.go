@@ -2,6 +2,7 @@ package restarts
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -141,15 +143,34 @@ func (in *instance) reload(hasty bool) {
 	in.awaitOutput(done, before+1)
 }
 
-// terminate sends SIGTERM. With slowly, a response of the database is then on its way for more than a second.
-func (in *instance) terminate(slowly bool) {
-	if slowly {
-		in.proxy.SetDelay(1500 * time.Millisecond)
-		defer in.proxy.SetDelay(distance)
-		time.Sleep(60 * time.Millisecond)
-	}
+func (in *instance) terminate() {
 	in.current.stopped.Store(new(time.Now()))
 	check(in.t, in.cmd.Process.Signal(syscall.SIGTERM))
+}
+
+// terminateDuringClaim sends SIGTERM when a claim has committed, but the response is still on its way.
+// If it observes no such claim within a few seconds, the stop is an ordinary one.
+func (in *instance) terminateDuringClaim() {
+	var once sync.Once
+	in.proxy.LoseAnswer(func(request []byte) bool {
+		if bytes.Contains(request, []byte("outrider-")) { // the new value of claimed_by
+			once.Do(func() { in.proxy.SetDelay(1500 * time.Millisecond) })
+		}
+		return false
+	})
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if slices.ContainsFunc(in.claims(), func(r row) bool { return !in.ledger.wasRequested(r.ID) }) {
+			break
+		}
+	}
+	in.terminate()
+	once.Do(func() {})
+	in.proxy.SetDelay(distance)
+}
+
+// claims returns the rows that the process has claimed.
+func (in *instance) claims() []row {
+	return in.db.rows(fmt.Sprintf(`status = 'RUNNING' and claimed_by not like 'outrider-interrupted-%%' and worker like '%%-%d'`, in.cmd.Process.Pid))
 }
 
 // awaitExit also checks that the process has left no claim behind.
@@ -158,7 +179,7 @@ func (in *instance) awaitExit() {
 	if !in.cmd.ProcessState.Success() {
 		in.t.Fatalf("%v: %v", in.current, in.cmd.ProcessState)
 	}
-	if left := in.db.rows(fmt.Sprintf(`status = 'RUNNING' and claimed_by not like 'outrider-interrupted-%%' and worker like '%%-%d'`, in.cmd.Process.Pid)); len(left) > 0 {
+	if left := in.claims(); len(left) > 0 {
 		in.t.Fatalf("%v has abandoned its claims, which will count as crashes: %v", in.current, left)
 	}
 }

@@ -76,7 +76,7 @@ func (s *scenario) run() {
 	stopLoad()
 	s.awaitDone(`task_type <> 'Metered'`)
 	for _, in := range s.instances {
-		in.terminate(false)
+		in.terminate()
 		in.awaitExit()
 	}
 }
@@ -132,7 +132,11 @@ func (s *scenario) deploy(name string) {
 	if reloads {
 		old.reload(!s.oneIn(3))
 	} else {
-		old.terminate(s.oneIn(3))
+		if s.oneIn(3) {
+			old.terminateDuringClaim()
+		} else {
+			old.terminate()
+		}
 		s.instances[slices.Index(s.instances, old)] = s.start(!s.oneIn(3))
 	}
 	if !stopping.Hasty && s.oneIn(2) { // the handlers return while the transaction locks a row
@@ -188,7 +192,7 @@ func (s *scenario) awaitInterruption(stopping *generation, id, replacement strin
 func (s *scenario) interruptMeteredTask() {
 	first := s.db.add(s.db, "Metered", work{Group: "first", Gate: "metered"})
 	old := s.awaitCall("the start of the first metered task", first, isRunning).sender.instance
-	old.terminate(false)
+	old.terminate()
 	old.awaitExit()
 	s.db.freeRates()
 	s.instances[slices.Index(s.instances, old)] = s.start(true)
