@@ -116,6 +116,9 @@ func (p *plan) app() {
 			p.onTables("select ("+column+")", "outbox_tasks")
 		}
 	}
+	if p.Features[TaskLookup] { // on the table too, because the lookups read a column of the steering migration
+		p.onTables("select", "outbox_tasks")
+	}
 }
 
 func (p *plan) viewer() {
