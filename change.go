@@ -1,6 +1,7 @@
 package outrider
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -66,6 +67,10 @@ func (o *Outbox) keyedRow(ctx context.Context, tx Execer, call string, t *Task) 
 	if isNil(tx) {
 		return nil, fmt.Errorf("outrider: the transaction passed to %s is nil", call)
 	}
+	return o.checkKeyed(ctx, call, t)
+}
+
+func (o *Outbox) checkKeyed(ctx context.Context, call string, t *Task) (*row, error) {
 	r, refused := o.taskRow(t, o.config.currentTraceparent(ctx))
 	switch {
 	case refused != nil:
@@ -117,17 +122,21 @@ type querier interface {
 
 // findTask returns the row ID of the task that holds the key of r, or sql.ErrNoRows. It takes no locks.
 func (o *Outbox) findTask(ctx context.Context, q querier, r *row) (id int64, err error) {
-	rows, err := q.QueryContext(ctx, "SELECT id FROM "+o.table+" WHERE task_type = ? AND unique_now = ?", r.Type, r.indexKey())
+	err = queryRow(ctx, q, []any{&id}, "SELECT id FROM "+o.table+" WHERE task_type = ? AND unique_now = ?", r.Type, r.indexKey())
+	return id, err
+}
+
+// queryRow scans the first row of a query into dest, or returns sql.ErrNoRows.
+func queryRow(ctx context.Context, q querier, dest []any, query string, args ...any) error {
+	rows, err := q.QueryContext(ctx, query, args...)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer rows.Close()
 	if rows.Next() {
-		err = rows.Scan(&id)
-	} else if err = rows.Err(); err == nil {
-		err = sql.ErrNoRows
+		return rows.Scan(dest...)
 	}
-	return id, err
+	return cmp.Or(rows.Err(), sql.ErrNoRows)
 }
 
 func (o *Outbox) update(ctx context.Context, tx Execer, s *statement) (changed bool, err error) {

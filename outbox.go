@@ -215,20 +215,29 @@ func (o *Outbox) taskTableFix(err error) string {
 	if o.tasks != nil { // the table of events
 		return ""
 	}
-	var code string
-	var coded interface{ SQLState() string }
-	if errors.As(err, &coded) {
-		code = coded.SQLState()
-	} else if m := mysqlNumber.FindStringSubmatch(err.Error()); m != nil {
-		code = m[1]
-	}
-	switch {
+	switch code := errorCode(err); {
 	case code == "42703", code == "1054", code == "" && sqliteNoColumn.MatchString(err.Error()):
 		return "upgrade the table: outrider migrate up" + o.migrate
-	case code == "42501", code == "1044", code == "1142", code == "1143":
+	case privilegeDenied(code):
 		return "grant the privileges of the role app: outrider migrate grants"
 	}
 	return ""
+}
+
+// errorCode returns PostgreSQL's SQLSTATE or MySQL's error number, or "".
+func errorCode(err error) string {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState()
+	}
+	if m := mysqlNumber.FindStringSubmatch(err.Error()); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+func privilegeDenied(code string) bool {
+	return code == "42501" || code == "1044" || code == "1142" || code == "1143"
 }
 
 var sqliteNoColumn = regexp.MustCompile(`no such column|has no column named`)

@@ -85,16 +85,22 @@ func (u *taskUpdate) whereID(id int64) *statement {
 }
 
 func (u *taskUpdate) whereKey(r *row) *statement {
-	u.WriteString(" WHERE task_type = ")
-	u.param(r.Type, "")
-	if u.dialect == MySQL {
-		u.WriteString(" AND unique_now = ")
-		u.param(r.indexKey(), "")
-	} else {
-		u.WriteString(" AND unique_key = ")
-		u.param(r.task.Unique, "")
-	}
+	u.WriteString(" WHERE ")
+	u.writeKey(r)
 	return u.end()
+}
+
+// writeKey writes the condition for the type and unique key of r.
+func (s *statement) writeKey(r *row) {
+	s.WriteString("task_type = ")
+	s.param(r.Type, "")
+	if s.dialect == MySQL {
+		s.WriteString(" AND unique_now = ")
+		s.param(r.indexKey(), "")
+	} else {
+		s.WriteString(" AND unique_key = ")
+		s.param(r.task.Unique, "")
+	}
 }
 
 func (u *taskUpdate) end() *statement {

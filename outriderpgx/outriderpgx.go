@@ -6,6 +6,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"reflect"
 
 	"github.com/jackc/pgx/v5"
@@ -23,7 +24,8 @@ type Conn interface {
 
 // Tx gives Outbox.Add a way to write through pgx. It is meant for a pgx.Tx.
 // Given a pool, or a connection that is in no transaction, a call of Add is a
-// transaction by itself. Given nil, Add says so.
+// transaction by itself. Given nil, Add says so. The result also serves
+// Outbox.FindTask and Outbox.FindTaskByKey.
 func Tx(c Conn) outrider.Execer {
 	if v := reflect.ValueOf(c); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil
@@ -36,6 +38,17 @@ type adapter struct{ conn Conn }
 func (a adapter) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
 	tag, err := a.conn.Exec(ctx, query, args...)
 	return result(tag.RowsAffected()), err
+}
+
+// ScanRow implements outrider.RowScanner. QueryRow is not part of Conn, which applications may implement.
+func (a adapter) ScanRow(ctx context.Context, dest []any, query string, args ...any) error {
+	q, ok := a.conn.(interface {
+		QueryRow(ctx context.Context, query string, args ...any) pgx.Row
+	})
+	if !ok {
+		return outrider.WithHint(fmt.Errorf("%T lacks the method QueryRow", a.conn), "pass the pool, connection or pgx.Tx, or a type that embeds it")
+	}
+	return q.QueryRow(ctx, query, args...).Scan(dest...) // pgx.ErrNoRows matches sql.ErrNoRows
 }
 
 // InTx begins a transaction where there is none. pgx would begin a savepoint

@@ -19,13 +19,15 @@ import (
 // Recorder is an outrider.Execer that keeps events and tasks in memory. Pass it to Outbox.Add and
 // Outbox.AddTasks, of any dialect, in place of a transaction. The Outbox applies its usual checks,
 // and a task whose type and unique key are already recorded is not added. CancelTask, MoveTask and
-// ReplaceTask treat every recorded task as waiting. It is safe for concurrent use.
+// ReplaceTask treat every recorded task as waiting. FindTask and FindTaskByKey report it as queued,
+// scheduled or canceled. It is safe for concurrent use.
 type Recorder struct {
 	t testing.TB
 
-	mu     sync.Mutex
-	events []outrider.Event
-	tasks  []outrider.Task
+	mu       sync.Mutex
+	events   []outrider.Event
+	tasks    []outrider.Task
+	canceled []outrider.Task
 }
 
 // NewRecorder returns an empty Recorder.

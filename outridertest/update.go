@@ -38,6 +38,7 @@ func (r *Recorder) update(query string, args []any) (sql.Result, error) {
 	case first == "available_at":
 		r.tasks[i].AvailableAt, r.tasks[i].Delay = given.availableAt, given.delay
 	default:
+		r.canceled = append(r.canceled, r.tasks[i])
 		r.tasks = slices.Delete(r.tasks, i, i+1)
 	}
 	return driver.RowsAffected(1), nil

@@ -23,7 +23,8 @@ import (
 type taskTable struct {
 	*outrider.Outbox
 	admin, app *sql.DB // app has no privileges until grant is called; on SQLite, it is admin
-	grant      func()
+	dsn        string  // of admin, for the command
+	grant      func(...grants.Feature)
 }
 
 func newTaskTable(t *testing.T, server string) taskTable {
@@ -43,8 +44,11 @@ func newTaskTable(t *testing.T, server string) taskTable {
 	if _, err := migrate.Up(t.Context(), admin, migrate.Options{Dialect: d, Set: migrate.Tasks, To: 1}); err != nil {
 		t.Fatal(err)
 	}
-	db := taskTable{Outbox: mustNew(t, outrider.Config{Dialect: d}), admin: admin, app: admin, grant: func() {}}
+	db := taskTable{Outbox: mustNew(t, outrider.Config{Dialect: d}), admin: admin, app: admin, dsn: dsn, grant: func(...grants.Feature) {}}
 	if d == outrider.SQLite {
+		if err := admin.QueryRow("select 'sqlite:' || file from pragma_database_list").Scan(&db.dsn); err != nil {
+			t.Fatal(err)
+		}
 		return db
 	}
 	address, err := url.Parse(dsn)
@@ -63,7 +67,10 @@ func newTaskTable(t *testing.T, server string) taskTable {
 	mustExec(t, admin, "grant insert on outbox_tasks to "+user)
 	deployment := grants.Deployment{Dialect: d, Database: address.Path[1:], Schema: "public",
 		Features: map[grants.Feature]bool{grants.Tasks: true}, Users: map[grants.Role]string{grants.App: user}}
-	db.app, db.grant = connect(address.String()), func() {
+	db.app, db.grant = connect(address.String()), func(features ...grants.Feature) {
+		for _, feature := range features {
+			deployment.Features[feature] = true
+		}
 		for _, statement := range deployment.Statements(grants.App) {
 			mustExec(t, admin, statement)
 		}
