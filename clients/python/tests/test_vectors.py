@@ -137,6 +137,20 @@ def test_change(case):
     assert not tx.rest
 
 
+@cases("statements", "lookups")
+def test_lookup(case, monkeypatch):
+    monkeypatch.setattr("outrider._outbox.driver", lambda db: db)
+    db, outbox, task = Script(case), outbox_for(case["config"]), case["task"]
+    if "refused" in case:
+        with pytest.raises(ValidationError, match=snake(case["refused"])):
+            outbox.find_task_by_key(db, task["type"], task["uniqueKey"])
+    elif "id" in task:
+        assert outbox.find_task(db, task["id"]) is None
+    else:
+        assert outbox.find_task_by_key(db, task["type"], task["uniqueKey"]) is None
+    assert not db.rest
+
+
 @cases("statements", "splits")
 def test_split(case):
     tx = Recorder(case["config"])

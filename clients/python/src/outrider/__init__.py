@@ -18,6 +18,7 @@ from ._errors import (
 from ._handlers import Defer, Fail, Outcome, Retry, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox
+from ._lookup import TaskState, TaskStatus
 from ._messages import Event, Limits, Task
 from ._outbox import AsyncOutbox, Outbox
 from ._signatures import Webhook, WebhookVerifier
@@ -42,6 +43,8 @@ __all__ = [
     "SignatureError",
     "Task",
     "TaskRequest",
+    "TaskState",
+    "TaskStatus",
     "Tasks",
     "ValidationError",
     "Webhook",

@@ -12,16 +12,16 @@ from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, id_argument, tim
 
 Call = Literal["cancel", "move", "replace"]
 
-_UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')"
+UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')"
 _REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'"
 _CONDITIONS = {
-    "cancel": f"{_UNFINISHED} AND (status <> 'RUNNING' OR {_REPLACED})",
-    "move": f"{_UNFINISHED} AND (status = 'PENDING' OR {_REPLACED})",
-    "replace": _UNFINISHED,
+    "cancel": f"{UNFINISHED} AND (status <> 'RUNNING' OR {_REPLACED})",
+    "move": f"{UNFINISHED} AND (status = 'PENDING' OR {_REPLACED})",
+    "replace": UNFINISHED,
 }
 # Unlike DO NOTHING, this locks the existing row.
 _LOCK_DUPLICATE = (
-    f" ON CONFLICT (task_type, unique_key) WHERE unique_kept OR {_UNFINISHED} DO UPDATE SET attempts = 0 WHERE false"
+    f" ON CONFLICT (task_type, unique_key) WHERE unique_kept OR {UNFINISHED} DO UPDATE SET attempts = 0 WHERE false"
 )
 
 

@@ -6,9 +6,10 @@ from typing import Any, Literal, TypeVar
 from uuid import UUID
 
 from ._changes import Call, Change
-from ._drivers import guarded, transaction
+from ._drivers import async_driver, driver, guarded, transaction
 from ._drivers.base import AsyncDriver
 from ._errors import ConfigurationError
+from ._lookup import Lookup, TaskStatus, lookup_id, status_query, to_status
 from ._messages import LARGEST_KEY, Event, Limits, Task
 from ._rows import Row, RowBuilder
 from ._sql import InsertBuilder, Syntax, Table
@@ -105,6 +106,31 @@ class Outbox(BaseOutbox):
         """
         return self._apply(tx, self._change("replace", task))
 
+    def find_task(self, db: object, task_id: str | UUID) -> TaskStatus | None:
+        """Return the status of the task with an ID, or of the newest one if several have it.
+
+        Return None if task_id is not a UUID, or if there is no such task, as after retention has deleted it
+        or replace_task has overwritten it. db is like tx, but needs no transaction and is not flushed.
+        Its user needs the privilege that outrider migrate grants --with task-lookup prints.
+        """
+        checked = lookup_id(task_id)
+        return None if checked is None else self._find(db, checked)
+
+    def find_task_by_key(self, db: object, task_type: str, unique_key: str | int | UUID) -> TaskStatus | None:
+        """Like find_task, for the task that holds a type and unique key.
+
+        A task holds its key until it is completed or canceled, and with once also after it is completed.
+        """
+        return self._find(db, self._rows.keyed_task(Task(task_type, unique_key=unique_key)))
+
+    def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
+        conn, table = driver(db), self._tasks.table
+        try:
+            return to_status(conn.query(*status_query(table, conn.syntax, lookup)))
+        except Exception as error:
+            table.explain_lookup(error)
+            raise
+
     def _apply(self, tx: object, change: Change) -> bool:
         db = transaction(tx)
         self._check_dialect(db.syntax)
@@ -176,6 +202,26 @@ class AsyncOutbox(BaseOutbox):
     def replace_task(self, tx: object, task: Task) -> Coroutine[Any, Any, bool]:
         """See Outbox.replace_task."""
         return self._apply(tx, self._change("replace", task))
+
+    # A lookup writes nothing, so it needs no commit guard.
+
+    async def find_task(self, db: object, task_id: str | UUID) -> TaskStatus | None:
+        """See Outbox.find_task."""
+        checked = lookup_id(task_id)
+        return None if checked is None else await self._find(db, checked)
+
+    async def find_task_by_key(self, db: object, task_type: str, unique_key: str | int | UUID) -> TaskStatus | None:
+        """See Outbox.find_task_by_key."""
+        return await self._find(db, self._rows.keyed_task(Task(task_type, unique_key=unique_key)))
+
+    async def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
+        conn, table = async_driver(db), self._tasks.table
+        await conn.open()
+        try:
+            return to_status(await conn.query(*status_query(table, conn.syntax, lookup)))
+        except Exception as error:
+            table.explain_lookup(error)
+            raise
 
     def _apply(self, tx: object, change: Change) -> Coroutine[Any, Any, bool]:
         async def apply(db: AsyncDriver) -> bool:

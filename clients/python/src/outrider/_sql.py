@@ -68,8 +68,15 @@ class Table:
     def explain_change(self, error: Exception) -> None:
         """Like explain_write. Changing a task needs more privileges than enqueuing one."""
         self.explain_write(error)
+        self._explain_denial(error, "grant those of the role app: outrider migrate grants")
+
+    def explain_lookup(self, error: Exception) -> None:
+        """Like explain. Reading a task needs an optional privilege."""
+        self.explain(error)
+        self._explain_denial(error, "grant SELECT on the table: outrider migrate grants --with task-lookup")
+
+    def _explain_denial(self, error: Exception, remedy: str) -> None:
         if error_code(error) in ("42501", 1044, 1142, 1143):
-            remedy = "grant those of the role app: outrider migrate grants"
             raise ConfigurationError(f"the database user lacks a privilege on {self.name}; {remedy}") from error
 
     def _migration(self) -> str:

@@ -18,6 +18,7 @@ from ._handlers import Handler, Outcome, TaskRequest, await_value, wait_in_new_l
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
 from ._listener import listen
+from ._lookup import Lookup, TaskStatus
 from ._messages import Limits, Task
 from ._outbox import AsyncOutbox, BaseOutbox, Outbox
 from ._rows import Row
@@ -206,6 +207,7 @@ class _Recorder(BaseOutbox):
         super().__init__(payload_column=payload_column, limits=limits)
         self.events: list[EnqueuedEvent] = []
         self.tasks: list[EnqueuedTask] = []
+        self._canceled: list[EnqueuedTask] = []
 
     def _record(self, builder: InsertBuilder, rows: list[Row]) -> int:
         added = 0
@@ -225,7 +227,7 @@ class _Recorder(BaseOutbox):
         for i, task in enumerate(self.tasks):
             if (task.type, task.unique_key) == (given.type, given.unique_key):
                 if change.call == "cancel":
-                    del self.tasks[i]
+                    self._canceled.append(self.tasks.pop(i))
                 elif change.call == "move":
                     self.tasks[i] = replace(task, available_at=given.available_at)
                 else:
@@ -234,6 +236,18 @@ class _Recorder(BaseOutbox):
         if change.call == "replace":
             self.tasks.append(given)
         return change.call == "replace"
+
+    def _recorded_status(self, lookup: Lookup) -> TaskStatus | None:
+        """Report a task as queued, scheduled or canceled."""
+        for task in reversed(self.tasks):
+            key = task.type, task.unique_key
+            if task.id == lookup if isinstance(lookup, str) else key == (lookup.type, lookup.unique_key):
+                later = task.available_at is not None and task.available_at > datetime.now(timezone.utc)
+                return TaskStatus(id=task.id, state="Scheduled" if later else "Queued", due_at=task.available_at)
+        for task in reversed(self._canceled):
+            if task.id == lookup:
+                return TaskStatus(id=task.id, state="Canceled", due_at=task.available_at)
+        return None
 
 
 class FakeOutbox(_Recorder, Outbox):
@@ -245,6 +259,9 @@ class FakeOutbox(_Recorder, Outbox):
     def _apply(self, tx: object, change: Change) -> bool:
         return self._record_change(change)
 
+    def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
+        return self._recorded_status(lookup)
+
 
 class FakeAsyncOutbox(_Recorder, AsyncOutbox):
     """The asynchronous form of FakeOutbox. A call that is not awaited records nothing."""
@@ -254,6 +271,9 @@ class FakeAsyncOutbox(_Recorder, AsyncOutbox):
 
     async def _apply(self, tx: object, change: Change) -> bool:
         return self._record_change(change)
+
+    async def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
+        return self._recorded_status(lookup)
 
 
 class FakeInbox(Inbox):
