@@ -6,7 +6,7 @@ import { indexKey } from "./unique.js";
 
 export type Call = "cancel" | "move" | "replace";
 
-const UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
+export const UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
 /** A + after the worker's name marks a running task whose row holds a replacement. */
 const REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
 const CONDITIONS = {

@@ -24,12 +24,18 @@ export interface TableName {
   schema: string | undefined;
 }
 
-/** Wraps a library's error, and adds the remedy if it is known. */
-export function explain(action: string, table: TableName, error: unknown): DatabaseError {
+const DENIED = ["42501", "1044", "1142", "1143"];
+
+/**
+ * Wraps a library's error, and adds the remedy if it is known.
+ *
+ * @param grant the remedy for a missing privilege, if the action needs more than the usual ones
+ */
+export function explain(action: string, table: TableName, error: unknown, grant?: string): DatabaseError {
   const code = errorCode(error);
   // Drizzle's own message lists the parameters, which may be confidential.
   const reason = messageOf(causes(error).at(-1)).trim();
-  const remedy = hint(code, table);
+  const remedy = grant !== undefined && DENIED.includes(code ?? "") ? grant : hint(code, table);
   return new DatabaseError(`outrider: ${action} ${table.name}: ${reason}${remedy ? `; ${remedy}` : ""}`, code, error);
 }
 
@@ -43,7 +49,7 @@ function hint(code: string | undefined, { set, schema }: TableName): string | un
   if (set === "tasks") {
     if (code === "42703") return `upgrade the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
     if (code === "1054") return `upgrade the table: outrider migrate up${flags}`;
-    if (["42501", "1044", "1142", "1143"].includes(code ?? "")) return "grant the privileges of the role app: outrider migrate grants";
+    if (DENIED.includes(code ?? "")) return "grant the privileges of the role app: outrider migrate grants";
   }
   switch (code) {
     case "42P01":

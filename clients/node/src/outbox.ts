@@ -1,9 +1,10 @@
 import { channel } from "node:diagnostics_channel";
 import { type Call, Change } from "./change.js";
 import { checkDialect, type Config, configure, type OutboxOptions } from "./config.js";
-import { sessionOf, type Transaction } from "./drivers/index.js";
+import { type Queryable, sessionOf, type Transaction } from "./drivers/index.js";
 import { OutriderError } from "./errors.js";
 import { explain } from "./explain.js";
+import { type Lookup, lookupId, readStatus, type TaskStatus } from "./lookup.js";
 import type { AnyTasks, Due, NewEvent, NewTask } from "./message.js";
 import { type Row, RowBuilder, type TaskRow } from "./row.js";
 import { Insert, TABLES } from "./statement.js";
@@ -85,6 +86,35 @@ export class Outbox<Tasks = AnyTasks> {
    */
   async replaceTask(tx: Transaction, task: NewTask<Tasks> & { uniqueKey: string }): Promise<boolean> {
     return this.change(tx, "replace", new RowBuilder(this.config, "task", 0).keyedTask(task));
+  }
+
+  /**
+   * Returns the status of the task with an ID, or of the newest one if several have it. Returns undefined if `id` is not a UUID,
+   * or if there is no such task, as after retention has deleted it or `replaceTask` has overwritten it.
+   * It needs no transaction, but the privilege that `outrider migrate grants --with task-lookup` prints.
+   *
+   * @throws DatabaseError if the query fails
+   */
+  async findTask(db: Queryable, id: string): Promise<TaskStatus | undefined> {
+    const checked = lookupId(id);
+    return checked === undefined ? undefined : this.lookUp(db, checked);
+  }
+
+  /** Like `findTask`, for the task that holds a key: until it is completed or canceled, and with `once` also after it is completed. */
+  async findTaskByKey(db: Queryable, type: keyof Tasks & string, uniqueKey: string): Promise<TaskStatus | undefined> {
+    return this.lookUp(db, new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
+  }
+
+  /** Reads the task with a checked ID or key. */
+  protected async lookUp(db: Queryable, lookup: Lookup): Promise<TaskStatus | undefined> {
+    const { config } = this;
+    try {
+      return await readStatus(config, sessionOf(db), lookup);
+    } catch (error) {
+      if (error instanceof OutriderError) throw error;
+      const grant = "grant SELECT on the table: outrider migrate grants --with task-lookup";
+      throw explain("find a task in", { set: "tasks", name: TABLES.task, schema: config.schema }, error, grant);
+    }
   }
 
   /** Applies a call to the task that holds the key of a checked row. */

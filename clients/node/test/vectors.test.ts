@@ -88,6 +88,21 @@ describe("statements.json", () => {
       assert.deepEqual(rest, []);
     });
   }
+  for (const c of load("statements").lookups) {
+    test(c.name, async () => {
+      const statements: object[] = [];
+      const query = (query: string | { sql: string }, args: unknown[]) => {
+        statements.push({ sql: typeof query === "string" ? query : query.sql, args: args.map(String), result: null });
+        return Promise.resolve(c.config.dialect === "mysql" ? [[]] : { rows: [] });
+      };
+      const db = { ...recordingConnection(c.config.dialect).tx, query };
+      const outbox = new Outbox({ schema: c.config.schema });
+      const found = c.task.id ? outbox.findTask(db, c.task.id) : outbox.findTaskByKey(db, c.task.type, c.task.uniqueKey);
+      if (c.refused) await assert.rejects(found, { field: c.refused });
+      else assert.equal(await found, undefined);
+      assert.deepEqual(statements, c.statements);
+    });
+  }
   for (const c of splits) {
     test(c.name, async () => {
       const { statements } = await enqueue({ config: c.config, events: Array(c.count).fill(c.event) });

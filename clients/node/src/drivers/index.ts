@@ -16,6 +16,9 @@ export type Transaction =
   | { executeQuery: unknown; isTransaction: boolean }
   | { $executeRawUnsafe: unknown };
 
+/** A transaction, or a pool, connection or database object of the same libraries. */
+export type Queryable = Transaction | { query: unknown; totalCount: number } | { query: unknown; getConnection: unknown };
+
 /** Returns the session for an object of a supported library, which need not be a transaction. */
 export function sessionOf(db: unknown): Session {
   const session = typeof db === "object" && db !== null ? detect(db) : undefined;

@@ -1,5 +1,6 @@
 import type { Call } from "../change.js";
 import { checkEntry, Inbox } from "../inbox.js";
+import type { Lookup, TaskState, TaskStatus } from "../lookup.js";
 import type { AnyTasks } from "../message.js";
 import { Outbox } from "../outbox.js";
 import type { Row, TaskRow } from "../row.js";
@@ -9,6 +10,7 @@ import { assertOne, type Expected, storedEvent, type StoredEvent, storedTask, ty
 export class FakeOutbox<Tasks = AnyTasks> extends Outbox<Tasks> {
   readonly events: StoredEvent[] = [];
   readonly tasks: StoredTask[] = [];
+  private readonly canceled: StoredTask[] = [];
 
   /** Returns the event that matches. Throws unless exactly one does. */
   assertEvent(expected: Expected<StoredEvent>): StoredEvent {
@@ -37,12 +39,26 @@ export class FakeOutbox<Tasks = AnyTasks> extends Outbox<Tasks> {
     if (!task) {
       if (call === "replace") this.tasks.push(given);
     } else if (call === "cancel") {
-      this.tasks.splice(i, 1);
+      this.canceled.push(...this.tasks.splice(i, 1));
     } else {
       this.tasks[i] = call === "move" ? { ...task, availableAt: given.availableAt } : { ...given, once: task.once };
     }
     return Promise.resolve(task !== undefined || call === "replace");
   }
+
+  /** Reports a task as queued, scheduled or canceled. */
+  protected override lookUp(_db: unknown, lookup: Lookup): Promise<TaskStatus | undefined> {
+    const matches = (task: StoredTask): boolean =>
+      typeof lookup === "string" ? task.id === lookup : task.type === lookup.content.type && task.uniqueKey === lookup.uniqueKey;
+    const waiting = this.tasks.filter(matches).at(-1);
+    if (waiting) return Promise.resolve(statusOf(waiting, (waiting.availableAt?.getTime() ?? 0) > Date.now() ? "Scheduled" : "Queued"));
+    const canceled = typeof lookup === "string" ? this.canceled.filter(matches).at(-1) : undefined;
+    return Promise.resolve(canceled && statusOf(canceled, "Canceled"));
+  }
+}
+
+function statusOf(task: StoredTask, state: TaskState): TaskStatus {
+  return { id: task.id, state, attempts: 0, dueAt: task.availableAt, lastError: undefined, result: undefined };
 }
 
 /** An Inbox that keeps its records in memory, and ignores transactions and rollbacks. */

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { after, before, describe, test } from "node:test";
+import { promisify } from "node:util";
+import mysql from "mysql2/promise";
+import pg from "pg";
+import { newId, Outbox, type Queryable, type Transaction } from "../src/index.js";
+import { FakeOutbox } from "../src/testing/index.js";
+import { Database, missing, type Server } from "./database.js";
+import { libraries } from "./libraries.js";
+
+const TEXT = "김 🎉 é";
+const AT = new Date("2040-02-03T04:05:06.789Z");
+const NEW = { attempts: 0, dueAt: undefined, lastError: undefined, result: undefined };
+const outbox = new Outbox();
+
+async function cli(...args: string[]): Promise<string> {
+  return (await promisify(execFile)(process.env.OUTRIDER_BIN ?? "outrider", args)).stdout;
+}
+
+/** Checks the states that the fake also has. */
+async function checkWaitingTasks(subject: Outbox, tx: Transaction): Promise<void> {
+  const [type, first, second] = [newId(), newId(), newId()];
+  await subject.enqueueTask(tx, { type, id: first, uniqueKey: TEXT });
+  assert.deepEqual(await subject.findTask(tx, first.toUpperCase()), { ...NEW, id: first, state: "Queued" });
+  await subject.replaceTask(tx, { type, id: second, uniqueKey: TEXT, availableAt: AT });
+  assert.equal(await subject.findTask(tx, first), undefined);
+  assert.deepEqual(await subject.findTaskByKey(tx, type, TEXT), { ...NEW, id: second, state: "Scheduled", dueAt: AT });
+  await subject.cancelTask(tx, type, TEXT);
+  assert.equal(await subject.findTaskByKey(tx, type, TEXT), undefined);
+  assert.deepEqual(await subject.findTask(tx, second), { ...NEW, id: second, state: "Canceled", dueAt: AT });
+}
+
+test("the fake finds tasks", () => checkWaitingTasks(new FakeOutbox(), {} as Transaction));
+
+test("an ID that is not a string is refused", () => assert.rejects(outbox.findTask({} as Queryable, true as never), { field: "id" }));
+
+for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
+  describe(`lookups on ${server}`, { skip: missing(server) }, () => {
+    const db = new Database(server);
+    before(() => db.create());
+    after(() => db.drop());
+
+    for (const [name, connect] of Object.entries(libraries[server])) {
+      test(`${name} finds tasks in and outside a transaction`, async (t) => {
+        const library = connect(db.url);
+        t.after(() => library.close());
+        await library.transaction((tx) => checkWaitingTasks(outbox, tx));
+
+        const [type, id, root] = [newId(), newId(), library.root as Queryable];
+        await library.transaction((tx) => outbox.enqueueTask(tx, { type, id, uniqueKey: "k", once: true, availableAt: AT }));
+        await db.query(`update outbox_tasks set attempts = 2, error = '${TEXT}' where task_type = '${type}'`);
+        assert.deepEqual(await outbox.findTask(root, id), { ...NEW, id, state: "Retrying", attempts: 2, dueAt: AT, lastError: TEXT });
+        await db.query(`update outbox_tasks set status = 'DONE', result = '{"a": "${TEXT}"}' where task_type = '${type}'`);
+        assert.deepEqual(await outbox.findTaskByKey(root, type, "k"), { ...NEW, id, state: "Completed", attempts: 2, dueAt: AT, result: `{"a": "${TEXT}"}` });
+      });
+    }
+
+    test("the first version of the table needs only the printed grant", async (t) => {
+      const old = new Database(server);
+      await old.createEmpty();
+      await old.query(`create user ${old.name}`);
+      const url = Object.assign(new URL(old.url), { username: old.name, password: "" }).href;
+      const pool = server === "postgres" ? new pg.Pool({ connectionString: url }) : mysql.createPool(url);
+      t.after(async () => {
+        await pool.end();
+        await old.drop();
+        await db.query(`drop user ${old.name}`);
+      });
+      const grant = async (features: string): Promise<void> => {
+        const printed = await cli("migrate", "grants", "--db", old.url, "--tasks", "--role", `app=${old.name}`, "--with", features);
+        for (const line of printed.split("\n")) if (line.startsWith("grant")) await old.query(line);
+      };
+      await cli("migrate", "up", "--db", old.url, "--set", "tasks", "--to", "1");
+      await old.query("insert into outbox_tasks (task_type, unique_key, status) values ('T', 'k', 'RUNNING')");
+      await grant("tasks");
+      await assert.rejects(outbox.findTaskByKey(pool, "T", "k"), { name: "DatabaseError", message: /outrider migrate grants --with task-lookup/ });
+      await grant("task-lookup");
+      const found = await outbox.findTaskByKey(pool, "T", "k");
+      assert.deepEqual([found?.state, found?.id === undefined], ["Running", server !== "postgres"]);
+    });
+  });
+}
