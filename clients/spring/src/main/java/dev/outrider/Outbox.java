@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
@@ -13,7 +14,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Each method checks all its input before it runs any SQL. The transaction remains usable after
  * an {@link InvalidMessageException}; roll it back after a {@code DataAccessException}. Outside an
- * open read-write transaction, each method throws {@code IllegalTransactionStateException}.
+ * open read-write transaction, each method that writes throws {@code
+ * IllegalTransactionStateException}.
  */
 public interface Outbox {
   /** Stores an event whose type is that of the payload's class, and returns its ID. */
@@ -80,6 +82,24 @@ public interface Outbox {
    */
   default boolean replace(Task task) {
     throw unsupported("replace");
+  }
+
+  /**
+   * Returns the status of the task with an ID, or of the newest one if several have it. It is empty
+   * if there is no such task, as after retention has deleted it or {@link #replace} has overwritten
+   * it. The call needs no transaction, but the privilege that {@code outrider migrate grants --with
+   * task-lookup} prints.
+   */
+  default Optional<TaskStatus> findTask(UUID id) {
+    throw unsupported("findTask");
+  }
+
+  /**
+   * Like {@link #findTask}, for the task that holds a type and unique key. A task holds its key
+   * until it is completed or canceled, and with {@link Task#once} also after it is completed.
+   */
+  default Optional<TaskStatus> findTaskByKey(String type, Object uniqueKey) {
+    throw unsupported("findTaskByKey");
   }
 
   private UnsupportedOperationException unsupported(String method) {

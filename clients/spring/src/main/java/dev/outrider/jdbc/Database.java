@@ -22,6 +22,8 @@ import org.springframework.jdbc.support.SQLExceptionSubclassTranslator;
  * transaction. Declare a bean of this type to select one of several data sources.
  */
 public final class Database {
+  private static final String USUAL_GRANTS = "outrider migrate grants";
+
   private final DataSource dataSource;
   private final @Nullable String schema;
   private final JdbcTemplate jdbc;
@@ -127,7 +129,7 @@ public final class Database {
       }
       return count;
     } catch (DataAccessException e) {
-      throw explain(table, e);
+      throw explain(table, USUAL_GRANTS, e);
     }
   }
 
@@ -156,15 +158,21 @@ public final class Database {
 
   /** Runs a query on a table. */
   public <T> List<T> query(Table table, String sql, RowMapper<T> mapper, Object... arguments) {
+    return queryWithGrant(table, USUAL_GRANTS, sql, mapper, arguments);
+  }
+
+  /** Like {@link #query}, with the remedy for a missing privilege. */
+  <T> List<T> queryWithGrant(
+      Table table, String grant, String sql, RowMapper<T> mapper, Object... arguments) {
     try {
       return jdbc.query(sql, mapper, arguments);
     } catch (DataAccessException e) {
-      throw explain(table, e);
+      throw explain(table, grant, e);
     }
   }
 
   /** Adds the remedy to errors that the set-up causes. Other errors keep their Spring type. */
-  private DataAccessException explain(Table table, DataAccessException error) {
+  private DataAccessException explain(Table table, String grant, DataAccessException error) {
     if (!(error.getCause() instanceof SQLException cause)) {
       return error;
     }
@@ -181,8 +189,7 @@ public final class Database {
           : "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
       case "42804" -> "set outrider.payload-column to the type of the payload column";
       case "42501", "1044", "1142", "1143" ->
-          "the database user lacks a privilege: outrider migrate grants;"
-              + " see docs/guides/privileges.md";
+          "the database user lacks a privilege: " + grant + "; see docs/guides/privileges.md";
       default -> null;
     };
     if (remedy == null) {

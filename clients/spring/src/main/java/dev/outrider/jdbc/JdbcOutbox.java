@@ -5,12 +5,14 @@ import dev.outrider.Limits;
 import dev.outrider.Outbox;
 import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
+import dev.outrider.TaskStatus;
 import dev.outrider.internal.Row;
 import dev.outrider.internal.RowEncoder;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.Supplier;
@@ -105,6 +107,17 @@ public final class JdbcOutbox implements Outbox {
   @Override
   public boolean replace(Task task) {
     return change("Outbox.replace", task).replace();
+  }
+
+  @Override
+  public Optional<TaskStatus> findTask(UUID id) {
+    return new TaskLookup(database).byId(id);
+  }
+
+  @Override
+  public Optional<TaskStatus> findTaskByKey(String type, Object uniqueKey) {
+    Row<Task> row = encoder.keyedTask(Task.of(type, null).unique(uniqueKey));
+    return new TaskLookup(database).byKey(row);
   }
 
   private TaskChange change(String operation, Task task) {

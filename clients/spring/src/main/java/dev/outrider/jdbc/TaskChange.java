@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Cancels, moves or replaces the task that holds a row's type and unique key. */
 final class TaskChange {
-  private static final String UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
+  static final String UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
   /** A + after the worker's name marks a running task whose row holds a replacement. */
   private static final String REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
   /** Unlike DO NOTHING, this locks the existing row. */

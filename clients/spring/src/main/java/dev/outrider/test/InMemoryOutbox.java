@@ -5,6 +5,7 @@ import dev.outrider.Limits;
 import dev.outrider.Outbox;
 import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
+import dev.outrider.TaskStatus;
 import dev.outrider.internal.Row;
 import dev.outrider.internal.RowEncoder;
 import dev.outrider.json.PayloadCodecs;
@@ -15,19 +16,22 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.Predicate;
 
 /**
  * An outbox for tests without a database. It applies the same checks, serialization and unique keys
  * as the real one. It needs no transaction, and a rollback does not affect it. Every task counts
- * as waiting.
+ * as waiting, so a lookup reports it as queued, scheduled or canceled.
  */
 public final class InMemoryOutbox implements Outbox, RecordedMessages {
   private final PayloadCodec codec;
   private final RowEncoder encoder;
   private final List<RecordedEvent> events = new ArrayList<>();
   private final List<RecordedTask> tasks = new ArrayList<>();
+  private final List<RecordedTask> canceled = new ArrayList<>();
   private final Set<List<String>> uniqueKeys = new HashSet<>();
 
   /** Uses the default limits, and the Jackson version on the class path. */
@@ -66,6 +70,7 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
   @Override
   public synchronized boolean cancel(String type, Object uniqueKey) {
     Row<Task> row = encoder.keyedTask(Task.of(type, null).unique(uniqueKey));
+    tasks.stream().filter(task -> holdsKey(task, row)).forEach(canceled::add);
     tasks.removeIf(task -> holdsKey(task, row));
     return uniqueKeys.remove(List.of(type, row.key()));
   }
@@ -97,6 +102,19 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
   }
 
   @Override
+  public synchronized Optional<TaskStatus> findTask(UUID id) {
+    Predicate<RecordedTask> hasId = task -> id.equals(task.getId());
+    return newest(tasks, hasId).map(InMemoryOutbox::waiting)
+        .or(() -> newest(canceled, hasId).map(task -> status(task, TaskStatus.State.CANCELED)));
+  }
+
+  @Override
+  public synchronized Optional<TaskStatus> findTaskByKey(String type, Object uniqueKey) {
+    Row<Task> row = encoder.keyedTask(Task.of(type, null).unique(uniqueKey));
+    return newest(tasks, task -> holdsKey(task, row)).map(InMemoryOutbox::waiting);
+  }
+
+  @Override
   public synchronized List<RecordedEvent> events() {
     return List.copyOf(events);
   }
@@ -110,7 +128,23 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
   public synchronized void clear() {
     events.clear();
     tasks.clear();
+    canceled.clear();
     uniqueKeys.clear();
+  }
+
+  private static Optional<RecordedTask> newest(
+      List<RecordedTask> tasks, Predicate<RecordedTask> matches) {
+    return tasks.stream().filter(matches).reduce((earlier, later) -> later);
+  }
+
+  private static TaskStatus waiting(RecordedTask task) {
+    Instant due = task.getAvailableAt();
+    boolean later = due != null && due.isAfter(Instant.now());
+    return status(task, later ? TaskStatus.State.SCHEDULED : TaskStatus.State.QUEUED);
+  }
+
+  private static TaskStatus status(RecordedTask task, TaskStatus.State state) {
+    return new TaskStatus(task.getId(), state, 0, task.getAvailableAt(), null, null);
   }
 
   private static boolean holdsKey(RecordedTask task, Row<Task> row) {

@@ -11,6 +11,7 @@ import dev.outrider.InvalidMessageException;
 import dev.outrider.Limits;
 import dev.outrider.Message;
 import dev.outrider.Task;
+import dev.outrider.TaskStatus;
 import dev.outrider.internal.RowEncoder;
 import dev.outrider.json.Jackson2Codec;
 import java.io.File;
@@ -27,6 +28,7 @@ import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -84,6 +86,27 @@ class VectorsTest {
         assertThat(catchThrowableOfType(InvalidMessageException.class, call::get).getField()).isEqualTo(test.get("refused").asText());
       } else {
         assertThat(call.get()).isEqualTo(test.get("returns").asBoolean());
+      }
+      assertThat(statements).isExhausted();
+    });
+  }
+
+  @TestFactory
+  Stream<DynamicTest> lookups() throws IOException {
+    return cases("statements", "lookups", test -> {
+      Iterator<JsonNode> statements = test.get("statements").iterator();
+      var database = new Database(scripted(test.at("/config/dialect").asText(), statements), test.at("/config/schema").textValue());
+      var outbox = new JdbcOutbox(database, CODEC);
+      JsonNode task = test.get("task");
+      Supplier<Optional<TaskStatus>> call = () -> task.has("id")
+          ? outbox.findTask(UUID.fromString(text(task, "id")))
+          : outbox.findTaskByKey(text(task, "type"), text(task, "uniqueKey"));
+      if (test.has("refused")) {
+        assertThat(catchThrowableOfType(InvalidMessageException.class, call::get).getField()).isEqualTo(test.get("refused").asText());
+      } else if (statements.hasNext()) {
+        assertThat(call.get()).isEmpty();
+      } else {
+        assertThatRuntimeException().isThrownBy(call::get).withMessageContaining("UUID");
       }
       assertThat(statements).isExhausted();
     });

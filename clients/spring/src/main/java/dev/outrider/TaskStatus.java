@@ -1,0 +1,41 @@
+package dev.outrider;
+
+import java.time.Instant;
+import java.util.UUID;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What {@link Outbox#findTask} and {@link Outbox#findTaskByKey} return.
+ *
+ * @param id null only for a row that plain SQL has inserted without an ID on MySQL
+ * @param attempts includes a running or successful attempt, but no deferral or interruption
+ * @param dueAt the earliest time of the next attempt, or else of the latest one; null if the task
+ *     was due at once
+ * @param lastError null once the task is completed; not masked, so it can contain personal data
+ * @param result what the handler of a completed task returned, truncated to 1,000 characters
+ */
+public record TaskStatus(
+    @Nullable UUID id,
+    State state,
+    int attempts,
+    @Nullable Instant dueAt,
+    @Nullable String lastError,
+    @Nullable String result) {
+
+  /** The states that {@code outrider show} displays. */
+  public enum State {
+    /** Due, and waiting for a worker. */
+    QUEUED,
+    /** Not due yet. */
+    SCHEDULED,
+    /** Not due yet, after an attempt or a deferral. */
+    RETRYING,
+    RUNNING,
+    /** Running, and its handler is asked to stop. */
+    CANCEL_REQUESTED,
+    COMPLETED,
+    /** Runs again only if an operator retries it. */
+    FAILED,
+    CANCELED
+  }
+}

@@ -1,0 +1,87 @@
+package dev.outrider.jdbc;
+
+import dev.outrider.Task;
+import dev.outrider.TaskStatus;
+import dev.outrider.internal.Row;
+import java.nio.charset.StandardCharsets;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.UUID;
+import org.jspecify.annotations.Nullable;
+
+/** Reads a task by its ID, or by its type and unique key. */
+final class TaskLookup {
+  private static final String SELECT = "SELECT %s AS task_id, CASE"
+      + " WHEN status = 'DONE' THEN 'Completed' WHEN status = 'FAILED' THEN 'Failed'"
+      + " WHEN status = 'DISCARDED' THEN 'Canceled'"
+      + " WHEN status = 'RUNNING' AND cancel_requested_at IS NOT NULL THEN 'Cancel requested'"
+      + " WHEN status = 'RUNNING' THEN 'Running'"
+      + " WHEN available_at IS NULL OR available_at <= %s THEN 'Queued'"
+      + " WHEN attempts > 0 OR substr(error, 1, 10) = 'deferred: ' THEN 'Retrying'"
+      + " ELSE 'Scheduled' END AS state, attempts, %s AS due"
+      + ", CASE WHEN status <> 'DONE' THEN %s END AS error"
+      + ", CASE WHEN status = 'DONE' THEN %s END AS result FROM ";
+  private static final String POSTGRES_SELECT = SELECT.formatted("task_id::text",
+      "clock_timestamp()", "(extract(epoch from available_at) * 1000000)::bigint",
+      "error", "result");
+  /** Bytes do not depend on the connection's character set. */
+  private static final String MYSQL_SELECT = SELECT.formatted(
+      "lower(insert(insert(insert(insert(hex(task_id),"
+          + " 9, 0, '-'), 14, 0, '-'), 19, 0, '-'), 24, 0, '-'))",
+      Insert.MYSQL_NOW, "available_at", "CAST(error AS BINARY)", "CAST(result AS BINARY)");
+  private static final String GRANT =
+      "grant SELECT on the table: outrider migrate grants --with task-lookup";
+
+  private final Database database;
+  private final boolean mysql;
+
+  TaskLookup(Database database) {
+    this.database = database;
+    mysql = database.dialect() == Dialect.MYSQL;
+  }
+
+  Optional<TaskStatus> byId(UUID id) {
+    String where = mysql ? "task_id = unhex(replace(?, '-', ''))" : "task_id = ?::uuid";
+    // The addition prevents a scan of the primary key.
+    return find(where + " ORDER BY id + 0 DESC LIMIT 1", id.toString());
+  }
+
+  Optional<TaskStatus> byKey(Row<Task> row) {
+    String type = row.message().getType();
+    if (mysql) {
+      return find("task_type = ? AND unique_now = ?", type, UniqueTasks.indexKey(row));
+    }
+    String holdsKey = "(unique_kept OR " + TaskChange.UNFINISHED + ")";
+    return find("task_type = ? AND unique_key = ? AND " + holdsKey, type, row.key());
+  }
+
+  private Optional<TaskStatus> find(String where, Object... arguments) {
+    // The join supplies the column that a table without the steering migration lacks.
+    String sql = (mysql ? MYSQL_SELECT : POSTGRES_SELECT) + database.name(Table.TASKS)
+        + " NATURAL LEFT JOIN (SELECT " + (mysql ? "NULL" : "NULL::timestamptz")
+        + " AS cancel_requested_at) AS fallback WHERE " + where;
+    return database.queryWithGrant(Table.TASKS, GRANT, sql, (row, n) -> status(row), arguments)
+        .stream().findFirst();
+  }
+
+  private TaskStatus status(ResultSet row) throws SQLException {
+    String id = row.getString("task_id");
+    String state = row.getString("state").toUpperCase(Locale.ROOT).replace(' ', '_');
+    long micros = row.getLong("due");
+    Instant due = row.wasNull() ? null : Instant.EPOCH.plus(micros, ChronoUnit.MICROS);
+    return new TaskStatus(id == null ? null : UUID.fromString(id), TaskStatus.State.valueOf(state),
+        row.getInt("attempts"), due, text(row, "error"), text(row, "result"));
+  }
+
+  private @Nullable String text(ResultSet row, String column) throws SQLException {
+    if (!mysql) {
+      return row.getString(column);
+    }
+    byte[] bytes = row.getBytes(column);
+    return bytes == null ? null : new String(bytes, StandardCharsets.UTF_8);
+  }
+}
