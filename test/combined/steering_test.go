@@ -1,6 +1,7 @@
 package combined
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -38,8 +39,9 @@ func TestTaskSteering(t *testing.T) {
 					t.Fatal("the task was not found")
 				}
 			}
-			for _, ref := range []string{"moved-1", "canceled-1"} {
-				changed(outbox.ReplaceTask(t.Context(), app, outrider.Task{Type: placed, Unique: ref, Group: "account", Priority: 1,
+			ids := map[string]string{"moved-1": outrider.NewID(), "canceled-1": outrider.NewID()}
+			for ref, id := range ids {
+				changed(outbox.ReplaceTask(t.Context(), app, outrider.Task{ID: id, Type: placed, Unique: ref, Group: "account", Priority: 1,
 					Payload: []byte(newEvent(ref).payload()), Delay: time.Hour}))
 			}
 			changed(outbox.CancelTask(t.Context(), app, placed, "canceled-1"))
@@ -47,6 +49,13 @@ func TestTaskSteering(t *testing.T) {
 			testkit.Eventually(t, func() error {
 				if got := s.webhook.ledger("/tasks"); got.count("moved-1", accepted) != 1 || got.count("recurring-1", accepted) < 2 || got.count("canceled-1", accepted) > 0 {
 					return fmt.Errorf("the endpoint has received %v", got)
+				}
+				return nil
+			})
+			s.db.applyGrants(s.run(grants.Owner, "migrate", "grants", "--with", "task-lookup", "--role", "app="+s.db.user(grants.App)))
+			testkit.Eventually(t, func() error {
+				if got, _, err := outbox.FindTask(t.Context(), app, ids["moved-1"]); err != nil || got.State != outrider.TaskCompleted || got.Attempts != 1 {
+					return errors.Join(err, fmt.Errorf("the application reads %+v", got))
 				}
 				return nil
 			})
