@@ -55,7 +55,7 @@ func (p *Pauses) FailingSchedules(ctx context.Context, status store.Status) (nam
 	}), err
 }
 
-// scheduleStateReasons reports the schedules that are paused, or that skip their occurrences.
+// scheduleStateReasons reports the schedules that are paused or undeclared, or that skip their occurrences.
 func scheduleStateReasons(d DestinationStatus) (reasons []Finding) {
 	var unconfirmed []UnconfirmedProcess // the same for all pauses
 	for _, r := range d.Schedules {
@@ -67,6 +67,10 @@ func scheduleStateReasons(d DestinationStatus) (reasons []Finding) {
 				f.Message += "; " + p.Confirmation.Unknown
 			}
 			reasons, unconfirmed = append(reasons, f.remedy("when that reason no longer applies, resume it", "outrider resume"+commandOption("schedule", r.Name))), p.Confirmation.Unconfirmed
+		case r.Undeclared && !r.Off && r.Problem == "":
+			const fix = `declare it again, or start its worker; if it is obsolete, declare it with the cron expression "-", or wait a week for its deletion`
+			reasons = append(reasons, Finding{Code: "schedule-undeclared", Type: r.Type, Fix: fix, Remedy: fix,
+				Message: fmt.Sprintf("recurring task %s does not run, because no running worker declares it", r.Name)})
 		case !r.SkippingSince.IsZero():
 			f := Finding{Code: "schedule-skipping", Type: r.Type, Since: r.SkippingSince, Message: fmt.Sprintf(
 				"recurring task %s has skipped its occurrences for %s, because task %s is unfinished", r.Name, words.Age(time.Since(r.SkippingSince)), r.LastTask)}

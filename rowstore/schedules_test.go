@@ -236,32 +236,49 @@ func TestScheduleDuringADeployment(t *testing.T) {
 	})
 }
 
-func TestUndeclaredSchedulesAreDeleted(t *testing.T) {
+func TestUndeclaredSchedulesAreEndedAndDeleted(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 		q, status := db.tasks(t, rowstore.OutboxTasks, time.Hour), db.scheduleStatus(t)
-		kept := store.Schedule{Name: "kept", Type: "own", Every: decade}
-		runSchedules(t, q, declare(kept, store.Schedule{Name: "own", Type: "own", Every: decade}, store.Schedule{Name: "other", Type: "other", Every: decade}), 0)
+		kept, own := store.Schedule{Name: "kept", Type: "own", Every: decade}, store.Schedule{Name: "own", Type: "own", Every: decade}
+		runSchedules(t, q, declare(kept, own, store.Schedule{Name: "other", Type: "other", Every: decade}), 0)
 		db.exec(t, `insert into outbox_task_schedules (name, task_type, cron) values ('sql', 'third', '@daily')`)
+		var log bytes.Buffer
 		prune := func(age time.Duration, allowed bool, want int) {
 			t.Helper()
 			db.ageDeclarations(t, age)
-			runSchedules(t, q, store.ScheduleParams{Declared: []store.Schedule{kept}, Types: []string{"own"}, Prune: allowed, Paused: true}, 0)
+			runSchedules(t, q, store.ScheduleParams{Declared: []store.Schedule{kept}, Types: []string{"own"}, Prune: allowed, Logger: slog.New(slog.NewTextHandler(&log, nil))}, 0)
 			if got := status(); len(got) != want || got["kept"].Name == "" || got["sql"].Name == "" {
 				t.Fatalf("want %d schedules, got %+v", want, got)
 			}
 		}
-		prune(2*time.Minute, true, 4)
-		if s := status()["own"]; !s.Undeclared || !s.NextAt.IsZero() {
-			t.Errorf("an undeclared schedule is shown as %+v", s)
+		wantProblem := func(name string, want bool) {
+			t.Helper()
+			if s := status()[name]; !s.Undeclared || strings.Contains(s.Problem, "no running worker") != want || s.NextAt.IsZero() == want {
+				t.Errorf("want a problem: %v; got %+v", want, s)
+			}
 		}
+		prune(2*time.Minute, true, 4)
+		wantProblem("own", false)
+		db.exec(t, `update outbox_task_schedules set next_at = 1 where name in ('own', 'other')`)
 		prune(time.Hour, false, 4)
-		prune(0, true, 3)
-		db.makeDue(t, 1)
-		if got := status()["other"].Problem; !strings.Contains(got, "no running worker") {
-			t.Errorf("the problem of an overdue, undeclared schedule is %q", got)
+		wantProblem("own", true)
+		prune(0, true, 4)
+		prune(6*24*time.Hour, true, 4)
+		wantProblem("own", false)
+		wantProblem("other", true) // its worker may only be down
+		if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, `does not run" schedule=own`) {
+			t.Errorf("after the end of a schedule, the log is:\n%s", got)
+		}
+
+		runSchedules(t, q, declare(kept, own), 0) // it has missed no occurrence
+		if s := status()["own"]; s.Undeclared || !s.NextAt.After(time.Now()) {
+			t.Errorf("a schedule that is declared again is shown as %+v", s)
 		}
 		prune(8*24*time.Hour, true, 2)
+		if got := log.String(); strings.Count(got, "deleted a recurring task") != 2 {
+			t.Errorf("after two deletions, the log is:\n%s", got)
+		}
 	}, "Postgres", "MySQL", "SQLite")
 }
 
@@ -343,6 +360,7 @@ func TestSchedulesWaitForTheMigration(t *testing.T) {
 		}
 		q, p := db.tasks(t, rowstore.OutboxTasks, time.Hour), declare(store.Schedule{Name: "a", Type: "a", Every: decade})
 		runSchedules(t, q, store.ScheduleParams{}, 0)
+		runSchedules(t, q, declare(store.Schedule{Name: "off", Type: "a", Cron: "-"}), 0)
 		if got := db.scheduleStatus(t)(); len(got) != 0 {
 			t.Errorf("status: %+v", got)
 		}

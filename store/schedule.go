@@ -33,8 +33,8 @@ type ScheduleRunner interface {
 
 	// RunSchedules records the caller's declarations, and enqueues the occurrences that are due.
 	// Each is enqueued once, also with concurrent callers and after an error, unless an operator has
-	// paused its schedule. Without declarations, a missing migration or privilege is not an error.
-	// The result is valid also with an error.
+	// paused its schedule. Without a declaration other than "-", a missing migration or privilege is
+	// not an error. The result is valid also with an error.
 	RunSchedules(ctx context.Context, p ScheduleParams) (ScheduleResult, error)
 }
 
@@ -47,11 +47,13 @@ type ScheduleParams struct {
 	Types []string
 	// Paused keeps the declarations current, but enqueues nothing.
 	Paused bool
-	// Prune deletes schedules that workers no longer declare. Set it only if Declared is complete.
+	// Prune ends the schedules of Types that no worker has declared for ten minutes, and deletes all
+	// that none has declared for a week. Set it only if Declared is complete.
 	Prune bool
 	// MaxWait limits ScheduleResult.Wait, and thus how long a new schedule can go unnoticed. Default: 3 s.
 	MaxWait time.Duration
-	// Logger receives the next runs of each new declaration, and skipped occurrences. Default: that of the store.
+	// Logger receives the next runs of each new declaration, skipped occurrences, and the schedules that
+	// Prune ends or deletes. Default: that of the store.
 	Logger *slog.Logger
 }
 

@@ -85,7 +85,8 @@ type ScheduleStatus struct {
 	Skipped int64 `json:"skipped,omitempty"`
 	// NextAt is zero if no worker has computed it, or if the rule is off.
 	NextAt time.Time `json:"next_at,omitzero"`
-	// Undeclared reports that no worker has declared it for a minute. Its NextAt is then zero until it is overdue.
+	// Undeclared reports that no worker has declared it for a minute. Its NextAt is then zero, except
+	// while it is overdue and no worker of its type has ended it; see ScheduleParams.Prune.
 	Undeclared bool `json:"undeclared,omitempty"`
 	// Problem is the reason why occurrences are not enqueued, if one is known.
 	Problem string `json:"problem,omitempty"`

@@ -57,7 +57,7 @@ groups:
           summary: Destination {{ $labels.destination }} has been paused for an hour.
           runbook_url: https://github.com/outrider-dev/outrider/blob/main/docs/runbook/destination-down.md
 
-      # A worker deletes a schedule ten minutes after its declaration was removed.
+      # A schedule stops counting ten minutes after its declaration was removed.
       - alert: OutriderScheduleFailing
         expr: max by (source) (outrider_failing_schedules) > 0
         for: 15m

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -116,4 +117,28 @@ func TestClonesShareOccurrenceIDs(t *testing.T) {
 		}
 	}
 	wantFindings(t, "ids-shared", "-c", file, "--source", "a")
+}
+
+func TestUndeclaredScheduleIsInformation(t *testing.T) {
+	t.Parallel()
+	path, db := withTasks(t)
+	lookForTasks(t, path)
+	_, err := db.Exec(`insert into outbox_task_schedules (name, task_type, cron, declared_at) values ('Nightly', 'A', '@daily', 1), ('Ended', 'A', '-', 1)`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	on := []string{"--db", "sqlite:" + path, "--tasks"}
+	out := mustRun(t, append([]string{"status"}, on...)...)
+	wantTexts(t, out, "recurring task Nightly does not run, because no running worker declares it", `the cron expression "-"`)
+	if strings.Contains(out, "task Ended") || strings.Contains(mustRun(t, append([]string{"status", "--json"}, on...)...), `"warnings"`) {
+		t.Errorf("a schedule that is off has a finding, or the other one is a warning:\n%s", out)
+	}
+	wantFindings(t, "schedule-undeclared -schedule-failing -schedule-overdue", on...)
+}
+
+func TestScheduleThatIsOffNeedsNoTaskTable(t *testing.T) {
+	t.Parallel()
+	mustRun(t, "config", "validate", "-c", writeConfig(t, fmt.Sprintf(`sources:
+  - {name: s, sqlite: {path: %q}, table: {name: jobs, type: kind, payload: body, claimed_at: claimed_at, status: {publishing: RUNNING, published: DONE, failed: FAILED}}}
+workers: [{name: w, url: "https://example.com/tasks", schedules: [{type: A, cron: "-"}]}]`, filepath.Join(t.TempDir(), "shop.db"))))
 }

@@ -50,7 +50,11 @@ func (w Worker) Runs(taskType string) bool {
 }
 
 // DeclaresSchedules reports whether the worker can have recurring tasks of its own.
-func (w Worker) DeclaresSchedules() bool { return len(w.Schedules) > 0 || w.EndpointSchedules }
+func (w Worker) DeclaresSchedules() bool { return w.hasActiveSchedule() || w.EndpointSchedules }
+
+func (w Worker) hasActiveSchedule() bool {
+	return slices.ContainsFunc(w.Schedules, func(s Schedule) bool { return !s.Rule().Off() })
+}
 
 // scheduleChecker checks the schedules of all workers.
 type scheduleChecker struct {
@@ -71,7 +75,7 @@ func (k scheduleChecker) worker(path string, w Worker) {
 	case !oneURL && len(w.Types) == 0:
 		k.bad(at, "requires types, because url contains a field")
 	}
-	if adopted && len(w.Schedules) > 0 {
+	if adopted && w.hasActiveSchedule() {
 		k.bad(path+".schedules", adoptedTable)
 	}
 	for i, s := range w.Schedules {

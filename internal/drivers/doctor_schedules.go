@@ -72,12 +72,12 @@ func checkEndpointSchedules(ctx context.Context, w config.Worker, client *httpsi
 		if slices.ContainsFunc(w.Schedules, func(own config.Schedule) bool { return own.Declaration().Name == s.Name }) {
 			continue
 		}
-		if !w.EndpointSchedules {
+		rule := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}
+		if !w.EndpointSchedules && !rule.Off() {
 			findings = append(findings, ops.Finding{Code: "endpoint-schedule-ignored", Type: s.Type,
 				Message: fmt.Sprintf("the endpoint declares a schedule for the type %q, and the worker does not ask for it", s.Type),
 				Fix:     "set endpoint_schedules: true on the worker"})
 		}
-		rule := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}
 		if a := rule.Ambiguity(); a != nil {
 			findings = append(findings, ops.Finding{Code: config.CodeAmbiguousSchedule, Type: s.Type,
 				Message: fmt.Sprintf("the endpoint's schedule for the type %q: %s", s.Type, a.Message), Fix: a.Fix})

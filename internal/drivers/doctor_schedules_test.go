@@ -29,6 +29,7 @@ func TestDoctorChecksSchedules(t *testing.T) {
 	bodies := map[string]string{
 		"/old":     "A\n",
 		"/valid":   `{"schedules":[{"type":"A","cron":"@daily"}]}`,
+		"/off":     `{"schedules":[{"type":"A","cron":"-"}]}`,
 		"/invalid": `{"schedules":[{"type":"A","cron":"daily"}]}`,
 		"/twice":   `{"schedules":[{"type":"A","every_seconds":1},{"type":"A","every_seconds":2}]}`,
 		"/by/A":    `{"schedules":[{"type":"A","every_seconds":1},{"type":"B","every_seconds":1}]}`,
@@ -50,6 +51,7 @@ func TestDoctorChecksSchedules(t *testing.T) {
 		{0, "/valid", "endpoint_schedules: true", nil},
 		{0, "/valid", "", []string{"endpoint-schedule-ignored A"}},
 		{0, "/valid", "types: [B]", nil},
+		{0, "/off", "", nil},
 		{0, "/by/{type}", "types: [A, B]", []string{"endpoint-schedule-ignored A"}},
 		{0, "/invalid", "endpoint_schedules: true", []string{"endpoint-schedule-invalid A"}},
 		{0, "/twice", "endpoint_schedules: true", []string{"endpoint-schedule-invalid "}},

@@ -27,11 +27,6 @@ const (
 	deniedSchedulePoll = time.Minute
 	// scheduleBatch limits the application's rows in one call, so that they cannot delay declarations.
 	scheduleBatch = 200
-
-	// A row that is no longer declared is deleted after pruneOwnAfter by a worker that runs its type.
-	// Other workers wait for pruneAnyAfter, because its worker may only be down.
-	pruneOwnAfter = 10 * time.Minute
-	pruneAnyAfter = 7 * 24 * time.Hour
 )
 
 // recurrer finds the schedules that need a change. recur_plan.go decides the change, and
@@ -63,11 +58,11 @@ func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (st
 		return result, nil
 	}
 	c.checked, result.Wait = false, min(result.Wait, schedulePoll)
-	switch {
-	case len(p.Declared) == 0 && sqldb.IsTableDenied(err):
+	switch recurs := slices.ContainsFunc(p.Declared, func(s store.Schedule) bool { return !state.DefinitionOf(s).Rule().Off() }); {
+	case !recurs && sqldb.IsTableDenied(err):
 		result.Wait = deniedSchedulePoll
 		return result, nil
-	case len(p.Declared) == 0 && !polled: // claims report an unavailable database
+	case !recurs && !polled: // claims report an unavailable database
 		return result, nil
 	}
 	return result, fmt.Errorf("rowstore: schedules: %w", err)
@@ -97,11 +92,11 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 	}
 	wanted = `declared_at is null and (` + wanted + `)`
 	if p.Prune {
-		wanted += ` or declared_at < ` + nowPlus(o, -pruneOwnAfter)
+		wanted += ` or planned_rule <> '' and declared_at < ` + nowPlus(o, -endUndeclaredAfter)
 	}
 	where := declared + ` or ` + runs + ` and (` + wanted + `)`
 	if p.Prune {
-		where += ` or declared_at < ` + nowPlus(o, -pruneAnyAfter)
+		where += ` or declared_at < ` + nowPlus(o, -deleteUndeclaredAfter)
 	}
 	err = o.Background.Read(ctx, func(t *state.Tx) (err error) {
 		rows, err = state.ReadSchedules(t, `where `+where+` order by case when `+declared+` then 0 else 1 end, coalesce(next_at, 0)
@@ -132,7 +127,7 @@ func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state
 	}
 	for _, r := range rows {
 		if r.DeclaredAt != 0 {
-			err = cmp.Or(err, c.prune(ctx, r))
+			err = cmp.Or(err, pass.prune(ctx, r))
 			continue
 		}
 		_, failure := pass.visit(ctx, r.Name, &r, scheduleStep{postpone: p.Paused})
@@ -247,14 +242,6 @@ func (p *schedulePass) logDeclaration(ctx context.Context, d state.ScheduleDefin
 	if a := rule.Ambiguity(); a != nil {
 		log.Warn("the cron expression "+a.Message, "hint", a.Fix)
 	}
-}
-
-// prune deletes a row, unless a worker has declared it since it was read.
-func (c *recurrer) prune(ctx context.Context, r state.ScheduleRow) error {
-	return c.writer.o.DB.Write(ctx, func(t *state.Tx) error {
-		_, err := t.Exec(`delete from {schedules} where name = ? and declared_at = ?`, r.Name, r.DeclaredAt)
-		return err
-	})
 }
 
 // inOr returns the condition that a text column has one of the values, or otherwise if there are none.
