@@ -3,7 +3,7 @@ import { invalidOption } from "./config.js";
 /**
  * Makes a task recur, with an empty payload, if the worker has `endpoint_schedules: true`.
  * `cron` has five fields, or six with seconds first; `zone` is its IANA time zone, by default UTC.
- * A `cron` of "-" declares no schedule. `everyMs` is an interval of whole seconds.
+ * A `cron` of "-" turns the schedule off. `everyMs` is an interval of whole seconds.
  */
 export type Schedule = { cron: string; zone?: string | undefined; everyMs?: undefined } | { everyMs: number; cron?: undefined; zone?: undefined };
 
@@ -15,17 +15,15 @@ export function describeSchedules(schedules: Partial<Record<string, Schedule>>, 
       const schedule = schedules[type];
       if (schedule === undefined) return [];
       if (!handlers.has(type)) throw invalidOption(`schedules.${type}`, "has no handler");
-      const rule = members(`schedules.${type}`, schedule);
-      return rule ? [{ type, ...rule }] : [];
+      return [{ type, ...members(`schedules.${type}`, schedule) }];
     }),
   });
 }
 
-/** Returns undefined for a schedule that is off. */
-function members(name: string, schedule: unknown): object | undefined {
+function members(name: string, schedule: unknown): object {
   const { cron, zone, everyMs, ...rest } = Object(schedule) as Record<string, unknown>;
   if ((cron === undefined) === (everyMs === undefined) || Object.keys(rest).length > 0) throw invalidOption(name, "must be { cron, zone } or { everyMs }");
-  if (typeof cron === "string" && cron.trim() === "-") return undefined;
+  if (typeof cron === "string" && cron.trim() === "-") return { cron: "-" };
   if (cron !== undefined) {
     if (![cron, zone ?? "UTC"].every((text) => typeof text === "string" && text.trim())) throw invalidOption(name, "needs strings that are not blank for cron and zone");
     return { cron, zone: zone ?? undefined };

@@ -20,7 +20,7 @@ def schedule(cron: str | None, zone: str | None, every: timedelta | None) -> Sch
             raise ConfigurationError("every must be a timedelta of whole seconds, and at least one second")
         return {"every_seconds": every // _SECOND}
     if isinstance(cron, str) and cron.strip() == "-":
-        return {}
+        return {"cron": "-"}
     members: Schedule = {name: value for name, value in (("cron", cron), ("zone", zone)) if value is not None}
     for name, value in members.items():
         if not isinstance(value, str) or not value.strip():

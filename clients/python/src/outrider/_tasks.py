@@ -44,7 +44,7 @@ class Tasks:
 
         cron or every makes the task recur, with an empty payload, if the worker has endpoint_schedules: true.
         cron has five fields, or six with seconds first. zone is its IANA time zone, by default UTC.
-        A cron of "-" declares no schedule.
+        A cron of "-" turns the schedule off.
         """
         if not isinstance(task_type, str):
             raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')

@@ -8,14 +8,19 @@ import org.springframework.boot.convert.DurationStyle;
 
 /** When a recurring task runs. The worker parses the cron expression and the time zone. */
 record Schedule(String type, String cron, String zone, long everySeconds) {
+  private static final String OFF = "-";
+
   /**
    * Checks the attributes of a {@link TaskHandler}. Returns null if they declare no schedule.
    *
    * @throws IllegalArgumentException if they are not one cron expression or one interval
    */
   static @Nullable Schedule of(String type, String cron, String zone, String every) {
-    if (every.isEmpty() && (cron.isEmpty() || cron.strip().equals("-"))) {
+    if (every.isEmpty() && cron.isEmpty()) {
       return null;
+    }
+    if (every.isEmpty() && cron.strip().equals(OFF)) {
+      return type.isEmpty() ? null : new Schedule(type, OFF, "", 0);
     }
     require(!type.isEmpty(), "it needs a task type");
     if (every.isEmpty()) {
@@ -34,6 +39,11 @@ record Schedule(String type, String cron, String zone, long everySeconds) {
     if (!condition) {
       throw new IllegalArgumentException(problem);
     }
+  }
+
+  /** Returns whether it has a cron expression whose times depend on the default time zone. */
+  boolean usesDefaultZone() {
+    return !cron.isEmpty() && !cron.equals(OFF) && zone.isEmpty();
   }
 
   /** Returns its entry in the answer to a probe. */

@@ -52,7 +52,7 @@ public final class TaskHandlers implements SmartInitializingSingleton {
   private void warnAboutDefaultZone() {
     ZoneId local = ZoneId.systemDefault();
     List<String> types = schedules().stream()
-        .filter(schedule -> !schedule.cron().isEmpty() && schedule.zone().isEmpty())
+        .filter(Schedule::usesDefaultZone)
         .map(Schedule::type)
         .toList();
     if (!types.isEmpty() && !local.normalized().equals(ZoneOffset.UTC)) {
