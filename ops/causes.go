@@ -22,8 +22,6 @@ const (
 	maxCauses = 10
 	// shortWait exceeds the default delays during an outage.
 	shortWait = 30 * time.Second
-	// classDeferred is the class of a task whose last request used no attempt.
-	classDeferred = "deferred"
 )
 
 // CausesRequest selects the causes to report.
@@ -40,6 +38,8 @@ type CauseReport struct {
 	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
 	// Unserved has a finding for each type of pending tasks that no worker runs.
 	Unserved []Finding `json:"unserved,omitempty"`
+	// Interrupted reports the tasks that wait because of a shutdown or a handler that still runs. These are not failures.
+	Interrupted []Finding `json:"interrupted,omitempty"`
 	// Delivering lists the destinations that have recently delivered more than is in flight, but less than is pending.
 	Delivering []string `json:"delivering,omitempty"`
 	// Limits has what undelivered events or tasks wait for, whether or not they are late.
@@ -142,6 +142,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		report.Causes = append(report.Causes, c.finish(processes)...)
 		report.Unserved = append(report.Unserved, c.unservedFindings()...)
+		report.Interrupted = append(report.Interrupted, c.interruptionFindings()...)
 		var published int64
 		for _, s := range processes.samples {
 			published += s.Destinations[d.Name].Published
@@ -175,6 +176,7 @@ type causeCollector struct {
 	unserved  []store.Entry       // pending tasks that no worker runs
 
 	pending, running []store.Entry // the other tasks
+	interrupted      []store.Entry // those that are not running, and whose errors are interruptions
 }
 
 // addStored groups the errors that the store has recorded with undelivered events.
@@ -215,8 +217,8 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 func hasError(e *store.Entry) bool {
 	class := sink.Class(e.Class)
 	redriven := e.State == store.Pending && e.Attempts == 0 && e.LastFailure.IsZero() // its row keeps the previous error
-	return e.Message != "" && !redriven && class != sink.ClassStopped && class != sink.ClassHeld &&
-		(e.Class != classDeferred || !strings.HasPrefix(e.Message, cause.Snoozed))
+	return e.Message != "" && !redriven && class != sink.ClassStopped && class != sink.ClassHeld && cause.Interruption(e.Class, e.Message) == "" &&
+		(e.Class != cause.Deferred || !strings.HasPrefix(e.Message, cause.Snoozed))
 }
 
 func (c *causeCollector) addEntry(e *store.Entry) {
@@ -228,6 +230,9 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 		c.pending = append(c.pending, *e)
 	} else if e.Task != nil && e.State == store.InHand {
 		c.running = append(c.running, *e)
+	}
+	if e.Task != nil && e.State != store.InHand && cause.Interruption(e.Class, e.Message) != "" {
+		c.interrupted = append(c.interrupted, *e)
 	}
 	if !hasError(e) {
 		return

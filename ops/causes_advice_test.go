@@ -3,6 +3,8 @@ package ops
 import (
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider/internal/cause"
 )
 
 func TestAdviceForAHandlersException(t *testing.T) {
@@ -22,7 +24,7 @@ func TestAdviceForDeferredTask(t *testing.T) {
 	} {
 		for _, outage := range []bool{false, true} {
 			var c Cause
-			c.Class, c.Error, c.Outage = classDeferred, message, outage
+			c.Class, c.Error, c.Outage = cause.Deferred, message, outage
 			if got := causeAdvice(c).Text; !strings.HasPrefix(got, want) {
 				t.Errorf("%q, outage %v: got %q", message, outage, got)
 			}

@@ -20,7 +20,7 @@ var reasonOrder = []string{
 	"key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
-	"schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
+	"tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-filtered", "rows-discarded",
 }
 

@@ -132,7 +132,7 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 				reasons = append(reasons, limit)
 			}
 		}
-		advice := o.unknownDelay(d)
+		advice := o.unknownDelay(d, age.Type)
 		if f.Because != "" {
 			advice = "resolve the finding " + f.Because
 		}
@@ -181,9 +181,19 @@ func (o Overview) isNamedRate(c Cause) bool {
 }
 
 // unknownDelay is the advice for a delay without a cause.
-func (o Overview) unknownDelay(d DestinationStatus) string {
+func (o Overview) unknownDelay(d DestinationStatus, rowType string) string {
 	if o.Status.Tasks && len(o.Status.Processes) == 0 && d.Publishing.N == 0 {
 		return "no task is running, and no worker has reported; start a worker, or read its log"
 	}
+	for _, f := range o.Causes.Interrupted {
+		if !f.Until.IsZero() && f.concerns(rowType) {
+			return "wait, or restart the application if a handler hangs: " + f.Message
+		}
+	}
 	return cmp.Or(o.Causes.Unmeasured, "the cause is unknown, because the latest samples show no error and no limit")
+}
+
+// concerns reports whether a finding can apply to a type. An empty type stands for several.
+func (f Finding) concerns(rowType string) bool {
+	return f.Type == "" || rowType == "" || f.Type == rowType
 }

@@ -133,7 +133,7 @@ func (o Overview) errorReasons() (reasons []Finding) {
 	for _, u := range o.Causes.Unknown {
 		reasons = append(reasons, Finding{Code: "cause-unknown", Destination: u.Destination, Message: u.Reason, Fix: u.Fix, Remedy: u.Fix, Next: "outrider doctor"})
 	}
-	return append(reasons, o.Causes.Unserved...)
+	return slices.Concat(reasons, o.Causes.Unserved, o.Causes.Interrupted)
 }
 
 func (c Cause) finding(tasks bool) Finding {
@@ -142,7 +142,7 @@ func (c Cause) finding(tasks bool) Finding {
 		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + cause.Describe(c.Class, briefError(c.Error)),
 		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
 		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
-	if c.Class == classDeferred { // this class says only that no attempt was used
+	if c.Class == cause.Deferred { // this class says only that no attempt was used
 		f.Summary = subject + ": " + cause.Display(briefError(c.Error))
 	}
 	if c.Relay != "" {

@@ -52,7 +52,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-no-attempts", "adopted-ties", "adopted-null-payloads", "adopted-external-cleanup", "rows-uncommitted", "table-unserved",
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
 		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping", "response-html",
-		"published-elsewhere", "ids-repeated", "events-young", "adopted-partial-index", "schedule-undeclared",
+		"published-elsewhere", "ids-repeated", "events-young", "adopted-partial-index", "schedule-undeclared", "tasks-interrupted",
 	},
 }
 

@@ -136,7 +136,7 @@ func (e Event) Advice() Advice { return adviceFor(new(e.Entry())) }
 // causeAdvice is adviceFor for a current error.
 func causeAdvice(c Cause) Advice {
 	e := store.Entry{State: store.Waiting, Class: c.Class, Message: c.Error}
-	if c.Outage && c.Class == classDeferred {
+	if c.Outage && c.Class == cause.Deferred {
 		e.Class = string(sink.ClassUnreachable)
 	}
 	a := adviceFor(&e)

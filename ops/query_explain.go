@@ -288,6 +288,9 @@ func lastErrorText(e store.Entry) string {
 	if e.Class == "" && e.Message == "" || cause.IsRelease(e.Class, e.Message) {
 		return ""
 	}
+	if text := cause.Interruption(e.Class, e.Message); text != "" {
+		return " Its last run was " + text + "."
+	}
 	text := " Last error"
 	if !e.LastFailure.IsZero() {
 		text += " " + words.Relative(e.LastFailure)

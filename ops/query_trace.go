@@ -52,7 +52,7 @@ func (t *EventTrace) addTaskAttempts(e store.Entry) {
 	for _, a := range task.Errors {
 		first, _, _ := strings.Cut(strings.TrimSpace(a.Message), "\n")
 		t.Steps = append(t.Steps, TraceStep{
-			At: a.EndedAt, Kind: "attempt", Destination: e.Destination, Attempts: a.Attempt, Class: a.Class, Message: a.Message, Relay: a.Worker,
+			At: a.EndedAt, Kind: "attempt", Destination: e.Destination, Attempts: a.Attempt, Class: a.Class, Message: a.Message, Relay: a.Worker, Interrupted: a.Interrupted,
 			Text: fmt.Sprintf("attempt %d %s%s: %s", a.Attempt, a.Verb(), onWorker(a.Worker), cause.Describe(a.Class, first)),
 		})
 	}
@@ -80,7 +80,8 @@ func onWorker(name string) string {
 func (t *EventTrace) hasTaskError(e store.Entry) bool {
 	start := func(message string) string { return fmt.Sprintf("%.100s", strings.Join(strings.Fields(message), " ")) }
 	return slices.ContainsFunc(t.Steps, func(s TraceStep) bool {
-		return s.Kind == "attempt" && s.Relay != "" && s.Class == e.Class && start(s.Message) == start(e.Message)
+		return s.Kind == "attempt" && s.Relay != "" &&
+			(s.Class == e.Class && start(s.Message) == start(e.Message) || s.Interrupted && cause.IsInterrupted(e.Class, e.Message))
 	})
 }
 
@@ -98,7 +99,9 @@ func (t *EventTrace) addAttempt(e store.Entry) {
 	}) {
 		return
 	}
-	if e.Attempts > 0 {
+	if text := cause.Interruption(e.Class, e.Message); text != "" {
+		step.Text, step.Interrupted = text, true
+	} else if e.Attempts > 0 {
 		step.Text = fmt.Sprintf("attempt %d %s", e.Attempts, step.Text)
 	}
 	if e.Attempts > 1 {

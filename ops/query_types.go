@@ -237,4 +237,6 @@ type TraceStep struct {
 	Actor     string         `json:"actor,omitempty"`
 	// BlockedBy is Event.BlockedBy in a state.
 	BlockedBy string `json:"blocked_by,omitempty"`
+	// Interrupted reports an attempt that is no failure: a shutdown ended it, or an earlier handler still ran.
+	Interrupted bool `json:"interrupted,omitempty"`
 }

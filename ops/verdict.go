@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
@@ -142,6 +143,9 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	}
 	if !tried {
 		return unsure("It has no error, but the records do not rule out an earlier attempt.")
+	}
+	if cause.Interruption(e.Class, e.Message) != "" {
+		return unsure("A run that was interrupted can have taken effect.")
 	}
 	if e.Task != nil && e.Attempts > 0 {
 		return unsure("An attempt can have taken effect before it failed.")

@@ -53,6 +53,9 @@ func Display(message string) string {
 
 // Describe is Display for a message with its class. Either can be empty.
 func Describe(class, message string) string {
+	if text := Interruption(class, message); text != "" {
+		return text
+	}
 	if message = Display(message); class == "" || strings.HasPrefix(message, HandlerThrew) {
 		return message
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // ClassDeferred is the value of rowstore.ClassDeferred.
-const ClassDeferred = "deferred"
+const ClassDeferred = cause.Deferred
 
 // MinDelay keeps a task that is always deferred from occupying the worker and the database.
 const MinDelay = 100 * time.Millisecond

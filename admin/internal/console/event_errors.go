@@ -36,13 +36,13 @@ func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
 		}
 		d.Why = append(d.Why, withoutError(text, failing.Class, failing.Message))
 	}
-	if failing.State == "PUBLISHED" || failing.Class == "" && failing.Message == "" {
+	if failing.State == "PUBLISHED" || failing.Class == "" && failing.Message == "" || cause.Interruption(failing.Class, failing.Message) != "" {
 		return d
 	}
 	d.LastError = &ops.TraceStep{At: failing.LastFailure, Class: failing.Class, Message: failing.Message}
 	// The history of a task has the whole error, of which its row has only the start, on one line.
 	for _, step := range slices.Backward(trace.Steps) {
-		if step.Kind == "attempt" && x.Event.Task != nil {
+		if step.Kind == "attempt" && !step.Interrupted && x.Event.Task != nil {
 			d.LastError = &step
 			break
 		}

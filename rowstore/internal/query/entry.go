@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -56,7 +57,7 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 			e.Class, e.Message = splitError(e.Message)
 		}
 	}
-	failed := shown == mapping.Failed || shown == mapping.Pending && e.Message != "" && s.o.HasWorkers()
+	failed := shown == mapping.Failed || shown == mapping.Pending && e.Message != "" && s.o.HasWorkers() && cause.Interruption(e.Class, e.Message) == ""
 	if x == nil && failed && status.claimedAt.Valid && (s.o.NativeTasks || status.claimedAt.Int64 <= s.now+time.Second.Microseconds()) { // a later time stores a delay
 		e.LastFailure = timeOf(status.claimedAt)
 	}

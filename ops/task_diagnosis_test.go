@@ -1,0 +1,72 @@
+package ops_test
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/ops"
+)
+
+// addTask inserts a task whose last run has just ended with an error, and that is due after a delay.
+func (b *bulkFixture) addTask(taskType, status string, attempts int, storedError string, delay time.Duration) {
+	b.exec(fmt.Sprintf(`insert into outbox_tasks (task_type, status, attempts, error, claimed_at, available_at) values ('%s', '%s', %d, '%s', %s, %s)`,
+		taskType, status, attempts, storedError, b.taskTime(time.Now()), b.taskTime(time.Now().Add(delay))))
+}
+
+func (b *bulkFixture) reasons(ctx context.Context, code string) []ops.Finding {
+	b.Helper()
+	o, err := b.service.Overview(ctx)
+	b.check(err)
+	return slices.DeleteFunc(o.Reasons(), func(f ops.Finding) bool { return f.Code != code })
+}
+
+func (b *bulkFixture) explanation(ctx context.Context, row string) ops.Explanation {
+	b.Helper()
+	x, err := b.service.Explain(ctx, ops.DiagnosisRequest{ID: row})
+	b.check(err)
+	return x.Explanations[0]
+}
+
+func (f *fixture) wantText(what, got string, texts ...string) {
+	f.Helper()
+	for _, text := range texts {
+		if !strings.Contains(got, text) {
+			f.Errorf("%s lacks %q: %s", what, text, got)
+		}
+	}
+}
+
+func TestInterruptionIsNoFailure(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		b.addTask("mail", "PENDING", 0, "stopped: "+cause.Interrupted, -time.Hour)
+		b.addTask("mail", "PENDING", 0, "deferred: publish canceled while the message was in flight", time.Hour)
+		b.addTask("mail", "PENDING", 0, "deferred: "+cause.StillRunning+", which was interrupted", time.Hour)
+		for _, ctx := range []context.Context{f.Context(), ops.WithMask(f.Context(), ops.Mask{All: true})} {
+			equal(f, "current errors", len(b.reasons(ctx, "delivery-failing")), 0)
+			var messages []string
+			for _, r := range b.reasons(ctx, "tasks-interrupted") {
+				messages = append(messages, string(r.Severity)+": "+r.Message)
+			}
+			equal(f, "the findings", strings.Join(messages, "|"),
+				"info: 2 tasks were interrupted by a shutdown, and run again|info: 1 task waits for a handler that is still running")
+
+			for row, want := range map[string]string{"1": "interrupted by a shutdown", "2": "interrupted by a shutdown", "3": "still running"} {
+				x := b.explanation(ctx, row)
+				trace, err := b.service.Trace(ctx, ops.DiagnosisRequest{ID: row})
+				f.check(err)
+				said := fmt.Sprint(x.Reasons, x.Advice.Text, x.Resend.Text)
+				f.wantText("the explanation of task "+row, said, want)
+				f.wantText("its trace", trace.Traces[0].Steps[1].Text, want)
+				equal(f, "words for a failure of task "+row, regexp.MustCompile(`(?i)fail|error|repair`).FindString(said), "")
+				equal(f, "it has a last failure", !x.Event.LastFailure.IsZero(), false)
+			}
+		}
+	})
+}
