@@ -275,7 +275,7 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = c.settings.locate(causeAdvice(out), out.Destination, out.rowType), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
+		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.rowType), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
 		if c.tasks && out.rowType != "" {
 			out.Advice.Text += " The tasks have the type " + out.rowType + "."
 		}

@@ -11,7 +11,7 @@ func TestAdviceForAHandlersException(t *testing.T) {
 	t.Parallel()
 	var c Cause
 	c.Class, c.Error = "refused", "the endpoint returned 500 Internal Server Error"
-	if got := causeAdvice(c).Text; !strings.HasPrefix(got, "The handler has failed") {
+	if got := causeAdvice(c, nil).Text; !strings.HasPrefix(got, "The handler has failed") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -25,7 +25,7 @@ func TestAdviceForDeferredTask(t *testing.T) {
 		for _, outage := range []bool{false, true} {
 			var c Cause
 			c.Class, c.Error, c.Outage = cause.Deferred, message, outage
-			if got := causeAdvice(c).Text; !strings.HasPrefix(got, want) {
+			if got := causeAdvice(c, nil).Text; !strings.HasPrefix(got, want) {
 				t.Errorf("%q, outage %v: got %q", message, outage, got)
 			}
 		}

@@ -60,6 +60,9 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
 	if i < 0 {
+		if slices.ContainsFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Advice.OneAtATime() }) {
+			return f.remedy("find the causes; a task may crash the application, so retry those that lost their connection one at a time", f.Next)
+		}
 		return f
 	}
 	g := o.Failures.Groups[i]
@@ -77,6 +80,11 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	where := "state:failed " + FilterTerm("destination", g.Destination)
 	if failed.N == 1 {
 		where = rowFilter(g.Destination, g.Row, g.OriginRow)
+	}
+	if g.Advice.OneAtATime() {
+		f.Remedy, f.Next = g.Advice.Remedy, "outrider list"+commandOption("where", where)
+		f.Fix = g.Advice.Text + " To retry one: " + rowCommand("retry", g.Row) + "; to list them: " + f.Next
+		return f
 	}
 	f.Fix = g.Advice.Text + " To redrive: " + previewCommand("redrive", where)
 	if failed.N == 1 && g.Advice.Category == "data" {

@@ -86,14 +86,14 @@ func (s settingsInUse) serves(taskType string) bool {
 
 // locate adds the target and the limit that an error concerns to its advice.
 func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
-	if strings.HasPrefix(a.Text, foreignAdvice) || strings.HasPrefix(a.Text, databaseAdvice) {
+	if a.Code == adviceForeign || a.Code == adviceDatabase {
 		return a
 	}
 	var targets, timeouts []string
 	for _, p := range s.of(destination, rowType) {
 		targets, timeouts = append(targets, p.Target), append(timeouts, p.Timeout)
 	}
-	if a.Limit = alternatives(timeouts); a.Limit != "" && strings.HasPrefix(a.Text, timeoutAdvice) {
+	if a.Limit = alternatives(timeouts); a.Limit != "" && a.Code == adviceTimeout {
 		a.Text += " The limit is " + a.Limit + "."
 		a.Remedy = strings.Replace(a.Remedy, "the timeout", a.Limit, 1)
 	} else {

@@ -14,7 +14,10 @@ import (
 type Advice struct {
 	// Category is "data", "transient", "environment", "unknown" or "mixed".
 	Category string `json:"category"`
-	Text     string `json:"text"`
+	// Code is set for the errors that need more than a repair and a redrive: "timeout", "proxy_timeout",
+	// "conflict", "connection_lost" (of a task), "database" or "foreign" (recorded by another program).
+	Code string `json:"code,omitempty"`
+	Text string `json:"text"`
 	// Remedy is the short form of Text, without the redrive.
 	Remedy string `json:"remedy,omitempty"`
 	// Target is where the destination or worker sends, and Limit the setting that the
@@ -46,35 +49,52 @@ func refinedClass(e *store.Entry) sink.Class {
 	return sink.Class(e.Class)
 }
 
-// These begin the advice for errors after which the receiver may have the event.
+// Values of Advice.Code.
 const (
-	timeoutAdvice  = "No response arrived in time, and the receiver may have done the work."
-	proxyAdvice    = "A proxy stopped waiting for the receiver, which may have done the work."
-	conflictAdvice = "The receiver reports a conflict, and may already have the content."
+	adviceTimeout  = "timeout"
+	adviceProxy    = "proxy_timeout"
+	adviceConflict = "conflict"
+	adviceCrash    = "connection_lost"
+	adviceDatabase = "database" // the row was isolated, which has nothing to do with its target
+	adviceForeign  = "foreign"  // the error has no class; relays and workers always record one
 )
 
-// foreignAdvice is for an error without a class. Relays and workers always record one.
-const foreignAdvice = "Another program recorded this error. Make sure that it no longer processes this table"
-
-// databaseAdvice is for a row that was isolated, which has nothing to do with its target.
-const databaseAdvice = "The row could not be read or updated. Repair the cause that the error names"
-
 // NeedsReview reports whether to look at an event before a redrive: rejected content would fail
-// again, and work that timed out may have been done.
+// again, work that timed out may have been done, and a task may crash its application again.
 func (a Advice) NeedsReview() bool {
-	return a.Category == "data" || slices.ContainsFunc([]string{timeoutAdvice, proxyAdvice, conflictAdvice}, func(text string) bool { return strings.HasPrefix(a.Text, text) })
+	return a.Category == "data" || slices.Contains([]string{adviceTimeout, adviceProxy, adviceConflict, adviceCrash}, a.Code)
 }
 
-// adviceFor returns the remedy for the last error of an event, which is FAILED or will be retried.
+// OneAtATime reports that a redrive of all these tasks would fail again if one of them crashes the application.
+func (a Advice) OneAtATime() bool { return a.Code == adviceCrash }
+
+func (a Advice) withCode(code string) Advice {
+	a.Code = code
+	return a
+}
+
+// taskTerms adapts the fixed text of an Advice to tasks.
+var taskTerms = strings.NewReplacer("the destination", "the application", "The destination", "The application", "receiver", "handler", "the event", "the task")
+
+// adviceFor returns the remedy for the last error of an event or task, which is FAILED or will be retried.
 func adviceFor(e *store.Entry) Advice {
 	then := ", then redrive."
 	if awaitsDelivery(e.State) {
 		then = "."
 	}
 	advise := func(category, remedy, text string) Advice {
+		if e.Task != nil {
+			remedy, text = taskTerms.Replace(remedy), taskTerms.Replace(text)
+		}
 		return Advice{Category: category, Remedy: remedy, Text: text}
 	}
+	const crash = "The connection was lost while the handler ran. The application was stopped, or a task may crash it, which also ends the tasks that run at that time. Read its log"
+	lost := e.Task != nil && strings.HasPrefix(e.Message, cause.ConnectionLost)
 	switch class := refinedClass(e); {
+	case lost && awaitsDelivery(e.State):
+		return advise("unknown", "read the application's log, because a task may crash it", crash+". Retry any that fail one at a time.").withCode(adviceCrash)
+	case lost:
+		return advise("unknown", "a task may crash the application, so read its log, and retry them one at a time", crash+", and retry these tasks one at a time.").withCode(adviceCrash)
 	case strings.HasPrefix(e.Message, cause.NotMapped):
 		return advise("data", "correct the row or the mapping", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. "+
 			"For a further destination of an adopted table, then run outrider capture resync --failed, which copies the row again and retries it. "+
@@ -96,9 +116,11 @@ func adviceFor(e *store.Entry) Advice {
 	case strings.HasSuffix(e.Message, cause.NotAllowed):
 		return advise("environment", "if you trust this address, add its network to the allow setting", "Outrider does not connect to this private address. Allow it or correct the URL, and reload"+then)
 	case strings.HasPrefix(e.Message, cause.HTTPStatus+"409"):
-		return advise("unknown", "resolve the conflict unless the receiver already has the content", conflictAdvice+" If so, discard it. Otherwise resolve the conflict"+then)
+		return advise("unknown", "resolve the conflict unless the receiver already has the content",
+			"The receiver reports a conflict, and may already have the content. If so, discard it. Otherwise resolve the conflict"+then).withCode(adviceConflict)
 	case strings.HasPrefix(e.Message, cause.HTTPStatus+"504"):
-		return advise("transient", "check what the receiver has done, and raise its proxy's timeout", proxyAdvice+" Check that first. Raise the proxy's timeout or make the receiver faster"+then)
+		return advise("transient", "check what the receiver has done, and raise its proxy's timeout",
+			"A proxy stopped waiting for the receiver, which may have done the work. Check that first. Raise the proxy's timeout or make the receiver faster"+then).withCode(adviceProxy)
 	case class == sink.ClassAuth:
 		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
 	case isRedirect(e.Message):
@@ -111,7 +133,8 @@ func adviceFor(e *store.Entry) Advice {
 	case class == sink.ClassNoTarget:
 		return advise("environment", "create the missing topic, queue or URL, or correct the route", "The topic, queue or URL does not exist. Create it or correct the route"+then)
 	case class == sink.ClassTimeout:
-		return advise("transient", "skip what the receiver has done; for the rest, raise the timeout", timeoutAdvice+" Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then)
+		return advise("transient", "skip what the receiver has done; for the rest, raise the timeout", "No response arrived in time, and the receiver may have done the work. "+
+			"Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then).withCode(adviceTimeout)
 	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500") || e.Message == cause.HandlerThrew):
 		return advise("transient", "fix the handler, or restore the application", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable:
@@ -123,9 +146,10 @@ func adviceFor(e *store.Entry) Advice {
 	case class == sink.ClassExpired:
 		return advise("transient", "check that the content is still relevant", "Retries reached their maximum age. Redrive if the content is still relevant.")
 	case errtext.IsDatabaseClass(e.Class):
-		return advise("unknown", "repair the cause of the database's error", databaseAdvice+then)
+		return advise("unknown", "repair the cause of the database's error", "The row could not be read or updated. Repair the cause that the error names"+then).withCode(adviceDatabase)
 	case e.Class == "" && e.Message != "":
-		return advise("unknown", "make sure that the program that recorded this error has stopped", foreignAdvice+then)
+		return advise("unknown", "make sure that the program that recorded this error has stopped",
+			"Another program recorded this error. Make sure that it no longer processes this table"+then).withCode(adviceForeign)
 	}
 	return advise("unknown", "repair the cause of the error", "Read the error, and repair its cause"+then)
 }
@@ -134,8 +158,8 @@ func adviceFor(e *store.Entry) Advice {
 func (e Event) Advice() Advice { return adviceFor(new(e.Entry())) }
 
 // causeAdvice is adviceFor for a current error.
-func causeAdvice(c Cause) Advice {
-	e := store.Entry{State: store.Waiting, Class: c.Class, Message: c.Error}
+func causeAdvice(c Cause, task *store.TaskDetails) Advice {
+	e := store.Entry{State: store.Waiting, Class: c.Class, Message: c.Error, Task: task}
 	if c.Outage && c.Class == cause.Deferred {
 		e.Class = string(sink.ClassUnreachable)
 	}
@@ -145,12 +169,24 @@ func causeAdvice(c Cause) Advice {
 		switch {
 		case isRedirect(c.Error): // the remedy is shorter
 		case sink.Class(e.Class) == sink.ClassUnreachable: // the hint is for a mistake in the configuration
-			a.Remedy = "restore the destination, or " + c.hint
+			a.Remedy = "restore the destination, or "
+			if task != nil {
+				a.Remedy = taskTerms.Replace(a.Remedy)
+			}
+			a.Remedy += c.hint
 		default:
 			a.Remedy = c.hint
 		}
 	}
 	return a
+}
+
+// emptyTask returns the Entry.Task for an entry that is not read from the table: nil unless that has tasks.
+func (q *Queries) emptyTask() *store.TaskDetails {
+	if !q.cfg.Tasks {
+		return nil
+	}
+	return &store.TaskDetails{}
 }
 
 // NextCommand returns the command to run after the cause is repaired, without the flags that

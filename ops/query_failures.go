@@ -89,7 +89,7 @@ func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destinat
 	}
 	g.total.Estimate = sampled
 	for _, c := range counts {
-		e := store.Entry{State: store.Failed, Destination: c.Destination, Type: c.Type, Class: c.Class, Message: c.Message, Row: c.Row}
+		e := store.Entry{State: store.Failed, Destination: c.Destination, Type: c.Type, Class: c.Class, Message: c.Message, Row: c.Row, Task: q.emptyTask()}
 		if g.filter.Match(&e, nil, time.Time{}) {
 			g.add(&e, c.Count.N, c.First, c.Last)
 		}

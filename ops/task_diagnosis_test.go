@@ -70,3 +70,29 @@ func TestInterruptionIsNoFailure(t *testing.T) {
 		}
 	})
 }
+
+func TestAdviceAfterALostConnection(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		const lost = "unreachable: " + cause.ConnectionLost
+		b, ctx := stagedTasks(f), f.Context()
+		b.addTask("mail", "FAILED", 3, lost+": EOF", 0)
+		b.addTask("mail", "FAILED", 3, lost+": EOF", 0)
+		b.addTask("mail", "PENDING", 1, lost+": EOF", time.Hour)
+		failures, err := b.service.Failures(ctx, ops.FailuresRequest{})
+		f.check(err)
+		failed, advice := b.reasons(ctx, "failed-events")[0], failures.Groups[0].Advice
+		_, remedy := failed.Brief()
+		texts := map[string]string{"status": remedy, "doctor": failed.Fix, "failures": advice.Text,
+			"explain": b.explanation(ctx, "1").Advice.Text, "the current error": b.reasons(ctx, "delivery-failing")[0].Fix}
+		for what, text := range texts {
+			f.wantText(what, text, "a task may crash", "one at a time")
+		}
+		equal(f, "a redrive is advised", strings.Contains(failed.Fix+failed.Next+remedy+advice.Text, "redrive"), false)
+		advice.Text = "Any other sentence."
+		equal(f, "it needs a review", advice.NeedsReview(), true)
+
+		b.addTask("mail", "FAILED", 3, lost+": connection reset by peer", 0)
+		_, remedy = b.reasons(ctx, "failed-events")[0].Brief()
+		f.wantText("status with two errors", remedy, "a task may crash", "one at a time")
+	})
+}

@@ -102,14 +102,16 @@ func (c *Failures) contentRemedies(t *selection.Table, g ops.FailureGroup, r ops
 	filter := shortFilter(g, r)
 	where := output.Option("where", filter)
 	rows = append(rows, []string{"", "show", t.RowCommand("show", g.Row)})
+	discard := []string{"", "discard", "outrider discard" + where + " --dry-run" + t.Args()}
+	if g.Advice.OneAtATime() {
+		return append(rows, []string{"", "list", "outrider list" + where + t.Args()}, []string{"", "retry one", t.RowCommand("retry", g.Row)}, discard)
+	}
 	if g.Count.N == 1 && g.Advice.Category != "transient" {
 		rows = append(rows, []string{"", "correct", "outrider redrive" + where + " --payload-file FILE --dry-run" + t.Args()})
 	} else if g.Count.N > 1 && !slices.Contains(r.By, "type") {
 		rows = append(rows, []string{"", "by type", "outrider failures --by type,cause" + where + t.Args()})
 	}
-	return append(rows,
-		[]string{"", "redrive", t.RedriveCommand(filter)},
-		[]string{"", "discard", "outrider discard" + where + " --dry-run" + t.Args()})
+	return append(rows, []string{"", "redrive", t.RedriveCommand(filter)}, discard)
 }
 
 // shortFilter omits the cause from the filter of a group, if the report shows that its class is sufficient.
