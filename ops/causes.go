@@ -34,6 +34,8 @@ type CausesRequest struct {
 type CauseReport struct {
 	// Causes has up to ten for each destination. The one with the most events is first.
 	Causes []Cause `json:"causes"`
+	// TaskTypes has, for each type of failing tasks, the indexes of its errors in Causes.
+	TaskTypes map[string][]int `json:"task_types,omitempty"`
 	// Unknown lists the destinations that may be failing with an error that cannot be read.
 	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
 	// Unserved has a finding for each type of pending tasks that no worker runs.
@@ -87,7 +89,15 @@ type Cause struct {
 	Where string `json:"where"`
 
 	id, hint string
-	rowType  string // empty if there are several
+	types    *[]string // of the stored rows; a pointer keeps Cause comparable
+}
+
+// onlyType is empty if the rows have several types, or none is known.
+func (c Cause) onlyType() string {
+	if c.types == nil || len(*c.types) != 1 {
+		return ""
+	}
+	return (*c.types)[0]
 }
 
 // UnknownCause explains why the errors of a destination's undelivered events are not known.
@@ -155,7 +165,34 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 	}
 	slices.SortStableFunc(report.Causes, largerCause)
+	if report.tasks != nil {
+		report.TaskTypes = indexByType(report.Causes)
+	}
 	return report, nil
+}
+
+func indexByType(causes []Cause) map[string][]int {
+	index := map[string][]int{}
+	for i, c := range causes {
+		if c.types == nil {
+			continue
+		}
+		for _, name := range *c.types {
+			index[name] = append(index[name], i)
+		}
+	}
+	return index
+}
+
+// ofType returns the index of the most common error that can delay the tasks of a type, or -1.
+func (r CauseReport) ofType(taskType string) int {
+	for i, c := range r.Causes {
+		// An outage includes tasks that were not tried, and an older server reports no types.
+		if c.Outage || len(r.TaskTypes) == 0 || slices.Contains(r.TaskTypes[taskType], i) {
+			return i
+		}
+	}
+	return -1
 }
 
 func largerCause(a, b Cause) int { return cmp.Compare(b.Events.N, a.Events.N) }
@@ -240,11 +277,12 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	key := [2]string{e.Class, cause.ID(e.Message)}
 	group := c.stored[key]
 	if group == nil {
-		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1], rowType: e.Type}
+		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1], types: new([]string)}
 		c.stored[key], c.causes = group, append(c.causes, group)
 	}
-	if group.Events.N++; group.rowType != e.Type {
-		group.rowType = ""
+	group.Events.N++
+	if !slices.Contains(*group.types, e.Type) {
+		*group.types = append(*group.types, e.Type)
 	}
 	if e.State == store.Waiting && e.DueIn > 0 {
 		group.Waiting++
@@ -275,9 +313,9 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.rowType), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
-		if c.tasks && out.rowType != "" {
-			out.Advice.Text += " The tasks have the type " + out.rowType + "."
+		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
+		if c.tasks && out.onlyType() != "" {
+			out.Advice.Text += " The tasks have the type " + out.onlyType() + "."
 		}
 		relays := slices.Compact(slices.Sorted(slices.Values(c.reporters[group])))
 		if len(relays) > 0 && !slices.Contains(relays, "") && len(relays) < processes.serving(out.Destination) && out.Advice.Category != "data" {

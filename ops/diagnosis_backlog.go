@@ -111,7 +111,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 }
 
 // lateReasons reports the SLAs that are exceeded. Each refers to the first of causes that can explain it,
-// or to a limit, which it adds.
+// or to a finding that it adds.
 func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 	for _, age := range o.SLA.Ages {
 		if !age.Breached {
@@ -128,16 +128,11 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 		if i := slices.IndexFunc(o.Status.Destinations, func(d DestinationStatus) bool { return d.Name == age.Destination }); i >= 0 {
 			d = o.Status.Destinations[i]
 		}
-		if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
-			f.Because = causes[i].Code
-		}
-		if limit, ok := o.limitOf(age, f.Because); ok {
-			limit.Summary = limit.Message // its details locate the cause
-			if f.Because != "delivery-failing" {
-				f.Because = limit.Code
-			}
-			if !slices.Contains(reasons, limit) {
-				reasons = append(reasons, limit)
+		var added []Finding
+		f.Because, added = o.causeOfDelay(age, d, causes)
+		for _, c := range added {
+			if !slices.Contains(reasons, c) {
+				reasons = append(reasons, c)
 			}
 		}
 		advice := o.unknownDelay(d, age.Type)
@@ -149,6 +144,32 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 	return reasons
 }
 
+// causeOfDelay returns the code of the finding that explains an exceeded SLA, or "". added has the
+// findings that are reported only for a delay: a limit, and an error that is not the most common one.
+func (o Overview) causeOfDelay(age SLAAge, d DestinationStatus, causes []Finding) (code string, added []Finding) {
+	if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
+		code = causes[i].Code
+	}
+	if i := o.Causes.ofType(age.Type); code == "delivery-failing" && o.Status.Tasks && age.Type != "" && i > 0 {
+		own := o.Causes.Causes[i].finding(true)
+		own.Type = age.Type
+		added = append(added, own)
+	}
+	if limit, ok := o.limitOf(age, code); ok {
+		limit.Summary = limit.Message // its details locate the cause
+		if code != "delivery-failing" || !o.isFailing(limit.Type) {
+			code = limit.Code
+		}
+		added = append(added, limit)
+	}
+	return code, added
+}
+
+// isFailing reports whether a current error can delay the rows of a type. That of an event also delays other types with its key.
+func (o Overview) isFailing(rowType string) bool {
+	return !o.Status.Tasks || rowType == "" || o.Causes.ofType(rowType) >= 0
+}
+
 // delays reports whether a reason can keep a destination's rows of a type waiting.
 func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 	switch f.Code {
@@ -156,6 +177,10 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 		return false
 	case "failed-events":
 		return f.Destination == d.Name && d.BlockedKeys.N > 0
+	case "delivery-failing":
+		if !o.isFailing(rowType) {
+			return false
+		}
 	case "type-unserved", "type-held", "group-held":
 		return rowType == "" || rowType == f.Type
 	case "task-running-long":
@@ -170,7 +195,8 @@ func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
 	for _, f := range o.Causes.Limits {
 		late := f.Type == age.Type || f.Type == "" || age.Type == "" && !f.Since.IsZero() && time.Since(f.Since).Seconds() > age.MaxAgeSeconds
 		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
-			otherCause == "keys-blocked" && isRelayRate(f) // an event that waits for the rate blocks its key
+			otherCause == "keys-blocked" && isRelayRate(f) || // an event that waits for the rate blocks its key
+			f.Type != "" && slices.Contains([]string{"stuck-publishing", "rows-isolated", "unmapped-status"}, otherCause) // these delay no other task
 		if f.Destination == age.Destination && late && independent {
 			return f, true
 		}

@@ -96,3 +96,36 @@ func TestAdviceAfterALostConnection(t *testing.T) {
 		f.wantText("status with two errors", remedy, "a task may crash", "one at a time")
 	})
 }
+
+func TestLateTypeFollowsFromItsOwnCause(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		for _, taskType := range []string{"Export", "Import"} {
+			b.addTask(taskType, "PENDING", 1, "other: the disk is full", time.Hour)
+		}
+		b.addTask("Report", "PENDING", 1, "other: no such template", time.Hour)
+		b.addTask("Sync", "PENDING", 0, "deferred: "+cause.StillRunning, time.Hour)
+		o, err := b.service.Overview(f.Context())
+		f.check(err)
+		o.Status.Processes = []ops.Process{{Name: "w"}}
+		o.Causes.Limits = []ops.Finding{{Code: "limit-reached", Destination: "tasks", Type: "Mail", Since: time.Now().Add(-time.Hour),
+			Message: "60 tasks of type Mail wait on rate: 17/m", Fix: "raise it"}}
+		for taskType, want := range map[string][]string{
+			"Mail":   {"because limit-reached"},
+			"":       {"because limit-reached"},
+			"Import": {"because delivery-failing", "the disk is full"},
+			"Report": {"because delivery-failing", "no such template"},
+			"Sync":   {"because |", "if a handler hangs"},
+			"Other":  {"because |"},
+		} {
+			o.SLA.Ages = []ops.SLAAge{{Destination: "tasks", Type: taskType, MaxAgeSeconds: 1, AgeSeconds: 3600, Breached: true}}
+			var said string
+			for _, r := range o.Reasons() {
+				if said += r.Message + "\n"; r.Code == "sla-exceeded" {
+					said += "because " + r.Because + "|" + r.Fix + "\n"
+				}
+			}
+			f.wantText("the diagnosis of type "+taskType, said, want...)
+		}
+	})
+}

@@ -43,10 +43,11 @@ func newVerdict(o ops.Overview) verdict {
 	if i := slices.IndexFunc(reasons, func(f ops.Finding) bool { return f.Code == "sla-exceeded" }); i >= 0 {
 		late := reasons[i]
 		first, v.Text = late, "Delivery is late. "
-		if j := slices.IndexFunc(reasons, func(f ops.Finding) bool {
-			return f.Code == late.Because && (f.Destination == "" || f.Destination == late.Destination || o.Status.Tasks)
-		}); j >= 0 {
-			first = reasons[j]
+		causes := slices.DeleteFunc(slices.Clone(reasons), func(f ops.Finding) bool {
+			return f.Code != late.Because || f.Destination != "" && f.Destination != late.Destination && !o.Status.Tasks
+		})
+		if len(causes) > 0 {
+			first = causes[max(0, slices.IndexFunc(causes, func(f ops.Finding) bool { return f.Type == late.Type }))]
 		}
 	}
 	if v.Text != "" || first.Severity == ops.SeverityCritical && first.Code != "relay-absent" {
