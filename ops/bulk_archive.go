@@ -45,6 +45,9 @@ func (s *selector) readArchives(ctx context.Context) error {
 	read := func(unattempted bool) error {
 		return s.ops.cfg.Archive.ReadEvents(ctx, s.request.Archives, bounds.Since, bounds.Until, func(r store.Retained) error {
 			e := archivedEntry(r, destination)
+			if e.Task = s.ops.queries.emptyTask(); e.Task != nil && e.AggregateType == "task" {
+				e.Task.UniqueKey = e.AggregateID
+			}
 			interpretArchived(&e.Entry, r.Deliveries[destination])
 			if !s.filter.Match(&e.Entry, r.Record.Headers, now) || !s.markListed(e.Entry) {
 				return nil

@@ -238,8 +238,12 @@ func (s *selector) samples(ctx context.Context) ([]PreviewSample, error) {
 				e.Record, e.Message = page.Events[0].Record, page.Events[0].Message
 			}
 		}
-		samples = append(samples, PreviewSample{Row: e.Row, EventID: e.EventID, Destination: e.Destination, Type: e.Type,
-			Key: e.Key, CreatedAt: e.CreatedAt, Error: e.Message, Payload: payloadOutline(e.Record), OriginRow: originRow(e.Record)})
+		sample := PreviewSample{Row: e.Row, EventID: e.EventID, Destination: e.Destination, Type: e.Type,
+			Key: e.Key, CreatedAt: e.CreatedAt, Error: e.Message, Payload: payloadOutline(e.Record), OriginRow: originRow(e.Record)}
+		if e.Task != nil {
+			sample.UniqueKey = e.Task.UniqueKey
+		}
+		samples = append(samples, sample)
 	}
 	return samples, nil
 }

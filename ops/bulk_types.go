@@ -161,6 +161,8 @@ type PreviewSample struct {
 	Payload     string    `json:"payload,omitempty"`
 	// OriginRow is the row of an adopted table of which the event is a copy.
 	OriginRow string `json:"origin_row,omitempty"`
+	// UniqueKey is that of a task. Key is the ordering key of an event.
+	UniqueKey string `json:"unique_key,omitempty"`
 }
 
 // StartRequest starts a previewed operation.

@@ -18,7 +18,7 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		return Finding{Code: code, Destination: d.Name, Message: rowsText(n, d.Name, o.Status.Tasks, singular, plural) + " " + rest}
 	}
 	if d.Failed.N > 0 {
-		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"), d.Failed))
+		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"+heldKeysText(d)), d.Failed))
 	}
 	reasons = slices.Concat(reasons, heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {
@@ -48,6 +48,18 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		reasons = append(reasons, f)
 	}
 	return reasons
+}
+
+// heldKeysText names the consequence of FAILED tasks that hold unique keys, if there are any.
+func heldKeysText(d DestinationStatus) string {
+	switch n := (store.Count{N: d.FailedUnique, Estimate: d.Failed.Estimate}); n.N {
+	case 0:
+		return ""
+	case 1:
+		return " (" + countText(n) + " holds a unique key, so new tasks with it are dropped)"
+	default:
+		return " (" + countText(n) + " hold unique keys, so new tasks with these are dropped)"
+	}
 }
 
 // replayExcluded previews the events that predate a destination, and not those that it filtered out.

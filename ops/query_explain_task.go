@@ -14,7 +14,7 @@ func taskStateText(e store.Entry) string {
 		return ""
 	case e.State == store.Discarded:
 		return "It was canceled." + lastErrorText(e)
-	case e.State == store.Failed && e.AggregateType == "task" && e.AggregateID != "":
+	case e.State == store.Failed && t.UniqueKey != "":
 		return "It will not be retried automatically, and no other task with its type and unique key is added." + lastErrorText(e)
 	case e.State == store.Pending:
 		return "It is due, and waits for a worker. If this persists, check the backlog and the workers' limits."

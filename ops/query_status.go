@@ -52,6 +52,8 @@ type DestinationStatus struct {
 	Expired              store.Count      `json:"expired,omitzero"`
 	IncludeSQL           string           `json:"include_sql,omitempty"`
 	Leases               []LeaseStatus    `json:"leases"`
+	// FailedUnique counts the FAILED tasks that hold a unique key.
+	FailedUnique int64 `json:"failed_unique,omitempty"`
 	// HeldTypes has the end of the hold of each task type that no worker claims because its handler is throttled.
 	HeldTypes map[string]time.Time `json:"held_types,omitempty"`
 	// HeldGroups has the 100 holds of groups that end last. OmittedHeldGroups counts the others.
@@ -153,7 +155,7 @@ func newDestinationStatus(d store.DestinationStatus) DestinationStatus {
 		OldestBlockedSeconds: d.OldestBlocked.Seconds(), OldestFailedSeconds: d.OldestFailed.Seconds(),
 		Pending: d.Pending, Publishing: d.Publishing, Stuck: d.Stuck, Waiting: d.Waiting, Scheduled: d.Scheduled,
 		Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys, Excluded: d.Excluded, IncludeSQL: d.IncludeSQL,
-		Expired: d.Expired,
+		Expired: d.Expired, FailedUnique: d.FailedUnique,
 		Leases: convertAll(d.Leases, func(l store.LeaseStatus) LeaseStatus {
 			return LeaseStatus{
 				ID: strconv.FormatInt(l.ID, 10), Lanes: l.Count, Owner: l.Owner, Epoch: strconv.FormatInt(l.Epoch, 10),
@@ -182,7 +184,7 @@ func (d DestinationStatus) storeStatus() store.DestinationStatus {
 		OldestBlocked: secondsToDuration(d.OldestBlockedSeconds), OldestFailed: secondsToDuration(d.OldestFailedSeconds),
 		Pending: d.Pending, Publishing: d.Publishing, Stuck: d.Stuck, Waiting: d.Waiting, Scheduled: d.Scheduled,
 		Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys, Excluded: d.Excluded, IncludeSQL: d.IncludeSQL,
-		Expired: d.Expired,
+		Expired: d.Expired, FailedUnique: d.FailedUnique,
 		Leases: convertAll(d.Leases, func(l LeaseStatus) store.LeaseStatus {
 			id, _ := strconv.ParseInt(l.ID, 10, 64) // formatted by newDestinationStatus
 			epoch, _ := strconv.ParseInt(l.Epoch, 10, 64)

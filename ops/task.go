@@ -24,6 +24,7 @@ type TaskDetails struct {
 	StartedAt   time.Time `json:"started_at,omitzero"`
 	FinishedAt  time.Time `json:"finished_at,omitzero"`
 	Result      string    `json:"result,omitempty"`
+	UniqueKey   string    `json:"unique_key,omitempty"`
 	Group       string    `json:"group,omitempty"`
 	Priority    int       `json:"priority,omitempty"`
 	Replaced    bool      `json:"replaced,omitempty"`
@@ -45,7 +46,7 @@ func newTaskDetails(e store.Entry) *TaskDetails {
 		State: displayState(e), Attempt: t.Attempt, MaxAttempts: t.MaxAttempts, Worker: t.Worker, ClaimedBy: t.ClaimedBy,
 		ClaimedAt: jsonTime(t.ClaimedAt), DueAt: jsonTime(t.DueAt), StartedAt: jsonTime(t.StartedAt), FinishedAt: jsonTime(t.FinishedAt),
 		Group: t.Group, Priority: t.Priority, Replaced: t.Replaced, CancelRequestedAt: jsonTime(t.CancelRequestedAt),
-		UnreadableErrors: t.UnreadableErrors,
+		UnreadableErrors: t.UnreadableErrors, UniqueKey: t.UniqueKey,
 	}
 	if e.State == store.Published {
 		d.Result = e.Reason
@@ -64,7 +65,7 @@ func (d *TaskDetails) stored() *store.TaskDetails {
 	return &store.TaskDetails{
 		Attempt: d.Attempt, MaxAttempts: d.MaxAttempts, Worker: d.Worker, ClaimedBy: d.ClaimedBy, ClaimedAt: d.ClaimedAt,
 		DueAt: d.DueAt, StartedAt: d.StartedAt, FinishedAt: d.FinishedAt, Group: d.Group, Priority: d.Priority,
-		Replaced: d.Replaced, CancelRequestedAt: d.CancelRequestedAt, Errors: d.Errors, UnreadableErrors: d.UnreadableErrors,
+		Replaced: d.Replaced, CancelRequestedAt: d.CancelRequestedAt, Errors: d.Errors, UnreadableErrors: d.UnreadableErrors, UniqueKey: d.UniqueKey,
 	}
 }
 

@@ -128,8 +128,10 @@ type DestinationStatus struct {
 	// FailedByType are those Failed by event type; with an estimate, of the ones
 	// that were counted.
 	FailedByType map[string]int64 `json:"failed_by_type,omitempty"`
-	BlockedKeys  Count            `json:"blocked_keys"`
-	Leases       []LeaseStatus    `json:"leases"`
+	// FailedUnique counts those of the counted ones that are tasks with a unique key, which they hold.
+	FailedUnique int64         `json:"failed_unique,omitempty"`
+	BlockedKeys  Count         `json:"blocked_keys"`
+	Leases       []LeaseStatus `json:"leases"`
 	// Excluded counts the stored events that are older than the destination's
 	// start position.
 	Excluded Count `json:"excluded,omitzero"`

@@ -46,6 +46,9 @@ type TaskDetails struct {
 
 	DueAt, StartedAt, FinishedAt time.Time
 
+	// UniqueKey is set only in outbox_tasks. The aggregate ID of an adopted table is not such a key.
+	UniqueKey string
+
 	Group    string
 	Priority int
 	// Replaced reports that the application has replaced a running task, which runs once more afterward.

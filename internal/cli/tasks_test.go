@@ -131,3 +131,27 @@ func lookForTasks(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 }
+
+func TestFailedTaskShowsItsUniqueKey(t *testing.T) {
+	t.Parallel()
+	path, db := withTasks(t)
+	mustRun(t, "migrate", "up", "--set", "ops", "--db", "sqlite:"+path)
+	lookForTasks(t, path)
+	_, err := db.Exec(`insert into outbox_tasks (task_type, unique_key, status, attempts, error) values
+		('Sync', 'acme', 'FAILED', 3, ?1), ('Sync', null, 'FAILED', 3, ?1)`, "unreachable: connection lost before the response: EOF")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := func(args ...string) string { return mustRun(t, append(args, "--db", "sqlite:"+path, "--tasks")...) }
+	wantTexts(t, run("status"), "2 tasks have failed (1 holds a unique key, so new tasks with it are dropped)", "one at a time")
+	wantTexts(t, run("failures"), "a task may crash", "outrider retry 1 ")
+	wantTexts(t, run("redrive", "--where", "key:acme", "--dry-run"), "  acme  ")
+	for _, selection := range [][]string{{"--key", "acme"}, {"--where", "key:acme"}, {"--where", "key:ac*"}, {"--key", "acme", "--reverse"}} {
+		if out := run(append([]string{"list"}, selection...)...); !strings.Contains(out, "  acme  ") || strings.Count(out, "Sync") != 1 {
+			t.Errorf("list %v:\n%s", selection, out)
+		}
+	}
+	if out := run("list"); strings.Contains(out, "unordered") {
+		t.Errorf("a task is shown like an event:\n%s", out)
+	}
+}

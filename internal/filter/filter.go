@@ -180,6 +180,9 @@ func Text(field string, e *store.Entry) string {
 	case "type":
 		return e.Type
 	case "key":
+		if e.Task != nil && e.Unordered { // as in store.ListParams.Key
+			return e.AggregateID
+		}
 		return e.Key
 	case "aggregate_type":
 		return e.AggregateType

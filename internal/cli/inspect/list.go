@@ -20,7 +20,7 @@ type List struct {
 	selection.Flags
 	State       string `enum:"any,pending,waiting,publishing,scheduled,published,failed,discarded,excluded,queued,retrying,running,completed,canceled" default:"any" help:"Only events in this state: pending, waiting (for their next attempt), publishing, scheduled, published, failed, discarded, excluded. The names of tasks' states also work: queued, retrying, running, completed, canceled."`
 	Type        string `placeholder:"TYPE" help:"Only events of this type."`
-	Key         string `placeholder:"KEY" help:"Only events with this key."`
+	Key         string `placeholder:"KEY" help:"Only events with this key, or tasks with this unique key."`
 	Destination string `placeholder:"NAME" help:"Only this destination."`
 	Where       string `placeholder:"FILTER" help:"Only events that match this filter, such as 'type:Order* since:2h id:100..200'."`
 	Reverse     bool   `help:"List in the opposite order."`
@@ -142,7 +142,7 @@ func (c *List) write(t *selection.Table, w io.Writer, page ops.EventPage, note s
 	rows := [][]string{{"ROW", strings.ToUpper(t.Noun()), "CREATED", "TYPE", "KEY", "DESTINATION", "STATE", "ATTEMPTS", "WHY"}}
 	for _, e := range page.Events {
 		rows = append(rows, []string{
-			e.Row, e.EventID, output.When(e.CreatedAt), output.Line(e.Type, 40), output.KeyText(e.Key, e.Unordered), e.Destination,
+			e.Row, e.EventID, output.When(e.CreatedAt), output.Line(e.Type, 40), output.KeyOf(e), e.Destination,
 			output.DisplayState(e), attempts(e), why(e),
 		})
 	}

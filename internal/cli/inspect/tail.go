@@ -66,7 +66,7 @@ func PrintTailEvent(t *selection.Table, e ops.Event) error {
 		e.Row += " (copy of row " + e.OriginRow + ")"
 	}
 	text := fmt.Sprintf("%s  %s  %-10s  %s  %s  %s  %s", output.Stamp(e.CreatedAt), output.Line(e.Row, 80), e.State,
-		output.Line(cmp.Or(e.Destination, "-"), 80), output.Line(e.Type, 40), output.KeyText(e.Key, e.Unordered), output.Line(why(e), 200))
+		output.Line(cmp.Or(e.Destination, "-"), 80), output.Line(e.Type, 40), output.KeyOf(e), output.Line(why(e), 200))
 	_, err := fmt.Fprintln(t.Out, strings.TrimSpace(text))
 	return err
 }

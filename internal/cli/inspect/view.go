@@ -41,6 +41,7 @@ type destinationView struct {
 	Expired       store.Count       `json:"expired,omitzero"`
 	Leases        []ops.LeaseStatus `json:"leases"`
 
+	FailedUnique      int64                `json:"failed_unique,omitempty"`
 	HeldTypes         map[string]time.Time `json:"held_types,omitempty"`
 	HeldGroups        []ops.HeldGroup      `json:"held_groups,omitempty"`
 	OmittedHeldGroups int                  `json:"omitted_held_groups,omitempty"`
@@ -113,7 +114,7 @@ func viewStatus(source string, s ops.SourceStatus) sourceView {
 			Name: d.Name, OldestPending: output.Seconds(output.Duration(d.OldestPendingSeconds)), OldestBlocked: output.Seconds(output.Duration(d.OldestBlockedSeconds)),
 			OldestFailed: output.Seconds(output.Duration(d.OldestFailedSeconds)), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
-			Excluded: d.Excluded, Expired: d.Expired, Leases: []ops.LeaseStatus{},
+			Excluded: d.Excluded, Expired: d.Expired, FailedUnique: d.FailedUnique, Leases: []ops.LeaseStatus{},
 			HeldTypes: d.HeldTypes, HeldGroups: d.HeldGroups, OmittedHeldGroups: d.OmittedHeldGroups, Schedules: d.Schedules,
 		}
 		for _, l := range d.Leases {

@@ -64,7 +64,7 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 	output.Table(w, f.Rows...)
 	samples := [][]string{{"ROW", "DESTINATION", "TYPE", "KEY", "ERROR", "PAYLOAD"}}
 	for _, s := range p.Samples {
-		samples = append(samples, []string{output.Line(s.Row, 40), output.Line(s.Destination, 63), output.Line(s.Type, 30), output.Line(s.Key, 30), output.Line(cause.Display(s.Error), 40), output.Line(s.Payload, 40)})
+		samples = append(samples, []string{output.Line(s.Row, 40), output.Line(s.Destination, 63), output.Line(s.Type, 30), output.Line(cmp.Or(s.UniqueKey, s.Key), 30), output.Line(cause.Display(s.Error), 40), output.Line(s.Payload, 40)})
 	}
 	fmt.Fprintln(w)
 	output.Table(w, samples...)

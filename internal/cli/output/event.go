@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cause"
@@ -37,6 +38,14 @@ func KeyText(key string, unordered bool) string {
 		return "(unordered)"
 	}
 	return Line(key, 40)
+}
+
+// KeyOf returns the ordering key of an event, or the unique key of a task, for a table cell.
+func KeyOf(e ops.Event) string {
+	if e.Task != nil {
+		return Line(cmp.Or(e.Task.UniqueKey, e.Key, "-"), 40)
+	}
+	return KeyText(e.Key, e.Unordered)
 }
 
 // ReasonOf returns the reason of an entry on one line. That of a completed task is its result.

@@ -183,18 +183,24 @@ func (c *counter) countFailed(ctx context.Context) error {
 	o, d := c.snap.o, &c.total
 	var eventType sql.NullString
 	var created sql.NullInt64
+	var unique int64
+	hasUniqueKey := `0`
+	if o.NativeTasks {
+		hasUniqueKey = `case when unique_key is null then 0 else 1 end`
+	}
 	return o.DB.Rows(ctx, func(r *sql.Rows) error {
 		if d.Failed.Estimate = d.Failed.N >= countCap; d.Failed.Estimate {
 			return nil
 		}
-		err := r.Scan(&eventType, &created)
+		err := r.Scan(&eventType, &created, &unique)
 		d.Failed.N++
+		d.FailedUnique += unique
 		d.FailedByType[eventType.String]++
 		if created.Valid {
 			d.OldestFailed = max(d.OldestFailed, mapping.Duration(c.snap.now-created.Int64))
 		}
 		return err
-	}, `select `+o.Text(o.Type)+`, `+o.Times.Micros(o.CreatedAt)+` from `+o.ByStatus+` where `+firstFailed(o), countCap+1)
+	}, `select `+o.Text(o.Type)+`, `+o.Times.Micros(o.CreatedAt)+`, `+hasUniqueKey+` from `+o.ByStatus+` where `+firstFailed(o), countCap+1)
 }
 
 // countUnselected sets Expired. It also adds the rows that are FAILED only in their delivery state,

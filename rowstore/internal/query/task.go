@@ -62,6 +62,9 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 		ClaimedBy: status.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
 		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
 	}
+	if s.o.NativeTasks {
+		d.UniqueKey = e.AggregateID
+	}
 	d.Errors, d.UnreadableErrors = parseAttemptErrors(stored.errors.String)
 	if e.State != store.InHand && d.Attempt == 0 && d.StartedAt.Before(e.CreatedAt) { // these describe a replaced task
 		d.Worker, d.StartedAt = "", time.Time{}
