@@ -147,3 +147,59 @@ func TestConsoleSendsAScheduledEvent(t *testing.T) {
 	o.submit("operator", "/actions/retry", "subject=1", "The retry is queued.")
 	o.delivered("later", 1)
 }
+
+func TestConsoleListsUniqueKeysAndPayloads(t *testing.T) {
+	t.Parallel()
+	o := newTaskOperator(t)
+	payload := `{"email":"ann@example.org","note":"<b>` + strings.Repeat("x", 200) + `"}`
+	must(o.tasks.Config().DB.Exec(`update outbox_tasks set unique_key = '<k 1>', payload = ? where id = 5`, []byte(payload)))
+	page := o.see(`/tasks?where=key:"<k+1>"`, "<code>&lt;k 1&gt;</code></a>")
+	if !strings.Contains(page, "ann@example.org&#34;,&#34;note&#34;:&#34;&lt;b&gt;x") || !strings.Contains(page, "x…</code>") || strings.Contains(page, ">#4<") {
+		t.Errorf("want only task 5, with the beginning of its payload:\n%s", page)
+	}
+	request{line: "POST /operations/preview?tasks=1", body: "verb=redrive&where=row:5", token: "admin"}.want(t, o.console, http.StatusOK, "<code>&lt;k 1&gt;</code>")
+
+	masked := newHandler(Config{Sources: o.sources(), Access: roleTokens(), Mask: ops.Mask{Fields: []string{"email"}}})
+	for token, visible := range map[string]bool{"admin": true, "viewer": false} {
+		page := request{line: "GET /tasks", token: token}.want(t, masked, http.StatusOK, "&lt;k 1&gt;").Body.String()
+		if strings.Contains(page, "ann@") || strings.Contains(page, "&lt;b&gt;x") != visible {
+			t.Errorf("%s sees:\n%s", token, page)
+		}
+	}
+}
+
+func TestConsoleShowsAnInterruptionAsNoError(t *testing.T) {
+	t.Parallel()
+	o := newTaskOperator(t)
+	must(o.tasks.Config().DB.Exec(`update outbox_tasks set error = 'deferred: publish canceled while the message was in flight' where id = 1`))
+	for _, path := range []string{"/tasks", "/event?tasks=1&id=1"} {
+		page := o.see(path, "Interrupted by a shutdown")
+		if found := regexp.MustCompile(`Last error|publish canceled|<li class="bad"`).FindString(page); found != "" {
+			t.Errorf("%s has %q", path, found)
+		}
+	}
+}
+
+func TestTaskPagesHaveNoWordsForEvents(t *testing.T) {
+	t.Parallel()
+	o := newTaskOperator(t)
+	must(o.tasks.Config().DB.Exec(`update outbox_tasks set error = 'throttled: the endpoint returned 429' where id = 5`))
+	pages := map[string]string{}
+	for _, verb := range []string{"redrive", "discard", "replay"} {
+		preview := request{line: "POST /operations/preview?tasks=1", body: "where=type:mail&verb=" + verb, token: "admin"}
+		pages["the preview of "+verb] = preview.want(t, o.console, http.StatusOK, `name="token"`).Body.String()
+	}
+	id := regexp.MustCompile(`op-\w{16}`).FindString(pages["the preview of redrive"])
+	for _, path := range []string{"/?", "/tasks?", "/failures?", "/destinations?", "/relays?", "/retention?", "/operations?", "/operations/new?",
+		"/event?id=1&", "/event?id=3&", "/event?id=4&", "/event?id=5&", "/confirm/pause?subject=tasks&", "/confirm/resume?subject=tasks&", "/confirm/cancel?"} {
+		pages[path] = o.see(path+"tasks=1", "")
+	}
+	pages["the operation"] = o.submit("admin", "/operations?tasks=1", "reason=test&token="+id, id)
+	markup := regexp.MustCompile(`<[^>]*>(Events\b|state:\S+)?`) // also the link to the events, and the canonical form of a filter
+	eventWord := regexp.MustCompile(`(?i).{0,30}\b(event|relay|(un)?deliver|destination|publish|sent\b|send|receiver|consumer|lane|blocked key|aggregate|in flight).{0,30}`)
+	for name, page := range pages {
+		if found := eventWord.FindAllString(markup.ReplaceAllString(page, " "), -1); found != nil {
+			t.Errorf("%s has %q", name, found)
+		}
+	}
+}

@@ -129,7 +129,7 @@ func (o *liveOutbox) decide(_ context.Context, m sink.Message) sink.Result {
 func (o *liveOutbox) startWorker(t *testing.T) {
 	t.Helper()
 	c := o.tasks.Config()
-	must(c.DB.Exec(`insert into outbox_tasks (task_type, group_key) values ('Export', 'acme'), ('Import', '')`))
+	must(c.DB.Exec(`insert into outbox_tasks (task_type, group_key, unique_key) values ('Export', 'acme', 'account-42'), ('Import', '', null)`))
 	w := must(task.New(task.Config{
 		Tasks: must(c.Store.(*rowstore.Store).Tasks(t.Context(), "tasks", time.Millisecond)), Concurrency: 4, SharedRate: 100, Poll: 20 * time.Millisecond, Logger: quiet,
 		Types: map[string]task.Type{

@@ -138,10 +138,14 @@ func (o Overview) errorReasons() (reasons []Finding) {
 
 func (c Cause) finding(tasks bool) Finding {
 	subject := c.subject(tasks)
+	resumes := " Delivery then resumes automatically"
+	if tasks {
+		resumes = " The tasks then run again automatically"
+	}
 	f := Finding{Code: "delivery-failing", Destination: c.Destination, Next: "outrider failures",
 		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + cause.Describe(c.Class, briefError(c.Error)),
 		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
-		Fix: c.Advice.Text + " Delivery then resumes automatically; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
+		Fix: c.Advice.Text + resumes + "; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
 	if c.Class == cause.Deferred { // this class says only that no attempt was used
 		f.Summary = subject + ": " + cause.Display(briefError(c.Error))
 	}

@@ -12,6 +12,10 @@ func taskStateText(e store.Entry) string {
 	switch {
 	case t == nil, e.Reason == store.ReasonClaimNeverExpires:
 		return ""
+	case e.State == store.Published && e.Delivery == store.DeliveryConfirmed:
+		return "Its handler reported success."
+	case e.State == store.Published:
+		return "It is finished, but whether it ran is not recorded."
 	case e.State == store.Discarded:
 		return "It was canceled." + lastErrorText(e)
 	case e.State == store.Failed && t.UniqueKey != "":

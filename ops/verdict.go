@@ -113,6 +113,8 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	safe := func(text string) Resend { return Resend{Verdict: "safe", Delivered: "no", Text: text} }
 	unsure := func(text string) Resend { return Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: text} }
 	switch {
+	case e.Delivery == store.DeliveryConfirmed && e.Task != nil:
+		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "Its handler has completed it, so a replay repeats the work."}
 	case e.Delivery == store.DeliveryConfirmed:
 		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "It was confirmed, so a replay to the same target is a duplicate."}
 	case e.Delivery == store.DeliveryFiltered:

@@ -101,6 +101,22 @@ for (const [name, path, text] of [
   });
 }
 
+test("the buttons of a schedule are within the width of a phone", async (t) => {
+  await page.setViewportSize(phone);
+  t.after(() => page.setViewportSize(desktop));
+  for (const path of ["/tasks", "/?tasks=1"]) {
+    await visit(page, path);
+    const buttons = page.getByRole("row", { name: /NightlyDigest/ }).locator(".button");
+    const edges = await buttons.evaluateAll((all) => all.map((button) => button.getBoundingClientRect().right));
+    assert.equal(edges.length, 2);
+    assert.ok(Math.max(...edges) <= phone.width, `${path}: they end at ${edges}`);
+  }
+  await page.getByRole("heading", { name: "Recurring tasks" }).scrollIntoViewIfNeeded();
+  await capture("phone-schedules");
+  await follow(page, "Pause");
+  await see(page, "Its occurrences are dropped");
+});
+
 test("error", async () => {
   await visit(page, "/missing", 404);
   await inspect("error");

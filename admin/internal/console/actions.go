@@ -34,10 +34,12 @@ func actions() []action {
 		Name: "pause", Title: "Pause delivery", Role: access.Operator, Reason: true, Danger: true, command: "pause", back: "/destinations",
 		Effect: "Relays stop sending to this destination, and any that do not confirm this are named. Its events wait in the database until you resume it.",
 		done:   "The pause is recorded.", run: call(service.PauseDestination, pauseRequest),
+		task: wording{"Pause tasks", "Workers start no more of these tasks until you resume them, and any that do not confirm this are named.", "The pause is recorded."},
 	}, {
 		Name: "resume", Title: "Resume delivery", Role: access.Operator, Reason: true, command: "resume", back: "/destinations",
 		Effect: "All relays continue to send to this destination, starting with its backlog.",
 		done:   "Delivery has resumed.", run: call(service.ResumeDestination, pauseRequest),
+		task: wording{"Resume tasks", "Workers start these tasks again.", "The tasks have resumed."},
 	}, {
 		Name: "pause-schedule", Title: "Pause schedule", Role: access.Operator, Reason: true, Danger: true, command: "pause", flag: "--schedule", back: "/",
 		Effect: "Its occurrences are dropped until you resume it, and workers that do not obey this are named. A task that is already enqueued still runs.",
@@ -56,16 +58,16 @@ func actions() []action {
 		done:   "The destination acknowledged the test message.", run: testPublish,
 	}, {
 		Name: "pause-operation", Title: "Pause operation", Role: access.Operator, Reason: true, command: "ops pause",
-		Effect: "No more events are released until you resume it.", run: changeOperation(service.PauseOperation),
+		Effect: "No more rows are released until you resume it.", run: changeOperation(service.PauseOperation),
 	}, {
 		Name: "resume-operation", Title: "Resume operation", Role: access.Operator, Reason: true, Rate: true, command: "ops resume",
 		Effect: "It continues from its checkpoint.", run: changeOperation(service.ResumeOperation),
 	}, {
 		Name: "cancel", Title: "Cancel operation", Role: access.Operator, Reason: true, Danger: true, command: "ops cancel",
-		Effect: "The remaining events stay unchanged. Changes that were already made are not undone.", run: changeOperation(service.CancelOperation),
+		Effect: "The remaining rows stay unchanged. Changes that were already made are not undone.", run: changeOperation(service.CancelOperation),
 	}, {
 		Name: "approve", Title: "Approve operation", Role: access.Approver, Reason: true, command: "ops approve",
-		Effect: "It starts at once, and changes only the previewed events.", run: changeOperation(service.ApproveOperation),
+		Effect: "It starts at once, and changes only the previewed rows.", run: changeOperation(service.ApproveOperation),
 	}, {
 		Name: "pause-cleanup", Title: "Pause cleanup", Role: access.Admin, Reason: true, Danger: true, command: "cleanup pause", back: "/retention",
 		Effect: "Nothing is deleted or archived, so the table grows until you resume cleanup.",

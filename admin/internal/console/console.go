@@ -16,12 +16,13 @@ const loadTimeout = 20 * time.Second
 
 // page describes a page of the console.
 type page struct {
-	Title    string
-	Section  string // the path of its sidebar entry
-	Live     bool   // it updates itself
-	template string
-	offline  bool // it is shown even if the database is unavailable
-	load     loader
+	Title     string
+	Section   string // the path of its sidebar entry
+	Live      bool   // it updates itself
+	taskTitle string // replaces Title for tasks
+	template  string
+	offline   bool // it is shown even if the database is unavailable
+	load      loader
 }
 
 // A loader sets view.Data.
@@ -64,8 +65,8 @@ func (c *console) Routes() []web.Route {
 		"/schemas":         {Title: "Schemas", Section: "/schemas", template: "schemas", load: from(loadSchemas)},
 		"/operations":      {Title: "Operations", Section: "/operations", template: "operations", Live: true, load: from(loadOperations)},
 		"/operations/{id}": {Title: "Operation", Section: "/operations", template: "operation", Live: true, load: from(loadOperation)},
-		"/destinations":    {Title: "Destinations", Section: "/destinations", template: "destinations", Live: true, load: from(loadDestinationRates)},
-		"/relays":          {Title: "Relays and workers", Section: "/relays", template: "relays", Live: true, load: from(loadRelays)},
+		"/destinations":    {Title: "Destinations", taskTitle: "Backlog", Section: "/destinations", template: "destinations", Live: true, load: from(loadDestinationRates)},
+		"/relays":          {Title: "Relays and workers", taskTitle: "Workers", Section: "/relays", template: "relays", Live: true, load: from(loadRelays)},
 		"/retention":       {Title: "Retention", Section: "/retention", template: "retention", load: from(loadRetention)},
 		"/doctor":          {Title: "Doctor", Section: "/doctor", template: "doctor", offline: true, load: from(loadDoctor)},
 		"/audit":           {Title: "Audit log", Section: "/audit", template: "audit", load: from(loadAudit)},

@@ -66,6 +66,9 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 	request := ops.EventsRequest{Where: searchFilter(v), Cursor: v.Param("cursor"), Descending: v.Param("order") != "oldest"}
 	found, err := web.Cached(ctx, v.service, v.service.Events, request)
 	v.Live = !found.Partial // do not repeat an expensive search
+	if err == nil && v.Tasks {
+		err = v.loadPayloads(ctx, found.Events)
+	}
 	var verbs []ops.Verb
 	for _, e := range found.Events {
 		verbs = append(verbs, verbsFor(e.State)...)
@@ -83,6 +86,23 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 		}
 	}
 	return list, err
+}
+
+// maxLivePayloads is the size of the payloads that a list may read for each update.
+const maxLivePayloads = 1 << 20
+
+func (v *view) loadPayloads(ctx context.Context, tasks []ops.Event) (err error) {
+	rows := make([]string, len(tasks))
+	for i, e := range tasks {
+		rows[i] = e.Row
+	}
+	v.Payloads, err = web.Cached(ctx, v.service, v.service.PayloadBeginnings, rows)
+	size := 0
+	for _, p := range v.Payloads {
+		size += p.Size
+	}
+	v.Live = v.Live && size <= maxLivePayloads
+	return err
 }
 
 // event is a row with its diagnosis.

@@ -88,15 +88,18 @@ func (v *view) Menu() []menuItem {
 		{Group: "Recover", Label: "Failures", Icon: "alert", Path: "/failures", Count: v.Totals.Failed},
 		{Label: "Blocked keys", Icon: "lock", Path: "/keys", Count: v.Totals.BlockedKeys},
 		{Label: "Operations", Icon: "redo", Path: "/operations", Count: store.Count{N: int64(len(v.Unfinished))}},
-		{Group: "System", Label: "Destinations", Icon: "send", Path: "/destinations"},
-		{Label: "Relays", Icon: "server", Path: "/relays"},
+		{Group: "System", Label: v.Term("Destinations", "Backlog"), Icon: "send", Path: "/destinations"},
+		{Label: v.Term("Relays", "Workers"), Icon: "server", Path: "/relays"},
 		{Label: "Schemas", Icon: "check", Path: "/schemas"},
 		{Label: "Retention", Icon: "archive", Path: "/retention"},
 		{Label: "Doctor", Icon: "cross", Path: "/doctor"},
 		{Label: "Audit log", Icon: "shield", Path: "/audit"},
 	}
+	if v.Tasks {
+		items = slices.DeleteFunc(items, func(item menuItem) bool { return item.Path == "/keys" })
+	}
 	for i, item := range items {
-		if items[i].URL = v.URL(item.Path); slices.Contains([]string{"/", "/events", "/relays"}, item.Path) {
+		if items[i].URL = v.URL(item.Path); item.Path == "/" || item.Path == "/events" {
 			items[i].URL = v.URL(item.Path, "tasks", "")
 		}
 	}
@@ -105,5 +108,5 @@ func (v *view) Menu() []menuItem {
 
 // SwitchesTable reports whether the page exists for both events and tasks.
 func (v *view) SwitchesTable() bool {
-	return v.HasTasks && v.Path == v.Section && !slices.Contains([]string{"events", "relays", "audit", "permissions", previewTemplate}, v.template)
+	return v.HasTasks && v.Path == v.Section && !slices.Contains([]string{"events", "keys", "relays", "audit", "permissions", previewTemplate}, v.template)
 }

@@ -36,13 +36,17 @@ func newVerdict(o ops.Overview) verdict {
 		return verdict{"info", "No task is being run, because no worker has started yet.", fix{"Check the setup", "/doctor"}}
 	case len(o.Status.Destinations) == 0 && (len(reasons) == 0 || reasons[0].Code == "relay-stopped"):
 		return verdict{"info", "Nothing is being delivered, because no relay has registered a destination yet.", fix{"Check the setup", "/doctor"}}
+	case len(reasons) == 0 && o.Status.Tasks:
+		return verdict{Tone: "good", Text: "Nothing is late: every task is within its SLA."}
 	case len(reasons) == 0:
 		return verdict{Tone: "good", Text: "Nothing is late: every destination is within its SLA."}
 	}
 	first, v := reasons[0], verdict{Tone: "warn"}
 	if i := slices.IndexFunc(reasons, func(f ops.Finding) bool { return f.Code == "sla-exceeded" }); i >= 0 {
 		late := reasons[i]
-		first, v.Text = late, "Delivery is late. "
+		if first, v.Text = late, "Delivery is late. "; o.Status.Tasks {
+			v.Text = "Tasks are late. "
+		}
 		causes := slices.DeleteFunc(slices.Clone(reasons), func(f ops.Finding) bool {
 			return f.Code != late.Because || f.Destination != "" && f.Destination != late.Destination && !o.Status.Tasks
 		})

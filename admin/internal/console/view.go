@@ -32,7 +32,8 @@ type view struct {
 	Totals     totals
 	Unfinished []ops.Operation
 
-	Shown shownErrors
+	Shown    shownErrors
+	Payloads map[string]ops.Payload // the beginnings for a list of tasks, by row
 
 	outcome string // of an action, if it has a notice of its own
 
@@ -53,7 +54,9 @@ func (v *view) connect(ctx context.Context) (err error) {
 	if v.service, err = openSource(ctx, v.Site, v.Source, v.Tasks); err != nil {
 		return err
 	}
-	v.Tasks = v.service.Config().Tasks
+	if v.Tasks = v.service.Config().Tasks; v.Tasks {
+		v.Title = cmp.Or(v.taskTitle, v.Title)
+	}
 	status, err := loadStatus(ctx, v)
 	if err != nil {
 		return err
@@ -119,6 +122,14 @@ func (v *view) Noun() string {
 		return "task"
 	}
 	return "event"
+}
+
+// Term returns one of two wordings: the first for events, and the second for tasks.
+func (v *view) Term(events, tasks string) string {
+	if v.Tasks {
+		return tasks
+	}
+	return events
 }
 
 // StateName returns the name to show for a state. Tasks have their own.
