@@ -112,7 +112,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		if out.Reasons = slices.Insert(out.Reasons, 0, reason); !hasCode(obstacles, "other-publisher") {
 			out.Next = ""
 		}
-	case reason.Code != "queued" || len(out.Reasons) == 0:
+	case reason.Code != "queued" || len(out.Reasons) == 0 || cause.Interruption(e.Class, e.Message) != "":
 		out.Reasons = append(out.Reasons, reason)
 	}
 	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))

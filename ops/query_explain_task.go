@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -20,6 +21,8 @@ func taskStateText(e store.Entry) string {
 		return "It was canceled." + lastErrorText(e)
 	case e.State == store.Failed && t.UniqueKey != "":
 		return "It will not be retried automatically, and no other task with its type and unique key is added." + lastErrorText(e)
+	case e.State == store.Pending && cause.Interruption(e.Class, e.Message) != "":
+		return "It is due, and waits for a worker." + lastErrorText(e)
 	case e.State == store.Pending:
 		return "It is due, and waits for a worker. If this persists, check the backlog and the workers' limits."
 	case e.State != store.InHand:
