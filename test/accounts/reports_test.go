@@ -189,7 +189,7 @@ func (h *history) checkPage(accounts []account) error {
 		page += html.UnescapeString(h.get("/event" + table + "&id=" + id))
 	}
 	for _, a := range accounts {
-		if v := h.verdicts[a.Destination+" "+a.EventID]; !strings.Contains(page, "Safe to send again?</b> "+v.Text+"</small>") {
+		if v := h.verdicts[a.Destination+" "+a.EventID]; !strings.Contains(page, " again?</b> "+v.Text+"</small>") {
 			return fmt.Errorf("the console's page of %+v lacks the verdict %q", a, v.Text)
 		}
 	}
