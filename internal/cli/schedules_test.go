@@ -130,7 +130,7 @@ func TestUndeclaredScheduleIsInformation(t *testing.T) {
 	on := []string{"--db", "sqlite:" + path, "--tasks"}
 	out := mustRun(t, append([]string{"status"}, on...)...)
 	wantTexts(t, out, "recurring task Nightly does not run, because no running worker declares it", `the cron expression "-"`)
-	if strings.Contains(out, "task Ended") || strings.Contains(mustRun(t, append([]string{"status", "--json"}, on...)...), `"warnings"`) {
+	if strings.Contains(out, "task Ended") || strings.Contains(mustRun(t, append([]string{"status", "-o", "json"}, on...)...), `"warnings"`) {
 		t.Errorf("a schedule that is off has a finding, or the other one is a warning:\n%s", out)
 	}
 	wantFindings(t, "schedule-undeclared -schedule-failing -schedule-overdue", on...)
@@ -139,6 +139,6 @@ func TestUndeclaredScheduleIsInformation(t *testing.T) {
 func TestScheduleThatIsOffNeedsNoTaskTable(t *testing.T) {
 	t.Parallel()
 	mustRun(t, "config", "validate", "-c", writeConfig(t, fmt.Sprintf(`sources:
-  - {name: s, sqlite: {path: %q}, table: {name: jobs, type: kind, payload: body, claimed_at: claimed_at, status: {publishing: RUNNING, published: DONE, failed: FAILED}}}
+  - {name: s, sqlite: {path: %q}, table: {name: jobs, type: kind, payload: body, claimed_at: claimed_at, attempts: n, status: {publishing: RUNNING, published: DONE, failed: FAILED}}}
 workers: [{name: w, url: "https://example.com/tasks", schedules: [{type: A, cron: "-"}]}]`, filepath.Join(t.TempDir(), "shop.db"))))
 }
