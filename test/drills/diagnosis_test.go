@@ -275,14 +275,14 @@ func handlerSlow(d *drill) {
 	d.startDelivery()
 	d.awaitState("failed", 1)
 
-	d.wantCause("failed-events", "1", "timeout: 200ms", "may have done the work|skip what the receiver has done", d.receiver.url)
+	d.wantCause("failed-events", "1", "timeout: 200ms", "may have done the work|skip what the (receiver|handler) has done", d.receiver.url)
 	d.run("outrider failures").prints("timeout: 200ms", "outrider discard").omits("probably temporary|next: outrider redrive")
 }
 
 func contentRejected(d *drill) {
 	failFirstEvent(d, http.StatusRequestEntityTooLarge)
 
-	d.wantCause("failed-events", "1", "returned 413", "raise the destination's (size )?limit")
+	d.wantCause("failed-events", "1", "returned 413", "raise the (destination|application)'s (size )?limit")
 	d.run("outrider show 1").prints("^next: outrider redrive .* --payload-file FILE").omits("outrider retry")
 	d.status().prints("^next: outrider show 1")
 	d.run("outrider failures").runPrinted("^ +discard +").runPrinted("^next:").prints("1 of 1 succeeded")
