@@ -22,8 +22,6 @@ const (
 	maxCauses = 10
 	// shortWait exceeds the default delays during an outage.
 	shortWait = 30 * time.Second
-	// classDeferred is the class of a task whose last request used no attempt.
-	classDeferred = "deferred"
 )
 
 // CausesRequest selects the causes to report.
@@ -36,10 +34,14 @@ type CausesRequest struct {
 type CauseReport struct {
 	// Causes has up to ten for each destination. The one with the most events is first.
 	Causes []Cause `json:"causes"`
+	// TaskTypes has, for each type of failing tasks, the indexes of its errors in Causes.
+	TaskTypes map[string][]int `json:"task_types,omitempty"`
 	// Unknown lists the destinations that may be failing with an error that cannot be read.
 	Unknown []UnknownCause `json:"unknown_causes,omitempty"`
 	// Unserved has a finding for each type of pending tasks that no worker runs.
 	Unserved []Finding `json:"unserved,omitempty"`
+	// Interrupted reports the tasks that wait because of a shutdown or a handler that still runs. These are not failures.
+	Interrupted []Finding `json:"interrupted,omitempty"`
 	// Delivering lists the destinations that have recently delivered more than is in flight, but less than is pending.
 	Delivering []string `json:"delivering,omitempty"`
 	// Limits has what undelivered events or tasks wait for, whether or not they are late.
@@ -87,7 +89,15 @@ type Cause struct {
 	Where string `json:"where"`
 
 	id, hint string
-	rowType  string // empty if there are several
+	types    *[]string // of the stored rows; a pointer keeps Cause comparable
+}
+
+// onlyType is empty if the rows have several types, or none is known.
+func (c Cause) onlyType() string {
+	if c.types == nil || len(*c.types) != 1 {
+		return ""
+	}
+	return (*c.types)[0]
 }
 
 // UnknownCause explains why the errors of a destination's undelivered events are not known.
@@ -142,6 +152,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		report.Causes = append(report.Causes, c.finish(processes)...)
 		report.Unserved = append(report.Unserved, c.unservedFindings()...)
+		report.Interrupted = append(report.Interrupted, c.interruptionFindings()...)
 		var published int64
 		for _, s := range processes.samples {
 			published += s.Destinations[d.Name].Published
@@ -154,7 +165,34 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 	}
 	slices.SortStableFunc(report.Causes, largerCause)
+	if report.tasks != nil {
+		report.TaskTypes = indexByType(report.Causes)
+	}
 	return report, nil
+}
+
+func indexByType(causes []Cause) map[string][]int {
+	index := map[string][]int{}
+	for i, c := range causes {
+		if c.types == nil {
+			continue
+		}
+		for _, name := range *c.types {
+			index[name] = append(index[name], i)
+		}
+	}
+	return index
+}
+
+// ofType returns the index of the most common error that can delay the tasks of a type, or -1.
+func (r CauseReport) ofType(taskType string) int {
+	for i, c := range r.Causes {
+		// An outage includes tasks that were not tried, and an older server reports no types.
+		if c.Outage || len(r.TaskTypes) == 0 || slices.Contains(r.TaskTypes[taskType], i) {
+			return i
+		}
+	}
+	return -1
 }
 
 func largerCause(a, b Cause) int { return cmp.Compare(b.Events.N, a.Events.N) }
@@ -175,6 +213,7 @@ type causeCollector struct {
 	unserved  []store.Entry       // pending tasks that no worker runs
 
 	pending, running []store.Entry // the other tasks
+	interrupted      []store.Entry // those that are not running, and whose errors are interruptions
 }
 
 // addStored groups the errors that the store has recorded with undelivered events.
@@ -215,8 +254,8 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 func hasError(e *store.Entry) bool {
 	class := sink.Class(e.Class)
 	redriven := e.State == store.Pending && e.Attempts == 0 && e.LastFailure.IsZero() // its row keeps the previous error
-	return e.Message != "" && !redriven && class != sink.ClassStopped && class != sink.ClassHeld &&
-		(e.Class != classDeferred || !strings.HasPrefix(e.Message, cause.Snoozed))
+	return e.Message != "" && !redriven && class != sink.ClassStopped && class != sink.ClassHeld && cause.Interruption(e.Class, e.Message) == "" &&
+		(e.Class != cause.Deferred || !strings.HasPrefix(e.Message, cause.Snoozed))
 }
 
 func (c *causeCollector) addEntry(e *store.Entry) {
@@ -229,17 +268,21 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	} else if e.Task != nil && e.State == store.InHand {
 		c.running = append(c.running, *e)
 	}
+	if e.Task != nil && e.State != store.InHand && cause.Interruption(e.Class, e.Message) != "" {
+		c.interrupted = append(c.interrupted, *e)
+	}
 	if !hasError(e) {
 		return
 	}
 	key := [2]string{e.Class, cause.ID(e.Message)}
 	group := c.stored[key]
 	if group == nil {
-		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1], rowType: e.Type}
+		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1], types: new([]string)}
 		c.stored[key], c.causes = group, append(c.causes, group)
 	}
-	if group.Events.N++; group.rowType != e.Type {
-		group.rowType = ""
+	group.Events.N++
+	if !slices.Contains(*group.types, e.Type) {
+		*group.types = append(*group.types, e.Type)
 	}
 	if e.State == store.Waiting && e.DueIn > 0 {
 		group.Waiting++
@@ -270,9 +313,9 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = c.settings.locate(causeAdvice(out), out.Destination, out.rowType), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
-		if c.tasks && out.rowType != "" {
-			out.Advice.Text += " The tasks have the type " + out.rowType + "."
+		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
+		if c.tasks && out.onlyType() != "" {
+			out.Advice.Text += " The tasks have the type " + out.onlyType() + "."
 		}
 		relays := slices.Compact(slices.Sorted(slices.Values(c.reporters[group])))
 		if len(relays) > 0 && !slices.Contains(relays, "") && len(relays) < processes.serving(out.Destination) && out.Advice.Category != "data" {

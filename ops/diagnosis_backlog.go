@@ -18,7 +18,7 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		return Finding{Code: code, Destination: d.Name, Message: rowsText(n, d.Name, o.Status.Tasks, singular, plural) + " " + rest}
 	}
 	if d.Failed.N > 0 {
-		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"), d.Failed))
+		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"+heldKeysText(d)), d.Failed))
 	}
 	reasons = slices.Concat(reasons, heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {
@@ -50,6 +50,18 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	return reasons
 }
 
+// heldKeysText names the consequence of FAILED tasks that hold unique keys, if there are any.
+func heldKeysText(d DestinationStatus) string {
+	switch n := (store.Count{N: d.FailedUnique, Estimate: d.Failed.Estimate}); n.N {
+	case 0:
+		return ""
+	case 1:
+		return " (" + countText(n) + " holds a unique key, so new tasks with it are dropped)"
+	default:
+		return " (" + countText(n) + " hold unique keys, so new tasks with these are dropped)"
+	}
+}
+
 // replayExcluded previews the events that predate a destination, and not those that it filtered out.
 func replayExcluded(destination, terms string) string {
 	return previewCommand("replay"+commandOption("destination", destination), "state:excluded delivery:not_delivered"+terms)
@@ -60,6 +72,9 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
 	if i < 0 {
+		if slices.ContainsFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Advice.OneAtATime() }) {
+			return f.remedy("find the causes; a task may crash the application, so retry those that lost their connection one at a time", f.Next)
+		}
 		return f
 	}
 	g := o.Failures.Groups[i]
@@ -77,6 +92,11 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	where := "state:failed " + FilterTerm("destination", g.Destination)
 	if failed.N == 1 {
 		where = rowFilter(g.Destination, g.Row, g.OriginRow)
+	}
+	if g.Advice.OneAtATime() {
+		f.Remedy, f.Next = g.Advice.Remedy, "outrider list"+commandOption("where", where)
+		f.Fix = g.Advice.Text + " To retry one: " + rowCommand("retry", g.Row) + "; to list them: " + f.Next
+		return f
 	}
 	f.Fix = g.Advice.Text + " To redrive: " + previewCommand("redrive", where)
 	if failed.N == 1 && g.Advice.Category == "data" {
@@ -103,7 +123,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 }
 
 // lateReasons reports the SLAs that are exceeded. Each refers to the first of causes that can explain it,
-// or to a limit, which it adds.
+// or to a finding that it adds.
 func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 	for _, age := range o.SLA.Ages {
 		if !age.Breached {
@@ -120,25 +140,46 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 		if i := slices.IndexFunc(o.Status.Destinations, func(d DestinationStatus) bool { return d.Name == age.Destination }); i >= 0 {
 			d = o.Status.Destinations[i]
 		}
-		if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
-			f.Because = causes[i].Code
-		}
-		if limit, ok := o.limitOf(age, f.Because); ok {
-			limit.Summary = limit.Message // its details locate the cause
-			if f.Because != "delivery-failing" {
-				f.Because = limit.Code
-			}
-			if !slices.Contains(reasons, limit) {
-				reasons = append(reasons, limit)
+		var added []Finding
+		f.Because, added = o.causeOfDelay(age, d, causes)
+		for _, c := range added {
+			if !slices.Contains(reasons, c) {
+				reasons = append(reasons, c)
 			}
 		}
-		advice := o.unknownDelay(d)
+		advice := o.unknownDelay(d, age.Type)
 		if f.Because != "" {
 			advice = "resolve the finding " + f.Because
 		}
 		reasons = append(reasons, f.remedy(advice+"; to see what is waiting", listUndelivered(age.Destination)))
 	}
 	return reasons
+}
+
+// causeOfDelay returns the code of the finding that explains an exceeded SLA, or "". added has the
+// findings that are reported only for a delay: a limit, and an error that is not the most common one.
+func (o Overview) causeOfDelay(age SLAAge, d DestinationStatus, causes []Finding) (code string, added []Finding) {
+	if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
+		code = causes[i].Code
+	}
+	if i := o.Causes.ofType(age.Type); code == "delivery-failing" && o.Status.Tasks && age.Type != "" && i > 0 {
+		own := o.Causes.Causes[i].finding(true)
+		own.Type = age.Type
+		added = append(added, own)
+	}
+	if limit, ok := o.limitOf(age, code); ok {
+		limit.Summary = limit.Message // its details locate the cause
+		if code != "delivery-failing" || !o.isFailing(limit.Type) {
+			code = limit.Code
+		}
+		added = append(added, limit)
+	}
+	return code, added
+}
+
+// isFailing reports whether a current error can delay the rows of a type. That of an event also delays other types with its key.
+func (o Overview) isFailing(rowType string) bool {
+	return !o.Status.Tasks || rowType == "" || o.Causes.ofType(rowType) >= 0
 }
 
 // delays reports whether a reason can keep a destination's rows of a type waiting.
@@ -148,6 +189,10 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 		return false
 	case "failed-events":
 		return f.Destination == d.Name && d.BlockedKeys.N > 0
+	case "delivery-failing":
+		if !o.isFailing(rowType) {
+			return false
+		}
 	case "type-unserved", "type-held", "group-held":
 		return rowType == "" || rowType == f.Type
 	case "task-running-long":
@@ -162,7 +207,8 @@ func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
 	for _, f := range o.Causes.Limits {
 		late := f.Type == age.Type || f.Type == "" || age.Type == "" && !f.Since.IsZero() && time.Since(f.Since).Seconds() > age.MaxAgeSeconds
 		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
-			otherCause == "keys-blocked" && isRelayRate(f) // an event that waits for the rate blocks its key
+			otherCause == "keys-blocked" && isRelayRate(f) || // an event that waits for the rate blocks its key
+			f.Type != "" && slices.Contains([]string{"stuck-publishing", "rows-isolated", "unmapped-status"}, otherCause) // these delay no other task
 		if f.Destination == age.Destination && late && independent {
 			return f, true
 		}
@@ -181,9 +227,19 @@ func (o Overview) isNamedRate(c Cause) bool {
 }
 
 // unknownDelay is the advice for a delay without a cause.
-func (o Overview) unknownDelay(d DestinationStatus) string {
+func (o Overview) unknownDelay(d DestinationStatus, rowType string) string {
 	if o.Status.Tasks && len(o.Status.Processes) == 0 && d.Publishing.N == 0 {
 		return "no task is running, and no worker has reported; start a worker, or read its log"
 	}
+	for _, f := range o.Causes.Interrupted {
+		if !f.Until.IsZero() && f.concerns(rowType) {
+			return "wait, or restart the application if a handler hangs: " + f.Message
+		}
+	}
 	return cmp.Or(o.Causes.Unmeasured, "the cause is unknown, because the latest samples show no error and no limit")
+}
+
+// concerns reports whether a finding can apply to a type. An empty type stands for several.
+func (f Finding) concerns(rowType string) bool {
+	return f.Type == "" || rowType == "" || f.Type == rowType
 }

@@ -112,7 +112,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		if out.Reasons = slices.Insert(out.Reasons, 0, reason); !hasCode(obstacles, "other-publisher") {
 			out.Next = ""
 		}
-	case reason.Code != "queued" || len(out.Reasons) == 0:
+	case reason.Code != "queued" || len(out.Reasons) == 0 || cause.Interruption(e.Class, e.Message) != "":
 		out.Reasons = append(out.Reasons, reason)
 	}
 	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))
@@ -162,7 +162,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		switch {
 		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ" && f.Code != "other-publisher":
 		case f.Code == "delivery-failing":
-			if e.State != store.Scheduled && x.settings.serves(e.Type) {
+			if e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) {
 				found = append(found, x.currentError(failing)...)
 			}
 		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
@@ -287,6 +287,9 @@ func stateReason(e store.Entry) StateReason {
 func lastErrorText(e store.Entry) string {
 	if e.Class == "" && e.Message == "" || cause.IsRelease(e.Class, e.Message) {
 		return ""
+	}
+	if text := cause.Interruption(e.Class, e.Message); text != "" {
+		return " Its last run was " + text + "."
 	}
 	text := " Last error"
 	if !e.LastFailure.IsZero() {

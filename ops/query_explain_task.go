@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -12,10 +13,16 @@ func taskStateText(e store.Entry) string {
 	switch {
 	case t == nil, e.Reason == store.ReasonClaimNeverExpires:
 		return ""
+	case e.State == store.Published && e.Delivery == store.DeliveryConfirmed:
+		return "Its handler reported success."
+	case e.State == store.Published:
+		return "It is finished, but whether it ran is not recorded."
 	case e.State == store.Discarded:
 		return "It was canceled." + lastErrorText(e)
-	case e.State == store.Failed && e.AggregateType == "task" && e.AggregateID != "":
+	case e.State == store.Failed && t.UniqueKey != "":
 		return "It will not be retried automatically, and no other task with its type and unique key is added." + lastErrorText(e)
+	case e.State == store.Pending && cause.Interruption(e.Class, e.Message) != "":
+		return "It is due, and waits for a worker." + lastErrorText(e)
 	case e.State == store.Pending:
 		return "It is due, and waits for a worker. If this persists, check the backlog and the workers' limits."
 	case e.State != store.InHand:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
@@ -112,6 +113,8 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	safe := func(text string) Resend { return Resend{Verdict: "safe", Delivered: "no", Text: text} }
 	unsure := func(text string) Resend { return Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: text} }
 	switch {
+	case e.Delivery == store.DeliveryConfirmed && e.Task != nil:
+		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "Its handler has completed it, so a replay repeats the work."}
 	case e.Delivery == store.DeliveryConfirmed:
 		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "It was confirmed, so a replay to the same target is a duplicate."}
 	case e.Delivery == store.DeliveryFiltered:
@@ -142,6 +145,9 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	}
 	if !tried {
 		return unsure("It has no error, but the records do not rule out an earlier attempt.")
+	}
+	if cause.Interruption(e.Class, e.Message) != "" {
+		return unsure("A run that was interrupted can have taken effect.")
 	}
 	if e.Task != nil && e.Attempts > 0 {
 		return unsure("An attempt can have taken effect before it failed.")

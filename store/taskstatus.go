@@ -46,6 +46,9 @@ type TaskDetails struct {
 
 	DueAt, StartedAt, FinishedAt time.Time
 
+	// UniqueKey is set only in outbox_tasks. The aggregate ID of an adopted table is not such a key.
+	UniqueKey string
+
 	Group    string
 	Priority int
 	// Replaced reports that the application has replaced a running task, which runs once more afterward.
@@ -85,7 +88,8 @@ type ScheduleStatus struct {
 	Skipped int64 `json:"skipped,omitempty"`
 	// NextAt is zero if no worker has computed it, or if the rule is off.
 	NextAt time.Time `json:"next_at,omitzero"`
-	// Undeclared reports that no worker has declared it for a minute. Its NextAt is then zero until it is overdue.
+	// Undeclared reports that no worker has declared it for a minute. Its NextAt is then zero, except
+	// while it is overdue and no worker of its type has ended it; see ScheduleParams.Prune.
 	Undeclared bool `json:"undeclared,omitempty"`
 	// Problem is the reason why occurrences are not enqueued, if one is known.
 	Problem string `json:"problem,omitempty"`
