@@ -5,6 +5,7 @@ import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
 import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
+import { RunningTasks } from "./running.js";
 import { describeSchedules, type Schedule } from "./schedule.js";
 import { CANCEL, PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
 
@@ -78,7 +79,7 @@ export function taskEndpoint<Tasks = AnyTasks>(
     checkHandler(`handlers.${type}`, handler);
   }
   const schedules = describeSchedules(options.schedules ?? {}, handlers);
-  const running = new Map<string, AbortController>();
+  const running = new RunningTasks();
   const serveTask = endpoint(TASK, options, async (request, body) => {
     const { headers } = request;
     const type = textHeader(headers, "outrider-type");
@@ -89,14 +90,13 @@ export function taskEndpoint<Tasks = AnyTasks>(
     const millis = textHeader(headers, "outrider-deadline");
     const deadline = /^\d{1,14}$/.test(millis) ? new Date(Number(millis)) : undefined;
     const id = textHeader(headers, "webhook-id");
-    if (running.has(id)) return textResponse(429, "an earlier attempt of this task is still running", { "outrider-refusal": "running" });
-    const controller = new AbortController();
+    const controller = running.start(id, textHeader(headers, "outrider-unique"), deadline);
+    if (!controller) return textResponse(429, "an earlier attempt of this task, or a task with its unique key, is still running", { "outrider-refusal": "running" });
     const disconnect = (): void => {
       controller.abort(request.signal.reason);
     };
     if (request.signal.aborted) disconnect();
     request.signal.addEventListener("abort", disconnect);
-    running.set(id, controller);
     try {
       const attempt = Number(headers.get("outrider-attempt")) || 1;
       const limit = textHeader(headers, "outrider-max-attempts");
@@ -105,7 +105,7 @@ export function taskEndpoint<Tasks = AnyTasks>(
       return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt, maxAttempts, lastAttempt });
     } finally {
       request.signal.removeEventListener("abort", disconnect);
-      running.delete(id);
+      running.end(id);
     }
   });
   const probes = new Verifier(PROBE, options.secrets);
@@ -113,7 +113,7 @@ export function taskEndpoint<Tasks = AnyTasks>(
   return async (request) => {
     const { method, headers } = request;
     if (method !== "OPTIONS") return serveTask(request);
-    if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? cancel(running.get(textHeader(headers, "webhook-id")));
+    if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? cancel(running.controller(textHeader(headers, "webhook-id")));
     return unauthorized(probes, headers, RECOGNIZED) ?? answerProbe(headers, [...handlers.keys()], schedules);
   };
 }

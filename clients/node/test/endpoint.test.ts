@@ -76,6 +76,23 @@ test("the signal is aborted when the worker disconnects", async (t) => {
   await Promise.all([rejected, once(signal, "abort")]);
 });
 
+test("a handler keeps its ID and unique key after the worker has disconnected", async (t) => {
+  const steps = new EventEmitter();
+  const slow = endpoint({ T: ({ signal }) => (steps.emit("started", signal), once(steps, "end")), Quick: () => undefined });
+  const url = await listen(t, toExpress((request) => slow(request).finally(() => steps.emit("answered"))));
+  const headers = { "outrider-unique": "k" };
+  const send = async (id: string) => (await fetch(taskRequest({ url, id, type: "Quick", headers }))).status;
+  const worker = new AbortController();
+  const rejected = assert.rejects(fetch(taskRequest({ url, id: "first", headers }), { signal: worker.signal }));
+  const [signal] = (await once(steps, "started")) as [AbortSignal];
+  worker.abort();
+  await Promise.all([rejected, once(signal, "abort")]);
+  assert.deepEqual([await send("first"), await send("replacement")], [429, 429]);
+  steps.emit("end");
+  await once(steps, "answered");
+  assert.deepEqual([await send("first"), await send("replacement")], [204, 204]);
+});
+
 test("inherited properties are not handlers", async () => {
   for (const type of ["constructor", "toString", "__proto__"]) assert.equal((await echo(taskRequest({ type }))).status, 503);
 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
@@ -257,6 +258,25 @@ describe("responses.json", () => {
   test("a schedule needs a handler", () => {
     assert.throws(() => taskEndpoint<outrider.AnyTasks>({ secrets: SECRET, handlers: {}, schedules: { X: { everyMs: 1000 } } }), /has no handler/);
   });
+  for (const c of load("responses").overlaps) {
+    test(`overlap: ${c.name}`, async () => {
+      const handlers = new EventEmitter();
+      const endpoint = taskEndpoint({ secrets: SECRET, handlers: { T: ({ id }) => (handlers.emit("started"), once(handlers, `end ${id}`)) } });
+      const responses = new Map<string, Promise<Response>>();
+      for (const { start, end, unique, deadline, refused } of c.steps) {
+        if (end) {
+          handlers.emit(`end ${end}`);
+          assert.equal((await responses.get(end))?.status, 204);
+          continue;
+        }
+        const headers = { ...(unique !== undefined && { "outrider-unique": unique }), ...(deadline && { "outrider-deadline": deadline }) };
+        const response = endpoint(taskRequest({ id: start, headers }));
+        const refusal = response.then((r) => [r.status, r.headers.get("outrider-refusal")]);
+        assert.deepEqual(await Promise.race([refusal, once(handlers, "started")]), refused ? [429, "running"] : [], start);
+        if (!refused) responses.set(start, response);
+      }
+    });
+  }
   for (const c of deadlines) {
     test(`deadline: ${c.name}`, async () => {
       const endpoint = taskEndpoint({ secrets: SECRET, handlers: { T: (task) => task.deadline?.toISOString() } });

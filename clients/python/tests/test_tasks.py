@@ -25,6 +25,7 @@ from django.urls import path
 from opentelemetry import trace
 
 from outrider import ConfigurationError, Defer, Fail, Retry, Task, TaskRequest, Tasks
+from outrider._endpoint import Response
 from outrider.django import task_view
 from outrider.testing import run_task
 from vectors import cases, load
@@ -160,16 +161,64 @@ def call_while_running(call: Callable[..., tuple]) -> tuple:
     return second
 
 
-async def test_handler_in_a_thread_is_running_after_its_request_is_canceled() -> None:
+def serve(tasks: Tasks, task_type: str, task_id: str, headers: dict[str, str]) -> asyncio.Future[Response]:
+    wire = {name: value.encode() for name, value in (signed(task_type, b"", task_id=task_id) | headers).items()}
+    return asyncio.ensure_future(tasks._endpoint.serve_async(wire, b""))
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_handler_keeps_its_id_and_unique_key_after_its_request_is_canceled(is_async: bool) -> None:
     tasks, started, may_end = slow_tasks()
-    headers = {name: value.encode() for name, value in signed("T", b"").items()}
-    first = asyncio.ensure_future(tasks._endpoint.serve_async(headers, b""))
+    tasks.handler("Quick")(lambda: None)
+
+    @tasks.handler("Async")
+    async def clean_up_slowly() -> None:
+        started.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.to_thread(may_end.wait, 60)
+
+    async def statuses() -> list[int]:
+        return [(await serve(tasks, "Quick", name, {"outrider-unique": "k"})).status for name in ("first", "second")]
+
+    first = serve(tasks, "Async" if is_async else "T", "first", {"outrider-unique": "k"})
     assert await asyncio.to_thread(started.wait, 60)
     first.cancel()
-    await asyncio.wait([first])
-    second = await tasks._endpoint.serve_async(headers, b"")
+    assert await statuses() == [429, 429]
     may_end.set()
-    assert second.status == 429
+    await asyncio.wait(asyncio.all_tasks() - {asyncio.current_task()}, timeout=60)
+    assert await statuses() == [204, 204]
+
+
+@cases("responses", "overlaps")
+async def test_overlap(case: dict) -> None:
+    tasks, started, running = Tasks(SECRET), asyncio.Queue[asyncio.Event](), {}
+
+    @tasks.handler("T")
+    async def handle() -> None:
+        may_end = asyncio.Event()
+        started.put_nowait(may_end)
+        await may_end.wait()
+
+    async def end(task_id: str) -> None:
+        may_end, response = running.pop(task_id)
+        may_end.set()
+        assert (await response).status == 204
+
+    for step in case["steps"]:
+        if "end" in step:
+            await end(step["end"])
+            continue
+        headers = {f"outrider-{name}": step[name] for name in ("unique", "deadline") if name in step}
+        response = serve(tasks, "T", step["start"], headers)
+        if step.get("refused"):
+            refusal = await asyncio.wait_for(response, 60)
+            assert (refusal.status, dict(refusal.headers)["outrider-refusal"]) == (429, "running")
+        else:
+            running[step["start"]] = (await asyncio.wait_for(started.get(), 60), response)
+    for task_id in list(running):
+        await end(task_id)
 
 
 @cases("signatures", "probes")

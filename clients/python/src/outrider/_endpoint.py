@@ -1,7 +1,6 @@
 """The task protocol, independent of the web framework."""
 
 import json
-import threading
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
@@ -9,6 +8,7 @@ from urllib.parse import unquote
 
 from ._errors import SignatureError
 from ._handlers import Handler, Outcome, TaskRequest
+from ._running import RunningTasks
 from ._signatures import Keys
 
 _STATUS = {"retry": 500, "defer": 429, "fail": 422}
@@ -60,8 +60,7 @@ class Endpoint:
         self._keys = keys
         self._handlers = handlers
         self.max_body = max_body
-        self._running: dict[str, TaskRequest] = {}  # by task ID
-        self._lock = threading.Lock()
+        self._running = RunningTasks()
 
     def early_response(self, method: str, headers: Mapping[str, bytes], size: int | None) -> Response | None:
         """Return the response to a request whose body must not be read."""
@@ -121,10 +120,9 @@ class Endpoint:
             deadline=_deadline(headers.get("outrider-deadline", b"")),
             headers=text,
         )
-        with self._lock:
-            if request.id in self._running:
-                return _text(429, "an earlier attempt of this task is still running", ("outrider-refusal", "running"))
-            self._running[request.id] = request
+        if not self._running.start(request):
+            message = "an earlier attempt of this task, or a task with its unique key, is still running"
+            return _text(429, message, ("outrider-refusal", "running"))
         return handler, request
 
     def serve(
@@ -147,7 +145,7 @@ class Endpoint:
         try:
             return _respond(handler.run(request, wait))
         finally:
-            del self._running[request.id]
+            self._running.end(request)
 
     async def serve_async(self, headers: Mapping[str, bytes], body: bytes) -> Response:
         import asyncio  # slow to import, and not needed by synchronous applications
@@ -161,7 +159,7 @@ class Endpoint:
             try:
                 return await handler.run_async(request)
             finally:
-                del self._running[request.id]
+                self._running.end(request)
 
         # If the server cancels the request, a handler in a thread continues, and must keep its mark.
         return _respond(await (run() if handler.is_async else asyncio.shield(run())))
