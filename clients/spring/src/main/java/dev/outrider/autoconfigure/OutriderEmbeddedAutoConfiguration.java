@@ -11,8 +11,10 @@ import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Path;
 import java.security.SecureRandom;
+import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
@@ -33,13 +35,18 @@ public class OutriderEmbeddedAutoConfiguration {
       TaskHandlers handlers, OutriderTaskProperties tasks, ApplicationContext context,
       ObjectProvider<ObservationRegistry> observations) {
     long maxBody = tasks.getMaxBody().toBytes();
-    var options = EmbeddedCondition.isEnabled(context.getEnvironment())
+    boolean embedded = EmbeddedCondition.isEnabled(context.getEnvironment());
+    var options = embedded
         ? new TaskListener.Options(
             new InetSocketAddress("127.0.0.1", 0), List.of(newSecret()), maxBody, false)
         : new TaskListener.Options(
             address(tasks), tasks.getSecrets(), maxBody, !context.containsBean(TEST_MARKER));
+    // The child process stops first, and has already waited for the handlers.
+    Duration shutdownWait = embedded
+        ? Duration.ZERO
+        : Objects.requireNonNullElse(tasks.getShutdownWait(), TaskListener.DEFAULT_SHUTDOWN_WAIT);
     return new TaskListener(
-        handlers, options, observations.getIfUnique(() -> ObservationRegistry.NOOP));
+        handlers, options, observations.getIfUnique(() -> ObservationRegistry.NOOP), shutdownWait);
   }
 
   private static String newSecret() {

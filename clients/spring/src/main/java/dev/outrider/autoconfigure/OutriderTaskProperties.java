@@ -1,6 +1,8 @@
 package dev.outrider.autoconfigure;
 
+import java.time.Duration;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.util.unit.DataSize;
 
@@ -18,6 +20,13 @@ public class OutriderTaskProperties {
 
   /** Address (HOST:PORT) of a listener that serves tasks instead of Spring MVC. */
   private String listen = "";
+
+  /**
+   * Time that running handlers have to finish at a shutdown, before their threads are interrupted.
+   * It applies in embedded mode and with a listener. Default: relay.soft_timeout of the embedded
+   * file, or else 20s.
+   */
+  private @Nullable Duration shutdownWait;
 
   public String getListen() {
     return listen;
@@ -49,5 +58,17 @@ public class OutriderTaskProperties {
 
   public void setMaxBody(DataSize maxBody) {
     this.maxBody = maxBody;
+  }
+
+  public @Nullable Duration getShutdownWait() {
+    return shutdownWait;
+  }
+
+  /** Throws {@link IllegalArgumentException} for a negative duration. */
+  public void setShutdownWait(@Nullable Duration shutdownWait) {
+    if (shutdownWait != null && shutdownWait.isNegative()) {
+      throw new IllegalArgumentException("outrider.tasks.shutdown-wait must not be negative");
+    }
+    this.shutdownWait = shutdownWait;
   }
 }

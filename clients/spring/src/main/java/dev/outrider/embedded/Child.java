@@ -82,7 +82,8 @@ final class Child {
       case "signals" ->
           signals = Map.of(Table.EVENTS, startSignal("events"), Table.TASKS, startSignal("tasks"));
       case "failed" -> failure.add(text);
-      case "config", "sent", "remaining", "failure", "settled" -> listener.accept(parts[0], text);
+      case "config", "sent", "remaining", "failure", "settled", "interrupt" ->
+          listener.accept(parts[0], text);
       default -> {
         if (otherOutput.size() < MAX_KEPT_LINES) {
           otherOutput.add(line);

@@ -2,6 +2,7 @@ package dev.outrider.embedded;
 
 import dev.outrider.autoconfigure.OutriderEmbeddedProperties;
 import dev.outrider.autoconfigure.OutriderProperties;
+import dev.outrider.autoconfigure.OutriderTaskProperties;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.PayloadColumn;
 import dev.outrider.task.TaskListener;
@@ -63,6 +64,11 @@ public final class ChildSettings {
     if (idlePoll != null) {
       properties.put("embedded.idle-poll", idlePoll.toMillis() + "ms");
     }
+    properties.put("embedded.interrupts", "true");
+    Duration shutdownWait = context.getBean(OutriderTaskProperties.class).getShutdownWait();
+    if (shutdownWait != null) {
+      properties.put("embedded.shutdown-wait", shutdownWait.toMillis() + "ms");
+    }
     warnAboutUnknownProperties();
   }
 
@@ -92,6 +98,10 @@ public final class ChildSettings {
 
   Database database() {
     return database.get();
+  }
+
+  TaskListener listener() {
+    return listener;
   }
 
   DataSourceSettings dataSource() {

@@ -104,8 +104,16 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     Supervision(String mode, BiConsumer<String, String> listener) {
       this.mode = mode;
       this.listener = listener;
-      child = new Child(binary.locate(), settings.forMode(mode), listener);
+      child = new Child(binary.locate(), settings.forMode(mode), this::receive);
       child.awaitStart(startTimeout);
+    }
+
+    private void receive(String kind, String text) {
+      if (kind.equals("interrupt")) {
+        settings.listener().interruptHandlers();
+      } else {
+        listener.accept(kind, text);
+      }
     }
 
     void watch() {
@@ -142,7 +150,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
         }
         LOG.warn("Starting Outrider again, because it has ended: " + child.describeEnd().strip());
         login = settings.dataSource().login();
-        child = new Child(binary.locate(), settings.forMode(mode), listener);
+        child = new Child(binary.locate(), settings.forMode(mode), this::receive);
       }
       child.awaitStart(startTimeout);
     }

@@ -9,13 +9,16 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
 import java.time.Clock;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Phaser;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
@@ -30,9 +33,12 @@ public final class TaskListener implements SmartLifecycle {
   /** Starts before the web server, and stops after its requests have ended. */
   public static final int PHASE = DEFAULT_PHASE - 4096;
 
+  /** The default time that running handlers have to finish when the listener stops. */
+  public static final Duration DEFAULT_SHUTDOWN_WAIT = Duration.ofSeconds(20);
+
   private static final Log LOG = LogFactory.getLog(TaskListener.class);
   private static final int BACKLOG = 1024;
-  private static final int STOP_SECONDS = 10;
+  private static final Duration WAIT_AFTER_INTERRUPT = Duration.ofSeconds(3);
 
   /**
    * How a listener serves.
@@ -48,19 +54,33 @@ public final class TaskListener implements SmartLifecycle {
     }
   }
 
-  private record Running(HttpServer server, ExecutorService threads) {}
+  /** The parties of {@code requests} are the unanswered requests, and the listener itself. */
+  private record Running(HttpServer server, ExecutorService threads, Phaser requests) {}
 
   private final TaskHandlers handlers;
   private final Options options;
   private final ObservationRegistry observations;
+  private final Duration shutdownWait;
   private final TaskProtocol protocol;
   private volatile @Nullable Running running;
 
-  /** Creates a listener that is not started. */
+  /** Creates a listener that is not started, with the default shutdown wait. */
   public TaskListener(TaskHandlers handlers, Options options, ObservationRegistry observations) {
+    this(handlers, options, observations, DEFAULT_SHUTDOWN_WAIT);
+  }
+
+  /**
+   * Creates a listener that is not started.
+   *
+   * @param shutdownWait the time that running handlers have to finish in {@link #stop}
+   */
+  public TaskListener(
+      TaskHandlers handlers, Options options, ObservationRegistry observations,
+      Duration shutdownWait) {
     this.handlers = handlers;
     this.options = options;
     this.observations = observations;
+    this.shutdownWait = shutdownWait;
     protocol = new TaskProtocol(handlers, new WebhookVerifier(options.secrets(), Clock.systemUTC()),
         TaskProtocol.checkMaxBody(options.maxBody()));
   }
@@ -85,6 +105,7 @@ public final class TaskListener implements SmartLifecycle {
 
   @Override
   public synchronized void start() {
+    protocol.running().resume();
     if (running != null) {
       return;
     }
@@ -100,9 +121,17 @@ public final class TaskListener implements SmartLifecycle {
     threads.setDaemon(true);
     ExecutorService executor = Executors.newCachedThreadPool(threads);
     server.setExecutor(executor);
-    server.createContext("/", this::serve);
+    var requests = new Phaser(1);
+    server.createContext("/", exchange -> {
+      requests.register();
+      try {
+        serve(exchange);
+      } finally {
+        requests.arriveAndDeregister();
+      }
+    });
     server.start();
-    running = new Running(server, executor);
+    running = new Running(server, executor, requests);
     LOG.info("Serving " + handlers.describe() + " on " + server.getAddress());
   }
 
@@ -133,7 +162,19 @@ public final class TaskListener implements SmartLifecycle {
         .lowCardinalityKeyValue("type", type);
   }
 
-  /** Lets running handlers finish for ten seconds, and then interrupts them. */
+  /**
+   * Interrupts the threads of the running handlers, and refuses tasks until the next call of {@link
+   * #start}. A handler that then throws uses no attempt, and one that returns completes its task.
+   */
+  public void interruptHandlers() {
+    protocol.running().interrupt();
+  }
+
+  /**
+   * Refuses new tasks, and lets running handlers finish during the shutdown wait. It then
+   * interrupts them, and waits up to three seconds for their responses. After {@link
+   * #interruptHandlers}, it does not wait.
+   */
   @Override
   public synchronized void stop() {
     Running stopping = running;
@@ -141,14 +182,25 @@ public final class TaskListener implements SmartLifecycle {
       return;
     }
     running = null;
-    stopping.threads().shutdown();
-    try {
-      stopping.threads().awaitTermination(STOP_SECONDS, TimeUnit.SECONDS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+    if (!protocol.running().isInterrupted()) {
+      protocol.running().drain();
+      int phase = stopping.requests().arrive();
+      awaitResponses(stopping.requests(), phase, shutdownWait);
+      interruptHandlers();
+      awaitResponses(stopping.requests(), phase, WAIT_AFTER_INTERRUPT);
     }
     stopping.server().stop(0);
     stopping.threads().shutdownNow();
+  }
+
+  private static void awaitResponses(Phaser requests, int phase, Duration limit) {
+    try {
+      requests.awaitAdvanceInterruptibly(phase, limit.toMillis(), TimeUnit.MILLISECONDS);
+    } catch (TimeoutException e) {
+      LOG.debug("task requests are still unanswered after " + limit);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
   }
 
   @Override

@@ -1,5 +1,8 @@
 package dev.outrider.task;
 
+import java.io.InterruptedIOException;
+import java.net.SocketTimeoutException;
+import java.nio.channels.ClosedByInterruptException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
@@ -15,6 +18,7 @@ import org.jspecify.annotations.Nullable;
 public record TaskOutcome(
     Kind kind, String message, @Nullable Duration delay, @Nullable Throwable cause) {
   private static final Duration MAX_DELAY = Duration.ofDays(30);
+  private static final int MAX_CAUSES = 20;
 
   /** What the worker does with the task. */
   public enum Kind {
@@ -71,5 +75,23 @@ public record TaskOutcome(
 
   TaskOutcome causedBy(Throwable exception) {
     return new TaskOutcome(kind, message, delay, exception);
+  }
+
+  /**
+   * Reports whether an interrupt can explain this outcome. That is so for any exception, because
+   * libraries translate an interrupt. An outcome that the handler chose must have it as a cause.
+   */
+  boolean mayResultFromInterrupt() {
+    if (kind == Kind.RETRY && cause != null && !(cause instanceof TaskException)) {
+      return true;
+    }
+    Throwable next = isComplete() ? null : cause;
+    for (int i = 0; next != null && i < MAX_CAUSES; i++, next = next.getCause()) {
+      if (next instanceof InterruptedException || next instanceof ClosedByInterruptException
+          || next instanceof InterruptedIOException && !(next instanceof SocketTimeoutException)) {
+        return true;
+      }
+    }
+    return false;
   }
 }

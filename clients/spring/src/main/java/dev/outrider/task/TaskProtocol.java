@@ -7,7 +7,6 @@ import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
@@ -21,12 +20,16 @@ final class TaskProtocol {
   private final TaskHandlers handlers;
   private final WebhookVerifier signatures;
   private final int maxBody;
-  private final Map<String, TaskContext> running = new ConcurrentHashMap<>();
+  private final RunningTasks running = new RunningTasks();
 
   TaskProtocol(TaskHandlers handlers, WebhookVerifier signatures, int maxBody) {
     this.handlers = handlers;
     this.signatures = signatures;
     this.maxBody = maxBody;
+  }
+
+  RunningTasks running() {
+    return running;
   }
 
   static int checkMaxBody(long maxBody) {
@@ -65,17 +68,24 @@ final class TaskProtocol {
     if (!handlers.types().contains(task.type())) {
       return TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
     }
-    if (running.putIfAbsent(task.id(), task) != null) {
-      return new TaskResponse(
-          429,
-          Map.of("Outrider-Refusal", "running"),
-          "an earlier attempt of this task is still running");
+    return run(task, body);
+  }
+
+  private TaskResponse run(TaskContext task, byte[] body) {
+    TaskResponse refusal = running.start(task);
+    if (refusal != null) {
+      return refusal;
     }
     TaskOutcome outcome;
+    boolean interrupted;
     try {
       outcome = handlers.run(task, body);
     } finally {
-      running.remove(task.id());
+      interrupted = running.end(task);
+    }
+    if (interrupted && outcome.mayResultFromInterrupt()) {
+      LOG.info(task + " was interrupted by the shutdown, and will run again: " + outcome.message());
+      return TaskResponse.INTERRUPTED;
     }
     if (outcome.kind() == TaskOutcome.Kind.RETRY || outcome.kind() == TaskOutcome.Kind.FAIL) {
       LOG.warn(task + " failed: " + outcome.message(), outcome.cause());
@@ -109,7 +119,7 @@ final class TaskProtocol {
     } catch (InvalidSignatureException e) {
       return TaskResponse.refusal(401, e.getMessage());
     }
-    TaskContext task = running.get(WebhookVerifier.decode(headers.get("Webhook-Id")));
+    TaskContext task = running.find(WebhookVerifier.decode(headers.get("Webhook-Id")));
     if (task == null) {
       return TaskResponse.refusal(404, "this task is not running in this process");
     }

@@ -7,6 +7,12 @@ import java.util.Map;
 
 /** The response to a task request. The worker stores the body as the task's error or result. */
 record TaskResponse(int status, Map<String, String> headers, String body) {
+  static final TaskResponse RUNNING = new TaskResponse(429, Map.of("Outrider-Refusal", "running"),
+      "an earlier attempt of this task, or a task with its unique key, is still running");
+  static final TaskResponse STOPPING = refusal(503, "the application is shutting down");
+  static final TaskResponse INTERRUPTED = new TaskResponse(503,
+      Map.of("Outrider-Refusal", "interrupted"), "the application's shutdown interrupted the task");
+
   private static final int MAX_RESULT = 1000;
   private static final int MAX_CAUSES = 50;
 

@@ -1,0 +1,76 @@
+package dev.outrider.task;
+
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** The tasks whose handlers run in this process. It decides whether another task can start. */
+final class RunningTasks {
+  private record Attempt(TaskContext task, String unique, Thread thread) {
+    boolean holds(String key) {
+      return unique.equals(key) && task.deadline().map(Instant.now()::isBefore).orElse(true);
+    }
+  }
+
+  private final Map<String, Attempt> byId = new HashMap<>();
+  private boolean draining;
+  private boolean interrupted;
+
+  /**
+   * Registers a task for the current thread, which must then call {@link #end}.
+   *
+   * @return null, or the refusal of a task that must not start
+   */
+  synchronized @Nullable TaskResponse start(TaskContext task) {
+    String unique = task.headers().getOrDefault("Outrider-Unique", "");
+    if (byId.containsKey(task.id())
+        || !unique.isEmpty() && byId.values().stream().anyMatch(other -> other.holds(unique))) {
+      return TaskResponse.RUNNING;
+    }
+    if (draining) {
+      return TaskResponse.STOPPING;
+    }
+    if (interrupted) {
+      return TaskResponse.INTERRUPTED; // the request was in flight during the interrupt
+    }
+    byId.put(task.id(), new Attempt(task, unique, Thread.currentThread()));
+    return null;
+  }
+
+  /**
+   * Removes the task of the current thread, and reports whether it was interrupted. It clears the
+   * thread's interrupt status, with which writing the response would close the connection.
+   */
+  synchronized boolean end(TaskContext task) {
+    byId.remove(task.id());
+    Thread.interrupted();
+    return interrupted;
+  }
+
+  synchronized @Nullable TaskContext find(String id) {
+    Attempt attempt = byId.get(id);
+    return attempt == null ? null : attempt.task();
+  }
+
+  /** Refuses new tasks, and lets the running ones continue. */
+  synchronized void drain() {
+    draining = true;
+  }
+
+  /** Refuses new tasks, and interrupts the threads of the running ones. */
+  synchronized void interrupt() {
+    interrupted = true;
+    byId.values().forEach(attempt -> attempt.thread().interrupt());
+  }
+
+  synchronized boolean isInterrupted() {
+    return interrupted;
+  }
+
+  /** Accepts new tasks again. */
+  synchronized void resume() {
+    draining = false;
+    interrupted = false;
+  }
+}
