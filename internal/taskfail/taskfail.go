@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -15,6 +16,12 @@ const ClassDeferred = "deferred"
 
 // MinDelay keeps a task that is always deferred from occupying the worker and the database.
 const MinDelay = 100 * time.Millisecond
+
+// ResendInterval is the time between the requests for a task that its endpoint is still running.
+const ResendInterval = 3 * time.Second
+
+// ErrInterrupted is httpsink.ErrTaskInterrupted.
+var ErrInterrupted = errors.New("the endpoint has interrupted the handler, because it is shutting down")
 
 // ErrRunning is httpsink.ErrTaskRunning.
 var ErrRunning = errors.New(cause.StillRunning + ", which was interrupted or has exceeded timeout")
@@ -32,10 +39,22 @@ type Failure struct {
 	Deferred bool
 
 	// Interrupted and KeepSlot become the fields of store.Outcome if no attempt is used. The
-	// type's timeout limits KeepSlot.
+	// type's timeout limits KeepSlot. KeepSlot without Interrupted implies that no handler was started.
 	Interrupted bool
 	KeepSlot    time.Duration
+
+	// Responded reports that an endpoint has accepted the request, which ends an outage of the task's type.
+	Responded bool
 }
 
 func (f *Failure) Error() string { return f.Err.Error() }
 func (f *Failure) Unwrap() error { return f.Err }
+
+// Refusal is the error of a request that an endpoint has refused. Its meaning depends on the results
+// of other tasks, which only the worker knows. The worker records it, and continues with the error from Decide.
+type Refusal struct {
+	refusal.Refusal
+	Decide func(refusal.Verdict) error
+}
+
+func (r *Refusal) Error() string { return "the endpoint refused the task" }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
-	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
@@ -37,7 +36,7 @@ type worker struct {
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, poll: e.Poll, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -46,7 +45,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Every: e.Every, Poll: e.Poll,
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
-		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + timeoutMargin, Ended: p.ended, Logger: w.log,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: p.ended, Logger: w.log,
 	}
 	if e.Backoff != nil {
 		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
@@ -75,40 +74,33 @@ func (w *worker) setPaused(paused bool) {
 	}
 }
 
-var errThrottled = errors.New(cause.HTTPStatus + "429 Too Many Requests for other tasks of this type")
-
 // handle implements task.Handler.
 func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	if t.Canceled {
 		return w.cancelInterrupted(ctx, t)
 	}
-	types := &w.claims.breaker.types
-	if wait := types.Throttled(t.Type); wait > 0 { // since the task was claimed
-		return deferral(sink.Result{Err: errThrottled}, wait)
-	}
-	began := time.Now()
 	r := w.send(ctx, t)
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
-		return w.mayBeRunning(t, r, 0)
+		return &taskfail.Failure{Err: r.Err, Interrupted: true, KeepSlot: w.timeoutOf(t)}
 	}
 	w.claims.breaker.record(r)
 	switch {
 	case errors.Is(r.Err, httpsink.ErrTaskRunning):
-		return w.mayBeRunning(t, r, w.RetryDelay)
+		return w.stillRunning(t, r.Err)
+	case errors.Is(r.Err, httpsink.ErrTaskInterrupted):
+		return task.ErrorOf(r)
 	case r.Class == sink.ClassThrottled && t.Group != "":
 		return &taskfail.Failure{Err: r.Err, Class: r.Class, Free: true, Deferred: true, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
 		return w.refused(ctx, t, r)
-	case r.Status == sink.Unknown:
-		return task.ErrorOf(r)
-	}
-	if types.Responded(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: r.Status == sink.Delivered}) {
-		w.log.Info("the endpoint accepts tasks again", "type", t.Type)
-	}
-	if r.Status == sink.Delivered {
+	case r.Status == sink.Delivered:
 		return task.Result(ctx, r.Receipt)
 	}
-	return task.ErrorOf(r)
+	err := task.ErrorOf(r)
+	if f, ok := errors.AsType[*taskfail.Failure](err); ok {
+		f.Responded = r.Status != sink.Unknown
+	}
+	return err
 }
 
 // hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
@@ -136,31 +128,49 @@ func (w *worker) refusesType(ctx context.Context, t *store.Task) bool {
 // refused defers a task, unless the endpoint keeps refusing it while it completes others.
 func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) error {
 	certain := r.Status == sink.NotSent && w.refusesType(ctx, t)
-	v := w.claims.breaker.types.Refused(refusal.Refusal{Row: t.ID, Group: t.Type, Result: r,
-		Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain})
-	if v.Began {
-		w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
-	}
-	switch {
-	case certain: // this instance holds the type, and another one may have the handler
-		return deferral(r, 0)
-	case v.Counts:
-		return task.ErrorOf(refusal.Counted(r))
-	case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the breaker paces the retries
-		return deferral(r, min(w.RetryDelay, probeInterval))
-	}
-	return deferral(r, w.RetryDelay)
+	refused := refusal.Refusal{Row: t.ID, Group: t.Type, Result: r, Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain}
+	return &taskfail.Refusal{Refusal: refused, Decide: func(v refusal.Verdict) error {
+		if v.Began {
+			w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
+		}
+		delay := w.RetryDelay
+		switch {
+		case certain: // this instance holds the type, and another one may have the handler
+			delay = 0
+		case v.Counts:
+			return task.ErrorOf(refusal.Counted(r))
+		case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the hold of the type paces the retries
+			delay = min(delay, probeInterval)
+		}
+		f := deferral(r, delay)
+		if t.LostConnection && t.LastAttempt() && r.Status == sink.NotSent {
+			f.Deferred = false // the application may be restarting, and the stored error must still isolate this attempt
+		}
+		return f
+	}}
 }
 
-// mayBeRunning defers a task whose handler may be running, after a shutdown has canceled its request
-// or the endpoint has said so.
-func (w *worker) mayBeRunning(t *store.Task, r sink.Result, delay time.Duration) error {
-	f := deferral(r, delay)
-	f.Interrupted, f.KeepSlot = r.Status == sink.Unknown, w.Timeout
-	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
-		f.KeepSlot = cmp.Or(w.Types[i].Timeout, w.Timeout)
+// outage returns nil unless the endpoint is down, or refuses a task type.
+func (w *worker) outage() *fault {
+	down := w.claims.breaker.outage()
+	if since, err := w.scheduler.Outage(); down == nil && err != nil && w.Handlers == nil {
+		return &fault{err, since}
 	}
+	return down
+}
+
+// stillRunning defers a task until its endpoint is asked again whether an earlier handler has ended.
+func (w *worker) stillRunning(t *store.Task, err error) error {
+	f := deferral(sink.Result{Err: err}, min(w.RetryDelay, taskfail.ResendInterval))
+	f.KeepSlot = w.timeoutOf(t)
 	return f
+}
+
+func (w *worker) timeoutOf(t *store.Task) time.Duration {
+	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
+		return cmp.Or(w.Types[i].Timeout, w.Timeout)
+	}
+	return w.Timeout
 }
 
 // deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.
