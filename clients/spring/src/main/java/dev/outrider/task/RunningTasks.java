@@ -58,10 +58,15 @@ final class RunningTasks {
     draining = true;
   }
 
-  /** Refuses new tasks, and interrupts the threads of the running ones. */
+  /**
+   * Refuses new tasks, and interrupts the threads of the running ones. A further call does nothing,
+   * because it would disturb the handlers that are cleaning up.
+   */
   synchronized void interrupt() {
-    interrupted = true;
-    byId.values().forEach(attempt -> attempt.thread().interrupt());
+    if (!interrupted) {
+      interrupted = true;
+      byId.values().forEach(attempt -> attempt.thread().interrupt());
+    }
   }
 
   synchronized boolean isInterrupted() {

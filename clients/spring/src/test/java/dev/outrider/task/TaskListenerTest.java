@@ -54,6 +54,7 @@ class TaskListenerTest {
   static class Handlers {
     /** By task ID. A permit lets the handler return. */
     final Map<String, Semaphore> running = new ConcurrentHashMap<>();
+    final Semaphore cleaningUp = new Semaphore(0);
 
     @TaskHandler("Quick")
     void quick() {}
@@ -79,6 +80,12 @@ class TaskListenerTest {
           case "failsOfTheInterrupt" -> throw (TaskException) TaskException.fail("no").initCause(new IOException(e));
           case "ignores" -> {
             mayEnd.acquireUninterruptibly();
+            yield TaskOutcome.complete();
+          }
+          case "cleansUp" -> {
+            Thread.interrupted();
+            cleaningUp.release();
+            mayEnd.acquire();
             yield TaskOutcome.complete();
           }
           default -> throw e;
@@ -198,6 +205,19 @@ class TaskListenerTest {
       assertThat(List.of(response.get(), quick("late"))).containsOnly("503 interrupted");
       listener.start();
       assertThat(quick("late")).isEqualTo("204");
+    });
+  }
+
+  /** The child asks for an interrupt once for each of its sources. */
+  @Test
+  void interruptsAHandlerOnlyOnce() {
+    withListener(() -> {
+      final var response = start("cleansUp", Map.of());
+      listener.interruptHandlers();
+      until(handlers.cleaningUp::tryAcquire);
+      listener.interruptHandlers();
+      handlers.running.get("cleansUp").release();
+      assertThat(response.get()).isEqualTo("204");
     });
   }
 
