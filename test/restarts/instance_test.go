@@ -20,6 +20,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 )
 
 const distance = 2 * time.Millisecond
@@ -92,9 +93,10 @@ func (in *instance) configure(hasty bool) string {
 	g.URL, in.current = server.URL, g
 	var text strings.Builder
 	check(in.t, template.Must(template.ParseFiles("testdata/outrider.yaml")).Execute(&text, g))
-	check(in.t, os.WriteFile(in.file+".new", []byte(text.String()), 0o600))
+	file := patient.YAML(text.String())
+	check(in.t, os.WriteFile(in.file+".new", []byte(file), 0o600))
 	check(in.t, os.Rename(in.file+".new", in.file))
-	return text.String()
+	return file
 }
 
 func (in *instance) read(output io.Reader) {

@@ -1,4 +1,4 @@
-relay: {soft_timeout: {{if .Hasty}}300ms{{else}}1h{{end}}, settle_timeout: 5m}
+relay: {soft_timeout: {{if .Hasty}}300ms{{else}}1h{{end}}}
 {{- if not .Embedded}}
 listen: "off"
 sources:
