@@ -57,7 +57,7 @@ type Options struct {
 	AuthenticatePrivate func(*http.Request) (access.Principal, bool)
 
 	// InterruptHandlers is worker.Config.Interrupt. Optional.
-	InterruptHandlers func()
+	InterruptHandlers func() bool
 
 	endpoints *endpoints // shared with the previous daemon
 }

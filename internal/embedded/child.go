@@ -108,7 +108,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	}
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
-	options.InterruptHandlers = c.interrupter()
+	options.InterruptHandlers = func() bool { return c.interrupt(ctx) }
 	events := &recorder{out: c.out, log: c.log}
 	if s.Mode == modeTest {
 		options.Stdout = writerFunc(events.record)

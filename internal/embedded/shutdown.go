@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
@@ -22,19 +23,22 @@ func (c *configurer) setShutdownWait() {
 	}
 }
 
-// interrupter returns daemon.Options.InterruptHandlers. Only the child measures the shutdown wait, so that
-// it cannot give up a task whose handler the parent still lets run.
-func (c *child) interrupter() func() {
-	if c.settings.Properties[interruptsProperty] != "true" {
-		return nil
+// interrupt is daemon.Options.InterruptHandlers. Only the child measures the shutdown wait, so that it cannot give up
+// a task whose handler the parent still lets run. The parent then refuses tasks until its next child starts,
+// so a worker that is replaced within this child, before ctx has ended, must not ask.
+func (c *child) interrupt(ctx context.Context) (asked bool) {
+	if asked = c.parentInterrupts() && ctx.Err() != nil; asked {
+		c.out.send("interrupt", "")
 	}
-	return func() { c.out.send("interrupt", "") }
+	return asked
 }
+
+func (c *child) parentInterrupts() bool { return c.settings.Properties[interruptsProperty] == "true" }
 
 // stopLimit returns the longest time that a graceful stop takes.
 func (c *child) stopLimit() time.Duration {
 	limit := max(0, c.config.Relay.SoftTimeout) + c.config.Relay.SettleTimeout
-	if c.interrupter() != nil {
+	if c.parentInterrupts() {
 		limit += worker.InterruptWait()
 	}
 	return limit

@@ -1,6 +1,8 @@
 package embedded
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
 )
@@ -33,6 +35,25 @@ func TestShutdownWait(t *testing.T) {
 		}
 		if got := max(0, parsed.Relay.SoftTimeout); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAStoppingChildAsksForAnInterrupt(t *testing.T) {
+	t.Parallel()
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	for _, c := range []struct {
+		offer         string
+		stopping, ask bool
+	}{{"true", true, true}, {"true", false, false}, {"", true, false}} {
+		var out strings.Builder
+		ctx, process := t.Context(), &child{out: &output{w: &out}, settings: Settings{Properties: map[string]string{interruptsProperty: c.offer}}}
+		if c.stopping {
+			ctx = stopped
+		}
+		if asked := process.interrupt(ctx); asked != c.ask || strings.HasPrefix(out.String(), "interrupt") != c.ask {
+			t.Errorf("%+v: got %t and the output %q", c, asked, &out)
 		}
 	}
 }

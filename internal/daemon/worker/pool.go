@@ -52,7 +52,8 @@ type Config struct {
 	// Relay supplies the shutdown timeouts.
 	Relay config.Relay
 	// Interrupt, if set, asks the application to interrupt its handlers at the end of Relay.SoftTimeout.
-	Interrupt func()
+	// It reports whether it has asked.
+	Interrupt func() bool
 	// Ended is called after each recorded attempt.
 	Ended  func(queue string, t *store.Task, o store.Outcome, took time.Duration)
 	Logger *slog.Logger

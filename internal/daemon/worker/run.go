@@ -41,8 +41,8 @@ func (p *Pool) Run(ctx context.Context) {
 	if endsWithin(p.cfg.Relay.SoftTimeout, p.canceled.Done()) {
 		return
 	}
-	if p.cfg.Interrupt != nil && p.inFlight.Load() > 0 {
-		if p.cfg.Interrupt(); endsWithin(InterruptWait(), p.canceled.Done()) {
+	if p.cfg.Interrupt != nil && p.inFlight.Load() > 0 && p.cfg.Interrupt() {
+		if endsWithin(InterruptWait(), p.canceled.Done()) {
 			return
 		}
 		if n := p.inFlight.Load(); n > 0 {
