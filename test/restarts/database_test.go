@@ -25,6 +25,7 @@ type database struct {
 }
 
 func newDatabase(t *testing.T, name string) *database {
+	t.Helper()
 	env, dialect := testdb.EnvPostgres, outrider.Postgres
 	if name == "mysql" {
 		env, dialect = testdb.EnvMySQL, outrider.MySQL

@@ -32,6 +32,7 @@ type scenario struct {
 }
 
 func newScenario(t *testing.T, seed uint64, dialect string) *scenario {
+	t.Helper()
 	s := &scenario{t: t, rand: rand.New(rand.NewPCG(seed, uint64(len(dialect)))), embedded: seed%2 == 1, metered: seed%4 == 0, db: newDatabase(t, dialect),
 		ledger: &ledger{t: t, refused: map[string]bool{}, gates: map[string]chan struct{}{}}}
 	s.sharedRate, s.sharedEndpoint = s.oneIn(2), newEndpoint(s.ledger)
