@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sink"
 )
 
 // usualAttempts is the lowest limit on attempts that publishers commonly have.
@@ -178,7 +179,11 @@ func (e *evidence) applicationData(role string, c rowstore.Column) string {
 		if e.configured && role == "error" && strings.Contains(name, "err") {
 			break
 		}
-		if e.unattempted(e.pendingRows()).CountSet(c.Name) > 0 {
+		rows := e.unattempted(e.pendingRows())
+		if e.configured && e.mapping.Workers && role != "published_at" {
+			rows = rows.Where(e.wasNotDeferred)
+		}
+		if rows.CountSet(c.Name) > 0 {
 			return "it is already set in pending rows with no recorded attempt"
 		}
 	}
@@ -188,6 +193,13 @@ func (e *evidence) applicationData(role string, c rowstore.Column) string {
 		}
 	}
 	return ""
+}
+
+// wasNotDeferred excludes the tasks that a worker may have deferred or interrupted. It leaves its claim in
+// such a row, but no attempt. Only the error column shows that.
+func (e *evidence) wasNotDeferred(r sample.Row) bool {
+	class, _, _ := strings.Cut(r[e.mapping.Error], ": ")
+	return e.mapping.Error != "" && class != rowstore.ClassDeferred && class != string(sink.ClassStopped)
 }
 
 // recordsClaim reports whether a column holds the owner or the time of a publisher's claim.

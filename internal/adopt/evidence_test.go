@@ -267,3 +267,24 @@ func TestCheckAcceptsAnErrorWithoutAnAttempt(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckAcceptsTheClaimOfADeferredTask(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "postgres")
+	sign(t, db, dialect, `create table t (id serial primary key, payload text, status text, tries int, owner text, note text, attempted_at timestamptz);
+		insert into t values (1, '{}', 'PENDING', 0, 'outrider-17', null, now())`, "")
+	table := rowstore.Table{Name: "t", ID: "id", Payload: "payload", Attempts: "tries", ClaimedBy: "owner", ClaimedAt: "attempted_at", Error: "note", Workers: true,
+		Status: &rowstore.Status{Column: "status", Pending: "PENDING", Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"}}
+	for stored, want := range map[string]bool{"stopped: interrupted by a shutdown": false, "deferred: the endpoint returned 503": false, "": true} {
+		if _, err := db.Exec(`update t set note = $1`, stored); err != nil {
+			t.Fatal(err)
+		}
+		r, err := Judge(t.Context(), db, dialect, table)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains(names(r.Finding), "application-data") != want {
+			t.Errorf("error %q: want application-data: %t, got %v", stored, want, r.Finding)
+		}
+	}
+}
