@@ -206,6 +206,8 @@ func (m *taskModel) settle(r *taskRow, o store.Outcome, passedOn bool, at span) 
 		c.owner, c.expires = nil, at
 	case o.State == store.Failed && !c.canceled:
 		r.status, r.claim, r.gaveUpSlot = failedTask, nil, c.returned == nil
+	case o.Interrupted && o.Due == 0:
+		r.release(at)
 	case o.State == store.Waiting && o.Class != "" && o.Attempts == c.task.Attempts:
 		o.Due = max(o.Due, taskRetryDelay)
 		fallthrough

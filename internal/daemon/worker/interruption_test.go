@@ -133,3 +133,18 @@ func TestInterruptionByTheEndpointUsesNoAttempt(t *testing.T) {
 	}), "retry_delay: 1h, max_attempts: 1")
 	q.await(1, `status = 'DONE' and attempts = 1 and errors like '%"interrupted":true}_'`)
 }
+
+func TestInterruptedTaskKeepsItsPlace(t *testing.T) {
+	t.Parallel()
+	q := newQueue(t, "A", "A", "A")
+	pool, stop := q.start(q.serve(hang), "concurrency: 1, timeout: 1h")
+	testkit.Until(q, "the request", func() bool { return pool.Health().Destinations[0].InFlight == 1 })
+	stop()
+	q.await(1, `id = 1 and status = 'PENDING' and error like 'stopped: %'`)
+	order := make(chan string, 3)
+	q.start(q.serve(func(_ http.ResponseWriter, r *http.Request) { order <- r.Header.Get("Outrider-Row") }), "concurrency: 1")
+	q.await(3, `status = 'DONE'`)
+	if first := <-order; first != "1" {
+		t.Errorf("row %s ran before the interrupted one", first)
+	}
+}

@@ -187,6 +187,8 @@ func (r *recorder) addFailure(change *state.Change, outcome *store.Outcome) {
 	switch {
 	case outcome.Class == "": // the handler has only postponed the task
 		change.After(r.o.NextAttempt, outcome.Due)
+	case outcome.Interrupted && outcome.Due == 0: // it is still due, and keeps its place in the queue
+		change.Failure(&store.Outcome{State: store.Pending, Attempts: outcome.Attempts, Class: outcome.Class, Message: outcome.Message})
 	case outcome.Class == state.ClassDeferred, outcome.Interrupted:
 		change.Failure(outcome)
 	default:
