@@ -164,6 +164,7 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		}
 		if j.runsAlone() {
 			s.alone, j.free = j, make(chan struct{})
+			s.cfg.Logger.Info("the last attempt of a task runs alone, because it may have caused a crash; other tasks wait", "id", j.ID, "row", j.Row)
 		}
 		s.occupy(j)
 	}
