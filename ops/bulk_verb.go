@@ -71,7 +71,7 @@ func QueuedVerbs(where string, tasks bool) []Verb {
 func (v Verb) queuedEffect(tasks, running bool) string {
 	switch {
 	case running:
-		return "Running tasks are asked to stop. Each is canceled when its handler has ended, unless the handler succeeds. Other tasks are canceled at once."
+		return "Running tasks are asked to stop. Each is canceled when its handler has ended, unless its worker receives a success. Other tasks are canceled at once."
 	case tasks && v == VerbDiscard:
 		return "The tasks are canceled, unless they have started since the preview."
 	case tasks:

@@ -39,7 +39,7 @@ func taskStateText(e store.Entry) string {
 	text += ", and has not recorded the outcome yet."
 	if cancelRequested(e) {
 		text += " Its cancellation was requested " + words.Relative(t.CancelRequestedAt) +
-			". It is canceled when its handler has ended, unless the handler succeeds."
+			". It is canceled when its handler has ended, unless its worker receives a success."
 	}
 	if t.Replaced {
 		text += " The application has replaced it, so it runs once more afterward."

@@ -107,7 +107,7 @@ func (a action) Command(v *view) string {
 // Notice describes the action that led to this page, if any.
 func (v *view) Notice() string {
 	if v.Param("done") == cancelRequested {
-		return "The cancellation was requested. The task is canceled when its handler has ended, unless the handler succeeds."
+		return "The cancellation was requested. The task is canceled when its handler has ended, unless its worker receives a success."
 	}
 	a, _ := findAction(v.Param("done"))
 	return a.forView(v).done

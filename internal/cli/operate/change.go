@@ -158,7 +158,7 @@ func operate(t *selection.Table, which *target, timeout time.Duration, change se
 		}
 		if r.CancelRequested > 0 {
 			return t.Result(operated{r.Changed, r.CancelRequested}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: cancel requested; it is canceled when its handler has ended, unless the handler succeeds\n", t.Count(r.CancelRequested))
+				fmt.Fprintf(w, "%s: cancel requested; it is canceled when its handler has ended, unless its worker receives a success\n", t.Count(r.CancelRequested))
 			}, t.RowCommand("show", which.ID)), nil
 		}
 		if r.Changed == 0 {
