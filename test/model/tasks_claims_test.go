@@ -12,6 +12,8 @@ import (
 
 // take returns all tasks that one call claims.
 func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Task, wait time.Duration, err error) {
+	forecast := p.Batch.Forecast
+	forecasted := forecast != nil && forecast.Due != nil // by the call for another type
 	at := m.timed(func() {
 		var first *store.Task
 		if first, wait, err = in.queue.Take(m.db.ctx, p); first != nil {
@@ -20,7 +22,13 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	})
 	m.must(err)
 	stored := m.read()
+	if forecast != nil && !forecasted {
+		m.checkForecast(forecast, at)
+	}
 	free := p.Batch.Size
+	if forecasted && !forecast.Due[p.Type] && len(p.Batch.Successes) == 0 {
+		free = 0 // a task that has become due since then waits for the next poll
+	}
 	for _, s := range p.Batch.Successes {
 		if r := m.claimedRow(s.Task); !s.Recorded {
 			free--
@@ -45,6 +53,14 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	}
 	m.compare("T1", stored)
 	return claimed, wait, err
+}
+
+func (m *taskModel) checkForecast(forecast *store.TaskForecast, at span) {
+	for taskType, due := range forecast.Due {
+		if r := m.startable(taskType, at); r != nil && !due {
+			m.violate("T1: the forecast found nothing, although %v can start", r)
+		}
+	}
 }
 
 // releaseExpired models a side effect of a claim: it can end the expired claims of replaced and canceled tasks.
