@@ -110,8 +110,9 @@ func TestPartitionIsArchivedOnceAndDropped(t *testing.T) {
 	f.publish()
 	dir := t.TempDir()
 	operator := f.archiving(dir, noHook)
+	// The reader itself pauses at its first event. It runs ahead of the archive, so a pause there could follow its last check.
 	pause := func() error { return operator.Pause(t.Context(), "", "") }
-	equal(f, "archived despite a pause", f.run(f.archiving(dir, at("write", 1, pause)), ops.ErrPaused).Archived, 0)
+	equal(f, "archived despite a pause", f.run(f.archiving(dir, at("omit", 1, pause)), ops.ErrPaused).Archived, 0)
 	f.check(operator.Resume(t.Context()))
 
 	r := f.run(f.archiving(dir, at("drop", 1, func() error { return store.ErrSegmentChanged })), nil)
