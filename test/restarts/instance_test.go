@@ -160,11 +160,10 @@ func (in *instance) terminateDuringClaim() {
 		}
 		return false
 	})
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if slices.ContainsFunc(in.claims(), func(r row) bool { return !in.ledger.wasRequested(r.ID) }) {
-			break
-		}
-	}
+	began := time.Now()
+	in.await("a claim whose response is delayed", func() bool {
+		return time.Since(began) > 5*time.Second || slices.ContainsFunc(in.claims(), func(r row) bool { return !in.ledger.wasRequested(r.ID) })
+	})
 	in.terminate()
 	once.Do(func() {})
 	in.proxy.SetDelay(distance)
