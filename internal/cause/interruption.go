@@ -9,7 +9,7 @@ import (
 // Deferred is the class of a task whose last request used no attempt.
 const Deferred = "deferred"
 
-// CanceledInFlight is what workers of earlier releases store for Interrupted, with the class Deferred.
+// CanceledInFlight is what workers up to 0.5.0 store for Interrupted, with the class Deferred.
 const CanceledInFlight = "publish canceled while the message was in flight"
 
 // IsInterrupted reports whether a stored error records that a shutdown interrupted a task.

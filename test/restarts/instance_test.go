@@ -150,7 +150,7 @@ func (in *instance) terminate() {
 	check(in.t, in.cmd.Process.Signal(syscall.SIGTERM))
 }
 
-// terminateDuringClaim sends SIGTERM when a claim has committed, but the response is still on its way.
+// terminateDuringClaim sends SIGTERM when a claim has committed, but the response is still in flight.
 // If it observes no such claim within a few seconds, the stop is an ordinary one.
 func (in *instance) terminateDuringClaim() {
 	var once sync.Once

@@ -106,7 +106,7 @@ func TestInterruptedTaskGoesBeforeOthersOnlyAfterAWait(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 				if order = append(order, r.Header.Get("Outrider-Row")); len(order) == 1 {
-					time.Sleep(time.Second) // expired claims are looked for first once a second
+					time.Sleep(time.Second) // the subject: expired claims go first only after expiredInterval
 					if _, err := q.db.Exec(`update outbox_tasks set claimed_at = ? where id = 1`, time.Now().UnixMicro()-int64(61+test.expired)*1e6); err != nil {
 						t.Error(err)
 					}
