@@ -22,10 +22,10 @@ type Table struct {
 	// breaks ties.
 	Order []string `yaml:"order" means:"the id column"`
 
-	// ClaimOrder is that in which Tasks are taken, as columns with what SQL says behind them: priority
-	// desc, run_at nulls first. Where they are the same, Order and the id decide. With an index on the
-	// status and these the next one is found at once. Default: those never tried, then the oldest try.
-	ClaimOrder []string
+	// List of columns by which workers choose the next task, each with an optional direction, as in
+	// `[priority desc, run_at nulls first]`. `order` and the `id` column break ties. It needs an index
+	// on the status and these columns. Used only for tasks.
+	ClaimOrder []string `yaml:"claim_order" means:"tasks without an attempt, then the oldest attempt"`
 
 	// Column with the event ID, which consumers use to drop duplicates.
 	EventID string `yaml:"event_id" sql:"value" means:"the id column, converted to a UUID if numeric"`
@@ -89,6 +89,9 @@ type Table struct {
 	// Time zone of timestamps stored without one, such as `UTC`, `+09:00` or `Asia/Seoul`.
 	Zone string `yaml:"zone" default:"UTC"`
 
+	// Time zone of MySQL TIMESTAMP columns into which the application writes its local time.
+	TimestampZone *TimestampZone `yaml:"timestamp_zone"`
+
 	// Unit of times stored as integers (Unix time).
 	Unit string `yaml:"unit" default:"ms" enum:"s|ms|us"`
 
@@ -127,6 +130,13 @@ type Table struct {
 	// sent.
 	AttemptsCount string `yaml:"attempts_count" default:"failures" enum:"failures|claims"`
 
+	// Column with a task's own limit on attempts, including the first. If it is NULL, the worker's
+	// limit applies. Used only for tasks.
+	MaxAttempts string `yaml:"max_attempts"`
+
+	// Like `max_attempts`, for a column that does not count the first attempt: 0 allows one attempt.
+	MaxRetries string `yaml:"max_retries"`
+
 	// Column where the relay writes the last error, truncated to the column's length.
 	Error string `yaml:"error"`
 
@@ -161,6 +171,10 @@ type Table struct {
 	// Further columns that the relay writes when it marks a row as delivered, each with a value or
 	// a SQL expression, as in `{saga_status: STARTED, updated_at: {sql: "now()"}}`.
 	OnDelivery map[string]string `yaml:"on_delivery" sql:"value" means:"none"`
+
+	// List of columns of a job table that workers do not need. If this key is present, `adopt --check`
+	// and `doctor` report any column that is neither mapped nor listed.
+	IgnoreColumns []string `yaml:"ignore_columns" means:"none"`
 
 	// Workers declares that task workers process the rows, so Status does not expect a relay.
 	// Without NextAttempt, a delay beyond the retry delay is then stored by advancing ClaimedAt.
@@ -216,6 +230,16 @@ type Status struct {
 	Discarded string `yaml:"discarded" means:"same as published"`
 }
 
+// TimestampZone describes MySQL TIMESTAMP columns that hold the application's local time as if it
+// were the server's. Connector/J writes such values by default if the JVM's zone is not the server's.
+type TimestampZone struct {
+	// The application's time zone, such as `Asia/Seoul`.
+	Zone string `yaml:"zone" needed:"true"`
+
+	// List of the columns that the application writes. Omit those that the database fills.
+	Columns []string `yaml:"columns" needed:"true"`
+}
+
 func (t Table) spec() mapping.Spec {
 	return mapping.Spec{
 		Name: t.Name, ID: t.ID, EventID: t.EventID, AggregateType: t.AggregateType, AggregateID: t.AggregateID, Type: t.Type, Key: t.Key,
@@ -226,6 +250,7 @@ func (t Table) spec() mapping.Spec {
 		Order: t.Order, ClaimOrder: t.ClaimOrder, HeaderColumns: t.HeaderColumns, Except: t.Except, AlsoPending: t.AlsoPending, IgnoreStatus: t.IgnoreStatus,
 		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
 		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery,
+		MaxAttempts: t.MaxAttempts, MaxRetries: t.MaxRetries, TimestampZone: (*mapping.TimestampZone)(t.TimestampZone),
 		RetryDelays: t.RetryDelays, NativeTasks: t.prefix != "",
 	}
 }

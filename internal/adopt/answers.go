@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
@@ -55,6 +56,11 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 	switch {
 	case key == "on_delivery":
 		t.OnDelivery, err = value.assignments()
+	case key == "timestamp_zone":
+		t.TimestampZone = &rowstore.TimestampZone{}
+		if yaml.NodeToValue(value.node, t.TimestampZone, yaml.Strict()) != nil || t.TimestampZone.Zone == "" || len(t.TimestampZone.Columns) == 0 {
+			err = errors.New("expected {zone: ZONE, columns: [COLUMN]}, or " + None)
+		}
 	case key == "min_age":
 		if t.MinAge, err = time.ParseDuration(answer); err != nil || t.MinAge <= 0 {
 			err = errors.New("expected a positive duration such as 30s or 5m, or " + None)
@@ -89,6 +95,8 @@ func checkColumns(s setting, t *rowstore.Table, table *sample.Table) error {
 		names = []string{s.scalar(t)}
 	case s.key == "on_delivery":
 		names = slices.Sorted(maps.Keys(t.OnDelivery))
+	case s.key == "timestamp_zone":
+		names = t.TimestampZone.Columns
 	case s.key == "header_columns":
 		for _, header := range t.HeaderColumns {
 			names = append(names, header[strings.IndexByte(header, '=')+1:])

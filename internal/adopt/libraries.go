@@ -82,6 +82,8 @@ func (s setting) assign(dst, src *rowstore.Table) {
 		dst.MinAge = src.MinAge
 	case s.key == "on_delivery":
 		dst.OnDelivery = src.OnDelivery
+	case s.key == "timestamp_zone":
+		dst.TimestampZone = src.TimestampZone
 	}
 }
 

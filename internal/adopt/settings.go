@@ -63,6 +63,7 @@ var settings = []setting{
 	{key: "on_delivery"},
 	{key: "version", column: func(t *rowstore.Table) *string { return &t.Version }},
 	{key: "zone", text: func(t *rowstore.Table) *string { return &t.Zone }},
+	{key: "timestamp_zone"},
 	{key: "unit", text: func(t *rowstore.Table) *string { return &t.Unit }},
 }
 
@@ -104,6 +105,8 @@ func (s setting) format(t *rowstore.Table) string {
 		return t.StuckAfter.String()
 	case s.key == "on_delivery" && len(t.OnDelivery) > 0:
 		return flowMap(t.OnDelivery)
+	case s.key == "timestamp_zone" && t.TimestampZone != nil:
+		return "{zone: " + yamlValue(t.TimestampZone.Zone) + ", columns: " + flowList(t.TimestampZone.Columns...) + "}"
 	}
 	return ""
 }

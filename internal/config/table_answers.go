@@ -20,6 +20,7 @@ var optionalAnswers = map[string]string{
 	"expires_at":     "the column that holds the deadline",
 	"where":          "the condition that a row must meet to be sent",
 	"min_age":        "the age from which a row is sent, such as 5m",
+	"timestamp_zone": "the application's time zone and the TIMESTAMP columns that it writes, as {zone: ZONE, columns: [COLUMN]}",
 	"on_delivery":    "the columns to set on delivery, as {COLUMN: VALUE}",
 
 	"status.column":    "the column that holds a row's delivery status",

@@ -107,6 +107,8 @@ func (c checker) columnTypes() error {
 		{"claimed_at", c.ClaimedAt, false, times},
 		{"claimed_by", c.ClaimedBy, false, text},
 		{"attempts", c.Attempts, false, integer},
+		{"max_attempts", c.MaxAttempts, false, integer},
+		{"max_retries", c.MaxRetries, false, integer},
 		{"version", c.Version, false, integer},
 		{"error", c.Error, false, text},
 		{"result", c.Result, false, text},

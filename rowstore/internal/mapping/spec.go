@@ -31,11 +31,12 @@ type Spec struct {
 	CreatedAt, AvailableAt, PublishedAt, Zone, Unit          string
 	Attempts, AttemptsCount, Error, Result, NextAttempt      string
 	ClaimedBy, ClaimedAt, Version, Delivered                 string
-	Where, ExpiresAt, Topic                                  string
+	Where, ExpiresAt, Topic, MaxAttempts, MaxRetries         string
 
 	Order, ClaimOrder, HeaderColumns, Except, AlsoPending, IgnoreStatus []string
 
 	Status                        *Status
+	TimestampZone                 *TimestampZone
 	OnDelivery                    map[string]string
 	RetryDelays                   map[string]time.Duration
 	StuckAfter, MinAge            time.Duration
@@ -48,6 +49,12 @@ type Spec struct {
 // Status is the status column and its values. rowstore.Status documents the fields.
 type Status struct {
 	Column, Pending, Publishing, Published, Failed, Discarded string
+}
+
+// TimestampZone is the zone of some MySQL TIMESTAMP columns. rowstore.TimestampZone documents the fields.
+type TimestampZone struct {
+	Zone    string
+	Columns []string
 }
 
 // WithDefaults returns the Spec with its empty settings filled in.
