@@ -106,7 +106,7 @@ func (q *Query) readFrom(c clauses, ctes map[string]tokens) (sources, error) {
 			direct++
 		case len(c.from) > 1:
 			err = outrider.WithHint(fmt.Errorf("the query joins %s, but a mapping describes one table", item[:end]),
-				"remove the join; if it filters rows, write it as a condition: WHERE EXISTS (SELECT 1 FROM ...)")
+				"write the join as a condition, which becomes where: WHERE EXISTS (SELECT 1 FROM ...)")
 		default:
 			err = outrider.WithHint(fmt.Errorf("the query reads %s, not table %s", item[:end], q.table.Name), "check --table; if this is JPQL, "+sqlHint)
 		}

@@ -63,6 +63,10 @@ func (tr *translation) report(name, what, evidence, fix string) {
 // keep adds a condition to where. It reports a constant that the publisher probably computes for each poll.
 func (tr *translation) keep(condition tokens) {
 	tr.where = append(tr.where, condition)
+	if condition.mentions(tr.table) {
+		tr.report("query-other-rows", "where reads other rows of the table, so a row can wait for them without limit, and is not reported as late", condition.String(),
+			"verify that an index supports the subquery, because every poll evaluates it")
+	}
 	for _, comparison := range condition.comparisons() {
 		operators := []string{"<", "<=", ">", ">="}
 		column, bound := tr.table.column(comparison.before(operators...)), uncast(comparison.after(operators...))
@@ -71,7 +75,7 @@ func (tr *translation) keep(condition tokens) {
 		}
 		if column.Is("time") || slices.Contains([]string{tr.guess.ID, tr.guess.CreatedAt, tr.guess.NextAttempt, tr.guess.AvailableAt, tr.guess.ClaimedAt}, column.Name) {
 			tr.report("query-constant", "where contains a fixed time or ID, but the publisher probably computes a new one for each poll", comparison.String(),
-				"write a time relative to current_timestamp in --query; remove a condition that only skips the rows of earlier polls")
+				"write a time relative to current_timestamp in --query; for a cursor that skips the rows of earlier polls, pass its initial value")
 		}
 	}
 }
@@ -162,6 +166,10 @@ func reads(conditions []tokens, column string) bool {
 // reportUnused reports the expressions of the select list, and the assignments that no key expresses.
 func (tr *translation) reportUnused() {
 	t, unused := tr.facts.Table, slices.Clone(tr.computed)
+	for _, lock := range tr.locks {
+		tr.report("query-lock", "the mapping takes no named locks; Outrider's own claims keep its instances from taking the same row", lock.String(),
+			"verify that the lock has no other purpose, such as to run one row of a group at a time")
+	}
 	for i, name := range tr.assigned {
 		if name != t.ClaimedAt && name != t.ClaimedBy && (name != statusColumn(t) || t.Status.Publishing == "") {
 			unused = append(unused, "set "+name+" = "+tr.values[i].String())
@@ -171,44 +179,6 @@ func (tr *translation) reportUnused() {
 		tr.report("query-unused", "parts of the query were not used for the mapping", strings.Join(unused, "; "),
 			"if an expression is part of the message, map it with {sql: ...}; if a sent row must keep an assigned value, add it to on_delivery")
 	}
-}
-
-// translateOrder maps the leading columns of ORDER BY that are ascending and do not change. It
-// reports the other terms: those after an unusable one only break its ties.
-func (tr *translation) translateOrder() {
-	g := tr.guess
-	var columns, terms, unsupported []string
-	for _, term := range tr.order {
-		terms = append(terms, term.String())
-		switch column := tr.table.column(term.before("asc", "desc", "nulls")); {
-		case column != nil && len(columns) == 0 && column.Name != g.ID && (column.Name == g.Key || column.Name == g.AggregateID || column.Name == g.AggregateType):
-			// It is equal for all events of a key.
-		case slices.Contains(columns, g.ID): // later terms cannot matter
-		case column == nil || term.index("desc") >= 0 || !tr.canOrder(column):
-			unsupported = append(unsupported, term.String())
-		case len(unsupported) == 0:
-			columns = appendNew(columns, column.Name)
-		}
-	}
-	if last := len(columns) - 1; last > 0 && columns[last] == g.ID {
-		columns = columns[:last]
-	}
-	clause := "order by " + strings.Join(terms, ", ")
-	if len(columns) > 0 {
-		tr.facts.Table.Order, tr.facts.Why["order"] = columns, fromQuery+clause
-	}
-	if len(unsupported) > 0 {
-		tr.report("query-order", "the relay cannot sort by "+strings.Join(unsupported, ", ")+", so it ignores the rest of the clause, and sends a backlog in a different order than the publisher", clause,
-			"verify that no consumer depends on it; order takes only ascending columns that do not change and are not priorities")
-	}
-}
-
-// canOrder reports whether a column can order the events of a key. A priority would reorder them.
-func (tr *translation) canOrder(c *rowstore.Column) bool {
-	g, name := tr.guess, strings.ToLower(c.Name)
-	written := slices.Concat(tr.assigned, []string{g.Attempts, g.NextAttempt, g.ClaimedAt, g.PublishedAt, g.Error, g.Version, statusColumn(g), statusColumn(tr.facts.Table)})
-	changes := c.Touched || slices.Contains(written, c.Name) || isUpdateTime(name)
-	return !changes && !strings.Contains(name, "prio") && slices.ContainsFunc([]string{"number", "time", "text", "uuid", "bytes"}, c.Is)
 }
 
 func statusColumn(t rowstore.Table) string {

@@ -24,6 +24,7 @@ import (
 type Query struct {
 	table      Table
 	conditions []tokens // joined by AND, without table aliases
+	locks      []tokens // the conditions that only take a named lock
 	order      []tokens
 	deletes    bool
 	batched    bool     // it has a limit or a locking clause
@@ -175,13 +176,22 @@ func (q *Query) readCondition(condition tokens, from sources, ctes map[string]to
 	if subquery := q.batchSubquery(condition, ctes); subquery != nil {
 		return q.read(subquery, ctes)
 	}
+	original := condition.String()
 	condition, err := q.unqualify(condition, from.aliases)
 	if err != nil {
 		return err
 	}
+	if condition.String() != original && condition.readsWithoutAlias(q.table) { // the table's name would refer to the subquery's rows
+		return outrider.WithHint(fmt.Errorf("the query's condition reads other rows of %s without an alias: %s", q.table.Name, original),
+			"give the table an alias in the subquery, as in FROM "+q.table.Name+" other")
+	}
 	sides := condition.split("=")
 	if len(sides) == 2 && len(sides[0]) == 1 && sides[0].String() == sides[1].String() && sides[0][0].kind != placeholder && (from.count > 1 || sides[0][0].kind == number) {
 		return nil // the join with the batch, or 1 = 1
+	}
+	if takesLock(condition) {
+		q.locks = append(q.locks, condition)
+		return nil
 	}
 	if text := condition.String(); !q.seen[text] {
 		q.conditions, q.seen[text] = append(q.conditions, condition), true
@@ -189,17 +199,23 @@ func (q *Query) readCondition(condition tokens, from sources, ctes map[string]to
 	return q.checkCondition(condition)
 }
 
+func isLockFunction(t token) bool {
+	name := strings.ToLower(t.value)
+	return t.isName() && (strings.Contains(name, "advisory") || name == "get_lock")
+}
+
+// takesLock reports whether a condition is only the call of a lock function, or its comparison with a constant.
+func takesLock(condition tokens) bool {
+	call := condition.unwrap().before("=", "is")
+	return isLockFunction(call.at(0)) && call.at(1).is("(") && call.closing(1) == len(call)-1 && len(condition.unwrap()) <= len(call)+2
+}
+
 // checkCondition refuses a condition that must not be evaluated outside the publisher.
 func (q *Query) checkCondition(condition tokens) error {
-	if condition.mentions(q.table) {
-		return outrider.WithHint(fmt.Errorf("the query's condition reads other rows of %s: %s", q.table.Name, condition),
-			"remove this condition; if it keeps the events of a key in order, the relay does that itself")
-	}
 	for i, t := range condition {
-		name := strings.ToLower(t.value)
-		if t.isName() && condition.at(i+1).is("(") && (strings.Contains(name, "advisory") || slices.Contains([]string{"get_lock", "nextval", "sleep", "pg_sleep", "rand", "random"}, name)) {
+		if t.isName() && condition.at(i+1).is("(") && (isLockFunction(t) || slices.Contains([]string{"nextval", "sleep", "pg_sleep", "rand", "random"}, strings.ToLower(t.value))) {
 			return outrider.WithHint(fmt.Errorf("the query's condition calls %s, whose result does not depend on the row alone", t.value),
-				"remove this condition; the relay coordinates its own instances")
+				"a mapping can only select rows by their values; pass a query that selects the same rows without this function")
 		}
 	}
 	return nil
@@ -289,6 +305,18 @@ func Normalize(sql string, table Table) (string, bool) {
 func (ts tokens) mentions(table Table) bool {
 	for i, t := range ts {
 		if t.is("from", "join", "update", "into", "using", "only") && table.isNamed(ts[i+1:].qualifiedName()) {
+			return true
+		}
+	}
+	return false
+}
+
+// readsWithoutAlias reports whether the tokens read the table without giving it an alias.
+func (ts tokens) readsWithoutAlias(table Table) bool {
+	for i, t := range ts {
+		name := ts[i+1:].qualifiedName()
+		if next := ts.at(i + 2*len(name)); t.is("from", "join") && table.isNamed(name) &&
+			(!next.isName() || next.is(clauseKeywords...) || next.is("on", "using", "join", "inner", "left", "right", "cross", "group")) {
 			return true
 		}
 	}
