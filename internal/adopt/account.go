@@ -28,13 +28,14 @@ type accounting struct {
 	evidence *evidence
 	profile  *profile
 	draft    *draft
+	worker   bool // the rows are tasks, whose unused columns get one question together
 	mapped   map[string]bool
 	unmapped []rowstore.Column // except those that the facts explain
 }
 
 // accountForColumns asks the remaining questions and returns the use of each column.
-func accountForColumns(e *evidence, d *draft) []ColumnUse {
-	a := &accounting{subject: e.subject, evidence: e, profile: newProfile(e), draft: d, mapped: mappedColumns(e.mapping, e.table.Columns)}
+func accountForColumns(e *evidence, d *draft, worker bool) []ColumnUse {
+	a := &accounting{subject: e.subject, evidence: e, profile: newProfile(e), draft: d, worker: worker, mapped: mappedColumns(e.mapping, e.table.Columns)}
 	a.unmapped = slices.DeleteFunc(slices.Clone(a.table.Columns), func(c rowstore.Column) bool { return a.mapped[c.Name] || d.facts.Ignored[c.Name] != "" })
 	(&messageQuestions{a}).askForRequiredTopic()
 	if !d.facts.Exact {
@@ -59,6 +60,8 @@ func (a *accounting) use(c rowstore.Column) ColumnUse {
 		return ColumnUse{c.Name, "asked", strings.Join(open, ", ")}
 	case a.mapped[c.Name]:
 		return ColumnUse{c.Name, "mapped", ""}
+	case slices.Contains(a.mapping.IgnoreColumns, c.Name):
+		return ColumnUse{c.Name, "unused", "it is listed in " + IgnoreKey}
 	case facts.Ignored[c.Name] != "":
 		return ColumnUse{c.Name, "unused", facts.Ignored[c.Name]}
 	case facts.Exact:

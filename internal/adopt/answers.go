@@ -20,7 +20,7 @@ import (
 )
 
 // requiredKeys cannot be answered with None.
-var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending"}
+var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending", IgnoreKey}
 
 // set records an answer as a fact.
 func (f *Facts) set(key, answer string, table *sample.Table) error {
@@ -101,7 +101,9 @@ func checkColumns(s setting, t *rowstore.Table, table *sample.Table) error {
 		for _, header := range t.HeaderColumns {
 			names = append(names, header[strings.IndexByte(header, '=')+1:])
 		}
-	case s.key == "order", s.key == "except":
+	case s.key == "claim_order":
+		names = claimColumns(t)
+	case s.key == "order", s.key == "except", s.key == IgnoreKey:
 		names = *s.list(t)
 	}
 	for _, name := range names {

@@ -73,15 +73,11 @@ func (f *filterQuestions) limitInCode(c rowstore.Column, attempts string, waitin
 	reached := most >= usualAttempts && highest(stopped, c.Name) == most
 	endedByStatus := most < highest(final, c.Name)
 	possible := f.draft.mayRetry || slices.ContainsFunc(f.mapping.AlsoPending, isFailure) && len(final) == 0 || e.needsConfirmation() && !endedByStatus
-	if !reached && (!possible || f.draft.report.Tasks || !f.draft.report.HasMessages()) {
+	if !reached && (!possible || !f.draft.report.HasMessages()) {
 		return limitChoices{}
 	}
-	setting := "the destination's retry.max_attempts"
-	if f.draft.report.Tasks {
-		setting = "the worker's max_attempts"
-	}
 	x := limitChoices{column: c, best: undecided,
-		evidence: fmt.Sprintf("%s is at most %d in the rows that may be sent%s; if your publisher has a limit, also set it as %s", c.Name, most, f.table.Scope(), setting)}
+		evidence: fmt.Sprintf("%s is at most %d in the rows that may be sent%s; if your publisher has a limit, also set it as the destination's retry.max_attempts", c.Name, most, f.table.Scope())}
 	for _, limit := range []int64{most, usualAttempts, 5} {
 		if condition := fmt.Sprintf("%s < %d", attempts, limit); limit > 1 && limit >= most && !slices.Contains(x.conditions, condition) {
 			x.conditions = append(x.conditions, condition)

@@ -23,7 +23,9 @@ func (m *messageQuestions) ask() {
 	m.askForRival("aggregate_type", "Which column holds the type of the entity?", aggregateTypeRole, m.isLabel)
 	m.askForCreationTime()
 	m.askForHeaderObject()
-	m.askForHeaders()
+	if !m.worker {
+		m.askForHeaders()
+	}
 }
 
 func (m *messageQuestions) payloadMembers() (members []member) {
@@ -156,10 +158,13 @@ func (m *messageQuestions) askForEnvelope(members []member) {
 	rivals := filter(fitting, func(c rowstore.Column) bool { return payloadRole.names(c.Name) })
 	t := m.mapping
 	q := Question{Key: "payload", Text: "What does your publisher send as the message body?", Default: yamlValue(t.Payload)}
+	c := m.table.Column(t.Payload)
+	if m.worker && c.Name != "" && len(m.profile.pending) > 0 && m.profile.pending.CountPresent(c.Name) == 0 {
+		m.choose(Question{Key: q.Key, Text: "Which column holds a task's arguments?", Evidence: []string{c.Name + " is empty in all pending rows"}}, fitting, nil, "tasks have no arguments")
+	}
 	if t.Payload == "" || m.draft.report.Tasks {
 		return
 	}
-	c := m.table.Column(t.Payload)
 	filled := filter(fitting, func(other rowstore.Column) bool {
 		return m.evidence.holdsDocuments(other) && !m.evidence.holdsEmptyDocuments(other)
 	})

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,12 +68,24 @@ var currentTime = regexp.MustCompile(`(?i)\b(?:now\(\)|current_timestamp|localti
 
 // attemptLimit returns a column such as max_retries, or "".
 func (e *evidence) attemptLimit() string {
+	if mapped := cmp.Or(e.mapping.MaxAttempts, e.mapping.MaxRetries); mapped != "" {
+		return mapped
+	}
 	for _, c := range e.table.Columns {
 		if rest, ok := strings.CutPrefix(plain(c.Name), "max"); ok && isNumber(c) && attemptsRole.names(rest) {
 			return c.Name
 		}
 	}
 	return ""
+}
+
+// exhaustedSQL is the condition that a counter has reached the limit in another column.
+func (e *evidence) exhaustedSQL(counter, limit string) string {
+	operator := " >= "
+	if limit == e.mapping.MaxRetries {
+		operator = " > "
+	}
+	return e.db.Quote(counter) + " > 0 and " + e.db.Quote(counter) + operator + e.db.Quote(limit)
 }
 
 // plain removes case and underscores, so that EventType and event_type are equal.

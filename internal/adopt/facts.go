@@ -67,7 +67,7 @@ func (f *Facts) clone() Facts {
 		status := *t.Status
 		t.Status = &status
 	}
-	for _, list := range []*[]string{&c.None, &c.Partial, &t.Order, &t.HeaderColumns, &t.Except, &t.AlsoPending, &t.IgnoreStatus} {
+	for _, list := range []*[]string{&c.None, &c.Partial, &t.Order, &t.HeaderColumns, &t.Except, &t.AlsoPending, &t.IgnoreStatus, &t.ClaimOrder, &t.IgnoreColumns} {
 		*list = slices.Clone(*list)
 	}
 	t.OnDelivery = maps.Clone(t.OnDelivery)

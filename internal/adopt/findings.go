@@ -66,6 +66,8 @@ func (rv *review) run() error {
 		return err
 	}
 	rv.findTasks()
+	rv.findUnusedColumns()
+	rv.findTextPriority()
 	rv.findNullPayloads()
 	rv.findBinaryKey()
 	rv.afterChanges().findIndex()

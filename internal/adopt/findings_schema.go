@@ -87,6 +87,12 @@ func (rv *review) findIndex() {
 	if rv.report.Tasks { // a relay reads next_attempt from the rows that it has selected
 		due = cmp.Or(due, t.NextAttempt)
 	}
+	if claim := claimColumns(t); len(claim) > 0 {
+		if !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, claim[0]) }) {
+			rv.add("no-index", "no index orders the pending rows by "+claim[0]+", so every claim sorts all of them", evidence, rv.createIndex("_by_priority", ""))
+		}
+		return
+	}
 	switch {
 	case len(usable) == 0:
 		rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, rv.createIndex("_pending", due))
@@ -117,6 +123,8 @@ func (rv *review) createIndex(suffix, due string) string {
 	marker, _ := rv.evidence.marker()
 	first, where := []string{marker, due}, ""
 	switch {
+	case len(t.ClaimOrder) > 0:
+		first = append([]string{marker}, claimColumns(t)...)
 	case rv.report.Tasks:
 		first = []string{marker, cmp.Or(t.NextAttempt, t.ClaimedAt), due}
 	case due != "" && t.Status == nil && rv.db.Dialect == outrider.Postgres: // IS NULL on the first column would not preserve the order of the second
@@ -128,6 +136,7 @@ func (rv *review) createIndex(suffix, due string) string {
 			quoted = append(quoted, name)
 		}
 	}
+	rv.addDirections(quoted)
 	fix := fmt.Sprintf("create index %s%s on %s (%s)%s", rv.concurrently(), rv.indexName(suffix), rv.table.Quoted, strings.Join(quoted, ", "), where)
 	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "partitioned" {
 		fix += "; to avoid blocking writes, first create the same index concurrently on each partition"

@@ -55,7 +55,7 @@ func (rv *review) staleCondition() string {
 		return ""
 	}
 	if limit := rv.evidence.attemptLimit(); limit != "" && t.Attempts != "" {
-		return failed + " and " + rv.db.Quote(t.Attempts) + " >= " + rv.db.Quote(limit)
+		return rv.evidence.exhaustedSQL(t.Attempts, limit)
 	}
 	if t.NextAttempt != "" {
 		failed += fmt.Sprintf(" and (%s is null or %s > %d)", rv.db.Quote(t.NextAttempt), rv.evidence.age(t.NextAttempt), overtakenAfter)
@@ -186,10 +186,14 @@ func (rv *review) findAmbiguousFailed() {
 	if len(waiting) == 0 && !rv.evidence.configured {
 		waiting, sign = rv.evidence.mayHaveAttemptsLeft(rv.table.RowsWith(s.Column, s.Failed), rv.mapping.Attempts), " with a low "+rv.mapping.Attempts
 	}
+	limit := "add its limit on attempts as where"
+	if rv.report.Tasks {
+		limit = "set status.failed to another value and max_attempts to its limit"
+	}
 	if len(waiting) > 0 {
 		rv.add("ambiguous-failed", "cannot determine whether "+s.Failed+" in column "+s.Column+" is final; the relay does not retry these rows, and later events can overtake them",
 			countRows(int64(len(waiting)))+" in status "+s.Failed+sign+rv.table.Scope(),
-			"if your publisher retries these rows, move "+s.Failed+" from status.failed to the status.pending list, and add its limit on attempts as where; if they are final, keep the mapping")
+			"if your publisher retries these rows, move "+s.Failed+" from status.failed to the status.pending list, and "+limit+"; if they are final, keep the mapping")
 	}
 }
 

@@ -35,7 +35,7 @@ type followUps struct {
 // marker holds the answers about the marker that led to state. usual means that all answers were defaults,
 // and unlikely that one of them replaced a default.
 func (f *followUps) explore(state *Report, marker []string, usual, unlikely bool) {
-	if len(state.questions) == 0 {
+	if len(state.questions) == 0 || state.questions[0].Key == IgnoreKey { // it is the last question
 		return
 	}
 	q := state.questions[0]
@@ -133,6 +133,8 @@ func (r *Report) canDecline(q Question) bool {
 	switch q.Key {
 	case "aggregate_type", "status.publishing": // the file does not accept None for them
 		return false
+	case IgnoreKey:
+		return true
 	case "status.failed":
 		return r.Table.Status != nil || r.asks("status.column")
 	case "key":

@@ -22,7 +22,7 @@ type inference struct {
 func newInference(r *Report) *inference {
 	e := newEvidence(r.table, &r.Table)
 	roles := r.Table
-	roles.Where, roles.Order, roles.Key, roles.HeaderColumns = "", nil, "", nil // their columns can have another role too
+	roles.Where, roles.Order, roles.ClaimOrder, roles.Key, roles.HeaderColumns = "", nil, nil, "", nil // their columns can have another role too
 	if typeRole.names(roles.Topic) || aggregateTypeRole.names(roles.Topic) {
 		roles.Topic = ""
 	}
@@ -73,13 +73,14 @@ func (in *inference) run() {
 		in.askForDelivered()
 	}
 	in.inferTimes()
-	in.report.Columns = accountForColumns(in.evidence, in.draft)
+	in.report.Columns = accountForColumns(in.evidence, in.draft, in.worker.wanted)
 	in.inferFallbackZone()
 	in.inferUnordered()
 	in.draft.sortQuestions()
 	in.countExcluded()
 	in.report.Assumptions = in.assumptions()
 	in.planChanges()
+	in.askForUnusedColumns()
 }
 
 // set maps a key that names a column, unless the key is known or the value is empty.
@@ -167,7 +168,7 @@ func (in *inference) inferCreationTime() {
 func (in *inference) inferState() {
 	t := in.mapping
 	content := *t
-	content.OnDelivery = nil // it can reset a column that has one of these roles
+	content.OnDelivery, content.ClaimOrder = nil, nil // they can reset or sort by a column that has one of these roles
 	mapped := mappedColumns(&content, in.table.Columns)
 	for _, c := range in.table.Columns {
 		in.picker.used[c.Name] = in.picker.used[c.Name] || mapped[c.Name] || c.Generated // the relay writes the following roles

@@ -72,7 +72,8 @@ func (in *inference) inferEntity() {
 		why = "the only unique column that refers to another entity"
 		found = slices.DeleteFunc(found, func(c rowstore.Column) bool { return !c.Unique })
 	}
-	if len(found) != 1 || in.report.HasMessages() && !in.report.Tasks { // only the publisher knows its message key
+	// Only the publisher knows its message key. Beside a task's payload, the column can have any meaning.
+	if len(found) != 1 || in.report.HasMessages() && (!in.report.Tasks || t.Payload != "") {
 		return
 	}
 	in.set("aggregate_id", found[0].Name, why)
@@ -94,14 +95,14 @@ func (in *inference) inferTarget() {
 				return column
 			}
 		}
-		if in.draft.facts.Exact {
+		if in.draft.facts.Exact || in.report.Tasks { // a worker does not select tasks by their queue
 			return ""
 		}
 		c := in.picker.pick(r, weigh)
 		if c == nil {
 			return ""
 		}
-		if name == "topic" && !in.report.Tasks && in.draft.open(name) && in.evidence.mayBeRenamed(*c) {
+		if name == "topic" && in.draft.open(name) && in.evidence.mayBeRenamed(*c) {
 			return c.Name // askForTopic maps it
 		}
 		if c.Name != name {
@@ -119,7 +120,7 @@ func (in *inference) inferTarget() {
 	}
 	target.Exchange = header("exchange", exchangeRole, ofType(isText))
 	target.RoutingKey = header("routing_key", routingKeyRole, ofType(isText))
-	if target.Template() != "" && len(t.HeaderColumns) > 0 {
+	if target.Template() != "" && len(t.HeaderColumns) > 0 && !in.report.Tasks {
 		in.draft.explain("header_columns", `each row names its target; in the destination, use to: "`+target.Template()+`"`)
 	}
 }
@@ -142,7 +143,9 @@ func (in *inference) inferSubject() {
 		}
 	}
 	in.take("type", "event type", typeRole, in.picker.asLabel)
-	in.take("key", keyComment, keyRole, in.picker.asKey)
+	if !in.report.Tasks { // a worker does not order the tasks of a key
+		in.take("key", keyComment, keyRole, in.picker.asKey)
+	}
 }
 
 // inferUnordered disables ordering in a mapping without a key.
@@ -151,9 +154,13 @@ func (in *inference) inferUnordered() {
 	if (t.AggregateID != "" || t.Key != "") && !slices.Contains(in.draft.facts.None, "key") || r.asks("key") {
 		return
 	}
-	t.Unordered, t.Order = true, slices.Clone(in.draft.facts.Table.Order)
+	if t.Unordered = true; in.worker.wanted { // a worker follows order or the ID, and not the creation time
+		in.draft.explain("unordered", "tasks do not wait for each other")
+		return
+	}
+	t.Order = slices.Clone(in.draft.facts.Table.Order)
 	in.draft.explain("unordered", "messages have no key; the oldest rows go first, but order is not guaranteed")
-	if r.HasMessages() && !r.Tasks && in.draft.open("key") && !in.draft.facts.Table.Unordered {
+	if r.HasMessages() && in.draft.open("key") && !in.draft.facts.Table.Unordered {
 		r.Finding = append(r.Finding, Finding{"no-key", "messages are sent without a key, and their order is not guaranteed", "no column or payload member looks like a key",
 			`if your publisher sets a key, replace unordered with key: COLUMN or key: {sql: "..."}`})
 	}

@@ -62,7 +62,7 @@ func (in *inference) missingEvidence(role string, c rowstore.Column) string {
 			return "it is 0 in no row, unlike " + in.evidence.counters[0]
 		}
 		pending := in.evidence.pendingRows()
-		if len(pending) > 0 && in.table.Rows.CountSet(c.Name) == len(in.table.Rows) && in.evidence.columnFor(errorRole)+in.evidence.columnFor(nextAttemptRole) == "" {
+		if !in.worker.wanted && len(pending) > 0 && in.table.Rows.CountSet(c.Name) == len(in.table.Rows) && in.evidence.columnFor(errorRole)+in.evidence.columnFor(nextAttemptRole) == "" {
 			return "it is 0 in no row, and no other column records failures"
 		}
 	case "claimed_by", "claimed_at":

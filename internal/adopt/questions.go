@@ -65,9 +65,13 @@ func (r *Report) Answer(key, answer string) error {
 
 // factsWith returns the report's facts and one more answer.
 func (r *Report) factsWith(key, answer string) (Facts, error) {
-	facts := r.facts.clone()
-	if err := facts.set(key, strings.TrimSpace(answer), r.table); err != nil {
+	facts, adds := r.facts.clone(), key == IgnoreKey
+	key, answer = AnsweredKey(key, strings.TrimSpace(answer))
+	if err := facts.set(key, answer, r.table); err != nil {
 		return Facts{}, fmt.Errorf("invalid answer for %s: %w", key, err)
+	}
+	if adds {
+		settingOf(key).extend(&facts.Table, &r.Table)
 	}
 	if err := r.checkReads(key, &facts.Table); err != nil {
 		return Facts{}, fmt.Errorf("invalid answer for %s: %w", key, err)
@@ -89,6 +93,8 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 		switch q.Key {
 		case "key", "header_columns", "on_delivery", "where", "event_id", partitionKey:
 			answer = cmp.Or(answer, None)
+		case IgnoreKey:
+			answer = q.Choices[len(q.Choices)-1].Answer
 		case "payload", "status.pending":
 			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table))
 		default:

@@ -25,6 +25,7 @@ var settings = []setting{
 	{key: "id", column: func(t *rowstore.Table) *string { return &t.ID }},
 	{key: "event_id", column: func(t *rowstore.Table) *string { return &t.EventID }},
 	{key: "order", list: func(t *rowstore.Table) *[]string { return &t.Order }},
+	{key: "claim_order", list: func(t *rowstore.Table) *[]string { return &t.ClaimOrder }},
 	{key: "topic", column: func(t *rowstore.Table) *string { return &t.Topic }},
 	{key: "header_columns", list: func(t *rowstore.Table) *[]string { return &t.HeaderColumns }},
 	{key: "aggregate_type", column: func(t *rowstore.Table) *string { return &t.AggregateType }},
@@ -48,6 +49,8 @@ var settings = []setting{
 	{key: "ignore_status", list: func(t *rowstore.Table) *[]string { return &t.IgnoreStatus }},
 	{key: "attempts", column: func(t *rowstore.Table) *string { return &t.Attempts }},
 	{key: "attempts_count", text: func(t *rowstore.Table) *string { return &t.AttemptsCount }},
+	{key: "max_attempts", column: func(t *rowstore.Table) *string { return &t.MaxAttempts }},
+	{key: "max_retries", column: func(t *rowstore.Table) *string { return &t.MaxRetries }},
 	{key: "error", column: func(t *rowstore.Table) *string { return &t.Error }},
 	{key: "result", column: func(t *rowstore.Table) *string { return &t.Result }},
 	{key: "next_attempt", column: func(t *rowstore.Table) *string { return &t.NextAttempt }},
@@ -65,6 +68,7 @@ var settings = []setting{
 	{key: "zone", text: func(t *rowstore.Table) *string { return &t.Zone }},
 	{key: "timestamp_zone"},
 	{key: "unit", text: func(t *rowstore.Table) *string { return &t.Unit }},
+	{key: IgnoreKey, list: func(t *rowstore.Table) *[]string { return &t.IgnoreColumns }},
 }
 
 // settingOf returns the zero setting for an unknown key.
@@ -113,7 +117,7 @@ func (s setting) format(t *rowstore.Table) string {
 
 // namedColumns returns the values of the keys that name columns. They include constants and SQL.
 func namedColumns(t *rowstore.Table) map[string]bool {
-	values := slices.Concat(t.Order, t.Except, slices.Collect(maps.Keys(t.OnDelivery)), []string{settingOf("status.column").scalar(t)})
+	values := slices.Concat(t.Order, claimColumns(t), t.Except, slices.Collect(maps.Keys(t.OnDelivery)), []string{settingOf("status.column").scalar(t)})
 	for _, s := range settings {
 		if s.column != nil {
 			values = append(values, *s.column(t))

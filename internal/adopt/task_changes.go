@@ -113,6 +113,9 @@ func (a *alteration) addStatus() {
 		t.Except = slices.DeleteFunc(t.Except, func(name string) bool { return name == x.Name })
 		if x.Name != t.ClaimedAt {
 			a.report.Notes = append(a.report.Notes, "The worker does not write column "+x.Name+". It sets "+s.Column+" to "+value+" instead.")
+			if !slices.Contains(t.IgnoreColumns, x.Name) {
+				t.IgnoreColumns = append(t.IgnoreColumns, x.Name)
+			}
 		}
 	}
 	a.idle = len(rows[s.Publishing]) == 0
@@ -223,16 +226,22 @@ func (a *alteration) addClaimTime() {
 	}
 }
 
-// failExhausted marks the rows that the query's limit excludes. A worker would run each once more.
+// failExhausted marks the pending rows that have reached the query's limit or their own. A worker would run each once more.
 func (a *alteration) failExhausted() {
 	t, facts := a.mapping, a.draft.facts
-	if facts.MaxAttempts == 0 || t.Status.Failed == "" {
+	var exhausted string
+	switch limit, counter := cmp.Or(t.MaxAttempts, t.MaxRetries), cmp.Or(facts.Counter, a.present.Attempts); {
+	case counter == "", t.Status.Failed == "":
+		return
+	case limit != "":
+		exhausted = a.evidence.exhaustedSQL(counter, limit)
+	case facts.MaxAttempts > 0:
+		exhausted = fmt.Sprintf("%s >= %d", a.db.Quote(counter), facts.MaxAttempts)
+	default:
 		return
 	}
-	counter := a.db.Quote(facts.Counter)
-	a.update(t.Status.Column, a.evidence.statusLiteral(t.Status.Failed),
-		fmt.Sprintf("%s and %s >= %d", a.evidence.hasStatus(append([]string{t.Status.Pending}, t.AlsoPending...)...), counter, facts.MaxAttempts))
-	a.present.Where = bothConditions(a.present.Where, fmt.Sprintf("coalesce(%s, 0) < %d", counter, facts.MaxAttempts))
+	a.update(t.Status.Column, a.evidence.statusLiteral(t.Status.Failed), a.evidence.hasStatus(append([]string{t.Status.Pending}, t.AlsoPending...)...)+" and "+exhausted)
+	a.present.Where = bothConditions(a.present.Where, "("+exhausted+") is not true")
 }
 
 // bothConditions joins two conditions, of which the first can be empty.

@@ -12,7 +12,7 @@ var tableType = reflect.TypeFor[*rowstore.Table]()
 // table decodes the mapping of an adopted table. status.pending may be a list: its first value
 // becomes Status.Pending and the others Table.AlsoPending.
 func (d *decoder) table(n *node, path string) *rowstore.Table {
-	t := &rowstore.Table{}
+	t, accountsForAll := &rowstore.Table{}, child(n, "ignore_columns") != nil
 	none := d.answers(n, path, "")
 	status, at := child(n, "status"), join(path, "status.pending")
 	switch pending := child(status, "pending"); {
@@ -37,6 +37,9 @@ func (d *decoder) table(n *node, path string) *rowstore.Table {
 	d.structure(n, reflect.ValueOf(t).Elem(), path)
 	if slices.Contains(none, "status.published") && t.Status != nil {
 		t.Delivered = "delete"
+	}
+	if accountsForAll && t.IgnoreColumns == nil {
+		t.IgnoreColumns = []string{}
 	}
 	t.NoPayload = t.NoPayload || slices.Contains(none, "payload")
 	t.Unordered = t.Unordered || slices.Contains(none, "key")

@@ -21,6 +21,7 @@ var optionalAnswers = map[string]string{
 	"where":          "the condition that a row must meet to be sent",
 	"min_age":        "the age from which a row is sent, such as 5m",
 	"timestamp_zone": "the application's time zone and the TIMESTAMP columns that it writes, as {zone: ZONE, columns: [COLUMN]}",
+	"ignore_columns": "the columns that workers do not need, after you have mapped the others with max_attempts, max_retries, claim_order, result, where or header_columns",
 	"on_delivery":    "the columns to set on delivery, as {COLUMN: VALUE}",
 
 	"status.column":    "the column that holds a row's delivery status",

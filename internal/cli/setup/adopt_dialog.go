@@ -88,6 +88,7 @@ func (d *dialog) bindPlaceholders(q *pollquery.Query) {
 // remove questions. check compares a mapping with its table.
 func (d *dialog) complete(r *adopt.Report, check func(rowstore.Table) error) {
 	var asked []string
+	first := true
 	for !d.ended {
 		open := slices.DeleteFunc(r.Questions(), func(q adopt.Question) bool { return slices.Contains(asked, q.Key) })
 		if len(open) == 0 {
@@ -96,11 +97,13 @@ func (d *dialog) complete(r *adopt.Report, check func(rowstore.Table) error) {
 			}
 			continue
 		}
-		if len(asked) == 0 {
+		if first {
 			d.printf("Answer with the number of a choice, or with a value as in a configuration file. To answer later in the file, type %s.", skipAnswer)
 		}
-		asked = append(asked, open[0].Key)
-		d.ask(r, open[0], check)
+		first = false
+		if !d.ask(r, open[0], check) || open[0].Key != adopt.IgnoreKey { // that one is repeated for the remaining columns
+			asked = append(asked, open[0].Key)
+		}
 	}
 	var keys []string
 	for _, q := range r.Questions() {
@@ -138,7 +141,8 @@ func (d *dialog) changeAssumption(r *adopt.Report, check func(rowstore.Table) er
 	return chosen >= 0
 }
 
-func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Table) error) {
+// ask reports whether the question was answered.
+func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Table) error) bool {
 	fmt.Fprintln(d.out)
 	d.printf("%s", q.Text)
 	for _, evidence := range q.Evidence {
@@ -161,23 +165,41 @@ func (d *dialog) ask(r *adopt.Report, q adopt.Question, check func(rowstore.Tabl
 	} else if q.Default != "" {
 		label += " [" + q.Default + "]"
 	}
-	d.prompt(label, func(typed string) error {
+	return d.prompt(label, func(typed string) error {
 		answer, err := ResolveAnswer(q, typed)
+		if err == nil && answer != typed && q.Key == adopt.IgnoreKey {
+			answer, err = d.fillIn(answer)
+		}
 		if err != nil {
 			return err
 		}
+		key, value := adopt.AnsweredKey(q.Key, answer)
 		revised := *r
 		if err := revised.Answer(q.Key, answer); err != nil {
 			return err
 		}
 		// The mapping can still be incomplete, so only an error about this key counts.
-		if err := check(revised.Present()); err != nil && answer != adopt.None && (strings.Contains(err.Error(), q.Key+": ") || strings.Contains(err.Error(), q.Key+` "`)) {
+		if err := check(revised.Present()); err != nil && value != adopt.None && (strings.Contains(err.Error(), key+": ") || strings.Contains(err.Error(), key+` "`)) {
 			return err
 		}
 		*r = revised
-		d.printf("  %s: %s", q.Key, answer)
+		d.printf("  %s: %s", key, value)
 		return nil
 	})
+}
+
+// fillIn asks for the column or the condition that a choice leaves open.
+func (d *dialog) fillIn(choice string) (string, error) {
+	key, value := adopt.AnsweredKey(adopt.IgnoreKey, choice)
+	for _, placeholder := range []string{adopt.AnyColumn, adopt.AnyCondition} {
+		if key != adopt.IgnoreKey && strings.Contains(value, placeholder) && !d.prompt(strings.ToLower(placeholder), func(typed string) error {
+			choice = strings.Replace(choice, placeholder, typed, 1)
+			return nil
+		}) {
+			return "", errors.New("choose another answer, or " + skipAnswer)
+		}
+	}
+	return choice, nil
 }
 
 // ResolveAnswer replaces an empty answer with the default, and a number with its choice.

@@ -1,0 +1,45 @@
+package adopt
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+)
+
+// findTextPriority reports a priority whose names do not sort by urgency.
+func (rv *review) findTextPriority() {
+	for _, name := range claimColumns(rv.mapping) {
+		if c := rv.table.Column(name); isText(c) && len(c.Words) == 0 && rv.table.AllMatch(c, labelValue) {
+			rv.add("text-priority", "claim_order sorts column "+name+" alphabetically, which may not be the order of its priorities", name+": "+summarize(rv.table.Rows, c),
+				"if the order differs, add a generated integer column that ranks the values, and use it in claim_order")
+		}
+	}
+}
+
+// claimTerm matches the direction of a term of claim_order.
+var claimTerm = regexp.MustCompile(`(?i)(?:\s+(?:asc|desc))?(?:\s+nulls\s+(?:first|last))?\s*$`)
+
+// claimColumns returns the columns of claim_order.
+func claimColumns(t *rowstore.Table) (names []string) {
+	for _, term := range t.ClaimOrder {
+		names = append(names, claimTerm.ReplaceAllString(term, ""))
+	}
+	return names
+}
+
+// addDirections gives the quoted columns of an index the directions that they have in claim_order.
+// Only PostgreSQL accepts the position of NULL there.
+func (rv *review) addDirections(quoted []string) {
+	for i, name := range claimColumns(rv.mapping) {
+		direction := strings.ToLower(strings.TrimPrefix(rv.mapping.ClaimOrder[i], name))
+		if rv.db.Dialect != outrider.Postgres {
+			direction, _, _ = strings.Cut(direction, " nulls")
+		}
+		if at := slices.Index(quoted, rv.db.Quote(name)); at >= 0 {
+			quoted[at] += direction
+		}
+	}
+}
