@@ -130,8 +130,8 @@ type Table struct {
 	// sent.
 	AttemptsCount string `yaml:"attempts_count" default:"failures" enum:"failures|claims"`
 
-	// Column with a task's own limit on attempts, including the first. If it is NULL, the worker's
-	// limit applies. Used only for tasks.
+	// Column with a task's own limit on attempts, including the first. It replaces the worker's
+	// limit, unless it is NULL or less than 1. Used only for tasks.
 	MaxAttempts string `yaml:"max_attempts"`
 
 	// Like `max_attempts`, for a column that does not count the first attempt: 0 allows one attempt.

@@ -194,7 +194,8 @@ type Task struct {
 	// without a response. The task may have crashed that process, so its last attempt runs alone.
 	LostConnection bool
 
-	// MaxAttempts is the limit of its type. A task.Worker sets it; 0 means unknown.
+	// MaxAttempts is the limit on its attempts; 0 means unknown. A store sets it if the task has its
+	// own limit. Otherwise a task.Worker sets it to the limit of the task's type.
 	MaxAttempts int
 
 	// Start is when it is its turn, under the rates that it was taken with.

@@ -62,7 +62,7 @@ func (w *Worker) failed(h *hand, k *kind, err error, f *taskfail.Failure) store.
 			o.Class, o.Message = taskfail.ClassDeferred, f.Error()
 		}
 		o.KeepSlot, o.Unstarted = min(f.KeepSlot, k.Timeout), f.KeepSlot > 0
-	case f.Final, h.Attempts >= k.MaxAttempts:
+	case f.Final, h.LastAttempt():
 		o.State = store.Failed
 	default:
 		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))

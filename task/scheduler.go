@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"runtime"
@@ -62,8 +63,8 @@ type job struct {
 // runsAlone reports whether this is the last attempt of a task that has been involved in a crash, of its
 // worker or of its endpoint. Another task may have caused that crash, and must not make this one fail.
 func (j *job) runsAlone() bool {
-	if j.Again && j.Attempts > j.kind.MaxAttempts {
-		return j.Attempts == j.kind.MaxAttempts+1
+	if j.Again && j.Attempts > j.MaxAttempts {
+		return j.Attempts == j.MaxAttempts+1
 	}
 	return j.LostConnection && j.LastAttempt()
 }
@@ -269,7 +270,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			s.endTurn(i)
 			s.refusals.Claimed(t.Type)
 			s.applyRate(t)
-			t.MaxAttempts = k.MaxAttempts
+			t.MaxAttempts = cmp.Or(t.MaxAttempts, k.MaxAttempts)
 			return &job{Task: t, kind: k}, wait
 		}
 		if !recorded { // fewer slots are free than were assumed

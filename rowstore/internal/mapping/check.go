@@ -201,7 +201,7 @@ func (c checker) overwrites() error {
 	data := []Setting{
 		{"id", c.ID}, {"event_id", c.EventID}, {"key", c.Key}, {"aggregate_id", c.AggregateID}, {"aggregate_type", c.AggregateType},
 		{"type", c.Type}, {"payload", c.Payload}, {"content_type", c.ContentType}, {"headers", c.Headers}, {"created_at", c.CreatedAt},
-		{"topic", c.Topic},
+		{"topic", c.Topic}, {"max_attempts", c.MaxAttempts}, {"max_retries", c.MaxRetries},
 	}
 	for _, name := range c.Order {
 		data = append(data, Setting{"order", name})
@@ -304,6 +304,8 @@ func (c checker) combinations() error {
 		return errors.New("no_payload: cannot be combined with payload")
 	case c.Unordered && c.Key != "":
 		return errors.New("unordered: cannot be combined with key")
+	case c.MaxAttempts != "" && c.MaxRetries != "":
+		return errors.New("max_retries: cannot be combined with max_attempts")
 	case c.MinAge < 0:
 		return errors.New("min_age: cannot be negative")
 	case c.MinAge > 0 && c.CreatedAt == "":

@@ -20,6 +20,9 @@ import (
 // AnySize is a payload limit that every payload is within.
 const AnySize = math.MaxInt32
 
+// maxRowLimit is the largest limit on attempts that the clients read from Outrider-Max-Attempts.
+const maxRowLimit = 999_999_999
+
 // Row is a row that was read as an event.
 type Row struct {
 	Key    SortKey
@@ -37,6 +40,7 @@ type Row struct {
 
 	Version     int64  // the version column, or with ByNote the creation stamp
 	NextAttempt int64  // in microseconds since 1970, or 0
+	MaxAttempts int    // the task's own limit, or 0
 	StoredID    string // the event ID column
 	Number      int64  // of the outbox, when the row was read
 	Fingerprint int64  // 0 unless the query selected it
@@ -98,6 +102,9 @@ func (r *Records) build(evaluated func(*usersql.Expression) bool) (list selectLi
 	}
 	head := []string{r.keys.Columns(), text(t.EventID), text(t.AggregateType), text(t.AggregateID), text(t.Type), text(key),
 		text(t.ContentType), times.Micros(t.CreatedAt), times.Micros(t.AvailableAt), version, t.Number(t.Attempts), times.Micros(t.NextAttempt)}
+	if name := t.LimitColumn(); name != "" {
+		head = append(head, t.Quote(name))
+	}
 	if x := t.sql.condition; x != nil {
 		head = append(head, `case when `+x.Omitted()+` then 1 else 0 end`)
 	}
@@ -177,7 +184,7 @@ type Reader struct {
 	key                                                         KeyScanner
 	eventID, aggregateType, aggregateID, eventType, orderingKey sql.NullString
 	contentType, unresolved                                     sql.NullString
-	created, available, next, size                              sql.NullInt64
+	created, available, next, limit, size                       sql.NullInt64
 	version                                                     int64
 	attempts                                                    int
 	headers, payload                                            []byte
@@ -191,6 +198,9 @@ func (r *Records) Reader(number int64, extra ...any) *Reader {
 	s := &Reader{Number: number, table: r.table, keys: r.keys, key: r.keys.Scanner(), headerColumns: make([]sql.NullString, len(r.table.singleHeaders())), headerNames: r.table.singleHeaders()}
 	s.dest = s.key.Dest(&s.eventID, &s.aggregateType, &s.aggregateID, &s.eventType, &s.orderingKey, &s.contentType, &s.created, &s.available,
 		&s.version, &s.attempts, &s.next)
+	if r.table.LimitColumn() != "" {
+		s.Also(&s.limit)
+	}
 	if r.table.sql.condition != nil {
 		s.Also(&s.omitted)
 	}
@@ -217,7 +227,7 @@ func (s *Reader) Scan(rows *sql.Rows, out *Row) error {
 		out.Unreadable = Content{s.table}.UnresolvedError(s.unresolved.String)
 	}
 	out.Key, out.NextAttempt, out.StoredID = s.key.Key(), s.next.Int64, s.eventID.String
-	out.Fingerprint, out.Number, out.Version = s.Fingerprint, s.Number, s.version
+	out.Fingerprint, out.Number, out.Version, out.MaxAttempts = s.Fingerprint, s.Number, s.version, s.maxAttempts()
 	s.fillRecord(&out.Record, s.keys.ID(out.Key))
 	out.Size = out.Record.Size()
 	if !s.evaluated {
@@ -233,6 +243,22 @@ func (s *Reader) Scan(rows *sql.Rows, out *Row) error {
 		out.Size, out.Large = out.Size+int(s.size.Int64), true
 	}
 	return nil
+}
+
+// maxAttempts returns the value of Row.MaxAttempts. A limit that allows no attempt counts as NULL,
+// because applications use 0 and -1 for "not set".
+func (s *Reader) maxAttempts() int {
+	if !s.limit.Valid {
+		return 0
+	}
+	t, limit := s.table, min(s.limit.Int64, maxRowLimit)
+	if t.MaxRetries != "" {
+		limit++
+	}
+	if counter := t.Columns[t.Attempts]; counter != nil { // a higher limit would never be reached
+		limit = min(limit, counter.MaxInteger)
+	}
+	return int(min(max(limit, 0), maxRowLimit))
 }
 
 func (s *Reader) fillRecord(rec *outrider.Record, id any) {
@@ -302,7 +328,8 @@ func (s *Reader) text(column string, v sql.NullString) string {
 func (s *Reader) scanReadable(rows *sql.Rows, cause error) (unreadable, err error) {
 	t := s.table
 	s.created, s.available, s.next, s.version, s.attempts = sql.NullInt64{}, sql.NullInt64{}, sql.NullInt64{}, 0, 0
-	names := map[any]string{&s.created: t.CreatedAt, &s.available: t.AvailableAt, &s.next: t.NextAttempt, &s.version: t.Version, &s.attempts: t.Attempts}
+	names := map[any]string{&s.created: t.CreatedAt, &s.available: t.AvailableAt, &s.next: t.NextAttempt, &s.version: t.Version, &s.attempts: t.Attempts,
+		&s.limit: t.LimitColumn()}
 	for i, dest := range s.dest {
 		one := slices.Repeat([]any{new(any)}, len(s.dest))
 		one[i] = dest

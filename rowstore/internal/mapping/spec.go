@@ -112,6 +112,9 @@ func (s *Spec) HasDiscardedStatus() bool {
 // CountsClaims reports whether the attempts column counts claims instead of failures.
 func (s *Spec) CountsClaims() bool { return s.AttemptsCount == "claims" }
 
+// LimitColumn returns the column with a task's own limit on attempts or retries, or "".
+func (s *Spec) LimitColumn() string { return cmp.Or(s.MaxAttempts, s.MaxRetries) }
+
 // PendingValues returns the status values of rows that are to be sent.
 func (s *Spec) PendingValues() []string {
 	return append([]string{s.Status.Pending}, s.AlsoPending...)
@@ -145,7 +148,7 @@ func (s *Spec) IsControlColumn(name string) bool {
 // RecordColumns returns the columns from which a record is made, sorted by name. Queries read no
 // others, because the role may lack the privilege.
 func (t *Table) RecordColumns() []string {
-	names := append([]string{t.ID, t.CreatedAt, t.AvailableAt, t.Version, t.Attempts, t.NextAttempt}, t.Order...)
+	names := append([]string{t.ID, t.CreatedAt, t.AvailableAt, t.Version, t.Attempts, t.LimitColumn(), t.NextAttempt}, t.Order...)
 	for _, s := range slices.Concat(t.fields(), t.contents()) {
 		names = append(names, t.sql.columnsOf(s.Column)...)
 	}

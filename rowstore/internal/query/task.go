@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -58,7 +59,7 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetails {
 	e, stored := &r.entry, &status.task
 	d := &store.TaskDetails{
-		Attempt: r.Record.Attempts, MaxAttempts: int(stored.maxAttempts.Int64), Worker: stored.worker.String,
+		Attempt: r.Record.Attempts, MaxAttempts: cmp.Or(r.MaxAttempts, int(stored.maxAttempts.Int64)), Worker: stored.worker.String,
 		ClaimedBy: status.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
 		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
 	}
