@@ -3,6 +3,8 @@ package rowstore
 import (
 	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 
@@ -23,8 +25,9 @@ type Table struct {
 	Order []string `yaml:"order" means:"the id column"`
 
 	// List of columns by which workers choose the next task, each with an optional direction, as in
-	// `[priority desc, run_at nulls first]`. `order` and the `id` column break ties. It needs an index
-	// on the status and these columns. Used only for tasks.
+	// `[priority desc, run_at nulls first]`. `order` and the `id` column break ties. Without `nulls`,
+	// NULL sorts as in the database's ORDER BY. It needs an index on the status and these columns. Used
+	// only for tasks.
 	ClaimOrder []string `yaml:"claim_order" means:"tasks without an attempt, then the oldest attempt"`
 
 	// Column with the event ID, which consumers use to drop duplicates.
@@ -203,6 +206,20 @@ func (t Table) Set() string {
 		return "tasks"
 	}
 	return "rows"
+}
+
+// TaskOnlyKey returns the configuration key of the first setting that a relay refuses because only
+// task workers can apply it, or "".
+func (t Table) TaskOnlyKey() string { return t.spec().WithDefaults().TaskOnlyKey() }
+
+// ClaimIndex describes the index with which workers find the next task in ClaimOrder without sorting:
+// its columns, and their quoted terms for CREATE INDEX. Both are nil without ClaimOrder or Status, and
+// for an unknown dialect.
+func (t Table) ClaimIndex(dialect outrider.Dialect) (columns, terms []string) {
+	if d := sqldb.For(dialect); d != nil {
+		return t.spec().WithDefaults().ClaimIndex(d)
+	}
+	return nil, nil
 }
 
 // Status maps the values of the delivery status column. Write SQL NULL as `"NULL"`, in quotes.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"reflect"
@@ -150,6 +151,9 @@ func (k *checker) sourceUses(hasDestination map[string]bool) {
 		case hasDestination[s.Name] && hasWorker && s.Table != nil && s.Capture == "":
 			k.bad(path+".table", "is used by a destination and by a worker, which would compete for its rows; keep one of them, or move the tasks to another table and source")
 		case hasDestination[s.Name]:
+			if t := cmp.Or(s.Table, s.Captured); t != nil && t.TaskOnlyKey() != "" {
+				k.bad(path+".table."+t.TaskOnlyKey(), "applies only to tasks, but a destination uses this source; remove the key, or use a worker instead")
+			}
 		case hasWorker || cleansTasks(*s):
 			k.selectTaskTable(path, s)
 		default:

@@ -67,8 +67,8 @@ func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, 
 	case len(p.Destinations) > 1:
 		return nil, outrider.WithHint(fmt.Errorf("rowstore: this outbox supports only one destination, but %d are configured", len(p.Destinations)),
 			"configure one destination; each row has a single delivery status")
-	case len(o.ClaimOrder) > 0:
-		return nil, errors.New("rowstore: Table.ClaimOrder applies only to tasks; use Order for a relay")
+	case o.TaskOnlyKey() != "":
+		return nil, fmt.Errorf("rowstore: table %s: %s applies only to tasks; remove it for a relay", o.Name, o.TaskOnlyKey())
 	}
 	if err := tablecheck.MayWrite(ctx, o); err != nil {
 		return nil, fmt.Errorf("rowstore: join: %w", err)

@@ -32,6 +32,8 @@ func readIndexes(ctx context.Context, db *sqldb.DB, t *Table) (err error) {
 	t.ByStatus = hint(bestStatusIndex(t, t.AvailableAt), t.Quoted)
 	if t.ByDue = t.ByStatus; t.DueKey != nil {
 		t.ByDue = hint(bestStatusIndex(t, t.DueKey...), t.ByStatus)
+	} else if columns, _ := t.ClaimIndex(t.Dialect); len(columns) > 1 && t.PendingIndex(columns[1]) != "" {
+		t.ByDue = hint(bestIndex(t.Indexes, columns), t.ByStatus)
 	}
 	return nil
 }

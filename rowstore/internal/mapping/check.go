@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -131,9 +132,12 @@ func (c checker) columnTypes() error {
 	for _, term := range c.ClaimOrder {
 		name, _, _ := ParseClaimTerm(term)
 		if name == "" {
-			return errors.New("ClaimOrder: a term is empty")
+			return errors.New("claim_order: a term is empty")
 		}
-		if err := c.column("ClaimOrder", name, false, sqldb.Text, sqldb.Integer, sqldb.Binary, sqldb.UUID, sqldb.Instant, sqldb.LocalTime, sqldb.Boolean); err != nil {
+		if column := c.Columns[name]; column != nil && fractionalType.MatchString(column.Type) {
+			continue
+		}
+		if err := c.column("claim_order", name, false, sqldb.Text, sqldb.Integer, sqldb.Binary, sqldb.UUID, sqldb.Instant, sqldb.LocalTime, sqldb.Boolean); err != nil {
 			return err
 		}
 	}
@@ -149,6 +153,8 @@ func (c checker) columnTypes() error {
 	}
 	return nil
 }
+
+var fractionalType = regexp.MustCompile(`^(numeric|decimal|real|double|float)`)
 
 var classNames = map[sqldb.Class]string{
 	sqldb.Text: "text", sqldb.Integer: "an integer", sqldb.Binary: "bytes", sqldb.UUID: "a UUID",
@@ -169,8 +175,13 @@ func (c checker) column(key, name string, constant bool, classes ...sqldb.Class)
 		if constant {
 			hint += "; to use a constant instead of a column, prefix it with ="
 		}
-		if key == "order" {
+		switch {
+		case key == "order" && c.HasWorkers():
+			hint = "order takes column names only; to run tasks by priority, set claim_order: [COLUMN desc]; " + hint
+		case key == "order":
 			hint = "order takes column names only: the relay sends oldest first, and cannot send newest first or by priority; " + hint
+		case key == "claim_order":
+			hint = "write each term as COLUMN [asc|desc] [nulls first|nulls last]; " + hint
 		}
 		return outrider.WithHint(fmt.Errorf("%s: column %q does not exist", key, name), hint)
 	}

@@ -35,6 +35,35 @@ func (t *Table) LeadsIndex(column string) bool {
 	return slices.ContainsFunc(t.Indexes, func(x sqldb.Index) bool { return x.Ordered && x.Where == "" && x.BeginsWith(column) })
 }
 
+// ClaimIndex returns the columns of the index that serves ClaimOrder, and their terms in CREATE INDEX.
+// Both are nil without ClaimOrder or a status.
+func (s *Spec) ClaimIndex(d sqldb.Dialect) (columns, terms []string) {
+	if len(s.ClaimOrder) == 0 || s.Status == nil {
+		return nil, nil
+	}
+	add := func(name, direction string) {
+		if !slices.Contains(columns, name) {
+			columns, terms = append(columns, name), append(terms, d.Quote(name)+direction)
+		}
+	}
+	add(s.Status.Column, ``)
+	for _, term := range s.ClaimOrder {
+		name, desc, nulls := ParseClaimTerm(term)
+		direction := ``
+		if desc {
+			direction = ` desc`
+		}
+		if nulls != "" && d.Kind() == outrider.Postgres { // the others have no such clause in an index
+			direction += ` nulls ` + nulls
+		}
+		add(name, direction)
+	}
+	for _, name := range append(slices.Clip(s.Order), s.ID) {
+		add(name, ``)
+	}
+	return columns, terms
+}
+
 // findDueKey returns the value of DueKey. An index on the claim order takes precedence, because
 // claims would otherwise sort the backlog.
 func (t *Table) findDueKey() []string {

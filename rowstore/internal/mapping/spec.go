@@ -115,6 +115,19 @@ func (s *Spec) CountsClaims() bool { return s.AttemptsCount == "claims" }
 // LimitColumn returns the column with a task's own limit on attempts or retries, or "".
 func (s *Spec) LimitColumn() string { return cmp.Or(s.MaxAttempts, s.MaxRetries) }
 
+// TaskOnlyKey returns the first key that is set although only task workers can apply it, or "".
+func (s *Spec) TaskOnlyKey() string {
+	switch {
+	case len(s.ClaimOrder) > 0:
+		return "claim_order"
+	case s.MaxAttempts != "":
+		return "max_attempts"
+	case s.MaxRetries != "":
+		return "max_retries"
+	}
+	return ""
+}
+
 // PendingValues returns the status values of rows that are to be sent.
 func (s *Spec) PendingValues() []string {
 	return append([]string{s.Status.Pending}, s.AlsoPending...)
