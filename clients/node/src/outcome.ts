@@ -36,7 +36,7 @@ export class Fail extends Error {
   override name = "Fail";
 }
 
-const MAX_RESULT = 1000;
+const MAX_RESULT_BYTES = 1 << 20; // the worker refuses a longer response
 
 /** Returns a response whose body Outrider stores as the error message or the result. */
 export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Response {
@@ -46,8 +46,8 @@ export function textResponse(status: number, message: string, headers: Record<st
 /** Returns the response for a handler's return value. A string is the task's result. */
 export function completion(result: unknown): Response {
   if (typeof result !== "string" || result === "") return new Response(null, { status: 204 });
-  const codePoints = Array.from(result.slice(0, 2 * MAX_RESULT)).slice(0, MAX_RESULT);
-  return textResponse(200, codePoints.join(""), { "outrider-result-in": "body" });
+  const { read } = new TextEncoder().encodeInto(result, new Uint8Array(Math.min(3 * result.length, MAX_RESULT_BYTES)));
+  return textResponse(200, result.slice(0, read), { "outrider-result-in": "body" });
 }
 
 export function isOutcome(error: unknown): error is Retry | Defer | Fail {

@@ -43,6 +43,11 @@ test("a task can run again after its handler has failed", async () => {
   assert.deepEqual([(await failing(taskRequest())).status, (await failing(taskRequest())).status], [500, 500]);
 });
 
+test("a result is truncated to 1 MiB", async () => {
+  const response = await endpoint({ T: () => "x" + "😀".repeat(1 << 18) })(taskRequest());
+  assert.ok((await response.text()) === "x" + "😀".repeat((1 << 18) - 1));
+});
+
 test("a consumed body makes the task wait, and names the fix", async (t) => {
   const url = await listen(t, express().use(express.json()).post("/", toExpress(echo)));
   const response = await fetch(taskRequest({ url }));

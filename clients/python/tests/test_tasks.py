@@ -117,6 +117,12 @@ def test_outcome(call, case, is_async):
     assert status == 204 or headers["content-type"] == "text/plain; charset=utf-8"
 
 
+def test_result_is_truncated_to_one_mebibyte(call):
+    tasks = Tasks(SECRET)
+    tasks.handler("T")(lambda: "x" + "😀" * (1 << 18))
+    assert call(tasks, "POST", signed("T", b"{}"), b"{}")[2] == "x" + "😀" * ((1 << 18) - 1)
+
+
 @cases("responses", "refusals")
 def test_refusal(call, case):
     tasks, calls, defect = Tasks(SECRET), [], case["request"]

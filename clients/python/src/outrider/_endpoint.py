@@ -12,7 +12,7 @@ from ._running import RunningTasks
 from ._signatures import Keys
 
 _STATUS = {"retry": 500, "defer": 429, "fail": 422}
-_MAX_RESULT = 1000  # characters
+_MAX_RESULT = 1 << 20  # bytes; the worker refuses a longer response
 _MAX_MESSAGE = 16_000  # characters; the worker treats a very large response as a transport error
 
 
@@ -31,7 +31,7 @@ def _text(status: int, message: str, *headers: tuple[str, str], media: str = "te
 
 def _respond(outcome: Outcome) -> Response:
     if outcome.kind == "complete":
-        result = outcome.message[:_MAX_RESULT]
+        result = outcome.message[:_MAX_RESULT].encode(errors="replace")[:_MAX_RESULT].decode(errors="ignore")
         return _text(200, result, ("outrider-result-in", "body")) if result else Response(204, [])
     names = () if outcome.retry_after is None else ("retry-after", "outrider-delay")
     headers = [(name, str(outcome.retry_after)) for name in names]

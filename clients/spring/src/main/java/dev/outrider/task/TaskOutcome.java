@@ -44,7 +44,10 @@ public record TaskOutcome(
     return complete("");
   }
 
-  /** Completes the task, and stores up to 1,000 characters in its {@code result} column. */
+  /**
+   * Completes the task, and stores up to 1,000 characters in its {@code result} column, or up to
+   * 1 MiB in a JSON column of an adopted table.
+   */
   public static TaskOutcome complete(String result) {
     return new TaskOutcome(Kind.COMPLETE, result, null, null);
   }

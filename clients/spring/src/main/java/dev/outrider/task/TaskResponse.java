@@ -1,5 +1,8 @@
 package dev.outrider.task;
 
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.CodingErrorAction;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
@@ -13,7 +16,7 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
   static final TaskResponse INTERRUPTED = new TaskResponse(503,
       Map.of("Outrider-Refusal", "interrupted"), "the application's shutdown interrupted the task");
 
-  private static final int MAX_RESULT = 1000;
+  private static final int MAX_RESULT_BYTES = 1 << 20; // the worker refuses a longer response
   private static final int MAX_CAUSES = 50;
 
   static TaskResponse refusal(int status, String message) {
@@ -43,9 +46,11 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
         + (root == thrown ? "" : "; wrapped in " + thrown);
   }
 
-  private static String truncate(String text, int maxCodePoints) {
-    int[] codePoints = text.codePoints().limit(maxCodePoints).toArray();
-    return new String(codePoints, 0, codePoints.length);
+  private static String truncate(String text, int maxBytes) {
+    CharBuffer chars = CharBuffer.wrap(text);
+    StandardCharsets.UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE)
+        .encode(chars, ByteBuffer.allocate((int) Math.min(3L * text.length(), maxBytes)), true);
+    return text.substring(0, chars.position());
   }
 
   private static Map<String, String> delayHeader(TaskOutcome outcome) {
@@ -63,7 +68,7 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
       return new TaskResponse(204, Map.of(), "");
     }
     return new TaskResponse(
-        200, Map.of("Outrider-Result-In", "body"), truncate(result, MAX_RESULT));
+        200, Map.of("Outrider-Result-In", "body"), truncate(result, MAX_RESULT_BYTES));
   }
 
   byte[] bytes() {

@@ -209,6 +209,12 @@ class TaskEndpointTest {
     return jdbc.queryForObject("select count(*) from effects where value = ?", int.class, value);
   }
 
+  @Test
+  void resultIsTruncatedToOneMebibyte() {
+    var response = TaskResponse.of(TaskOutcome.complete("x" + "😀".repeat(1 << 18)));
+    assertThat(response.bytes().length).isEqualTo((1 << 20) - 3);
+  }
+
   @TestFactory
   Stream<DynamicTest> outcomes() throws IOException {
     return vectors("outcomes").map(vector -> dynamicTest(vector.get("name").asText(), () -> {
