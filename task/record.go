@@ -37,6 +37,9 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 		case errors.Is(err, store.ErrFenced):
 			log.Warn("task outcome discarded because the worker no longer holds its claim, for example after a change to the row or a failover")
 			return false
+		case errors.Is(err, store.ErrRowRejected) && o.State == store.Published:
+			log.Error("task succeeded, but the database rejected the update of its row", "error", errtext.Logged(err.Error()))
+			return false
 		case errors.Is(err, store.ErrRowRejected):
 			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
 			return false

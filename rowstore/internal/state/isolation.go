@@ -64,8 +64,11 @@ func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error 
 		return err
 	}
 	for _, x := range isolated {
-		s.log.Error("row isolated as FAILED; correct the cause, then retry or skip it",
-			"table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", errtext.Logged(x.Message))
+		message := "row isolated as FAILED; correct the cause, then retry or skip it"
+		if x.Class == ClassCompletionRejected {
+			message = "row completed, but its update was rejected; it will not be repeated, and is isolated until the database accepts the update"
+		}
+		s.log.Error(message, "table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", errtext.Logged(x.Message))
 	}
 	return nil
 }
@@ -100,6 +103,7 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
 	if err != nil || n == 0 {
 		return err
 	}
+	var finished []mapping.SortKey
 	_, err = db.WriteRows(ctx, func(t *Tx) error {
 		// due_at is the time of the last check, so that every row gets its turn.
 		query := IsolatedRows + ` and class = ? order by due_at, row_id limit ?` + t.SkipLocked()
@@ -120,8 +124,12 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
 		if err := s.states.Update(t, t.Rejected.Keys(), `due_at = `+t.Now()); err != nil {
 			return err
 		}
-		return s.states.Delete(t, t.Rejected.Others(slices.Concat(delivered, unclaimed)))
+		finished = t.Rejected.Others(delivered)
+		return s.states.Delete(t, slices.Concat(finished, t.Rejected.Others(unclaimed)))
 	})
+	if err == nil && len(finished) > 0 {
+		s.log.Info("isolated rows are now marked as completed; a task's result is not stored", "table", s.m.Name, "rows", s.m.Keys.Describe(finished))
+	}
 	return err
 }
 
