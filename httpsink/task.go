@@ -29,8 +29,6 @@ import (
 
 const (
 	maxTaskResponse = 1 << 20
-	// maxResult is the number of characters that the result column holds.
-	maxResult = 1000
 	// maxHandlerDelay limits Outrider-Delay.
 	maxHandlerDelay = 30 * 24 * time.Hour
 	// taskIdleTimeout is below the keep-alive timeouts of common application servers. A request
@@ -306,7 +304,7 @@ func (s *TaskSink) readSuccess(resp *http.Response, timeout time.Duration) sink.
 		r.Err = errors.New("the response is longer than 1 MiB")
 	default:
 		text := strings.ReplaceAll(strings.ToValidUTF8(result.String(), "?"), "\x00", "?") // PostgreSQL cannot store either
-		return sink.Result{Status: sink.Delivered, Receipt: fmt.Sprintf("%.*s", maxResult, text)}
+		return sink.Result{Status: sink.Delivered, Receipt: text}
 	}
 	return r
 }

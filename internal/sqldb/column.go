@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"math"
@@ -34,7 +35,7 @@ func (c Class) IsTime() bool { return c == Instant || c == LocalTime }
 type Column struct {
 	Name       string
 	Type       string // as the database writes it
-	BaseType   string // on PostgreSQL, the type without modifiers and with domains resolved
+	BaseType   string // on PostgreSQL, the type without modifiers and with domains resolved; on MariaDB, json for that alias of longtext
 	Class      Class
 	Length     int      // of a text in characters; 0 means no limit
 	MaxInteger int64    // of an Integer column
@@ -51,6 +52,12 @@ type Column struct {
 	Generated     bool
 	AutoUpdated   bool // the database sets it to the time of each update
 	AutoIncrement bool // it has a sequence or AUTO_INCREMENT; false on SQLite
+}
+
+// IsJSON reports whether the column is declared to hold JSON.
+func (c *Column) IsJSON() bool {
+	name := cmp.Or(c.BaseType, c.Type)
+	return name == "json" || name == "jsonb"
 }
 
 // Columns returns the columns of a table in order, or none if the table does not exist.

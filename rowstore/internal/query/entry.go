@@ -53,7 +53,7 @@ func (s *snapshot) entry(r *mapping.Row, status *rowStatus, x *state.DeliverySta
 		}
 	}
 	if x == nil && shown != mapping.Published || x.Is(state.Discarded) && x.LastFailure == 0 {
-		if e.Message = status.lastError.String; s.o.Builtin || !isForeign(status.claimedBy.String) {
+		if e.Message = state.StoredText(s.o.Mapping, s.o.Error, status.lastError.String); s.o.Builtin || !isForeign(status.claimedBy.String) {
 			e.Class, e.Message = splitError(e.Message)
 		}
 	}
@@ -86,7 +86,7 @@ func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x
 	case shown == mapping.Excluded, s.excludesAll && open:
 		e.State, e.Reason = store.Excluded, store.ReasonBeforeStart
 	case shown == mapping.Published:
-		e.State, e.Reason = store.Published, status.result.String
+		e.State, e.Reason = store.Published, state.StoredText(s.o.Mapping, s.o.Result, status.result.String)
 	case shown == mapping.Failed, x.Is(state.Failed) && open, x.Isolated():
 		e.State = store.Failed
 	case shown == mapping.Held:

@@ -177,13 +177,16 @@ func Increment(m *mapping.Mapping, name, overflow string) string {
 	return `case when ` + col + ` < ` + strconv.FormatInt(m.Columns[name].MaxInteger, 10) + ` then ` + col + ` + 1 else ` + overflow + ` end`
 }
 
-// FitText cleans a message and truncates it to the length of a column.
+// FitText cleans a message and truncates it to the length of a column. For a JSON column, it returns a JSON string.
 func FitText(c *sqldb.Column, text string) string {
 	length := store.MaxMessage
 	if c.Length > 0 {
 		length = min(length, c.Length)
 	}
-	return Truncate(store.CleanText(text), length)
+	if text = Truncate(store.CleanText(text), length); c.IsJSON() {
+		return jsonString(text)
+	}
+	return text
 }
 
 // Truncate limits a string to a number of characters.

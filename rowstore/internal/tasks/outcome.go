@@ -256,7 +256,7 @@ func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.Sor
 		if result := results[key]; o.Result == "" || result == "" {
 			plain = append(plain, key)
 		} else {
-			change := rows.Change().Finish(store.Published).Text(o.Result, result)
+			change := rows.Change().Finish(store.Published).Result(result)
 			withResult = append(withResult, state.RowChange{Key: key, Change: change})
 		}
 	}

@@ -19,12 +19,13 @@ const lostConnectionError = string(sink.ClassUnreachable) + ": " + cause.Connect
 // taskReader scans tasks with their content. The placeholder in its Columns takes mapping.AnySize.
 type taskReader struct {
 	*state.SendReader
+	m         *mapping.Mapping
 	group     string
 	lastError sql.NullString
 }
 
 func newTaskReader(o *state.Outbox) *taskReader {
-	r := &taskReader{SendReader: o.NewSendReader()}
+	r := &taskReader{SendReader: o.NewSendReader(), m: o.Mapping}
 	r.Also(`, `+o.Text(o.Error), &r.lastError)
 	if o.Steering.Detected() {
 		r.Also(`, group_key`, &r.group)
@@ -35,7 +36,7 @@ func newTaskReader(o *state.Outbox) *taskReader {
 func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	c := &claim{}
 	err := r.Scan(rows, &c.row)
-	c.group, c.lostConnection = r.group, strings.HasPrefix(r.lastError.String, lostConnectionError)
+	c.group, c.lostConnection = r.group, strings.HasPrefix(state.StoredText(r.m, r.m.Error, r.lastError.String), lostConnectionError)
 	return c, err
 }
 
