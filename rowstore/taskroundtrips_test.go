@@ -90,6 +90,7 @@ func TestRoundTripsPerClaim(t *testing.T) {
 		{"adopted, delayed", jobTable(), past, typed, 4},
 		{"adopted, without claimed_by", jobTable(func(m *rowstore.Table) { m.ClaimedBy = "" }), plain, typed, 3},
 		{"adopted, claim order", jobTable(func(m *rowstore.Table) { m.ClaimOrder = []string{"priority desc"} }), plain, typed, 5},
+		{"adopted, own limit", jobTable(func(m *rowstore.Table) { m.MaxRetries = "priority" }), plain, typed, 3},
 		{"adopted, where", jobTable(func(m *rowstore.Table) { m.Where = "priority >= 0" }), plain, typed, 3},
 		{"adopted, expression", jobTable(func(m *rowstore.Table) { m.Payload = rowstore.SQL("coalesce(payload, '{}')") }), plain, typed, 5},
 	}

@@ -36,3 +36,12 @@ func TestOpenZoneRecommendsNoName(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestDestinationRefusesKeysOfTasks(t *testing.T) {
+	for key, value := range map[string]string{"claim_order": "[priority desc]", "max_attempts": "n", "max_retries": "n"} {
+		_, err := Parse("f", []byte("sources: [{name: s, sqlite: {path: a.db}, table: {name: t, "+key+": "+value+"}}]\ndestinations: [{name: d, log: {}}]\n"), environment)
+		if err == nil || !strings.Contains(err.Error(), "table."+key+": applies only to tasks") {
+			t.Errorf("%s: got %v", key, err)
+		}
+	}
+}
