@@ -160,6 +160,16 @@ func TestMappingIsCombinedWithTheApplication(t *testing.T) {
 	}
 }
 
+func TestKeysOfJobTablesAreKept(t *testing.T) {
+	t.Parallel()
+	s := application()
+	s.FileText = strings.Replace(ownTable, `name: jobs, `, `name: jobs, claim_order: [priority desc nulls last, run_at], max_retries: retries, `, 1)
+	s.Properties, s.Tasks.Handlers = nil, []Handler{{Type: ""}}
+	if table := separateRelay(t, s).Sources[0].Table; strings.Join(table.ClaimOrder, "; ") != "priority desc nulls last; run_at" || table.MaxRetries != "retries" {
+		t.Errorf("the table is %+v", table)
+	}
+}
+
 func TestMaxConnsOverridesEachSource(t *testing.T) {
 	t.Parallel()
 	s := application()

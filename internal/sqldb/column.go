@@ -35,7 +35,7 @@ func (c Class) IsTime() bool { return c == Instant || c == LocalTime }
 type Column struct {
 	Name       string
 	Type       string // as the database writes it
-	BaseType   string // on PostgreSQL, the type without modifiers and with domains resolved; on MariaDB, json for that alias of longtext
+	BaseType   string // on PostgreSQL, the type without modifiers and with domains resolved
 	Class      Class
 	Length     int      // of a text in characters; 0 means no limit
 	MaxInteger int64    // of an Integer column
@@ -54,7 +54,7 @@ type Column struct {
 	AutoIncrement bool // it has a sequence or AUTO_INCREMENT; false on SQLite
 }
 
-// IsJSON reports whether the column is declared to hold JSON.
+// IsJSON reports whether the column is declared to hold JSON. For MariaDB's alias, the caller must set BaseType.
 func (c *Column) IsJSON() bool {
 	name := cmp.Or(c.BaseType, c.Type)
 	return name == "json" || name == "jsonb"

@@ -33,16 +33,13 @@ func (d mysql) assertAffected(b *Batch, statement string, args []any, n int) {
 	b.add(d.assertion(`row_count() = ?`), []any{n})
 }
 
-// On MariaDB, a JSON column is a longtext with a constraint, whose quotes depend on sql_mode. MySQL ignores /*M! */.
 func (mysql) columnsQuery(table string) (string, []any) {
 	schema, name := SplitName(table)
 	return `select column_name, column_type, is_nullable = 'YES', '', column_key = 'PRI',
 		exists (select 1 from information_schema.statistics s where s.table_schema = c.table_schema and s.table_name = c.table_name and s.non_unique = 0 and s.column_name = c.column_name
 			and (not exists (select 1 from information_schema.statistics o where o.table_schema = s.table_schema and o.table_name = s.table_name and o.index_name = s.index_name and o.seq_in_index <> s.seq_in_index)
 				or exists (select 1 from information_schema.partitions p where p.table_schema = s.table_schema and p.table_name = s.table_name and p.partition_name is not null))),
-		coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''),
-		concat('' /*M! , if(data_type = 'longtext' and exists (select 1 from information_schema.check_constraints k where k.constraint_schema = c.table_schema
-			and k.table_name = c.table_name and replace(replace(k.check_clause, x'60', ''), x'22', '') = concat('json_valid(', c.column_name, ')')), 'json', '') */),
+		coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''), '',
 		column_default, column_comment, extra like '%auto_increment%'
 		from information_schema.columns c where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by ordinal_position`, []any{schema, name}
 }

@@ -2,8 +2,10 @@ package mapping
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -72,6 +74,30 @@ func bestIndex(indexes []sqldb.Index, want []string) (best string) {
 		}
 	}
 	return best
+}
+
+// findJSONAliases sets the BaseType of error and result columns that MariaDB has declared as JSON, which
+// is a longtext with a constraint. information_schema hides that from a user with only table privileges.
+func findJSONAliases(ctx context.Context, db *sqldb.DB, t *Table) error {
+	for _, c := range []*sqldb.Column{t.Columns[t.Error], t.Columns[t.Result]} {
+		if c == nil || c.Type != "longtext" || t.Kind() != outrider.MySQL {
+			continue
+		}
+		var definition string
+		err := db.Rows(ctx, func(r *sql.Rows) error {
+			if names, _ := r.Columns(); len(names) != 2 { // a view
+				return nil
+			}
+			return r.Scan(new(string), &definition)
+		}, `show create table `+t.Quoted)
+		if err != nil && !sqldb.IsTableDenied(err) {
+			return fmt.Errorf("rowstore: read the definition of %s: %w", t.Name, db.Explain(err))
+		}
+		if strings.Contains(strings.NewReplacer("`", "", `"`, "").Replace(definition), "json_valid("+c.Name+")") {
+			c.BaseType = "json"
+		}
+	}
+	return nil
 }
 
 // refuseReusedIDs refuses a SQLite table in which a new event could be taken for an old one.

@@ -184,6 +184,9 @@ func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 			t.OrderColumns = append(t.OrderColumns, t.Columns[name])
 		}
 	}
+	if err := findJSONAliases(ctx, db, t); err != nil {
+		return nil, err
+	}
 	t.Source, err = catalog.SourceName(ctx, db, t.Name)
 	return t, err
 }
