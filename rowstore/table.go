@@ -3,6 +3,8 @@ package rowstore
 import (
 	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 
@@ -23,8 +25,9 @@ type Table struct {
 	Order []string `yaml:"order" means:"the id column"`
 
 	// List of columns by which workers choose the next task, each with an optional direction, as in
-	// `[priority desc, run_at nulls first]`. `order` and the `id` column break ties. It needs an index
-	// on the status and these columns. Used only for tasks.
+	// `[priority desc, run_at nulls first]`. `order` and the `id` column break ties. Without `nulls`,
+	// NULL sorts as in the database's ORDER BY. It needs an index on the status and these columns. Used
+	// only for tasks.
 	ClaimOrder []string `yaml:"claim_order" means:"tasks without an attempt, then the oldest attempt"`
 
 	// Column with the event ID, which consumers use to drop duplicates.
@@ -130,8 +133,8 @@ type Table struct {
 	// sent.
 	AttemptsCount string `yaml:"attempts_count" default:"failures" enum:"failures|claims"`
 
-	// Column with a task's own limit on attempts, including the first. If it is NULL, the worker's
-	// limit applies. Used only for tasks.
+	// Column with a task's own limit on attempts, including the first. It replaces the worker's
+	// limit, unless it is NULL or less than 1. Used only for tasks.
 	MaxAttempts string `yaml:"max_attempts"`
 
 	// Like `max_attempts`, for a column that does not count the first attempt: 0 allows one attempt.
@@ -140,7 +143,8 @@ type Table struct {
 	// Column where the relay writes the last error, truncated to the column's length.
 	Error string `yaml:"error"`
 
-	// Column where a task worker writes the handler's result. Used only for tasks.
+	// Column where a task worker writes the handler's result. A JSON column receives valid JSON of up to
+	// 1 MiB, and any other column up to 1,000 characters. Used only for tasks.
 	Result string `yaml:"result"`
 
 	// Column where the relay writes the time of the next retry. The row is not sent before that
@@ -203,6 +207,20 @@ func (t Table) Set() string {
 		return "tasks"
 	}
 	return "rows"
+}
+
+// TaskOnlyKey returns the configuration key of the first setting that a relay refuses because only
+// task workers can apply it, or "".
+func (t Table) TaskOnlyKey() string { return t.spec().WithDefaults().TaskOnlyKey() }
+
+// ClaimIndex describes the index with which workers find the next task in ClaimOrder without sorting:
+// its columns, and their quoted terms for CREATE INDEX. Both are nil without ClaimOrder or Status, and
+// for an unknown dialect.
+func (t Table) ClaimIndex(dialect outrider.Dialect) (columns, terms []string) {
+	if d := sqldb.For(dialect); d != nil {
+		return t.spec().WithDefaults().ClaimIndex(d)
+	}
+	return nil, nil
 }
 
 // Status maps the values of the delivery status column. Write SQL NULL as `"NULL"`, in quotes.

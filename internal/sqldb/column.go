@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"math"
@@ -51,6 +52,12 @@ type Column struct {
 	Generated     bool
 	AutoUpdated   bool // the database sets it to the time of each update
 	AutoIncrement bool // it has a sequence or AUTO_INCREMENT; false on SQLite
+}
+
+// IsJSON reports whether the column is declared to hold JSON. For MariaDB's alias, the caller must set BaseType.
+func (c *Column) IsJSON() bool {
+	name := cmp.Or(c.BaseType, c.Type)
+	return name == "json" || name == "jsonb"
 }
 
 // Columns returns the columns of a table in order, or none if the table does not exist.
