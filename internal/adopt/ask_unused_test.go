@@ -75,11 +75,7 @@ func TestUnusedJobColumnsTakeRoles(t *testing.T) {
 			t.Fatalf("after %s: %v, and %v remain", answer, err, unusedIn(r))
 		}
 	}
-	got, err := loadMapping(t, mappingText(r))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got.MaxAttempts != "lim" || got.Result != "answer" || got.Where != "(parent is null or parent = 1) and (tenant = 'a')" ||
+	if got := r.Table; got.MaxAttempts != "lim" || got.Result != "answer" || got.Where != "(parent is null or parent = 1) and (tenant = 'a')" ||
 		!slices.Equal(got.ClaimOrder, []string{"urgency desc"}) || !slices.Equal(got.IgnoreColumns, []string{"note", "cost"}) {
 		t.Errorf("the answers are not in the mapping:\n%s", mappingText(r))
 	}

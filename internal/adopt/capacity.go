@@ -47,14 +47,17 @@ func (r *Report) capacity() capacity { return capacity{r.table, r.Tasks, r.MaxAt
 func (in *inference) unfit(key string, c rowstore.Column) string {
 	k := in.report.capacity()
 	k.tasks = k.tasks || in.report.holdsTasks()
+	if key == "error" && k.requiresJSON(c) {
+		return "its type is JSON, and the application may expect another value than a JSON string"
+	}
 	return k.unfit(key, c)
 }
 
 func (k capacity) findings(t *rowstore.Table) (found []Finding) {
 	for _, x := range []struct{ key, effect, fix string }{
 		{"attempts", "the count cannot reach max_attempts, so a row can be retried without end", "widen the column, or lower max_attempts"},
-		{"error", "a failure cannot be recorded, or the application cannot read it", "map a text column as error, or remove error from the mapping"},
-		{"result", "a result cannot be recorded", "map a text column as result, or remove result from the mapping"},
+		{"error", "a failure cannot be recorded, or the application cannot read it", "map a text or JSON column as error, or remove error from the mapping"},
+		{"result", "a result cannot be recorded", "map a text or JSON column as result, or remove result from the mapping"},
 		{"claimed_by", "rows cannot be claimed", "map a text column of at least 20 characters as claimed_by, or remove claimed_by from the mapping"},
 	} {
 		c := k.table.Column(settingOf(x.key).scalar(t))
@@ -80,7 +83,7 @@ func (k capacity) unfit(key string, c rowstore.Column) string {
 	case key == "attempts":
 	case len(listed) > 0:
 		return "it accepts only " + showValues(listed[:min(len(listed), maxStates)]) + ", and Outrider writes other text"
-	case key != "result" && k.requiresJSON(c): // a handler can return JSON
+	case key == "claimed_by" && k.requiresJSON(c):
 		return "its type is JSON, and the relay writes plain text"
 	case key == "claimed_by" && c.Length > 0 && c.Length < claimLength && k.table.DB.Dialect != outrider.SQLite: // SQLite ignores the length
 		return fmt.Sprintf("it holds %d characters, and a claim needs %d", c.Length, claimLength)

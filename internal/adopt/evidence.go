@@ -81,11 +81,14 @@ func (e *evidence) attemptLimit() string {
 
 // exhaustedSQL is the condition that a counter has reached the limit in another column.
 func (e *evidence) exhaustedSQL(counter, limit string) string {
-	operator := " >= "
-	if limit == e.mapping.MaxRetries {
-		operator = " > "
+	count, most := e.db.Quote(counter), e.db.Quote(limit)
+	switch limit { // a mapped limit that allows no attempt counts as NULL
+	case e.mapping.MaxAttempts:
+		return most + " > 0 and " + count + " >= " + most
+	case e.mapping.MaxRetries:
+		return most + " >= 0 and " + count + " > " + most
 	}
-	return e.db.Quote(counter) + " > 0 and " + e.db.Quote(counter) + operator + e.db.Quote(limit)
+	return count + " > 0 and " + count + " >= " + most
 }
 
 // plain removes case and underscores, so that EventType and event_type are equal.

@@ -123,8 +123,6 @@ func (rv *review) createIndex(suffix, due string) string {
 	marker, _ := rv.evidence.marker()
 	first, where := []string{marker, due}, ""
 	switch {
-	case len(t.ClaimOrder) > 0:
-		first = append([]string{marker}, claimColumns(t)...)
 	case rv.report.Tasks:
 		first = []string{marker, cmp.Or(t.NextAttempt, t.ClaimedAt), due}
 	case due != "" && t.Status == nil && rv.db.Dialect == outrider.Postgres: // IS NULL on the first column would not preserve the order of the second
@@ -136,7 +134,9 @@ func (rv *review) createIndex(suffix, due string) string {
 			quoted = append(quoted, name)
 		}
 	}
-	rv.addDirections(quoted)
+	if _, terms := t.ClaimIndex(rv.db.Dialect); terms != nil {
+		quoted = terms
+	}
 	fix := fmt.Sprintf("create index %s%s on %s (%s)%s", rv.concurrently(), rv.indexName(suffix), rv.table.Quoted, strings.Join(quoted, ", "), where)
 	if rv.db.Dialect == outrider.Postgres && rv.table.Kind == "partitioned" {
 		fix += "; to avoid blocking writes, first create the same index concurrently on each partition"

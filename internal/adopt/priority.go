@@ -2,10 +2,7 @@ package adopt
 
 import (
 	"regexp"
-	"slices"
-	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -28,18 +25,4 @@ func claimColumns(t *rowstore.Table) (names []string) {
 		names = append(names, claimTerm.ReplaceAllString(term, ""))
 	}
 	return names
-}
-
-// addDirections gives the quoted columns of an index the directions that they have in claim_order.
-// Only PostgreSQL accepts the position of NULL there.
-func (rv *review) addDirections(quoted []string) {
-	for i, name := range claimColumns(rv.mapping) {
-		direction := strings.ToLower(strings.TrimPrefix(rv.mapping.ClaimOrder[i], name))
-		if rv.db.Dialect != outrider.Postgres {
-			direction, _, _ = strings.Cut(direction, " nulls")
-		}
-		if at := slices.Index(quoted, rv.db.Quote(name)); at >= 0 {
-			quoted[at] += direction
-		}
-	}
 }

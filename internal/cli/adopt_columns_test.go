@@ -69,6 +69,7 @@ func runRichJobs(t *testing.T, a *adoption, configure func(t *testing.T, a *adop
 		body, _ := io.ReadAll(r.Body) // a short body fails the comparison below
 		mu.Lock()
 		defer mu.Unlock()
+		w.Header().Set("Outrider-Result-In", "body")
 		if ran = append(ran, string(body)); string(body) == "7" {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
