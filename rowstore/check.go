@@ -1,6 +1,7 @@
 package rowstore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -18,7 +19,9 @@ func (t Table) Validate(dialect outrider.Dialect) error {
 	if d == nil {
 		return fmt.Errorf("unknown dialect %v", dialect)
 	}
-	return mapping.Validate(t.spec(), d)
+	spec := t.spec()
+	_, err := spec.TimestampConversion(dialect)
+	return cmp.Or(mapping.Validate(spec, d), err)
 }
 
 // ValidateRetention returns the reason why retention cannot work with the mapping, if it is known

@@ -44,6 +44,10 @@ func (c *Column) Is(kind string) bool {
 	return ok && c.class == class || kind == "time" && c.class.IsTime()
 }
 
+// TimeSetting returns the key that determines how a time in the column is read: zone, timestamp_zone
+// or unit. It is "" for a PostgreSQL timestamptz.
+func (c *Column) TimeSetting(kind outrider.Dialect) string { return c.class.TimeSetting(kind) }
+
 // Columns returns the columns of a table in order, or none if the table does not exist.
 func Columns(ctx context.Context, pool *sql.DB, kind outrider.Dialect, table string) ([]Column, error) {
 	list, err := mapping.ReadColumns(ctx, sqldb.New(pool, kind, sqldb.Options{}), table)

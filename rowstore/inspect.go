@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/query"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -26,7 +27,11 @@ var (
 
 // Status implements store.Inspector. Beyond a cap, the pending count is estimated and the
 // other counts are lower bounds.
-func (s *Store) Status(ctx context.Context) (store.Status, error) { return s.query.Status(ctx) }
+func (s *Store) Status(ctx context.Context) (store.Status, error) {
+	status, err := s.query.Status(ctx)
+	status.ClockAdvice = tablecheck.ClockAdvice(s.outbox.Mapping)
+	return status, err
+}
 
 // List implements store.Inspector. If it had to examine many rows, Next can be set on a page that is not full.
 func (s *Store) List(ctx context.Context, p store.ListParams) (store.Page, error) {

@@ -13,6 +13,7 @@ package rowstore
 
 import (
 	"context"
+	"slices"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
@@ -85,7 +86,24 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err := s.security.Enforce(ctx, db); err != nil {
 		return nil, err
 	}
+	s.warnOfIgnoredZone(ctx)
 	return s, nil
+}
+
+// warnOfIgnoredZone reports a zone that has no effect. It also aligns the bounds of partitions.
+func (s *Store) warnOfIgnoredZone(ctx context.Context) {
+	o := s.outbox
+	if !o.Times.IgnoresZone() {
+		return
+	}
+	if partitioned, err := s.partition.Maintained(ctx); partitioned || err != nil {
+		return
+	}
+	fix := "remove it"
+	if slices.ContainsFunc(o.TimeColumns(), func(name string) bool { return o.Times.Setting(name) == "timestamp_zone" }) {
+		fix += "; if the application writes local time to TIMESTAMP columns, set timestamp_zone"
+	}
+	o.Log.Warn("zone has no effect, because no mapped column is a timestamp without a time zone", "table", o.Name, "zone", o.Zone, "fix", fix)
 }
 
 // Capabilities implements store.Store. A relay sees that another one has disconnected only if both

@@ -74,6 +74,8 @@ type Status struct {
 	Workers bool
 	// DiscardWrites describes what a discard changes in an adopted table. It is empty for other tables.
 	DiscardWrites string `json:",omitempty"`
+	// ClockAdvice is what to check if the creation times of an adopted table are wrong. It is empty for other tables.
+	ClockAdvice string `json:"-"`
 
 	Destinations []DestinationStatus `json:"destinations"`
 	Relays       []RelayStatus       `json:"relays"`

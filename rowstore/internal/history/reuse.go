@@ -28,7 +28,11 @@ type Reuse struct {
 
 // NewReuse returns the detector for a table.
 func NewReuse(o *state.Outbox, records *Records) *Reuse {
-	format := uint64(mapping.HashText(fmt.Sprintln(o.Fingerprint.Stored, o.CreatedAt, o.Zone, o.Unit)))
+	zone := o.Zone
+	if z := o.TimestampZone; z != nil && slices.Contains(z.Columns, o.CreatedAt) {
+		zone = "timestamp " + z.Zone
+	}
+	format := uint64(mapping.HashText(fmt.Sprintln(o.Fingerprint.Stored, o.CreatedAt, zone, o.Unit)))
 	return &Reuse{o: o, records: records, first: firstRowsStore{source: "first rows of " + o.Source, format: format}}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +20,9 @@ import (
 type Times struct {
 	table *Table
 	zone  zone
-	loose map[string]bool // SQLite columns that can hold times in any format
+	// timestamps is nil without timestamp_zone. Sort keys ignore it, so that adding the key does not change them.
+	timestamps *sqldb.TimestampZone
+	loose      map[string]bool // SQLite columns that can hold times in any format
 }
 
 // zone is the time zone of timestamps that are stored without one.
@@ -35,7 +38,48 @@ func newTimes(ctx context.Context, db *sqldb.DB, t *Table) (*Times, error) {
 		return nil, err
 	}
 	times := &Times{table: t, zone: z, loose: map[string]bool{}}
+	if times.timestamps, err = t.TimestampConversion(t.Kind()); err == nil && t.TimestampZone != nil {
+		if i := slices.IndexFunc(t.TimestampZone.Columns, func(name string) bool { return t.Columns[name].Class != sqldb.Instant }); i >= 0 {
+			err = sqldb.NotTimestamp(t.TimestampZone.Columns[i])
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, mismatch(err))
+	}
 	return times, times.findLoose(ctx, db)
+}
+
+// TimeColumns returns the columns that are mapped as times. A key that is not mapped yields "".
+func (s *Spec) TimeColumns() []string {
+	return []string{s.CreatedAt, s.AvailableAt, s.PublishedAt, s.NextAttempt, s.ClaimedAt, s.ExpiresAt}
+}
+
+// TimestampConversion returns the conversion that TimestampZone describes, or nil.
+func (s *Spec) TimestampConversion(kind outrider.Dialect) (*sqldb.TimestampZone, error) {
+	if s.TimestampZone == nil {
+		return nil, nil
+	}
+	return sqldb.NewTimestampZone(kind, s.TimestampZone.Zone, s.TimestampZone.Columns, s.TimeColumns())
+}
+
+// Setting returns the configuration key that determines how a time column is read, or "" if none does.
+func (s *Times) Setting(name string) string {
+	if c := s.table.Columns[name]; c != nil {
+		return c.Class.TimeSetting(s.table.Kind())
+	}
+	return ""
+}
+
+// IgnoresZone reports whether zone is not UTC, although it applies to no time and to no sort key.
+func (s *Times) IgnoresZone() bool {
+	return !s.zone.utc && !slices.ContainsFunc(slices.Concat(s.table.TimeColumns(), s.table.Order), func(name string) bool {
+		return s.loose[name] || s.Setting(name) == "zone" && s.table.Columns[name].Class.IsTime()
+	})
+}
+
+// IsLocal reports whether a column stores the application's local time.
+func (s *Times) IsLocal(name string) bool {
+	return s.table.Columns[name].Class == sqldb.LocalTime || s.timestamps.Has(name)
 }
 
 var errNoZone = errors.New("unknown time zone")
@@ -87,6 +131,9 @@ func (s *Times) Micros(name string) string {
 		return `null`
 	}
 	c, col := s.table.Columns[name], s.table.Quote(name)
+	if s.timestamps.Has(name) {
+		col = s.timestamps.Instant(col)
+	}
 	if !s.loose[name] {
 		return s.storedMicros(c, col, s.zone)
 	}
@@ -97,7 +144,7 @@ func (s *Times) Micros(name string) string {
 	return parsed
 }
 
-// WallMicros converts an expression of a column's type as if the mapping's zone were UTC.
+// WallMicros converts an expression of a column's type as if the mapping's zones were UTC.
 func (s *Times) WallMicros(name, expression string) string {
 	return s.storedMicros(s.table.Columns[name], expression, zone{utc: true, name: s.table.Literal("UTC")})
 }
@@ -161,6 +208,9 @@ func (s *Times) NowPlus(name, plus string) string {
 		return `((` + t + `) at time zone ` + s.zone.name + `)`
 	case kind == outrider.MySQL:
 		t := `utc_timestamp(6) + interval ` + plus + ` microsecond`
+		if s.timestamps.Has(name) {
+			return s.timestamps.Stored(t)
+		}
 		if class == sqldb.Instant || s.zone.utc {
 			return t
 		}

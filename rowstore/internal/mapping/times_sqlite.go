@@ -24,7 +24,7 @@ func (s *Times) findLoose(ctx context.Context, db *sqldb.DB) error {
 	if t.Kind() != outrider.SQLite || t.NativeTasks {
 		return nil
 	}
-	for _, name := range []string{t.CreatedAt, t.AvailableAt, t.PublishedAt, t.NextAttempt, t.ClaimedAt, t.ExpiresAt} {
+	for _, name := range t.TimeColumns() {
 		s.loose[name] = name != ""
 	}
 	sorted := slices.Clone(t.OrderColumns)

@@ -86,7 +86,7 @@ func (m *Manager) wallClock() bool { return m.o.Columns[m.o.CreatedAt].Class == 
 
 // now is the expression for the current time in microseconds, comparable with the bounds.
 func (m *Manager) now() string {
-	if o := m.o; m.wallClock() {
+	if o := m.o; o.Times.IsLocal(o.CreatedAt) {
 		return o.Times.WallMicros(o.CreatedAt, o.Times.NowPlus(o.CreatedAt, `0`))
 	}
 	return m.o.Now()

@@ -40,8 +40,20 @@ func FutureWarning(ctx context.Context, o *state.Outbox) (string, error) {
 	if err != nil || ahead < futureTolerance {
 		return "", err
 	}
-	return fmt.Sprintf("table %s: column %s has times up to %v in the future, so events can be delayed and ages are wrong; "+
-		"check that zone (%s) and unit match what the application writes, and check its clock", o.Name, o.CreatedAt, ahead.Round(time.Minute), o.Zone), nil
+	return fmt.Sprintf("table %s: column %s has times up to %v in the future, so events can be delayed and ages are wrong; %s",
+		o.Name, o.CreatedAt, ahead.Round(time.Minute), ClockAdvice(o.Mapping)), nil
+}
+
+// ClockAdvice returns what to check if creation times are wrong, or "" if the application does not write them.
+func ClockAdvice(m *mapping.Mapping) string {
+	key := m.Times.Setting(m.CreatedAt)
+	switch {
+	case m.CreatedAt == "" || m.Builtin:
+		return ""
+	case key == "":
+		return "check the application's clock, and how it writes " + m.CreatedAt
+	}
+	return "check that " + key + " matches what the application writes to " + m.CreatedAt + ", and check its clock"
 }
 
 // SortWarning recommends an index if every claim sorts a large backlog by time, and
