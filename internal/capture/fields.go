@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // The SQL form of a mapping has two steps. This file converts columns to fields of fixed
@@ -21,10 +22,11 @@ type fieldSQL struct {
 	db              DB
 	columns         map[string]Column
 	headersFunction string // quoted; PostgreSQL only
+	timestamps      *sqldb.TimestampZone
 }
 
 func (p *Plan) fieldSQL() fieldSQL {
-	return fieldSQL{p.Mapping, p.DB, p.Columns, p.own("outbox_capture_headers")}
+	return fieldSQL{p.Mapping, p.DB, p.Columns, p.own("outbox_capture_headers"), p.timestamps}
 }
 
 func (s fieldSQL) fields() []field {
@@ -144,6 +146,9 @@ func (s fieldSQL) micros(name string) string {
 		return "cast(null as decimal(40))"
 	case kind == integer:
 		return fmt.Sprintf("cast(%s as decimal(40)) * %d", s.typed(name, "numeric"), s.MicrosPerUnit())
+	case s.timestamps.Has(name): // the trigger runs in the zone of the application's session
+		stored := "timestampadd(microsecond, unix_timestamp(" + s.column(name) + ") * 1000000, '1970-01-01 00:00:00')"
+		return "case when unix_timestamp(" + s.column(name) + ") > 0 then timestampdiff(microsecond, '1970-01-01 00:00:00', " + s.timestamps.Instant(stored) + ") end"
 	case kind == localTime:
 		return s.db.apply(s.fromZone(s.typed(name, "timestamp")), `extract(epoch from @) * 1000000`, `timestampdiff(microsecond, '1970-01-01 00:00:00', @)`)
 	}

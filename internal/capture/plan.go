@@ -59,6 +59,7 @@ type Plan struct {
 	Rows *RowSQL
 
 	applicationPath string // the schemas in which the SQL of Rows is resolved, each followed by a comma
+	timestamps      *sqldb.TimestampZone
 	resync          bool
 	outboxSchema    string
 	defaultName     string // of slots, publications and triggers; unique within the server
@@ -72,7 +73,7 @@ func (db DB) PlanFor(ctx context.Context, spec Spec, status *Status) (p *Plan, e
 	if p.Location, err = p.location(); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) error{p.readColumns, p.readOutbox, p.readNamespace, p.compileRows} {
+	for _, step := range []func(context.Context) error{p.readColumns, p.readTimestampZone, p.readOutbox, p.readNamespace, p.compileRows} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -84,6 +85,21 @@ func (db DB) PlanFor(ctx context.Context, spec Spec, status *Status) (p *Plan, e
 		p.Origin = status.Origin
 	}
 	return p, p.checkColumns()
+}
+
+// readTimestampZone leaves the copies of an adopted table to the row store, which maps more times.
+func (p *Plan) readTimestampZone(context.Context) (err error) {
+	z := p.TimestampZone
+	if z == nil || p.CompileRows != nil {
+		return nil
+	}
+	p.timestamps, err = sqldb.NewTimestampZone(p.DB.Dialect, z.Zone, z.Columns, []string{p.CreatedAt, p.AvailableAt})
+	for _, name := range z.Columns {
+		if err == nil && p.Columns[name].Kind != instant {
+			err = sqldb.NotTimestamp(name)
+		}
+	}
+	return err
 }
 
 // QuotedTable is the captured table's name for SQL.

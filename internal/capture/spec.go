@@ -60,10 +60,17 @@ type Mapping struct {
 	CreatedAt, AvailableAt           string
 	Zone, Unit                       string
 	Unordered                        bool
+	TimestampZone                    *TimestampZone `json:",omitempty"`
 	// Selection identifies the settings that select the rows of an adopted table.
 	Selection string `json:",omitempty"`
 	// Order sorts existing rows when they are copied.
 	Order []string `json:"-"`
+}
+
+// TimestampZone is the zone of some MySQL TIMESTAMP columns, as in rowstore.TimestampZone.
+type TimestampZone struct {
+	Zone    string
+	Columns []string
 }
 
 // HeaderColumn is a column that is sent as a header.
