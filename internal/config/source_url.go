@@ -17,8 +17,8 @@ func (d *decoder) translateURLs(sources []Source) {
 		}
 		table := fmt.Sprintf("sources[%d].table", i)
 		_, hasZone := d.at[table+".zone"]
-		if zone := dburl.LocalZone(s.MySQL.DSN.Reveal()); zone != "" && s.Table != nil && !hasZone {
-			d.fail(d.at[table], table+".zone", "is required because the JDBC URL names the time zone %s; set the zone of the times in the table", zone)
+		if zone := dburl.LocalZone(s.MySQL.DSN.Reveal()); zone != "" && s.Table != nil && !hasZone && s.Table.TimestampZone == nil {
+			d.fail(d.at[table], table, "needs a time zone, because the JDBC URL names %s; %s", zone, dburl.ZoneAdvice)
 		}
 		d.translateURL(&s.MySQL.DSN, dburl.Options{SeparateTLS: s.MySQL.TLS != nil})
 	}

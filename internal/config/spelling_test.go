@@ -106,7 +106,7 @@ func TestRefusedSpellings(t *testing.T) {
 		{"relay: {max_bytes: 99999999999TB}", "too large"},
 		{"admin: {mask: {fields: '${EMPTY}'}}", "fields: is empty: the environment variable EMPTY has no value"},
 		{minimal("  kafka: {brokers: 'u:hun,ter@h:1'}"), "brokers[0]: must not contain credentials"},
-		{"sources: [{name: a, table: {name: t}, mysql: {dsn: 'jdbc:mysql://h/d?serverTimezone=Asia/Seoul'}}]", "table.zone: is required"},
+		{"sources: [{name: a, table: {name: t}, mysql: {dsn: 'jdbc:mysql://h/d?serverTimezone=Asia/Seoul'}}]", "set table.timestamp_zone if"},
 	} {
 		if _, err := Parse("f", []byte(test[0]), environment); err == nil || !strings.Contains(err.Error(), test[1]) {
 			t.Errorf("%.80s: got %v, want %s", test[0], err, test[1])
@@ -135,5 +135,15 @@ func TestExplainRedactsSingleSecretOfList(t *testing.T) {
 	}
 	if text := fmt.Sprint(settings); !strings.Contains(text, "http.secrets "+Redacted) {
 		t.Error(text)
+	}
+}
+
+func TestEitherZoneKeyAnswersAJDBCURL(t *testing.T) {
+	for _, key := range []string{"zone: UTC", "timestamp_zone: {zone: Asia/Seoul, columns: [made]}"} {
+		text := "sources: [{name: a, table: {name: t, payload: body, created_at: made, " + key + "}, mysql: {dsn: 'jdbc:mysql://h/d?serverTimezone=Asia/Seoul'}}]\n" +
+			"destinations: [{name: d, log: {}, from: earliest}]"
+		if _, err := Parse("f", []byte(text), environment); err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
 	}
 }

@@ -121,8 +121,8 @@ func (c *configurer) source() error {
 			return err
 		}
 	}
-	if zone := dburl.LocalZone(c.Database.URL); zone != "" && c.first.Has("table") && !c.first.Map("table").Has("zone") {
-		return fmt.Errorf("the JDBC URL names the time zone %s; set table.zone to the zone of the times in the table", zone)
+	if zone := dburl.LocalZone(c.Database.URL); zone != "" && c.first.Has("table") && !c.first.Map("table").Has("zone") && !c.first.Map("table").Has("timestamp_zone") {
+		return fmt.Errorf("the JDBC URL names the time zone %s; %s", zone, dburl.ZoneAdvice)
 	}
 	c.connect(c.first)
 	c.draft.Rotate(dsnVariable, secret.Func(func(context.Context) (string, error) { return *c.login.dsn.Load(), nil }))

@@ -28,6 +28,11 @@ func LocalZone(dsn string) string {
 	return zone
 }
 
+// ZoneAdvice is the fix for an adopted table that states no zone although its URL has a LocalZone.
+// The types of its columns are not known before a connection is open.
+const ZoneAdvice = "set table.timestamp_zone if the application writes local time to TIMESTAMP columns, and table.zone if it writes it to DATETIME columns; " +
+	"if it does neither, confirm that with zone: UTC"
+
 func (u *foreignURL) takeZone() string {
 	return cmp.Or(u.take("connectionTimeZone"), u.take("serverTimezone"), u.take("timezone"))
 }

@@ -61,7 +61,7 @@ func foreignParameterHint(name string) string {
 	folded := foldName(name)
 	switch folded {
 	case "servertimezone", "connectiontimezone", "timezone":
-		return "remove it: connections use UTC; for an adopted table that stores local times, set table.zone in the configuration file"
+		return "remove it: connections use UTC; for an adopted table that stores local times, set table.zone (DATETIME) or table.timestamp_zone (TIMESTAMP) in the configuration file"
 	case "user", "username", "password", "passwd", "pwd":
 		return hintDSN
 	case "connecttimeout":
