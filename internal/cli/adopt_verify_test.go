@@ -54,6 +54,9 @@ type verifyCase struct {
 	oneKey bool
 	// staysOpen means that the mapping does not recognize a finished row.
 	staysOpen bool
+	// timeType replaces the usual type of times. clock is the offset of the application's zone.
+	timeType string
+	clock    time.Duration
 }
 
 // oldSystem is an application and the publisher that Outrider replaces.
@@ -68,7 +71,7 @@ type oldSystem struct {
 func newOldSystem(t *testing.T, kind string, c verifyCase) *oldSystem {
 	t.Helper()
 	timeType := map[string]string{"postgres": "timestamp", "mysql": "datetime(6)", "sqlite": "datetime"}[kind]
-	s := &oldSystem{adoption: newAdoption(t, kind, "orders_out", strings.ReplaceAll(verifiedTable, "TIME_TYPE", timeType)), verifyCase: c, kind: kind}
+	s := &oldSystem{adoption: newAdoption(t, kind, "orders_out", strings.ReplaceAll(verifiedTable, "TIME_TYPE", cmp.Or(c.timeType, timeType))), verifyCase: c, kind: kind}
 	if c.edit == nil {
 		return s
 	}
@@ -110,7 +113,7 @@ func (s *oldSystem) configFile(t *testing.T, dsn string) string {
 
 func (s *oldSystem) sql(text string) string {
 	at := func(offset time.Duration) string {
-		return "'" + time.Now().UTC().Add(offset).Format("2006-01-02 15:04:05.000") + "'"
+		return "'" + time.Now().UTC().Add(s.clock+offset).Format("2006-01-02 15:04:05.000") + "'"
 	}
 	return strings.NewReplacer("NOW", at(0), "SEOUL", at(9*time.Hour), "PAST", at(-time.Hour), "FUTURE", at(time.Hour)).Replace(text)
 }
@@ -233,6 +236,7 @@ func (c verifyCase) check(t *testing.T, kind string) {
 func TestVerifyRows(t *testing.T) {
 	t.Parallel()
 	const selective = `kind = 'order' and deadline > NOW`
+	const seoulTimestamps = `, timestamp_zone: {zone: Asia/Seoul, columns: [created_at, sent_at]}`
 	everything := verifyCase{name: "agreement", where: selective, finish: markSent + `, saga = 'STARTED'`,
 		mapping: `, where: "kind = 'order' and saga = 'CREATED'", expires_at: deadline, on_delivery: {saga: STARTED}`}
 	for _, c := range []struct {
@@ -252,6 +256,15 @@ func TestVerifyRows(t *testing.T) {
 		{"postgres", verifyCase{name: "both delete", finish: `delete from orders_out`, mapping: `, delivered: delete`}},
 		{"postgres", verifyCase{name: "creation zone", replace: []string{"published_at: sent_at", `zone: "-05:00"`}, finish: `update orders_out set status = 'SENT'`,
 			want: []string{`zone table.zone "+00:00"`}}},
+		{"mysql", verifyCase{name: "TIMESTAMP in the west", timeType: "timestamp(6)", clock: -5 * time.Hour,
+			want: []string{`zone table.timestamp_zone {zone: "-05:00", columns: [created_at, sent_at]}`}}},
+		{"mysql", verifyCase{name: "one TIMESTAMP in the east", timeType: "timestamp(6)", finish: `update orders_out set status = 'SENT', sent_at = SEOUL`,
+			want: []string{`zone table.timestamp_zone {zone: "+09:00", columns: [sent_at]}`}}},
+		{"mysql", verifyCase{name: "stated TIMESTAMP zone", timeType: "timestamp(6)", clock: 9 * time.Hour, mapping: seoulTimestamps}},
+		{"mysql", verifyCase{name: "needless TIMESTAMP zone", timeType: "timestamp(6)", mapping: seoulTimestamps, want: []string{"zone table.timestamp_zone (none)"}}},
+		{"mysql", verifyCase{name: "creation in another zone", mapping: `, zone: "+09:00"`, finish: `update orders_out set status = 'SENT', sent_at = SEOUL`, want: []string{"zone table.created_at"}}},
+		{"postgres", verifyCase{name: "claims in the west", replace: []string{"published_at: sent_at", "claimed_at: sent_at", "created_at: created_at", "type: kind", "pending: NEW", "pending: NEW, publishing: BUSY"},
+			clock: -210 * time.Minute, want: []string{`zone table.zone "-03:30"`}}},
 		{"postgres", verifyCase{name: "failing expression", replace: []string{"key: order_id", `key: {sql: "1 / (kind = 'order')::int"}`}, want: []string{"unreadable table.key"}}},
 		// One row in 28 fails. On a busy machine, more would arrive faster than the search finds them.
 		{"postgres", verifyCase{name: "failing condition", mapping: `, where: "1 / (mod(substr(customer, 2)::int, 28) > 0)::int = 1 and id <> ''"`, want: []string{"unreadable table.where"}}},

@@ -19,6 +19,8 @@ type evidence struct {
 	shown   display
 
 	patience time.Duration
+	// serverOffset is that of the server's default time zone, in seconds east of UTC.
+	serverOffset int64
 	// triggered means that the table has an update trigger.
 	triggered bool
 	// captured means that the relay would capture the table's inserts, and change no row.
@@ -162,6 +164,6 @@ func (e *evidence) judgeRows(r *Report) {
 	e.judgeMinAge(r)
 	e.judgeExcluded(r)
 	e.judgeColumns(r)
-	e.judgeCreatedAt(r)
+	e.judgeClock(r)
 	e.judgeNextAttempt(r)
 }

@@ -55,7 +55,7 @@ func (e *evidence) judgeExcluded(r *Report) {
 		case "table.status.failed":
 			f.Advice = "if the publisher retries these rows, move the value to the status.pending list"
 		default:
-			f.Advice = "remove the key, or correct table.zone"
+			f.Advice = e.misreadAdvice(reason.column)
 		}
 		if reason.transient {
 			if e.isPassage(reason) {

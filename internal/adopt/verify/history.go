@@ -30,6 +30,9 @@ type history struct {
 	pending, aside, unfinished *observed.Row
 	firstPending               *observed.Row
 
+	// readings has, by column, the last time that was written during the watch.
+	readings map[string]reading
+
 	found time.Time
 	// changed is when the state or a column was last seen to change, or found.
 	changed time.Time
@@ -44,7 +47,10 @@ type history struct {
 }
 
 func newHistory(o *observed.Row, from origin, now time.Time) *history {
-	h := &history{id: o.Record.Row, origin: from, content: o.Content, found: now, changed: now}
+	h := &history{id: o.Record.Row, origin: from, content: o.Content, found: now, changed: now, readings: map[string]reading{}}
+	if from != existing {
+		h.readClock(nil, o)
+	}
 	h.remember(o)
 	return h
 }
@@ -65,6 +71,7 @@ func (h *history) update(o *observed.Row, now time.Time) (modified bool) {
 	if h.deleted = o == nil; !h.deleted {
 		h.retried = h.retried || modified && h.pending != nil && isPending(o)
 		h.requeued = h.requeued || h.last.State == observed.Failed && isPending(o)
+		h.readClock(h.last, o)
 		h.remember(o)
 	}
 	return modified

@@ -1,11 +1,18 @@
 package verify
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/observed"
 	"github.com/outrider-dev/outrider/internal/text/words"
+	"github.com/outrider-dev/outrider/internal/text/yamltext"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -13,6 +20,10 @@ const (
 	// zoneStep divides the offsets of all time zones, and maxZoneGap is their largest difference.
 	zoneStep   = 15 * time.Minute
 	maxZoneGap = 26 * time.Hour
+	// maxLag allows for clock skew, and for the time until a transaction commits and its row is read.
+	maxLag = 3 * time.Minute
+
+	zoneNameAdvice = "use the zone's name if it has daylight saving time"
 )
 
 // clockOffset returns by how much the time in a column of a marked row differs from the time at
@@ -30,57 +41,153 @@ func (e *evidence) judgePublishedAt(r *Report, marked []*history) {
 	case 2*len(unset) > len(marked):
 		r.add(true, unset, Finding{Name: "column", What: "the relay would write " + column + ", but the publisher does not",
 			Example: column + " = NULL", Key: "table.published_at", Advice: "remove the key, or map another column"})
+	case len(e.shifted(column)) > 0: // judgeClock reports it
 	case 2*len(shifted) > len(marked):
-		r.add(true, shifted, e.shiftedTime(shifted[0], column, "table.published_at"))
+		r.add(true, shifted, Finding{Name: "zone", What: "the publisher writes another time to " + column, Key: "table.published_at", Example: e.showTime(shifted[0].last, column)})
 	default:
 		r.note("Column "+column+" does not have the time of delivery in some delivered rows", len(unset)+len(shifted))
 	}
 }
 
-// shiftedTime describes a column that does not have the current time. key is the one that maps it.
-func (e *evidence) shiftedTime(h *history, column, key string) Finding {
-	offset, _ := clockOffset(h, column)
-	f := Finding{Name: "zone", What: "the publisher writes another time to " + column, Key: key,
-		Example: e.shown.assignment(h.last, column) + " at " + h.last.At.UTC().Format(time.TimeOnly) + " UTC"}
-	i := slices.IndexFunc(e.columns, func(c rowstore.Column) bool { return c.Name == column })
-	switch c := e.columns[i]; {
-	case c.Is("number") && offset.Abs() > maxZoneGap:
-		f.Key, f.Value = "table.unit", map[int]string{10: "s", 13: "ms", 16: "us"}[len(h.last.Values[c.Name])]
-	case c.Is("number"), offset.Abs() > maxZoneGap:
-	case !c.Is("time") || c.Is("naive"):
-		// The stored text is the time on the publisher's wall clock.
-		text := h.last.Values[c.Name]
-		if f.Key = "table.zone"; len(text) >= len(time.DateTime) {
-			if wall, err := time.Parse(time.DateTime, text[:10]+" "+text[11:len(time.DateTime)]); err == nil {
-				zone := time.FixedZone("", int(wall.Sub(h.last.At).Round(zoneStep).Seconds()))
-				f.Value, f.Advice = h.last.At.In(zone).Format(`"-07:00"`), "use the zone's name if it has daylight saving time"
-			}
-		}
-	}
-	return f
+func (e *evidence) showTime(o *observed.Row, column string) string {
+	return e.shown.assignment(o, column) + " at " + o.At.UTC().Format(time.TimeOnly) + " UTC"
 }
 
-// judgeCreatedAt reports a zone or unit with which new rows appear to be created at another time.
-func (e *evidence) judgeCreatedAt(r *Report) {
-	column := e.table.CreatedAt
-	rows := filter(e.rows, func(h *history) bool {
-		_, ok := h.last.Times[column]
-		return ok && h.origin == created && e.finished(h)
-	})
-	if len(rows) < enough || slices.ContainsFunc(r.Differences, func(f Finding) bool { return f.Name == "zone" }) {
-		return
+// reading is a time that was written during the watch.
+type reading struct {
+	row *observed.Row
+	// offset is its distance from the database's clock: a multiple of zoneStep, or unrelated.
+	offset time.Duration
+}
+
+// unrelated is the offset of a time that no zone explains, such as one in another unit.
+const unrelated = 2 * maxZoneGap
+
+// readClock records the times that are new in an observation. before is nil for a new row.
+func (h *history) readClock(before, o *observed.Row) {
+	for column, at := range o.Times {
+		if before != nil && !differs(before, o, column) {
+			continue
+		}
+		gap := at.Sub(o.At)
+		offset := gap.Round(zoneStep)
+		if offset.Abs() > maxZoneGap {
+			offset = unrelated
+		} else if (gap - offset).Abs() > maxLag {
+			offset = 0
+		}
+		h.readings[column] = reading{o, offset}
 	}
-	offset, _ := clockOffset(rows[0], column)
-	if offset == 0 || slices.ContainsFunc(rows, func(h *history) bool {
-		other, _ := clockOffset(h, column)
-		return (other-offset).Abs() > zoneStep || other == 0
-	}) {
-		return
+}
+
+// shifted returns the rows in which a column has the most common offset other than 0, if they suffice to show it.
+func (e *evidence) shifted(column string) (rows []*history) {
+	measured := filter(e.all, func(h *history) bool { return h.readings[column].row != nil })
+	offsets, byOffset := groups(measured, func(h *history) time.Duration { return h.readings[column].offset })
+	for _, offset := range offsets {
+		if len(byOffset[offset]) > len(rows) {
+			rows = byOffset[offset]
+		}
 	}
-	if f := e.shiftedTime(rows[0], column, "table.created_at"); f.Key != "table.created_at" {
-		f.What = "new rows have another time in " + column + " than the mapping expects"
-		r.add(offset > 0, rows, f) // an earlier time can be that of the business event
+	several, most := len(rows) >= enough, 2*len(rows) > len(measured)
+	// A creation time can be that of the business event, so some have any offset.
+	if several && most || column != e.table.CreatedAt && (several || most) {
+		return rows
 	}
+	return nil
+}
+
+// punctual returns the rows in which a column was written at the time that the mapping expects.
+func (e *evidence) punctual(column string) []*history {
+	return filter(e.all, func(h *history) bool { return h.readings[column].row != nil && h.readings[column].offset == 0 })
+}
+
+// confirmsZone reports whether a column needs zone as it is, so that another value is no fix.
+func (e *evidence) confirmsZone(column string) bool {
+	return e.timeSetting(column) == "zone" && len(e.shifted(column)) == 0 && len(e.punctual(column)) > 0
+}
+
+// judgeClock reports the columns that should receive the current time, and receive another. It has one finding for each key.
+func (e *evidence) judgeClock(r *Report) {
+	t := e.table
+	for _, s := range [][2]string{{"published_at", t.PublishedAt}, {"claimed_at", t.ClaimedAt}, {"created_at", t.CreatedAt}} {
+		column, rows := s[1], e.shifted(s[1])
+		if len(rows) == 0 {
+			continue
+		}
+		seen := rows[0].readings[column]
+		f := Finding{Name: "zone", What: "the application writes another time to " + column + " than the mapping expects", Key: "table." + e.timeSetting(column),
+			Example: e.showTime(seen.row, column)}
+		switch zoned := seen.offset != unrelated; {
+		case f.Key == "table.unit" && !zoned:
+			f.Value = map[int]string{10: "s", 13: "ms", 16: "us"}[len(seen.row.Values[column])]
+		case f.Key == "table.zone" && zoned && (column != t.CreatedAt || !e.confirmsZone(t.ClaimedAt) && !e.confirmsZone(t.PublishedAt)):
+			f.Value, f.Advice = strconv.Quote(sample.FormatOffset(storedOffset(seen.row, column))), zoneNameAdvice
+		case f.Key == "table.timestamp_zone" && zoned:
+			f.Value, f.Advice = e.timestampZone(), zoneNameAdvice
+		case column == t.CreatedAt && !zoned: // the time of the business event
+			continue
+		default:
+			f.Key, f.Advice = "table."+s[0], "no setting converts this column; correct the application, or map another column"
+		}
+		if !slices.ContainsFunc(r.Differences, func(other Finding) bool { return other.Name == f.Name && other.Key == f.Key }) {
+			r.add(true, rows, f)
+		}
+	}
+}
+
+// storedOffset returns the seconds by which the stored text of a time is ahead of UTC.
+func storedOffset(o *observed.Row, column string) int64 {
+	text := strings.Replace(o.Values[column], "T", " ", 1)
+	wall, err := time.Parse(time.DateTime, text[:min(len(text), len(time.DateTime))])
+	if err != nil {
+		wall = o.Times[column]
+	}
+	return int64(wall.Sub(o.At).Round(zoneStep).Seconds())
+}
+
+// timestampZone returns the value of that key. It assumes that the application writes the columns
+// that were not measured, unless the database can fill them.
+func (e *evidence) timestampZone() string {
+	t, offset := e.table, int64(0)
+	var columns []string
+	for _, name := range []string{t.CreatedAt, t.AvailableAt, t.ExpiresAt, t.NextAttempt, t.ClaimedAt, t.PublishedAt} {
+		local := name != t.CreatedAt || t.TimestampZone != nil && slices.Contains(t.TimestampZone.Columns, name)
+		if e.timeSetting(name) != "timestamp_zone" || slices.Contains(columns, name) {
+			continue
+		}
+		rows := e.shifted(name)
+		if len(rows) == 0 {
+			rows = e.punctual(name)
+		}
+		if len(rows) > 0 && (name == t.CreatedAt || name == t.ClaimedAt || name == t.PublishedAt) {
+			stored := storedOffset(rows[0].readings[name].row, name)
+			local, offset = stored != 0, cmp.Or(stored, offset)
+		}
+		if local {
+			columns = append(columns, yamltext.Value(name))
+		}
+	}
+	if offset == 0 {
+		return "(none)"
+	}
+	return fmt.Sprintf("{zone: %q, columns: [%s]}", sample.FormatOffset(offset+e.serverOffset), strings.Join(columns, ", "))
+}
+
+// timeSetting returns the key that determines how a column is read, or "".
+func (e *evidence) timeSetting(column string) string {
+	if i := slices.IndexFunc(e.columns, func(c rowstore.Column) bool { return c.Name == column }); i >= 0 {
+		return e.columns[i].TimeSetting(e.shown.dialect.Kind())
+	}
+	return ""
+}
+
+// misreadAdvice is the advice for a mapped time that the publisher seems to ignore.
+func (e *evidence) misreadAdvice(column string) string {
+	if key := e.timeSetting(column); key != "" {
+		return "remove the key, or correct table." + key
+	}
+	return "remove the key"
 }
 
 // judgeNextAttempt reports a next_attempt for which the publisher does not wait. It may also be a
@@ -92,7 +199,7 @@ func (e *evidence) judgeNextAttempt(r *Report) {
 	})
 	if len(early) > 0 && len(early) == len(watched) {
 		r.add(false, early, Finding{Name: "early", What: "the publisher finishes rows before " + column + ", for which the relay would wait",
-			Example: e.shown.assignment(early[0].firstPending, column), Key: "table.next_attempt", Advice: "remove the key, or correct table.zone"})
+			Example: e.shown.assignment(early[0].firstPending, column), Key: "table.next_attempt", Advice: e.misreadAdvice(column)})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/library"
+	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/observed"
@@ -92,6 +93,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	if v.base.triggered, err = table.HasUpdateTrigger(ctx); err != nil {
 		return nil, err
 	}
+	v.base.serverOffset = sample.NewDB(ctx, c.DB, c.Dialect).UTCOffset("")
 	v.relay = table.HasRelay(ctx)
 	if v.watcher, err = startWatcher(ctx, table); err != nil {
 		return nil, err
