@@ -70,6 +70,8 @@ func (e *evidence) age(column string) string {
 		now := map[outrider.Dialect]string{outrider.Postgres: "extract(epoch from now())", outrider.MySQL: "unix_timestamp()", outrider.SQLite: "unixepoch()"}
 		unit := map[string]string{"s": "1", "us": "1000000"}[e.mapping.Unit]
 		return now[e.db.Dialect] + " - " + t + " / " + cmp.Or(unit, "1000")
+	case e.timestampZone().Has(column):
+		t = e.timestampZone().Instant(t)
 	case !c.Is("naive") || zone == "" || zone == "UTC":
 	case e.db.Dialect == outrider.Postgres:
 		t = "(" + t + " at time zone " + e.db.ZoneLiteral(zone) + ")"

@@ -103,9 +103,7 @@ func (e *evidence) plannedRetries(rows sample.Rows) sample.Rows {
 // awaitingRetry returns the rows whose next attempt is in the future.
 func (e *evidence) awaitingRetry(rows sample.Rows) sample.Rows {
 	column, current := e.retryTimeColumn(), float64(time.Now().Unix())
-	if c := e.table.Column(column); c.Is("naive") && e.mapping.Zone != "" {
-		current += float64(e.db.UTCOffset(e.mapping.Zone))
-	}
+	current += float64(e.storedOffset(e.table.Column(column), cmp.Or(e.mapping.Zone, "UTC")))
 	return rows.Where(func(r sample.Row) bool { at, _ := r.Seconds(column); return at > current+1 })
 }
 

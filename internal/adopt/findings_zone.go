@@ -7,18 +7,30 @@ import (
 )
 
 // findZone reports timestamps without a zone. For a configured mapping, it does so only if they
-// contradict the configured zone.
+// contradict the configured zone, and also reports TIMESTAMP columns that do.
 func (rv *review) findZone() {
 	const what = "timestamps without a time zone are misread unless zone matches the zone that the application writes"
-	better := map[outrider.Dialect]string{outrider.Postgres: "; use timestamptz for new tables", outrider.MySQL: "; use timestamp for new tables"}
+	better := map[outrider.Dialect]string{outrider.Postgres: "; use timestamptz for new tables"}
 	for _, x := range rv.report.Lines {
 		if x.Key == "zone" && x.Value != "" && len(rv.evidence.timeColumns("naive")) > 0 {
 			rv.add("no-zone", what, x.Why, "verify the zone setting"+better[rv.db.Dialect])
 		}
 	}
-	if names := rv.evidence.timeColumns("naive"); rv.evidence.configured && len(names) > 0 {
-		if zone, why, support := rv.evidence.zone(names); rv.db.UTCOffset(zone) > rv.db.UTCOffset(rv.mapping.Zone) || support != zoneLowerBound && rv.db.UTCOffset(zone) != rv.db.UTCOffset(rv.mapping.Zone) {
+	if !rv.evidence.configured {
+		return
+	}
+	if names := rv.evidence.timeColumns("naive"); len(names) > 0 {
+		zone, why, support := rv.evidence.zone(names)
+		stated := support == zoneAssumed && rv.mapping.Zone != "UTC" // an assumption does not contradict an answer
+		if !stated && (rv.db.UTCOffset(zone) > rv.db.UTCOffset(rv.mapping.Zone) || support != zoneLowerBound && rv.db.UTCOffset(zone) != rv.db.UTCOffset(rv.mapping.Zone)) {
 			rv.add("no-zone", what+"; the mapping uses "+rv.mapping.Zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why, "if the application writes times in "+zone+", set zone to that value")
+			return
+		}
+	}
+	if shifts := rv.evidence.shifts(); len(shifts) > 0 {
+		key := rv.evidence.zoneKey(shifts[0].column)
+		if zone, why := rv.evidence.correction(key, shifts); key != "" {
+			rv.add("no-zone", "times are misread unless "+key+" matches the zone that the application writes", why, "if the application writes times in "+zone+", set "+key+" accordingly")
 		}
 	}
 }

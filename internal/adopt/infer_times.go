@@ -4,17 +4,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// inferTimes sets the zone of timestamps without one, and the unit of numeric times.
+// inferTimes sets the unit of numeric times, and the zones of timestamps.
 func (in *inference) inferTimes() {
 	t, client := in.mapping, in.draft.facts.clientZone
+	if names := in.evidence.timeColumns("number"); len(names) > 0 && in.draft.open("unit") {
+		t.Unit = in.evidence.unitOf(names[0])
+		in.draft.explain("unit", "assumed unit of the Unix time in "+strings.Join(names, ", "))
+	}
 	switch names := in.evidence.timeColumns("naive"); {
 	case !in.draft.open("zone"):
 	case len(names) > 0:
 		zone, why, support := in.evidence.zone(names)
 		t.Zone, why = zone, "no time zone is stored in "+strings.Join(names, ", ")+"; "+why
+		if corrected, contradiction := in.evidence.correction("zone", in.evidence.shifts()); corrected != "" {
+			why = "no time zone is stored in " + strings.Join(names, ", ") + "; if they are in " + zone + ", then " + contradiction + "; " + zoneNameAdvice
+			t.Zone, zone, support = corrected, corrected, zoneLowerBound
+		}
 		in.draft.explain("zone", why)
 		q := Question{Key: "zone", Text: "In which time zone does the application write timestamps?", Evidence: []string{why}, Choices: []Choice{{Answer: yamlValue(zone)}}}
 		if support == zoneAssumed && client != "" && client != zone {
@@ -25,14 +34,39 @@ func (in *inference) inferTimes() {
 			in.draft.ask(q)
 		}
 	}
-	if names := in.evidence.timeColumns("number"); len(names) > 0 && in.draft.open("unit") {
-		t.Unit = in.evidence.unitOf(names[0])
-		in.draft.explain("unit", "assumed unit of the Unix time in "+strings.Join(names, ", "))
+	in.askForTimestampZone()
+}
+
+const zoneNameAdvice = "enter the zone's name if it has daylight saving time"
+
+// askForTimestampZone asks if the rows or the JDBC URL suggest that TIMESTAMP columns hold local time.
+func (in *inference) askForTimestampZone() {
+	e, client := in.evidence, in.draft.facts.clientZone
+	all := slices.DeleteFunc(e.timeColumns("time"), func(name string) bool { return e.zoneKey(name) != "timestamp_zone" })
+	if len(all) == 0 || !in.draft.open("timestamp_zone") {
+		return
 	}
+	shifts := e.shifts()
+	zone, why := e.correction("timestamp_zone", shifts)
+	written := slices.DeleteFunc(slices.Clone(all), func(name string) bool { // those that the database seems to fill
+		return currentTime.MatchString(e.table.Default(name)) && !slices.ContainsFunc(shifts, func(s shift) bool { return s.column == name })
+	})
+	if z, err := sqldb.NewTimestampZone(in.db.Dialect, client, written, written); err == nil && in.db.Number(`select `+in.db.SecondsAhead(z.Stored("utc_timestamp()"))) != 0 {
+		zone, why = client, strings.TrimPrefix(why+"; the JDBC URL names "+client+", which is not the server's time zone", "; ")
+	}
+	if zone == "" {
+		return
+	}
+	q := Question{Key: "timestamp_zone", Text: "Does the application write its local time to TIMESTAMP columns?", Evidence: []string{why, zoneNameAdvice}}
+	for _, columns := range [][]string{written, all} {
+		q.offer(Choice{Answer: settingOf(q.Key).format(&rowstore.Table{TimestampZone: &rowstore.TimestampZone{Zone: zone, Columns: columns}})})
+	}
+	q.offer(Choice{Answer: None, Label: "the stored times are correct"})
+	in.draft.ask(q)
 }
 
 // inferFallbackZone sets the zone of a mapping that has no local time yet. An answer in the file
-// can add one, and a JDBC URL with a zone requires the key.
+// can add one, and a JDBC URL with a zone requires this key or timestamp_zone.
 func (in *inference) inferFallbackZone() {
 	t, client := in.mapping, in.draft.facts.clientZone
 	if t.Zone != "" || !in.draft.open("zone") {
@@ -49,8 +83,8 @@ func (in *inference) inferFallbackZone() {
 		}
 		t.Zone = zone
 		in.draft.explain("zone", "assumed for "+alternatives(asked)+"; "+why)
-	case client != "":
+	case client != "" && t.TimestampZone == nil:
 		t.Zone = "UTC"
-		in.draft.explain("zone", "the JDBC URL names "+client+", but no mapped column stores a local time")
+		in.draft.explain("zone", "the JDBC URL names "+client+", but no mapped column is a DATETIME")
 	}
 }

@@ -214,10 +214,7 @@ func (p *profile) zone() string {
 
 // countFuture counts the rows in which a time has not yet come, and those in which it has.
 func (p *profile) countFuture(rows sample.Rows, c rowstore.Column) (future, past int) {
-	current := float64(time.Now().Unix())
-	if c.Is("naive") {
-		current += float64(p.db.UTCOffset(p.zone()))
-	}
+	current := float64(time.Now().Unix() + p.storedOffset(c, p.zone()))
 	for _, r := range rows {
 		if at, ok := r.Seconds(c.Name); ok && at > current+1 {
 			future++

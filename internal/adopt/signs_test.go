@@ -57,7 +57,7 @@ func TestSigns(t *testing.T) {
 		{"ids that are counted up", "sqlite", `create table t (id integer primary key autoincrement, payload text, sent_at text)`, "ids-again", "", ""},
 		{"ids of the events' own", "sqlite", `create table t (id integer primary key, event_id text, payload text, sent_at text)`, "ids-again", "", ""},
 		{"ids that others give", "sqlite", `create table t (id int primary key, payload text, sent_at text)`, "ids-again", "", ""},
-		{"times without zone", "mysql", `create table t (id int primary key, payload text, sent_at datetime)`, "no-zone", "sent_at", "use timestamp for new tables"},
+		{"times without zone", "mysql", `create table t (id int primary key, payload text, sent_at datetime)`, "no-zone", "sent_at", "verify the zone setting"},
 		{"nothing to send", "sqlite", `create table t (id integer primary key, thing_id integer, status varchar(9))`, "no-payload", "thing_id", "set payload"},
 		{"something to send, of another name", "sqlite", `create table t (id integer primary key, thing_id integer, status varchar(9), envelope text)`, "no-payload", "", ""},
 		{"gaps", "postgres", claims + `insert into t select i, '', 'PENDING', null from generate_series(1, 20) i; delete from t where id in (3, 4, 9)`, "gaps", "3 missing among the 17", ""},

@@ -14,7 +14,15 @@ func TestAdoptWithTheApplicationsURL(t *testing.T) {
 	setenv(t, "OUTRIDER_DSN", "")
 	adopt := func() string { return mustRun(t, "adopt", "--table", a.table) }
 
-	mustRun(t, "config", "validate", "-c", writeConfig(t, answerLikely(adopt())+"destinations: [{name: d, log: {}, from: earliest}]\n"))
+	const answer = "{zone: Asia/Seoul, columns: [created_at]}"
+	text := adopt()
+	if !strings.Contains(text, "- "+answer) {
+		t.Errorf("the zone of the URL is not offered for the TIMESTAMP:\n%s", text)
+	}
+	for _, value := range []string{answer, "(none)"} {
+		answered := regexp.MustCompile(`timestamp_zone: +#`).ReplaceAllString(text, "timestamp_zone: "+value+" #")
+		mustRun(t, "config", "validate", "-c", writeConfig(t, answerLikely(answered)+"destinations: [{name: d, log: {}, from: earliest}]\n"))
+	}
 
 	a.exec(t, "alter table t modify created_at datetime")
 	if text := adopt(); !regexp.MustCompile(`zone: +# required: .*Asia/Seoul`).MatchString(text) {

@@ -1,10 +1,12 @@
 package sample
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // ServerZone returns the server's time zone, and how it was determined.
@@ -55,6 +57,25 @@ func (d *DB) UTCOffset(zone string) int64 {
 		return h*3600 + m*60
 	}
 	return 0
+}
+
+// LastUpdate returns the seconds since a MySQL table was last changed. It reports false if that is unknown.
+func (t *Table) LastUpdate(ctx context.Context) (age int64, known bool) {
+	if t.DB.Dialect != outrider.MySQL {
+		return 0, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(Timeout))
+	defer cancel()
+	conn, err := t.DB.Pool.Conn(ctx)
+	if err != nil {
+		return 0, false
+	}
+	defer func() { _ = conn.Close() }() // nothing was written
+	// MySQL caches the time for a day. MariaDB does not, and refuses the setting.
+	_, _ = conn.ExecContext(ctx, `set session information_schema_stats_expiry = 0`)
+	err = conn.QueryRowContext(ctx, `select timestampdiff(second, update_time, now()) from information_schema.tables
+		where table_schema = `+t.Schema+` and table_name = `+t.DB.Literal(t.BareName)).Scan(&age)
+	return age, err == nil
 }
 
 // ZoneLiteral returns a zone as SQL. PostgreSQL would invert the sign of an offset given as text.
