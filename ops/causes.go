@@ -146,11 +146,15 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		} else if err == nil {
 			limits, err = c.eventLimits(ctx, waits)
 		}
+		causes := c.finish(processes)
+		if len(causes) == 0 { // rows that fail are old for that reason
+			limits = append(c.ageFindings(processes, status.ClockAdvice), limits...)
+		}
 		report.Limits, report.Unmeasured = append(report.Limits, convertAll(limits, Finding.completed)...), processes.unmeasured()
 		if err != nil {
 			return CauseReport{Causes: []Cause{}}, fmt.Errorf("find the current errors of destination %s: %w", d.Name, err)
 		}
-		report.Causes = append(report.Causes, c.finish(processes)...)
+		report.Causes = append(report.Causes, causes...)
 		report.Unserved = append(report.Unserved, c.unservedFindings()...)
 		report.Interrupted = append(report.Interrupted, c.interruptionFindings()...)
 		var published int64
