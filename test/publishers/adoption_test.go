@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml"
@@ -109,10 +110,12 @@ type verification struct {
 	output string
 }
 
-func (m mapping) compare() (v verification) {
+func (m mapping) compare() verification { return m.compareRows(60) }
+
+func (m mapping) compareRows(rows int) (v verification) {
 	s := m.shop
 	s.Helper()
-	v.output, v.status = s.outrider("adopt", "--verify", "-c", m.file(), "--rows", "60", "--patience", "10s", "-o", "json")
+	v.output, v.status = s.outrider("adopt", "--verify", "-c", m.file(), "--rows", strconv.Itoa(rows), "--patience", "10s", "-o", "json")
 	s.must(json.Unmarshal([]byte(v.output), &v))
 	s.Logf("verify: status %d, %d messages, %v", v.status, v.Counts.Messages, v.Differences)
 	return v
