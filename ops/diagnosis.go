@@ -18,7 +18,7 @@ var reasonOrder = []string{
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher", "pause-unconfirmed", "relays-differ", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"key-busy", "limit-reached", "receiver-slow",
-	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "keys-blocked", "stuck-publishing", "task-running-long",
+	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "stuck-publishing", "keys-blocked", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
 	"tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-filtered", "rows-discarded",

@@ -33,9 +33,14 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		reasons = append(reasons, f.remedy("a running relay or worker takes them over when the claim expires; to see them", "outrider list --state publishing"))
 	}
 	if d.BlockedKeys.N > 0 && d.OldestBlockedSeconds > DefaultMaxAge.Seconds() { // a key is also blocked during an ordinary retry
-		reasons = append(reasons, Finding{Code: "keys-blocked", Destination: d.Name,
+		f := Finding{Code: "keys-blocked", Destination: d.Name,
 			Message: fmt.Sprintf("%s of the keys for %s have been blocked for up to %v", countText(d.BlockedKeys), d.Name, wholeSeconds(d.OldestBlockedSeconds))}.
-			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures"))
+			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures")
+		if d.Failed.N+d.Waiting.N == 0 && hasCode(o.Status.Conditions, "stuck-publishing") {
+			f.Because = "stuck-publishing"
+			f = f.remedy("resolve the finding stuck-publishing; to see the claimed rows", "outrider list --state publishing")
+		}
+		reasons = append(reasons, f)
 	}
 	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
 	if d.Excluded.N > 0 && !d.FromNow && !renamed {

@@ -167,6 +167,8 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			}
 		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
 			found = append(found, f)
+		case f.Code == "stuck-publishing" && f.Destination == "" && e.Task == nil && failing.State == store.InHand && e.Reason != store.ReasonClaimNeverExpires:
+			found = append(found, f)
 		case f.Code == "breaker-open" && hasCode(found, "delivery-failing"): // it has the same error
 		case f.Code == "events-young" && e.Reason == store.ReasonMinAge:
 			found = append(found, f)

@@ -51,13 +51,13 @@ func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding
 	}
 	add("unmapped-status", s.unmapped.Warnings()...)
 	add("rows-isolated", isolationWarning(in.o.Mapping, s.live))
-	add("stuck-publishing", orphanWarning(in.o.Mapping, orphans))
+	add("stuck-publishing", orphanWarning(in.o, orphans))
 	sorting, err := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
 	add("index-missing", sorting)
 	future, futureErr := tablecheck.FutureWarning(ctx, in.o)
 	add("times-in-future", future)
 	leases, leasesErr := readLeases(ctx, in.o)
-	foreign, foreignErr := foreignClaimWarning(ctx, in.o, leases)
+	foreign, foreignErr := foreignClaimWarning(ctx, s, leases)
 	add("stuck-publishing", foreign)
 	return findings, errors.Join(err, futureErr, leasesErr, foreignErr)
 }

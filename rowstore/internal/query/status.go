@@ -46,7 +46,7 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		return err
 	}
 	orphans, err := findOrphans(ctx, o)
-	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolationWarning(o.Mapping, s.live), orphanWarning(o.Mapping, orphans)))
+	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolationWarning(o.Mapping, s.live), orphanWarning(o, orphans)))
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		}
 		if err == nil && d.Publishing.N > 0 {
 			var warning string
-			warning, err = foreignClaimWarning(ctx, o, d.Leases)
+			warning, err = foreignClaimWarning(ctx, s, d.Leases)
 			status.Warnings = append(status.Warnings, tablecheck.NonEmpty(warning)...)
 		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
@@ -166,16 +166,28 @@ func findOrphans(ctx context.Context, o *state.Outbox) (orphans []mapping.SortKe
 }
 
 // orphanWarning reports orphaned rows, or is empty.
-func orphanWarning(m *mapping.Mapping, orphans []mapping.SortKey) string {
+func orphanWarning(o *state.Outbox, orphans []mapping.SortKey) string {
 	if len(orphans) == 0 {
 		return ""
+	}
+	m, fix := o.Mapping, "unless another process is working on a row, release it with outrider retry ROW"
+	if !o.Builtin && !o.HasWorkers() {
+		fix += ", or " + releaseAdvice(o, orphans)
 	}
 	cause := "no claimed_at column is mapped"
 	if m.ClaimedAt != "" {
 		cause = "column " + m.ClaimedAt + " is NULL, invalid or in the future"
 	}
-	return fmt.Sprintf("table %s, %s: status %s will not expire because %s; unless another process is working on a row, release it with outrider retry ROW",
-		m.Name, m.Keys.Describe(orphans), m.Status.Publishing, cause)
+	return fmt.Sprintf("table %s, %s: status %s will not expire because %s; %s", m.Name, m.Keys.Describe(orphans), m.Status.Publishing, cause, fix)
+}
+
+// releaseAdvice ends with the statement that releases the first of some sorted rows.
+func releaseAdvice(o *state.Outbox, keys []mapping.SortKey) string {
+	const listed = 50 // longer fixes are truncated
+	if len(keys) > listed {
+		return fmt.Sprintf("release the first %d now, and check again: %s", listed, o.Rows.ReleaseSQL(keys[:listed]))
+	}
+	return "release all now: " + o.Rows.ReleaseSQL(keys)
 }
 
 // foreignClaimAge is the age from which a claim of another publisher is reported.
@@ -183,7 +195,8 @@ const foreignClaimAge = 30 * time.Second
 
 // foreignClaimWarning reports the events for which a running relay waits because another publisher
 // has left them claimed, or is empty.
-func foreignClaimWarning(ctx context.Context, o *state.Outbox, leases []store.LeaseStatus) (warning string, err error) {
+func foreignClaimWarning(ctx context.Context, s *snapshot, leases []store.LeaseStatus) (warning string, err error) {
+	o := s.o
 	if o.Builtin || o.HasWorkers() || o.ClaimedAt == "" || !o.MarksClaims() || !slices.ContainsFunc(leases, store.LeaseStatus.Held) {
 		return "", nil
 	}
@@ -198,8 +211,12 @@ func foreignClaimWarning(ctx context.Context, o *state.Outbox, leases []store.Le
 			keys, err = o.Keys.Filter(t, keys, old, ``)
 		}
 		if err == nil && len(keys) > 0 {
-			warning = fmt.Sprintf("another publisher has left %s claimed, and relays wait until the claim is %s old (stuck_after); "+
-				"if that publisher has stopped, wait, or lower stuck_after and reload", o.Keys.Describe(slices.Sorted(slices.Values(keys))), words.Duration(o.StuckAfter))
+			slices.Sort(keys)
+			warning = fmt.Sprintf("another publisher has left %s claimed, and relays wait until the claim is %s old (stuck_after)", o.Keys.Describe(keys), words.Duration(o.StuckAfter))
+			if slices.ContainsFunc(keys, s.unmapped.ClaimBlocks) {
+				warning += ", as do later events of the same key with order: block"
+			}
+			warning += "; if that publisher has stopped, " + releaseAdvice(o, keys)
 		}
 		return err
 	})

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
@@ -42,6 +44,26 @@ func (e *EventRows) updateStatement(c *Change) (string, []any) {
 	}
 	set, args := c.clause()
 	return `update ` + e.qualifier + m.ByID + ` set ` + set, args
+}
+
+// ReleaseSQL returns a statement without parameters, with which an operator can release claimed rows.
+func (e *EventRows) ReleaseSQL(keys []mapping.SortKey) string {
+	m := e.m
+	ids := make([]string, len(keys))
+	for i, key := range keys {
+		switch id := m.Keys.ID(key).(type) {
+		case string:
+			ids[i] = m.Literal(id)
+		case []byte:
+			if ids[i] = fmt.Sprintf(`x'%x'`, id); m.Kind() == outrider.Postgres {
+				ids[i] = fmt.Sprintf(`decode('%x', 'hex')`, id)
+			}
+		default:
+			ids[i] = fmt.Sprint(id)
+		}
+	}
+	update, _ := e.updateStatement(e.Change().Release())
+	return update + ` where ` + m.Where.Claimed + ` and ` + m.Quote(m.ID) + ` in (` + strings.Join(ids, `, `) + `);`
 }
 
 // Delete deletes those of some rows that satisfy a condition.

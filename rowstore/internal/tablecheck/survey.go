@@ -15,6 +15,9 @@ import (
 // repeatWarnings is how often a relay logs the same findings again.
 const repeatWarnings = time.Hour
 
+// slowSearch is the duration from which Find reuses a search for claims.
+const slowSearch = 250 * time.Millisecond
+
 // ScanPause returns how long to wait after a periodic check that can read the whole table, so that
 // it takes 2% of the time, but runs at least once a minute.
 func ScanPause(took time.Duration) time.Duration { return min(49*took, time.Minute) }
@@ -27,10 +30,18 @@ type Survey struct {
 	misread   atomic.Pointer[error] // from the last CheckColumns
 	orderSkip atomic.Bool           // from the last claim; false in a process that runs no relay
 
-	mu       sync.Mutex // serializes searches and guards the rest
-	next     time.Time  // of the next search
-	logged   string     // identifies the findings that were logged last
+	reusable atomic.Pointer[reusableClaims] // from the last slow search of Find
+
+	mu       sync.Mutex     // serializes searches and guards the rest
+	next     time.Time      // of the next search
+	seen     *foreignClaims // by the last search, or nil before the first
+	logged   string         // identifies the findings that were logged last
 	loggedAt time.Time
+}
+
+type reusableClaims struct {
+	foreignClaims
+	until time.Time
 }
 
 // NewSurvey returns the survey of a table.
@@ -48,10 +59,42 @@ func (s *Survey) effective(u *Unmapped) *Unmapped {
 	return &Unmapped{m: u.m, values: u.values, sampled: u.sampled}
 }
 
-// Find searches for unmapped rows now, for an operator. It does not store or log the result.
+// Find searches for unmapped rows now, for an operator. It does not affect claims, or log the result.
+// As for a relay that starts, all claims of other publishers block their keys.
 func (s *Survey) Find(ctx context.Context) (*Unmapped, error) {
 	u, err := s.search(ctx)
-	return s.effective(u), err
+	if err != nil {
+		return nil, err
+	}
+	var claims foreignClaims
+	began := time.Now()
+	if last := s.reusable.Load(); last != nil && began.Before(last.until) { // each page of a list would read the whole table
+		claims, err = readClaims(ctx, s.o, last.rows())
+	} else if claims, err = findForeignClaims(ctx, s.o); err == nil && time.Since(began) > slowSearch {
+		s.reusable.Store(&reusableClaims{claims, time.Now().Add(ScanPause(time.Since(began)))})
+	}
+	return s.effective(u.withClaims(claims)), err
+}
+
+// blockingClaims returns the claims of other publishers that exist at the first search, or in two
+// successive ones. A running publisher finishes the others before they matter. The caller holds mu.
+func (s *Survey) blockingClaims(ctx context.Context) (foreignClaims, error) {
+	if s.orderSkip.Load() {
+		s.seen = nil
+		return foreignClaims{}, nil
+	}
+	found, err := findForeignClaims(ctx, s.o)
+	earlier := s.seen
+	switch {
+	case err != nil && earlier != nil:
+		return *earlier, err
+	case err != nil:
+		return found, err
+	}
+	if s.seen = &found; earlier == nil {
+		return found, nil
+	}
+	return found.alsoIn(*earlier), nil
 }
 
 // Run searches for unmapped rows and logs new findings, unless the previous search was too recent.
@@ -66,36 +109,49 @@ func (s *Survey) Run(ctx context.Context) error {
 	if err != nil {
 		return s.wrap(err)
 	}
+	claims, claimsErr := s.blockingClaims(ctx)
+	u = u.withClaims(claims)
 	// The first claim waits for this result. It must not deliver rows before the checks below have seen them.
 	defer s.latest.Store(u)
 	u = s.effective(u)
 	sorting, err := SortWarning(ctx, s.o, s.o.AvailableAt)
 	future, futureErr := FutureWarning(ctx, s.o)
 	s.next = time.Now().Add(ScanPause(time.Since(began)))
-	findings := fmt.Sprint(sorting, future != "", len(u.Blockers) > 0)
+	findings := fmt.Sprint(sorting, future != "", len(u.retries) > 0, len(u.claims.keys) > 0)
 	for _, v := range u.values {
 		findings += v.where
 	}
 	if findings != s.logged || time.Since(s.loggedAt) > repeatWarnings {
 		s.logged, s.loggedAt = findings, began
-		for _, w := range append(u.Warnings(), NonEmpty(sorting, future)...) {
+		for _, w := range append(u.Warnings(), NonEmpty(u.claimsWarning(), sorting, future)...) {
 			s.o.Log.Warn("adopted table needs attention", "table", s.o.Name, "detail", w)
 		}
 	}
-	return s.wrap(errors.Join(err, futureErr))
+	return s.wrap(errors.Join(claimsErr, err, futureErr))
 }
 
-// Latest returns the result of the last Run, for a claim. The first claim waits for one.
+// Latest returns the result of the last Run, for a claim. The first claim waits for one. It omits the
+// claims of other publishers that have ended, so it must be called before the pending rows are read.
 func (s *Survey) Latest(ctx context.Context, orderSkip bool) (*Unmapped, error) {
 	if err := s.misread.Load(); err != nil {
 		return nil, *err
 	}
 	s.orderSkip.Store(orderSkip)
-	if u := s.latest.Load(); u != nil {
+	u := s.latest.Load()
+	switch {
+	case u == nil:
+		err := s.Run(ctx)
+		return s.effective(s.latest.Load()), err
+	case orderSkip, len(u.claims.keys) == 0, time.Since(u.claims.read) < recheckClaims:
 		return s.effective(u), nil
 	}
-	err := s.Run(ctx)
-	return s.effective(s.latest.Load()), err
+	claims, err := readClaims(ctx, s.o, u.claims.rows())
+	if err != nil {
+		return nil, err
+	}
+	current := u.withClaims(claims)
+	s.latest.CompareAndSwap(u, current)
+	return current, nil
 }
 
 // TaskWarnings runs the same checks as Run for a task worker, and returns the findings. unset is

@@ -22,7 +22,7 @@ const (
 	unmappedValues = 32     // distinct values
 	unmappedCount  = 1000   // rows counted for each value
 	unmappedSample = 20_000 // rows read at each end of a table without an index on the status
-	maxBlockers    = 10_000 // rows read for each value that means a retry
+	maxBlockers    = 10_000 // rows read for each value that means a retry, and for the claimed status
 )
 
 // retryValue matches status values that clearly mean "to be sent again". Any other unmapped
@@ -30,14 +30,17 @@ const (
 var retryValue = regexp.MustCompile(`(?i)^(to|pending|awaiting|waiting|(wait|waiting|ready).?(for|to)|will|needs?|failed|error|scheduled)?[-_ ]?` +
 	`(retry|retrying|retr[yi]able|requeued?|resend)[-_ ]?(pending|wait|waiting|scheduled|later|error|failure)?$`)
 
-// Unmapped describes the rows whose status value the mapping does not name.
+// Unmapped describes the rows that no relay can send: those whose status value the mapping does not
+// name, and those that another publisher has claimed.
 type Unmapped struct {
-	// Blockers has, for each ordering key, the first such row that waits for a retry.
+	// Blockers has, for each ordering key, the first such row that is claimed or waits for a retry.
 	Blockers map[string]mapping.SortKey
 
 	m       *mapping.Mapping
 	values  []unmappedValue
-	sampled bool // only the ends of the table were searched
+	sampled bool                       // only the ends of the table were searched
+	retries map[string]mapping.SortKey // Blockers without the claims
+	claims  foreignClaims
 }
 
 type unmappedValue struct {
@@ -46,13 +49,13 @@ type unmappedValue struct {
 	rows  int
 }
 
-// Blocks reports whether a row would overtake an unmapped row that waits for a retry.
+// Blocks reports whether a row would overtake one of Blockers.
 func (u *Unmapped) Blocks(eventKey string, key mapping.SortKey) bool {
 	first, ok := u.Blockers[eventKey]
 	return ok && u.m.Keys.Precedes(first, key)
 }
 
-// Warnings reports the unmapped values and the blocked keys.
+// Warnings reports the unmapped values and the keys that they block.
 func (u *Unmapped) Warnings() []string { return NonEmpty(u.valuesWarning(), u.blockersWarning()) }
 
 func (u *Unmapped) valuesWarning() string {
@@ -75,12 +78,12 @@ func (u *Unmapped) valuesWarning() string {
 }
 
 func (u *Unmapped) blockersWarning() string {
-	if len(u.Blockers) == 0 {
+	if len(u.retries) == 0 {
 		return ""
 	}
-	key := slices.Min(slices.Collect(maps.Keys(u.Blockers)))
+	key := slices.Min(slices.Collect(maps.Keys(u.retries)))
 	return fmt.Sprintf("table %s: with order: block, rows with an unmapped retry status block later events of their key (keys: %d, such as %q after row %s); "+
-		"add the value to status.pending to send these rows, or to ignore_status to skip them", u.m.Name, len(u.Blockers), state.Truncate(key, 80), u.m.Keys.RowID(u.Blockers[key]))
+		"add the value to status.pending to send these rows, or to ignore_status to skip them", u.m.Name, len(u.retries), state.Truncate(key, 80), u.m.Keys.RowID(u.retries[key]))
 }
 
 // statusSearch finds unmapped rows. Its cost does not grow with the table.
@@ -90,7 +93,7 @@ type statusSearch struct {
 }
 
 func (s statusSearch) run() (*Unmapped, error) {
-	u := &Unmapped{m: s.Mapping, Blockers: map[string]mapping.SortKey{}}
+	u := &Unmapped{m: s.Mapping, retries: map[string]mapping.SortKey{}}
 	if s.Status == nil || s.NativeTasks {
 		return u, nil
 	}
@@ -126,15 +129,14 @@ func (s statusSearch) run() (*Unmapped, error) {
 	if u.values, err = s.group(candidates); err != nil {
 		return nil, err
 	}
-	keyed := !s.Unordered && (s.Key != "" || s.AggregateID != s.ID)
 	for i := range u.values {
 		v := &u.values[i]
 		rows := `select ` + id + ` from ` + from + ` where ` + v.where + ` limit ?`
 		if indexed {
 			err = s.q.Row([]any{&v.rows}, `select count(*) from (`+rows+`) counted`, unmappedCount+1)
 		}
-		if err == nil && keyed && retryValue.MatchString(v.text.String) {
-			err = s.findBlockers(rows, u.Blockers)
+		if err == nil && hasOrderingKeys(s.Mapping) && retryValue.MatchString(v.text.String) {
+			err = s.findBlockers(rows, u.retries)
 		}
 		if err != nil {
 			return nil, err
@@ -225,8 +227,18 @@ func (s statusSearch) group(from string) (values []unmappedValue, err error) {
 // findBlockers records the first row of each ordering key among those whose IDs a query selects.
 func (s statusSearch) findBlockers(ids string, blockers map[string]mapping.SortKey) error {
 	return s.Records.Each(s.q, func(r *mapping.Row) {
-		if first, ok := blockers[r.Record.Key]; r.Record.Key != "" && (!ok || s.Keys.Precedes(r.Key, first)) {
-			blockers[r.Record.Key] = r.Key
-		}
+		addBlocker(s.Mapping, blockers, r.Record.Key, r.Key)
 	}, `select `+s.Records.Bare+` from `+s.ByID+` where `+s.Quote(s.ID)+` in (select * from (`+ids+`) retries)`+s.Where.Owned+s.Where.Unexpired, maxBlockers)
+}
+
+// addBlocker records a row unless an earlier one blocks its ordering key.
+func addBlocker(m *mapping.Mapping, blockers map[string]mapping.SortKey, key string, row mapping.SortKey) {
+	if first, ok := blockers[key]; key != "" && (!ok || m.Keys.Precedes(row, first)) {
+		blockers[key] = row
+	}
+}
+
+// hasOrderingKeys reports whether several rows can have the same ordering key.
+func hasOrderingKeys(m *mapping.Mapping) bool {
+	return !m.Unordered && (m.Key != "" || m.AggregateID != m.ID)
 }
