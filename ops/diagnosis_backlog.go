@@ -83,7 +83,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		return f
 	}
 	g := o.Failures.Groups[i]
-	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
+	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row; rows-isolated has it, unless it is masked
 		g.Message = ""
 		if hasCode(o.Status.Conditions, "rows-isolated") {
 			f.Because = "rows-isolated"
@@ -94,6 +94,10 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	}
 	f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
 	f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
+	if errtext.IsRechecked(g.Class) {
+		f.Fix, f.Remedy = g.Advice.Text, g.Advice.Remedy
+		return f
+	}
 	where := "state:failed " + FilterTerm("destination", g.Destination)
 	if failed.N == 1 {
 		where = rowFilter(g.Destination, g.Row, g.OriginRow)

@@ -133,7 +133,7 @@ func (q *Queries) checkRows(ctx context.Context, s store.Status) ([]Finding, err
 		return nil, nil
 	}
 	d, _ := diagnoser.Diagnose(ctx) // without a code, a warning is still reported as such
-	return slices.DeleteFunc(storeFindings(d.Findings), func(f Finding) bool { return !slices.Contains(delayingCodes, f.Code) }), nil
+	return slices.DeleteFunc(q.cfg.tableFindings(ctx, d), func(f Finding) bool { return !slices.Contains(delayingCodes, f.Code) }), nil
 }
 
 // unstarted reports whether no relay or worker has ever served a mapped table. A worker creates

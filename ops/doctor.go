@@ -34,6 +34,9 @@ type DoctorConfig struct {
 	DeletesDelivered bool
 	// ApplicationPublishes reports that the application sends some rows itself, and marks them as published.
 	ApplicationPublishes bool
+	// MaskErrors omits from all findings the database's error about a row, which can quote the row.
+	// Otherwise, only a context with masking rules omits it; see WithMask.
+	MaskErrors bool
 	// Schemas are the PostgreSQL schemas of the configured sources, which are not reported as unserved.
 	Schemas []string
 	// CheckCapture, if set, compares the installed capture with the configuration. Status also reports its findings.
@@ -182,6 +185,18 @@ func ErrorFinding(code string, err error) Finding {
 		code = obstacle.Code
 	}
 	return Finding{Code: code, Message: err.Error(), Fix: outrider.Hint(err)}
+}
+
+// tableFindings begins each message with the database's error, unless masking applies.
+func (c ServiceConfig) tableFindings(ctx context.Context, d store.Diagnosis) []Finding {
+	findings := storeFindings(d.Findings)
+	for i, f := range d.Findings {
+		if f.Cause != "" && !c.Doctor.MaskErrors && !maskOf(ctx).hasRules() {
+			message := strings.Join(strings.Fields(c.Redact(f.Cause+"; "+f.Message)), " ")
+			findings[i].Message, findings[i].Summary = message, message
+		}
+	}
+	return findings
 }
 
 func storeFindings(found []store.Finding) (findings []Finding) {

@@ -16,7 +16,7 @@ func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
 	}
 	diagnosis, err := diagnoser.Diagnose(ctx)
 	readOnly := d.cfg.Doctor.ReadOnlyRole != nil && d.cfg.Doctor.ReadOnlyRole(ctx)
-	findings := slices.DeleteFunc(storeFindings(diagnosis.Findings), func(f Finding) bool {
+	findings := slices.DeleteFunc(d.cfg.tableFindings(ctx, diagnosis), func(f Finding) bool {
 		return f.Code == "privileges-missing" && (readOnly || !d.cfg.Doctor.RelayRole) || f.Code == "deliveries-unrecorded" && readOnly
 	})
 	destinations := d.cfg.Doctor.Destinations

@@ -145,6 +145,12 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("transient", "wait until the destination is healthy", "The fault is probably temporary. Redrive when the destination is healthy.")
 	case class == sink.ClassExpired:
 		return advise("transient", "check that the content is still relevant", "Retries reached their maximum age. Redrive if the content is still relevant.")
+	case e.Class == errtext.ClassClaimRejected:
+		return advise("unknown", "repair the cause of the database's error",
+			"The row could not be read or updated. Repair the cause that the error names. It is then tried again automatically.").withCode(adviceDatabase)
+	case e.Class == errtext.ClassCompletionRejected:
+		return advise("unknown", "repair the cause of the database's error",
+			"The row could not be marked as finished. Repair the cause that the error names. It is then marked automatically, and not sent again.").withCode(adviceDatabase)
 	case errtext.IsDatabaseClass(e.Class):
 		return advise("unknown", "repair the cause of the database's error", "The row could not be read or updated. Repair the cause that the error names"+then).withCode(adviceDatabase)
 	case e.Class == "" && e.Message != "":

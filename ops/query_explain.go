@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -228,7 +229,7 @@ func stateCommand(code string, e *store.Entry, origin string, x Explanation) str
 		return previewCommand("restore", where)
 	case code == "excluded" && x.Resend.Verdict != "impossible":
 		return previewCommand("replay", where)
-	case e.State == store.Failed && x.Resend.Verdict != "impossible" && !x.Advice.NeedsReview():
+	case e.State == store.Failed && x.Resend.Verdict != "impossible" && !x.Advice.NeedsReview() && !errtext.IsRechecked(e.Class):
 		return previewCommand("redrive", where)
 	case code == "failed", code == "blocked":
 		return rowCommand("show", id)
@@ -248,6 +249,9 @@ func stateReason(e store.Entry) StateReason {
 		}
 		return StateReason{"published", "Its receiver reported success."}
 	case store.Failed:
+		if errtext.IsRechecked(e.Class) {
+			return StateReason{"failed", "It is tried again automatically until the database accepts it." + lastErrorText(e)}
+		}
 		return StateReason{"failed", "It will not be retried automatically." + lastErrorText(e)}
 	case store.Discarded:
 		return StateReason{"discarded", "An operator discarded it." + lastErrorText(e)}

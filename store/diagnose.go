@@ -32,6 +32,8 @@ type Finding struct {
 	// conditions of the server, which package ops checks itself.
 	Message string
 	Fix     string
+	// Cause is the database's error, if there is one. Unlike Message, it can quote a row.
+	Cause string
 }
 
 // InterferenceChecker is a Store whose rows other programs can lock or claim. Its methods change

@@ -92,6 +92,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	checks := sourceChecks{config: c, source: src, db: cfg.DB}
 	cfg.Redact, cfg.Doctor.RelayRole = c.Redact, checks.isRelay()
 	cfg.Settings = c.DeliverySettings(src)
+	cfg.Doctor.MaskErrors = c.Admin != nil && len(c.Admin.Mask.Fields)+len(c.Admin.Mask.Headers) > 0 // like the log, because status is often logged
 	for _, s := range c.Sources {
 		if s.Postgres != nil {
 			cfg.Doctor.Schemas = append(cfg.Doctor.Schemas, s.Postgres.Schema)

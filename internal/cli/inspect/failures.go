@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -103,6 +104,9 @@ func (c *Failures) contentRemedies(t *selection.Table, g ops.FailureGroup, r ops
 	where := output.Option("where", filter)
 	rows = append(rows, []string{"", "show", t.RowCommand("show", g.Row)})
 	discard := []string{"", "discard", "outrider discard" + where + " --dry-run" + t.Args()}
+	if errtext.IsRechecked(g.Class) {
+		return append(rows, discard)
+	}
 	if g.Advice.OneAtATime() {
 		return append(rows, []string{"", "list", "outrider list" + where + t.Args()}, []string{"", "retry one", t.RowCommand("retry", g.Row)}, discard)
 	}
@@ -141,6 +145,8 @@ func (c *Failures) next(t *selection.Table, r ops.FailureReport) string {
 	switch {
 	case largest.Advice.Category == "mixed":
 		return "outrider failures" + output.Option("where", largest.Where) + t.Args()
+	case errtext.IsRechecked(largest.Class):
+		return "outrider status" + t.Args()
 	case largest.Advice.NeedsReview():
 		return t.RowCommand("show", largest.Row)
 	}

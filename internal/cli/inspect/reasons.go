@@ -35,7 +35,7 @@ func writeReasons(w io.Writer, reasons []ops.Finding, next string) {
 	})
 	for _, f := range causes {
 		cause, remedy := f.Brief()
-		if f.Next != "" && f.Next != next && !strings.Contains(remedy, ": outrider ") {
+		if f.Next != "" && f.Next != next && !strings.Contains(remedy, ": outrider ") && !strings.HasSuffix(remedy, ";") {
 			remedy += "; see: " + f.Next
 		}
 		fmt.Fprintf(w, "%s\n  fix: %s\n", output.Line(cause, 500), output.Line(remedy, 4000))

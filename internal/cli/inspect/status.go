@@ -104,7 +104,10 @@ func (t statusOfTable) mayHaveProblems() bool {
 // withoutRepeatedWarnings omits the store's warnings that are among the reasons.
 func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
 	s.Warnings = slices.DeleteFunc(slices.Clone(s.Warnings), func(warning string) bool {
-		return slices.ContainsFunc(s.Conditions, func(f ops.Finding) bool { return strings.HasPrefix(warning, f.Message) })
+		problem, _, _ := strings.Cut(warning, "; ") // in a finding, it can follow the database's error
+		return slices.ContainsFunc(s.Conditions, func(f ops.Finding) bool {
+			return strings.HasPrefix(warning, f.Message) || strings.HasSuffix(f.Message, "; "+problem)
+		})
 	})
 	return s
 }

@@ -39,6 +39,11 @@ func IsDatabaseClass(class string) bool {
 	return class == ClassClaimRejected || class == ClassUpdateRejected || class == ClassCompletionRejected
 }
 
+// IsRechecked reports whether relays and workers try the FAILED rows of a class again without an operator.
+func IsRechecked(class string) bool {
+	return class == ClassClaimRejected || class == ClassCompletionRejected
+}
+
 // phrases name faults of networks, TLS and brokers.
 var phrases = []string{
 	Erased, ExpressionFailed, ExpressionNull, cause.HandlerThrew, "the endpoint sent a malformed or incomplete HTTP response",

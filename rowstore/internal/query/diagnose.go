@@ -50,7 +50,10 @@ func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding
 		return nil, err
 	}
 	add("unmapped-status", s.unmapped.Warnings()...)
-	add("rows-isolated", isolationWarning(in.o.Mapping, s.live))
+	if isolated, databaseError := isolationWarning(in.o.Mapping, s.live); isolated != "" {
+		add("rows-isolated", isolated)
+		findings[len(findings)-1].Cause = databaseError
+	}
 	add("stuck-publishing", orphanWarning(in.o, orphans))
 	sorting, err := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
 	add("index-missing", sorting)

@@ -46,7 +46,8 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		return err
 	}
 	orphans, err := findOrphans(ctx, o)
-	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolationWarning(o.Mapping, s.live), orphanWarning(o, orphans)))
+	isolated, _ := isolationWarning(o.Mapping, s.live)
+	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolated, orphanWarning(o, orphans)))
 	if err != nil {
 		return err
 	}
@@ -223,18 +224,21 @@ func foreignClaimWarning(ctx context.Context, s *snapshot, leases []store.LeaseS
 	return warning, err
 }
 
-// isolationWarning reports the isolated rows of a set, or is empty.
-func isolationWarning(m *mapping.Mapping, live *state.StateSet) string {
+// isolationWarning reports the isolated rows of a set, or is empty. Warnings are not masked, so the
+// database's error for the first row, which can quote that row, is returned separately.
+func isolationWarning(m *mapping.Mapping, live *state.StateSet) (warning, databaseError string) {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(live.Rows)), func(key mapping.SortKey) bool { return !live.Rows[key].Isolated() })
 	if len(keys) == 0 {
-		return ""
+		return "", ""
 	}
-	// Warnings are not masked, so they omit the database's error, which can quote the row.
 	first := live.Rows[keys[0]]
 	cause := first.Class
 	if key, _, ok := strings.Cut(first.Message, errtext.ExpressionFailed); ok && first.Class == state.ClassClaimRejected {
 		cause = key + errtext.ExpressionFailed
 	}
-	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error (first: %s); read the error with outrider show ROW, "+
-		"correct the cause, then retry or skip", m.Name, m.Keys.Describe(keys), cause)
+	fix := "correct the cause, and the rows are tried again automatically"
+	if slices.ContainsFunc(keys, func(key mapping.SortKey) bool { return !errtext.IsRechecked(live.Rows[key].Class) }) {
+		fix = "correct the cause, then retry or skip the rows that remain FAILED"
+	}
+	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error (first: %s); %s", m.Name, m.Keys.Describe(keys), cause, fix), first.Message
 }
