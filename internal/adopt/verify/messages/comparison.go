@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -32,6 +33,10 @@ const (
 	// rows that it finished afterwards.
 	lookback = 1000
 )
+
+// missingIDNote is not a difference, because consumers that do not need the ID are unaffected.
+const missingIDNote = "The publisher sends messages without the event ID header, so consumers cannot recognize a row that both it and Outrider send. " +
+	"A consumer that requires the ID rejects these messages. Add the header to the publisher first, or accept its absence, as with @Idempotent(allowMissingId = true)."
 
 // Options are the user's settings.
 type Options struct {
@@ -149,6 +154,9 @@ func (c *Comparison) Compare(ctx context.Context) (Report, error) {
 	}
 	report := summarize(all, differ, newAdviser(c.destination, all, c.noConstants))
 	report.Read, report.Notes, report.Ambiguous = search.read, search.notes, countAmbiguous(all)
+	if slices.Contains(report.AddedHeaders, "id") || slices.Contains(report.AddedHeaders, "ce_id") {
+		report.Notes = append(report.Notes, missingIDNote)
+	}
 	report.Sequences = sequences(all)
 	if report.Counted = c.window.complete(); report.Counted {
 		report.Copies = search.matcher.copies()

@@ -46,7 +46,7 @@ type Report struct {
 	AddedHeaders []string
 	// IgnoredHeaders are the publisher's headers that matched Options.IgnoreHeaders.
 	IgnoredHeaders []string
-	// Notes are sentences that describe what limited the search for missing messages.
+	// Notes are sentences that describe what limited the search for missing messages, or what consumers must expect.
 	Notes []string
 }
 
