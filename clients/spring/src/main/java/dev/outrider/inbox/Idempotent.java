@@ -12,7 +12,8 @@ import java.lang.annotation.Target;
  *
  * <p>The method runs in a transaction, or joins that of its {@code @Transactional} annotation. Any
  * exception rolls it back, as does a task outcome other than complete. A message without an ID
- * causes an exception. Batch listeners and manual acknowledgment are refused at startup.
+ * causes an exception, unless {@link #allowMissingId} is set. Batch listeners and manual
+ * acknowledgment are refused at startup.
  */
 @Documented
 @Target(ElementType.METHOD)
@@ -23,4 +24,10 @@ public @interface Idempotent {
    * After a change of name, redelivered events are handled again.
    */
   String value();
+
+  /**
+   * Returns whether to handle a message without an ID, such as one of the publisher that Outrider
+   * replaces. The method runs in its transaction, but a duplicate of such a message is not skipped.
+   */
+  boolean allowMissingId() default false;
 }

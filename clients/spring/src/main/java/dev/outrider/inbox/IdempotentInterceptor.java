@@ -39,8 +39,8 @@ final class IdempotentInterceptor implements MethodInterceptor {
   public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
     Class<?> beanClass = AopUtils.getTargetClass(Objects.requireNonNull(invocation.getThis()));
     Method method = AopUtils.getMostSpecificMethod(invocation.getMethod(), beanClass);
-    String consumer =
-        Objects.requireNonNull(AnnotationUtils.findAnnotation(method, Idempotent.class)).value();
+    Idempotent annotation =
+        Objects.requireNonNull(AnnotationUtils.findAnnotation(method, Idempotent.class));
     CurrentMessage message = CurrentMessage.get();
     if (message == null) {
       throw new IllegalStateException(
@@ -48,13 +48,13 @@ final class IdempotentInterceptor implements MethodInterceptor {
               + " message. Batch listeners and containers created after startup must use"
               + " Inbox.once; in a test, use CurrentMessage.run");
     }
-    String id = message.id();
+    String id = idOf(message, annotation);
 
     TransactionStatus transaction =
         transactions.obtain().getTransaction(TransactionDefinition.withDefaults());
     Object result;
     try {
-      boolean isNew = inbox.obtain().record(consumer, id);
+      boolean isNew = id == null || inbox.obtain().record(annotation.value(), id);
       result = isNew ? invocation.proceed() : null;
       if (isNew && message.isHandled(result)) {
         inbox.obtain().requireIntactTransaction();
@@ -73,6 +73,17 @@ final class IdempotentInterceptor implements MethodInterceptor {
       rollBack(transaction);
     }
     return result;
+  }
+
+  private static @Nullable String idOf(CurrentMessage message, Idempotent annotation) {
+    try {
+      return message.id();
+    } catch (MissingIdException e) {
+      if (annotation.allowMissingId()) {
+        return null;
+      }
+      throw e;
+    }
   }
 
   private void rollBack(TransactionStatus transaction) {

@@ -61,9 +61,8 @@ public final class KafkaListenerSupport extends ListenerSupport {
       id = isStructuredCloudEvent(message) ? cloudEventId(message.value()) : header(message, "id");
     }
     if (id == null) {
-      throw new IllegalArgumentException(
-          "@Idempotent needs an event ID, but record %s-%d@%d has no id header or CloudEvents ID"
-              .formatted(message.topic(), message.partition(), message.offset()));
+      throw new MissingIdException("record %s-%d@%d has no id header or CloudEvents ID"
+          .formatted(message.topic(), message.partition(), message.offset()));
     }
     return id;
   }

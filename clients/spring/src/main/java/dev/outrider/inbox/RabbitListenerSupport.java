@@ -52,8 +52,7 @@ public final class RabbitListenerSupport extends ListenerSupport {
     if (properties.getHeaders().get("id") instanceof String id) {
       return id;
     }
-    throw new IllegalArgumentException(
-        "@Idempotent needs an event ID, but a message in the queue "
-            + properties.getConsumerQueue() + " has no id header that is a string");
+    throw new MissingIdException("a message in the queue " + properties.getConsumerQueue()
+        + " has no id header that is a string");
   }
 }

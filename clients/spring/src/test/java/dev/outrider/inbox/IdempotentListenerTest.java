@@ -107,6 +107,11 @@ class IdempotentListenerTest {
     }
 
     @Bean
+    Queue lenientQueue() {
+      return new Queue(NAME + "-lenient", true, false, true);
+    }
+
+    @Bean
     RecordInterceptor<Object, Object> interceptor() {
       return (message, consumer) -> {
         INTERCEPTED.add(message.value());
@@ -150,6 +155,18 @@ class IdempotentListenerTest {
       consume("rabbit", value);
     }
 
+    @KafkaListener(topics = "${name}", groupId = "${name}-lenient")
+    @Idempotent(value = "lenient", allowMissingId = true)
+    void leniently(String value) throws IOException {
+      consume("lenient", value);
+    }
+
+    @RabbitListener(queues = "${name}-lenient", errorHandler = "rabbitErrors")
+    @Idempotent(value = "lenient-rabbit", allowMissingId = true)
+    void lenientlyFromRabbit(String value) throws IOException {
+      consume("lenient-rabbit", value);
+    }
+
     private void consume(String listener, String value) throws IOException {
       jdbc.update("insert into consumed (listener, value) values (?, ?)", listener, value);
       if (value.equals("flaky") && failed.add(listener)) {
@@ -190,7 +207,9 @@ class IdempotentListenerTest {
     sendToKafka("last", "id", "6");
     assertThat(consumedUntil("kafka", "last"))
         .containsExactly("plain", "flaky", "binary", structured, "last");
-    assertThat(REFUSED).anyMatch(error -> error.contains(NAME + "-0@8 has no id header"));
+    assertThat(REFUSED).anyMatch(error -> error.contains(NAME + "-0@8 has no id header") && error.contains("allowMissingId = true"));
+    assertThat(consumedUntil("lenient", "last"))
+        .containsExactly("plain", "flaky", "binary", structured, "anonymous", "last");
     assertThat(INTERCEPTED).contains("plain", "last");
   }
 
@@ -203,6 +222,14 @@ class IdempotentListenerTest {
     sendToRabbit("last", "id", "4");
     assertThat(consumedUntil("rabbit", "last")).containsExactlyInAnyOrder("plain", "flaky", "last");
     assertThat(REFUSED).anyMatch(error -> error.contains("queue " + NAME + " has no id header"));
+  }
+
+  @Test
+  void messagesWithoutAnIdRunInATransactionAndCanRepeat() {
+    for (String value : List.of("twice", "twice", "flaky", "last")) {
+      rabbit.convertAndSend(NAME + "-lenient", value);
+    }
+    assertThat(consumedUntil("lenient-rabbit", "last")).containsExactlyInAnyOrder("twice", "twice", "flaky", "last");
   }
 
   @Test
