@@ -107,12 +107,20 @@ public final class Delivery {
     return sent.stream().map(line -> new SentEvent(line, codec)).toList();
   }
 
-  /** Returns the decoded payloads of the events whose type is that of the class, once each. */
+  /**
+   * Like {@link #events(String, Class)}, for the type that the class's {@link
+   * dev.outrider.MessageType} names, or else its simple name.
+   */
   public <T> List<T> events(Class<T> type) {
+    return events(TypeNames.of(type), type);
+  }
+
+  /** Returns the decoded payloads of the events of a type, once each. */
+  public <T> List<T> events(String type, Class<T> payloadClass) {
     var ids = new HashSet<String>();
     return events().stream()
-        .filter(event -> event.getType().equals(TypeNames.of(type)) && ids.add(event.getId()))
-        .map(event -> event.payload(type))
+        .filter(event -> event.getType().equals(type) && ids.add(event.getId()))
+        .map(event -> event.payload(payloadClass))
         .toList();
   }
 }

@@ -44,6 +44,8 @@ class DeliveryTest {
 
   record Charged(BigDecimal amount, int attempt) {}
 
+  record Amount(BigDecimal amount, int attempt) {}
+
   @EnableAutoConfiguration
   static class Application {
     @Autowired Outbox outbox;
@@ -91,6 +93,16 @@ class DeliveryTest {
     var events = List.of(new Charged(BigDecimal.ONE, 1), new Charged(BigDecimal.TEN, 1));
     transaction.executeWithoutResult(status -> events.forEach(event -> outbox.publish("order", 7, event)));
     assertThat(delivery.await().events(Charged.class)).isEqualTo(events);
+  }
+
+  @Test
+  void selectsByTypeName() {
+    var charged = new Charged(BigDecimal.ONE, 1);
+    transaction.executeWithoutResult(status -> outbox.publish("order", 7, charged));
+    assertThat(delivery.await().events("Charged", Amount.class)).containsExactly(new Amount(BigDecimal.ONE, 1));
+    assertThat(delivery.events("Charged", String.class)).singleElement().asString().contains("\"attempt\":1");
+    assertThat(delivery.events("charged", Charged.class)).isEmpty();
+    assertThat(delivery.events(Amount.class)).isEmpty();
   }
 
   @Test
