@@ -99,6 +99,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	if s.Mode == modeRun {
 		c.adaptMessages(s)
 	}
+	c.warnOfOtherBrokers()
 	commands := new(launcherServer)
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -20,6 +22,9 @@ var keyFormats = map[string]string{
 
 // jaasOption matches NAME=VALUE in sasl.jaas.config.
 var jaasOption = regexp.MustCompile(`([\w.-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;]+))`)
+
+// listenerName matches a prefix such as PLAINTEXT:// in bootstrap.servers.
+var listenerName = regexp.MustCompile(`\w+://`)
 
 // producer has the properties of Java's KafkaProducer.
 type producer map[string]string
@@ -40,7 +45,7 @@ func (c *configurer) connectKafka(k config.Block) error {
 		return outrider.WithHint(errors.New(c.Kafka.Problem), "correct it, or set the destination's kafka.brokers")
 	}
 	p := producer(c.Kafka.Properties)
-	k.From("the Kafka setting bootstrap.servers").Set("brokers", regexp.MustCompile(`\w+://`).ReplaceAllString(p["bootstrap.servers"], ""))
+	k.From("the Kafka setting bootstrap.servers").Set("brokers", listenerName.ReplaceAllString(p["bootstrap.servers"], ""))
 	if compression := p["compression.type"]; compression != "" {
 		k.Default("compression", strings.ToLower(compression))
 	}
@@ -56,6 +61,39 @@ func (c *configurer) connectKafka(k config.Block) error {
 		err = p.sasl(k.From("the Kafka setting sasl.jaas.config").Map("sasl"))
 	}
 	return err
+}
+
+// warnOfOtherBrokers logs the destinations that do not use the application's brokers. A second cluster can be intended.
+func (c *child) warnOfOtherBrokers() {
+	if c.settings.Kafka == nil {
+		return
+	}
+	own := c.settings.Kafka.Properties["bootstrap.servers"]
+	for _, d := range c.config.Destinations {
+		if own == "" || d.Kafka == nil {
+			continue
+		}
+		if brokers := strings.Join(d.Kafka.Brokers, ","); !slices.Equal(brokerSet(brokers), brokerSet(own)) {
+			c.log.Warn("the destination's Kafka brokers are not the application's", "destination", d.Name, "brokers", brokers, "application_brokers", own,
+				"hint", "to use the application's, remove the destination's kafka.brokers")
+		}
+	}
+}
+
+// brokerSet returns the addresses of a comma-separated list, sorted and in one spelling.
+func brokerSet(list string) (set []string) {
+	for _, address := range strings.Fields(strings.ReplaceAll(listenerName.ReplaceAllString(strings.ToLower(list), ""), ",", " ")) {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil {
+			host, port = strings.Trim(address, "[]"), "9092"
+		}
+		if host == "127.0.0.1" || host == "::1" {
+			host = "localhost"
+		}
+		set = append(set, net.JoinHostPort(host, port))
+	}
+	slices.Sort(set)
+	return slices.Compact(set)
 }
 
 func (p producer) partitioning(k config.Block) error {
