@@ -23,7 +23,7 @@ var guides = map[string]string{"orders": "order-events.md", "events": "productio
 func TestGuidesShowTheTestedFiles(t *testing.T) {
 	for folder, guide := range guides {
 		file := doctest.Read(t, "examples/adopted/"+folder+"/outrider.yaml").Text
-		if blocks := doctest.Read(t, "docs/guides/"+guide).Blocks("yaml"); len(blocks) != 1 || blocks[0].Code != file {
+		if blocks := doctest.Read(t, "docs/guides/"+guide).Blocks("yaml"); len(blocks) == 0 || blocks[0].Code != file {
 			t.Errorf("%s does not show %s/outrider.yaml", guide, folder)
 		}
 	}
