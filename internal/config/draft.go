@@ -65,6 +65,11 @@ func (b Block) Remove(keys ...string) {
 	b.n.entries = slices.DeleteFunc(slices.Clone(b.n.entries), func(e entry) bool { return slices.Contains(keys, e.key) })
 }
 
+// Keep deletes all other keys.
+func (b Block) Keep(keys ...string) {
+	b.n.entries = slices.DeleteFunc(slices.Clone(b.n.entries), func(e entry) bool { return !slices.Contains(keys, e.key) })
+}
+
 func (b Block) put(key string, value *node) *node {
 	b.Remove(key)
 	value.position = b.origin

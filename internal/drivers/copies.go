@@ -265,7 +265,18 @@ func requireCopySchema(ctx context.Context, copies *config.Copies) error {
 		return err
 	}
 	return outrider.WithHint(fmt.Errorf("%w for table %s: %s does not exist or is not accessible", ErrCopiesMissing, copies.Origin.Table.Name, copies.Schema),
-		"run: outrider migrate up")
+		RoutesAdvice(append([]config.Destination{copies.First}, copies.Destinations...))+
+			"as the owner of the table, run: outrider migrate up; if relays have another login, add --grant USER")
+}
+
+// RoutesAdvice begins a hint with the alternative to several destinations, if all use the same Kafka brokers. Otherwise it is empty.
+func RoutesAdvice(destinations []config.Destination) string {
+	for _, d := range destinations {
+		if d.Kafka == nil || !slices.Equal(d.Kafka.Brokers, destinations[0].Kafka.Brokers) {
+			return ""
+		}
+	}
+	return "if each event goes to only one topic, keep one destination and give it routes, which need no migration (see docs/guides/routing.md); otherwise, "
 }
 
 // UnusedCopies reports the copies of an adopted table that has no further destinations in c. No relay

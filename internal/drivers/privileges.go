@@ -168,3 +168,14 @@ func ExplainPrivileges(ctx context.Context, s config.Source, want Privileges, er
 	}
 	return err
 }
+
+// CurrentUser returns the name by which GRANT refers to the login of a source. On MySQL, it is NAME@HOST.
+func CurrentUser(ctx context.Context, s config.Source) (name string, _ error) {
+	db, _, err := OpenExistingDB(s)
+	if err != nil {
+		return "", err
+	}
+	defer db.Close() // nothing was written
+	err = db.QueryRowContext(ctx, "select current_user").Scan(&name)
+	return name, err
+}

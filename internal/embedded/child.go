@@ -90,10 +90,11 @@ func (c *child) run(ctx context.Context) (err error) {
 		return nil
 	}
 	c.log = c.out.logger(c.config.Log.Level, c.config.Redact)
-	return c.serve(ctx, s)
+	return c.serve(ctx, s, text)
 }
 
-func (c *child) serve(ctx context.Context, s Settings) error {
+// serve runs the daemon. text is the configuration as a file.
+func (c *child) serve(ctx context.Context, s Settings, text string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if s.Mode == modeRun {
@@ -114,10 +115,12 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	if s.Mode == modeTest {
 		options.Stdout = writerFunc(events.record)
 	}
+	prepare := c.checkCopies
 	if s.CreateTables {
-		if err := c.createTables(ctx); err != nil {
-			return err
-		}
+		prepare = c.createTables
+	}
+	if err := prepare(ctx); err != nil {
+		return c.adviseMigration(ctx, err, text)
 	}
 	if s.Mode == modeTest {
 		continueRowIDs(ctx, c.config.Sources[0])
@@ -130,7 +133,7 @@ func (c *child) serve(ctx context.Context, s Settings) error {
 	}
 	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
 	if err != nil {
-		return err
+		return c.adviseMigration(ctx, err, text)
 	}
 	commands.supervisor.Store(supervisor)
 	go func() {
@@ -187,7 +190,7 @@ func (c *child) readRequests(ctx context.Context, awaits chan<- request, supervi
 // describeGrants returns the statements for the child's login if an error is about its privileges.
 func (c *child) describeGrants(err error) string {
 	dsn, invalid := url.Parse(*c.login.dsn.Load())
-	if invalid != nil || !isDenied(err) || errors.Is(err, errCannotCreate) {
+	if invalid != nil || !isDenied(err) || errors.Is(err, errCannotCreate) || errors.Is(err, errDestinationsUnprepared) {
 		return ""
 	}
 	var statements []string

@@ -2,12 +2,14 @@ package migration
 
 import (
 	"cmp"
+	"database/sql"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
@@ -38,15 +40,39 @@ type roleGrantsView struct {
 }
 
 func (c *migrateGrantsCmd) Run(t *selection.Table) (*output.Result, error) {
-	d, err := c.deployment(t)
+	view, err := c.view(t)
 	if err != nil {
 		return nil, err
+	}
+	return t.Result(view, view.write, ""), nil
+}
+
+// grantRelay gives a user the privileges of a relay.
+func grantRelay(t *selection.Table, db *sql.DB, user string) error {
+	view, err := (&migrateGrantsCmd{Role: []string{string(grants.Relay) + "=" + user}}).view(t)
+	if err != nil {
+		return err
+	}
+	for _, statement := range view.Roles[0].Statements {
+		if _, err := db.ExecContext(t.Ctx, statement); err != nil {
+			return outrider.WithHint(fmt.Errorf("the tables are migrated, but %q failed: %w", statement, err),
+				"check that the user exists, and repeat the command as a user who can grant this")
+		}
+	}
+	t.Say("granted the privileges of a relay to %s", output.Printable(user))
+	return nil
+}
+
+func (c *migrateGrantsCmd) view(t *selection.Table) (view grantsView, _ error) {
+	d, err := c.deployment(t)
+	if err != nil {
+		return view, err
 	}
 	copies, err := c.copiesDeployment(t, d)
 	if err != nil {
-		return nil, err
+		return view, err
 	}
-	view := grantsView{Features: slices.Sorted(maps.Keys(d.Features))}
+	view = grantsView{Features: slices.Sorted(maps.Keys(d.Features))}
 	for _, role := range grants.Roles() {
 		_, selected := d.Users[role]
 		unused := role == grants.Worker && !d.Features[grants.Tasks] || role == grants.Consumer && !d.Features[grants.Inbox]
@@ -58,7 +84,7 @@ func (c *migrateGrantsCmd) Run(t *selection.Table) (*output.Result, error) {
 			view.Roles = append(view.Roles, roleGrantsView{role, d.User(role), statements})
 		}
 	}
-	return t.Result(view, view.write, ""), nil
+	return view, nil
 }
 
 func (v grantsView) write(w io.Writer) {

@@ -21,7 +21,8 @@ import (
 type migrateUpCmd struct {
 	schema
 	// The Helm chart uses the variable, which an image without the flag ignores.
-	CreateOnly bool `env:"OUTRIDER_CREATE_ONLY" help:"Create missing sets of tables and missing capture, but do not upgrade or convert what exists. Use it before a rollout, while older relays still run."`
+	CreateOnly bool   `env:"OUTRIDER_CREATE_ONLY" help:"Create missing sets of tables and missing capture, but do not upgrade or convert what exists. Use it before a rollout, while older relays still run."`
+	Grant      string `placeholder:"USER" help:"Afterward, grant this user the privileges that migrate grants --role relay=USER prints. On MySQL, it can be NAME@HOST."`
 }
 
 func (*migrateUpCmd) Help() string {
@@ -84,6 +85,9 @@ func (c *migrateUpCmd) migrate(t *selection.Table, openDB func(config.Source) (*
 		}
 		if err == nil && plan.Layout == drivers.KeepLayout {
 			err = c.warnOfMissingLayout(t, src, db)
+		}
+		if err == nil && c.Grant != "" {
+			err = grantRelay(t, db, c.Grant)
 		}
 		if err != nil {
 			return nil, err
