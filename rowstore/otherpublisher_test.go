@@ -136,9 +136,10 @@ func TestPrintedReleaseNamesEachKindOfID(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			onEveryDatabase(t, func(t *testing.T, db *database) {
-				db.exec(t, `create table claimed (id `+ids[db.dialect][0]+` primary key, k varchar(20), status varchar(20), owner varchar(40), created_at bigint)`)
-				db.exec(t, `insert into claimed values (`+ids[db.dialect][1]+`, 'a', 'PUBLISHING', 'old', 1)`)
-				s := db.open(t, rowstore.Table{Name: "claimed", AggregateID: "k", ClaimedBy: "owner", CreatedAt: "created_at", Status: &rowstore.Status{Publishing: "PUBLISHING"}})
+				db.exec(t, `create table claimed (id `+ids[db.dialect][0]+` primary key, k varchar(20), status varchar(20), owner varchar(40), created_at bigint, claimed_at bigint)`)
+				db.exec(t, `insert into claimed values (`+ids[db.dialect][1]+`, 'a', 'PUBLISHING', 'old', 1, `+nows[db.dialect]+` / 1000 - 60000)`)
+				s := db.open(t, rowstore.Table{Name: "claimed", AggregateID: "k", ClaimedBy: "owner", ClaimedAt: "claimed_at", CreatedAt: "created_at", Status: &rowstore.Status{Publishing: "PUBLISHING"}})
+				newLeaseOwner(t, s)
 				db.exec(t, printedRelease(t, s))
 				if got := db.text(t, `select status from claimed where owner is null`); got != "PENDING" {
 					t.Errorf("the row is %s", got)

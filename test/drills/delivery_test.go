@@ -84,6 +84,6 @@ func stuckPublishing(d *drill) {
 	d.doctor().prints("stuck-publishing").omits("start a relay")
 	status := d.status().prints("claim")
 	status.follow().captures("ROW", `^(\d+) .*PUBLISHING`)
-	d.run(status.find(`release it with (outrider .*)$`))
+	d.run(status.find(`release it with: (outrider .*)$`))
 	d.wantDelivered("1", "2")
 }

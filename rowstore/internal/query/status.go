@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -172,8 +173,12 @@ func orphanWarning(o *state.Outbox, orphans []mapping.SortKey) string {
 		return ""
 	}
 	m, fix := o.Mapping, "unless another process is working on a row, release it with outrider retry ROW"
-	if !o.Builtin && !o.HasWorkers() {
-		fix += ", or " + releaseAdvice(o, orphans)
+	switch row := m.Keys.RowID(orphans[0]); {
+	case o.Builtin, o.HasWorkers():
+	case len(orphans) == 1 && !strings.HasPrefix(row, "-"):
+		fix = "unless another process is working on it, release it with: outrider retry " + shell.Quote(row)
+	default:
+		fix = "unless another process is working on them, " + releaseAdvice(o, orphans)
 	}
 	cause := "no claimed_at column is mapped"
 	if m.ClaimedAt != "" {
