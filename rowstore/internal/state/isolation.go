@@ -65,7 +65,10 @@ func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error 
 	}
 	for _, x := range isolated {
 		message := "row isolated as FAILED; correct the cause, then retry or skip it"
-		if x.Class == ClassCompletionRejected {
+		switch x.Class {
+		case ClassClaimRejected:
+			message = "row isolated as FAILED; correct the cause, and it is tried again automatically"
+		case ClassCompletionRejected:
 			message = "row completed, but its update was rejected; it will not be repeated, and is isolated until the database accepts the update"
 		}
 		s.log.Error(message, "table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", errtext.Logged(x.Message))
