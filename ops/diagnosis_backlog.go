@@ -33,9 +33,14 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		reasons = append(reasons, f.remedy("a running relay or worker takes them over when the claim expires; to see them", "outrider list --state publishing"))
 	}
 	if d.BlockedKeys.N > 0 && d.OldestBlockedSeconds > DefaultMaxAge.Seconds() { // a key is also blocked during an ordinary retry
-		reasons = append(reasons, Finding{Code: "keys-blocked", Destination: d.Name,
+		f := Finding{Code: "keys-blocked", Destination: d.Name,
 			Message: fmt.Sprintf("%s of the keys for %s have been blocked for up to %v", countText(d.BlockedKeys), d.Name, wholeSeconds(d.OldestBlockedSeconds))}.
-			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures"))
+			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures")
+		if d.Failed.N+d.Waiting.N == 0 && hasCode(o.Status.Conditions, "stuck-publishing") {
+			f.Because = "stuck-publishing"
+			f = f.remedy("resolve the finding stuck-publishing; to see the claimed rows", "outrider list --state publishing")
+		}
+		reasons = append(reasons, f)
 	}
 	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
 	if d.Excluded.N > 0 && !d.FromNow && !renamed {
@@ -78,7 +83,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		return f
 	}
 	g := o.Failures.Groups[i]
-	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row, and status is often logged
+	if errtext.IsDatabaseClass(g.Class) { // the database's text can quote the row; rows-isolated has it, unless it is masked
 		g.Message = ""
 		if hasCode(o.Status.Conditions, "rows-isolated") {
 			f.Because = "rows-isolated"
@@ -89,6 +94,10 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	}
 	f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
 	f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
+	if errtext.IsRechecked(g.Class) {
+		f.Fix, f.Remedy = g.Advice.Text, g.Advice.Remedy
+		return f
+	}
 	where := "state:failed " + FilterTerm("destination", g.Destination)
 	if failed.N == 1 {
 		where = rowFilter(g.Destination, g.Row, g.OriginRow)

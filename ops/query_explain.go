@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -167,6 +168,8 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			}
 		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
 			found = append(found, f)
+		case f.Code == "stuck-publishing" && f.Destination == "" && e.Task == nil && failing.State == store.InHand && e.Reason != store.ReasonClaimNeverExpires:
+			found = append(found, f)
 		case f.Code == "breaker-open" && hasCode(found, "delivery-failing"): // it has the same error
 		case f.Code == "events-young" && e.Reason == store.ReasonMinAge:
 			found = append(found, f)
@@ -226,7 +229,7 @@ func stateCommand(code string, e *store.Entry, origin string, x Explanation) str
 		return previewCommand("restore", where)
 	case code == "excluded" && x.Resend.Verdict != "impossible":
 		return previewCommand("replay", where)
-	case e.State == store.Failed && x.Resend.Verdict != "impossible" && !x.Advice.NeedsReview():
+	case e.State == store.Failed && x.Resend.Verdict != "impossible" && !x.Advice.NeedsReview() && !errtext.IsRechecked(e.Class):
 		return previewCommand("redrive", where)
 	case code == "failed", code == "blocked":
 		return rowCommand("show", id)
@@ -246,6 +249,9 @@ func stateReason(e store.Entry) StateReason {
 		}
 		return StateReason{"published", "Its receiver reported success."}
 	case store.Failed:
+		if errtext.IsRechecked(e.Class) {
+			return StateReason{"failed", "It is tried again automatically until the database accepts it." + lastErrorText(e)}
+		}
 		return StateReason{"failed", "It will not be retried automatically." + lastErrorText(e)}
 	case store.Discarded:
 		return StateReason{"discarded", "An operator discarded it." + lastErrorText(e)}

@@ -50,14 +50,17 @@ func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding
 		return nil, err
 	}
 	add("unmapped-status", s.unmapped.Warnings()...)
-	add("rows-isolated", isolationWarning(in.o.Mapping, s.live))
-	add("stuck-publishing", orphanWarning(in.o.Mapping, orphans))
+	if isolated, databaseError := isolationWarning(in.o.Mapping, s.live); isolated != "" {
+		add("rows-isolated", isolated)
+		findings[len(findings)-1].Cause = databaseError
+	}
+	add("stuck-publishing", orphanWarning(in.o, orphans))
 	sorting, err := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
 	add("index-missing", sorting)
 	future, futureErr := tablecheck.FutureWarning(ctx, in.o)
 	add("times-in-future", future)
 	leases, leasesErr := readLeases(ctx, in.o)
-	foreign, foreignErr := foreignClaimWarning(ctx, in.o, leases)
+	foreign, foreignErr := foreignClaimWarning(ctx, s, leases)
 	add("stuck-publishing", foreign)
 	return findings, errors.Join(err, futureErr, leasesErr, foreignErr)
 }

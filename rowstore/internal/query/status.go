@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -46,7 +47,8 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		return err
 	}
 	orphans, err := findOrphans(ctx, o)
-	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolationWarning(o.Mapping, s.live), orphanWarning(o.Mapping, orphans)))
+	isolated, _ := isolationWarning(o.Mapping, s.live)
+	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolated, orphanWarning(o, orphans)))
 	if err != nil {
 		return err
 	}
@@ -70,7 +72,7 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 		}
 		if err == nil && d.Publishing.N > 0 {
 			var warning string
-			warning, err = foreignClaimWarning(ctx, o, d.Leases)
+			warning, err = foreignClaimWarning(ctx, s, d.Leases)
 			status.Warnings = append(status.Warnings, tablecheck.NonEmpty(warning)...)
 		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
@@ -166,16 +168,32 @@ func findOrphans(ctx context.Context, o *state.Outbox) (orphans []mapping.SortKe
 }
 
 // orphanWarning reports orphaned rows, or is empty.
-func orphanWarning(m *mapping.Mapping, orphans []mapping.SortKey) string {
+func orphanWarning(o *state.Outbox, orphans []mapping.SortKey) string {
 	if len(orphans) == 0 {
 		return ""
+	}
+	m, fix := o.Mapping, "unless another process is working on a row, release it with outrider retry ROW"
+	switch row := m.Keys.RowID(orphans[0]); {
+	case o.Builtin, o.HasWorkers():
+	case len(orphans) == 1 && !strings.HasPrefix(row, "-"):
+		fix = "unless another process is working on it, release it with: outrider retry " + shell.Quote(row)
+	default:
+		fix = "unless another process is working on them, " + releaseAdvice(o, orphans)
 	}
 	cause := "no claimed_at column is mapped"
 	if m.ClaimedAt != "" {
 		cause = "column " + m.ClaimedAt + " is NULL, invalid or in the future"
 	}
-	return fmt.Sprintf("table %s, %s: status %s will not expire because %s; unless another process is working on a row, release it with outrider retry ROW",
-		m.Name, m.Keys.Describe(orphans), m.Status.Publishing, cause)
+	return fmt.Sprintf("table %s, %s: status %s will not expire because %s; %s", m.Name, m.Keys.Describe(orphans), m.Status.Publishing, cause, fix)
+}
+
+// releaseAdvice ends with the statement that releases the first of some sorted rows.
+func releaseAdvice(o *state.Outbox, keys []mapping.SortKey) string {
+	const listed = 50 // longer fixes are truncated
+	if len(keys) > listed {
+		return fmt.Sprintf("release the first %d now, and check again: %s", listed, o.Rows.ReleaseSQL(keys[:listed]))
+	}
+	return "release all now: " + o.Rows.ReleaseSQL(keys)
 }
 
 // foreignClaimAge is the age from which a claim of another publisher is reported.
@@ -183,7 +201,8 @@ const foreignClaimAge = 30 * time.Second
 
 // foreignClaimWarning reports the events for which a running relay waits because another publisher
 // has left them claimed, or is empty.
-func foreignClaimWarning(ctx context.Context, o *state.Outbox, leases []store.LeaseStatus) (warning string, err error) {
+func foreignClaimWarning(ctx context.Context, s *snapshot, leases []store.LeaseStatus) (warning string, err error) {
+	o := s.o
 	if o.Builtin || o.HasWorkers() || o.ClaimedAt == "" || !o.MarksClaims() || !slices.ContainsFunc(leases, store.LeaseStatus.Held) {
 		return "", nil
 	}
@@ -198,26 +217,33 @@ func foreignClaimWarning(ctx context.Context, o *state.Outbox, leases []store.Le
 			keys, err = o.Keys.Filter(t, keys, old, ``)
 		}
 		if err == nil && len(keys) > 0 {
-			warning = fmt.Sprintf("another publisher has left %s claimed, and relays wait until the claim is %s old (stuck_after); "+
-				"if that publisher has stopped, wait, or lower stuck_after and reload", o.Keys.Describe(slices.Sorted(slices.Values(keys))), words.Duration(o.StuckAfter))
+			slices.Sort(keys)
+			warning = fmt.Sprintf("another publisher has left %s claimed, and relays wait until the claim is %s old (stuck_after)", o.Keys.Describe(keys), words.Duration(o.StuckAfter))
+			if slices.ContainsFunc(keys, s.unmapped.ClaimBlocks) {
+				warning += ", as do later events of the same key with order: block"
+			}
+			warning += "; if that publisher has stopped, " + releaseAdvice(o, keys)
 		}
 		return err
 	})
 	return warning, err
 }
 
-// isolationWarning reports the isolated rows of a set, or is empty.
-func isolationWarning(m *mapping.Mapping, live *state.StateSet) string {
+// isolationWarning reports the isolated rows of a set, or is empty. Warnings are not masked, so the
+// database's error for the first row, which can quote that row, is returned separately.
+func isolationWarning(m *mapping.Mapping, live *state.StateSet) (warning, databaseError string) {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(live.Rows)), func(key mapping.SortKey) bool { return !live.Rows[key].Isolated() })
 	if len(keys) == 0 {
-		return ""
+		return "", ""
 	}
-	// Warnings are not masked, so they omit the database's error, which can quote the row.
 	first := live.Rows[keys[0]]
 	cause := first.Class
 	if key, _, ok := strings.Cut(first.Message, errtext.ExpressionFailed); ok && first.Class == state.ClassClaimRejected {
 		cause = key + errtext.ExpressionFailed
 	}
-	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error (first: %s); read the error with outrider show ROW, "+
-		"correct the cause, then retry or skip", m.Name, m.Keys.Describe(keys), cause)
+	fix := "correct the cause, and the rows are tried again automatically"
+	if slices.ContainsFunc(keys, func(key mapping.SortKey) bool { return !errtext.IsRechecked(live.Rows[key].Class) }) {
+		fix = "correct the cause, then retry or skip the rows that remain FAILED"
+	}
+	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error (first: %s); %s", m.Name, m.Keys.Describe(keys), cause, fix), first.Message
 }
