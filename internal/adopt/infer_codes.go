@@ -55,8 +55,15 @@ func (si *statusInference) mayMarkPending(c rowstore.Column, s *rowstore.Status)
 	return waitingFlag.MatchString(plain(c.Name)) || len(set) > 0 && len(unset) > 0 && si.evidence.isBacklog(set, unset, nil)
 }
 
-// inferFlag maps a column with two values. It reports false if the column may have more.
-func (si *statusInference) inferFlag(c rowstore.Column, first string, values []string, times []rowstore.Column) bool {
+// onlyFailuresWait reports whether all rows with the pending value were attempted, so that it may mean "failed".
+func (si *statusInference) onlyFailuresWait(s *rowstore.Status) bool {
+	rows := si.table.RowsWith(s.Column, s.Pending)
+	return len(rows) > 0 && len(si.evidence.unattempted(rows)) == 0
+}
+
+// inferFlag maps a column with two values. It reports false if the column may have more. decoded
+// means that a comment or a delivery time confirms the usual meaning.
+func (si *statusInference) inferFlag(c rowstore.Column, first string, values []string, times []rowstore.Column, decoded bool) bool {
 	pairs := [][2]string{{"0", "1"}}
 	if isText(c) {
 		if statusRole.names(c.Name) && len(values) < 2 { // N may stand for "new"
@@ -73,7 +80,7 @@ func (si *statusInference) inferFlag(c rowstore.Column, first string, values []s
 		return false
 	}
 	s := &rowstore.Status{Column: c.Name, Pending: pairs[i][0], Published: pairs[i][1]}
-	why, remarks := "a flag that marks delivered rows", map[string]string{}
+	why, remarks, code := "a flag that marks delivered rows", map[string]string{}, isNumber(c) && statusRole.names(c.Name)
 	switch initial := strings.ToLower(si.table.Default(c.Name)); {
 	case pendingFlagRole.names(c.Name):
 		s.Pending, s.Published, why = s.Published, s.Pending, "a flag that marks pending rows"
@@ -81,7 +88,9 @@ func (si *statusInference) inferFlag(c rowstore.Column, first string, values []s
 		s.Pending, s.Published, why = "", "", "the flag is set by default, so its meaning is unclear"
 	case si.mayMarkPending(c, s):
 		s.Pending, s.Published, why = "", "", "the flag may be set in the rows that wait, so its meaning is unclear"
-	case isNumber(c) && statusRole.names(c.Name) && !slices.Contains(values, s.Published):
+	case code && first == "" && !decoded && (si.draft.report.Tasks || si.onlyFailuresWait(s)):
+		s.Pending, s.Published, why = "", "", "nothing shows what the numbers mean"
+	case code && (!slices.Contains(values, s.Published) || si.draft.report.Tasks && !decoded): // 1 can also mark a running task
 		remarks["published"] = "assumed: the usual value of a flag"
 	case c.Is("truth") && si.table.HasNull(c.Name) && !slices.Contains(values, "false") && initial != "false" && initial != "0":
 		s.Pending, why = "", why+"; some rows are NULL and none is false"
@@ -100,7 +109,7 @@ func (si *statusInference) inferCodes(c rowstore.Column, first string, values []
 	}
 	decoded := si.decode(s, times, remarks)
 	plainFlag := !decoded || c.Is("truth") && !statusRole.names(c.Name) || s.Published == "1" && s.Failed == ""
-	if plainFlag && si.inferFlag(c, first, values, times) {
+	if plainFlag && si.inferFlag(c, first, values, times, decoded) {
 		return
 	}
 	if c.Is("truth") && s.Pending == "" && len(si.table.Values(c.Name)) <= 2 {

@@ -84,7 +84,7 @@ func (si *statusInference) inferValues(c rowstore.Column, times []rowstore.Colum
 		si.inferCodes(c, first, values, times)
 		return
 	}
-	if si.inferFlag(c, first, values, times) {
+	if si.inferFlag(c, first, values, times, false) {
 		return
 	}
 	s := si.knownStatus(c.Name)
