@@ -3,6 +3,7 @@ package adopt
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -30,7 +31,7 @@ func (in *inference) roleChoices() (choices []Choice) {
 	}{
 		{true, "max_attempts: COLUMN", "the row's limit on attempts: with 1, it runs once"},
 		{true, "max_retries: COLUMN", "the row's limit on retries: with 0, it runs once"},
-		{true, "claim_order: [COLUMN desc]", "a priority: the highest value runs first"},
+		{true, "claim_order: [COLUMN desc]", "a priority: the highest value runs first; text sorts alphabetically"},
 		{true, "claim_order: [COLUMN asc]", "a priority: the lowest value runs first"},
 		{true, "result: COLUMN", "the worker writes the handler's result to it"},
 		{true, "where: CONDITION", "a row runs only if it meets this SQL condition"},
@@ -38,6 +39,8 @@ func (in *inference) roleChoices() (choices []Choice) {
 		{t.Type == "", "type: COLUMN", "it selects the handler"},
 		{t.NextAttempt == "" && t.AvailableAt == "", "available_at: COLUMN", "a row does not run before this time"},
 		{t.Error == "", "error: COLUMN", "the worker writes the last error to it"},
+		{t.ClaimedBy == "", "claimed_by: COLUMN", "the worker writes its name to it"},
+		{t.Delivered != "delete", `on_delivery: {COLUMN: {sql: "current_timestamp"}}`, "the worker sets it to the time of completion"},
 		{slices.Contains(missing, "attempts"), "attempts: COLUMN", "the worker counts attempts in it, instead of in a new column"},
 		{slices.Contains(missing, "claimed_at"), "claimed_at: COLUMN", "the worker writes the claim time to it, instead of to a new column"},
 	} {
@@ -101,12 +104,17 @@ func AnsweredKey(key, answer string) (string, string) {
 	return key, answer
 }
 
-// extend keeps the previous conditions or list items of a key, because each answer for IgnoreKey
+// extend keeps the previous conditions or items of a key, because each answer for IgnoreKey
 // concerns further columns.
 func (s setting) extend(t, previous *rowstore.Table) {
 	switch {
+	case s.format(t) == "": // the answer was None
 	case s.key == "where" && previous.Where != "":
 		t.Where = bothConditions(previous.Where, "("+t.Where+")")
+	case s.key == "on_delivery":
+		written := maps.Clone(t.OnDelivery)
+		maps.Copy(t.OnDelivery, previous.OnDelivery)
+		maps.Copy(t.OnDelivery, written)
 	case s.list != nil:
 		old := *s.list(previous)
 		*s.list(t) = slices.Concat(old, slices.DeleteFunc(*s.list(t), func(item string) bool { return slices.Contains(old, item) }))

@@ -111,3 +111,43 @@ func TestPriorityOfTextIsReported(t *testing.T) {
 		t.Errorf("want text-priority: %v", r.Finding)
 	}
 }
+
+func TestNumbersOfAStatusNeedEvidence(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "sqlite")
+	const oneWaits, zeroWaits = "(1, '{}', 0, 4), (2, '{}', 1, 1), (3, '{}', 1, 0)", "(1, '{}', 1, 0), (2, '{}', 1, 1), (3, '{}', 0, 0)"
+	for _, x := range []struct {
+		tasks                bool
+		status, rows, wanted string
+	}{
+		{true, "int", oneWaits, "status.pending status.published"},
+		{true, "int", zeroWaits, "status.pending status.published"},
+		{true, "int default 0", zeroWaits, "status.published"},
+		{false, "int", oneWaits, "status.pending status.published"},
+		{false, "int", zeroWaits, ""},
+	} {
+		execScript(t, db, "drop table if exists t;\ncreate table t (id int primary key, payload text, status "+x.status+", retry_count int);\ninsert into t values "+x.rows)
+		r, err := Infer(t.Context(), db, dialect, "t", Facts{Tasks: x.tasks})
+		if err != nil {
+			t.Fatal(err)
+		}
+		asked := slices.DeleteFunc([]string{"status.pending", "status.published"}, func(key string) bool { return !r.asks(key) })
+		if strings.Join(asked, " ") != x.wanted {
+			t.Errorf("%+v:\n%s", x, mappingText(r))
+		}
+	}
+}
+
+func TestOrderOfTasksIsStated(t *testing.T) {
+	t.Parallel()
+	r := jobReport(t, "sqlite", ", urgency int", ", 1")
+	if a := r.Assumptions[0]; a.Key != "claim_order" || !strings.Contains(a.Text, "retries run after them") || a.Choices[0].Answer != "[id]" {
+		t.Errorf("got %+v", a)
+	}
+	if err := r.Answer(IgnoreKey, "claim_order: [urgency desc]"); err != nil {
+		t.Fatal(err)
+	}
+	if a := r.Assumptions[0]; a.Text != "due tasks run in the order of urgency desc, and then of id" {
+		t.Errorf("got %+v", a)
+	}
+}

@@ -48,7 +48,10 @@ func (in *inference) unmappedCandidates(key string) string {
 // assumptions lists what a publisher decides in code, except for the keys that are known or asked.
 func (in *inference) assumptions() (list []Assumption) {
 	t := in.mapping
-	if in.report.Tasks || !in.report.HasMessages() {
+	if in.worker.wanted {
+		return append([]Assumption{in.assumedClaimOrder()}, in.assumedRoles()...)
+	}
+	if !in.report.HasMessages() {
 		return nil
 	}
 	add := func(key, text string) {

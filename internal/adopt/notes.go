@@ -57,5 +57,16 @@ func (rv *review) taskNotes() []string {
 	if t.NextAttempt == "" && t.ClaimedAt != "" {
 		note += " The retry delay is measured from " + t.ClaimedAt + "."
 	}
-	return []string{note}
+	return []string{note, rv.finishedTaskNote()}
+}
+
+// finishedTaskNote names what a scheduler often writes at the end of a task, and a worker does not.
+func (rv *review) finishedTaskNote() string {
+	t := rv.mapping
+	kept := strings.TrimSuffix(cmp.Or(t.ClaimedAt, "the claim time")+" and "+t.ClaimedBy, " and ")
+	note := "The worker does not clear " + kept + " when a task ends, so the application must read the status to know whether it is running."
+	if t.PublishedAt != "" {
+		note += " It sets " + t.PublishedAt + " only for a completed task, and not for a failed one."
+	}
+	return note
 }

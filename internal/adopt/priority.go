@@ -1,7 +1,10 @@
 package adopt
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -25,4 +28,21 @@ func claimColumns(t *rowstore.Table) (names []string) {
 		names = append(names, claimTerm.ReplaceAllString(term, ""))
 	}
 	return names
+}
+
+// assumedClaimOrder states the order of a backlog, which no row of a table shows.
+func (in *inference) assumedClaimOrder() Assumption {
+	t := in.mapping
+	ties, value := slices.Concat(t.Order, []string{t.ID}), cmp.Or(settingOf("claim_order").format(t), None)
+	text := "tasks without an attempt run first, in the order of " + strings.Join(ties, ", ") + ", and retries run after them"
+	if first := cmp.Or(strings.Join(t.ClaimOrder, ", "), t.NextAttempt); first != "" {
+		text = "due tasks run in the order of " + first + ", and then of " + strings.Join(ties, ", ")
+	}
+	a := in.draft.assume("claim_order", text, value)
+	for _, name := range []string{t.NextAttempt, t.AvailableAt, ties[0]} {
+		if name != "" && !slices.Contains(claimColumns(t), name) {
+			a.Choices = append(a.Choices, Choice{Answer: flowList(append(slices.Clip(t.ClaimOrder), name)...)})
+		}
+	}
+	return a
 }

@@ -103,7 +103,7 @@ func (x jobTable) run(t *testing.T, kind string) {
 	if x.query != "" {
 		args = append(args, "--query", "select * from jobs where "+x.query+" order by id")
 	}
-	text := mustRun(t, args...)
+	text := answerLikely(mustRun(t, args...))
 	t.Log(text)
 	if !strings.Contains(text, x.prints) || regexp.MustCompile(`destination|not-seen|query-(extra|unsent|unchecked)`).MatchString(text) {
 		t.Fatalf("want %q, no destination, and agreement with the query", x.prints)

@@ -62,7 +62,7 @@ func WorkerSection(source, to string, maxAttempts int) (Section, error) {
     # The delay between the end of one task and the start of the next.
     every: 1s
     # The delay after a failed attempt, and the attempts until a task is FAILED. Use your scheduler's values.
-    retry_delay: 30s
+    retry_delay: 30s # for a delay that doubles, write backoff: {base: 30s, cap: 1h} instead
     max_attempts: %d
 `, source, url, yamlList(allow), maxAttempts)
 	return section, nil

@@ -17,7 +17,7 @@ func (tr *translation) translateOrder() {
 		terms = append(terms, term.String())
 	}
 	clause := "order by " + strings.Join(terms, ", ")
-	for _, term := range tr.translatePriority(clause) {
+	for _, term := range tr.translateClaimOrder(clause) {
 		switch column := tr.table.column(term.before("asc", "desc", "nulls")); {
 		case column != nil && len(columns) == 0 && column.Name != g.ID && (column.Name == g.Key || column.Name == g.AggregateID || column.Name == g.AggregateType):
 			// It is equal for all events of a key.
@@ -48,14 +48,14 @@ func (tr *translation) canOrder(c *rowstore.Column) bool {
 	return !changes && !strings.Contains(name, "prio") && slices.ContainsFunc([]string{"number", "time", "text", "uuid", "bytes"}, c.Is)
 }
 
-// translatePriority maps the leading terms of a scheduler's ORDER BY to claim_order, up to the last
-// column that order cannot take. It returns the remaining terms.
-func (tr *translation) translatePriority(clause string) []tokens {
+// translateClaimOrder maps the leading columns of a scheduler's ORDER BY to claim_order, and returns
+// the remaining terms. The key order would not do, because it only breaks the ties of due times.
+func (tr *translation) translateClaimOrder(clause string) []tokens {
 	if !tr.tasks {
 		return tr.order
 	}
 	var terms []string
-	end := 0
+	end := 1 // later columns that order can take remain for it
 	for i, term := range tr.order {
 		name := term.before("asc", "desc", "nulls")
 		column := tr.table.column(name)
@@ -67,9 +67,12 @@ func (tr *translation) translatePriority(clause string) []tokens {
 			end = i + 1
 		}
 	}
+	if len(terms) == 0 {
+		return tr.order
+	}
 	// Without claim_order, a worker sorts by the time at which a task is due or was last attempted.
 	due := cmp.Or(tr.guess.NextAttempt, tr.guess.ClaimedAt)
-	if end > 1 || end == 1 && !slices.Contains([]string{due, due + " asc", due + " nulls first", due + " asc nulls first"}, terms[0]) {
+	if end > 1 || !slices.Contains([]string{due, due + " asc", due + " nulls first", due + " asc nulls first"}, terms[0]) {
 		tr.facts.Table.ClaimOrder, tr.facts.Why["claim_order"] = terms[:end], fromQuery+clause
 	}
 	return tr.order[end:]

@@ -28,6 +28,8 @@ func TestSchedulerQueries(t *testing.T) {
 		"order by rank desc, created_at":                         "claim_order=[rank desc] order=[created_at]",
 		"order by rank DESC NULLS LAST, run_at, id":              "claim_order=[rank desc nulls last run_at] order=[id]",
 		"order by run_at, created_at":                            "order=[created_at]",
+		"order by id":                                            "claim_order=[id]",
+		"order by created_at, id":                                "claim_order=[created_at] order=[id]",
 		"order by created_at desc":                               "claim_order=[created_at desc]",
 		"order by case rank when 1 then 0 else 1 end":            "query-order",
 		"and pg_try_advisory_xact_lock(rank)":                    "query-lock",

@@ -153,6 +153,9 @@ func (c *Adopt) next(r *adopt.Report) string {
 		save, verify = "save this output as "+file, "outrider adopt --verify --embedded --db DSN -c "+file
 		start = "add the properties above, and deploy the application; see docs/guides/spring-embedded.md"
 	}
+	if len(r.Missing) > 0 {
+		start = "check which rows would run with outrider adopt --preview -c FILE and the same --table; " + start
+	}
 	if len(r.Changes) > 0 {
 		start = "run the statements above; " + start
 	}
