@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -130,8 +131,12 @@ func prepareDestinations(t *testing.T, s embedded.Settings, ownerDSN string) (fa
 	if err == nil || command == nil || strings.Contains(output.String(), "secret1") {
 		t.Fatalf("the start must fail, and end with a command: %v\n%s", err, &output)
 	}
-	if text, ok := launch(t, "OUTRIDER_DB="+shell.Quote(ownerDSN)+" "+command[1]); !ok {
-		t.Fatalf("%s failed:\n%s", command[1], text)
+	if text, ok := launch(t, "OUTRIDER_DB="+shell.Quote(ownerDSN)+" "+command[1]); !ok || !strings.Contains(text, "next: start the application") {
+		t.Fatalf("%s must succeed, and not suggest a relay with its file:\n%s", command[1], text)
+	}
+	file, err := os.ReadFile(regexp.MustCompile(`-c '?([^ ']+)`).FindStringSubmatch(command[1])[1])
+	if err != nil || strings.Count(string(file), ".invalid:9092") != 2 {
+		t.Errorf("a relay with this file must be unable to deliver: %v\n%s", err, file)
 	}
 	return output.String()
 }

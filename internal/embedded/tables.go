@@ -121,9 +121,11 @@ func (c *child) writeMigrationFile(text string) (path string, _ error) {
 	draft.RemoveItems("destinations", func(d config.Block) bool { return d.Text("source") != name })
 	for _, d := range draft.Items("destinations") {
 		d.Keep("name", "source", "from")
-		d.Map("log")
+		// No such host can exist, so a relay that is started with this file marks no event as delivered.
+		d.Map("kafka").Set("brokers", "only-for-migrate-up.invalid:9092")
+		d.Set("to", "none")
 	}
-	content := "# Only for outrider migrate up. A relay with this file would write the events to its log.\n" + draft.YAML()
+	content := "# Only for outrider migrate up. Its destinations are placeholders, so a relay cannot use it.\n" + draft.YAML()
 	if l := c.settings.Launcher; l != nil { // its directory is private, so each start can replace the file
 		path = filepath.Join(l.Directory, "migrate-"+notInFileName.ReplaceAllString(l.Name, "_")+".yaml")
 		return path, os.WriteFile(path, []byte(content), 0o600)

@@ -200,6 +200,9 @@ func (v UpView) writeApplied(w io.Writer) {
 }
 
 func (c *migrateUpCmd) afterUp(t *selection.Table) string {
+	if c.Grant != "" { // the relays have another login, and can have another file
+		return "start the application or the relays that log in as " + output.Printable(c.Grant)
+	}
 	if t.File != "" {
 		return "outrider run -c " + output.Quote(t.File)
 	}
