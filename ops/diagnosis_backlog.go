@@ -36,9 +36,14 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		f := Finding{Code: "keys-blocked", Destination: d.Name,
 			Message: fmt.Sprintf("%s of the keys for %s have been blocked for up to %v", countText(d.BlockedKeys), d.Name, wholeSeconds(d.OldestBlockedSeconds))}.
 			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures")
-		if d.Failed.N+d.Waiting.N == 0 && hasCode(o.Status.Conditions, "stuck-publishing") {
+		switch conditions := o.Status.Conditions; {
+		case d.Failed.N+d.Waiting.N > 0:
+		case hasCode(conditions, "stuck-publishing"):
 			f.Because = "stuck-publishing"
 			f = f.remedy("resolve the finding stuck-publishing; to see the claimed rows", "outrider list --state publishing")
+		case d.Publishing.N > 0 && !hasCode(conditions, "unmapped-status"): // there is nothing to repair or to discard
+			f.Message = fmt.Sprintf("%s of the keys for %s wait for an event that is in flight; the oldest waiting event is %v old", countText(d.BlockedKeys), d.Name, wholeSeconds(d.OldestBlockedSeconds))
+			f = f.remedy("each key continues when that event is acknowledged; to see those events", "outrider list --state publishing")
 		}
 		reasons = append(reasons, f)
 	}

@@ -108,3 +108,14 @@ func TestSkippedOccurrencesFollowFromTheRunningTask(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyFailuresLeadToAdviceToDiscard(t *testing.T) {
+	t.Parallel()
+	for waiting, want := range map[int64]bool{0: false, 1: true} {
+		d := DestinationStatus{Name: "orders", BlockedKeys: store.Count{N: 1}, OldestBlockedSeconds: 5 * 3600, Publishing: store.Count{N: 1}, Waiting: store.Count{N: waiting}}
+		reasons := Overview{}.backlogReasons(d)
+		if len(reasons) != 1 || strings.Contains(reasons[0].Fix, "discard") != want || strings.Contains(reasons[0].Message, "blocked for") != want {
+			t.Errorf("with %d events that wait for a retry: %+v", waiting, reasons)
+		}
+	}
+}
