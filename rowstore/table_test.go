@@ -9,7 +9,7 @@ import (
 func TestSpecHasEveryFieldOfTable(t *testing.T) {
 	t.Parallel()
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Table]()) {
-		if !field.IsExported() {
+		if !field.IsExported() || field.Name == "IgnoreColumns" { // only adopt and doctor read it
 			continue
 		}
 		var table Table

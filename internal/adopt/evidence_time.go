@@ -131,6 +131,8 @@ func (e *evidence) trust(column string) (rank int) {
 type shift struct {
 	column, why string
 	seconds     int64
+	// other is the column that it was compared with, if zone applies to both. No value of zone then fits.
+	other string
 }
 
 // shifts returns the columns whose times contradict the mapping. For a configured mapping, only
@@ -148,7 +150,7 @@ func (e *evidence) shifts() (found []shift) {
 		}
 		youngest = min(youngest, age)
 		if (e.configured || e.zoneKey(name) == "timestamp_zone") && -age > 10*slack && -age <= 2*farthest {
-			found = append(found, shift{name, "the newest " + name + " is " + describeSeconds(-age) + " in the future", roundUpToZone(-age)})
+			found = append(found, shift{column: name, why: "the newest " + name + " is " + describeSeconds(-age) + " in the future", seconds: roundUpToZone(-age)})
 		}
 	}
 	for _, c := range e.table.Columns {
@@ -164,7 +166,7 @@ func (e *evidence) shifts() (found []shift) {
 	age, known := e.table.LastUpdate(e.db.Context)
 	if lag := youngest - age; known && lag >= nearestWest-slack && lag <= farthest+slack && (lag+slack)%hour <= 2*slack {
 		for _, name := range stamps {
-			found = append(found, shift{name, "the table was last changed " + describeSeconds(lag) + " after its newest time", -(lag + slack) / hour * hour})
+			found = append(found, shift{column: name, why: "the table was last changed " + describeSeconds(lag) + " after its newest time", seconds: -(lag + slack) / hour * hour})
 		}
 	}
 	return found
@@ -193,10 +195,14 @@ func (e *evidence) compareWithCreation(later string) []shift {
 		direction = "after"
 	}
 	s.why = fmt.Sprintf("in the newest rows, %s is %s %s %s", later, describeSeconds(max(gap, -gap)), direction, created)
-	impossible := gap < -10*slack && !(e.configured && e.zoneKey(created) == "zone" && e.zoneKey(later) == "zone") // one zone applies to both
+	sameKey, other := e.zoneKey(created) == "zone" && e.zoneKey(later) == "zone", created
+	impossible := gap < -10*slack && (!e.configured || !sameKey)
 	regular := !e.configured && e.trust(created) != e.trust(later) && s.seconds >= 4*zoneStep && gaps[0] >= s.seconds-slack && gap <= s.seconds+3*slack
 	if e.trust(created) < e.trust(later) {
-		s.column, s.seconds = created, -s.seconds
+		s.column, s.seconds, other = created, -s.seconds, later
+	}
+	if sameKey {
+		s.other = other
 	}
 	if !impossible && !regular || max(gap, -gap) > farthest+slack {
 		return nil
@@ -214,9 +220,13 @@ func (e *evidence) correction(key string, shifts []shift) (zone, why string) {
 	if i < 0 {
 		return "", ""
 	}
-	offset := shifts[i].seconds + e.storedOffset(e.table.Column(shifts[i].column), e.mapping.Zone)
+	s := shifts[i]
+	if s.other != "" { // the database presumably fills the other column in its own zone
+		return sample.FormatOffset(s.seconds + e.db.UTCOffset("")), s.why
+	}
+	offset := s.seconds + e.storedOffset(e.table.Column(s.column), e.mapping.Zone)
 	if key == "timestamp_zone" {
 		offset += e.db.UTCOffset("")
 	}
-	return sample.FormatOffset(offset), shifts[i].why
+	return sample.FormatOffset(offset), s.why
 }

@@ -17,6 +17,7 @@ func (rv *review) findZone() {
 		}
 	}
 	if !rv.evidence.configured {
+		rv.findMixedZones()
 		return
 	}
 	if names := rv.evidence.timeColumns("naive"); len(names) > 0 {
@@ -31,6 +32,19 @@ func (rv *review) findZone() {
 		key := rv.evidence.zoneKey(shifts[0].column)
 		if zone, why := rv.evidence.correction(key, shifts); key != "" {
 			rv.add("no-zone", "times are misread unless "+key+" matches the zone that the application writes", why, "if the application writes times in "+zone+", set "+key+" accordingly")
+		}
+	}
+}
+
+// findMixedZones reports two columns without a zone of which only one holds the application's local time.
+func (rv *review) findMixedZones() {
+	if len(rv.evidence.timeColumns("naive")) < 2 {
+		return
+	}
+	for _, s := range rv.evidence.shifts() {
+		if s.other != "" {
+			rv.add("mixed-zones", s.column+" and "+s.other+" appear to be in different time zones, so zone is wrong for one of them, and so are its ages", s.why,
+				"set zone to that of "+s.column+", and remove the key that maps "+s.other+"; order can still name it; or let the application write both columns")
 		}
 	}
 }

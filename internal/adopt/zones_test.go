@@ -77,3 +77,24 @@ func TestRowsThatContradictTheZoneRequireAnAnswer(t *testing.T) {
 		})
 	}
 }
+
+// The database fills created_at in UTC, and the application writes its local time to sent_at.
+func TestColumnsInDifferentZonesAreReported(t *testing.T) {
+	t.Parallel()
+	db, dialect := open(t, "mysql")
+	for minutes, zone := range map[int]string{330: `"+05:30"`, 540: `"+09:00"`, -240: `"-04:00"`} {
+		row := fmt.Sprintf(`'{}', now(), now() + interval '%d' minute`, minutes)
+		execScript(t, db, fmt.Sprintf("drop table if exists t;\ncreate table t (id int primary key, payload text, created_at datetime default current_timestamp, sent_at datetime);\n"+
+			"insert into t values (1, %[1]s), (2, %[1]s), (3, %[1]s)", row))
+		r, err := Look(t.Context(), db, dialect, "t")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.ContainsFunc(r.Questions(), func(q Question) bool { return q.Key == "zone" && q.Choices[0].Answer == zone }) {
+			t.Errorf("want the choice %s:\n%s", zone, mappingText(r))
+		}
+		if err := r.Answer("zone", zone); err != nil || !slices.Contains(names(r.Finding), "mixed-zones") {
+			t.Errorf("with %s: got %v, %v", zone, names(r.Finding), err)
+		}
+	}
+}
