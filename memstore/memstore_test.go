@@ -35,7 +35,7 @@ func TestStore(t *testing.T) {
 }
 
 func harness(cfg memstore.Config, set bool) storetest.Harness {
-	return storetest.Harness{Binary: true, ChangesScheduled: true, DistinguishesReleases: true, Short: 50 * time.Millisecond, Open: func(t testing.TB) *storetest.Outbox {
+	return storetest.Harness{Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true, Short: 50 * time.Millisecond, Open: func(t testing.TB) *storetest.Outbox {
 		cfg, clock := cfg, &clock{now: time.Now()}
 		if set {
 			cfg.Now = clock.Now

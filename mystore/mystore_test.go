@@ -37,7 +37,7 @@ func TestStore(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			storetest.Run(t, storetest.Harness{
-				Binary: true, ChangesScheduled: true, DistinguishesReleases: true,
+				Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true,
 				Open: func(t testing.TB) *storetest.Outbox {
 					testkit.Sample(t, 13, "TestStore/Postgres in rowstore", "MySQL/Lease/", "MySQL/Deliver/LargeIDs")
 					db := s.rowOutbox(t)

@@ -24,7 +24,7 @@ func TestStream(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			storetest.Run(t, storetest.Harness{
-				Binary: true, ChangesScheduled: true, DistinguishesReleases: true, MaxID: 1<<47 - 1,
+				Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true, MaxID: 1<<47 - 1,
 				Open: func(t testing.TB) *storetest.Outbox {
 					if s.env == testdb.EnvMariaDB {
 						testkit.Sample(t, 13, "TestStream in sqlitestore")

@@ -22,7 +22,7 @@ func TestStore(t *testing.T) { runStoreTests(t, reusedOutbox) }
 
 func runStoreTests(t *testing.T, newDatabase func(testing.TB) string) {
 	t.Helper()
-	storetest.Run(t, storetest.Harness{Binary: true, ChangesScheduled: true, DistinguishesReleases: true, Short: 500 * time.Millisecond, Open: func(t testing.TB) *storetest.Outbox {
+	storetest.Run(t, storetest.Harness{Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true, Short: 500 * time.Millisecond, Open: func(t testing.TB) *storetest.Outbox {
 		t.Helper()
 		dsn, err := url.Parse(newDatabase(t))
 		if err != nil {

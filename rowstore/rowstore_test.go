@@ -315,7 +315,7 @@ func TestStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := storetest.Harness{
-				Binary: true, ChangesScheduled: true, DistinguishesReleases: true, OneWriter: name == "SQLite",
+				Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true, OneWriter: name == "SQLite",
 				Open: func(t testing.TB) *storetest.Outbox {
 					db := make(t)
 					return &storetest.Outbox{

@@ -35,7 +35,7 @@ func (c *clock) Advance(d time.Duration) {
 // The suite once more, to the nanosecond.
 func TestStreamByClock(t *testing.T) {
 	storetest.Run(t, storetest.Harness{
-		OneWriter: true, Binary: true, ChangesScheduled: true, DistinguishesReleases: true,
+		OneWriter: true, Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true,
 		Open: func(t testing.TB) *storetest.Outbox {
 			testkit.Sample(t, 13, "TestStream, and of SetClock in memstore", "/Lease/", "/Delayed/")
 			c := newClock()

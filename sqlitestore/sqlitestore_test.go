@@ -17,7 +17,7 @@ import (
 
 func TestStream(t *testing.T) {
 	storetest.Run(t, storetest.Harness{
-		OneWriter: true, Binary: true, ChangesScheduled: true, DistinguishesReleases: true,
+		OneWriter: true, Binary: true, ChangesScheduled: true, DistinguishesReleases: true, ReportsClaims: true,
 		Open: func(t testing.TB) *storetest.Outbox {
 			db := makeDB(t)
 			return &storetest.Outbox{

@@ -7,6 +7,13 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+func (b *bench) requireReportedClaims() {
+	b.t.Helper()
+	if !b.harness.ReportsClaims {
+		b.t.Skip("no ReportsClaims")
+	}
+}
+
 // entriesOf returns the entry of each event.
 func (b *bench) entriesOf(events []outrider.Event) (entries []store.Entry) {
 	b.t.Helper()
@@ -35,6 +42,7 @@ func (b *bench) claimSuccessors(m *member) ([]outrider.Event, *store.Claim) {
 
 // The claimed events of a key that has exceeded its share are PUBLISHING, and the others are not.
 func testClaimedSuccessors(b *bench) {
+	b.requireReportedClaims()
 	m := b.owner()
 	burst, c := b.claimSuccessors(m)
 	want := []store.State{store.Published, store.InHand, store.Pending}
@@ -58,6 +66,7 @@ func testClaimedSuccessors(b *bench) {
 // An event that was claimed at a crash is PUBLISHING or Interrupted until it has an outcome: a new
 // event, a retry, or a successor of a key.
 func testInterrupted(b *bench) {
+	b.requireReportedClaims()
 	m := b.mortalOwner()
 	retried, fresh := events("retried"), events("fresh", "")
 	burst, c := b.claimSuccessors(m)

@@ -47,6 +47,10 @@ type Harness struct {
 	// message keeps the event's last error. If there is none, its key does not count as blocked.
 	DistinguishesReleases bool
 
+	// ReportsClaims: every claimed event is InHand, including the later events of a key that has
+	// exceeded its share. After a crash, it is InHand or Interrupted until it has an outcome.
+	ReportsClaims bool
+
 	// Serial: tests run one after another.
 	Serial bool
 
