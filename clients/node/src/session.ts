@@ -44,3 +44,8 @@ export class AutocommitError extends TransactionRequiredError {
 export function portable(dialect: Dialect, parameters: Parameter[]): Parameter[] {
   return dialect === "mysql" ? parameters.map((value) => (typeof value === "string" ? Buffer.from(value) : value)) : parameters;
 }
+
+/** Passes JSON parameters as text. A driver that encodes by the parameter's type, such as postgres.js, would encode them again. */
+export function portableSql(sql: string): string {
+  return sql.replace(/(\$\d+)::json/g, "$1::text::json");
+}

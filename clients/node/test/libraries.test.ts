@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { after, before, describe, test } from "node:test";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { type Kysely, sql } from "kysely";
@@ -19,7 +20,7 @@ const handWritten = (type: string) => `insert into outbox_events (aggregate_type
 
 const full = Boolean(process.env.OUTRIDER_TEST_FULL);
 /** The short form runs each of the client's adapters on one server. */
-const shortForm: Record<Server, string[]> = { postgres: ["pg", "older Kysely", "Prisma"], mysql: ["mysql2", "Drizzle, awkward settings"], mariadb: [] };
+const shortForm: Record<Server, string[]> = { postgres: ["pg", "Drizzle's own driver", "older Kysely", "Prisma"], mysql: ["mysql2", "Drizzle, awkward settings"], mariadb: [] };
 
 for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
   const names = full ? Object.keys(libraries[server]) : shortForm[server];
@@ -139,7 +140,7 @@ function testOutbox(db: Database, library: () => Library): void {
     assert.deepEqual(column("content_type").slice(0, 2), ["application/json", "image/png"]);
     assert.equal(column("aggregate_type")[0], AWKWARD);
     const [headers] = column("headers");
-    assert.deepEqual(typeof headers === "string" ? JSON.parse(headers) : headers, { 이름: AWKWARD, schema_version: "2" });
+    assert.deepEqual(typeof headers === "string" && !postgres ? JSON.parse(headers) : headers, { 이름: AWKWARD, schema_version: "2" });
   });
 
   test("a delay counts from the insert", async () => {
@@ -155,12 +156,14 @@ function testOutbox(db: Database, library: () => Library): void {
     const type = newId();
     const enqueued = record(outbox);
     t.after(() => enqueued.stop());
+    // Drizzle's own driver refuses its pool in the context of a transaction.
+    const committed = AsyncResource.bind(() => enqueued.events(library().root));
     const rolledBack = library().transaction(async (tx) => {
       await outbox.enqueue(tx, { ...order(type), payload: { total: 7, currency: "KRW" } });
       await outbox.enqueueTask(tx, [{ type, uniqueKey: "a" }, { type, uniqueKey: "a" }]);
       await enqueued.assertEvent(tx, { type, payload: { total: 7 } });
       await enqueued.assertTask(tx, { type, uniqueKey: "a" });
-      assert.deepEqual(await enqueued.events(library().root), []);
+      assert.deepEqual(await committed(), []);
       throw new Error("roll back");
     });
     await assert.rejects(rolledBack, /^Error: roll back$/);
@@ -301,6 +304,21 @@ function testRollback(db: Database, library: () => Library): void {
     for (const ticks of [0, 20]) {
       await abandon(ticks, (tx, type) => inbox.once(tx, "a", type, () => sessionOf(tx).select(handWritten(type), [])));
     }
+  });
+
+  test("a call commits nothing if it follows a statement that the ROLLBACK has overtaken", async () => {
+    await abandon(0, async (tx, type) => {
+      await sessionOf(tx).select("select 1", []);
+      await outbox.enqueueTask(tx, { type });
+    });
+  });
+
+  test("a transaction that is kept after its rollback commits nothing", { skip: db.server !== "postgres" && "older mysql2 reports it only afterward" }, async () => {
+    const type = newId();
+    let kept: Transaction | undefined;
+    await assert.rejects(library().transaction((tx) => Promise.reject(new Error(typeof (kept = tx)))));
+    await assert.rejects(outbox.enqueueTask(kept ?? assert.fail(), { type }));
+    assert.deepEqual(await db.query(`select 1 from outbox_tasks where task_type = '${type}'`), []);
   });
 
   test("concurrent calls in one transaction are committed in order", async () => {

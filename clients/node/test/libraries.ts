@@ -71,14 +71,47 @@ function withDrizzlePg(url: string): Library {
   return { root: db, transaction: (work) => db.transaction(work), close: () => db.$client.end() };
 }
 
+/** Connects a driver that only Drizzle 1 has, or whose package has no types here. */
+function withDrizzleDriver(module: string, url: string): Library {
+  const db = (load(module) as { drizzle: typeof drizzlePg }).drizzle(url);
+  return { root: db, transaction: (work) => db.transaction(work), close: () => db.$client.end() };
+}
+
+interface DataSource {
+  /** The pool of pg, or else that of mysql2. */
+  driver: { master?: object; pool: object };
+  initialize(): Promise<unknown>;
+  transaction<T>(work: (manager: { queryRunner: { connect(): Promise<Transaction> } }) => Promise<T>): Promise<T>;
+  destroy(): Promise<void>;
+}
+
+function withTypeOrm(type: "postgres" | "mysql", url: string): Library {
+  const db = new (load("typeorm") as { DataSource: new (options: object) => DataSource }).DataSource({ type, url });
+  const ready = db.initialize();
+  return {
+    get root() {
+      return db.driver.master ?? db.driver.pool;
+    },
+    transaction: (work) => ready.then(() => db.transaction(async (manager) => work(await manager.queryRunner.connect()))),
+    close: () => ready.then(() => db.destroy()),
+  };
+}
+
 function withDrizzleMysql(pool: mysql.Pool): Library {
-  const db = drizzleMysql(pool);
+  const db = drizzleMysql({ client: pool });
   return { root: db, transaction: (work) => db.transaction(work), close: () => pool.promise().end() };
 }
 
 function withKysely({ CamelCasePlugin, Kysely, MysqlDialect, PostgresDialect }: typeof kysely, pool: pg.Pool | mysql.Pool): Library {
   const dialect = pool instanceof pg.Pool ? new PostgresDialect({ pool }) : new MysqlDialect({ pool: pool as never });
   const db = new Kysely<object>({ dialect, plugins: [new CamelCasePlugin()] });
+  return { root: db, transaction: (work) => db.transaction().execute(work), close: () => db.destroy() };
+}
+
+function withKyselyPostgresJs(url: string): Library {
+  const { PostgresJSDialect } = load("kysely-postgres-js") as { PostgresJSDialect: new (options: object) => kysely.Dialect };
+  const postgres = (load("postgres") as { default: (url: string) => object }).default(url);
+  const db = new kysely.Kysely<object>({ dialect: new PostgresJSDialect({ postgres }) });
   return { root: db, transaction: (work) => db.transaction().execute(work), close: () => db.destroy() };
 }
 
@@ -104,6 +137,9 @@ function mariadbAdapter(url: string): PrismaMariaDb {
 
 type Libraries = Record<string, (url: string) => Library>;
 
+/** The matrix installs further libraries together with the newest versions. */
+const newest = (more: Libraries): Libraries => (process.env.OUTRIDER_TEST_NEWEST ? more : {});
+
 const onMysql: Libraries = {
   mysql2: (url) => withMysql(mysql.createPool(url), "promise"),
   "older mysql2, callbacks, awkward settings": (url) => withMysql(awkwardPool(olderMysql, url), "callback"),
@@ -111,6 +147,7 @@ const onMysql: Libraries = {
   "Kysely, awkward settings": (url) => withKysely(kysely, awkwardPool(olderMysql, url)),
   "older Kysely": (url) => withKysely(olderKysely, mysql.createPool(url)),
   Prisma: (url) => withPrisma(prisma("mysql", mariadbAdapter(url))),
+  ...newest({ TypeORM: (url) => withTypeOrm("mysql", url) }),
 };
 
 export const libraries: Record<Server, Libraries> = {
@@ -118,10 +155,16 @@ export const libraries: Record<Server, Libraries> = {
     pg: (url) => withPg(pg, url),
     "older pg": (url) => withPg(olderPg, url),
     Drizzle: withDrizzlePg,
+    "Drizzle's own driver": (url) => withDrizzleDriver("drizzle-orm-next/postgres", url),
     Kysely: (url) => withKysely(kysely, new pg.Pool({ connectionString: url })),
     "older Kysely": (url) => withKysely(olderKysely, new pg.Pool({ connectionString: url })),
     Prisma: (url) => withPrisma(prisma("postgres", new PrismaPg({ connectionString: url }))),
     "extended Prisma": (url) => withExtendedPrisma(prisma("postgres", new PrismaPg({ connectionString: url }))),
+    ...newest({
+      "Drizzle, postgres.js": (url) => withDrizzleDriver("drizzle-orm/postgres-js", url),
+      "Kysely, postgres.js": withKyselyPostgresJs,
+      TypeORM: (url) => withTypeOrm("postgres", url),
+    }),
   },
   mysql: onMysql,
   mariadb: onMysql,

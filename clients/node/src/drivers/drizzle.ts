@@ -1,6 +1,6 @@
 import type { Dialect } from "../config.js";
 import { OutriderError } from "../errors.js";
-import { MAX_PARAMETERS, notATransaction, type Parameter, portable, type Session } from "../session.js";
+import { MAX_PARAMETERS, notATransaction, type Parameter, portable, portableSql, type Session } from "../session.js";
 import { affectedRows } from "./mysql2.js";
 
 export interface DrizzleDatabase {
@@ -71,7 +71,7 @@ export class DrizzleSession implements Session {
 
   /** Passes a compiled query, so that this package need not import drizzle-orm. */
   private run(sql: string, parameters: Parameter[]): Promise<unknown> {
-    const query = { sql, params: portable(this.dialect, parameters) };
+    const query = { sql: portableSql(sql), params: portable(this.dialect, parameters) };
     return this.db.execute({ getSQL: () => ({ toQuery: () => query }) });
   }
 }

@@ -1,4 +1,5 @@
 import { notATransaction, type Session } from "../session.js";
+import { type DrizzleConnection, DrizzleConnectionSession } from "./drizzle-postgres.js";
 import { type DrizzleDatabase, drizzleDialect, DrizzleSession } from "./drizzle.js";
 import { type KyselyDatabase, KyselySession } from "./kysely.js";
 import { type Mysql2Connection, Mysql2Session } from "./mysql2.js";
@@ -6,7 +7,7 @@ import { type PgClient, PgSession } from "./pg.js";
 import { type PrismaClient, PrismaSession } from "./prisma.js";
 
 /**
- * A pg client or a mysql2 connection with an open transaction, or a transaction of Drizzle, Kysely or Prisma.
+ * A pg client or a mysql2 connection with an open transaction, or a transaction of Drizzle, Kysely or Prisma 7.
  * The types are structural, so that none of these libraries has to be installed.
  */
 export type Transaction =
@@ -22,7 +23,7 @@ export type Queryable = Transaction | { query: unknown; totalCount: number } | {
 /** Returns the session for an object of a supported library, which need not be a transaction. */
 export function sessionOf(db: unknown): Session {
   const session = typeof db === "object" && db !== null ? detect(db) : undefined;
-  if (!session) throw notATransaction("not an object of a supported library", "pass a transaction of pg, mysql2, Drizzle, Kysely or Prisma");
+  if (!session) throw notATransaction("not an object of a supported library", "pass a transaction of pg, mysql2, Drizzle, Kysely or Prisma 7, or for TypeORM, await manager.queryRunner.connect()");
   return session;
 }
 
@@ -35,5 +36,7 @@ function detect(db: object): Session | undefined {
   const dialect = drizzleDialect(db);
   if (!dialect) return undefined;
   const drizzle = db as DrizzleDatabase;
-  return new DrizzleSession(drizzle, dialect, drizzle.session?.client && detect(drizzle.session.client));
+  const client = drizzle.session?.client;
+  const driver = client && "txStatus" in client ? new DrizzleConnectionSession(client as unknown as DrizzleConnection) : client && detect(client);
+  return new DrizzleSession(drizzle, dialect, driver);
 }

@@ -1,6 +1,6 @@
 import type { Dialect } from "../config.js";
 import { OutriderError } from "../errors.js";
-import { MAX_PARAMETERS, notATransaction, type Parameter, portable, type Session } from "../session.js";
+import { MAX_PARAMETERS, notATransaction, type Parameter, portable, portableSql, type Session } from "../session.js";
 import { type KyselyConnection, type KyselyResult, rawQuery, TransactionGuard } from "./kysely-guard.js";
 
 export interface KyselyDatabase {
@@ -52,7 +52,7 @@ export class KyselySession implements Session {
   }
 
   private run(sql: string, parameters: Parameter[]): Promise<KyselyResult> {
-    return this.withConnection((connection) => connection.executeQuery(rawQuery(sql, portable(this.dialect, parameters))));
+    return this.withConnection((connection) => connection.executeQuery(rawQuery(portableSql(sql), portable(this.dialect, parameters))));
   }
 
   private withConnection<T>(work: (connection: KyselyConnection) => Promise<T>): Promise<T> {
