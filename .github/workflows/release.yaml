@@ -74,6 +74,14 @@ jobs:
           CENTRAL_PASSWORD: ${{ secrets.CENTRAL_PASSWORD }}
           GPG_PRIVATE_KEY: ${{ secrets.GPG_PRIVATE_KEY }}
           GPG_PASSPHRASE: ${{ secrets.GPG_PASSPHRASE }}
+      # Staged publishing needs Node.js 22.14 and npm 11.15.
+      - if: matrix.registry == 'npm'
+        uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - if: matrix.registry == 'npm'
+        run: npm install --global --ignore-scripts npm@11.19.1
       - if: matrix.registry == 'npm'
         run: scripts/release npm dist
         env:
