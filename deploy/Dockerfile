@@ -14,7 +14,7 @@ RUN --mount=type=cache,target=/cache \
     -o /out/outrider ./cmd/outrider
 
 # This base provides CA certificates, time zones and /tmp, but no shell.
-FROM gcr.io/distroless/static-debian12:nonroot
+FROM gcr.io/distroless/static-debian13:nonroot
 LABEL org.opencontainers.image.title=Outrider org.opencontainers.image.licenses=Apache-2.0
 COPY --from=build /out/outrider /usr/bin/outrider
 COPY LICENSE /usr/share/doc/outrider/LICENSE
