@@ -95,6 +95,24 @@ func TestDocumentedInsert(t *testing.T) {
 	}
 }
 
+// Each block of the guide is part of the example that the Spring client's tests run.
+func TestTenantGuideShowsTheExample(t *testing.T) {
+	sources := files(t, func(name string) bool {
+		return strings.HasPrefix(name, "clients/spring/src/test/") && strings.Contains(name, "/tenants")
+	})
+	indentation := regexp.MustCompile(`(?m)^ +`)
+	example := indentation.ReplaceAllString(strings.Join(slices.Collect(maps.Values(sources)), ""), "")
+	blocks := doctest.Read(t, "docs/guides/tenants.md").Blocks("java", "properties")
+	if len(blocks) == 0 {
+		t.Fatal("tenants.md has no code")
+	}
+	for _, b := range blocks {
+		if !strings.Contains(example, indentation.ReplaceAllString(b.Code, "")) {
+			t.Errorf("the example lacks this block of tenants.md:\n%s", b.Code)
+		}
+	}
+}
+
 // pointers are pages that only link to another one. They remain because released messages name them.
 var pointers = []string{
 	"docs/guides/archiving.md", "docs/guides/audit.md", "docs/guides/several-destinations.md", "docs/guides/single-sign-on.md",
