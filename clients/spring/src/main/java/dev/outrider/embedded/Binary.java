@@ -5,14 +5,10 @@ import java.io.InputStream;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
-import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFileAttributes;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -26,7 +22,6 @@ import org.springframework.core.io.ClassPathResource;
 public record Binary(@Nullable Path named, Path parent) {
   static final String DIRECTORY_REMEDY = "set outrider.embedded.directory to a directory that is"
       + " writable and not mounted noexec, or outrider.embedded.binary to an installed binary";
-  private static final String PRIVATE = "rwx------";
 
   /** Returns the name of this JVM's platform, such as linux-amd64. */
   static String platform() {
@@ -57,6 +52,8 @@ public record Binary(@Nullable Path named, Path parent) {
       Path file = privateDirectory().resolve("outrider-" + version + suffix);
       extract(new ClassPathResource(resource, Binary.class.getClassLoader()), file);
       return file;
+    } catch (PrivateDirectory.RefusedException e) {
+      throw new IllegalStateException("cannot extract the Outrider binary: " + e.getMessage(), e);
     } catch (IOException e) {
       throw new IllegalStateException("cannot extract the Outrider binary to " + parent + ": " + e
           + "; " + DIRECTORY_REMEDY, e);
@@ -91,24 +88,14 @@ public record Binary(@Nullable Path named, Path parent) {
     return user;
   }
 
-  /** Refuses a directory in which another user could replace the binary. */
+  /** Returns a directory in which no other user can have replaced the binary. */
   Path privateDirectory() throws IOException {
     UserPrincipal user = user();
     Path directory = parent.resolve("outrider-" + user.getName().replaceAll("\\W", "_"));
     if (!directory.getFileSystem().supportedFileAttributeViews().contains("posix")) {
       return Files.createDirectories(directory);
     }
-    var permissions = PosixFilePermissions.fromString(PRIVATE);
-    try {
-      Files.createDirectory(directory, PosixFilePermissions.asFileAttribute(permissions));
-    } catch (FileAlreadyExistsException e) {
-      var found =
-          Files.readAttributes(directory, PosixFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
-      if (!found.isDirectory() || !found.owner().equals(user)
-          || !found.permissions().equals(permissions)) {
-        throw new IOException(directory + " is not private to " + user.getName(), e);
-      }
-    }
+    new PrivateDirectory(directory, user).prepare();
     return directory;
   }
 }

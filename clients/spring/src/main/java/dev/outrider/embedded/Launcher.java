@@ -33,6 +33,9 @@ final class Launcher {
       }
       settings.put("launcher", Map.of("directory", directory.toString(),
           "name", environment.getProperty("spring.application.name", "application")));
+    } catch (PrivateDirectory.RefusedException e) {
+      LogFactory.getLog(Launcher.class).warn("Cannot install the launcher; delivery is not"
+          + " affected: " + e.getMessage());
     } catch (IOException e) {
       LogFactory.getLog(Launcher.class).warn("Cannot install the launcher; delivery is not"
           + " affected: " + e + "; set outrider.embedded.directory to a writable directory, or"

@@ -67,6 +67,11 @@ class LauncherTest extends Applications {
       Path unwritable = Files.createFile(directory.resolve("file")).resolve("tmp");
       application.withPropertyValues("outrider.embedded.directory=" + unwritable).run(context -> assertThat(context).hasNotFailed());
       assertThat(log).contains("Cannot install the launcher");
+
+      Path link = new Binary(null, directory).privateDirectory();
+      Files.createSymbolicLink(link, Files.move(link, directory.resolve("target")));
+      application.run(context -> assertThat(context).hasNotFailed());
+      assertThat(log).contains("delivery is not affected: " + link + " is a link");
     }
   }
 }
