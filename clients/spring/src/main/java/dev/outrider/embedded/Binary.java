@@ -43,8 +43,10 @@ public record Binary(@Nullable Path named, Path parent) {
     var checksum = new ClassPathResource(resource + ".checksum", Binary.class.getClassLoader());
     if (!checksum.exists()) {
       throw new IllegalStateException("the class path has no Outrider binary for " + platform()
-          + "; add outrider-spring-boot-embedded without excluding outrider-binary-" + platform()
-          + ", or set outrider.embedded.binary");
+          + "; add io.github.outrider-dev:outrider-binary-" + platform() + ", or stop excluding"
+          + " it from the dependencies or from the packaged jar (the excludes of Maven's"
+          + " repackage or Gradle's bootJar); or set outrider.embedded.binary to an installed"
+          + " binary");
     }
     try {
       String version = checksum.getContentAsString(StandardCharsets.US_ASCII).substring(0, 16);

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The test resources have a binary for Linux on the imaginary architecture test. */
@@ -133,11 +134,12 @@ class BinaryTest {
     assertThat(file).exists();
   }
 
-  @Test
-  void choosesThePlatformAtRunTime() {
-    System.setProperty("os.name", "Mac OS X");
-    System.setProperty("os.arch", "aarch64");
-    assertThatThrownBy(new Binary(null, directory)::locate).hasMessageContaining("outrider-binary-darwin-arm64");
+  @ParameterizedTest
+  @CsvSource({"Mac OS X,aarch64,darwin-arm64", "Mac OS X,x86_64,darwin-amd64", "Linux,aarch64,linux-arm64", "Windows 11,amd64,windows-amd64"})
+  void namesTheMissingArtifact(String os, String arch, String platform) {
+    System.setProperty("os.name", os);
+    System.setProperty("os.arch", arch);
+    assertThatThrownBy(new Binary(null, directory)::locate).hasMessageContainingAll("io.github.outrider-dev:outrider-binary-" + platform, "repackage", "bootJar");
   }
 
   private static void chmod(Path path, String permissions) throws Exception {
