@@ -16,11 +16,13 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
+import org.springframework.core.env.Environment;
 
 /** Configures the child process, and the listener through which it runs tasks. */
 @AutoConfiguration(after = OutriderAutoConfiguration.class)
@@ -28,6 +30,21 @@ import org.springframework.context.annotation.Conditional;
 public class OutriderEmbeddedAutoConfiguration {
   /** A bean of this name marks the context of a test, in which nothing starts by itself. */
   public static final String TEST_MARKER = "outriderTestContext";
+
+  /**
+   * Refuses a native image before other beans fail for lack of their resources. AOT processing
+   * cannot refuse it, because the same output also runs on a JVM.
+   */
+  @Bean
+  @Conditional(EmbeddedCondition.class)
+  static BeanFactoryPostProcessor outriderNativeImageCheck(Environment environment) {
+    return beans -> {
+      if ("runtime".equals(environment.getProperty("org.graalvm.nativeimage.imagecode"))) {
+        throw new IllegalStateException("Outrider's embedded mode does not support a GraalVM"
+            + " native image; run the application on a JVM, with or without Spring AOT");
+      }
+    };
+  }
 
   @Bean
   @Conditional(EmbeddedCondition.OrListen.class)
