@@ -23,7 +23,7 @@ const (
 
 var dialectColumns = map[string]string{
 	"postgres": "id bigserial primary key, created_at timestamptz default now(), claimed_at timestamptz, published_at timestamptz",
-	"mysql":    "id bigint auto_increment primary key, created_at datetime(6) default (utc_timestamp(6)), claimed_at datetime(6), published_at datetime(6)",
+	"mysql":    "id bigint auto_increment primary key, created_at datetime(6) default (utc_timestamp(6)), claimed_at timestamp(6), published_at timestamp(6)",
 }
 
 // database has one user for each role. SQLite has no users, so all its roles are the same.

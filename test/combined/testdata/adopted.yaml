@@ -13,6 +13,9 @@ sources:
       created_at: created_at
       published_at: published_at
       claimed_at: claimed_at
+      {{- if eq .Dialect "mysql"}}
+      timestamp_zone: {zone: Asia/Seoul, columns: [claimed_at, published_at]}
+      {{- end}}
       where: "approved and attempts < 100"
       expires_at: expires_at
       min_age: 10ms
