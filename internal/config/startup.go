@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -148,6 +149,9 @@ func (k startupChecker) mapping(path string, s Source) {
 			return
 		}
 		k.driverError(path, t.Validate(s.Dialect()))
+	} else if z := t.TimestampZone; z != nil {
+		_, err := sqldb.NewTimestampZone(s.Dialect(), z.Zone, z.Columns, []string{t.CreatedAt, t.AvailableAt})
+		k.driverError(path, err)
 	}
 	if t.Zone == "" || t.Zone == "UTC" || zoneOffset.MatchString(t.Zone) {
 		return
