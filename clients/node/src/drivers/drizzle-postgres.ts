@@ -21,7 +21,8 @@ export class DrizzleConnectionSession implements Session {
   }
 
   confirmTransaction(): Promise<void> {
-    return Promise.resolve().then(() => this.requireTransaction());
+    this.requireTransaction(); // it needs no round trip, because txRoot already reflects a queued ROLLBACK
+    return Promise.resolve();
   }
 
   async execute(sql: string, parameters: Parameter[]): Promise<number> {
