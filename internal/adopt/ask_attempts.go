@@ -21,6 +21,9 @@ type limitChoices struct {
 
 // attemptsLimit returns no conditions if the rows show that the status alone ends the retries.
 func (f *filterQuestions) attemptsLimit(overtaken sample.Rows) limitChoices {
+	if f.worker { // a condition would leave a failed task pending
+		return limitChoices{}
+	}
 	t, counter := f.mapping, f.mapping.Attempts
 	if counter == "" && len(f.evidence.counters) > 0 {
 		counter = f.evidence.counters[0]

@@ -101,7 +101,7 @@ func (f *filterQuestions) askForCondition() {
 		}
 	}
 	limit := f.attemptsLimit(overtaken)
-	if len(limit.conditions) > 0 && !f.worker { // a condition would leave a failed task pending
+	if len(limit.conditions) > 0 {
 		if q.add(limit.column, limit.evidence, limit.conditions, limit.best); limit.best != "" {
 			selected = f.evidence.unattempted(selected)
 		}

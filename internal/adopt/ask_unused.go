@@ -40,7 +40,6 @@ func (in *inference) roleChoices() (choices []Choice) {
 		{t.NextAttempt == "" && t.AvailableAt == "", "available_at: COLUMN", "a row does not run before this time"},
 		{t.Error == "", "error: COLUMN", "the worker writes the last error to it"},
 		{t.ClaimedBy == "", "claimed_by: COLUMN", "the worker writes its name to it"},
-		{t.Delivered != "delete", `on_delivery: {COLUMN: {sql: "current_timestamp"}}`, "the worker sets it to the time of completion"},
 		{slices.Contains(missing, "attempts"), "attempts: COLUMN", "the worker counts attempts in it, instead of in a new column"},
 		{slices.Contains(missing, "claimed_at"), "claimed_at: COLUMN", "the worker writes the claim time to it, instead of to a new column"},
 	} {
@@ -73,6 +72,13 @@ func (in *inference) askForUnusedColumns() {
 		if slices.ContainsFunc(columns, func(x rowstore.Column) bool { return x.Name == c.Name }) {
 			names, q.Evidence, uses[i] = append(names, c.Name), append(q.Evidence, present.describeInTasks(c)), ColumnUse{c.Name, "asked", IgnoreKey}
 		}
+	}
+	writes := &filterQuestions{&accounting{subject: present.subject, profile: newProfile(present)}}
+	for _, c := range filter(columns, func(c rowstore.Column) bool {
+		return c.Is("time") && !c.Touched && !c.Generated && in.mapping.Delivered != "delete"
+	}) {
+		answer := "on_delivery: " + flowMap(map[string]string{c.Name: rowstore.SQL(writes.currentTimeSQL(c))})
+		q.offer(Choice{Answer: answer, Label: "the worker sets it to the time of completion", Mapping: answer})
 	}
 	q.offer(Choice{Answer: flowList(slices.Concat(in.mapping.IgnoreColumns, names)...), Label: "the worker neither reads nor writes these columns"})
 	in.draft.add(q)

@@ -151,3 +151,14 @@ func TestOrderOfTasksIsStated(t *testing.T) {
 		t.Errorf("got %+v", a)
 	}
 }
+
+func TestCompletionTimeIsOfferedInTheMappingsZone(t *testing.T) {
+	t.Parallel()
+	r := jobReport(t, "postgres", ", seen timestamp", ", null")
+	if err := r.Answer("zone", "Asia/Seoul"); err != nil {
+		t.Fatal(err)
+	}
+	if want := `on_delivery: {seen: {sql: "now() AT TIME ZONE 'Asia/Seoul'"}}`; !strings.Contains(mappingText(r), want) {
+		t.Errorf("want the choice %s:\n%s", want, mappingText(r))
+	}
+}

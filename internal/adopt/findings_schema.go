@@ -87,16 +87,12 @@ func (rv *review) findIndex() {
 	if rv.report.Tasks { // a relay reads next_attempt from the rows that it has selected
 		due = cmp.Or(due, t.NextAttempt)
 	}
-	if claim := claimColumns(t); len(claim) > 0 {
-		if !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, claim[0]) }) {
-			rv.add("no-index", "no index orders the pending rows by "+claim[0]+", so every claim sorts all of them", evidence, rv.createIndex("_by_priority", ""))
-		}
-		return
-	}
-	switch {
+	switch claim := claimColumns(t); {
+	case len(claim) > 0 && !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, claim[0]) }):
+		rv.add("no-index", "no index orders the pending rows by "+claim[0]+", so every claim sorts all of them", evidence, rv.createIndex("_by_priority", ""))
 	case len(usable) == 0:
 		rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, rv.createIndex("_pending", due))
-	case due != "" && !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, due) }):
+	case len(claim) == 0 && due != "" && !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, due) }):
 		rv.add("no-index", "no index selects the pending rows by "+due+", so every poll reads all scheduled rows", evidence, rv.createIndex("_due", due))
 	case rv.table.Partial() && t.Status != nil && (rv.lacksIndex(t.Status.Publishing) || rv.lacksIndex(t.Status.Failed)):
 		rv.add("partial-index", "no index selects the claimed and failed rows, so metrics and maintenance scan the whole table", evidence, rv.createIndex("_by_status", due))

@@ -154,7 +154,7 @@ func (c *Adopt) next(r *adopt.Report) string {
 		start = "add the properties above, and deploy the application; see docs/guides/spring-embedded.md"
 	}
 	if len(r.Missing) > 0 {
-		start = "check which rows would run with outrider adopt --preview -c FILE and the same --table; " + start
+		start = "to see which rows would run: " + strings.Replace(verify, "--verify", "--preview --table TABLE", 1) + "; " + start
 	}
 	if len(r.Changes) > 0 {
 		start = "run the statements above; " + start
