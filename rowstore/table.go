@@ -176,6 +176,10 @@ type Table struct {
 	// a SQL expression, as in `{saga_status: STARTED, updated_at: {sql: "now()"}}`.
 	OnDelivery map[string]string `yaml:"on_delivery" sql:"value" means:"none"`
 
+	// Further columns that a worker writes when it marks a task as FAILED, in the form of
+	// `on_delivery`, as in `{locked_by: "NULL", finished_at: {sql: "now()"}}`. It applies only to tasks.
+	OnFailure map[string]string `yaml:"on_failure" sql:"value" means:"none"`
+
 	// List of columns of a job table that workers do not need. If this key is present, `adopt --check`
 	// and `doctor` report any column that is neither mapped nor listed.
 	IgnoreColumns []string `yaml:"ignore_columns" means:"none"`
@@ -267,7 +271,7 @@ func (t Table) spec() mapping.Spec {
 		ClaimedBy: t.ClaimedBy, ClaimedAt: t.ClaimedAt, Version: t.Version, Delivered: t.Delivered,
 		Order: t.Order, ClaimOrder: t.ClaimOrder, HeaderColumns: t.HeaderColumns, Except: t.Except, AlsoPending: t.AlsoPending, IgnoreStatus: t.IgnoreStatus,
 		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
-		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery,
+		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery, OnFailure: t.OnFailure,
 		MaxAttempts: t.MaxAttempts, MaxRetries: t.MaxRetries, TimestampZone: (*mapping.TimestampZone)(t.TimestampZone),
 		RetryDelays: t.RetryDelays, NativeTasks: t.prefix != "",
 	}

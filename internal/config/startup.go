@@ -209,7 +209,7 @@ func (k startupChecker) driverError(path string, err error) {
 	message := driverPrefix.ReplaceAllString(err.Error(), "")
 	if m := leadingField.FindStringSubmatch(message); m != nil {
 		key := join(path, strings.ToLower(wordStart.ReplaceAllString(m[1], "${1}_$2")))
-		if strings.HasPrefix(m[1], "on_delivery.") { // the name of a column follows
+		if strings.HasPrefix(m[1], "on_delivery.") || strings.HasPrefix(m[1], "on_failure.") { // the name of a column follows
 			key = join(path, m[1])
 		}
 		if _, given := k.at[key]; given && !strings.HasPrefix(message, m[0]+"and ") {

@@ -23,6 +23,7 @@ var optionalAnswers = map[string]string{
 	"timestamp_zone": "the application's time zone and the TIMESTAMP columns that it writes, as {zone: ZONE, columns: [COLUMN]}",
 	"ignore_columns": "the columns that workers do not need, after you have mapped the others with max_attempts, max_retries, claim_order, result, where or header_columns",
 	"on_delivery":    "the columns to set on delivery, as {COLUMN: VALUE}",
+	"on_failure":     "the columns to set when a task becomes FAILED, as {COLUMN: VALUE}",
 
 	"status.column":    "the column that holds a row's delivery status",
 	"status.published": "the status value of delivered rows",

@@ -182,7 +182,4 @@ func (k *checker) selectTaskTable(path string, s *Source) {
 	if t := s.Table; t.Status == nil || slices.Contains([]string{t.Status.Publishing, t.Status.Failed, t.ClaimedAt, t.Attempts}, "") {
 		k.bad(path+".table", "must map status.publishing, status.failed, claimed_at and attempts for a worker; outrider adopt --tasks prints the statements that add them")
 	}
-	if _, written := s.Table.OnDelivery[s.Table.ClaimedBy]; written && s.Table.ClaimedBy != "" {
-		k.bad(path+".table.on_delivery."+s.Table.ClaimedBy, "workers need claimed_by to recognize the tasks that they have completed")
-	}
 }

@@ -59,7 +59,6 @@ func TestWorkerProblems(t *testing.T) {
 		{"retention: {published: 1d}", workerURL, "", "retention.tasks"},
 		{"heartbeat: {}", workerURL, "", "requires a destination"},
 		{"table: {name: jobs}", workerURL, "", "must map status.publishing"},
-		{"table: {name: jobs, status: {publishing: RUN, failed: FAILED}, attempts: n, claimed_at: at, claimed_by: pod, on_delivery: {pod: x}}", workerURL, "", "workers need claimed_by"},
 		{taskMapping, workerURL, "destinations: [{name: d, log: {}}]", "compete for its rows"},
 		{taskMapping, workerURL + ", timeout: 10m", "", "stuck_after"},
 		{taskMapping, workerURL + ", types: [A]", "", "matches no task"},

@@ -22,7 +22,10 @@ func Validate(spec Spec, d sqldb.Dialect) error {
 	if i := slices.Index(names, ""); i >= 0 {
 		return fmt.Errorf("header_columns: %q names no column; expected COLUMN or HEADER=COLUMN", t.HeaderColumns[i])
 	}
-	if names = append(slices.Concat(names, t.deliveryColumns()), t.ID, t.Payload, t.Headers); t.Status != nil {
+	for _, w := range t.furtherWrites() {
+		names = append(names, w.column)
+	}
+	if names = append(names, t.ID, t.Payload, t.Headers); t.Status != nil {
 		names = append(names, t.Status.Column)
 	}
 	for _, name := range names {
@@ -30,7 +33,7 @@ func Validate(spec Spec, d sqldb.Dialect) error {
 	}
 	c := checker{t}
 	_, err := parseExpressions(t)
-	return cmp.Or(err, c.status(), c.combinations(), c.onDelivery(), c.overwrites(), c.content())
+	return cmp.Or(err, c.status(), c.combinations(), c.furtherColumns(), c.overwrites(), c.content())
 }
 
 // ValidateRetention returns the reason why retention cannot work, if it is known without a
@@ -74,7 +77,7 @@ func (c checker) all() error {
 	if err := c.columnTypes(); err != nil {
 		return mismatch(err)
 	}
-	return mismatch(c.status(), c.combinations(), c.onDelivery(), c.generated(), c.overwrites(), c.content(), c.uniqueID())
+	return mismatch(c.status(), c.combinations(), c.furtherColumns(), c.generated(), c.overwrites(), c.content(), c.uniqueID())
 }
 
 // columnTypes checks that each mapped column exists and has a suitable type.

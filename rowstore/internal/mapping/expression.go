@@ -51,8 +51,8 @@ func (s *Spec) SQLSettings() []Setting {
 	if s.Where != "" {
 		settings = append(settings, Setting{whereKey, SQL(s.Where)})
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.OnDelivery)) {
-		settings = append(settings, Setting{"on_delivery." + name, s.OnDelivery[name]})
+	for _, w := range s.furtherWrites() {
+		settings = append(settings, Setting{w.key(), w.value})
 	}
 	return slices.DeleteFunc(settings, func(x Setting) bool { return !IsExpression(x.Column) })
 }
@@ -61,16 +61,17 @@ const whereKey = "where"
 
 // expressions holds all SQL of a mapping.
 type expressions struct {
-	all        []*usersql.Expression
-	values     map[string]*usersql.Expression // the parts of a message, by setting
-	condition  *usersql.Expression            // Spec.Where, or nil
-	onDelivery []*usersql.Expression
-	columns    map[*usersql.Expression][]string // those of the table that each reads
+	all         []*usersql.Expression
+	values      map[string]*usersql.Expression   // the parts of a message, by setting
+	condition   *usersql.Expression              // Spec.Where, or nil
+	assignments map[string]*usersql.Expression   // of further columns, by key
+	columns     map[*usersql.Expression][]string // those of the table that each reads
 }
 
 // parseExpressions checks what can be checked without the database.
 func parseExpressions(t *Table) (x expressions, err error) {
 	x.values, x.columns = map[string]*usersql.Expression{}, map[*usersql.Expression][]string{}
+	x.assignments = map[string]*usersql.Expression{}
 	for _, s := range t.SQLSettings() {
 		text, _ := Expression(s.Column)
 		use := useOf(s.Key)
@@ -81,7 +82,7 @@ func parseExpressions(t *Table) (x expressions, err error) {
 		case use == usersql.Condition:
 			x.condition = e
 		case use == usersql.Assignment:
-			x.onDelivery = append(x.onDelivery, e)
+			x.assignments[s.Key] = e
 		case x.values[s.Column] == nil:
 			x.values[s.Column] = e
 		}
@@ -94,7 +95,7 @@ func useOf(key string) usersql.Use {
 	switch {
 	case key == whereKey:
 		return usersql.Condition
-	case strings.HasPrefix(key, "on_delivery."):
+	case strings.HasPrefix(key, onDeliveryKey+"."), strings.HasPrefix(key, onFailureKey+"."):
 		return usersql.Assignment
 	case key == "payload", key == "headers":
 		return usersql.Content

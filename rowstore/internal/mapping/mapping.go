@@ -109,6 +109,7 @@ type Mapping struct {
 	Records     *Records
 	Fingerprint *Fingerprint
 	OnDelivery  []Assignment
+	OnFailure   []Assignment
 	// ConfiguredName identifies the table in the ops tables. Name can have a schema that it lacks.
 	ConfiguredName string
 }
@@ -136,7 +137,7 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 		return nil, err
 	}
 	m.Keys = &Keys{table: t, times: m.Times}
-	m.OnDelivery = newOnDelivery(t)
+	m.OnDelivery, m.OnFailure = newAssignments(t, onDeliveryKey), newAssignments(t, onFailureKey)
 	m.Where = newConditions(t, m.Times, m.Keys, newSelection(t, m.Times))
 	t.guards = newGuards(ctx, db, m)
 	m.Records = newRecords(t, m.Times, m.Keys)

@@ -37,7 +37,7 @@ type Spec struct {
 
 	Status                        *Status
 	TimestampZone                 *TimestampZone
-	OnDelivery                    map[string]string
+	OnDelivery, OnFailure         map[string]string
 	RetryDelays                   map[string]time.Duration
 	StuckAfter, MinAge            time.Duration
 	Unordered, NoPayload, Workers bool
@@ -124,6 +124,8 @@ func (s *Spec) TaskOnlyKey() string {
 		return "max_attempts"
 	case s.MaxRetries != "":
 		return "max_retries"
+	case len(s.OnFailure) > 0:
+		return onFailureKey
 	}
 	return ""
 }
@@ -145,9 +147,9 @@ func (s *Spec) Written() []Setting {
 	if s.Status != nil && s.Delivered != ByDelete {
 		written = append(written, Setting{"status.column", s.Status.Column})
 	}
-	for _, name := range s.deliveryColumns() {
-		if !slices.ContainsFunc(written, func(w Setting) bool { return w.Column == name }) {
-			written = append(written, Setting{"on_delivery." + name, name})
+	for _, further := range s.furtherWrites() {
+		if !slices.ContainsFunc(written, func(w Setting) bool { return w.Column == further.column }) {
+			written = append(written, Setting{further.key(), further.column})
 		}
 	}
 	return slices.DeleteFunc(written, func(w Setting) bool { return w.Column == "" })

@@ -117,7 +117,11 @@ func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey, keepAttem
 	if !o.HasFailedStatus() {
 		return nil
 	}
-	return o.Rows.Update(t, keys, o.Rows.Change().Reset(), o.Where.StatusIs(o.Status.Failed))
+	revived := o.Rows.Change().Reset()
+	if _, written := o.Spec.OnFailure[o.PublishedAt]; written {
+		revived.Clear(o.PublishedAt)
+	}
+	return o.Rows.Update(t, keys, revived, o.Where.StatusIs(o.Status.Failed))
 }
 
 // resetStranded makes isolated or orphaned rows pending, with no attempts. A row that was already

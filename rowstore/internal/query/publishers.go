@@ -59,7 +59,7 @@ func (in *Inspector) LastForeignClaim(ctx context.Context) (last store.ForeignCl
 // those in which Outrider leaves or writes a claimed_by that is not its own.
 func claimSamples(m *mapping.Mapping) []string {
 	samples := []string{m.ByStatus + ` where ` + m.Where.Claimed}
-	if m.HasFailedStatus() {
+	if _, overwritten := m.Spec.OnFailure[m.ClaimedBy]; m.HasFailedStatus() && !overwritten {
 		samples = append(samples, m.ByStatus+` where `+m.Where.StatusIs(m.Status.Failed))
 	}
 	if _, overwritten := m.Spec.OnDelivery[m.ClaimedBy]; !overwritten {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,9 +42,9 @@ func (c *Change) clause() (set string, args []any) {
 // Empty reports whether the Change sets no column.
 func (c *Change) Empty() bool { return len(c.set) == 0 }
 
-// Set assigns an expression to a column.
+// Set assigns an expression to a column, unless the Change already sets it.
 func (c *Change) Set(column, expression string, args ...any) *Change {
-	if column != "" {
+	if column != "" && !slices.ContainsFunc(c.set, func(a assignment) bool { return a.column == column }) {
 		c.set = append(c.set, assignment{column, expression, args})
 	}
 	return c
@@ -163,6 +164,14 @@ func (c *Change) Finish(state store.State) *Change {
 		}
 	}
 	return c.Status(state).Now(c.m.PublishedAt)
+}
+
+// Fail marks a task as Failed. Spec.OnFailure comes first, so it takes precedence over the time of the claim.
+func (c *Change) Fail() *Change {
+	for _, a := range c.m.OnFailure {
+		c.Set(a.Column, a.Value)
+	}
+	return c.Status(store.Failed)
 }
 
 // OwnerPrefix begins every claimed_by value that a relay or worker writes.

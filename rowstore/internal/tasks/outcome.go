@@ -157,7 +157,7 @@ func (r *recorder) unfinished(outcome store.Outcome) *state.Change {
 	case store.Waiting:
 		r.addFailure(change.Status(store.Pending), &outcome)
 	default:
-		r.addFailure(change.Status(store.Failed), &outcome)
+		r.addFailure(change.Fail(), &outcome)
 	}
 	if o.CountsClaims() {
 		change.Attempts(outcome.Attempts)
@@ -240,7 +240,7 @@ func (r *recorder) repetition(row *state.Row) *state.Change {
 	if !row.LastRevision() {
 		return change.Reset()
 	}
-	return change.Status(store.Failed).Failure(&store.Outcome{State: store.Failed, Attempts: row.Record.Attempts, Class: state.ClassRowChanged,
+	return change.Fail().Failure(&store.Outcome{State: store.Failed, Attempts: row.Record.Attempts, Class: state.ClassRowChanged,
 		Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", state.MaxRevisions)})
 }
 

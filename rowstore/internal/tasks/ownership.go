@@ -81,12 +81,10 @@ func newOwnership(ctx context.Context, o *state.Outbox) (ownership, error) {
 	if o.Kind() != outrider.Postgres || o.Delivered != mapping.ByMark {
 		return w, nil
 	}
-	written := func(column string) bool {
-		_, assigned := o.Spec.OnDelivery[column]
-		return assigned || o.IsControlColumn(column)
-	}
 	indexes, err := sqldb.Indexes(o.DB.With(ctx), o.Dialect, o.Name)
-	if !slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Unique && x.Where == "" && slices.ContainsFunc(x.Key, written) }) {
+	if !slices.ContainsFunc(indexes, func(x sqldb.Index) bool {
+		return x.Unique && x.Where == "" && slices.ContainsFunc(x.Key, o.IsControlColumn)
+	}) {
 		w.skipLocked = ` for no key update skip locked`
 	}
 	return w, err
@@ -204,17 +202,18 @@ func (w ownership) whySkipped(t *state.Tx, claims []*claim) (map[*claim]error, e
 }
 
 // queueUncompleted queues a query that calls found for the tasks that were not completed under their claims.
-// A deleted row counts as completed.
+// A deleted row counts as completed, and so does a completed row that does not record its worker.
 func (w ownership) queueUncompleted(t *state.Tx, claims []*claim, found func(*claim)) error {
 	m, index, scanner := w.m, byRow(w.m, claims), w.m.Keys.Scanner()
 	var done bool
 	var owner sql.NullString
 	dest := scanner.Dest(&done, &owner)
+	_, overwritten := m.Spec.OnDelivery[m.ClaimedBy]
 	in, args := m.Keys.In(keysOf(claims))
 	return t.Queue(func(r *sql.Rows) error {
 		err := r.Scan(dest...)
 		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
-			if !done || m.ClaimedBy != "" && c.fence != owner.String {
+			if !done || m.ClaimedBy != "" && !overwritten && c.fence != owner.String {
 				found(c)
 			}
 		}

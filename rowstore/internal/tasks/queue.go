@@ -55,7 +55,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err := checkMapping(o.Spec); err != nil {
 		return nil, err
 	}
-	if len(o.OnDelivery) > 0 {
+	if len(o.OnDelivery)+len(o.OnFailure) > 0 {
 		if err := tablecheck.MayWrite(ctx, o); err != nil {
 			return nil, fmt.Errorf("rowstore: tasks: %w", err)
 		}
@@ -105,9 +105,6 @@ func (q *Queue) Watch(ctx context.Context, notify func()) error { return q.watch
 
 // checkMapping refuses a mapping that lacks what tasks need.
 func checkMapping(s *mapping.Spec) error {
-	if _, written := s.OnDelivery[s.ClaimedBy]; written {
-		return fmt.Errorf("rowstore: table %s: on_delivery.%s: workers need claimed_by to recognize the tasks that they have completed", s.Name, s.ClaimedBy)
-	}
 	var missing []string
 	for _, need := range []struct {
 		key    string
