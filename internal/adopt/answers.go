@@ -54,8 +54,8 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 		t.Status = &rowstore.Status{}
 	}
 	switch {
-	case key == "on_delivery":
-		t.OnDelivery, err = value.assignments()
+	case s.writes != nil:
+		*s.writes(t), err = value.assignments()
 	case key == "timestamp_zone":
 		t.TimestampZone = &rowstore.TimestampZone{}
 		if yaml.NodeToValue(value.node, t.TimestampZone, yaml.Strict()) != nil || t.TimestampZone.Zone == "" || len(t.TimestampZone.Columns) == 0 {
@@ -93,8 +93,8 @@ func checkColumns(s setting, t *rowstore.Table, table *sample.Table) error {
 	switch {
 	case s.column != nil, s.key == "status.column":
 		names = []string{s.scalar(t)}
-	case s.key == "on_delivery":
-		names = slices.Sorted(maps.Keys(t.OnDelivery))
+	case s.writes != nil:
+		names = slices.Sorted(maps.Keys(*s.writes(t)))
 	case s.key == "timestamp_zone":
 		names = t.TimestampZone.Columns
 	case s.key == "header_columns":

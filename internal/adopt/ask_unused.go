@@ -73,12 +73,13 @@ func (in *inference) askForUnusedColumns() {
 			names, q.Evidence, uses[i] = append(names, c.Name), append(q.Evidence, present.describeInTasks(c)), ColumnUse{c.Name, "asked", IgnoreKey}
 		}
 	}
-	writes := &filterQuestions{&accounting{subject: present.subject, profile: newProfile(present)}}
-	for _, c := range filter(columns, func(c rowstore.Column) bool {
-		return c.Is("time") && !c.Touched && !c.Generated && in.mapping.Delivered != "delete"
-	}) {
-		answer := "on_delivery: " + flowMap(map[string]string{c.Name: rowstore.SQL(writes.currentTimeSQL(c))})
-		q.offer(Choice{Answer: answer, Label: "the worker sets it to the time of completion", Mapping: answer})
+	for _, role := range [][2]string{{"on_delivery", "completion"}, {"on_failure", "the final failure"}} {
+		for _, c := range filter(columns, func(c rowstore.Column) bool {
+			return c.Is("time") && !c.Touched && !c.Generated && (role[0] == "on_failure" || in.mapping.Delivered != "delete")
+		}) {
+			answer := role[0] + ": " + flowMap(map[string]string{c.Name: rowstore.SQL(present.currentTimeSQL(c))})
+			q.offer(Choice{Answer: answer, Label: "the worker sets it to the time of " + role[1], Mapping: answer})
+		}
 	}
 	q.offer(Choice{Answer: flowList(slices.Concat(in.mapping.IgnoreColumns, names)...), Label: "the worker neither reads nor writes these columns"})
 	in.draft.add(q)
@@ -117,10 +118,10 @@ func (s setting) extend(t, previous *rowstore.Table) {
 	case s.format(t) == "": // the answer was None
 	case s.key == "where" && previous.Where != "":
 		t.Where = bothConditions(previous.Where, "("+t.Where+")")
-	case s.key == "on_delivery":
-		written := maps.Clone(t.OnDelivery)
-		maps.Copy(t.OnDelivery, previous.OnDelivery)
-		maps.Copy(t.OnDelivery, written)
+	case s.writes != nil:
+		written := maps.Clone(*s.writes(t))
+		maps.Copy(*s.writes(t), *s.writes(previous))
+		maps.Copy(*s.writes(t), written)
 	case s.list != nil:
 		old := *s.list(previous)
 		*s.list(t) = slices.Concat(old, slices.DeleteFunc(*s.list(t), func(item string) bool { return slices.Contains(old, item) }))

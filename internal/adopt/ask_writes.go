@@ -135,13 +135,13 @@ func (f *filterQuestions) deliveryValue(c rowstore.Column) (value string, writte
 var updateName = regexp.MustCompile(`(?i)updat|modif|changed`)
 
 // currentTimeSQL returns the current time as the application would store it in a column.
-func (f *filterQuestions) currentTimeSQL(c rowstore.Column) string {
-	zone := f.profile.zone()
-	switch dialect := f.db.Dialect; {
+func (s subject) currentTimeSQL(c rowstore.Column) string {
+	zone := s.zone()
+	switch dialect := s.db.Dialect; {
 	case dialect == outrider.SQLite:
 		return "current_timestamp"
 	case dialect == outrider.Postgres && c.Is("naive"):
-		return "now() AT TIME ZONE " + f.db.ZoneLiteral(zone)
+		return "now() AT TIME ZONE " + s.db.ZoneLiteral(zone)
 	case dialect == outrider.Postgres:
 		return "now()"
 	case !c.Is("naive"):
@@ -149,5 +149,5 @@ func (f *filterQuestions) currentTimeSQL(c rowstore.Column) string {
 	case zone == "UTC":
 		return "utc_timestamp(6)"
 	}
-	return "convert_tz(utc_timestamp(6), '+00:00', " + f.db.ZoneLiteral(zone) + ")"
+	return "convert_tz(utc_timestamp(6), '+00:00', " + s.db.ZoneLiteral(zone) + ")"
 }

@@ -183,7 +183,8 @@ func (in *inference) assumedRoles() (list []Assumption) {
 		{"type", t.Type, "the event type is %s"},
 		{"headers", t.Headers, "the members of %s are sent as headers"},
 	} {
-		if x.column != "" && in.draft.open(x.key) && !in.draft.facts.Exact {
+		replaced := x.key == "except" && len(in.worker.marks) == len(t.Except) // by a new status column
+		if x.column != "" && !replaced && in.draft.open(x.key) && !in.draft.facts.Exact {
 			list = append(list, in.draft.assume(x.key, fmt.Sprintf(x.text, x.column), cmp.Or(settingOf(x.key).format(t), yamlValue(x.column))))
 		}
 	}

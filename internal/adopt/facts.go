@@ -70,7 +70,7 @@ func (f *Facts) clone() Facts {
 	for _, list := range []*[]string{&c.None, &c.Partial, &t.Order, &t.HeaderColumns, &t.Except, &t.AlsoPending, &t.IgnoreStatus, &t.ClaimOrder, &t.IgnoreColumns} {
 		*list = slices.Clone(*list)
 	}
-	t.OnDelivery = maps.Clone(t.OnDelivery)
+	t.OnDelivery, t.OnFailure = maps.Clone(t.OnDelivery), maps.Clone(t.OnFailure)
 	c.Why, c.Ignored = map[string]string{}, map[string]string{}
 	maps.Copy(c.Why, f.Why)
 	maps.Copy(c.Ignored, f.Ignored)

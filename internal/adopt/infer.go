@@ -26,7 +26,7 @@ func newInference(r *Report) *inference {
 	if typeRole.names(roles.Topic) || aggregateTypeRole.names(roles.Topic) {
 		roles.Topic = ""
 	}
-	roles.OnDelivery = maps.Clone(roles.OnDelivery)
+	roles.OnDelivery, roles.OnFailure = maps.Clone(roles.OnDelivery), nil
 	maps.DeleteFunc(roles.OnDelivery, func(name, value string) bool { return value == "NULL" || attemptsRole.names(name) })
 	used := namedColumns(&roles)
 	for name := range r.facts.Ignored {
@@ -79,6 +79,7 @@ func (in *inference) run() {
 	in.draft.sortQuestions()
 	in.countExcluded()
 	in.report.Assumptions = in.assumptions()
+	in.inferTaskEnd()
 	in.planChanges()
 	in.askForUnusedColumns()
 }
@@ -168,7 +169,7 @@ func (in *inference) inferCreationTime() {
 func (in *inference) inferState() {
 	t := in.mapping
 	content := *t
-	content.OnDelivery, content.ClaimOrder = nil, nil // they can reset or sort by a column that has one of these roles
+	content.OnDelivery, content.OnFailure, content.ClaimOrder = nil, nil, nil // they can reset or sort by a column that has one of these roles
 	mapped := mappedColumns(&content, in.table.Columns)
 	for _, c := range in.table.Columns {
 		in.picker.used[c.Name] = in.picker.used[c.Name] || mapped[c.Name] || c.Generated // the relay writes the following roles

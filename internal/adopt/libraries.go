@@ -80,8 +80,8 @@ func (s setting) assign(dst, src *rowstore.Table) {
 		dst.Unordered = src.Unordered && dst.Key == ""
 	case s.key == "min_age":
 		dst.MinAge = src.MinAge
-	case s.key == "on_delivery":
-		dst.OnDelivery = src.OnDelivery
+	case s.writes != nil:
+		*s.writes(dst) = *s.writes(src)
 	case s.key == "timestamp_zone":
 		dst.TimestampZone = src.TimestampZone
 	}

@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -57,16 +58,21 @@ func (rv *review) taskNotes() []string {
 	if t.NextAttempt == "" && t.ClaimedAt != "" {
 		note += " The retry delay is measured from " + t.ClaimedAt + "."
 	}
-	return []string{note, rv.finishedTaskNote()}
+	return append([]string{note}, rv.finishedTaskNotes()...)
 }
 
-// finishedTaskNote names what a scheduler often writes at the end of a task, and a worker does not.
-func (rv *review) finishedTaskNote() string {
+// finishedTaskNotes name what a scheduler often writes at the end of a task, and this mapping does not.
+func (rv *review) finishedTaskNotes() (notes []string) {
 	t := rv.mapping
-	kept := strings.TrimSuffix(cmp.Or(t.ClaimedAt, "the claim time")+" and "+t.ClaimedBy, " and ")
-	note := "The worker does not clear " + kept + " when a task ends, so the application must read the status to know whether it is running."
-	if t.PublishedAt != "" {
-		note += " It sets " + t.PublishedAt + " only for a completed task, and not for a failed one."
+	kept := slices.DeleteFunc([]string{t.ClaimedAt, t.ClaimedBy}, func(name string) bool {
+		return name == "" || t.OnFailure[name] != "" && (t.OnDelivery[name] != "" || t.Delivered == "delete")
+	})
+	if len(kept) > 0 {
+		notes = append(notes, "A finished task can keep its "+strings.Join(kept, " and ")+", so the application must read the status to know whether it is running. "+
+			`To clear a column, set it to "NULL" in on_delivery and on_failure.`)
 	}
-	return note
+	if t.PublishedAt != "" && t.OnFailure[t.PublishedAt] == "" {
+		notes = append(notes, "The worker sets "+t.PublishedAt+" only for a completed task. To set it for a failed one too, add it to on_failure.")
+	}
+	return notes
 }

@@ -204,11 +204,11 @@ func (p *profile) overtaken() sample.Rows {
 }
 
 // zone returns the time zone of timestamps that have none.
-func (p *profile) zone() string {
-	if p.mapping.Zone != "" {
-		return p.mapping.Zone
+func (s subject) zone() string {
+	if s.mapping.Zone != "" {
+		return s.mapping.Zone
 	}
-	zone, _ := p.db.ServerZone()
+	zone, _ := s.db.ServerZone()
 	return zone
 }
 

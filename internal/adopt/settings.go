@@ -17,6 +17,7 @@ type setting struct {
 	text   func(*rowstore.Table) *string
 	list   func(*rowstore.Table) *[]string
 	status func(*rowstore.Status) *string
+	writes func(*rowstore.Table) *map[string]string
 }
 
 // settings are in the order in which a mapping is written.
@@ -63,7 +64,8 @@ var settings = []setting{
 	{key: "expires_at", column: func(t *rowstore.Table) *string { return &t.ExpiresAt }},
 	{key: "min_age"},
 	{key: "delivered", text: func(t *rowstore.Table) *string { return &t.Delivered }},
-	{key: "on_delivery"},
+	{key: "on_delivery", writes: func(t *rowstore.Table) *map[string]string { return &t.OnDelivery }},
+	{key: "on_failure", writes: func(t *rowstore.Table) *map[string]string { return &t.OnFailure }},
 	{key: "version", column: func(t *rowstore.Table) *string { return &t.Version }},
 	{key: "zone", text: func(t *rowstore.Table) *string { return &t.Zone }},
 	{key: "timestamp_zone"},
@@ -107,8 +109,8 @@ func (s setting) format(t *rowstore.Table) string {
 		return t.MinAge.String()
 	case s.key == "stuck_after" && t.StuckAfter > 0:
 		return t.StuckAfter.String()
-	case s.key == "on_delivery" && len(t.OnDelivery) > 0:
-		return flowMap(t.OnDelivery)
+	case s.writes != nil && len(*s.writes(t)) > 0:
+		return flowMap(*s.writes(t))
 	case s.key == "timestamp_zone" && t.TimestampZone != nil:
 		return "{zone: " + yamlValue(t.TimestampZone.Zone) + ", columns: " + flowList(t.TimestampZone.Columns...) + "}"
 	}
@@ -117,10 +119,12 @@ func (s setting) format(t *rowstore.Table) string {
 
 // namedColumns returns the values of the keys that name columns. They include constants and SQL.
 func namedColumns(t *rowstore.Table) map[string]bool {
-	values := slices.Concat(t.Order, claimColumns(t), t.Except, slices.Collect(maps.Keys(t.OnDelivery)), []string{settingOf("status.column").scalar(t)})
+	values := slices.Concat(t.Order, claimColumns(t), t.Except, []string{settingOf("status.column").scalar(t)})
 	for _, s := range settings {
 		if s.column != nil {
 			values = append(values, *s.column(t))
+		} else if s.writes != nil {
+			values = slices.AppendSeq(values, maps.Keys(*s.writes(t)))
 		}
 	}
 	for _, header := range t.HeaderColumns {

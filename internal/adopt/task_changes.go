@@ -144,19 +144,9 @@ func isStatusQuestion(q Question) bool { return strings.HasPrefix(q.Key, "status
 
 // keepWriting sets the previous status column on completion, because the application reads it.
 func (a *alteration) keepWriting(old *rowstore.Status) {
-	t := a.mapping
-	if t.Delivered == "delete" {
-		return
+	if a.mapping.Delivered != "delete" {
+		a.writeOnDelivery(map[string]string{old.Column: old.Published}, "the application still sees which tasks are complete")
 	}
-	write := map[string]string{old.Column: old.Published}
-	for _, q := range a.report.questions {
-		for i := 0; q.Key == "on_delivery" && i < len(q.Choices); i++ {
-			q.Choices[i].inFile = "also include " + flowMap(write)
-		}
-	}
-	maps.Copy(write, t.OnDelivery)
-	t.OnDelivery = write
-	a.draft.explain("on_delivery", "the application still sees which tasks are complete")
 }
 
 // addStatusValues returns the statements after which the status column accepts the mapping's values.
