@@ -10,7 +10,8 @@ ARG VERSION
 RUN --mount=type=cache,target=/cache \
     if [ ! -d .git ] && grep -q Format internal/buildinfo/archive.txt; then VERSION=${VERSION:-v0.0.1-dev.$(date +%s)}; fi && \
     GOCACHE=/cache CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -ldflags="-s -w -X github.com/outrider-dev/outrider/internal/buildinfo.packaged=$VERSION" \
+    go build -trimpath -gcflags=github.com/redis/go-redis/v9=-l \
+    -ldflags="-s -w -X github.com/outrider-dev/outrider/internal/buildinfo.packaged=$VERSION" \
     -o /out/outrider ./cmd/outrider
 
 # This base provides CA certificates, time zones and /tmp, but no shell.

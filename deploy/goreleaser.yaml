@@ -7,7 +7,8 @@ builds:
     id: linux-amd64
     main: ./cmd/outrider
     env: [CGO_ENABLED=0]
-    flags: [-trimpath]
+    # Inlining would copy each command of go-redis into every client type. Keep Dockerfile and scripts/binaries equal.
+    flags: [-trimpath, "-gcflags=github.com/redis/go-redis/v9=-l"]
     ldflags: ["-s -w -X github.com/outrider-dev/outrider/internal/buildinfo.packaged=v{{ .Version }}"]
     targets: [linux_amd64_v1]
   - <<: *build
