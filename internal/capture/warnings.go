@@ -18,6 +18,8 @@ const (
 // triggerWarning returns a side effect of the trigger that the application's authors must check, or "".
 func (p *Plan) triggerWarning(ctx context.Context, installed *Status) string {
 	switch {
+	case installed != nil && !installed.incomplete() && installed.mapping == p.fingerprint():
+		return "" // the trigger stays, and runs with the privileges of the user who installed it
 	case p.DB.Dialect == outrider.Postgres && p.Mode == Trigger && installed == nil:
 		return warnLastval
 	case p.DB.Dialect == outrider.MySQL && p.Rows != nil && !(copyPlan{p}).identifiesTransactions(ctx):
@@ -34,5 +36,5 @@ func (p *Plan) adoptionWarning(ctx context.Context, rows Backfill) string {
 	}
 	return fmt.Sprintf("table %s was adopted for destination %s, and capture sends its rows again, including the delivered ones; "+
 		"if you only want another destination, start no relay with this file, run outrider capture remove, "+
-		"and add the destination to the previous file; see docs/guides/several-destinations.md", p.Table, r.Destination)
+		"and add the destination to the previous file; see docs/guides/routing.md", p.Table, r.Destination)
 }

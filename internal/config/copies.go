@@ -166,7 +166,7 @@ func (k startupChecker) furtherDestinations(path string, s Source) {
 	}
 	if s.missingDestination != "" {
 		k.bad(path+".table.name", "serves the destination %q, which maintains its delivery status, but the file does not have that destination; "+
-			"restore it, or see docs/guides/several-destinations.md to replace it", s.missingDestination)
+			"restore it, or see docs/guides/routing.md to replace it", s.missingDestination)
 	}
 	if s.Table.ExpiresAt != "" {
 		k.bad(path+".table.expires_at", "cannot be used with several destinations, because the copies that serve the further ones do not expire; "+

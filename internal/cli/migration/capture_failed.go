@@ -107,7 +107,7 @@ func (v recopyView) write(w io.Writer) {
 		fmt.Fprintf(w, "would copy %s again, on which the mapping has failed, and retry the FAILED copies; no other row would be sent\n", rows)
 	}
 	if v.Unrepairable > 0 {
-		fmt.Fprintf(w, "%s cannot be repaired: the mapping still fails, the row is gone, or its ID or key differs; see docs/guides/several-destinations.md\n",
+		fmt.Fprintf(w, "%s cannot be repaired: the mapping still fails, the row is gone, or its ID or key differs; see docs/guides/routing.md\n",
 			output.Plural(int(v.Unrepairable), "copy", "copies"))
 	}
 }
