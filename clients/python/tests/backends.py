@@ -107,6 +107,7 @@ BACKENDS = {
     "connection-asyncpg": ("postgres", AsyncSQLAlchemy, "asyncpg"),
     "connection-aiomysql": ("mysql", AsyncSQLAlchemy, "aiomysql"),
     "connection-asyncmy": ("mysql", AsyncSQLAlchemy, "asyncmy"),
+    "connection-psycopg-async": ("postgres", AsyncSQLAlchemy, "psycopg"),
     "session-psycopg-async": ("postgres", AsyncSQLAlchemy, "psycopg", True),
     "session-asyncpg": ("postgres", AsyncSQLAlchemy, "asyncpg", True),
     "session-aiomysql": ("mysql", AsyncSQLAlchemy, "aiomysql", True),

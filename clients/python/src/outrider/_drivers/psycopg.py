@@ -28,16 +28,52 @@ def _syntax(conn: psycopg.Connection[Any] | psycopg.AsyncConnection[Any]) -> Syn
     return Syntax.POSTGRES_NUMBERED if issubclass(conn.cursor_factory, _RAW_CURSORS) else Syntax.POSTGRES
 
 
+@lru_cache(maxsize=16)
+def _checked_cursor(factory: Any) -> Any:
+    """Return a cursor class that calls its attribute check once it holds the connection's lock.
+
+    An earlier check would miss a ROLLBACK that is waiting for the lock.
+    """
+
+    class CheckedCursor(factory):  # type: ignore[misc]
+        def _execute_gen(self, *args: Any, **kwargs: Any) -> Any:
+            self.check()
+            return super()._execute_gen(*args, **kwargs)
+
+    return CheckedCursor
+
+
+class _Scope:
+    """The transaction or savepoint in which a call was made."""
+
+    def __init__(self, conn: psycopg.Connection[Any] | psycopg.AsyncConnection[Any]) -> None:
+        self._conn = conn
+        # Without autocommit, the first statement begins the transaction.
+        self._begun = conn.autocommit or conn.pgconn.transaction_status != TransactionStatus.IDLE
+        self._depth = conn._num_transactions  # changes when a savepoint's block begins or ends
+
+    def check(self) -> None:
+        if self._conn._num_transactions != self._depth:
+            raise ended_error()
+        if self._begun and self._conn.pgconn.transaction_status == TransactionStatus.IDLE:
+            raise ended_error()
+        self._begun = True
+
+
 class Psycopg(Driver):
     def __init__(self, conn: psycopg.Connection[Any]) -> None:
         self._conn = conn
+        self._check = _Scope(conn).check  # another thread can roll back
         self.syntax = _syntax(conn)
 
     def require_transaction(self) -> None:
         _require_transaction(self._conn)
 
     def execute(self, sql: str, args: Sequence[object]) -> int:
-        return self._conn.execute(sql, args).rowcount
+        factory: type = self._conn.cursor_factory
+        cursor = _checked_cursor(factory)(self._conn)
+        cursor.check = self._check
+        return int(cursor.execute(sql, args).rowcount)
 
     def query(self, sql: str, args: Sequence[object] = ()) -> Sequence[Sequence[Any]]:
         return self._conn.cursor(row_factory=tuple_row).execute(sql, args).fetchall()
@@ -75,34 +111,10 @@ class _WaitGuard:
         raise NotAwaitedError
 
 
-@lru_cache(maxsize=16)
-def _checked_cursor(factory: Any) -> Any:
-    """Return a cursor class that calls its attribute check once it holds the connection's lock.
-
-    An earlier check would miss a ROLLBACK that is waiting for the lock.
-    """
-
-    class CheckedCursor(factory):  # type: ignore[misc]
-        def _execute_gen(self, *args: Any, **kwargs: Any) -> Any:
-            self.check()
-            return super()._execute_gen(*args, **kwargs)
-
-    return CheckedCursor
-
-
 class AsyncPsycopg(AsyncDriver):
     def __init__(self, conn: psycopg.AsyncConnection[Any]) -> None:
         self._conn = conn
-        # Without autocommit, the first statement begins the transaction.
-        self._begun = conn.autocommit or conn.pgconn.transaction_status != TransactionStatus.IDLE
-        self._depth = conn._num_transactions  # changes when a savepoint's block begins or ends
-
-    def _check(self) -> None:
-        if self._conn._num_transactions != self._depth:
-            raise ended_error()
-        if self._begun and self._conn.pgconn.transaction_status == TransactionStatus.IDLE:
-            raise ended_error()
-        self._begun = True
+        self._check = _Scope(conn).check
 
     def guard(self) -> Callable[[], None]:
         guard = vars(self._conn).get("wait")

@@ -17,7 +17,10 @@ class PyMySQL(Driver):
         self._conn = conn
 
     def require_transaction(self) -> None:
-        if self._conn.get_autocommit() and not self._conn.server_status & SERVER_STATUS_IN_TRANS:
+        if not self._conn.get_autocommit():
+            return
+        self._conn.ping(reconnect=False)  # an error does not update the status, even if it rolls back
+        if not self._conn.server_status & SERVER_STATUS_IN_TRANS:
             raise autocommit_error("call connection.begin() first")
 
     def execute(self, sql: str, args: Sequence[object]) -> int:

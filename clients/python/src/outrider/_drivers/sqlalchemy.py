@@ -39,15 +39,15 @@ def _bytes_as_hex(sql: str, args: Sequence[object]) -> tuple[str, list[object]]:
 class SQLAlchemy(Driver):
     def __init__(self, tx: Session | scoped_session[Session] | Connection) -> None:
         self._tx = tx() if isinstance(tx, scoped_session) else tx
-        self._conn = self._connection()
-        dialect = self._conn.dialect
+        self.conn = self._connection()
+        dialect = self.conn.dialect
         syntax = _SYNTAX.get((dialect.name, dialect.paramstyle))
         if syntax is None:
             raise ConfigurationError(f"{dialect.name}+{dialect.driver} is not supported; use PostgreSQL or MySQL")
         self.syntax = syntax
 
     def require_transaction(self) -> None:
-        if _autocommits(self._conn):
+        if _autocommits(self.conn):
             raise autocommit_error("use an engine whose isolation_level is not AUTOCOMMIT")
 
     def _connection(self) -> Connection:
@@ -55,7 +55,7 @@ class SQLAlchemy(Driver):
         return self._tx.connection() if isinstance(self._tx, Session) else self._tx
 
     def execute(self, sql: str, args: Sequence[object]) -> int:
-        if self._conn.dialect.driver in ("aiomysql", "asyncmy"):
+        if self.conn.dialect.driver in ("aiomysql", "asyncmy"):
             sql, args = _bytes_as_hex(sql, args)
         return self._connection().exec_driver_sql(sql, tuple(args)).rowcount
 

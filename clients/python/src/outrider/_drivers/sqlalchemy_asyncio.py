@@ -3,9 +3,9 @@
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from typing import Any
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
-from sqlalchemy import Connection, event
+from sqlalchemy import Connection, Engine, event
 from sqlalchemy.exc import InvalidRequestError
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, SessionTransaction
@@ -16,6 +16,10 @@ from .sqlalchemy import SQLAlchemy
 
 # The calls that have not been awaited, for each session or connection that has the listeners below.
 _unawaited: WeakKeyDictionary[Session | Connection, set[object]] = WeakKeyDictionary()
+# SQLAlchemy reports a transaction or savepoint as current until its ROLLBACK has finished, and a statement
+# would be queued behind that. For the watched engines, _rolled_back has it from the start of the ROLLBACK.
+_watched: WeakSet[Engine] = WeakSet()
+_rolled_back: WeakSet[object] = WeakSet()
 
 
 def _before_session_commit(session: Session) -> None:
@@ -39,17 +43,23 @@ def _before_connection_rollback(conn: Connection) -> None:
     _unawaited[conn].clear()
 
 
-def _listen(conn: Connection, name: str, listener: Callable[[Connection], None]) -> None:
+def _mark_rolled_back(conn: Connection, *_: object) -> None:
+    if innermost := conn.get_nested_transaction() or conn.get_transaction():
+        _rolled_back.add(innermost)
+
+
+def _listen(target: Connection | Engine, name: str, listener: Callable[[Connection], None]) -> None:
     try:
-        event.listen(conn, name, listener)
+        event.listen(target, name, listener)
     except InvalidRequestError:  # before 2.0.38, for an engine that execution_options has derived
-        event.registry._EventKey(conn, name, listener, conn).listen()
+        event.registry._EventKey(target, name, listener, target).listen()
 
 
 class AsyncSQLAlchemy(AsyncDriver):
     def __init__(self, tx: AsyncSession | async_scoped_session[AsyncSession] | AsyncConnection) -> None:
         self._tx = tx() if isinstance(tx, async_scoped_session) else tx
         self._transaction: object = None
+        self._conn: Connection | None = None
 
     def _target(self) -> Session | Connection:
         target = self._tx.sync_session if isinstance(self._tx, AsyncSession) else self._tx.sync_connection
@@ -84,6 +94,14 @@ class AsyncSQLAlchemy(AsyncDriver):
             self._transaction = current
         elif current is not self._transaction:
             raise ended_error()
+        if self._conn and (self._conn.get_nested_transaction() or self._conn.get_transaction()) in _rolled_back:
+            raise ended_error()
+
+    async def _watch(self, engine: Engine) -> None:
+        _listen(engine, "rollback", _mark_rolled_back)
+        _listen(engine, "rollback_savepoint", _mark_rolled_back)
+        await self.query("SELECT 1")  # waits for a ROLLBACK that began before the listeners were added
+        _watched.add(engine)
 
     async def confirm_transaction(self) -> None:
         self._check()
@@ -92,6 +110,10 @@ class AsyncSQLAlchemy(AsyncDriver):
         self._check()
         self._driver = await self._tx.run_sync(SQLAlchemy)
         self.syntax = self._driver.syntax
+        conn = self._conn = self._driver.conn
+        # After a session's whole transaction, the pool rolls back the connection again.
+        if conn.engine not in _watched and (conn is self._target() or conn.in_nested_transaction()):
+            await self._watch(conn.engine)
         self._check()
 
     def require_transaction(self) -> None:
