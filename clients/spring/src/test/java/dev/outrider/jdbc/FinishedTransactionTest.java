@@ -21,6 +21,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.assertj.core.api.SoftAssertions;
 import org.hibernate.Session;
@@ -49,13 +50,14 @@ class FinishedTransactionTest {
   private final String id = UUID.randomUUID().toString();
   private AbstractPlatformTransactionManager manager;
 
-  @ParameterizedTest(name = "{0}, autocommit {1}, bean {2}")
+  @ParameterizedTest(name = "{0}, autocommit {1}, bean {2}, {3}")
   @CsvSource({
-    "jdbc,true,true", "jdbc,false,true", "jpa,true,true", "jpa,false,true",
-    "jdbc,true,false", "jdbc,false,false", "jpa,true,false", "jpa,false,false"
+    "jdbc,true,true,POSTGRES", "jdbc,false,true,POSTGRES", "jpa,true,true,POSTGRES", "jpa,false,true,POSTGRES",
+    "jdbc,true,false,POSTGRES", "jdbc,false,false,POSTGRES", "jpa,true,false,POSTGRES", "jpa,false,false,POSTGRES",
+    "jdbc,true,true,MYSQL", "jpa,true,true,MYSQL", "jdbc,true,true,MARIADB", "jpa,true,true,MARIADB"
   })
-  void acceptsOnlyANewTransaction(String kind, boolean autoCommit, boolean bean) {
-    try (var db = TestDatabase.empty(TestDatabase.Server.POSTGRES);
+  void acceptsOnlyANewTransaction(String kind, boolean autoCommit, boolean bean, TestDatabase.Server server) {
+    try (var db = TestDatabase.empty(server);
         var pool = new HikariDataSource();
         var context = new AnnotationConfigApplicationContext()) {
       db.migrate("--set", "stream,tasks,inbox");
@@ -94,6 +96,9 @@ class FinishedTransactionTest {
           softly.assertThat(error).as("%s, REQUIRES_NEW", phase).hasMessageContaining("addListener");
         }
       });
+      rolledBack(() -> writes.forEach(write ->
+          softly.assertThat(catchThrowable(CompletableFuture.runAsync(write)::join))
+              .as("another thread").hasCauseInstanceOf(IllegalTransactionStateException.class)));
       in(PROPAGATION_REQUIRED, () -> { // the outer transaction outlives the inner one
         in(PROPAGATION_REQUIRES_NEW, () -> {});
         listen(TransactionPhase.BEFORE_COMMIT, () -> in(PROPAGATION_REQUIRED, () -> writes.forEach(Runnable::run)));
@@ -172,10 +177,7 @@ class FinishedTransactionTest {
     var callbacks = new LinkedHashMap<String, Consumer<Runnable>>();
     callbacks.put("AFTER_COMMIT", action -> in(PROPAGATION_REQUIRED, () -> listen(TransactionPhase.AFTER_COMMIT, action)));
     callbacks.put("AFTER_COMPLETION", action -> in(PROPAGATION_REQUIRED, () -> listen(TransactionPhase.AFTER_COMPLETION, action)));
-    callbacks.put("AFTER_ROLLBACK", action -> new TransactionTemplate(manager).executeWithoutResult(status -> {
-      listen(TransactionPhase.AFTER_ROLLBACK, action);
-      status.setRollbackOnly();
-    }));
+    callbacks.put("AFTER_ROLLBACK", action -> rolledBack(() -> listen(TransactionPhase.AFTER_ROLLBACK, action)));
     callbacks.put("synchronization", action -> in(PROPAGATION_REQUIRED, () ->
         TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
           @Override
@@ -188,21 +190,32 @@ class FinishedTransactionTest {
             action.run();
           }
         })));
-    callbacks.put("execution listener", action -> {
+    addCompletionCallbacks(callbacks, "commit", work -> in(PROPAGATION_REQUIRED, work));
+    addCompletionCallbacks(callbacks, "rollback", this::rolledBack);
+    return callbacks;
+  }
+
+  private void addCompletionCallbacks(Map<String, Consumer<Runnable>> callbacks, String end, Consumer<Runnable> transaction) {
+    callbacks.put("execution listener, " + end, action -> {
       var original = manager.getTransactionExecutionListeners();
       var listeners = new ArrayList<>(original);
       listeners.add(new TransactionExecutionListener() {
         @Override
-        public void afterCommit(TransactionExecution transaction, Throwable failure) {
+        public void afterCommit(TransactionExecution execution, Throwable failure) {
           manager.setTransactionExecutionListeners(original);
           action.run();
         }
+
+        @Override
+        public void afterRollback(TransactionExecution execution, Throwable failure) {
+          afterCommit(execution, failure);
+        }
       });
       manager.setTransactionExecutionListeners(listeners);
-      in(PROPAGATION_REQUIRED, () -> {});
+      transaction.accept(() -> {});
     });
     if (manager instanceof JpaTransactionManager jpa) {
-      callbacks.put("Hibernate", action -> in(PROPAGATION_REQUIRED, () ->
+      callbacks.put("Hibernate, " + end, action -> transaction.accept(() ->
           EntityManagerFactoryUtils.getTransactionalEntityManager(jpa.getEntityManagerFactory())
               .unwrap(Session.class).getTransaction().registerSynchronization(new Synchronization() {
                 @Override
@@ -214,7 +227,6 @@ class FinishedTransactionTest {
                 }
               })));
     }
-    return callbacks;
   }
 
   /** Does what publishing an event to a TransactionalEventListener method does. */
@@ -227,6 +239,13 @@ class FinishedTransactionTest {
     var template = new TransactionTemplate(manager);
     template.setPropagationBehavior(propagation);
     template.executeWithoutResult(status -> work.run());
+  }
+
+  private void rolledBack(Runnable work) {
+    new TransactionTemplate(manager).executeWithoutResult(status -> {
+      work.run();
+      status.setRollbackOnly();
+    });
   }
 
   private static JpaTransactionManager jpa(HikariDataSource pool) {
