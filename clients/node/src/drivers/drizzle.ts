@@ -25,6 +25,15 @@ export function drizzleDialect(db: object): Dialect | undefined {
   return undefined;
 }
 
+/** Refuses the drivers of Bun that commit a statement which follows the ROLLBACK. They expose no state to check. */
+function refuseBun(session: object | undefined): void {
+  const kind = (session?.constructor as DrizzleClass | undefined)?.[ENTITY_KIND];
+  if (kind === "BunMySqlSession") throw new OutriderError("outrider: Drizzle's bun-sql driver for MySQL can commit a statement after a rollback; use drizzle-orm/mysql2");
+  if (kind === "BunSQLSession" && /^1\.([0-3]\.|4\.[0-3]\b)/.test(process.versions.bun ?? "")) {
+    throw new OutriderError("outrider: before Bun 1.4.4, Drizzle's bun-sql driver can commit a statement after a rollback; upgrade Bun, or use drizzle-orm/node-postgres");
+  }
+}
+
 export class DrizzleSession implements Session {
   readonly maxParameters = MAX_PARAMETERS;
 
@@ -37,6 +46,7 @@ export class DrizzleSession implements Session {
 
   requireTransaction(): void {
     if (!this.db.rollback) throw notATransaction("a Drizzle database", "pass the tx of db.transaction(async (tx) => ...)");
+    refuseBun(this.db.session);
     // Drizzle itself accepts statements on a transaction that has ended.
     this.driver?.requireTransaction();
   }
