@@ -348,5 +348,31 @@
         </plugins>
       </build>
     </profile>
+    <!-- Together with boot4, selects the newest release of Spring Boot, which has Flyway 12. -->
+    <profile>
+      <id>newest</id>
+      <properties>
+        <spring-boot4.version>4.2.1</spring-boot4.version>
+        <jackson3.version>3.1.9</jackson3.version>
+      </properties>
+      <dependencyManagement>
+        <dependencies>
+          <!-- Later versions need Java 21. -->
+          <dependency>
+            <groupId>org.jooq</groupId>
+            <artifactId>jooq</artifactId>
+            <version>3.19.39</version>
+          </dependency>
+        </dependencies>
+      </dependencyManagement>
+      <dependencies>
+        <!-- In this release, the AMQP starter is for AMQP 1.0. -->
+        <dependency>
+          <groupId>org.springframework.boot</groupId>
+          <artifactId>spring-boot-starter-rabbitmq</artifactId>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+    </profile>
   </profiles>
 </project>

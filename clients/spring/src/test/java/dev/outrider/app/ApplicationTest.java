@@ -19,6 +19,8 @@ import io.micrometer.tracing.Tracer;
 import io.micrometer.tracing.otel.bridge.OtelCurrentTraceContext;
 import io.micrometer.tracing.otel.bridge.OtelTracer;
 import io.opentelemetry.sdk.trace.SdkTracerProvider;
+import io.opentelemetry.sdk.trace.export.SimpleSpanProcessor;
+import io.opentelemetry.sdk.trace.export.SpanExporter;
 import jakarta.persistence.EntityManager;
 import java.util.ArrayList;
 import java.util.List;
@@ -49,7 +51,9 @@ class ApplicationTest {
   static class Tracing {
     @Bean
     Tracer tracer() {
-      return new OtelTracer(SdkTracerProvider.builder().build().get("test"), new OtelCurrentTraceContext(), event -> {});
+      // Without a processor, recent versions of the SDK create no spans.
+      var provider = SdkTracerProvider.builder().addSpanProcessor(SimpleSpanProcessor.create(SpanExporter.composite())).build();
+      return new OtelTracer(provider.get("test"), new OtelCurrentTraceContext(), event -> {});
     }
   }
 

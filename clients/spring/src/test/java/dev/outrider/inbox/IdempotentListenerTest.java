@@ -21,6 +21,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.mockito.Mockito;
 import org.springframework.amqp.AmqpRejectAndDontRequeueException;
 import org.springframework.amqp.core.MessageBuilder;
 import org.springframework.amqp.core.Queue;
@@ -128,13 +129,18 @@ class IdempotentListenerTest {
 
     @Bean
     RabbitListenerErrorHandler rabbitErrors() {
-      return (raw, channel, message, e) -> {
+      // A lambda would not link with Spring AMQP 4.2, which has the exception in another package.
+      return Mockito.mock(RabbitListenerErrorHandler.class, call -> {
+        if (!call.getMethod().getName().equals("handleError")) {
+          return Mockito.RETURNS_DEFAULTS.answer(call);
+        }
+        Exception e = call.getArgument(3);
         if (e.getCause() instanceof IOException) {
           throw e;
         }
         REFUSED.add(e.getCause().getMessage());
         throw new AmqpRejectAndDontRequeueException(e);
-      };
+      });
     }
   }
 
