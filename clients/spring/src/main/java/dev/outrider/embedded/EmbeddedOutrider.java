@@ -46,6 +46,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
           + " outrider.destinations.NAME.to nor outrider.embedded.file is set");
     } else {
       start("run", (kind, text) -> {});
+      BypassedOutbox.report(settings.database());
     }
   }
 

@@ -183,7 +183,8 @@ public final class Database {
     String remedy = switch (code) {
       case "42P01", "3F000", "1146", "1049" ->
           "create the table: outrider migrate up" + flags
-              + "; or set outrider.migrations.enabled=true; or check outrider.schema";
+              + "; or set outrider.migrations.enabled=true, and check that outrider.migrations.sets"
+              + " has this table's set; or check outrider.schema";
       case "42703", "1054" -> table == Table.TASKS
           ? "upgrade the table: outrider migrate up" + flags
           : "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
