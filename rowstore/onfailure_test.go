@@ -62,6 +62,21 @@ func TestCompleteThatClearsTheClaim(t *testing.T) {
 	})
 }
 
+func TestTimeOfFailureFollowsTheMappingsZone(t *testing.T) {
+	t.Parallel()
+	onKinds(t, mysqlKinds, func(t *testing.T, db *database) {
+		db.createJobs(t, "text")
+		db.exec(t, `alter table jobs add column finished_at timestamp(6) null`)
+		db.exec(t, `insert into jobs (id) values (1)`)
+		q := db.tasks(t, jobTable(func(m *rowstore.Table) {
+			m.PublishedAt, m.OnFailure = "finished_at", map[string]string{"finished_at": rowstore.SQL("current_timestamp")}
+			m.TimestampZone = &rowstore.TimestampZone{Zone: "Asia/Seoul", Columns: []string{"claimed_at", "finished_at"}}
+		}), 0)
+		noError(t, q.End(t.Context(), take(t, q), store.Outcome{State: store.Failed, Attempts: 1, Class: "other", Message: "no disk"}))
+		db.expectColumn(t, `select round(timestampdiff(minute, now(), finished_at) / 60) from jobs`, "9")
+	})
+}
+
 func TestOnFailureIsChecked(t *testing.T) {
 	t.Parallel()
 	onEveryDatabase(t, func(t *testing.T, db *database) {

@@ -58,10 +58,12 @@ func (in *inference) clearedClaim(finished sample.Rows) map[string]string {
 func (in *inference) endTimes(failed sample.Rows) map[string]string {
 	t, times := in.mapping, map[string]string{}
 	for _, c := range in.table.Columns {
-		now := rowstore.SQL(in.currentTimeSQL(c))
-		converted := t.TimestampZone != nil && slices.Contains(t.TimestampZone.Columns, c.Name) // SQL would write it in UTC
-		if c.Is("time") && !converted && (c.Name == t.PublishedAt || t.OnDelivery[c.Name] == now) && len(failed) > 0 && failed.CountPresent(c.Name) == len(failed) {
-			times[c.Name] = now
+		switch value := t.OnDelivery[c.Name]; {
+		case len(failed) == 0 || failed.CountPresent(c.Name) < len(failed):
+		case c.Name == t.PublishedAt:
+			times[c.Name] = rowstore.SQL("current_timestamp") // the worker applies the mapping's zone and unit
+		case c.Is("time") && value == rowstore.SQL(in.currentTimeSQL(c)):
+			times[c.Name] = value
 		}
 	}
 	return times

@@ -16,7 +16,7 @@ func TestTasksEndAsInTheSampledRows(t *testing.T) {
 		{"claims are kept", claim + ", " + now, claim + ", null", "", ""},
 		{"claims are cleared", "null, null, " + now, "null, null, null", cleared, cleared},
 		{"only the worker is cleared", "null, " + now + ", " + now, claim + ", null", `{locked_by: "NULL"}`, ""},
-		{"failures have an end time", claim + ", " + now, claim + ", " + now, "", `{finished_at: {sql: "now()"}}`},
+		{"failures have an end time", claim + ", " + now, claim + ", " + now, "", `{finished_at: {sql: "current_timestamp"}}`},
 		{"nothing has failed", "null, null, " + now, "", cleared, cleared},
 	} {
 		t.Run(x.name, func(t *testing.T) {

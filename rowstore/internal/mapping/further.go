@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -36,12 +37,15 @@ func (s *Spec) furtherWrites() (writes []furtherWrite) {
 }
 
 // newAssignments compiles one list of further columns. Expressions precede constants, because on
-// MySQL an expression sees the values that earlier assignments have written.
-func newAssignments(t *Table, list string) []Assignment {
+// MySQL an expression sees the values that earlier assignments have written. In on_failure, the current
+// time is written to a mapped time column in that column's zone and unit.
+func newAssignments(t *Table, times *Times, list string) []Assignment {
 	var expressions, constants []Assignment
 	for _, w := range t.furtherWrites() {
 		switch {
 		case w.list != list:
+		case list == onFailureKey && strings.EqualFold(w.value, SQL("current_timestamp")) && slices.Contains(t.TimeColumns(), w.column):
+			expressions = append(expressions, Assignment{w.column, times.NowPlus(w.column, `0`)})
 		case IsExpression(w.value):
 			expressions = append(expressions, Assignment{w.column, t.sql.assignments[w.key()].SQL})
 		default:

@@ -137,7 +137,7 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 		return nil, err
 	}
 	m.Keys = &Keys{table: t, times: m.Times}
-	m.OnDelivery, m.OnFailure = newAssignments(t, onDeliveryKey), newAssignments(t, onFailureKey)
+	m.OnDelivery, m.OnFailure = newAssignments(t, m.Times, onDeliveryKey), newAssignments(t, m.Times, onFailureKey)
 	m.Where = newConditions(t, m.Times, m.Keys, newSelection(t, m.Times))
 	t.guards = newGuards(ctx, db, m)
 	m.Records = newRecords(t, m.Times, m.Keys)
