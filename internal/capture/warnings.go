@@ -18,8 +18,6 @@ const (
 // triggerWarning returns a side effect of the trigger that the application's authors must check, or "".
 func (p *Plan) triggerWarning(ctx context.Context, installed *Status) string {
 	switch {
-	case installed != nil && !installed.incomplete() && installed.mapping == p.fingerprint():
-		return "" // the trigger stays, and runs with the privileges of the user who installed it
 	case p.DB.Dialect == outrider.Postgres && p.Mode == Trigger && installed == nil:
 		return warnLastval
 	case p.DB.Dialect == outrider.MySQL && p.Rows != nil && !(copyPlan{p}).identifiesTransactions(ctx):

@@ -89,9 +89,6 @@ func TestMigrationReportsTheTriggersSideEffects(t *testing.T) {
 			r := c.local(role, "migrate", "up")
 			r.want(t, 0)
 			wantText(t, r.stderr, warning)
-			if again := c.local(role, "migrate", "up"); strings.Contains(again.stderr, warning) {
-				t.Errorf("a migration that installs no trigger warns about it:\n%s", again.stderr)
-			}
 			c.db.exec(superuser, insertOrder, "one", "a")
 			c.db.exec(superuser, "update shop_outbox set event_key = 'b'")
 			if n := c.copyCount("1 = 1"); n != 2 {
