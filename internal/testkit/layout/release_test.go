@@ -7,7 +7,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
-var releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+) \((?:unreleased|\d{4}-\d\d-\d\d(?:, commit [0-9a-f]{7})?)\)$`)
+var releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+) \((?:unreleased|\d{4}-\d\d-\d\d, commit [0-9a-f]{7})\)$`)
 
 // The clients' manifests, the chart, and the examples and pages that name a package, have the changelog's newest version.
 // Between releases, that is the next one, so that a released version names only one program.
