@@ -195,6 +195,7 @@ type sent struct {
 	i       int
 	confirm *amqp.DeferredConfirmation
 	back    *amqp.Return // nil: it did not come back
+	early   bool         // the server responded before send stored confirm
 }
 
 // idle retires a channel on which nothing is on its way.
@@ -232,7 +233,11 @@ func (ch *channel) send(c *call, i int, p place, msg *amqp.Publishing) (tag uint
 	}
 	ch.mu.Lock()
 	s.confirm = confirm
+	early := s.early
 	ch.mu.Unlock()
+	if early {
+		ch.confirmed(tag)
+	}
 	return tag, nil
 }
 
@@ -267,10 +272,10 @@ func (ch *channel) listen(returns <-chan amqp.Return, confirms <-chan amqp.Confi
 				ch.ended(<-closes)
 				return
 			}
-			ch.confirmed(c.DeliveryTag, c.Ack)
+			ch.confirmed(c.DeliveryTag)
 		case <-look.C:
 			for _, tag := range ch.overtaken() {
-				ch.confirmed(tag, true)
+				ch.confirmed(tag)
 			}
 		}
 	}
@@ -302,7 +307,26 @@ func (ch *channel) returned(r *amqp.Return) {
 	}
 }
 
-func (ch *channel) confirmed(tag uint64, ack bool) {
+// awaitsSend reports whether send has yet to store a message's confirmation. If so, send reports the result.
+func (ch *channel) awaitsSend(tag uint64) bool {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	s := ch.way[tag]
+	if s == nil || s.confirm != nil {
+		return false
+	}
+	s.early = true
+	return true
+}
+
+// confirmed reports the result of a message to which the server has responded.
+//
+// Only the message's DeferredConfirmation has that response. If the server rejects message 2 and
+// then acknowledges all messages up to 3, NotifyPublish reports all three as acknowledged.
+func (ch *channel) confirmed(tag uint64) {
+	if ch.awaitsSend(tag) {
+		return
+	}
 	if ch.single { // also for one of which nobody waits to hear any more
 		go ch.ch.Close() //nolint:errcheck // it has done what it was for
 	}
@@ -317,7 +341,7 @@ func (ch *channel) confirmed(tag uint64, ack bool) {
 	switch {
 	case s.back != nil:
 		s.answer(unroutable(s.back))
-	case !ack:
+	case !s.confirm.Acked():
 		s.answer(sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, Err: errNack})
 	default:
 		s.answer(sink.Result{Status: sink.Delivered, Receipt: s.c.places[s.i].String()})

@@ -117,18 +117,41 @@ func TestAlternateExchange(t *testing.T) {
 // A full queue that refuses more does so for a while.
 func TestFullQueue(t *testing.T) {
 	url := testdb.RabbitMQ(t)
-	a := connect(t, url)
-	p := place{name(), "here"}
-	a.exchange(p.exchange)
-	a.queue(p, amqp.Table{"x-max-length": int32(5), "x-overflow": "reject-publish"})
-	full := 0
-	for _, r := range publish(t, closeLater(t, open(t, Config{URLs: []string{url}, MaxInFlight: 1})), messages(p.String(), 20)) {
-		if r.Status == sink.Retry && r.Class == sink.ClassThrottled {
-			full++
-		}
-	}
-	if full < 10 {
-		t.Errorf("%d of 20 messages were refused by a queue that takes 5", full)
+	for _, kind := range []string{"classic", "quorum"} {
+		t.Run(kind, func(t *testing.T) {
+			a := connect(t, url)
+			queue := name()
+			args := amqp.Table{"x-queue-type": kind, "x-max-length": int32(10), "x-overflow": "reject-publish"}
+			if _, err := a.ch.QueueDeclare(queue, true, false, false, false, args); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _, _ = a.ch.QueueDelete(queue, false, false, false) })
+			roomy := place{name(), "here"}
+			a.exchange(roomy.exchange)
+			a.queue(roomy, nil)
+			if err := a.ch.QueueBind(queue, "full", roomy.exchange, false, nil); err != nil {
+				t.Fatal(err)
+			}
+			ms := messages(roomy.String(), 3000)
+			for i := 0; i < len(ms); i += 3 {
+				ms[i].To = roomy.exchange + "/full"
+			}
+
+			delivered := 0
+			for i, r := range publish(t, closeLater(t, open(t, Config{URLs: []string{url}})), ms) {
+				limited := ms[i].To != roomy.String()
+				if limited && r.Status == sink.Delivered {
+					delivered++
+				}
+				if r.Status != sink.Delivered && (!limited || r.Status != sink.Retry || r.Class != sink.ClassThrottled) {
+					t.Fatalf("message %d to %s: %v %q: %v", i, ms[i].To, r.Status, r.Class, r.Err)
+				}
+			}
+			held, err := a.ch.QueuePurge(queue, false)
+			if err != nil || held != delivered || held == len(ms)/3 {
+				t.Errorf("%d messages were reported as delivered, and the queue holds %d (%v)", delivered, held, err)
+			}
+		})
 	}
 }
 
