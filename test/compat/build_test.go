@@ -28,7 +28,8 @@ var (
 	thirdRelease  = newRelease("e627a29") // 0.3.0 adds MySQL's stream layout, delivery records, copies and archive format 2
 	fourthRelease = newRelease("514a691") // 0.4.0 adds stored IDs on MySQL, and task groups, priorities and schedules
 	fifthRelease  = newRelease("f629343") // 0.5.0 adds paused schedules and recorded limits, without a migration
-	releases      = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}
+	sixthRelease  = newRelease("6bf71e0") // 0.6.0 adds task lookup and more mapping keys for job tables, without a migration
+	releases      = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
 	current       = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
 )
 

@@ -21,5 +21,5 @@
 //		':!*_test.go' ':!*/testdata/*.go' ':!*/testdata/*.sql' ':!test' ':!bench' ':!examples' ':!deploy'
 //
 // For e627a29, add internal/buildinfo/archive.txt and ':!clients' to the second command.
-// For 514a691 and f629343, also replace internal/completion with internal/cli/completion.
+// For 514a691 and later releases, also replace internal/completion with internal/cli/completion.
 package compat
