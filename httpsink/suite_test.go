@@ -42,6 +42,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	case r.missing && req.URL.Path == "/missing":
 		http.NotFound(w, req)
+	case req.URL.Path == "/busy":
+		http.Error(w, "try again later", http.StatusServiceUnavailable)
 	case len(body) > 1<<20:
 		http.Error(w, "too much", http.StatusRequestEntityTooLarge)
 	case string(body) == "poison":
@@ -119,6 +121,7 @@ func TestSuite(t *testing.T) {
 				defer r.mu.Unlock()
 				r.missing = false
 			},
+			Refusing: func(*testing.T) string { return r.URL + "/busy" },
 			MaxBytes: 1<<20 + 1, Fits: 1 << 20, Headers: wanted,
 			Poison: func(m *sink.Message) { m.Payload = []byte("poison") },
 			Stall:  network.Stall, Left: network.Left, Break: network.Break,

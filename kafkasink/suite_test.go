@@ -170,6 +170,11 @@ func TestSuiteFake(t *testing.T) {
 		cluster, brokers := fake(t)
 		e := env(t, brokers, "sent")
 		e.Poison = func(m *sink.Message) { m.Payload = []byte("poison") }
+		e.Refusing = func(t *testing.T) string {
+			topic := newTopic(t, brokers, 3, nil)
+			cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: kerr.TopicAuthorizationFailed, Count: -1})
+			return topic
+		}
 		cluster.Fault(kfake.Fault{
 			Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.InvalidRecord, Count: -1,
 			When: func(r kmsg.Request) bool { return holdsPoison(r.(*kmsg.ProduceRequest)) },
@@ -192,9 +197,17 @@ func holdsPoison(r *kmsg.ProduceRequest) bool {
 func TestSuiteReal(t *testing.T) {
 	brokers := []string{testdb.Kafka(t)}
 	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
-		e := env(t, brokers, "created")
+		timestamp := "created"
+		if strings.HasSuffix(t.Name(), "/MixedRefusals") {
+			timestamp = "" // the default
+		}
+		e := env(t, brokers, timestamp)
 		// Over message.timestamp.after.max.ms, an hour by default.
 		e.Poison = func(m *sink.Message) { m.CreatedAt = m.CreatedAt.Add(1000 * time.Hour) }
+		// This topic refuses a record that is a millisecond old, as if the relay's clock were behind.
+		e.Refusing = func(t *testing.T) string {
+			return newTopic(t, brokers, 3, map[string]string{"message.timestamp.before.max.ms": "0"})
+		}
 		return e
 	}})
 }

@@ -159,6 +159,13 @@ func suite(t *testing.T, url string) {
 			Make: func(t *testing.T) {
 				newStream(t, js, func(c *jetstream.StreamConfig) { c.Name, c.Subjects = missing, []string{missing + ".>"} })
 			},
+			Refusing: func(t *testing.T) string {
+				full := newStream(t, js, func(c *jetstream.StreamConfig) { c.MaxMsgs, c.Discard = 1, jetstream.DiscardNew }) + ".here"
+				if _, err := js.Publish(t.Context(), full, nil); err != nil {
+					t.Fatal(err)
+				}
+				return full
+			},
 			MaxBytes: 1 << 20, Fits: 1<<20 - 4<<10,
 			Poison: func(m *sink.Message) { m.To, m.Payload = small+".here", make([]byte, 2000) },
 			Stall:  network.Stall, Left: network.Left, Break: network.Break,

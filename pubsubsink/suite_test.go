@@ -63,6 +63,9 @@ func newEnv(t *testing.T, noKeys bool) sinktest.Env {
 		if stalled.Load() {
 			arrived()
 		}
+		if call.Publish.GetTopic() == pubsubtest.TopicName("busy") {
+			return status.Error(codes.ResourceExhausted, "the quota is exceeded")
+		}
 		return schemaOf(call.Publish)
 	})
 	return sinktest.Env{
@@ -73,7 +76,11 @@ func newEnv(t *testing.T, noKeys bool) sinktest.Env {
 			return s
 		},
 		Place: "orders", OtherPlace: "others", Missing: "missing",
-		Make:     func(*testing.T) { server.CreateTopic("missing") },
+		Make: func(*testing.T) { server.CreateTopic("missing") },
+		Refusing: func(*testing.T) string {
+			server.CreateTopic("busy")
+			return "busy"
+		},
 		MaxBytes: MaxRequestBytes, Fits: MaxRequestBytes - 1000, MaxHeaderValue: maxValueBytes,
 		Poison: func(m *sink.Message) { m.Payload = []byte(poison) },
 		Break:  network.Break,

@@ -46,7 +46,7 @@ func (a *admin) exchange(name string) {
 // queue makes a queue of the same name as the place to which it is bound.
 func (a *admin) queue(p place, args amqp.Table) {
 	a.t.Helper()
-	if _, err := a.ch.QueueDeclare(p.String(), false, false, false, false, args); err != nil {
+	if _, err := a.ch.QueueDeclare(p.String(), true, false, false, false, args); err != nil {
 		a.t.Fatal(err)
 	}
 	a.t.Cleanup(func() { _, _ = a.ch.QueueDelete(p.String(), false, false, false) })
@@ -147,6 +147,11 @@ func TestSuite(t *testing.T) {
 			Make: func(*testing.T) {
 				a.exchange(missing.exchange)
 				a.queue(missing, nil)
+			},
+			Refusing: func(*testing.T) string {
+				full := place{here.exchange, "full"}
+				a.queue(full, amqp.Table{"x-max-length": int32(0), "x-overflow": "reject-publish"})
+				return full.String()
 			},
 			MaxBytes: 2<<20 + 1, Fits: 2 << 20,
 			Poison: func(m *sink.Message) { m.Headers = map[string]string{string(make([]byte, 300)): ""} },

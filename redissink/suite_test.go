@@ -74,6 +74,13 @@ func TestSuite(t *testing.T) {
 				return open(t, Config{Addresses: []string{address}, Timeout: 10 * time.Second, dial: network.Dial})
 			},
 			Place: stream(t, c), OtherPlace: stream(t, c),
+			Refusing: func(t *testing.T) string {
+				key := stream(t, c)
+				if err := c.Set(t.Context(), key, "not a stream", 0).Err(); err != nil {
+					t.Fatal(err)
+				}
+				return key
+			},
 			Stall: network.Stall, Left: network.Left, Break: network.Break,
 			Read: func(t *testing.T, place string, n int) []sinktest.Arrived { return read(t, c, place, n) },
 		}

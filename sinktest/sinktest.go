@@ -59,6 +59,11 @@ type Env struct {
 	// Make makes the place that is missing. nil: not tested.
 	Make func(t *testing.T)
 
+	// Refusing creates a target for which the server refuses messages for a
+	// temporary reason, such as a full queue. The sink from Open should have its
+	// default concurrency, so that refusals overlap with acknowledgments. nil: not tested.
+	Refusing func(t *testing.T) (target string)
+
 	// Read gives what a place holds, in the order of arrival per key, as soon
 	// as it is at least n messages.
 	Read func(t *testing.T, place string, n int) []Arrived
@@ -151,6 +156,7 @@ func Run(t *testing.T, h Harness) {
 		{"TargetMadeLater", testTargetMadeLater},
 		{"Oversize", testOversize},
 		{"Poison", testPoison},
+		{"MixedRefusals", testMixedRefusals},
 		{"Stop", testStop},
 		{"Overlap", testOverlap},
 		{"OverlapStop", testOverlapStop},

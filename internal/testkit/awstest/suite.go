@@ -42,8 +42,13 @@ func (d Driver) OnMock(suffix string) sinktest.Harness {
 	return sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		m := NewMock()
 		t.Cleanup(m.Close)
+		busy := Name(suffix)
 		m.Inject(func(r Request) (f Fault) {
+			f.Entries = map[string]Error{}
 			for _, e := range r.Entries {
+				if r.Target == busy {
+					f.Entries[e.Body] = Error{http.StatusInternalServerError, "InternalError", "Try again later."}
+				}
 				if e.Body == "poison" {
 					f.Request = &Error{http.StatusBadRequest, "InvalidMessageContents", "The message is refused."}
 				}
@@ -57,6 +62,10 @@ func (d Driver) OnMock(suffix string) sinktest.Harness {
 			return all
 		})
 		env.Poison = func(m *sink.Message) { m.Payload = []byte("poison") }
+		env.Refusing = func(*testing.T) string {
+			m.Create(busy, nil)
+			return busy
+		}
 		return env
 	}}
 }
