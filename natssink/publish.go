@@ -64,7 +64,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		nobody:   map[string]sink.Result{},
 		causes:   make(chan cause, 1),
 	}
-	defer c.logUnverified()
+	defer c.logDuplicates()
 	c.places()
 	timer := time.NewTimer(s.cfg.AckTimeout)
 	defer timer.Stop()
