@@ -279,17 +279,6 @@ func (s *Sink) accepts(resp *http.Response) bool {
 	return err == nil && strings.EqualFold(kind, s.cfg.AnswerType)
 }
 
-var pageStart = regexp.MustCompile(`(?i)<(!doctype )?html\b`)
-
-// isPage also reads the start of the body, because many frameworks label any response as HTML.
-func isPage(resp *http.Response) bool {
-	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
-		return false
-	}
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, kept))
-	return pageStart.Match(body)
-}
-
 // kept is how much of an answer is kept.
 const kept = 1 << 10
 

@@ -65,6 +65,13 @@ type TaskConfig struct {
 	// UniqueIn declares that the aggregate IDs are unique keys, as those of outbox_tasks are. It names
 	// their table among those that share the endpoint. Default: they are not unique keys.
 	UniqueIn string
+
+	// RejectPages makes a successful response a failed attempt if its body is an HTML page, such as
+	// a login page. An empty body, or other text that is labeled as HTML, still completes the task.
+	RejectPages bool
+	// OnPage is called, concurrently, for each task that such a page completes. It is not called if
+	// AnswerType is text/html. Default: none.
+	OnPage func(sink.Message)
 }
 
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
@@ -91,6 +98,8 @@ type TaskSink struct {
 	unavailable []int
 	sendIDs     bool
 	uniqueIn    string
+	rejectPages bool
+	onPage      func(sink.Message)
 }
 
 // NewTaskSink returns a TaskSink. It does not connect.
@@ -107,7 +116,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if c.Unavailable == nil {
 		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable}
 	}
-	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn}, nil
+	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.RejectPages, c.OnPage}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -182,10 +191,22 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 		return r
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	if resp.StatusCode/100 == 2 && (hasResultBody(resp) || s.webhook.accepts(resp)) {
-		return s.readSuccess(resp, timeout)
+	return s.resultOf(m, resp, timeout)
+}
+
+func (s *TaskSink) resultOf(m sink.Message, resp *http.Response, timeout time.Duration) sink.Result {
+	if resp.StatusCode/100 != 2 || !hasResultBody(resp) && !s.webhook.accepts(resp) {
+		return s.classify(resp)
 	}
-	return s.classify(resp)
+	page := !hasResultBody(resp) && isPage(resp)
+	if page && s.rejectPages {
+		return s.webhook.rejectPage(resp)
+	}
+	r := s.readSuccess(resp, timeout)
+	if page && r.Status == sink.Delivered && s.onPage != nil && s.webhook.cfg.AnswerType == "" {
+		s.onPage(m)
+	}
+	return r
 }
 
 func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request, err error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
@@ -22,7 +23,7 @@ const (
 var (
 	// ErrProbeRejected means that a task endpoint recognized the probe, and rejected its signature.
 	ErrProbeRejected = errors.New("the endpoint rejects the worker's signature")
-	// ErrProbeNotFound means that the response to the probe was 404 or a redirect. Either the URL
+	// ErrProbeNotFound means that the response to the probe was 404, a redirect or an HTML page. Either the URL
 	// is wrong, or the application routes only POST requests to the endpoint.
 	ErrProbeNotFound = errors.New("the probe found no endpoint at the worker's URL")
 )
@@ -66,6 +67,8 @@ func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject str
 		return nil, fmt.Errorf("%w%s", ErrProbeRejected, s.webhook.evidence(resp))
 	case code == http.StatusNotFound, code/100 == 3:
 		return nil, fmt.Errorf("%w: status %d", ErrProbeNotFound, code)
+	case code/100 == 2 && !strings.EqualFold(s.webhook.cfg.AnswerType, "text/html") && isPage(resp):
+		return nil, fmt.Errorf("%w: status %d"+cause.HTMLPage, ErrProbeNotFound, code)
 	}
 	return nil, fmt.Errorf("the endpoint does not recognize the probe: status %d", resp.StatusCode)
 }

@@ -162,6 +162,9 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if err := s.flush(reading); err != nil {
 		return p, err
 	}
+	if err := s.warnOfDuplicateWindows(ctx); err != nil {
+		return p, err
+	}
 	p = Preview{Verb: r.Verb, Selection: s.summary.result(), Unmatched: s.unmatched, Rate: cmp.Or(r.Rate, s.policy.Rate)}
 	p.Where, p.Target, p.FromArchive, p.Archives = s.filter.String(), r.Target, r.FromArchive, r.Archives
 	if p.Events == 0 {

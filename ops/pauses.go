@@ -164,6 +164,6 @@ func (p *Pauses) FollowPauses(ctx context.Context, apply func(destinations []str
 
 // FollowRelayPauses is FollowPauses for a relay, under that relay's name.
 func (p *Pauses) FollowRelayPauses(ctx context.Context, r *relay.Relay) (stop func()) {
-	ctx = pauses.WithRenewalLimit(ctx, func() string { return r.Health().RenewalLimit })
-	return p.table().Follow(ctx, pauses.Report{Name: r.Health().Name}, p.cfg.Logger, r.SetPaused)
+	refresh := func(report *pauses.Report) { report.RenewalLimit = r.Health().RenewalLimit }
+	return p.table().Follow(ctx, pauses.Report{Name: r.Health().Name, Refresh: refresh}, p.cfg.Logger, r.SetPaused)
 }

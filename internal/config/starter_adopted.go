@@ -59,6 +59,7 @@ func WorkerSection(source, to string, maxAttempts int) (Section, error) {
       allow: %s
       # The key that signs each request. Remove it only if the endpoint does not verify signatures.
       secrets: [{env: WEBHOOK_SECRET}]
+      reject_pages: true # an HTML page, such as a login page, completes no task
     # The delay between the end of one task and the start of the next.
     every: 1s
     # The delay after a failed attempt, and the attempts until a task is FAILED. Use your scheduler's values.

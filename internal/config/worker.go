@@ -158,9 +158,12 @@ type WorkerHTTP struct {
 	// keeps refusing one task while it completes others.
 	Unavailable []int `yaml:"unavailable" means:"502 and 503"`
 
-	// Content type required of a successful response, such as `application/json`. This prevents a
-	// login page from completing a task. Status 204 is exempt.
+	// Content type required of a successful response, such as `application/json`. Status 204 is exempt.
 	AnswerType string `yaml:"answer_type" means:"any"`
+
+	// Treat a successful response as a failed attempt if its body is an HTML page, such as a login
+	// page. `init` and `adopt` set it.
+	RejectPages bool `yaml:"reject_pages" default:"false"`
 
 	// TLS settings for an `https://` URL.
 	TLS *TLS `yaml:"tls" means:"system CAs"`

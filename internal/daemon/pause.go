@@ -13,13 +13,14 @@ import (
 
 // runRelay runs r, pausing the destinations that an operator has paused.
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
-	ctx = pauses.WithRenewalLimit(ctx, func() string { return r.Health().RenewalLimit })
-	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name}, r.SetPaused, r.Run)
+	refresh := func(report *pauses.Report) { report.RenewalLimit = r.Health().RenewalLimit }
+	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name, Refresh: refresh}, r.SetPaused, r.Run)
 }
 
 // runPool is runRelay for task workers.
 func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 	self := pauses.Report{Name: s.engine.Name, Worker: true, Serves: []string{pool.Health().Destinations[0].Name}}
+	self.Refresh = func(report *pauses.Report) { report.Pages = s.workers.pages.Total() }
 	var limits []pauses.Limits
 	for _, e := range s.workers.config.Endpoints {
 		self.Serves = append(self.Serves, e.Name)

@@ -24,6 +24,7 @@ import (
 type sourceWorkers struct {
 	config worker.Config
 	pool   atomic.Pointer[worker.Pool] // nil until the table is open
+	pages  worker.PageCounter
 }
 
 // openWorkers creates the workers' HTTP clients and adds them to sinks.
@@ -38,7 +39,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w)})
 				continue
 			}
-			client, err := drivers.OpenTaskSink(w, s.conf.Table)
+			client, err := drivers.OpenTaskSink(w, s.conf.Table, func(m sink.Message) { s.workers.pages.Add(s.log.With("worker", w.Name), m) })
 			if err == nil && o.Strict {
 				err = drivers.CheckSink(ctx, client)
 			}

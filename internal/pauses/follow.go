@@ -28,6 +28,7 @@ type follower struct {
 	table    Table
 	log      *slog.Logger
 	apply    func([]string)
+	refresh  func(*Report)
 	reporter *reporter
 
 	report   Report
@@ -47,7 +48,8 @@ func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply 
 	self.SchedulePauses = self.Worker
 	self.Settings, _ = ctx.Value(settingsKey{}).([]Settings)
 	self.Limits, _ = ctx.Value(limitsKey{}).([]Limits)
-	f := &follower{table: t, log: log, apply: apply, reporter: newReporter(t, log), report: self}
+	f := &follower{table: t, log: log, apply: apply, refresh: self.Refresh, reporter: newReporter(t, log), report: self}
+	f.report.Refresh = nil // reports with a function are never equal
 	var running sync.WaitGroup
 	running.Go(func() { f.reporter.run(ctx) })
 	f.awaitFirstRead(ctx)
@@ -111,8 +113,8 @@ func (f *follower) poll(ctx context.Context) error {
 		f.apply(slices.Sorted(maps.Keys(next.Applied)))
 	}
 	next.Refused = f.refusal()
-	if current, ok := ctx.Value(renewalLimitKey{}).(func() string); ok {
-		next.RenewalLimit = current()
+	if f.refresh != nil {
+		f.refresh(&next)
 	}
 	if !f.reported || !reflect.DeepEqual(next, f.report) {
 		f.report, f.reported = next, true

@@ -52,8 +52,19 @@ type Report struct {
 	Refused *Refusal `json:"refused,omitempty"`
 	// RenewalLimit is that of relay.Health.
 	RenewalLimit string `json:"renewal_limit,omitempty"`
+	// Pages is zero unless HTML pages have completed tasks of this process.
+	Pages Pages `json:"pages,omitzero"`
 
 	Age time.Duration `json:"-"`
+	// Refresh, if set, is called by Follow at each poll to update the fields that change.
+	Refresh func(*Report) `json:"-"`
+}
+
+// Pages counts the tasks that an HTML page has completed, with the times of the first and the last one.
+type Pages struct {
+	Tasks int64     `json:"tasks"`
+	First time.Time `json:"first"`
+	Last  time.Time `json:"last"`
 }
 
 // Refusal has the number of connections with which a process continues.
@@ -69,6 +80,8 @@ type Settings struct {
 	Timeout     string `json:"timeout,omitempty"`
 	Match       string `json:"match,omitempty"`
 	Order       string `json:"order,omitempty"`
+
+	DropsReplays bool `json:"drops_replays,omitempty"`
 }
 
 type settingsKey struct{}
@@ -77,13 +90,6 @@ type settingsKey struct{}
 // methods cannot have more parameters.
 func WithSettings(ctx context.Context, settings []Settings) context.Context {
 	return context.WithValue(ctx, settingsKey{}, settings)
-}
-
-type renewalLimitKey struct{}
-
-// WithRenewalLimit makes Follow call current for the value of Report.RenewalLimit.
-func WithRenewalLimit(ctx context.Context, current func() string) context.Context {
-	return context.WithValue(ctx, renewalLimitKey{}, current)
 }
 
 // Confirms reports whether the process has applied this pause, and not only an earlier one.

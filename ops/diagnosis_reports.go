@@ -9,12 +9,15 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// checkConnections reports each process whose connections are too slow for its renewals, or fewer than it has asked for.
-func (q *Queries) checkConnections(ctx context.Context, status store.Status) (findings []Finding, _ error) {
+// checkReports returns what each process reports about itself: slow renewals, refused connections and HTML pages.
+func (q *Queries) checkReports(ctx context.Context, status store.Status) (findings []Finding, _ error) {
 	processes, _ := q.service.processes(ctx, status.Relays) // without the ops tables there are no reports
 	for _, p := range processes {
 		if p.report == nil {
 			continue
+		}
+		if p.report.Pages.Tasks > 0 {
+			findings = append(findings, pageFinding(p.Name, p.report.Pages))
 		}
 		if limit := p.report.RenewalLimit; limit != "" {
 			key, _, _ := strings.Cut(limit, ":")
