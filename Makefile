@@ -23,7 +23,7 @@ QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PA
 MODULE = github.com/outrider-dev/outrider
 MIN_LIMIT = 15s
 PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep '^[a-z]' test/timed.txt))
-CHECKS_IN_GO = check test-all test-stall test-go test-race lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
+CHECKS_IN_GO = check test-again lint-layout test-all test-stall test-go test-race lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 $(CHECKS_IN_GO): export OUTRIDER_TEST_MIN_LIMIT := $(MIN_LIMIT)
@@ -38,7 +38,7 @@ test-full drills crash failover ledger model sizes race test-aws test-capture te
 
 .DEFAULT_GOAL := help
 
-EVERYDAY = demo test test-ci check test-short lint fmt test-clients test-browser servers servers-down
+EVERYDAY = demo test test-ci check test-again test-short lint fmt test-clients test-browser servers servers-down
 
 .PHONY: help
 help:
@@ -50,6 +50,10 @@ help:
 .PHONY: check
 check: fmt-check ## lint and test what the current change affects: make check BASE=HEAD~1
 	@scripts/check $(BASE)
+
+.PHONY: test-again
+test-again: fmt-check ## repeat the checks that have failed or not finished, and run those that later changes affect
+	@scripts/check --again
 
 .PHONY: demo
 demo: ## build the program and run its demo, without servers: make demo ARGS='--for 10s'
@@ -66,13 +70,20 @@ test: $(if $(CORE),test-core,test-all) ## run the core tests on PostgreSQL, MySQ
 
 .PHONY: test-ci
 test-ci: test ## run make test, and then lint and every other check in its short form
-	+@$(if $(CORE),AFTER_CORE=1 $(SUBMAKE) test-all)
+	+@$(if $(CORE),AFTER_CORE=1 OUTRIDER_PLANNED=$(WHOLE) $(SUBMAKE) test-all)
+
+# A whole run first records all its checks, so that make test-again can finish it after a failure in any phase.
+WHOLE = $(if $(ARGS),,$(if $(filter test-ci test-full,$(MAKECMDGOALS)),1))
+
+.PHONY: plan-all
+plan-all:
+	@{ scripts/affected --packages && printf 'client %s\n' $(CLIENTS) && printf 'make %s\n' lint $(filter-out test-clients,$(EXTERNAL)); } | scripts/pending plan
 
 .PHONY: test-full
 test-full: test-ci ## run every check of test-ci on every variant
 
 .PHONY: test-core
-test-core:
+test-core: $(if $(WHOLE),plan-all)
 	@scripts/test-core servers "$(BUILD_DEMO)" -timeout=$(TIMEOUT) $(ARGS)
 
 .PHONY: test-short
@@ -294,12 +305,18 @@ race: servers ## run all tests with the race detector
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=1 OUTRIDER_TEST_REQUIRE=1 $(GO) test -race \
 		-gcflags=modernc.org/sqlite/lib=-race=false -timeout=1h $(ARGS) $(PKG)
 
+# model, crash and restarts each take about ten minutes on two cores. SIZE=release selects their sizes for a release.
+sized = $(if $(filter release,$(SIZE)),$2,$(if $(SIZE),$(error SIZE must be release, or empty),$1))
+RUN_SEED := $(or $(SEED),$(OUTRIDER_CRASH_SEED),$(shell echo $$(($$(od -An -N2 -tu2 /dev/urandom) + 1))))
+SAY_SEED = echo 'To repeat this run: $(strip make $@ SEED=$(RUN_SEED) $(SIZE:%=SIZE=%))'
+
 # Random walks over the store seam: a bounded number is part of the tests, this is the long run.
 .PHONY: model
-model: servers ## run long model tests on each store: make model CHECKS=20000 SEEDS=5000 ARGS='-run Postgres'
-	@eval "$$(scripts/servers env)" && OUTRIDER_MODEL_CHECKS=$(or $(CHECKS),3000) \
-		$(GO) test -count=1 -timeout=4h -parallel=5 $(ARGS) ./test/model -tasks.seeds=$(or $(SEEDS),1000)
-	@eval "$$(scripts/servers env)" && OUTRIDER_WALKS=$(or $(WALKS),20) \
+model: servers ## run long model tests on each store: make model SEED=7 CHECKS=200 SEEDS=50 ARGS='-run Postgres'
+	@$(SAY_SEED)
+	@eval "$$(scripts/servers env)" && OUTRIDER_MODEL_CHECKS=$(or $(CHECKS),$(call sized,40,3000)) \
+		$(GO) test -count=1 -timeout=4h -parallel=5 $(ARGS) ./test/model -rapid.seed=$(RUN_SEED) -tasks.first=$(RUN_SEED) -tasks.seeds=$(or $(SEEDS),$(call sized,60,1000))
+	@eval "$$(scripts/servers env)" && OUTRIDER_WALKS=$(or $(WALKS),$(call sized,2,20)) OUTRIDER_WALK_SEED=$(RUN_SEED) \
 		$(GO) test -count=1 -timeout=4h -run '^Test(Store|Stream)$$' ./memstore ./pgstore ./sqlitestore ./mystore ./rowstore
 
 # Their seeds are part of the tests. What fails is kept under testdata/fuzz, for good.
@@ -319,19 +336,21 @@ accounts: servers ## compare all reports on events with a receiver's ledger: mak
 	@eval "$$(scripts/servers env)" && OUTRIDER_HISTORIES=$(or $(HISTORIES),1000) OUTRIDER_TEST_REQUIRE=1 GOGC=400 \
 		$(GO) test -count=1 -vet=off -timeout=2h -parallel=8 ./test/accounts $(ARGS)
 
-# The short form is part of the tests. OUTRIDER_CRASH_SEED repeats a run, as far as processes let it.
+# The short form is part of the tests. SEED repeats a run, as far as processes let it.
 .PHONY: crash
-crash: servers ## run the long crash tests, which kill and pause relays and servers: make crash DELAY=2ms
+crash: servers ## run the long crash tests, which kill and pause relays and servers: make crash SEED=7 DELAY=2ms
+	@$(SAY_SEED)
 	@scripts/need strace:strace
-	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_TEST_REQUIRE=1 \
+	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=$(call sized,medium,long) OUTRIDER_CRASH_SEED=$(RUN_SEED) OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v $(ARGS) ./test/chaos ./examples/classify
-	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=2000000 OUTRIDER_GAPS=240000 OUTRIDER_TEST_REQUIRE=1 \
+	@eval "$$(scripts/servers env)" && OUTRIDER_CRASH=long OUTRIDER_OLD_ROWS=$(call sized,100000,2000000) OUTRIDER_GAPS=$(call sized,12000,240000) OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -timeout=1h -v -run 'PrivateServer|ManyOldHoles|AmongOtherWriters' $(ARGS) ./internal/stream/myorder
 
 .PHONY: restarts
-restarts: servers ## stop and reload workers under load, and compare with the handlers' ledger: make restarts SEEDS=20 ARGS='-run Restarts/017'
+restarts: servers ## stop and reload workers under load, and compare with the handlers' ledger: make restarts SEED=17 SEEDS=1
+	@$(SAY_SEED)
 	@eval "$$(scripts/servers env)" && OUTRIDER_TEST_REQUIRE=1 \
-		$(GO) test -count=1 -vet=off -timeout=2h -parallel=8 ./test/restarts -restarts.seeds=$(or $(SEEDS),200) $(ARGS)
+		$(GO) test -count=1 -vet=off -timeout=2h -parallel=8 ./test/restarts -restarts.first=$(RUN_SEED) -restarts.seeds=$(or $(SEEDS),$(call sized,60,200)) $(ARGS)
 
 .PHONY: failover
 failover: servers ## switch database servers under running relays: make failover SCHEDULES=300 ARGS='-run Schedules/017'
@@ -392,7 +411,11 @@ bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and r
 	@eval "$$(scripts/servers env)" && $(GO) run ./bench/operations $(ARGS)
 
 .PHONY: lint
-lint: fmt-check lint-go lint-js lint-shell lint-workflows ## check formatting, and run golangci-lint, ShellCheck, ESLint, tsc and actionlint
+lint: fmt-check lint-layout lint-go lint-js lint-shell lint-workflows ## check formatting and the layout, and run golangci-lint, ShellCheck, ESLint, tsc and actionlint
+
+.PHONY: lint-layout
+lint-layout:
+	@CGO_ENABLED=0 $(GO) test -count=1 -vet=off ./internal/testkit/layout
 
 .PHONY: lint-go
 lint-go:

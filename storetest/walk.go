@@ -15,16 +15,17 @@ import (
 // lease changes hands in the middle, given back or after a death. What one knows and has not
 // written down is lost to the next, and shows as events that nobody is given.
 //
-// OUTRIDER_WALKS is how many walks there are. Each has its number as seed; one is enough to
+// OUTRIDER_WALKS is how many walks there are. Their seeds begin at OUTRIDER_WALK_SEED; one is enough to
 // find much. The second half is of several relays at once, who leave the leases in pieces.
 func testWalk(b *bench) {
 	walks := 1
 	if n, err := strconv.Atoi(os.Getenv("OUTRIDER_WALKS")); err == nil {
 		walks = n
 	}
+	first, _ := strconv.Atoi(os.Getenv("OUTRIDER_WALK_SEED")) // 0 if it is not set
 	b.ctx = context.WithoutCancel(b.ctx) // many take longer than a test may
 	for seed := range walks {
-		rnd := rand.New(rand.NewPCG(5, uint64(seed)))
+		rnd := rand.New(rand.NewPCG(5, uint64(first+seed)))
 		if seed < (walks+1)/2 {
 			b.walk(rnd)
 		} else {

@@ -23,7 +23,7 @@ import (
 // TestCrash has two relays carry from PostgreSQL to Kafka what sixteen writers
 // commit, and kills them, one after the other, while the traffic goes on; the
 // broker and the database are killed too. The long form, 30 kills in 50,000
-// events, is make crash.
+// events, is make crash SIZE=release.
 func TestCrash(t *testing.T) {
 	p := size(plan{kills: 4, events: 4000}, plan{kills: 30, events: 50_000})
 	seed := crashSeed(t)

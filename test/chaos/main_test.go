@@ -43,15 +43,19 @@ type plan struct {
 	kills, events int
 }
 
-// size is the long form if OUTRIDER_CRASH=long.
+// size returns the plan that OUTRIDER_CRASH selects: long, medium, or by default the short one.
 func size(short, long plan) plan {
-	if isLong() {
+	switch os.Getenv("OUTRIDER_CRASH") {
+	case "long":
 		return long
+	case "medium":
+		return plan{kills: max(short.kills, long.kills/6), events: max(short.events, long.events/6)}
 	}
 	return short
 }
 
-func isLong() bool { return os.Getenv("OUTRIDER_CRASH") == "long" }
+// isLong reports whether every variant runs, including those with private servers.
+func isLong() bool { return os.Getenv("OUTRIDER_CRASH") != "" }
 
 // await polls until cond holds.
 func await(t testing.TB, limit time.Duration, what string, cond func() bool) {

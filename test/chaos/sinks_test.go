@@ -82,10 +82,7 @@ func TestDestinationDies(t *testing.T) {
 
 func dies(t *testing.T, p place) { //nolint:thelper // the body of a test: its own lines tell more
 	const keys = 500
-	events := 20_000
-	if !isLong() {
-		events = 8000
-	}
+	events := size(plan{events: 8000}, plan{events: 20_000}).events
 	var srv halted
 	var url string
 	if p.own != nil {

@@ -216,7 +216,8 @@ func TestBites(t *testing.T) {
 	if testing.Short() {
 		n = "4000" // a fifth of them is run
 	}
-	checks(t, n)
+	setFlag(t, "rapid.checks", n) // the walks of make model may be too few to find each fault
+	setFlag(t, "rapid.seed", "1")
 	unshrunk(t)
 	for _, f := range breakages {
 		t.Run(strings.ReplaceAll(f.name, " ", "_"), func(t *testing.T) {

@@ -5,7 +5,7 @@
 //
 //	go test ./test/model                  # a bounded number of runs
 //	go test ./test/model -rapid.checks=5000 -run Postgres
-//	make model                            # thousands
+//	make model SIZE=release               # thousands
 package model
 
 import (

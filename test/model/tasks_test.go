@@ -16,7 +16,10 @@ import (
 	"github.com/outrider-dev/outrider/task"
 )
 
-var taskSeeds = flag.Int("tasks.seeds", 0, "the number of seeds of TestTasks")
+var (
+	taskSeeds     = flag.Int("tasks.seeds", 0, "the number of seeds of TestTasks")
+	firstTaskSeed = flag.Int("tasks.first", 1, "the first seed of TestTasks")
+)
 
 // TestTasks checks the invariants of docs/internals/tasks.md. Real workers run on a virtual clock
 // against a real table, while an application and an operator act at random.
@@ -29,8 +32,8 @@ func TestTasks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			parallelIfLong(t)
 			db := openTaskDB(t, dialect)
-			for seed := range seeds {
-				t.Run(fmt.Sprint(seed+1), func(t *testing.T) { walkTasks(t, db, uint64(seed+1)) })
+			for seed := *firstTaskSeed; seed < *firstTaskSeed+seeds; seed++ {
+				t.Run(fmt.Sprint(seed), func(t *testing.T) { walkTasks(t, db, uint64(seed)) })
 			}
 		})
 	}

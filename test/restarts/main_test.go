@@ -10,7 +10,10 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-var seeds = flag.Int("restarts.seeds", 0, "the number of seeds on each database")
+var (
+	seeds     = flag.Int("restarts.seeds", 0, "the number of seeds on each database")
+	firstSeed = flag.Int("restarts.first", 0, "the first seed")
+)
 
 func TestMain(m *testing.M) { os.Exit(testdb.Reusing(m).Run()) }
 
@@ -19,7 +22,7 @@ func TestRestarts(t *testing.T) {
 	if count == 0 {
 		count = testkit.Form(2, 10)
 	}
-	for seed := range count {
+	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
 		for _, dialect := range []string{"postgres", "mysql"} {
 			t.Run(fmt.Sprintf("%03d-%s", seed, dialect), func(t *testing.T) {
 				t.Parallel()

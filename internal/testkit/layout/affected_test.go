@@ -2,7 +2,9 @@ package layout
 
 import (
 	"os/exec"
+	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -20,7 +22,7 @@ func TestChangeSelectsItsChecks(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{
 		"outbox.go":                                "lint ./., test ./., test ./test/enqueue",
-		"docs/tutorial.md":                         "test ./internal/cli, test ./internal/config",
+		"docs/tutorial.md":                         "test ./internal/cli TestManualCommandsExist TestManualSQLRuns, test ./internal/cli TestTutorial, test ./internal/config TestManualExamplesAreValid",
 		"go.mod":                                   "lint ./..., test ./...",
 		"deploy/package/postinstall.sh":            "make lint-shell",
 		"internal/stream/mystream/tx.go":           "lint ./internal/stream/mystream, test ./mystore",
@@ -33,6 +35,20 @@ func TestChangeSelectsItsChecks(t *testing.T) {
 	} {
 		if got := affected(t, file); got != want {
 			t.Errorf("%s selects %q, want %q", file, got, want)
+		}
+	}
+}
+
+func TestPageSelectsThePackagesThatReadIt(t *testing.T) {
+	t.Parallel()
+	read := regexp.MustCompile(`doctest\.\w+\([\w.]+, "([^"]+\.md)"`)
+	for name, text := range files(t, func(name string) bool {
+		return strings.HasSuffix(name, "_test.go") && !strings.Contains(name, "/layout/")
+	}) {
+		for _, m := range read.FindAllStringSubmatch(text, -1) {
+			if !strings.Contains(affected(t, m[1]), "test ./"+path.Dir(name)+" ") {
+				t.Errorf("%s reads %s; add its test to test/readers.txt", name, m[1])
+			}
 		}
 	}
 }

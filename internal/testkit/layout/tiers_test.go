@@ -16,8 +16,12 @@ func TestListedTestsExist(t *testing.T) {
 	for name, text := range files(t, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		code[path.Dir(name)] += text
 	}
-	for _, list := range []string{"test/core.txt", "test/timed.txt"} {
-		for _, line := range regexp.MustCompile(`(?m)^([^#\s]+)(.*)`).FindAllStringSubmatch(doctest.Read(t, list).Text, -1) {
+	for _, list := range []string{"test/core.txt", "test/timed.txt", "test/readers.txt"} {
+		entry := regexp.MustCompile(`(?m)^([^#\s]+)(.*)`)
+		if list == "test/readers.txt" {
+			entry = regexp.MustCompile(` test (\./\S+)(.*)`)
+		}
+		for _, line := range entry.FindAllStringSubmatch(doctest.Read(t, list).Text, -1) {
 			tests, found := code[path.Clean(line[1])]
 			if !found {
 				t.Errorf("%s names %s, which has no tests", list, line[1])
