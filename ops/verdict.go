@@ -122,7 +122,7 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	case e.Delivery == store.DeliveryUnknown && e.State == store.InHand:
 		return unsure("It is claimed, and the results of its attempts are not recorded yet.")
 	case e.Delivery == store.DeliveryUnknown:
-		return unsure("An attempt may have taken effect before a timeout, a server error or a crash.")
+		return unsure("An attempt may have taken effect before a timeout, a server error, a crash or a failure on its key.")
 	case e.State == store.Excluded && e.Delivery == store.DeliveryNotRecorded:
 		return unsure("It was filtered out, but whether an earlier attempt arrived is not recorded.")
 	case e.State == store.Excluded && e.Reason == store.ReasonBeforeStart:

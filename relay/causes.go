@@ -17,6 +17,15 @@ const (
 	causeLogAge = 2 * time.Second
 )
 
+// recordedClass returns the class that operators see. An outage remains the cause while the sink
+// holds a message back because of it.
+func recordedClass(r *sink.Result) sink.Class {
+	if r.Class == sink.ClassHeld && r.Part {
+		return sink.ClassUnreachable
+	}
+	return r.Class
+}
+
 // trackFailure records an error after which a row will be sent again.
 func (d *destination) trackFailure(f cause.Failure, class sink.Class, err error) {
 	if err == nil || class == sink.ClassHeld || class == sink.ClassStopped { // not a fault of the destination

@@ -190,6 +190,9 @@ func (cl *activeClaim) markPublished(i int, receipt string) {
 
 // returnToStore settles a record as Pending, behind the record that blocks its key.
 func (cl *activeClaim) returnToStore(i int) {
+	if o := &cl.outcomes[i]; o.State == store.Published && !o.Filtered { // confirmed before its key was blocked
+		cl.redelivery[i] = true
+	}
 	cl.outcomes[i] = store.Outcome{State: store.Pending}
 	cl.mixed = true
 	cl.setState(i, recReturned)

@@ -135,10 +135,10 @@ func (r *resolver) applyOutOfOrder(cl *activeClaim, i int, res *sink.Result, now
 	}
 	inOrder := !followsFailure && block.slow
 	delivered, notSent := res.Status == sink.Delivered, res.Status == sink.NotSent
-	if delivered && !inOrder {
+	if delivered && !inOrder && !r.dest.Sink.Capabilities().Partitioned {
 		r.dest.sinkFault("delivered a message after an earlier message with the same key failed")
 	}
-	if !delivered && !notSent {
+	if !notSent {
 		cl.redelivery[i] = true
 	}
 	switch {
@@ -184,7 +184,7 @@ func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 	}
 	switch v {
 	case verdictResend, verdictRetryNow:
-		r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, InMemory: true, Counted: v == verdictRetryNow, Due: res.RetryAfter}, res.Class, res.Err)
+		r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, InMemory: true, Counted: v == verdictRetryNow, Due: res.RetryAfter}, recordedClass(res), res.Err)
 		cl.setState(i, recUnsent)
 	case verdictReoffer:
 		cl.reoffers[i]++
@@ -198,7 +198,7 @@ func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 		if res.Status == sink.NotSent && rc.canceled && (res.Class == sink.ClassStopped || res.Class == sink.ClassHeld) {
 			err = nil // the relay itself has kept it from being sent
 		}
-		r.deferRecord(cl, i, delay, res.Class, err)
+		r.deferRecord(cl, i, delay, recordedClass(res), err)
 	case verdictRetryLater:
 		r.retryLater(cl, i, res)
 	case verdictFail:

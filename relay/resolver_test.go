@@ -6,6 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
 )
 
 func testResolver(d *destination) *resolver {
@@ -49,6 +50,56 @@ func TestResolverKeepsOrderAfterAFailure(t *testing.T) {
 				t.Errorf("attempts %d and %d, want 1 and 0", cl.attempts(0), cl.attempts(1))
 			}
 		})
+	}
+}
+
+type partitionedSink struct{ sink.Sink }
+
+func (partitionedSink) Capabilities() sink.Capabilities {
+	return sink.Capabilities{Order: true, OrderInFlight: true, Partitioned: true}
+}
+
+func TestConfirmationAfterAFailureIsRecorded(t *testing.T) {
+	for name, c := range map[string]struct {
+		partitioned bool
+		reports     []int // in the order of their arrival
+		faults      int
+	}{
+		"refusal first":      {true, []int{0, 1}, 0},
+		"confirmation first": {true, []int{1, 0}, 0},
+		"faulty sink":        {false, []int{0, 1}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := testDestination(t, memsink.Config{}, func(d *Destination) {
+				if c.partitioned {
+					d.Sink = partitionedSink{d.Sink}
+				}
+			})
+			faults := 0
+			d.relay.cfg.Hooks.Broken = func(string) { faults++ }
+			r, cl := testResolver(d), startedClaim(1, "a", "a")
+			call := reportedCall(cl)
+			copy(call.results, []sink.Result{answer(sink.Reject, sink.ClassInvalid), memsink.Deliver})
+			for _, j := range c.reports {
+				call.slots[j].Store(call.slot(slotReported))
+				r.applyResults(call, false, resultContext{now: 1})
+			}
+			r.keys.returnBlocked([]*activeClaim{cl})
+			cl.noteAttempts(cl.outcomes)
+			if o := cl.outcomes[1]; o.State != store.Pending || o.Attempted != store.DeliveryUnknown || faults != c.faults {
+				t.Errorf("got %+v and %d faults", o, faults)
+			}
+		})
+	}
+}
+
+func TestMessageHeldByAnOutageKeepsTheCause(t *testing.T) {
+	r, cl := testResolver(testDestination(t, memsink.Config{}, nil)), startedClaim(1, "a")
+	cl.reoffers[0] = maxReoffers
+	held := sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Part: true, Err: context.DeadlineExceeded}
+	r.applyResults(reportedCall(cl, held), false, resultContext{now: 1})
+	if o := cl.outcomes[0]; o.Class != string(sink.ClassUnreachable) || o.Attempts != 0 || !r.dest.causes.Active() {
+		t.Errorf("got %+v, and the current errors %v", o, r.dest.causes.Series(1))
 	}
 }
 

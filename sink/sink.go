@@ -57,6 +57,12 @@ type Capabilities struct {
 	// (Batch.Stale). Needs Order.
 	OrderInFlight bool
 
+	// Partitioned limits OrderInFlight to each partition of a target. A message
+	// that is in flight when an earlier one of its key fails can be Delivered,
+	// if it has another partition or the earlier result was Unknown. The relay
+	// sends it again after the earlier one.
+	Partitioned bool
+
 	// Deduplicates: the destination drops a message whose ID it has seen
 	// shortly before, within a window of its own.
 	Deduplicates bool
@@ -199,6 +205,9 @@ type Result struct {
 	// Part says of a message that was turned away for now (ClassUnreachable, ClassThrottled) that
 	// it speaks of its place alone, such as one host of several: others get through. Without it the
 	// relay has to find that out by trying.
+	//
+	// With ClassHeld, it reports that an earlier attempt still waits for an unavailable target, and
+	// that Err is the cause. The relay records that error with ClassUnreachable.
 	Part bool
 
 	// MayHaveArrived reports that the destination may have processed a message
