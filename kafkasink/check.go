@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/sink"
@@ -15,7 +15,14 @@ import (
 // Check implements sink.Checker: a broker answers and takes the login, this
 // producer may write with idempotence, and the topics of rules that do not
 // depend on the event exist and may be written to. It sends nothing.
-func (s *Sink) Check(ctx context.Context) error {
+func (s *Sink) Check(ctx context.Context) error { return s.check(ctx, false) }
+
+// CheckLeaders is like Check, but also requires that each partition of those topics has a
+// leader that responds at its advertised address. Without such topics, it tries every broker.
+// Check omits this because a relay can start while a partition is down.
+func (s *Sink) CheckLeaders(ctx context.Context) error { return s.check(ctx, true) }
+
+func (s *Sink) check(ctx context.Context, leaders bool) error {
 	s.mu.Lock()
 	cl := s.client
 	s.mu.Unlock()
@@ -25,10 +32,15 @@ func (s *Sink) Check(ctx context.Context) error {
 		}
 		return checkError("cannot connect to any broker", err, hintUnreachable)
 	}
+	names := s.cfg.Topics.Constants()
+	if leaders { // first, because the next requests can go to an advertised address
+		if err := checkLeaders(ctx, cl.kc, names); err != nil {
+			return err
+		}
+	}
 	if _, _, err := cl.kc.ProducerID(ctx); err != nil {
 		return checkError("cannot obtain a producer ID", err, hintAuth)
 	}
-	names := s.cfg.Topics.Constants()
 	if len(names) == 0 {
 		return nil
 	}
@@ -53,6 +65,32 @@ func (s *Sink) Check(ctx context.Context) error {
 	return errors.Join(append(errs, s.checkWrite(ctx, cl, there)...)...)
 }
 
+// checkLeaders reports the first partition without a leader, or the first leader that does not respond.
+func checkLeaders(ctx context.Context, kc *kgo.Client, names []string) error {
+	resp, err := metadataRequest(names).RequestWith(ctx, kc)
+	if err != nil {
+		return checkError("cannot fetch topic metadata", err, hintUnreachable)
+	}
+	leaders := map[int32]bool{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 && t.Topic != nil {
+				return checkError("cannot send", place{*t.Topic, p.Partition}.wrap(kerr.LeaderNotAvailable), hintPartition)
+			}
+			leaders[p.Leader] = true
+		}
+	}
+	for _, b := range resp.Brokers {
+		if len(leaders) > 0 && !leaders[b.NodeID] {
+			continue
+		}
+		if _, err := metadataRequest(nil).RequestWith(ctx, kc.Broker(int(b.NodeID))); err != nil {
+			return checkError(fmt.Sprint("cannot connect to broker ", b.NodeID), advertisedError(b.Host, b.Port, err), hintUnreachable)
+		}
+	}
+	return nil
+}
+
 // checkError adds the hint for what an error turns out to be.
 func checkError(what string, err error, hint string) error {
 	if v := judge(err); v.class == sink.ClassAuth {
@@ -73,13 +111,8 @@ func (s *Sink) checkWrite(ctx context.Context, cl *client, names []string) []err
 	if len(names) == 0 {
 		return nil
 	}
-	req := kmsg.NewPtrMetadataRequest()
+	req := metadataRequest(names)
 	req.IncludeTopicAuthorizedOperations = true
-	for _, name := range names {
-		mt := kmsg.NewMetadataRequestTopic()
-		mt.Topic = kmsg.StringPtr(name)
-		req.Topics = append(req.Topics, mt)
-	}
 	resp, err := req.RequestWith(ctx, cl.kc)
 	if err != nil {
 		return []error{checkError("cannot check topic permissions", err, hintUnreachable)}

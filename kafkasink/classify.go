@@ -85,6 +85,7 @@ const (
 	hintTopicAuth   = "grant the user the Write and Describe ACL operations on the topic"
 	hintAuth        = "check the SASL mechanism and credentials, and the IdempotentWrite ACL operation on the cluster"
 	hintCredentials = "check the source of the SASL credentials; for AWS_MSK_IAM with custom host names, also set AWS_REGION"
+	hintPartition   = "check that the partition has a leader, and at least min.insync.replicas replicas in sync"
 	hintUnreachable = "check the broker addresses, that their advertised listeners are reachable from this host, and whether they require TLS or SASL"
 )
 
@@ -106,8 +107,8 @@ func (v verdict) result(err error, maybeSent bool) sink.Result {
 }
 
 // closedResult is for records of a client that was taken down with them.
-func (c *client) closedResult(wrote bool) sink.Result {
-	r := c.timeoutResult()
+func (c *client) closedResult(sl *slot, wrote bool) sink.Result {
+	r := c.timeoutResult(sl)
 	if !wrote {
 		r.Status = sink.NotSent
 		if r.Class == sink.ClassTimeout {
@@ -118,14 +119,46 @@ func (c *client) closedResult(wrote bool) sink.Result {
 }
 
 // timeoutResult is for records without an answer.
-func (c *client) timeoutResult() sink.Result {
-	down := c.downError()
-	if down == nil {
-		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: errTimeout}
+func (c *client) timeoutResult(sl *slot) sink.Result {
+	p := place{sl.rec.Topic, sl.partition.Load()}
+	hint, err := c.outages.of(c.kc, p)
+	if err == nil || c.refused.Load() != nil {
+		hint, err = hintUnreachable, c.downError()
 	}
-	v := judge(down)
+	if err == nil {
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: p.wrap(errTimeout)}
+	}
+	v := judge(err)
 	if v.class != sink.ClassAuth {
-		v = verdict{class: sink.ClassUnreachable, hint: hintUnreachable}
+		v = verdict{class: sink.ClassUnreachable, hint: hint}
 	}
-	return sink.Result{Status: sink.Unknown, Class: v.class, Err: outrider.WithHint(down, v.hint)}
+	return sink.Result{Status: sink.Unknown, Class: v.class, Err: outrider.WithHint(p.wrap(err), v.hint)}
+}
+
+// timedOut reports whether the caller's deadline has passed. By default, the relay's deadline
+// passes just before DeliveryTimeout.
+func (c *call) timedOut() bool { return errors.Is(c.ctx.Err(), context.DeadlineExceeded) }
+
+// cutResult is for a record that is still with the client when its call ends.
+func (c *call) cutResult(sl *slot) sink.Result {
+	if c.ctx.Err() != nil && !c.timedOut() {
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errCut}
+	}
+	return c.client.timeoutResult(sl)
+}
+
+// stoppedResult is for a message that was not handed over before its call's context ended.
+func (c *call) stoppedResult() sink.Result {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	err := c.s.client.downError()
+	if err == nil || !c.timedOut() {
+		err = errStopped
+	}
+	return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: err}
+}
+
+// lateResult is for a message that waits for an earlier record, which was cut off.
+func lateResult(earlier *slot) sink.Result {
+	return sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Part: true, Err: earlier.call.client.timeoutResult(earlier).Err}
 }

@@ -35,6 +35,7 @@ type client struct {
 	// refused is why the cluster takes no producer of ours; it stays.
 	down, refused atomic.Pointer[error]
 	told          atomic.Int64 // when an outage was logged that may go on, in Unix seconds; 0: none
+	outages       *outages
 
 	// renew asks for a new client before the next call is handed over.
 	renew atomic.Bool
@@ -68,7 +69,7 @@ var errFenced = errors.New("the Kafka client was restarted")
 
 func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, onFence func(*client)) (*client, error) {
 	c := &client{
-		logger: cfg.Logger, limit: limit, onFence: onFence,
+		logger: cfg.Logger, limit: limit, onFence: onFence, outages: newOutages(),
 		warm: map[string]bool{}, partitions: map[string]int{}, failingIn: map[place]bool{},
 	}
 	opts := append(cfg.options(),
@@ -139,7 +140,14 @@ func (c *client) downError() error {
 const produceKey = 0 // of the request, in the protocol
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (c *client) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+func (c *client) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if c.fenced.Load() { // the error of a client that is closing must not replace the cause
+		return
+	}
+	if err != nil && b.NodeID >= 0 { // a configured address has a negative ID
+		err = advertisedError(b.Host, b.Port, err)
+	}
+	c.outages.recordConnect(b.NodeID, err)
 	if err == nil {
 		return
 	}
@@ -243,7 +251,7 @@ func (c *client) barrier() {
 }
 
 // Level implements kgo.Logger.
-func (c *client) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+func (c *client) Level() kgo.LogLevel { return kgo.LogLevelDebug }
 
 // Lines of the library's log that stand for hooks which it does not have.
 const (
@@ -262,6 +270,10 @@ const (
 	// partitions it misses, and would keep without ever sending it;
 	// TestRefusedProducerKeepsNothing fails if the line changes.
 	logRefused = "fatal InitProducerID error, failing all buffered records"
+
+	// This debug line ends with a summary of a produce response, the only report of
+	// an error that the library retries. TestOutageHasItsCause fails if it changes.
+	logProduced = "produced"
 )
 
 // Log implements kgo.Logger.
@@ -271,6 +283,10 @@ func (c *client) Log(level kgo.LogLevel, msg string, keyvals ...any) {
 	}
 	if msg == logRefused {
 		c.noteRefused(keyvals)
+	}
+	if msg == logProduced && len(keyvals) > 0 {
+		summary, _ := keyvals[len(keyvals)-1].(string)
+		c.outages.recordResponse(summary)
 	}
 	switch level {
 	case kgo.LogLevelError:

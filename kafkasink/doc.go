@@ -17,7 +17,8 @@
 // Within a key, records are in the log in the order of their messages, within
 // a call and over calls in the order in which they were accepted. Behind a
 // message that was refused, nothing of its key is in the log that was accepted
-// before the refusal was reported. This stands on the following.
+// before the refusal was reported. Both hold only within a partition: a later
+// message of the key for another topic can be delivered. This stands on the following.
 //
 // Kafka refuses a batch whose sequence number does not follow the last one of
 // its producer and partition. So when it refuses one batch, it refuses those
@@ -69,6 +70,7 @@
 //	login refused                 NotSent  auth
 //	no broker, nothing was sent   NotSent  unreachable
 //	no broker, something was sent Unknown  unreachable
+//	no leader, too few replicas   Unknown  unreachable
 //	no answer in time             Unknown  timeout
 //	behind a failure of its key   NotSent  held
 //

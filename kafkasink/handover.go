@@ -98,7 +98,7 @@ func (s *Sink) warmUp(c *call, cl *client, sl *slot) {
 // has to go alone. If not, it has been answered.
 func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone, ok bool) {
 	if sl.call.ctx.Err() != nil {
-		s.refuse(sl, sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
+		s.refuse(sl, sl.call.stoppedResult())
 		return false, false
 	}
 	if cl.failing.Load() > 0 {
@@ -107,7 +107,7 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 	if cl.fenced.Load() {
 		r := sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errFenced}
 		if cl.downError() != nil {
-			r = cl.closedResult(false)
+			r = cl.closedResult(sl, false)
 		}
 		s.refuse(sl, r)
 		return false, false
@@ -231,7 +231,7 @@ func (s *Sink) lookup(c *call, names []string, places map[string]*topicInfo) {
 		}
 		return
 	}
-	r := sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
+	r := c.stoppedResult()
 	if c.ctx.Err() == nil {
 		if down := c.client.downError(); down != nil {
 			err = down
@@ -279,22 +279,22 @@ func (s *Sink) checkMarks(sl *slot) (isHeld, alone bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.Key != "" {
-		err := sink.ErrHeld
+		r := sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: sink.ErrHeld}
 		at, stopped := s.stops[m.Key]
 		stopped = stopped && at.holdsUp(sl)
-		if !stopped && s.late[m.Key] > 0 {
-			stopped, err = true, errLate
+		if late := s.late[m.Key]; !stopped && len(late) > 0 {
+			stopped, r = true, lateResult(late[0])
 			s.stop(m.Key, sl, false)
 		}
 		if stopped {
 			sl.state.Store(answered)
-			sl.call.report(sl.i, sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: err})
+			sl.call.report(sl.i, r)
 			return true, false
 		}
 	}
-	if m.Key == "" && s.late["\x00"+m.ID] > 0 {
+	if late := s.late[sl.late()]; m.Key == "" && len(late) > 0 {
 		sl.state.Store(answered)
-		sl.call.report(sl.i, sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errLate})
+		sl.call.report(sl.i, lateResult(late[0]))
 		return true, false
 	}
 	_, alone = s.alone[m.ID]

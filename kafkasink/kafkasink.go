@@ -30,7 +30,7 @@ type Sink struct {
 	begun  uint64              // calls so far
 	active map[*call]struct{}  // calls under way
 	stops  map[string]stop     // key: what its failure holds up
-	late   map[string]int      // key: messages reported Unknown and still with the client
+	late   map[string][]*slot  // key: messages reported Unknown and still with the client
 	alone  map[string]struct{} // ids of messages that were refused together
 
 	// marked: one of stops, late and alone holds something. Read without mu.
@@ -42,6 +42,7 @@ type stop struct {
 	seq     uint64 // the call of the message that failed
 	i       int    // and its place in the call
 	last    uint64 // the last call that it holds up
+	topic   string // the message's
 	unknown bool   // the message may have been delivered
 }
 
@@ -68,7 +69,7 @@ func New(cfg Config) (*Sink, error) {
 		turn:   make(chan struct{}, 1),
 		active: map[*call]struct{}{},
 		stops:  map[string]stop{},
-		late:   map[string]int{},
+		late:   map[string][]*slot{},
 		alone:  map[string]struct{}{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -86,7 +87,7 @@ func (s *Sink) newClient(batchLimit func(topic string) int) (*client, error) {
 
 // Capabilities implements sink.Sink.
 func (s *Sink) Capabilities() sink.Capabilities {
-	return sink.Capabilities{Order: true, OrderInFlight: true}
+	return sink.Capabilities{Order: true, OrderInFlight: true, Partitioned: true}
 }
 
 // Close implements sink.Sink. Messages whose calls were cut and which are

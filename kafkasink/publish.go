@@ -3,6 +3,7 @@ package kafkasink
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -46,7 +47,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		s.handOver(c) //nolint:contextcheck // the client is cleared for all calls, whatever becomes of this one
 		<-s.turn
 	case <-ctx.Done():
-		s.refuseAll(c, sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
+		s.refuseAll(c, c.stoppedResult())
 	}
 	if b.Accepted != nil {
 		b.Accepted()
@@ -56,7 +57,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	select {
 	case <-c.done:
 	case <-ctx.Done():
-		s.cut(c, sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errCut})
+		s.cut(c)
 		if c.inClient.Load() > 0 && !b.MaySend() {
 			s.replace(c.client) // otherwise the library keeps retrying the buffered records
 		}
@@ -163,7 +164,7 @@ func (s *Sink) stop(key string, sl *slot, unknown bool) {
 		return
 	}
 	// A message with the client may fail after one behind it was refused.
-	s.stops[key] = stop{seq: sl.call.seq, i: sl.i, last: s.begun, unknown: unknown}
+	s.stops[key] = stop{seq: sl.call.seq, i: sl.i, last: s.begun, topic: sl.rec.Topic, unknown: unknown}
 	s.mark()
 }
 
@@ -200,12 +201,14 @@ func receipt(rec *kgo.Record) string {
 func (s *Sink) settleLate(sl *slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lessLate(sl.late())
+	s.lessLate(sl)
 }
 
-// lessLate counts down the messages of a key that were cut off. s.mu is held.
-func (s *Sink) lessLate(key string) {
-	if s.late[key]--; s.late[key] <= 0 {
+// lessLate removes a message from those that were cut off. s.mu is held.
+func (s *Sink) lessLate(sl *slot) {
+	key := sl.late()
+	s.late[key] = slices.DeleteFunc(s.late[key], func(other *slot) bool { return other == sl })
+	if len(s.late[key]) == 0 {
 		delete(s.late, key)
 		s.mark()
 	}
@@ -217,15 +220,15 @@ func (s *Sink) failed(sl *slot, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !sl.state.CompareAndSwap(held, answered) {
-		s.lessLate(sl.late())
+		s.lessLate(sl)
 		return
 	}
 	c.inClient.Add(-1)
 	r := s.judge(sl, err)
 	if key := sl.message().Key; key != "" {
-		// Behind a failure that is certain nothing has left: the library has
+		// Behind a failure that is certain nothing has left for its topic: the library has
 		// failed this one with it, or the fence has kept it back.
-		if at, ok := s.stops[key]; ok && at.holdsUp(sl) && (!at.unknown || r.Status != sink.Unknown) {
+		if at, ok := s.stops[key]; ok && at.holdsUp(sl) && (!at.unknown && at.topic == sl.rec.Topic || r.Status != sink.Unknown) {
 			r = sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: sink.ErrHeld}
 		}
 		s.stop(key, sl, r.Status == sink.Unknown)
@@ -241,9 +244,9 @@ func (s *Sink) judge(sl *slot, err error) sink.Result {
 	}
 	if isClosed(err) {
 		if sl.alone != nil {
-			return cl.timeoutResult()
+			return cl.timeoutResult(sl)
 		}
-		return cl.closedResult(cl.writes.Load() != c.writes)
+		return cl.closedResult(sl, cl.writes.Load() != c.writes)
 	}
 	v := judge(err)
 	if errors.Is(err, kerr.InvalidTimestamp) && s.cfg.of(sl.rec.Topic).Timestamp == "created" {
@@ -271,7 +274,7 @@ func (s *Sink) judge(sl *slot, err error) sink.Result {
 
 // cut reports what has no answer. The client goes on with it; until it is
 // through, its keys are held up.
-func (s *Sink) cut(c *call, r sink.Result) {
+func (s *Sink) cut(c *call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.wasCut = true
@@ -280,11 +283,11 @@ func (s *Sink) cut(c *call, r sink.Result) {
 		if !sl.state.CompareAndSwap(held, cutOff) {
 			continue
 		}
-		s.late[sl.late()]++
+		s.late[sl.late()] = append(s.late[sl.late()], sl)
 		if key := sl.message().Key; key != "" {
 			s.stop(key, sl, true)
 		}
-		c.report(sl.i, r)
+		c.report(sl.i, c.cutResult(sl))
 	}
 	s.mark()
 }
@@ -292,7 +295,7 @@ func (s *Sink) cut(c *call, r sink.Result) {
 // expire ends a call whose time is over.
 func (s *Sink) expire(c *call) {
 	if c.client.answers.Load() != c.answers {
-		s.cut(c, c.client.timeoutResult())
+		s.cut(c)
 		return
 	}
 	// Nothing has been answered all the while: the client is given up with
@@ -301,6 +304,6 @@ func (s *Sink) expire(c *call) {
 	select {
 	case <-c.done:
 	case <-time.After(s.cfg.DeliveryTimeout):
-		s.cut(c, c.client.timeoutResult())
+		s.cut(c)
 	}
 }

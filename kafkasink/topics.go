@@ -143,16 +143,22 @@ func (t *topics) lookup(ctx context.Context, kc *kgo.Client, names ...string) (m
 	return found, nil
 }
 
-// metadata puts into found what is said of each topic, and returns those that
-// are worth another try.
-func (t *topics) metadata(ctx context.Context, kc *kgo.Client, names []string, found map[string]*topicInfo) (again []string, err error) {
-	req := kmsg.NewPtrMetadataRequest() // does not create topics
+// metadataRequest asks for the brokers and the named topics. It does not create topics.
+func metadataRequest(names []string) *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
 	for _, name := range names {
 		mt := kmsg.NewMetadataRequestTopic()
 		mt.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, mt)
 	}
-	resp, err := req.RequestWith(ctx, kc)
+	return req
+}
+
+// metadata puts into found what is said of each topic, and returns those that
+// are worth another try.
+func (t *topics) metadata(ctx context.Context, kc *kgo.Client, names []string, found map[string]*topicInfo) (again []string, err error) {
+	resp, err := metadataRequest(names).RequestWith(ctx, kc)
 	if err != nil {
 		return nil, err
 	}

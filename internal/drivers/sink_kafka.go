@@ -27,10 +27,18 @@ func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) sinkDr
 	return sinkDriver{
 		open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20),
 		compared: &keys,
+		reach: func(ctx context.Context) error {
+			s, err := newKafka(c, d, log)
+			if err != nil {
+				return err
+			}
+			defer s.Close(ctx) //nolint:errcheck // nothing was sent
+			return s.CheckLeaders(ctx)
+		},
 	}
 }
 
-func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ sink.Sink, err error) {
+func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ *kafkasink.Sink, err error) {
 	cfg := kafkasink.Config{
 		Brokers: c.Brokers, ClientID: c.ClientID, Topics: d.Rules(), Compression: c.Compression,
 		Linger: c.Linger, DeliveryTimeout: c.DeliveryTimeout, MaxMessageBytes: int(c.MaxMessageBytes),

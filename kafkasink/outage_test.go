@@ -1,0 +1,93 @@
+package kafkasink
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// refusing returns a dial function that cannot connect to one address.
+func refusing(refused string) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == refused {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+}
+
+func TestOutageHasItsCause(t *testing.T) {
+	for cause, fault := range map[string]*kfake.Fault{
+		"NOT_ENOUGH_REPLICAS":  {Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas},
+		"KAFKA_STORAGE_ERROR":  {Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.KafkaStorageError},
+		"LEADER_NOT_AVAILABLE": {Keys: []kmsg.Key{kmsg.Produce, kmsg.Metadata}, Err: kerr.LeaderNotAvailable},
+		"advertised address":   nil,
+	} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			cluster, brokers := fake(t)
+			topic := newTopic(t, brokers, 1, nil)
+			if err := cluster.MoveTopicPartition(topic, 0, 1); err != nil {
+				t.Fatal(err)
+			}
+			cfg := Config{Brokers: brokers[:1]}
+			if fault == nil {
+				cfg.dial = refusing(brokers[1])
+			} else {
+				fault.Partitions, fault.Count = []int32{0}, -1
+				cluster.Fault(*fault)
+			}
+			s := closeLater(t, open(t, cfg))
+			text := fmt.Sprintf("topic %q partition 0: %s", topic, cause)
+			var m sink.Message
+			var r sink.Result
+			testkit.Until(t, text, func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond) // before DeliveryTimeout
+				defer cancel()
+				m = message(topic, "1", topicName())
+				s.Publish(ctx, sink.Batch{Messages: []sink.Message{m}, Report: func(_ int, got sink.Result) { r = got }})
+				return strings.HasPrefix(fmt.Sprint(r.Err), text)
+			})
+			want(t, "at the deadline", r, sink.Unknown, sink.ClassUnreachable)
+			r = publish(s, m)[0]
+			want(t, "the next attempt", r, sink.NotSent, sink.ClassHeld)
+			if !r.Part || !strings.HasPrefix(r.Err.Error(), text) {
+				t.Errorf("the next attempt lacks the cause: %+v", r)
+			}
+		})
+	}
+}
+
+func TestOutageEndsForEachPartition(t *testing.T) {
+	o := newOutages()
+	o.recordResponse("a.b[0{retrying@-1,2(X: x (y).)}, 1{retrying@-1,2(Y: y.)}], c[1{retrying@-1,1(Z: z.)}]")
+	o.recordResponse("a.b[0{7=>9}, 1{skipped@-1,2(W: w.)}], c[1{err@-1,1(V: v.)}]")
+	if got := fmt.Sprint(o.partitions); got != "map[{a.b 1}:Y]" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestCheckLeadersTriesAdvertisedAddresses(t *testing.T) {
+	_, brokers := fake(t)
+	if err := closeLater(t, open(t, Config{Brokers: brokers})).CheckLeaders(t.Context()); err != nil {
+		t.Errorf("a healthy cluster: %v", err)
+	}
+	s := closeLater(t, open(t, Config{Brokers: brokers[:1], dial: refusing(brokers[1])}))
+	if err := s.Check(t.Context()); err != nil {
+		t.Errorf("one unreachable broker must not prevent a strict start: %v", err)
+	}
+	if err := s.CheckLeaders(t.Context()); !strings.Contains(fmt.Sprint(err), "advertised address "+brokers[1]) {
+		t.Errorf("got %v", err)
+	}
+}
