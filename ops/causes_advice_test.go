@@ -16,6 +16,16 @@ func TestAdviceForAHandlersException(t *testing.T) {
 	}
 }
 
+func TestOutageOffersNoDiscard(t *testing.T) {
+	t.Parallel()
+	for _, class := range []string{"unreachable", "timeout", "throttled", "auth"} {
+		a := causeAdvice(Cause{Class: class, Error: "down"}, nil)
+		if text := a.Text + a.Remedy; strings.Contains(text, "discard") || strings.Contains(text, "skip") {
+			t.Errorf("got %q", text)
+		}
+	}
+}
+
 func TestAdviceForDeferredTask(t *testing.T) {
 	t.Parallel()
 	for message, want := range map[string]string{

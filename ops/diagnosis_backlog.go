@@ -35,9 +35,11 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	if d.BlockedKeys.N > 0 && d.OldestBlockedSeconds > DefaultMaxAge.Seconds() { // a key is also blocked during an ordinary retry
 		f := Finding{Code: "keys-blocked", Destination: d.Name,
 			Message: fmt.Sprintf("%s of the keys for %s have been blocked for up to %v", countText(d.BlockedKeys), d.Name, wholeSeconds(d.OldestBlockedSeconds))}.
-			remedy("repair the cause, or discard the first event of each key; to see the causes", "outrider failures")
+			remedy("repair the cause, and the keys continue; to see the causes", "outrider failures")
 		switch conditions := o.Status.Conditions; {
-		case d.Failed.N+d.Waiting.N > 0:
+		case d.Failed.N > 0:
+			f = f.remedy("repair the cause, then redrive or discard only the FAILED events; to see the causes", f.Next)
+		case d.Waiting.N > 0:
 		case hasCode(conditions, "stuck-publishing"):
 			f.Because = "stuck-publishing"
 			f = f.remedy("resolve the finding stuck-publishing; to see the claimed rows", "outrider list --state publishing")

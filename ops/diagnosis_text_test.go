@@ -114,8 +114,12 @@ func TestOnlyFailuresLeadToAdviceToDiscard(t *testing.T) {
 	for waiting, want := range map[int64]bool{0: false, 1: true} {
 		d := DestinationStatus{Name: "orders", BlockedKeys: store.Count{N: 1}, OldestBlockedSeconds: 5 * 3600, Publishing: store.Count{N: 1}, Waiting: store.Count{N: waiting}}
 		reasons := Overview{}.backlogReasons(d)
-		if len(reasons) != 1 || strings.Contains(reasons[0].Fix, "discard") != want || strings.Contains(reasons[0].Message, "blocked for") != want {
+		if len(reasons) != 1 || strings.Contains(reasons[0].Fix, "discard") || strings.Contains(reasons[0].Message, "blocked for") != want {
 			t.Errorf("with %d events that wait for a retry: %+v", waiting, reasons)
+		}
+		d.Failed.N = 1
+		if blocked := (Overview{}).backlogReasons(d)[1]; !strings.Contains(blocked.Fix, "discard only the FAILED") {
+			t.Errorf("with a FAILED event: %+v", blocked)
 		}
 	}
 }

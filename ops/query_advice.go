@@ -134,6 +134,9 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("environment", "correct the URL, or restore its endpoint", "The URL does not exist. Correct it, or restore its endpoint"+then)
 	case class == sink.ClassNoTarget:
 		return advise("environment", "create the missing topic, queue or URL, or correct the route", "The topic, queue or URL does not exist. Create it or correct the route"+then)
+	case class == sink.ClassTimeout && awaitsDelivery(e.State) && e.Task == nil: // an outage looks the same
+		return advise("transient", "restore the destination, or raise the timeout if it is only slow",
+			"No response arrived in time, and the receiver may have done the work. Restore the destination, or raise the timeout if it is only slow.").withCode(adviceTimeout)
 	case class == sink.ClassTimeout:
 		return advise("transient", "skip what the receiver has done; for the rest, raise the timeout", "No response arrived in time, and the receiver may have done the work. "+
 			"Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then).withCode(adviceTimeout)
