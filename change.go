@@ -61,11 +61,8 @@ func (o *Outbox) ReplaceTask(ctx context.Context, tx Execer, task Task) (stored 
 
 // keyedRow checks the arguments of a call that addresses a task by its key.
 func (o *Outbox) keyedRow(ctx context.Context, tx Execer, call string, t *Task) (*row, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("outrider: nothing was written: %w", err)
-	}
-	if isNil(tx) {
-		return nil, fmt.Errorf("outrider: the transaction passed to %s is nil", call)
+	if err := o.checkWrite(ctx, tx, call); err != nil {
+		return nil, err
 	}
 	return o.checkKeyed(ctx, call, t)
 }

@@ -77,11 +77,8 @@ func New(cfg Config) (*Outbox, error) {
 // error can leave the events of earlier statements stored. Inside of a transaction
 // roll back after any error.
 func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("outrider: nothing was written: %w", err)
-	}
-	if isNil(tx) {
-		return errors.New("outrider: the transaction passed to Add is nil")
+	if err := o.checkWrite(ctx, tx, "Add"); err != nil {
+		return err
 	}
 	events = withTraceparent(events, o.config.currentTraceparent(ctx))
 	for i := range events {

@@ -3,7 +3,6 @@ package outrider
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -73,11 +72,8 @@ type Task struct {
 // such a wait can end in an error: the transaction has to begin anew. On MySQL it can end in
 // a deadlock, too, if what was waited for is rolled back.
 func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added int, err error) {
-	if err := ctx.Err(); err != nil {
-		return 0, fmt.Errorf("outrider: nothing was written: %w", err)
-	}
-	if isNil(tx) {
-		return 0, errors.New("outrider: the transaction passed to AddTasks is nil")
+	if err := o.checkWrite(ctx, tx, "AddTasks"); err != nil {
+		return 0, err
 	}
 	rows, traceparent := make([]row, len(tasks)), o.config.currentTraceparent(ctx)
 	for i := range tasks {

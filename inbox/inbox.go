@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"regexp"
 	"strings"
@@ -31,6 +32,8 @@ var ErrRetry = errors.New("conflict with a concurrent transaction")
 type Inbox struct {
 	config Config
 	table  string // as it appears in SQL
+
+	poolWarning sync.Once
 
 	mu      sync.Mutex
 	dropped map[string]uint64
@@ -74,6 +77,14 @@ const longest = 255
 func (i *Inbox) Once(ctx context.Context, tx outrider.Execer, consumer, eventID string, work func() error) (repeated bool, err error) {
 	if err := check(tx, consumer, eventID); err != nil {
 		return false, err
+	}
+	if err := outrider.CheckTransaction(tx); err != nil {
+		if i.config.RequireTransaction {
+			return false, fmt.Errorf("inbox: Once: %w", err)
+		}
+		i.poolWarning.Do(func() {
+			slog.WarnContext(ctx, "inbox.Once was called without a transaction, so an event is lost if its work is rolled back", "consumer", consumer, "hint", outrider.Hint(err))
+		})
 	}
 	isNew, err := i.note(ctx, tx, consumer, eventID)
 	switch {

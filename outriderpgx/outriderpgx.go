@@ -68,6 +68,22 @@ func (a adapter) InTx(ctx context.Context, fn func(outrider.Execer) error) error
 	return pgx.BeginFunc(ctx, a.conn, func(tx pgx.Tx) error { return fn(adapter{tx}) })
 }
 
+// Autocommits serves outrider.CheckTransaction. It identifies the types of pgxpool by their methods,
+// so that applications need not link that package.
+func (a adapter) Autocommits() bool {
+	switch c := a.conn.(type) {
+	case pgx.Tx:
+		return false
+	case *pgx.Conn:
+		return c.PgConn().TxStatus() == 'I'
+	case interface{ Conn() *pgx.Conn }: // *pgxpool.Conn
+		return c.Conn() != nil && adapter{c.Conn()}.Autocommits()
+	case interface{ Reset() }: // *pgxpool.Pool
+		return true
+	}
+	return false
+}
+
 type result int64
 
 func (r result) RowsAffected() (int64, error) { return int64(r), nil }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -22,6 +23,7 @@ func Example() {
 	}
 	svc, err := service.New(ctx, service.Config{
 		Database:     "postgres://app@localhost/shop",
+		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: "kafka://localhost:9092/orders"}},
 		Tasks:        map[string]task.Type{"SendReceipt": {Do: sendReceipt}},
 		Retention:    7 * 24 * time.Hour,

@@ -3,6 +3,7 @@
 //
 //	svc, err := service.New(ctx, service.Config{
 //		Database:     "postgres://app@localhost/shop",
+//		Outbox:       outrider.Config{RequireTransaction: true},
 //		Destinations: []service.Destination{{Name: "orders", URL: "kafka://localhost:9092/orders"}},
 //		Tasks:        map[string]task.Type{"SendReceipt": {Do: sendReceipt}},
 //		AdminToken:   os.Getenv("ADMIN_TOKEN"),

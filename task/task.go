@@ -19,6 +19,7 @@ import (
 	"log/slog"
 	"math"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -150,6 +151,8 @@ type Worker struct {
 	rate    deadline     // of Config.Rate
 
 	unrecorded taskSet // see store.TaskBatch
+
+	poolWarning sync.Once // see warnOfPool
 }
 
 // New makes a Worker.

@@ -28,7 +28,8 @@ var errNotCommitted = errors.New("the transaction passed to Complete was not com
 
 // hand is a task in a handler's hands.
 type hand struct {
-	tasks store.Tasks
+	worker *Worker
+	tasks  store.Tasks
 	*store.Task
 	mu        sync.Mutex
 	until     time.Time // when others take it
@@ -49,7 +50,7 @@ func of(ctx context.Context) (*hand, error) {
 // Complete notes that the task is done in the transaction that writes what came of it: both
 // exist, or neither does, however often the task is done. ctx is the Handler's. Call it last,
 // since others who look at the task wait for the transaction from then on, and return nil
-// once that is committed.
+// once that is committed. Given a pool, it completes the task at once, and the worker logs one warning.
 //
 // store.ErrFenced says that another worker owns the task, or that its row in an adopted table
 // has changed since the handler received it: the transaction has to be
@@ -60,6 +61,7 @@ func Complete(ctx context.Context, tx outrider.Execer) error {
 	if err != nil {
 		return err
 	}
+	h.worker.warnOfPool(tx, h.Task)
 	h.mu.Lock()
 	result := h.result
 	h.mu.Unlock()
@@ -89,7 +91,7 @@ func Result(ctx context.Context, text string) error {
 // work does a task, and notes what became of it, unless exchange has recorded its success. It sets j.unstarted.
 func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) bool) {
 	t := j.Task
-	h := &hand{tasks: w.cfg.Tasks, Task: t, until: t.Until}
+	h := &hand{worker: w, tasks: w.cfg.Tasks, Task: t, until: t.Until}
 	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() || w.refusals.Throttled(t.Type) > 0 {
 		j.unstarted = true
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1, Unstarted: true})

@@ -1,6 +1,7 @@
 package shop
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -33,11 +34,20 @@ func TestEventSharesTheTransaction(t *testing.T) {
 	must(t, err)
 	_, err = migrate.Up(ctx, db, migrate.Options{Dialect: outrider.Postgres})
 	must(t, err)
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true})
 	must(t, err)
 	orm, err := gorm.Open(postgres.New(postgres.Config{Conn: db}))
 	must(t, err)
 	prepared := orm.Session(&gorm.Session{PrepareStmt: true})
+
+	alwaysPrepared, err := gorm.Open(postgres.New(postgres.Config{Conn: db}), &gorm.Config{PrepareStmt: true})
+	must(t, err)
+	for i, session := range []*gorm.DB{orm, prepared, alwaysPrepared} {
+		err := session.Transaction(func(tx *gorm.DB) error { return enqueuePlaced(ctx, outbox, tx.ConnPool, Order{}) })
+		if !errors.Is(err, outrider.ErrNoTransaction) {
+			t.Errorf("session %d: tx.ConnPool was not refused: %v", i, err)
+		}
+	}
 
 	for name, place := range map[string]func(string) error{
 		"GORM":          func(customer string) error { return PlaceWithGORM(ctx, orm, outbox, customer) },

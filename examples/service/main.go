@@ -14,6 +14,7 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -27,6 +28,7 @@ func main() {
 	}
 	svc, err := service.New(ctx, service.Config{
 		Database:     os.Getenv("DATABASE_URL"),
+		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: cmp.Or(os.Getenv("EVENTS_URL"), "log:")}},
 		Tasks:        map[string]task.Type{"Invoice": {Do: invoice(db)}},
 		Retention:    7 * 24 * time.Hour,
