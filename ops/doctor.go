@@ -146,6 +146,8 @@ func (d *Doctor) databaseChecks(ctx context.Context) (version string, checks []C
 	if d.service != nil {
 		checks = append(checks, Check{"table", d.checkTable}, Check{"delivery", d.checkDelivery}, Check{"retention", d.checkRetention})
 		checks = append(checks, d.captureChecks(ctx)...)
+	} else if d.cfg.Table == "inbox_events" && d.cfg.Retention != nil {
+		checks = append(checks, Check{"retention", d.checkInboxCleanup})
 	}
 	return version, append(checks, d.cfg.Doctor.Checks...)
 }

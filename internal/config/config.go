@@ -47,7 +47,7 @@ type Config struct {
 	// Databases to read events from. At least one is required.
 	Sources []Source `yaml:"sources" needed:"true"`
 
-	// Systems to deliver events to. Each source needs a destination, a worker or `retention.tasks`.
+	// Systems to deliver events to. Each source needs a destination, a worker, `retention.tasks` or `retention.inbox`.
 	Destinations []Destination `yaml:"destinations"`
 
 	// Workers that run tasks by calling the application over HTTP.
@@ -211,9 +211,9 @@ type Source struct {
 	// Pool is set if the components of a process share the source's connections; see drivers.SharePools.
 	Pool *connpool.Pool
 
-	missingDestination   string // is registered for the adopted table, but not configured
-	tasksOnly, secondary bool
-	severalDestinations  bool
+	missingDestination              string // is registered for the adopted table, but not configured
+	tasksOnly, inboxOnly, secondary bool
+	severalDestinations             bool
 }
 
 // Dialect is the kind of the source's database.

@@ -43,7 +43,7 @@ func (m *MySQL) withTLS(dsn string) string {
 }
 
 // IsMySQLOutbox reports whether the source reads the native outbox on MySQL, which has two layouts.
-func (s *Source) IsMySQLOutbox() bool { return s.MySQL != nil && s.Table == nil }
+func (s *Source) IsMySQLOutbox() bool { return s.MySQL != nil && s.Table == nil && !s.inboxOnly }
 
 // NeedsStreamLayout reports whether the source cannot run on MySQL's row layout.
 func (s *Source) NeedsStreamLayout() bool {

@@ -129,7 +129,7 @@ func (k startupChecker) fanOut(i int) {
 func (k startupChecker) sharedTable(path string, s Source, earlier []Source) {
 	for _, other := range earlier {
 		switch {
-		case s.IsTasks() || other.IsTasks() || !s.SameDatabase(other):
+		case s.IsTasks() || other.IsTasks() || s.InboxOnly() || other.InboxOnly() || !s.SameDatabase(other):
 		case s.Captured != nil && other.Captured != nil && s.Captured.Name != other.Captured.Name && s.PostgresSchema() == other.PostgresSchema():
 			k.bad(path+".capture", "source %q already captures into the outbox of this database, which supports one captured table; "+
 				"keep one, and let the relay poll the other table", other.Name)

@@ -217,11 +217,13 @@ func (c *Config) WorkersOf(source string) []Worker {
 }
 
 // WithTaskTables returns sources, and after each one that has both destinations and workers,
-// a copy that selects its tasks.
+// a copy that selects its tasks. It omits the sources that have only an inbox.
 func (c *Config) WithTaskTables(sources ...Source) []Source {
 	var tables []Source
 	for _, s := range sources {
-		tables = append(tables, s)
+		if !s.InboxOnly() {
+			tables = append(tables, s)
+		}
 		if !s.IsTasks() && len(c.WorkersOf(s.Name)) > 0 {
 			tables = append(tables, s.TaskTable())
 		}

@@ -140,7 +140,8 @@ func (k *checker) sourceUses(hasDestination map[string]bool) {
 		return
 	}
 	cleansTasks := func(s Source) bool { return s.Table == nil && s.Retention != nil && s.Retention.Tasks != nil }
-	if len(k.Destinations)+len(k.Workers) == 0 && !slices.ContainsFunc(k.Sources, cleansTasks) {
+	cleansInbox := func(s Source) bool { return s.Table == nil && s.Capture == "" && s.InboxPeriod() > 0 }
+	if len(k.Destinations)+len(k.Workers) == 0 && !slices.ContainsFunc(k.Sources, cleansTasks) && !slices.ContainsFunc(k.Sources, cleansInbox) {
 		k.bad("destinations", "is required, unless the file has workers")
 		return
 	}
@@ -156,6 +157,8 @@ func (k *checker) sourceUses(hasDestination map[string]bool) {
 			}
 		case hasWorker || cleansTasks(*s):
 			k.selectTaskTable(path, s)
+		case cleansInbox(*s):
+			k.selectInbox(path, s)
 		default:
 			k.bad(path+".name", "no destination uses this source; set source: %q in a destination or worker, or remove the source", s.Name)
 		}
@@ -169,10 +172,7 @@ func (k *checker) selectTaskTable(path string, s *Source) {
 	if s.Capture != "" {
 		k.bad(path+".capture", "requires a destination; workers poll their table, so remove capture")
 	}
-	if s.Heartbeat != nil {
-		k.bad(path+".heartbeat", "requires a destination; remove heartbeat")
-		s.Heartbeat = nil // report it once
-	}
+	k.refuseHeartbeat(path, s)
 	if s.Table == nil {
 		s.OfTasks()
 	} else {
@@ -181,5 +181,12 @@ func (k *checker) selectTaskTable(path string, s *Source) {
 	s.tasksOnly = true
 	if t := s.Table; t.Status == nil || slices.Contains([]string{t.Status.Publishing, t.Status.Failed, t.ClaimedAt, t.Attempts}, "") {
 		k.bad(path+".table", "must map status.publishing, status.failed, claimed_at and attempts for a worker; outrider adopt --tasks prints the statements that add them")
+	}
+}
+
+func (k *checker) refuseHeartbeat(path string, s *Source) {
+	if s.Heartbeat != nil {
+		k.bad(path+".heartbeat", "requires a destination; remove heartbeat")
+		s.Heartbeat = nil // report it once
 	}
 }

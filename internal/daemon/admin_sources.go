@@ -27,6 +27,9 @@ const (
 func (d *Daemon) adminSources(ctx context.Context, c *config.Config) []admin.Source {
 	var sources []admin.Source
 	for _, src := range c.Sources {
+		if src.InboxOnly() && !c.InboxOnly() { // the admin API requires one source
+			continue
+		}
 		for _, tasks := range []bool{false, true} {
 			ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 			lazy := &lazyService{cancel: cancel, open: func() (*drivers.Service, error) { return openAdminService(ctx, c, src, tasks, d.log) }}

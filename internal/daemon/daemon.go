@@ -141,6 +141,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 			return nil, err
 		}
 	}
+	if err := d.addInboxes(ctx, o.Config, registry); err != nil {
+		return nil, err
+	}
 	d.health = d.handler(registry)
 	if o.Config.Listen != config.Off {
 		if err := d.listen(ctx, o.Config.Listen); err != nil {
@@ -171,7 +174,7 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 	if ctx.Err() != nil { // no wonder
 		return ctx.Err()
 	}
-	if slices.Contains(errs, nil) {
+	if len(errs) == 0 || slices.Contains(errs, nil) {
 		return nil
 	}
 	for i, err := range errs[1:] {
@@ -304,7 +307,7 @@ func (d *Daemon) announce() bool {
 			joined++
 		}
 	}
-	if joined == 0 {
+	if joined == 0 && len(d.sources) > 0 {
 		return false
 	}
 	if d.announced.CompareAndSwap(false, true) {

@@ -46,7 +46,7 @@ type DestinationReadiness struct {
 
 // Ready says whether all relays are at work.
 func (d *Daemon) Ready() Readiness {
-	out := Readiness{Ready: true}
+	out := Readiness{Ready: true, Sources: []SourceReadiness{}}
 	for _, s := range d.sources {
 		h, failure := s.stands()
 		r := d.sourceReadiness(s.conf.Label(), h, failure)

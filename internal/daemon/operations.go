@@ -26,6 +26,9 @@ var operationVersions = map[migrate.Set]int{migrate.Ops: 6, migrate.Tasks: 1}
 // RunOperations executes the bulk operations on a source's events and tasks until
 // ctx ends. It waits until the required migrations are applied.
 func RunOperations(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) {
+	if src.InboxOnly() {
+		return
+	}
 	events := operationService{c, src, []migrate.Set{migrate.Ops}, log}
 	tasks := operationService{c, src, []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
 	tasks.source.OfTasks()

@@ -27,7 +27,7 @@ type retentionService struct {
 func (d *Daemon) addRetention(s *source, c *config.Config, registry *prometheus.Registry) error {
 	for _, job := range drivers.CleanupJobs(c, s.conf) {
 		r := &retentionService{job: job, source: s, metrics: newRetentionMetrics(s.conf.Name, job.Table), log: s.log.With("job", job.Table)}
-		if s.gauges != nil {
+		if c.ServesMetrics() && c.Metrics.DatabaseEvery > 0 {
 			r.statusEvery = c.Metrics.DatabaseEvery
 		}
 		if err := registry.Register(r.metrics); err != nil {
@@ -40,7 +40,7 @@ func (d *Daemon) addRetention(s *source, c *config.Config, registry *prometheus.
 
 // run returns when ctx ends.
 func (r *retentionService) run(ctx context.Context) {
-	if !r.source.waitForRelay(ctx) {
+	if !r.source.conf.InboxOnly() && !r.source.waitForRelay(ctx) {
 		return
 	}
 	for delay := againMin; ; delay = min(2*delay, againMax) {

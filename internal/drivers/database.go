@@ -80,6 +80,9 @@ func guard(ctx context.Context, s config.Source, work func(context.Context) erro
 }
 
 func openStore(ctx context.Context, s config.Source, want Privileges, inspect bool, log *slog.Logger) (store.Store, error) {
+	if s.InboxOnly() {
+		return nil, errInboxOnly
+	}
 	if err := checkSchema(ctx, s, want); err != nil {
 		return nil, explainLogin(s, err)
 	}
@@ -124,18 +127,28 @@ func checkSchema(ctx context.Context, s config.Source, want Privileges) error {
 	return migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Schema: s.PostgresSchema(), Set: TableSet(s)})
 }
 
-func isPostgresStream(s config.Source) bool { return s.Postgres != nil && s.Table == nil }
+func isPostgresStream(s config.Source) bool {
+	return s.Postgres != nil && TableSet(s) == migrate.Stream
+}
 
 // TableSet returns the migration set that a source needs.
 func TableSet(s config.Source) migrate.Set {
+	if s.InboxOnly() {
+		return migrate.Inbox
+	}
 	if s.Table != nil {
 		return migrate.Set(s.Table.Set())
 	}
 	return migrate.Stream
 }
 
-// tableName returns the table of a source's events, or of its tasks after src.OfTasks.
-func tableName(src config.Source) string { return cmp.Or(src.TableName(), "outbox_events") }
+// tableName returns the table of a source's events, or of its tasks after src.OfTasks, or else its inbox.
+func tableName(src config.Source) string {
+	if src.InboxOnly() {
+		return "inbox_events"
+	}
+	return cmp.Or(src.TableName(), "outbox_events")
+}
 
 // OpenDB opens a source's database for migrations and plain statements. It creates a missing SQLite file.
 func OpenDB(s config.Source) (*sql.DB, outrider.Dialect, error) {
@@ -182,7 +195,7 @@ func OwnSchema(s config.Source) (string, error) {
 func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err error) {
 	r, onlyTasks := s.Retention, s.Table == &rowstore.OutboxTasks
 	d = grants.Deployment{Dialect: s.Dialect(), Features: map[grants.Feature]bool{
-		grants.Outbox:     !onlyTasks,
+		grants.Outbox:     !onlyTasks && !s.InboxOnly(),
 		grants.Tasks:      onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
 		grants.Schedules:  slices.ContainsFunc(c.WorkersOf(s.Name), config.Worker.DeclaresSchedules),
 		grants.Ops:        r != nil || s.Operations != nil || s.Captured != nil,

@@ -55,7 +55,7 @@ func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *s
 	cfg.DB, cfg.Dialect = db, dialect
 	configureDiagnosis(&cfg, c, src)
 	checks := sourceChecks{config: c, source: src, db: db}
-	if schemaCode(err) == "" && checks.streamPrivileges(ctx) == nil { // those have their own findings
+	if !src.InboxOnly() && schemaCode(err) == "" && checks.streamPrivileges(ctx) == nil { // those have their own findings
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.FailedCheck("store", "store-unavailable", err))
 	}
 	return use(ops.NewDoctor(cfg))

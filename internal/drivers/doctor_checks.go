@@ -26,7 +26,9 @@ type sourceChecks struct {
 }
 
 // hasFile is false for --db, which does not describe the relays.
-func (s sourceChecks) hasFile() bool { return len(s.config.Destinations) > 0 || s.source.TasksOnly() }
+func (s sourceChecks) hasFile() bool {
+	return len(s.config.Destinations) > 0 || s.source.TasksOnly() || s.source.InboxOnly()
+}
 
 // isRelay reports whether the daemon uses this connection and table. Go workers have their own DSN.
 func (s sourceChecks) isRelay() bool {
@@ -58,7 +60,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 
 func (s sourceChecks) configuration(ctx context.Context) ([]ops.Finding, error) {
 	findings := configFindings(ctx, s.config, s.source.Name)
-	if s.isRelay() && (s.config.Listen == config.Off || s.config.Metrics.DatabaseEvery < 0) {
+	if s.isRelay() && !s.source.InboxOnly() && (s.config.Listen == config.Off || s.config.Metrics.DatabaseEvery < 0) {
 		findings = append(findings, ops.Finding{Code: "age-unmonitored",
 			Message: "the age of the oldest pending event is not exported, so Prometheus cannot alert on it",
 			Fix:     "enable listen and metrics.database_every, or have your monitoring run outrider doctor --format nagios"})
@@ -86,6 +88,9 @@ func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
 		}
 	}
 	optional, err := s.schemaOf(ctx, migrate.Ops)
+	if s.source.InboxOnly() { // its only work needs them
+		return append(findings, optional...), err
+	}
 	for _, f := range optional {
 		if f.Code == "schema-missing" {
 			f.Code, f.Message = "ops-tables-missing", "the ops tables are missing or not readable, so retention, redrive and the audit log are unavailable"
@@ -239,6 +244,8 @@ func (s sourceChecks) exemptFromRelayPrivileges(ctx context.Context) bool {
 func (s sourceChecks) stateWrites(ctx context.Context) (writes []dbcheck.Writes) {
 	prefix, column := "outbox_", "source"
 	switch {
+	case s.source.InboxOnly():
+		return []dbcheck.Writes{{Table: "outbox_cleanup_jobs", Column: "job", Privileges: []string{"insert", "update"}}}
 	case s.hasStreamLayout(ctx):
 		prefix, column = "outbox_stream_", "destination"
 	case s.source.IsTasks():

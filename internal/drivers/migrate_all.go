@@ -106,7 +106,7 @@ func RequiredSets(c *config.Config, src config.Source) []migrate.Set {
 	if !src.TasksOnly() && (len(c.WorkersOf(src.Name)) > 0 || r != nil && r.Tasks != nil) {
 		sets = append(sets, migrate.Tasks)
 	}
-	if r != nil && r.Inbox > 0 {
+	if r != nil && r.Inbox > 0 && !src.InboxOnly() {
 		sets = append(sets, migrate.Inbox)
 	}
 	if src.Captured != nil {

@@ -42,9 +42,14 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 	c := &child{version: version, out: &output{w: out}, in: bufio.NewScanner(in)}
 	c.in.Buffer(nil, maxMessage)
 	err := c.run(ctx)
-	if err == nil {
-		return true
+	if err != nil {
+		c.out.send("failed", c.describeError(err))
 	}
+	return err == nil
+}
+
+// describeError returns an error with its fixes, and without secrets.
+func (c *child) describeError(err error) string {
 	text := err.Error()
 	if hint := outrider.Hint(err); hint != "" {
 		text += "\nhint: " + hint
@@ -52,8 +57,7 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 	if c.config != nil {
 		text = c.config.Redact(c.out.hints.Apply(text+c.describeMigrations(err)) + c.describeGrants(err))
 	}
-	c.out.send("failed", text)
-	return false
+	return text
 }
 
 func (c *child) run(ctx context.Context) (err error) {
@@ -105,35 +109,13 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
 	go func() { defer stop(); c.readRequests(ctx, awaits, commands.supervisor.Load) }()
-	if err := c.checkConnection(ctx, s); err != nil {
-		return err
-	}
-
-	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
-	options.InterruptHandlers = func() bool { return c.interrupt(ctx) }
 	events := &recorder{out: c.out, log: c.log}
-	if s.Mode == modeTest {
-		options.Stdout = writerFunc(events.record)
-	}
-	prepare := c.checkCopies
-	if s.CreateTables {
-		prepare = c.createTables
-	}
-	if err := prepare(ctx); err != nil {
-		return c.adviseMigration(ctx, err, text)
-	}
-	if s.Mode == modeTest {
-		continueRowIDs(ctx, c.config.Sources[0])
-	}
-	if !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
-		c.log.Info("no destination delivers the events of Outbox.publish", "hint", "if the application has any, set outrider.destinations.NAME.to")
-	}
-	if s.Launcher != nil {
-		options.AuthenticatePrivate = commands.authenticate
-	}
-	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
-	if err != nil {
-		return c.adviseMigration(ctx, err, text)
+	supervisor, err := c.start(ctx, text, events, commands)
+	if err != nil && c.config.InboxOnly() {
+		c.skipCleanup(err, ctx.Done())
+		return nil
+	} else if err != nil {
+		return err
 	}
 	commands.supervisor.Store(supervisor)
 	go func() {
@@ -147,6 +129,41 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 		(&awaiter{child: c, daemon: supervisor, events: events, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
 	return supervisor.Run(ctx)
+}
+
+// start checks the connection, prepares the tables and opens the daemon.
+func (c *child) start(ctx context.Context, text string, events *recorder, commands *launcherServer) (*daemon.Supervisor, error) {
+	s := c.settings
+	if err := c.checkConnection(ctx, s); err != nil {
+		return nil, err
+	}
+
+	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
+	options.InterruptHandlers = func() bool { return c.interrupt(ctx) }
+	if s.Mode == modeTest {
+		options.Stdout = writerFunc(events.record)
+	}
+	prepare := c.checkCopies
+	if s.CreateTables {
+		prepare = c.createTables
+	}
+	if err := prepare(ctx); err != nil {
+		return nil, c.adviseMigration(ctx, err, text)
+	}
+	if s.Mode == modeTest {
+		continueRowIDs(ctx, c.config.Sources[0])
+	}
+	if !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
+		c.log.Info("no destination delivers the events of Outbox.publish", "hint", "if the application has any, set outrider.destinations.NAME.to")
+	}
+	if s.Launcher != nil {
+		options.AuthenticatePrivate = commands.authenticate
+	}
+	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
+	if err != nil {
+		return nil, c.adviseMigration(ctx, err, text)
+	}
+	return supervisor, nil
 }
 
 // awaitReady reports false if ctx ends first. The parent adds the reasons to its error if it gives up.

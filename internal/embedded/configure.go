@@ -80,7 +80,7 @@ func configure(s Settings, files *certificateFiles, l *login, notice func(string
 		return nil, err
 	}
 	c := &configurer{Settings: s, draft: draft, files: files, login: l, notice: notice}
-	for _, step := range []func() error{c.source, c.destinationProperties, c.workers, c.otherProperties, c.destinations} {
+	for _, step := range []func() error{c.source, c.destinationProperties, c.workers, c.otherProperties, c.destinations, c.inboxes} {
 		if err := step(); err != nil {
 			return nil, err
 		}

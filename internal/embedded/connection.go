@@ -90,7 +90,9 @@ func (c *child) checkConnection(ctx context.Context, s Settings) error {
 // tablesOf returns the tables of a source that the application writes to.
 func tablesOf(c *config.Config, source config.Source) (tables []table) {
 	mapping := cmp.Or(source.Captured, source.Table)
-	if mapping == nil {
+	if source.InboxOnly() {
+		tables = append(tables, table{name: "inbox_events"})
+	} else if mapping == nil {
 		tables = append(tables, table{name: "outbox_events"})
 	} else if mapping != &rowstore.OutboxTasks {
 		schema, name := sqldb.SplitName(mapping.Name)
@@ -132,7 +134,7 @@ func (c *child) checkWrite(ctx context.Context, w written) {
 	}
 	app, t := side{w.View, dburl.JDBC{URL: w.URL}.Address(), w.Schema}, table{name: w.Table}
 	for _, source := range c.config.Sources {
-		if source.SQLite != nil {
+		if source.SQLite != nil || source.InboxOnly() {
 			continue
 		}
 		view, err := observe(ctx, source)

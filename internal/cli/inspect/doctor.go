@@ -71,7 +71,7 @@ func (c *Doctor) diagnose(t *selection.Table, view *DoctorView) error {
 	if err != nil {
 		return err
 	}
-	for _, src := range t.Config.WithTaskTables(sources...) {
+	for _, src := range append(t.Config.WithTaskTables(sources...), config.InboxSources(sources)...) {
 		one := t.OfTable(src, sources)
 		err := drivers.WithDoctor(t.Ctx, t.Config, src, one.Logger(config.Log{Level: "error"}), func(d *ops.Doctor) error {
 			return c.examine(one, d, tests[src.Label()], view)

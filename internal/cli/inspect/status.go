@@ -28,6 +28,11 @@ func (c *Status) Run(t *selection.Table) (*output.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(sources) == 0 {
+		return t.Result(StatusView{Sources: []sourceView{}}, func(w io.Writer) {
+			fmt.Fprintln(w, "only the inbox is cleaned; there is no destination or worker")
+		}, "outrider cleanup history"+t.Args()), nil
+	}
 	ctx, cancel := context.WithTimeout(t.Ctx, selection.OpenTimeout)
 	defer cancel()
 	var view StatusView
