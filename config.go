@@ -26,6 +26,10 @@ type Config struct {
 	// "outbox_tasks".
 	Tasks string
 
+	// AdoptedTable names the application's own table, if Outrider reads one. An Outbox never uses
+	// that table, and reports this if Table or Tasks is missing. Package service sets it.
+	AdoptedTable string
+
 	// Payload is the type of the payload column on PostgreSQL, as it was
 	// chosen at migration. Default: PayloadBytea. With PayloadJSON, payloads
 	// that are not valid JSON are refused.

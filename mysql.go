@@ -1,7 +1,6 @@
 package outrider
 
 import (
-	"fmt"
 	"regexp"
 )
 
@@ -31,7 +30,7 @@ func (o *Outbox) explainMySQL(err error) error {
 	}
 	switch m[1] {
 	case "1146", "1049": // no such table, no such database
-		return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or check "+o.field+" and the database name in the DSN")
+		return o.explainMissingTable(err, o.field+" and the database name in the DSN")
 	case "1046": // no database selected
 		return WithHint(err, "specify the database in the DSN or in "+o.field)
 	case "1064": // syntax error

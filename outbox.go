@@ -165,9 +165,16 @@ func (o *Outbox) exec(ctx context.Context, tx Execer, rows []row, cols columns) 
 	return int(n), nil
 }
 
-// hintMigrate stands in the error's text, too: it is the first that most people
-// see of it, and they have not heard of Hint then.
-func (o *Outbox) hintMigrate() string { return "create the table: outrider migrate up" + o.migrate }
+// explainMissingTable also puts the fix into the error's text, because most callers do not read Hint.
+// settings are the other possible causes.
+func (o *Outbox) explainMissingTable(err error, settings string) error {
+	fix := "create the table: outrider migrate up" + o.migrate
+	if adopted := o.config.AdoptedTable; adopted != "" {
+		return WithHint(fmt.Errorf("%w: Outrider reads the adopted table %s, which this call does not use", err, adopted),
+			"use the application's own SQL for "+adopted+"; to use "+o.table+" too, give it its own source with a destination or worker, and "+fix)
+	}
+	return WithHint(fmt.Errorf("%w: %s", err, fix), fix+"; or check "+settings+"; this call never uses an adopted table")
+}
 
 // explain adds a hint to what drivers report.
 func (o *Outbox) explain(err error) error {
@@ -180,7 +187,7 @@ func (o *Outbox) explain(err error) error {
 			return explained
 		}
 		if strings.Contains(err.Error(), "no such table") { // SQLite's drivers have no codes in common
-			return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or check "+o.field+" and the path of the database file")
+			return o.explainMissingTable(err, o.field+" and the path of the database file")
 		}
 		if lockedFile.MatchString(err.Error()) {
 			return WithHint(err, hintLocked)
@@ -192,7 +199,7 @@ func (o *Outbox) explain(err error) error {
 	}
 	switch coded.SQLState() {
 	case "42P01", "3F000": // undefined_table, invalid_schema_name
-		return WithHint(fmt.Errorf("%w: %s", err, o.hintMigrate()), o.hintMigrate()+"; or check "+o.field+", the search_path and the role's USAGE privilege on the schema")
+		return o.explainMissingTable(err, o.field+", the search_path and the role's USAGE privilege on the schema")
 	case "42601": // syntax_error
 		return WithHint(err, o.dialectHint())
 	case "42703": // undefined_column

@@ -226,5 +226,8 @@ func (c Config) newOutbox(src config.Source) (*outrider.Outbox, error) {
 		return nil, err
 	}
 	c.Outbox.Dialect, c.Outbox.Schema = src.Dialect(), schema
+	if src.Table != nil && src.Table != &rowstore.OutboxTasks {
+		c.Outbox.AdoptedTable = src.Table.Name
+	}
 	return outrider.New(c.Outbox)
 }
