@@ -3,8 +3,8 @@ package cli
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -34,7 +34,7 @@ func TestInboxRetentionNeedsNoOutbox(t *testing.T) {
 	onKinds(t, testkit.Variants(t, "postgres", "mysql", "mariadb", "sqlite"), func(t *testing.T, kind string) {
 		r := newRetentionDB(t, kind)
 		mustRun(t, "migrate", "down", "--to", "0", "--force", "--db", r.owner)
-		owner, file := r.inboxFile(t, r.owner, "inbox: 30d", ""), r.inboxFile(t, r.relay, "inbox: 30d, every: 1s", "")
+		owner, file := r.inboxFile(t, r.owner, "inbox: 30d", ""), r.inboxFile(t, r.relay, "inbox: 30d, every: 1s", "admin: {listen: '127.0.0.1:0'}")
 		mustRun(t, "config", "validate", "-c", file)
 		wantFailure(t, exitFailed, "migrate up --set inbox", "run", "-c", owner)
 		up := []string{"migrate", "up", "-c", owner}
@@ -50,8 +50,7 @@ func TestInboxRetentionNeedsNoOutbox(t *testing.T) {
 		r.wantCount(t, "inbox_events", 1)
 
 		p := startRetentionRelay(t, file)
-		p.signal(t, syscall.SIGHUP)
-		p.wait(t, "configuration reloaded")
+		mustRun(t, "reload", "--server", regexp.MustCompile(`http://\S+`).FindString(p.said()))
 		r.addOldInboxEntry(t)
 		testkit.Until(t, "the old entry is deleted", func() bool { return r.count(t, "inbox_events") == 1 })
 		p.stop(t)
@@ -63,7 +62,7 @@ func TestInboxRetentionNeedsNoOutbox(t *testing.T) {
 			}
 		}
 		wantFailure(t, exitFailed, "only an inbox", "list", "-c", file)
-		wantFailure(t, exitUsage, "has periods for events", "cleanup", "run", "-c", r.inboxFile(t, r.relay, "inbox: 30d, published: 1s", ""))
+		wantFailure(t, exitFailed, "has periods for events", "cleanup", "run", "-c", r.inboxFile(t, r.relay, "inbox: 30d, published: 1s", ""))
 	})
 }
 
