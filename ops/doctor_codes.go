@@ -40,7 +40,7 @@ var findingCodes = map[Severity][]string{
 		"destination-unordered", "destination-unsubscribed", "config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archive-unwritable", "archives-unrecorded", "event-schemas-unavailable",
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
-		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table", "copies-unused",
+		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table", "copies-unused", "events-unread",
 		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
 		"aws-refresh-failing",

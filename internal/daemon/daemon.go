@@ -265,6 +265,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	for _, r := range d.retention {
 		running.Go(func() { r.run(ctx) })
 	}
+	for _, src := range d.options.Config.Sources {
+		running.Go(func() { d.warnOfUnreadEvents(ctx, src) })
+	}
 	running.Go(func() { d.certificates.run(ctx) })
 	running.Go(func() { d.watch(ctx) })
 	running.Wait()

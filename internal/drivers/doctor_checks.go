@@ -54,6 +54,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(storeOpen && s.isRelay() && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
 	add(storeOpen, "event IDs", s.eventIDs)
 	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
+	add(s.hasFile() && !ReadsOutbox(s.config, s.source), "unread events", s.unreadEvents)
 	add(s.source.Captured != nil, "capture setup", s.captureSetup)
 	return checks
 }

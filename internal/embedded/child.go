@@ -19,6 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // maxMessage limits a line of the parent, which can contain the JVM's trusted certificates twice.
@@ -154,7 +155,11 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 		continueRowIDs(ctx, c.config.Sources[0])
 	}
 	if !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
-		c.log.Info("no destination delivers the events of Outbox.publish", "hint", "if the application has any, set outrider.destinations.NAME.to")
+		hint := "if the application has any, set outrider.destinations.NAME.to"
+		if first := c.config.Sources[0]; drivers.TableSet(first) == migrate.Rows {
+			hint = "that call does not write the adopted table " + first.Table.Name
+		}
+		c.log.Info("no destination delivers the events of Outbox.publish", "hint", hint)
 	}
 	if s.Launcher != nil {
 		options.AuthenticatePrivate = commands.authenticate

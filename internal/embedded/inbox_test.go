@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // runUntil runs a child until a line contains text, and returns its output.
@@ -61,6 +63,14 @@ func TestInboxRetentionIsEnoughWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	runUntil(t, s, "deleted=1 ")
+
+	if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := db.Exec(`insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('a', '1', 'A')`); err != nil {
+		t.Fatal(err)
+	}
+	runUntil(t, s, `warn msg="outbox_events has events, but no destination`)
 
 	s.Mode = modeTest
 	runUntil(t, s, "so it delivers nothing")
