@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { type Kysely, sql } from "kysely";
 import mysql from "mysql2/promise";
@@ -349,6 +350,21 @@ function testQueued(db: Database, connect: (url: string) => Library): void {
       await Promise.allSettled(calls);
     }
     assert.deepEqual(await db.query(`select 1 from outbox_events where event_type = '${type}'`), []);
+  });
+
+  test("a transaction that waits for all branches leaves no call to the connection's next transaction", async (t) => {
+    const [type, library] = [newId(), connect(db.url)];
+    t.after(() => library.close());
+    let late: Promise<unknown> | undefined;
+    const slow = (tx: Transaction) => (late = sleep(200).then(() => outbox.enqueueTask(tx, { type })));
+    const branches = [slow, () => Promise.reject(new Error("roll back"))];
+    const rolledBack = library.transaction(async (tx) => {
+      const results = await Promise.allSettled(branches.map(async (branch) => branch(tx)));
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+    });
+    await assert.rejects(rolledBack, /roll back/);
+    await library.transaction(() => late ?? assert.fail());
+    assert.deepEqual(await db.query(`select 1 from outbox_tasks where task_type = '${type}'`), []);
   });
 
   test("later changes to the arguments do not reach the row", async (t) => {
