@@ -26,6 +26,10 @@ type Config struct {
 	// "outbox_tasks".
 	Tasks string
 
+	// AdoptedTable names the application's own table, if Outrider reads one. An Outbox never uses
+	// that table, and reports this if Table or Tasks is missing. Package service sets it.
+	AdoptedTable string
+
 	// Payload is the type of the payload column on PostgreSQL, as it was
 	// chosen at migration. Default: PayloadBytea. With PayloadJSON, payloads
 	// that are not valid JSON are refused.
@@ -61,6 +65,10 @@ type Config struct {
 	// TraceContext supplies the Traceparent of events and tasks that have none, from the context
 	// passed to Add or AddTasks. Package outriderotel has one for OpenTelemetry. Default: none.
 	TraceContext TraceContext
+
+	// RequireTransaction makes every call that writes refuse a pool with ErrNoTransaction; see
+	// CheckTransaction. Set it, because a write through a pool survives the caller's rollback.
+	RequireTransaction bool
 }
 
 // largestKey is what MaxKey may be, and on MySQL MaxType.

@@ -66,7 +66,7 @@ type Config struct {
 	File string
 	YAML []byte
 
-	// Outbox has the limits, the validator, the trace context and the payload type of
+	// Outbox has RequireTransaction, the limits, the validator, the trace context and the payload type of
 	// Service.Outbox. Its Dialect and Schema are those of the source. Table and Tasks must be empty.
 	Outbox outrider.Config
 
@@ -226,5 +226,8 @@ func (c Config) newOutbox(src config.Source) (*outrider.Outbox, error) {
 		return nil, err
 	}
 	c.Outbox.Dialect, c.Outbox.Schema = src.Dialect(), schema
+	if src.Table != nil && src.Table != &rowstore.OutboxTasks {
+		c.Outbox.AdoptedTable = src.Table.Name
+	}
 	return outrider.New(c.Outbox)
 }

@@ -141,6 +141,9 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 			return nil, err
 		}
 	}
+	if err := d.addInboxes(ctx, o.Config, registry); err != nil {
+		return nil, err
+	}
 	d.health = d.handler(registry)
 	if o.Config.Listen != config.Off {
 		if err := d.listen(ctx, o.Config.Listen); err != nil {
@@ -171,7 +174,7 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 	if ctx.Err() != nil { // no wonder
 		return ctx.Err()
 	}
-	if slices.Contains(errs, nil) {
+	if len(errs) == 0 || slices.Contains(errs, nil) {
 		return nil
 	}
 	for i, err := range errs[1:] {
@@ -262,6 +265,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	for _, r := range d.retention {
 		running.Go(func() { r.run(ctx) })
 	}
+	for _, src := range d.options.Config.Sources {
+		running.Go(func() { d.warnOfUnreadEvents(ctx, src) })
+	}
 	running.Go(func() { d.certificates.run(ctx) })
 	running.Go(func() { d.watch(ctx) })
 	running.Wait()
@@ -304,7 +310,7 @@ func (d *Daemon) announce() bool {
 			joined++
 		}
 	}
-	if joined == 0 {
+	if joined == 0 && len(d.sources) > 0 {
 		return false
 	}
 	if d.announced.CompareAndSwap(false, true) {
