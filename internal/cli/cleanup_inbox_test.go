@@ -55,6 +55,7 @@ func TestInboxRetentionNeedsNoOutbox(t *testing.T) {
 		testkit.Until(t, "the old entry is deleted", func() bool { return r.count(t, "inbox_events") == 1 })
 		p.stop(t)
 
+		r.migrate(t, "stream") // doctor must not require privileges on this outbox
 		mustRun(t, "cleanup", "pause", "-c", file)
 		for command, want := range map[string]string{"doctor": "cleanup-paused", "status": "only the inbox is cleaned"} {
 			if out := mustRun(t, command, "-c", file); !strings.Contains(out, want) || strings.Contains(out, "check-failed") || strings.Contains(out, "privileges-") {

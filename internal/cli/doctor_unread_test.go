@@ -10,6 +10,9 @@ func TestUnreadEventsAreReported(t *testing.T) {
 	onRetentionDatabases(t, func(t *testing.T, r *retentionDB) {
 		native := r.config(t, "")
 		r.exec(t, "create table order_outbox (id integer primary key, payload text, sent_at timestamp null)")
+		if r.dialect == "postgres" {
+			r.exec(t, r.names.Replace("alter table order_outbox owner to shop_owner"))
+		}
 		r.relay, r.mapping = r.owner, "table: {name: order_outbox, published_at: sent_at}"
 		adopted := r.config(t, "")
 		mustRun(t, "migrate", "up", "-c", adopted)
