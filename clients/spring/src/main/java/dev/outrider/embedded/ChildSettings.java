@@ -91,6 +91,10 @@ public final class ChildSettings {
     return listener.handlers().isEmpty() && !mayHaveDestinations();
   }
 
+  boolean cleansInbox() {
+    return properties.containsKey("retention.inbox");
+  }
+
   private boolean mayHaveDestinations() {
     return embedded.getFile() != null
         || properties.keySet().stream().anyMatch(key -> key.startsWith("destinations."));
@@ -150,10 +154,14 @@ public final class ChildSettings {
     return "127.0.0.1:" + listener.port();
   }
 
-  private void addFile(Map<String, Object> settings, String location) {
+  private Resource resource(String location) {
     var loader = new FileSystemResourceLoader();
     loader.setClassLoader(context.getClassLoader());
-    Resource file = loader.getResource(location.startsWith("/") ? "file:" + location : location);
+    return loader.getResource(location.startsWith("/") ? "file:" + location : location);
+  }
+
+  private void addFile(Map<String, Object> settings, String location) {
+    Resource file = resource(location);
     try {
       settings.put("file_text", file.getContentAsString(StandardCharsets.UTF_8));
       settings.put("file_name", location.startsWith("classpath:")

@@ -41,7 +41,9 @@ public final class EmbeddedOutrider implements SmartLifecycle {
 
   @Override
   public void start() {
-    if (settings.isEmpty()) {
+    if (settings.isEmpty() && settings.cleansInbox()) {
+      startForCleanup();
+    } else if (settings.isEmpty()) {
       LOG.warn("Nothing is delivered: the application has no @TaskHandler, and neither"
           + " outrider.destinations.NAME.to nor outrider.embedded.file is set");
     } else {
@@ -58,6 +60,15 @@ public final class EmbeddedOutrider implements SmartLifecycle {
       supervision = started;
       settings.dataSource().reportRoutes(this::send);
       settings.database().watchCommits(table -> started.child.committed(table));
+    }
+  }
+
+  /** A consumer works without cleanup, so a failure does not stop the application. */
+  private void startForCleanup() {
+    try {
+      start("run", (kind, text) -> {});
+    } catch (RuntimeException e) {
+      LOG.warn("outrider.retention.inbox has no effect until the next start: " + e.getMessage());
     }
   }
 
