@@ -18,6 +18,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.function.Supplier;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
@@ -93,6 +94,10 @@ public final class ChildSettings {
 
   boolean cleansInbox() {
     return properties.containsKey("retention.inbox");
+  }
+
+  @Nullable String adoptedTable() {
+    return embedded.getFile() == null ? null : AdoptedTable.nameIn(resource(embedded.getFile()));
   }
 
   private boolean mayHaveDestinations() {

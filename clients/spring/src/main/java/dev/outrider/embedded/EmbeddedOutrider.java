@@ -60,6 +60,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
       supervision = started;
       settings.dataSource().reportRoutes(this::send);
       settings.database().watchCommits(table -> started.child.committed(table));
+      settings.database().setAdoptedTable(settings.adoptedTable());
     }
   }
 

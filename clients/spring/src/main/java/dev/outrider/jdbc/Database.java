@@ -31,6 +31,7 @@ public final class Database {
   private volatile @Nullable Dialect dialect;
   private volatile @Nullable Routes routes;
   private volatile @Nullable Consumer<Table> commitListener;
+  private volatile @Nullable String adoptedTable;
 
   /**
    * Creates an instance without connecting.
@@ -109,6 +110,11 @@ public final class Database {
     commitListener = listener;
   }
 
+  /** Names the table that the relay reads instead of outbox_events, for error messages. */
+  public void setAdoptedTable(@Nullable String name) {
+    adoptedTable = name;
+  }
+
   /** Runs a statement without parameters, and does not prepare it. */
   public void execute(String sql) {
     jdbc.execute(sql);
@@ -177,14 +183,10 @@ public final class Database {
       return error;
     }
     boolean mysql = dialect() == Dialect.MYSQL;
-    String flags =
-        table.migrateFlags + (schema == null || mysql ? "" : " --schema " + shellQuote(schema));
+    String flags = migrateFlags(table);
     String code = mysql ? "" + cause.getErrorCode() : "" + cause.getSQLState();
     String remedy = switch (code) {
-      case "42P01", "3F000", "1146", "1049" ->
-          "create the table: outrider migrate up" + flags
-              + "; or set outrider.migrations.enabled=true, and check that outrider.migrations.sets"
-              + " has this table's set; or check outrider.schema";
+      case "42P01", "3F000", "1146", "1049" -> remedyForMissing(table);
       case "42703", "1054" -> table == Table.TASKS
           ? "upgrade the table: outrider migrate up" + flags
           : "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
@@ -199,6 +201,22 @@ public final class Database {
     return new InvalidDataAccessResourceUsageException(
         "Outrider cannot use " + name(table) + ": " + remedy + " (" + cause.getMessage() + ")",
         cause);
+  }
+
+  /** Returns the advice for a table that does not exist. */
+  public String remedyForMissing(Table table) {
+    if (table == Table.EVENTS && adoptedTable != null) {
+      return "this application's relay reads " + adoptedTable + ", and Outbox.publish does not"
+          + " write that table; insert the row into " + adoptedTable + " with your own code";
+    }
+    return "create the table: outrider migrate up" + migrateFlags(table)
+        + "; or set outrider.migrations.enabled=true, and check that outrider.migrations.sets"
+        + " has this table's set; or check outrider.schema";
+  }
+
+  private String migrateFlags(Table table) {
+    return table.migrateFlags
+        + (schema == null || dialect() == Dialect.MYSQL ? "" : " --schema " + shellQuote(schema));
   }
 
   /** Quotes a word for a POSIX shell, if it needs that. */
