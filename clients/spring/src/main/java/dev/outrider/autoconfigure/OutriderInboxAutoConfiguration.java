@@ -3,9 +3,13 @@ package dev.outrider.autoconfigure;
 import dev.outrider.PayloadCodec;
 import dev.outrider.inbox.IdempotentPostProcessor;
 import dev.outrider.inbox.Inbox;
+import dev.outrider.inbox.InboxMetrics;
+import dev.outrider.inbox.InboxTableCheck;
 import dev.outrider.inbox.KafkaListenerSupport;
+import dev.outrider.inbox.ListenerCheck;
 import dev.outrider.inbox.RabbitListenerSupport;
 import dev.outrider.jdbc.Database;
+import io.micrometer.core.instrument.binder.MeterBinder;
 import org.springframework.amqp.rabbit.listener.RabbitListenerEndpointRegistry;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -13,9 +17,11 @@ import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.sql.init.dependency.DependsOnDatabaseInitialization;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
+import org.springframework.messaging.handler.HandlerMethod;
 
 /** Configures the inbox, and its support for Kafka and RabbitMQ listeners. */
 @AutoConfiguration(after = OutriderAutoConfiguration.class)
@@ -31,6 +37,31 @@ public class OutriderInboxAutoConfiguration {
   @Bean
   static IdempotentPostProcessor outriderIdempotentPostProcessor(BeanFactory beans) {
     return new IdempotentPostProcessor(beans);
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(HandlerMethod.class)
+  static class Checks {
+    @Bean
+    ListenerCheck outriderListenerCheck(BeanFactory beans) {
+      return new ListenerCheck(beans);
+    }
+
+    /** With lazy initialization, nothing else may have run Flyway, Liquibase or schema.sql yet. */
+    @Bean
+    @DependsOnDatabaseInitialization
+    InboxTableCheck outriderInboxTableCheck(ObjectProvider<Inbox> inbox) {
+      return new InboxTableCheck(inbox::getObject);
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(MeterBinder.class)
+  static class Micrometer {
+    @Bean
+    MeterBinder outriderInboxMetrics(ObjectProvider<Inbox> inbox) {
+      return registry -> inbox.ifUnique(found -> new InboxMetrics(found).bindTo(registry));
+    }
   }
 
   @Configuration(proxyBeanMethods = false)

@@ -4,7 +4,7 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Passes the ID of the message that a thread is handling to an {@link Idempotent} method. */
+/** Provides the ID of the message that a thread is handling. */
 public final class CurrentMessage {
   private static final ThreadLocal<@Nullable CurrentMessage> CURRENT = new ThreadLocal<>();
 
@@ -14,6 +14,24 @@ public final class CurrentMessage {
   private CurrentMessage(Supplier<String> id, Predicate<@Nullable Object> handled) {
     this.id = id;
     this.handled = handled;
+  }
+
+  /**
+   * Returns the ID of the event or task that this thread's Kafka listener, RabbitMQ listener or
+   * task handler has received. It is the same in each delivery, which {@code @Header("id")} is not
+   * on RabbitMQ.
+   *
+   * @throws IllegalArgumentException if the message has no ID
+   * @throws IllegalStateException if this thread is not handling a single message
+   */
+  public static String eventId() {
+    CurrentMessage message = CURRENT.get();
+    if (message == null) {
+      throw new IllegalStateException("CurrentMessage.eventId was called without a message. It does"
+          + " not work on another thread, in a batch listener or in a container created after"
+          + " startup; in a test, use CurrentMessage.run");
+    }
+    return message.id();
   }
 
   /** Runs an action as the delivery of an event, so that a test can call a listener directly. */

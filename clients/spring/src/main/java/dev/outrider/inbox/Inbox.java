@@ -5,7 +5,12 @@ import dev.outrider.jdbc.Dialect;
 import dev.outrider.jdbc.Table;
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
 import org.springframework.transaction.UnexpectedRollbackException;
@@ -22,6 +27,8 @@ public final class Inbox {
   private static final AtomicLong SAVEPOINTS = new AtomicLong();
 
   private final Database database;
+  private final Map<String, Long> dropped = new ConcurrentHashMap<>();
+  private final List<Consumer<String>> watchers = new CopyOnWriteArrayList<>();
 
   /** Uses the table {@code inbox_events} of a database. */
   public Inbox(Database database) {
@@ -62,9 +69,36 @@ public final class Inbox {
     database.update(Table.INBOX, forgetSql(), consumer, eventId);
   }
 
+  /** Returns how many duplicates this instance has skipped for a consumer. */
+  public long dropped(String consumer) {
+    return dropped.getOrDefault(consumer, 0L);
+  }
+
+  /** Reports the name of each consumer that has used this instance, or does so later. */
+  void watchConsumers(Consumer<String> watcher) {
+    watchers.add(watcher);
+    dropped.keySet().forEach(watcher);
+  }
+
+  Database database() {
+    return database;
+  }
+
   /** Records an event, and returns false if it is a duplicate. */
   boolean record(String consumer, String eventId) {
     check("Inbox.once", consumer, eventId);
+    boolean firstUse = dropped.putIfAbsent(consumer, 0L) == null;
+    if (firstUse) {
+      watchers.forEach(watcher -> watcher.accept(consumer));
+    }
+    boolean isNew = insert(consumer, eventId);
+    if (!isNew) {
+      dropped.merge(consumer, 1L, Long::sum);
+    }
+    return isNew;
+  }
+
+  private boolean insert(String consumer, String eventId) {
     try {
       return database.update(Table.INBOX, insertSql(), consumer, eventId) > 0;
     } catch (DataAccessException e) {

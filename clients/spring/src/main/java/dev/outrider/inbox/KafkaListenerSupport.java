@@ -6,6 +6,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.Objects;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.header.Header;
@@ -14,10 +15,13 @@ import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.listener.AbstractMessageListenerContainer;
 import org.springframework.kafka.listener.CompositeRecordInterceptor;
+import org.springframework.kafka.listener.ContainerProperties.AckMode;
+import org.springframework.kafka.listener.DelegatingMessageListener;
+import org.springframework.kafka.listener.MessageListenerContainer;
 import org.springframework.kafka.listener.RecordInterceptor;
 import org.springframework.util.ReflectionUtils;
 
-/** Supplies the event IDs of Kafka records to {@link Idempotent} listeners. */
+/** Supplies the event IDs of Kafka records to listeners. */
 public final class KafkaListenerSupport extends ListenerSupport {
   private final ObjectProvider<KafkaListenerEndpointRegistry> registries;
   private final PayloadCodec codec;
@@ -41,6 +45,24 @@ public final class KafkaListenerSupport extends ListenerSupport {
         }
       }
     }
+  }
+
+  @Override
+  Stream<Subscription> subscriptions() {
+    return registries.stream().flatMap(registry -> registry.getListenerContainers().stream())
+        .filter(AbstractMessageListenerContainer.class::isInstance)
+        .map(KafkaListenerSupport::describe);
+  }
+
+  private static Subscription describe(MessageListenerContainer container) {
+    Object listener = container.getContainerProperties().getMessageListener();
+    while (listener instanceof DelegatingMessageListener<?> wrapper) {
+      listener = wrapper.getDelegate();
+    }
+    AckMode mode = container.getContainerProperties().getAckMode();
+    boolean manual = mode == AckMode.MANUAL || mode == AckMode.MANUAL_IMMEDIATE;
+    return new Subscription(
+        container, listener, "group " + container.getGroupId(), manual ? mode : null);
   }
 
   /** Keeps the application's interceptor, whose getter is protected in Spring Kafka 3. */

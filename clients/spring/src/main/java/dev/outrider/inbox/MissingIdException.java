@@ -5,7 +5,7 @@ final class MissingIdException extends IllegalArgumentException {
   private static final long serialVersionUID = 1;
 
   MissingIdException(String problem) {
-    super("@Idempotent needs an event ID, but " + problem
-        + "; to handle such messages without the check for duplicates, set allowMissingId = true");
+    super("the listener needs an event ID, but " + problem + "; to let @Idempotent handle such"
+        + " messages without the check for duplicates, set allowMissingId = true");
   }
 }

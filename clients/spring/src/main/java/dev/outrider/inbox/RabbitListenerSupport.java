@@ -1,15 +1,18 @@
 package dev.outrider.inbox;
 
+import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
+import org.springframework.amqp.core.AcknowledgeMode;
 import org.springframework.amqp.core.Message;
 import org.springframework.amqp.core.MessageListener;
+import org.springframework.amqp.rabbit.listener.AbstractMessageListenerContainer;
 import org.springframework.amqp.rabbit.listener.RabbitListenerEndpointRegistry;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.ObjectProvider;
 
-/** Supplies the event IDs of RabbitMQ messages to {@link Idempotent} listeners. */
+/** Supplies the event IDs of RabbitMQ messages to listeners. */
 public final class RabbitListenerSupport extends ListenerSupport {
   private final ObjectProvider<RabbitListenerEndpointRegistry> registries;
 
@@ -32,6 +35,20 @@ public final class RabbitListenerSupport extends ListenerSupport {
         }
       }
     }
+  }
+
+  @Override
+  Stream<Subscription> subscriptions() {
+    return registries.stream().flatMap(registry -> registry.getListenerContainers().stream())
+        .filter(AbstractMessageListenerContainer.class::isInstance)
+        .map(container -> describe((AbstractMessageListenerContainer) container));
+  }
+
+  private static Subscription describe(AbstractMessageListenerContainer container) {
+    AcknowledgeMode mode = container.getAcknowledgeMode();
+    return new Subscription(container, container.getMessageListener(),
+        "queue " + String.join(", ", container.getQueueNames()),
+        mode == AcknowledgeMode.AUTO ? null : mode);
   }
 
   private static @Nullable Object deliver(MethodInvocation invocation) throws Throwable {
