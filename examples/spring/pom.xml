@@ -15,6 +15,7 @@
   <modules>
     <module>websites</module>
     <module>orders</module>
+    <module>billing</module>
   </modules>
 
   <dependencies>

@@ -1,0 +1,12 @@
+package example.billing;
+
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+
+/** Starts the billing service. */
+@SpringBootApplication(proxyBeanMethods = false)
+public class Application {
+  public static void main(String[] args) {
+    SpringApplication.run(Application.class, args);
+  }
+}
