@@ -18,6 +18,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.function.Supplier;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
@@ -91,6 +92,14 @@ public final class ChildSettings {
     return listener.handlers().isEmpty() && !mayHaveDestinations();
   }
 
+  boolean cleansInbox() {
+    return properties.containsKey("retention.inbox");
+  }
+
+  @Nullable String adoptedTable() {
+    return embedded.getFile() == null ? null : AdoptedTable.nameIn(resource(embedded.getFile()));
+  }
+
   private boolean mayHaveDestinations() {
     return embedded.getFile() != null
         || properties.keySet().stream().anyMatch(key -> key.startsWith("destinations."));
@@ -150,10 +159,14 @@ public final class ChildSettings {
     return "127.0.0.1:" + listener.port();
   }
 
-  private void addFile(Map<String, Object> settings, String location) {
+  private Resource resource(String location) {
     var loader = new FileSystemResourceLoader();
     loader.setClassLoader(context.getClassLoader());
-    Resource file = loader.getResource(location.startsWith("/") ? "file:" + location : location);
+    return loader.getResource(location.startsWith("/") ? "file:" + location : location);
+  }
+
+  private void addFile(Map<String, Object> settings, String location) {
+    Resource file = resource(location);
     try {
       settings.put("file_text", file.getContentAsString(StandardCharsets.UTF_8));
       settings.put("file_name", location.startsWith("classpath:")
