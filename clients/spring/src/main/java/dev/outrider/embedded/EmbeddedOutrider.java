@@ -69,7 +69,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     try {
       start("run", (kind, text) -> {});
     } catch (RuntimeException e) {
-      LOG.warn("outrider.retention.inbox has no effect until the next start: " + e.getMessage());
+      LOG.warn("The inbox is not cleaned until the next start: " + e.getMessage());
     }
   }
 

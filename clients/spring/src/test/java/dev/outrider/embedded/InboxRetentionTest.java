@@ -38,7 +38,7 @@ class InboxRetentionTest extends Applications {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
       application(db.dataSource(), "outrider.migrations.sets=inbox", "outrider.retention.inbox=30d", fault)
           .run(context -> assertThat(context).hasNotFailed());
-      assertThat(output).contains("outrider.retention.inbox has no effect");
+      assertThat(output).contains("inbox is not cleaned until the next start");
     }
   }
 }
