@@ -1,0 +1,101 @@
+package examples
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
+
+// broker carries order events to the billing example.
+type broker struct {
+	destination string              // the relay's keys, in YAML
+	consumer    []string            // the consumer's arguments
+	refuse      func(during func()) // refuses messages for a time; the consumer must be stopped
+}
+
+// privateKafka refuses messages by stopping.
+func privateKafka(d *deployment) broker {
+	const topic = "order-events"
+	testdb.Kafka(d) // skips the test if there are no servers
+	dir := d.TempDir()
+	jars, err := filepath.Abs(filepath.Join(cmp.Or(os.Getenv("OUTRIDER_SERVERS_DIR"), "../../.servers"), "kafka", "lib"))
+	d.must(err)
+	if _, err := os.Stat(jars); err == nil { // otherwise the script downloads them
+		d.must(os.Mkdir(filepath.Join(dir, "kafka"), 0o700))
+		d.must(os.Symlink(jars, filepath.Join(dir, "kafka", "lib")))
+	}
+	d.Cleanup(func() { controlKafka(d, dir, "kill") })
+	controlKafka(d, dir, "up")
+	address := regexp.MustCompile(`OUTRIDER_TEST_KAFKA='?([\d.:]+)`).FindStringSubmatch(controlKafka(d, dir, "env"))[1]
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(address))
+	d.must(err)
+	d.Cleanup(admin.Close)
+	_, err = admin.CreateTopic(d.Context(), 1, 1, nil, topic)
+	d.must(err)
+	return broker{
+		destination: fmt.Sprintf("kafka: {brokers: [%q]}, to: %s", address, topic),
+		// With a static member ID, a restarted consumer need not wait for a session timeout.
+		consumer: []string{"--spring.kafka.bootstrap-servers=" + address, "--spring.kafka.consumer.properties.group.instance.id=billing"},
+		refuse: func(during func()) {
+			controlKafka(d, dir, "kill")
+			during()
+			controlKafka(d, dir, "start")
+		},
+	}
+}
+
+func controlKafka(t testing.TB, dir, action string) string {
+	t.Helper()
+	command := exec.Command("../../scripts/servers", action, "kafka")
+	command.Env = append(os.Environ(), "OUTRIDER_SERVERS_DIR="+dir, "OUTRIDER_KAFKA_OPTS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
+	output, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, output)
+	}
+	return string(output)
+}
+
+// boundedQueue refuses messages whenever it is full.
+func boundedQueue(d *deployment) broker {
+	const capacity = 700
+	address, queue := testdb.RabbitMQ(d), "billing-"+outrider.NewID()
+	uri, err := amqp.ParseURI(address)
+	d.must(err)
+	conn, err := amqp.Dial(address)
+	d.must(err)
+	d.Cleanup(func() { conn.Close() })
+	channel, err := conn.Channel()
+	d.must(err)
+	_, err = channel.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-max-length": capacity, "x-overflow": "reject-publish"})
+	d.must(err)
+	d.Cleanup(func() {
+		_, err := channel.QueueDelete(queue, false, false, false)
+		d.must(err)
+	})
+	length := func() int {
+		state, err := channel.QueueDeclarePassive(queue, true, false, false, false, nil)
+		d.must(err)
+		return state.Messages
+	}
+	return broker{
+		destination: fmt.Sprintf("rabbitmq: {urls: ['amqp://%s:%d/'], user: %q, password: %q}, to: /%s", uri.Host, uri.Port, uri.Username, uri.Password, queue),
+		consumer:    []string{"--spring.profiles.active=rabbitmq", "--spring.rabbitmq.addresses=" + strings.TrimSuffix(address, "/"), "--billing.queue=" + queue},
+		refuse: func(during func()) {
+			during()
+			testkit.Until(d, "a full queue", func() bool { return length() >= capacity })
+		},
+	}
+}
