@@ -154,7 +154,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 	if s.Mode == modeTest {
 		continueRowIDs(ctx, c.config.Sources[0])
 	}
-	if !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
+	if !c.config.InboxOnly() && !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
 		hint := "if the application has any, set outrider.destinations.NAME.to"
 		if first := c.config.Sources[0]; drivers.TableSet(first) == migrate.Rows {
 			hint = "that call does not write the adopted table " + first.Table.Name

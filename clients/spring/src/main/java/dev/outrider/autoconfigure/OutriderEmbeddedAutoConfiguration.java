@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -42,6 +43,19 @@ public class OutriderEmbeddedAutoConfiguration {
       if ("runtime".equals(environment.getProperty("org.graalvm.nativeimage.imagecode"))) {
         throw new IllegalStateException("Outrider's embedded mode does not support a GraalVM"
             + " native image; run the application on a JVM, with or without Spring AOT");
+      }
+    };
+  }
+
+  /** Only the child process cleans the inbox, and the plain starter has none. */
+  @Bean
+  static BeanFactoryPostProcessor outriderInboxRetentionCheck(Environment environment) {
+    return beans -> {
+      if (environment.containsProperty("outrider.retention.inbox")
+          && !EmbeddedCondition.isAvailable(environment)) {
+        LogFactory.getLog(OutriderEmbeddedAutoConfiguration.class).warn(
+            "outrider.retention.inbox has no effect without the dependency"
+            + " outrider-spring-boot-embedded; add it, or set retention.inbox in a relay's file");
       }
     };
   }

@@ -4,13 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
+import dev.outrider.autoconfigure.OutriderEmbeddedAutoConfiguration;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.Table;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 
@@ -30,6 +33,13 @@ class InboxRetentionTest extends Applications {
         assertThat(context.getBean(Database.class).exists(Table.EVENTS)).isFalse();
       });
     }
+  }
+
+  @Test
+  void thePlainStarterWarnsThatItCleansNothing(CapturedOutput output) {
+    new ApplicationContextRunner().withUserConfiguration(OutriderEmbeddedAutoConfiguration.class)
+        .withPropertyValues("outrider.retention.inbox=30d").run(context -> assertThat(context).hasNotFailed());
+    assertThat(output).contains("outrider.retention.inbox has no effect");
   }
 
   @ParameterizedTest
