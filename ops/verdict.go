@@ -114,7 +114,7 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	unsure := func(text string) Resend { return Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: text} }
 	switch {
 	case e.Delivery == store.DeliveryConfirmed && e.Task != nil:
-		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "Its handler has completed it, so a replay repeats the work."}
+		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "A success is recorded, so a replay repeats any work that its handler has done."}
 	case e.Delivery == store.DeliveryConfirmed:
 		return Resend{Verdict: "duplicates", Delivered: "yes", Text: "It was confirmed, so a replay to the same target is a duplicate."}
 	case e.Delivery == store.DeliveryFiltered:
