@@ -23,7 +23,7 @@ func testWalk(b *bench) {
 		walks = n
 	}
 	first, _ := strconv.Atoi(os.Getenv("OUTRIDER_WALK_SEED")) // 0 if it is not set
-	b.ctx = context.WithoutCancel(b.ctx) // many take longer than a test may
+	b.ctx = context.WithoutCancel(b.ctx)                      // many take longer than a test may
 	for seed := range walks {
 		rnd := rand.New(rand.NewPCG(5, uint64(first+seed)))
 		if seed < (walks+1)/2 {

@@ -38,12 +38,19 @@ func TestReplayRecoversWhatRabbitMQRefused(t *testing.T) {
 	defer remove()
 
 	sources, _, _ := strings.Cut(bothTables, "  - {name: adopted")
-	d.configure(sources + fmt.Sprintf("  - {name: orders, source: adopted, rabbitmq: {urls: [%q]}, to: /%s, from: earliest}\n", url, queue))
+	broker, err := amqp.ParseURI(url)
+	d.check(err)
+	d.configure(sources + fmt.Sprintf("  - {name: orders, source: adopted, to: /%s, from: earliest, rabbitmq: {urls: ['amqp://%s:%d/'], user: %q, password: %q}}\n",
+		queue, broker.Host, broker.Port, broker.Username, broker.Password))
 	d.migrate(sixthRelease, "ops")
 	d.exec(fmt.Sprintf(`insert into shop_outbox select n, n, 'OrderPlaced', n, 'NEW', 0 from generate_series(1, %d) n`, events))
 	declare(amqp.Table{"x-max-length": int32(10), "x-overflow": "reject-publish"})
 	stop := d.startRelay(sixthRelease)
-	d.awaitRow("select 1 from shop_outbox where status = 'SENT'")
+	testkit.Until(t, "the queue is full", func() bool {
+		q, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
+		d.check(err)
+		return q.Messages == 10
+	})
 	d.check(stop(syscall.SIGTERM))
 	// The loss depends on the broker's timing. Replacing the queue makes sure that published events are missing.
 	t.Logf("%d events are published, and the queue holds %d", d.count("select 1 from shop_outbox where status = 'SENT'"), remove())
