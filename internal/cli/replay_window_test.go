@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -32,6 +33,8 @@ destinations:
 	})
 	wantOutput(t, mustRun(t, "replay", "--token", preview.Token, "--reason", "again", "-c", file), "3 of 6: JetStream drops it as a duplicate")
 	p.wait(t, "JetStream dropped resent events.*"+preview.Token)
+	p.signal(t, os.Interrupt)
+	p.end(t)
 	if info, err := stream.Info(t.Context()); err != nil || info.State.Msgs != 3 {
 		t.Errorf("the stream is %+v (%v), want 3 messages", info, err)
 	}

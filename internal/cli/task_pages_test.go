@@ -46,8 +46,9 @@ func TestWorkerBehindALoginPage(t *testing.T) {
 			p := start(t, "run", "-c", file)
 			p.wait(t, "an HTML page")
 			testkit.Until(t, "status names the page", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), c.status) })
-			t.Log(mustRun(t, "status", "-c", file), p.said())
 			wantOutput(t, mustRun(t, "explain", "1", "-c", file), c.explain)
+			p.signal(t, os.Interrupt)
+			p.end(t)
 			if got := a.value(t, "select count(*) from outbox_tasks where status = 'DONE'"); got != c.completed {
 				t.Errorf("%s tasks are completed, want %s", got, c.completed)
 			}
