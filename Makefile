@@ -305,7 +305,7 @@ race: servers ## run all tests with the race detector
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=1 OUTRIDER_TEST_REQUIRE=1 $(GO) test -race \
 		-gcflags=modernc.org/sqlite/lib=-race=false -timeout=1h $(ARGS) $(PKG)
 
-# model, crash and restarts each take about ten minutes on two cores. SIZE=release selects their sizes for a release.
+# model, crash and restarts each take up to about ten minutes on two cores. SIZE=release selects their sizes for a release.
 sized = $(if $(filter release,$(SIZE)),$2,$(if $(SIZE),$(error SIZE must be release, or empty),$1))
 RUN_SEED := $(or $(SEED),$(OUTRIDER_CRASH_SEED),$(shell echo $$(($$(od -An -N2 -tu2 /dev/urandom) + 1))))
 SAY_SEED = echo 'To repeat this run: $(strip make $@ SEED=$(RUN_SEED) $(SIZE:%=SIZE=%))'
@@ -317,7 +317,11 @@ model: servers ## run long model tests on each store: make model SEED=7 CHECKS=2
 	@eval "$$(scripts/servers env)" && OUTRIDER_MODEL_CHECKS=$(or $(CHECKS),$(call sized,40,3000)) \
 		$(GO) test -count=1 -timeout=4h -parallel=5 $(ARGS) ./test/model -rapid.seed=$(RUN_SEED) -tasks.first=$(RUN_SEED) -tasks.seeds=$(or $(SEEDS),$(call sized,60,1000))
 	@eval "$$(scripts/servers env)" && OUTRIDER_WALKS=$(or $(WALKS),$(call sized,2,20)) OUTRIDER_WALK_SEED=$(RUN_SEED) \
-		$(GO) test -count=1 -timeout=4h -run '^Test(Store|Stream)$$' ./memstore ./pgstore ./sqlitestore ./mystore ./rowstore
+		$(GO) test -count=1 -timeout=4h -run '$(call sized,$(ONLY_WALKS),$(STORE_SUITES))' ./memstore ./pgstore ./sqlitestore ./mystore ./rowstore
+
+# The stores nest their conformance suites at different depths.
+STORE_SUITES = ^Test(Store|Stream)$$
+ONLY_WALKS = $(STORE_SUITES)/^Concurrent$$/Walk|$(STORE_SUITES)/./^Concurrent$$/Walk|$(STORE_SUITES)/./Clock$$/^Concurrent$$/Walk
 
 # Their seeds are part of the tests. What fails is kept under testdata/fuzz, for good.
 # testkit.LimitCost limits each input's memory and CPU time. Minimizing an input of the largest size would take all the time.
