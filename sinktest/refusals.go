@@ -45,6 +45,9 @@ func testMixedRefusals(s *suite) {
 	if len(delivered[refusing]) == len(ms)/10 {
 		s.Error("no message was refused")
 	}
+	if len(delivered[s.Place])+len(unknown) == 0 {
+		s.Error("no message was sent to the target that accepts them")
+	}
 	s.wantArrived(s.Place, delivered[s.Place])
 }
 
