@@ -35,6 +35,8 @@ type queue struct {
 	*testing.T
 	db    *sql.DB
 	table *rowstore.Store
+	// configure, if set, changes what start passes to the pool.
+	configure func(*worker.Config)
 }
 
 func newQueue(t *testing.T, types ...string) queue {
@@ -89,6 +91,9 @@ func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop fu
 		q.must(err)
 		c.Endpoints = append(c.Endpoints, worker.Endpoint{Worker: w, Sink: client, Probe: client.Probe, HandledTypes: client.HandledTypes,
 			DeclaredSchedules: client.Schedules, Cancel: client.Cancel})
+	}
+	if q.configure != nil {
+		q.configure(&c)
 	}
 	pool, err = worker.New(q.Context(), q.table, c)
 	q.must(err)
