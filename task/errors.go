@@ -3,9 +3,7 @@ package task
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
@@ -14,37 +12,35 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var errNoReason = errors.New("unspecified error")
-
 // Reject makes an error final: the task is given up at once, until a person has looked.
 func Reject(err error) error {
-	return &taskfail.Failure{Err: err, Class: sink.ClassRefused, Final: true}
+	return &taskfail.Failure{Kind: taskfail.Reject, Err: err, Class: sink.ClassRefused}
 }
 
 // RetryAfter is an error that costs an attempt like any other. after is when to try again at
 // the earliest, for tables that can keep it.
 func RetryAfter(err error, after time.Duration) error {
-	return &taskfail.Failure{Err: err, Class: sink.ClassOther, After: after}
+	return &taskfail.Failure{Kind: taskfail.Retry, Err: err, Class: sink.ClassOther, After: after}
 }
 
 // Postpone makes an error one that is not the task's fault, as when the other side is not
 // there: it costs no attempt, up to Config.MaxPostponements. after is as in RetryAfter.
 func Postpone(err error, after time.Duration) error {
-	return &taskfail.Failure{Err: err, Class: sink.ClassUnreachable, Free: true, After: after}
+	return &taskfail.Failure{Kind: taskfail.Postpone, Err: err, Class: sink.ClassUnreachable, After: after}
 }
 
 // Throttle reports that a rate limit, such as HTTP status 429, has refused the task. Like Postpone, it
 // uses no attempt. If the task has a group, no worker starts a task of that type and group until after
 // has passed, for at most one hour. Otherwise the type is held once three tasks in a row are throttled.
 func Throttle(err error, after time.Duration) error {
-	return &taskfail.Failure{Err: err, Class: sink.ClassThrottled, Free: true, After: after}
+	return &taskfail.Failure{Kind: taskfail.Postpone, Err: err, Class: sink.ClassThrottled, After: after}
 }
 
 // Snooze is no error: it is too early for the task, which is to come again after a while, for
 // tables that can keep it. It costs no attempt. The delay is at least 100 ms.
 func Snooze(after time.Duration) error {
 	after = max(after, taskfail.MinDelay)
-	return &taskfail.Failure{Err: fmt.Errorf(cause.Snoozed+"%v", after), Free: true, After: after}
+	return &taskfail.Failure{Kind: taskfail.Snooze, Err: fmt.Errorf(cause.Snoozed+"%v", after), After: after}
 }
 
 // Send is a Handler that sends tasks to a sink; to is the place there.
@@ -69,38 +65,23 @@ func ErrorOf(r sink.Result) error {
 	if r.Status == sink.Delivered {
 		return nil
 	}
-	err := r.Err
-	if err == nil {
-		err = errNoReason
-	}
-	free := r.Status == sink.NotSent || r.Class == sink.ClassThrottled
-	f := &taskfail.Failure{Err: err, Class: cmp.Or(r.Class, sink.ClassOther), Final: r.Status == sink.Reject, Free: free, After: r.RetryAfter}
-	switch {
-	case errors.Is(err, taskfail.ErrInterrupted):
-		f.Free, f.Interrupted = true, true
-	case errors.Is(err, taskfail.ErrRunning):
-		f.KeepSlot, f.Deferred, f.After = math.MaxInt64, true, taskfail.ResendInterval
-	case r.Class == sink.ClassStopped:
-		f.KeepSlot = math.MaxInt64
-	}
-	return f
+	return taskfail.OfResult(r)
 }
 
 // ResultOf is what an error of a Handler means where events are handled, as package tasksink
 // does it.
 func ResultOf(err error) sink.Result {
-	var why *taskfail.Failure
-	switch {
-	case err == nil:
+	if err == nil {
 		return sink.Result{Status: sink.Delivered}
-	case !errors.As(err, &why):
-		return sink.Result{Status: sink.Retry, Class: sink.ClassOther, RetryAfter: soon, Err: err}
-	case why.Final:
-		return sink.Result{Status: sink.Reject, Class: why.Class, Err: err}
-	case why.Free && why.Class != "":
-		return sink.Result{Status: sink.NotSent, Class: why.Class, RetryAfter: why.After, Err: err}
 	}
-	return sink.Result{Status: sink.Retry, Class: cmp.Or(why.Class, sink.ClassOther), RetryAfter: max(soon, why.After), Err: err}
+	f := taskfail.Of(err)
+	switch attempt := rules[f.Kind].attempt; {
+	case attempt == attemptFinal:
+		return sink.Result{Status: sink.Reject, Class: f.Class, Err: err}
+	case attempt == attemptUsed, f.Kind == taskfail.Snooze:
+		return sink.Result{Status: sink.Retry, Class: cmp.Or(f.Class, sink.ClassOther), RetryAfter: max(soon, f.After), Err: err}
+	}
+	return sink.Result{Status: sink.NotSent, Class: f.Class, RetryAfter: f.After, Err: err}
 }
 
 // soon is no wish but that the event is not tried again at once, several times, as messages to a

@@ -1,8 +1,10 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/taskfail"
@@ -10,7 +12,55 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// try runs a task, and returns its outcome and taskfail.Failure.Responded.
+// attemptRule decides whether a failure uses an attempt. One that does waits for Config.Backoff at least.
+type attemptRule int
+
+const (
+	attemptUsed    attemptRule = iota
+	attemptFinal               // the task is FAILED at once
+	attemptFree                // the task is not the cause
+	attemptLimited             // free, up to Config.MaxPostponements
+)
+
+// storeRule decides the stored error of a failure that uses no attempt, and thereby its delay.
+type storeRule int
+
+const (
+	storeError        storeRule = iota // under its own class; the task waits for the retry delay at least
+	storeDeferral                      // under the class "deferred"; the task waits for Failure.After
+	storeNothing                       // the previous error stays; the task waits for Failure.After
+	storeInterruption                  // a fixed text; the task is due at once
+)
+
+// slotRule decides whether a task still counts toward the limit of its group.
+type slotRule int
+
+const (
+	slotFreed          slotRule = iota
+	slotKept                    // for the handler of this attempt
+	slotKeptForEarlier          // for that of an earlier attempt; this one has started none
+)
+
+// rules has the consequences of each kind of failure.
+var rules = map[taskfail.Kind]struct {
+	attempt attemptRule
+	stored  storeRule
+	slot    slotRule
+}{
+	taskfail.Retry:          {attemptUsed, storeError, slotFreed},
+	taskfail.ErrorResponse:  {attemptUsed, storeError, slotFreed},
+	taskfail.Reject:         {attemptFinal, storeError, slotFreed},
+	taskfail.Postpone:       {attemptLimited, storeError, slotFreed},
+	taskfail.GroupThrottled: {attemptLimited, storeDeferral, slotFreed},
+	taskfail.Snooze:         {attemptFree, storeNothing, slotFreed},
+	taskfail.Defer:          {attemptFree, storeDeferral, slotFreed},
+	taskfail.Running:        {attemptFree, storeDeferral, slotKeptForEarlier},
+	taskfail.Unsent:         {attemptFree, storeError, slotKeptForEarlier},
+	taskfail.Interrupted:    {attemptFree, storeInterruption, slotFreed},
+	taskfail.Abandoned:      {attemptFree, storeInterruption, slotKept},
+}
+
+// try runs a task, and returns its outcome and whether that shows that its endpoint works.
 func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, responded bool) {
 	if h.Again && h.Attempts > h.MaxAttempts && j.free == nil { // it has already had its attempt in isolation
 		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}, false
@@ -22,50 +72,67 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, res
 	if err == nil {
 		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}, true
 	}
-	f, ok := errors.AsType[*taskfail.Failure](err)
-	if !ok {
-		f = &taskfail.Failure{Err: err, Class: sink.ClassOther}
+	f := *taskfail.Of(err)
+	if errors.Is(err, errStopped) {
+		f.Kind = kindAfterStop(&f)
 	}
-	if !h.canceled.Load() && isInterruption(err, f) {
-		return interruption(ctx, h.Task, j.kind, f), false
-	}
-	return w.failed(h, j.kind, err, f), f.Responded
+	return w.failed(ctx, h, j.kind, err, &f), f.Kind == taskfail.ErrorResponse
 }
 
-// isInterruption reports whether a shutdown has caused a handler's error, which contains f. A handler
-// that postpones its task keeps that outcome.
-func isInterruption(err error, f *taskfail.Failure) bool {
-	return f.Interrupted || errors.Is(err, errStopped) && (!f.Free || f.Class == sink.ClassStopped)
-}
-
-// interruption returns the outcome of a run that a shutdown has ended.
-func interruption(ctx context.Context, t *store.Task, k *kind, f *taskfail.Failure) store.Outcome {
-	o := store.Outcome{State: store.Waiting, Attempts: t.Attempts - 1, Class: string(sink.ClassStopped), Message: cause.Interrupted,
-		Interrupted: true, KeepSlot: min(f.KeepSlot, k.Timeout)}
-	if ctx.Err() == nil { // only the endpoint is stopping, so this worker would send the task again
-		o.Due = taskfail.MinDelay
+// kindAfterStop returns the kind of a failure whose context a shutdown has ended. A handler that
+// postpones its task keeps that outcome.
+func kindAfterStop(f *taskfail.Failure) taskfail.Kind {
+	switch attempt := rules[f.Kind].attempt; {
+	case f.Class == sink.ClassStopped && f.Kind != taskfail.Interrupted: // a sink has canceled its request
+		return taskfail.Abandoned
+	case attempt == attemptUsed, attempt == attemptFinal:
+		return taskfail.Interrupted
 	}
-	return o
+	return f.Kind
 }
 
-// failed returns the outcome of a handler's other errors.
-func (w *Worker) failed(h *hand, k *kind, err error, f *taskfail.Failure) store.Outcome {
+// failed applies the rules to a handler's error, which contains f.
+func (w *Worker) failed(ctx context.Context, h *hand, k *kind, err error, f *taskfail.Failure) store.Outcome {
+	rule := rules[f.Kind]
 	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
-	if f.Class == sink.ClassThrottled && h.Group != "" && f.KeepSlot == 0 {
+	if rule.attempt == attemptLimited && f.Class == sink.ClassThrottled && h.Group != "" {
 		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
 	}
 	switch {
 	case h.canceled.Load():
 		o.State = store.Discarded
-	case errors.Is(err, errStopped), f.Free && !w.usesAttempt(h.Task, f):
-		if o.Attempts--; f.Deferred {
-			o.Class, o.Message = taskfail.ClassDeferred, f.Error()
-		}
-		o.KeepSlot, o.Unstarted = min(f.KeepSlot, k.Timeout), f.KeepSlot > 0
-	case f.Final, h.LastAttempt():
+	case rule.attempt == attemptFree, rule.attempt == attemptLimited && (errors.Is(err, errStopped) || !w.usesAttempt(h.Task, f)):
+		o.Attempts--
+		rule.stored.apply(&o, f, ctx.Err() != nil)
+		rule.slot.apply(&o, cmp.Or(f.Timeout, k.Timeout))
+	case rule.attempt == attemptFinal, h.LastAttempt():
 		o.State = store.Failed
 	default:
 		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))
 	}
 	return o
+}
+
+func (r storeRule) apply(o *store.Outcome, f *taskfail.Failure, stopping bool) {
+	switch r {
+	case storeError:
+	case storeNothing:
+		o.Class = ""
+	case storeDeferral:
+		o.Class, o.Message = taskfail.ClassDeferred, f.Error()
+	case storeInterruption:
+		o.Class, o.Message = string(sink.ClassStopped), cause.Interrupted
+		o.Interrupted = true
+		o.Due = 0
+		if !stopping { // only the endpoint is stopping, so this worker would send the task again
+			o.Due = taskfail.MinDelay
+		}
+	}
+}
+
+func (r slotRule) apply(o *store.Outcome, timeout time.Duration) {
+	if r != slotFreed {
+		o.KeepSlot = timeout
+	}
+	o.Unstarted = r == slotKeptForEarlier
 }

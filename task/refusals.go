@@ -1,11 +1,13 @@
 package task
 
 import (
-	"errors"
+	"cmp"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -23,9 +25,6 @@ func (w *Worker) Outage() (since time.Time, err error) { return w.refusals.Outag
 // usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
 // Repeated throttling also holds back the task's type.
 func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
-	if f.Class == "" || f.KeepSlot > 0 { // a snooze, a deferral, or a task that is still running
-		return false
-	}
 	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group
 		return w.throttledGroups.Refused(refusal.Refusal{Row: t.ID, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
 	}
@@ -35,12 +34,32 @@ func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
 	}).Counts
 }
 
-// recordRefusal replaces a taskfail.Refusal with its consequence. It returns other errors unchanged.
-func (w *Worker) recordRefusal(err error) error {
-	if r, ok := errors.AsType[*taskfail.Refusal](err); ok {
-		return r.Decide(w.refusals.Refused(r.Refusal))
+// recordRefusal replaces a failure of the kind Refused, and returns other errors unchanged. The task
+// is deferred, unless its endpoint keeps refusing it while it completes others.
+func (w *Worker) recordRefusal(t *store.Task, err error) error {
+	refused := taskfail.Of(err)
+	if refused.Kind != taskfail.Refused {
+		return err
 	}
-	return err
+	r, delay := refused.Refusal.Result, refused.Refusal.RetryDelay
+	verdict := w.refusals.Refused(*refused.Refusal)
+	if verdict.Began {
+		w.cfg.Logger.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type,
+			"error", errtext.Logged(refused.Error()), "hint", outrider.Hint(r.Err))
+	}
+	switch {
+	case refused.Refusal.Certain: // this instance holds the type, and another one may have the handler
+		delay = 0
+	case verdict.Counts:
+		return taskfail.OfResult(refusal.Counted(r))
+	case verdict.Outage && !verdict.Repeated && r.Class != sink.ClassThrottled: // the hold of the type paces the retries
+		delay = min(delay, refusal.ProbeInterval)
+	}
+	f := &taskfail.Failure{Kind: taskfail.Defer, Err: r.Err, After: max(cmp.Or(r.RetryAfter, delay), taskfail.MinDelay)}
+	if t.LostConnection && t.LastAttempt() && r.Status == sink.NotSent {
+		f.Kind = taskfail.Snooze // the application may be restarting, and the stored error must still isolate this attempt
+	}
+	return f
 }
 
 // recordResponse records a result other than a refusal, which ends the outage of the task's type and group.

@@ -181,7 +181,7 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 			}
 			returned <- err
 		}()
-		err = w.recordRefusal(k.Do(own, h.Task))
+		err = w.recordRefusal(h.Task, k.Do(own, h.Task))
 	}()
 	err := <-returned
 	if err != nil && own.Err() != nil {

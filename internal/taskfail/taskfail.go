@@ -3,6 +3,7 @@
 package taskfail
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -26,35 +27,66 @@ var ErrInterrupted = errors.New("the endpoint has interrupted the handler, becau
 // ErrRunning is httpsink.ErrTaskRunning.
 var ErrRunning = errors.New(cause.StillRunning + ", which was interrupted or has exceeded timeout")
 
-// Failure is the error of an attempt, with its consequences.
+// Kind is the meaning of a Failure. The table in task/outcome.go has the consequences of each.
+type Kind int
+
+// The kinds of failures.
+const (
+	Retry          Kind = iota // the attempt has failed
+	ErrorResponse              // the same, but the response shows that the endpoint works
+	Reject                     // no attempt can succeed
+	Postpone                   // something that the handler needs is unavailable or throttled
+	Snooze                     // it is too early for the task
+	Refused                    // the endpoint has refused it; the worker decides the kind from the results of other tasks
+	Defer                      // the task waits for its endpoint
+	GroupThrottled             // the endpoint throttles the task's group
+	Running                    // the endpoint is still running an earlier attempt
+	Unsent                     // the request was canceled before it was sent
+	Interrupted                // a shutdown has ended the handler
+	Abandoned                  // a shutdown has ended the request, and the handler may continue
+)
+
+// Failure is the error of an attempt.
 type Failure struct {
+	Kind  Kind
 	Err   error
-	Class sink.Class    // empty: the attempt has not failed
-	Final bool          // the task is not retried
-	Free  bool          // the task is not the cause, so this normally uses no attempt
+	Class sink.Class
 	After time.Duration // the shortest delay before the next attempt
 
-	// Deferred records Err under ClassDeferred if no attempt is used, so that the task counts as
-	// waiting instead of scheduled, and After can be shorter than the retry delay.
-	Deferred bool
-
-	// Interrupted and KeepSlot become the fields of store.Outcome if no attempt is used. The
-	// type's timeout limits KeepSlot. KeepSlot without Interrupted implies that no handler was started.
-	Interrupted bool
-	KeepSlot    time.Duration
-
-	// Responded reports that an endpoint has accepted the request, which ends an outage of the task's type.
-	Responded bool
+	// Timeout is how long a handler can continue without its worker. Default: the timeout of the task's type.
+	Timeout time.Duration
+	// Refusal is set for the kind Refused.
+	Refusal *refusal.Refusal
 }
 
 func (f *Failure) Error() string { return f.Err.Error() }
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Refusal is the error of a request that an endpoint has refused. Its meaning depends on the results
-// of other tasks, which only the worker knows. The worker records it, and continues with the error from Decide.
-type Refusal struct {
-	refusal.Refusal
-	Decide func(refusal.Verdict) error
+// Of returns the Failure in a handler's error. Any other error is retried.
+func Of(err error) *Failure {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		return f
+	}
+	return &Failure{Kind: Retry, Err: err, Class: sink.ClassOther}
 }
 
-func (r *Refusal) Error() string { return "the endpoint refused the task" }
+var errNoReason = errors.New("unspecified error")
+
+// OfResult converts the result of a task that a sink has not delivered.
+func OfResult(r sink.Result) *Failure {
+	f := &Failure{Kind: Retry, Err: cmp.Or(r.Err, errNoReason), Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter}
+	switch {
+	case errors.Is(r.Err, ErrInterrupted):
+		f.Kind = Interrupted
+	case errors.Is(r.Err, ErrRunning):
+		f.Kind = Running
+		f.After = ResendInterval
+	case r.Status == sink.NotSent && r.Class == sink.ClassStopped:
+		f.Kind = Unsent
+	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled:
+		f.Kind = Postpone
+	case r.Status == sink.Reject:
+		f.Kind = Reject
+	}
+	return f
+}

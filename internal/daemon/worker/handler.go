@@ -26,7 +26,7 @@ func (w *worker) call(ctx context.Context, do task.Handler, t *store.Task) error
 	defer done()
 	err := do(ctx, t)
 	if err != nil && w.pool.canceled.Err() != nil {
-		return &taskfail.Failure{Err: err, Interrupted: true}
+		return &taskfail.Failure{Kind: taskfail.Interrupted, Err: err}
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -22,7 +23,7 @@ func (w *worker) cancelInterrupted(ctx context.Context, t *store.Task) error {
 	if w.Cancel(ctx, t.Record) == nil {
 		return w.stillRunning(t, errCanceledUnseen)
 	}
-	return deferral(sink.Result{Err: errCanceledUnseen}, 0)
+	return &taskfail.Failure{Kind: taskfail.Defer, Err: errCanceledUnseen, After: taskfail.MinDelay}
 }
 
 // send posts a task to the endpoint. If the task is canceled, it keeps waiting, because only the response

@@ -4,17 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
-	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -81,7 +78,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	}
 	r := w.send(ctx, t)
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
-		return &taskfail.Failure{Err: r.Err, Interrupted: true, KeepSlot: w.timeoutOf(t)}
+		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t)}
 	}
 	w.claims.breaker.record(r)
 	switch {
@@ -90,17 +87,17 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	case errors.Is(r.Err, httpsink.ErrTaskInterrupted):
 		return task.ErrorOf(r)
 	case r.Class == sink.ClassThrottled && t.Group != "":
-		return &taskfail.Failure{Err: r.Err, Class: r.Class, Free: true, Deferred: true, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
+		return &taskfail.Failure{Kind: taskfail.GroupThrottled, Err: r.Err, Class: r.Class, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
 	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
 		return w.refused(ctx, t, r)
 	case r.Status == sink.Delivered:
 		return task.Result(ctx, r.Receipt)
 	}
-	err := task.ErrorOf(r)
-	if f, ok := errors.AsType[*taskfail.Failure](err); ok {
-		f.Responded = r.Status != sink.Unknown
+	f := taskfail.OfResult(r)
+	if r.Status == sink.Retry {
+		f.Kind = taskfail.ErrorResponse
 	}
-	return err
+	return f
 }
 
 // hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
@@ -125,29 +122,11 @@ func (w *worker) refusesType(ctx context.Context, t *store.Task) bool {
 	return errors.Is(err, httpsink.ErrProbeRejected) || err == nil && !slices.Contains(handled, t.Type)
 }
 
-// refused defers a task, unless the endpoint keeps refusing it while it completes others.
+// refused describes a refusal to the scheduler, which compares it with the results of other tasks.
 func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) error {
 	certain := r.Status == sink.NotSent && w.refusesType(ctx, t)
 	refused := refusal.Refusal{Row: t.ID, Group: t.Type, Result: r, Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain}
-	return &taskfail.Refusal{Refusal: refused, Decide: func(v refusal.Verdict) error {
-		if v.Began {
-			w.log.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(fmt.Sprint(r.Err)), "hint", outrider.Hint(r.Err))
-		}
-		delay := w.RetryDelay
-		switch {
-		case certain: // this instance holds the type, and another one may have the handler
-			delay = 0
-		case v.Counts:
-			return task.ErrorOf(refusal.Counted(r))
-		case v.Outage && !v.Repeated && r.Class != sink.ClassThrottled: // the hold of the type paces the retries
-			delay = min(delay, probeInterval)
-		}
-		f := deferral(r, delay)
-		if t.LostConnection && t.LastAttempt() && r.Status == sink.NotSent {
-			f.Deferred = false // the application may be restarting, and the stored error must still isolate this attempt
-		}
-		return f
-	}}
+	return &taskfail.Failure{Kind: taskfail.Refused, Err: r.Err, Refusal: &refused}
 }
 
 // outage returns nil unless the endpoint is down, or refuses a task type.
@@ -161,9 +140,8 @@ func (w *worker) outage() *fault {
 
 // stillRunning defers a task until its endpoint is asked again whether an earlier handler has ended.
 func (w *worker) stillRunning(t *store.Task, err error) error {
-	f := deferral(sink.Result{Err: err}, min(w.RetryDelay, taskfail.ResendInterval))
-	f.KeepSlot = w.timeoutOf(t)
-	return f
+	delay := max(min(w.RetryDelay, taskfail.ResendInterval), taskfail.MinDelay)
+	return &taskfail.Failure{Kind: taskfail.Running, Err: err, After: delay, Timeout: w.timeoutOf(t)}
 }
 
 func (w *worker) timeoutOf(t *store.Task) time.Duration {
@@ -171,9 +149,4 @@ func (w *worker) timeoutOf(t *store.Task) time.Duration {
 		return cmp.Or(w.Types[i].Timeout, w.Timeout)
 	}
 	return w.Timeout
-}
-
-// deferral returns a task to the queue without using an attempt. Retry-After overrides the delay.
-func deferral(r sink.Result, delay time.Duration) *taskfail.Failure {
-	return &taskfail.Failure{Err: r.Err, Free: true, Deferred: true, After: max(cmp.Or(r.RetryAfter, delay), taskfail.MinDelay)}
 }
