@@ -13,6 +13,7 @@ import (
 )
 
 // Reject makes an error final: the task is given up at once, until a person has looked.
+// Here and in RetryAfter, Postpone and Throttle, a nil err is stored as "unspecified error".
 func Reject(err error) error {
 	return &taskfail.Failure{Kind: taskfail.Reject, Err: err, Class: sink.ClassRefused}
 }

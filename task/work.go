@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -174,14 +174,8 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 	returned := make(chan error, 1)
 	go func() {
 		err := errNoReturn
-		defer func() {
-			if p := recover(); p != nil {
-				w.cfg.Logger.Error("task handler panicked", "id", h.ID, "panic", errtext.Logged(fmt.Sprint(p)), "stack", string(debug.Stack()))
-				err = fmt.Errorf("panic: %v", p)
-			}
-			returned <- err
-		}()
-		err = w.recordRefusal(h.Task, k.Do(own, h.Task))
+		defer func() { returned <- err }()
+		err = w.recordRefusal(h.Task, taskfail.Guard(w.cfg.Logger, "task handler panicked", h.ID, func() error { return k.Do(own, h.Task) }))
 	}()
 	err := <-returned
 	if err != nil && own.Err() != nil {

@@ -8,13 +8,11 @@ package tasksink
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -149,14 +147,8 @@ func (s *Sink) handle(ctx context.Context, m sink.Message, maySend func() bool) 
 }
 
 // call calls the handler. A panic is an error.
-func (s *Sink) call(ctx context.Context, m sink.Message) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			s.cfg.Logger.Error("event handler panicked", "id", m.ID, "panic", errtext.Logged(fmt.Sprint(p)), "stack", string(debug.Stack()))
-			err = fmt.Errorf("panic: %v", p)
-		}
-	}()
-	return s.cfg.Do(ctx, m)
+func (s *Sink) call(ctx context.Context, m sink.Message) error {
+	return taskfail.Guard(s.cfg.Logger, "event handler panicked", m.ID, func() error { return s.cfg.Do(ctx, m) })
 }
 
 // free waits until nobody handles an event of the key any more.

@@ -49,7 +49,7 @@ const (
 // Failure is the error of an attempt.
 type Failure struct {
 	Kind  Kind
-	Err   error
+	Err   error // can be nil
 	Class sink.Class
 	After time.Duration // the shortest delay before the next attempt
 
@@ -59,7 +59,7 @@ type Failure struct {
 	Refusal *refusal.Refusal
 }
 
-func (f *Failure) Error() string { return f.Err.Error() }
+func (f *Failure) Error() string { return cmp.Or(f.Err, errNoReason).Error() }
 func (f *Failure) Unwrap() error { return f.Err }
 
 // Of returns the Failure in a handler's error. Any other error is retried.
@@ -74,7 +74,7 @@ var errNoReason = errors.New("unspecified error")
 
 // OfResult converts the result of a task that a sink has not delivered.
 func OfResult(r sink.Result) *Failure {
-	f := &Failure{Kind: Retry, Err: cmp.Or(r.Err, errNoReason), Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter}
+	f := &Failure{Kind: Retry, Err: r.Err, Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter}
 	switch {
 	case errors.Is(r.Err, ErrInterrupted):
 		f.Kind = Interrupted

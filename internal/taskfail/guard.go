@@ -1,0 +1,33 @@
+package taskfail
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+
+	"github.com/outrider-dev/outrider/internal/text/errtext"
+)
+
+// Guard calls an application's handler. It logs a panic with a message and an ID, and returns it as an error.
+// The methods of the handler's error are the application's code too, and those of a nil pointer usually
+// panic. Guard therefore calls them once before the caller does.
+func Guard(log *slog.Logger, message, id string, handler func() error) (err error) {
+	defer func() {
+		p := recover()
+		if p == nil {
+			return
+		}
+		if err != nil {
+			p = fmt.Sprintf("cannot read the handler's error of type %T: %v", err, p)
+		}
+		log.Error(message, "id", id, "panic", errtext.Logged(fmt.Sprint(p)), "stack", string(debug.Stack()))
+		err = fmt.Errorf("panic: %v", p)
+	}()
+	if err = handler(); err != nil {
+		_ = err.Error()
+		_ = Of(err).Error()
+		_ = errors.Is(err, errNoReason) // no error wraps it, so this visits all wrapped errors
+	}
+	return err
+}
