@@ -347,6 +347,9 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	switch code := resp.StatusCode; {
 	case slices.Contains(s.unavailable, code):
 		r.Status, r.Class = sink.NotSent, sink.ClassUnreachable
+		if code == http.StatusBadGateway {
+			r.Err = taskfail.BadGatewayError{Err: r.Err}
+		}
 	case r.Class == sink.ClassAuth:
 		r.Status = sink.NotSent
 	case code == http.StatusConflict, code == http.StatusServiceUnavailable:

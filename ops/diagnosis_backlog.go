@@ -25,7 +25,7 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		reasons = append(reasons, counted("rows-expired", d.Expired, "is", "are", "past expires_at; expired rows are neither sent nor cleaned up").
 			remedy("set a later deadline, or discard them", "outrider discard --where state:expired --dry-run"))
 	}
-	if d.Stuck.N > 0 && !hasCode(o.Status.Conditions, "stuck-publishing") { // that one names the rows that need a retry
+	if d.Stuck.N > 0 && !slices.ContainsFunc(o.Status.Conditions, Finding.holdsSlot) && !hasCode(o.Status.Conditions, "stuck-publishing") { // that one names the rows that need a retry
 		f := counted("stuck-publishing", d.Stuck, "is", "are", "claimed by a process that has stopped")
 		if hasCode(o.relayReasons(), "relay-absent") {
 			f.Because = "relay-absent"
@@ -201,7 +201,7 @@ func (o Overview) isFailing(rowType string) bool {
 // delays reports whether a reason can keep a destination's rows of a type waiting.
 func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 	switch f.Code {
-	case "destination-renamed", "pause-unconfirmed", "relays-differ", "operation-stopped", "capture-inactive", "capture-lag", "connections-refused":
+	case "destination-renamed", "pause-unconfirmed", "relays-differ", "operation-stopped", "capture-inactive", "capture-lag", "connections-refused", "task-suspected":
 		return false
 	case "failed-events":
 		return f.Destination == d.Name && d.BlockedKeys.N > 0

@@ -22,8 +22,8 @@ type longTask struct {
 }
 
 // checkRunning names the tasks that have lost their worker, and the oldest attempt beyond the SLA of its type.
-// It runs no statement while no task is running.
-func (q *Queries) checkRunning(ctx context.Context, s store.Status) (findings []Finding, _ error) {
+// It skips the rows that are explained, and runs no statement while no task is running.
+func (q *Queries) checkRunning(ctx context.Context, s store.Status, explained func(row string) bool) (findings []Finding, _ error) {
 	if !s.Workers || !slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Publishing.N > 0 }) {
 		return nil, nil
 	}
@@ -36,7 +36,7 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status) (findings []
 	var abandoned []store.Entry
 	busy := slices.ContainsFunc(page.Events, func(e store.Scanned) bool { return e.Task != nil && !e.Task.ClaimExpired })
 	for _, e := range page.Events {
-		if e.Task == nil || e.Task.ClaimExpired && busy { // it may only wait for a slot
+		if e.Task == nil || explained(e.Row) || e.Task.ClaimExpired && busy { // it may only wait for a slot
 			continue
 		}
 		if age := page.Now.Sub(e.Task.ClaimedAt); isAbandoned(e.Entry, age, settings) {
@@ -51,7 +51,8 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status) (findings []
 		}
 	}
 	if len(abandoned) > 0 {
-		findings = append(findings, q.blameLock(ctx, abandonedFinding(abandoned, page.Now), len(abandoned)))
+		overdue := rowsText(store.Count{N: int64(len(abandoned))}, "", true, "has", "have") + " an overdue claim"
+		findings = append(findings, q.blameLock(ctx, abandonedFinding(abandoned, page.Now), overdue))
 	}
 	if len(long) == 0 {
 		return findings, nil
@@ -88,9 +89,9 @@ func abandonedFinding(tasks []store.Entry, now time.Time) Finding {
 	return f.remedy(action+"; to see them", "outrider list --state running")
 }
 
-// blameLock corrects the finding for n abandoned tasks if rows are locked. Their worker can then be alive,
+// blameLock replaces a message with a symptom and the session that has locked rows, if there is one. A worker can then be alive,
 // and a restart would lose the outcomes that it holds.
-func (q *Queries) blameLock(ctx context.Context, f Finding, n int) Finding {
+func (q *Queries) blameLock(ctx context.Context, f Finding, symptom string) Finding {
 	checker := q.cfg.optional.interference
 	if checker == nil {
 		return f
@@ -99,7 +100,7 @@ func (q *Queries) blameLock(ctx context.Context, f Finding, n int) Finding {
 	if len(locks) == 0 {
 		return f
 	}
-	f.Message = rowsText(store.Count{N: int64(n)}, "", true, "has", "have") + " an overdue claim, and " + locks[0].Message
+	f.Message = symptom + ", and " + locks[0].Message
 	f.Fix, f.Remedy = locks[0].Fix, ""
 	return f
 }
@@ -118,10 +119,7 @@ func runningSince(e store.Entry) (since time.Time, known bool) {
 }
 
 func (t longTask) finding(now time.Time) Finding {
-	name, elapsed := "task "+t.Row, now.Sub(t.since).Truncate(time.Second)
-	if t.Type != "" {
-		name += " of type " + t.Type
-	}
+	name, elapsed := taskName(t.Row, t.Type), now.Sub(t.since).Truncate(time.Second)
 	f := Finding{Code: "task-running-long", Destination: t.Destination, Type: t.Type, Since: jsonTime(t.since), Limit: "sla.max_age: " + t.limit.String(),
 		Message: fmt.Sprintf("%s was claimed %v ago, and has not finished within its SLA of %v", name, elapsed, t.limit)}
 	if t.Task.ClaimedAt.Sub(t.since) > time.Second { // only a renewal shows that a worker runs it

@@ -193,12 +193,17 @@ func ErrorFinding(code string, err error) Finding {
 func (c ServiceConfig) tableFindings(ctx context.Context, d store.Diagnosis) []Finding {
 	findings := storeFindings(d.Findings)
 	for i, f := range d.Findings {
-		if f.Cause != "" && !c.Doctor.MaskErrors && !maskOf(ctx).hasRules() {
+		if f.Cause != "" && !c.masksErrors(ctx) {
 			message := strings.Join(strings.Fields(c.Redact(f.Cause+"; "+f.Message)), " ")
 			findings[i].Message, findings[i].Summary = message, message
 		}
 	}
 	return findings
+}
+
+// masksErrors reports whether findings must omit the database's error about a row.
+func (c ServiceConfig) masksErrors(ctx context.Context) bool {
+	return c.Doctor.MaskErrors || maskOf(ctx).hasRules()
 }
 
 func storeFindings(found []store.Finding) (findings []Finding) {

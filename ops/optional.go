@@ -28,6 +28,7 @@ type optionalInterfaces struct {
 	scanner          store.Scanner
 	scheduleOperator store.ScheduleOperator
 	timePartitioner  store.TimePartitioner
+	troubleLister    store.TroubleLister
 }
 
 func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
@@ -51,6 +52,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.scanner, _ = s.(store.Scanner)
 	o.scheduleOperator, _ = s.(store.ScheduleOperator)
 	o.timePartitioner, _ = s.(store.TimePartitioner)
+	o.troubleLister, _ = s.(store.TroubleLister)
 	db, _ := opsdb.New(c.DB, c.Dialect) // NewService reports the error
 	return (&maskedStore{o, db, c.Table}).interfaces()
 }

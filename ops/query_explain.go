@@ -192,7 +192,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 	if len(found) == 0 {
 		found = x.overview.limitOfEntry(e, *failing)
 	}
-	return found, nil
+	return append(x.overview.troublesOf(e), found...), nil
 }
 
 func (x *explainer) isHeld(destination string, lane int) bool {

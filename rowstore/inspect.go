@@ -76,6 +76,11 @@ func (s *Store) LastForeignClaim(ctx context.Context) (store.ForeignClaim, error
 	return s.query.LastForeignClaim(ctx)
 }
 
+// TaskTroubles implements store.TroubleLister.
+func (s *Store) TaskTroubles(ctx context.Context) ([]store.TaskTrouble, error) {
+	return s.query.TaskTroubles(ctx)
+}
+
 // FindRows implements store.RowFinder.
 func (s *Store) FindRows(ctx context.Context, ids []string) ([]string, error) {
 	return s.query.FindRows(ctx, ids)

@@ -96,6 +96,11 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 	return q.queue.End(ctx, task, o)
 }
 
+// ReportTroubles implements store.TroubleReporter.
+func (q *Tasks) ReportTroubles(ctx context.Context, troubles map[*store.Task]store.TaskTrouble, lifetime time.Duration) error {
+	return q.queue.ReportTroubles(ctx, troubles, lifetime)
+}
+
 // Clean implements store.Tasks. It needs published_at, which holds the time of completion.
 func (q *Tasks) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	return q.queue.Clean(ctx, keep)

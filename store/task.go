@@ -129,9 +129,11 @@ type TaskBatch struct {
 	// Singly, if set, reports whether only one task of a type may be claimed, because its handler
 	// has an outage. The empty name stands for any type.
 	Singly func(taskType string) bool
-	// Unrecorded, if set, returns the tasks whose outcomes the caller is still trying to record. Take
-	// does not return them again, even if their claims have expired.
+	// Unrecorded, if set, returns the tasks that the caller is running, or whose outcomes it is still trying
+	// to record. Take does not return them again, even if their claims have expired.
 	Unrecorded func() []*Task
+	// NoRecovery leaves all expired claims to later calls and to other workers.
+	NoRecovery bool
 	// Claimed is set by the store.
 	Claimed []*Task
 
@@ -193,6 +195,9 @@ type Task struct {
 	// LostConnection reports that the task's stored error is a connection that its endpoint closed
 	// without a response. The task may have crashed that process, so its last attempt runs alone.
 	LostConnection bool
+
+	// BadGateway reports that the task has TroubleBadGateway, so that each of its attempts runs alone.
+	BadGateway bool
 
 	// MaxAttempts is the limit on its attempts; 0 means unknown. A store sets it if the task has its
 	// own limit. Otherwise a task.Worker sets it to the limit of the task's type.

@@ -62,7 +62,7 @@ var rules = map[taskfail.Kind]struct {
 
 // try runs a task, and returns its outcome and whether that shows that its endpoint works.
 func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, responded bool) {
-	if h.Again && h.Attempts > h.MaxAttempts && j.free == nil { // it has already had its attempt in isolation
+	if h.Again && h.Attempts > h.MaxAttempts && j.solo == nil { // it has already had its attempt in isolation
 		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}, false
 	}
 	err := w.do(ctx, h, j.kind)

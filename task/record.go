@@ -3,9 +3,6 @@ package task
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -16,10 +13,9 @@ import (
 // because a lock or an outage that prevents the write also keeps other workers from the task. It gives up
 // then only if the worker is stopping.
 func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
-	w.unrecorded.add(h.Task)
-	defer w.unrecorded.remove(h.Task)
+	w.active.update(h.Task, (*progress).end)
 	detached, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
-	for delay, warned := 50*time.Millisecond, false; ; delay = min(2*delay, 5*time.Second) {
+	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 5*time.Second) {
 		began := time.Now()
 		parent, timeout := detached, min(storeTimeout, deadline.Sub(began))
 		if timeout <= 0 {
@@ -46,37 +42,8 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 		case late && ctx.Err() != nil:
 			log.Error("cannot record the task outcome; the task will run again", "error", err)
 			return false
-		case !warned && (late || errors.Is(err, context.DeadlineExceeded)):
-			log.Warn("task outcome is not yet recorded; retrying", "error", err)
-			warned = true
 		}
+		w.active.update(h.Task, func(p *progress) { p.err = err })
 		pause(parent, delay-time.Since(began))
 	}
-}
-
-// taskSet is safe for concurrent use. The zero value is empty.
-type taskSet struct {
-	mu    sync.Mutex
-	tasks map[*store.Task]bool
-}
-
-func (s *taskSet) add(t *store.Task) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.tasks == nil {
-		s.tasks = map[*store.Task]bool{}
-	}
-	s.tasks[t] = true
-}
-
-func (s *taskSet) remove(t *store.Task) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.tasks, t)
-}
-
-func (s *taskSet) list() []*store.Task {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.tasks))
 }

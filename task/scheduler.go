@@ -33,9 +33,9 @@ type scheduler struct {
 	// unless a trigger silently ignores the update of a success.
 	busy int
 
-	working int       // tasks that have not been settled
-	alone   *job      // nothing else is claimed until it has ended
-	next    time.Time // the earliest start of the next task under Config.Rate
+	working  int // tasks that have not been settled
+	suspects suspects
+	next     time.Time // the earliest start of the next task under Config.Rate
 
 	batching  bool // Config.Tasks accepts a batch
 	batch     store.TaskBatch
@@ -51,22 +51,14 @@ type scheduler struct {
 type job struct {
 	*store.Task
 	*kind
-	free      chan struct{} // if not nil, the task runs alone, after this is closed
-	begun     bool          // free is closed
-	unwanted  bool          // the task is released instead of run
-	exchanged bool          // a claim has recorded its success, and has freed its slot
-	unstarted bool          // see store.Outcome; set before the task is settled
-	returned  bool          // its handler has ended
+	solo      *soloStart // nil unless it runs alone
+	admitted  bool       // it counts in suspects.admitted
+	deferred  bool       // it is released, because it cannot run beside another suspect
+	unwanted  bool       // the task is released instead of run
+	exchanged bool       // a claim has recorded its success, and has freed its slot
+	unstarted bool       // see store.Outcome; set before the task is settled
+	returned  bool       // its handler has ended
 	cohort    *cohort
-}
-
-// runsAlone reports whether this is the last attempt of a task that has been involved in a crash, of its
-// worker or of its endpoint. Another task may have caused that crash, and must not make this one fail.
-func (j *job) runsAlone() bool {
-	if j.Again && j.Attempts > j.MaxAttempts {
-		return j.Attempts == j.MaxAttempts+1
-	}
-	return j.LostConnection && j.LastAttempt()
 }
 
 // jobEvent reports that a task was settled, that its slot is free, or both; or that it has succeeded.
@@ -78,7 +70,7 @@ type jobEvent struct {
 
 func newScheduler(ctx context.Context, w *Worker) *scheduler {
 	s := &scheduler{Worker: w, polls: newIdlePolls(ctx, w), events: make(chan jobEvent, 2*min(w.cfg.Concurrency, maxQueuedEvents))}
-	s.batch.Unrecorded = w.unrecorded.list
+	s.batch.Unrecorded = w.active.list
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
 		s.batching = b.AcceptsBatch(w.cfg.Tasks)
 	}
@@ -99,7 +91,7 @@ func (s *scheduler) run(ctx context.Context) {
 	stop := ctx.Done()
 	poll := time.NewTimer(0)
 	defer poll.Stop()
-	for stopping := false; !stopping || s.busy > 0 || s.working > 0; s.beginAlone() {
+	for stopping := false; !stopping || s.busy > 0 || s.working > 0; s.suspects.startIfAlone(s.working) {
 		select {
 		case <-stop:
 			stop, stopping = nil, true
@@ -139,8 +131,8 @@ func (s *scheduler) apply(e jobEvent) bool {
 		s.returnRates()
 	}
 	if e.settled {
-		if s.working--; s.alone == e.job {
-			s.alone = nil
+		s.working--
+		if s.suspects.settled(e.job) {
 			return true
 		}
 	}
@@ -156,17 +148,18 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 			s.collectEvents()
 			s.gather()
 		}
-		if s.alone != nil || s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
+		if d := s.suspects.claimPause(); d > 0 {
+			wait = d
+			break
+		}
+		if s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
 			break
 		}
 		var j *job
 		if j, wait = s.claim(ctx); j == nil {
 			break
 		}
-		if j.runsAlone() {
-			s.alone, j.free = j, make(chan struct{})
-			s.cfg.Logger.Info("the last attempt of a task runs alone, because it may have caused a crash; other tasks wait", "id", j.ID, "row", j.Row)
-		}
+		s.suspects.admit(j)
 		s.occupy(j)
 	}
 	s.answerOffers()
@@ -212,14 +205,6 @@ func (s *scheduler) startClaimed(ctx context.Context) {
 	s.claimed = nil
 }
 
-// beginAlone starts the task that must run alone, if all others have ended.
-func (s *scheduler) beginAlone() {
-	if s.alone != nil && s.working == 1 && !s.alone.begun {
-		s.alone.begun = true
-		close(s.alone.free)
-	}
-}
-
 // claim returns the next task, or when to try again.
 func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 	s.polls.beginRound()
@@ -248,6 +233,7 @@ func (s *scheduler) claim(ctx context.Context) (*job, time.Duration) {
 			continue
 		}
 		s.batch.Size, s.batch.Singly, s.batchKind = s.batchSize(i), s.refusals.Paced, k
+		s.batch.NoRecovery = s.suspects.exclusive()
 		s.batch.Forecast = s.polls.forecastFor(k)
 		t, later, err := s.take(k, held) //nolint:contextcheck // see scheduler.claiming
 		s.logAvailability(ctx, k, err)

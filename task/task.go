@@ -16,6 +16,7 @@ package task
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"reflect"
@@ -90,12 +91,12 @@ type Config struct {
 	// goes by its own.
 	SharedRate float64
 
-	// Timeout is how long a task may take. Default: 5 min.
+	// Timeout is how long a task may take, and sets the deadline of its context. Default: 5 min.
 	Timeout time.Duration
 
 	// MaxAttempts is how often a task is tried before it is given up until a person has
 	// looked. Default: 5. One whose workers have died as often may have been beside the one that
-	// kills them: it is tried once more, while its worker does nothing else.
+	// kills them: it is tried once more, apart from the other tasks of those crashes.
 	MaxAttempts int
 
 	// Backoff increases the delay after each failed attempt. Default: the constant retry delay of Tasks.
@@ -134,7 +135,8 @@ type kind struct {
 	idleAt time.Time // when its last claim found nothing; zero if it found a task
 	away   bool      // the store has given an error
 
-	reached *reached // shared by all copies
+	timedOut error    // the cause with which Timeout ends a context
+	reached  *reached // shared by all copies
 }
 
 // Worker does tasks.
@@ -150,7 +152,7 @@ type Worker struct {
 	running atomic.Int64 // see publishSlots
 	rate    deadline     // of Config.Rate
 
-	unrecorded taskSet // see store.TaskBatch
+	active activeTasks
 
 	poolWarning sync.Once // see warnOfPool
 }
@@ -182,7 +184,7 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	w := &Worker{cfg: cfg, wake: make(chan struct{}, 1)}
+	w := &Worker{cfg: cfg, wake: make(chan struct{}, 1), active: activeTasks{tasks: map[*store.Task]*progress{}}}
 	types := cfg.Types
 	if cfg.Do != nil {
 		types = map[string]Type{"": {Do: cfg.Do}}
@@ -197,7 +199,7 @@ func New(cfg Config) (*Worker, error) {
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)
 		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
-		k := kind{Type: t, name: name, reached: &reached{}}
+		k := kind{Type: t, name: name, reached: &reached{}, timedOut: fmt.Errorf("%w (Timeout: %v)", errTimeout, t.Timeout)}
 		// In this order everywhere: workers wait for each other.
 		if cfg.SharedRate > 0 {
 			k.rates = append(k.rates, store.Rate{Name: "", Every: each(cfg.SharedRate)})
@@ -258,6 +260,7 @@ func (w *Worker) Run(ctx context.Context) {
 		go func() { defer close(watched); _ = from.Watch(ctx, w.Wake) }() // without it, Poll applies
 		defer func() { <-watched }()
 	}
+	defer w.reportTroubles(ctx)()
 	defer w.startSchedules(ctx)()
 	newScheduler(ctx, w).run(ctx)
 }

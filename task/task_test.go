@@ -48,7 +48,9 @@ func (q *queue) Take(_ context.Context, p store.TakeParams) (*store.Task, time.D
 	if p.Type != "" && p.Type == q.failing {
 		return nil, 0, errors.New("a row that cannot be read")
 	}
-	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return p.Type == "" || t.Type == p.Type })
+	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool {
+		return (p.Type == "" || t.Type == p.Type) && (!t.Again || !p.Batch.NoRecovery)
+	})
 	if i < 0 {
 		return nil, 0, nil
 	}
@@ -192,18 +194,13 @@ func TestAttemptsThatWereNoDeaths(t *testing.T) {
 // What was beside one that ends its worker, each time, is done alone before it is given up.
 func TestTasksBesideOneThatKills(t *testing.T) {
 	q, d := &queue{}, &diary{}
-	q.add("long", "a", "b", "worse", "c")
+	q.add("older", "a", "b", "worse", "c")
 	for i, attempts := range []int{0, 3, 3, 4, 0} {
 		q.waiting[i].Attempts, q.waiting[i].Again = attempts, attempts > 0
 	}
 	q.renew = func() (time.Time, error) { return time.Now().Add(time.Minute), nil }
-	runFor(t, q, time.Hour, func(ctx context.Context, x *store.Task) error {
-		if x.ID == "long" {
-			return d.does(5*time.Minute)(ctx, x)
-		}
-		return d.does(time.Second)(ctx, x)
-	}, func(c *Config) { c.Concurrency, c.MaxAttempts, c.Timeout, c.Every = 3, 3, time.Hour, time.Minute })
-	q.want(t, "long PUBLISHED 1", "a PUBLISHED 4", "b PUBLISHED 4", "worse FAILED 3 the worker crashed or its claim expired during the final attempt", "c PUBLISHED 1")
+	runFor(t, q, time.Hour, d.does(time.Second), func(c *Config) { c.Concurrency, c.MaxAttempts, c.Timeout, c.Every = 3, 3, time.Hour, time.Minute })
+	q.want(t, "older PUBLISHED 1", "a PUBLISHED 4", "b PUBLISHED 4", "worse FAILED 3 the worker crashed or its claim expired during the final attempt", "c PUBLISHED 1")
 	if d.most != 1 {
 		t.Errorf("%d were done at once", d.most)
 	}

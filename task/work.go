@@ -92,7 +92,16 @@ func Result(ctx context.Context, text string) error {
 func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) bool) {
 	t := j.Task
 	h := &hand{worker: w, tasks: w.cfg.Tasks, Task: t, until: t.Until}
-	if j.unwanted || !h.waits(ctx, j.free) || !pause(ctx, time.Until(t.Start)) || w.paused.Load() || w.refusals.Throttled(t.Type) > 0 {
+	defer w.active.remove(t)
+	if j.deferred {
+		j.unstarted = true
+		w.end(ctx, h, store.Outcome{State: store.Waiting, Attempts: t.Attempts - 1, Due: suspectDelay, Unstarted: true})
+		return
+	}
+	if j.solo != nil {
+		w.awaitSolo(ctx, j)
+	}
+	if j.unwanted || !pause(ctx, time.Until(t.Start)) || w.paused.Load() || w.refusals.Throttled(t.Type) > 0 {
 		j.unstarted = true
 		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1, Unstarted: true})
 		return
@@ -108,8 +117,7 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 	if succeeded := o.State == store.Published || h.completed; succeeded || responded || o.State == store.Failed {
 		w.recordResponse(t, began, succeeded)
 	}
-	w.unrecorded.add(t)
-	defer w.unrecorded.remove(t)
+	w.active.update(t, (*progress).end)
 	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
 		o.Hold = w.refusals.Share(t.Type)
 	}
@@ -125,23 +133,13 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 	}
 }
 
-// waits is for a task to be the only one that its worker has, and keeps it meanwhile; false: it
-// never was.
-func (h *hand) waits(ctx context.Context, free chan struct{}) bool {
-	if free == nil {
-		return true
+// awaitSolo delays an attempt that runs alone.
+func (w *Worker) awaitSolo(ctx context.Context, j *job) {
+	w.cfg.Logger.Info("a task runs alone, because it may have caused a crash; other tasks wait for a few seconds at most", "id", j.ID, "row", j.Row)
+	if !j.BadGateway { // that has its own report
+		w.active.update(j.Task, func(p *progress) { p.lastAttempt = time.Now() })
 	}
-	waiting, cancel := context.WithCancelCause(ctx)
-	var keeper sync.WaitGroup
-	keeper.Go(func() { h.keep(waiting, cancel) })
-	defer keeper.Wait()
-	defer cancel(nil)
-	select {
-	case <-free:
-		return true
-	case <-waiting.Done():
-		return false
-	}
+	j.solo.wait(ctx)
 }
 
 // tell says what became of a task, if people should know.
@@ -169,7 +167,10 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 	own, cancel, release := w.withGrace(context.WithValue(ctx, handKey{}, h))
 	defer release()
-	defer time.AfterFunc(k.Timeout, func() { cancel(fmt.Errorf("%w (Timeout: %v)", errTimeout, k.Timeout)) }).Stop()
+	deadline := time.Now().Add(k.Timeout)
+	own, stop := context.WithDeadlineCause(own, deadline, k.timedOut)
+	defer stop()
+	w.active.update(h.Task, func(p *progress) { p.deadline = deadline })
 	defer h.keepLater(ctx, k.Timeout+w.cfg.Grace, cancel)() // a handler that ignores its context can still succeed
 	returned := make(chan error, 1)
 	go func() {
@@ -178,6 +179,9 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 		err = w.recordRefusal(h.Task, taskfail.Guard(w.cfg.Logger, "task handler panicked", h.ID, func() error { return k.Do(own, h.Task) }))
 	}()
 	err := <-returned
+	if !time.Now().Before(deadline) { // a connection can report the deadline before the context does
+		<-own.Done()
+	}
 	if err != nil && own.Err() != nil {
 		return why(own, err)
 	}

@@ -27,6 +27,12 @@ var ErrInterrupted = errors.New("the endpoint has interrupted the handler, becau
 // ErrRunning is httpsink.ErrTaskRunning.
 var ErrRunning = errors.New(cause.StillRunning + ", which was interrupted or has exceeded timeout")
 
+// BadGatewayError marks the error of a 502 response that counts as unavailable.
+type BadGatewayError struct{ Err error }
+
+func (e BadGatewayError) Error() string { return e.Err.Error() }
+func (e BadGatewayError) Unwrap() error { return e.Err }
+
 // Kind is the meaning of a Failure. The table in task/outcome.go has the consequences of each.
 type Kind int
 

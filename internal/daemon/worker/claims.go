@@ -16,6 +16,7 @@ import (
 type claims struct {
 	*rowstore.Tasks
 	breaker *breaker
+	gateway *gatewayErrors
 	// rateName separates this worker's shared rate from those of the table's other workers.
 	rateName      string
 	signalsCancel bool // the endpoint can be asked to stop a handler
@@ -45,7 +46,11 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		p.Rates[0].Name = c.rateName
 	}
 	p.RecoversCanceled = c.signalsCancel
-	return c.Tasks.Take(ctx, p)
+	t, wait, err = c.Tasks.Take(ctx, p)
+	if t != nil {
+		t.BadGateway = c.gateway.suspects(t.ID)
+	}
+	return t, wait, err
 }
 
 // AcceptsBatch implements store.TaskBatcher.

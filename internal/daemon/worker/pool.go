@@ -42,6 +42,7 @@ type Endpoint struct {
 
 // Table is a rowstore.Store, or a driver that embeds one.
 type Table interface {
+	store.TroubleLister
 	RegisteredName(context.Context) (string, error)
 	Tasks(ctx context.Context, name string, retryDelay time.Duration) (*rowstore.Tasks, error)
 }
@@ -62,6 +63,7 @@ type Config struct {
 // Pool runs the workers of one table. Operators see the table as one destination, the queue.
 type Pool struct {
 	cfg     Config
+	table   Table
 	queue   string
 	workers []*worker
 
@@ -87,7 +89,7 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 	if len(c.Endpoints) == 1 {
 		queue = cmp.Or(queue, c.Endpoints[0].Name)
 	}
-	p := &Pool{cfg: c, queue: cmp.Or(queue, SharedQueue), started: time.Now()}
+	p := &Pool{cfg: c, table: table, queue: cmp.Or(queue, SharedQueue), started: time.Now()}
 	for _, e := range c.Endpoints {
 		tasks, err := table.Tasks(ctx, p.queue, e.FirstRetryDelay())
 		if err != nil {

@@ -34,6 +34,7 @@ type worker struct {
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
 	w.claims = &claims{Tasks: tasks, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims.gateway = &gatewayErrors{concurrency: e.Concurrency, tasks: map[string]gatewayHistory{}}
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -76,7 +77,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	if t.Canceled {
 		return w.cancelInterrupted(ctx, t)
 	}
-	r := w.send(ctx, t)
+	r := w.sendDetectingCrashes(ctx, t)
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
 		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t)}
 	}

@@ -98,6 +98,14 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 	return d
 }
 
+// TaskTroubles implements store.TroubleLister.
+func (in *Inspector) TaskTroubles(ctx context.Context) ([]store.TaskTrouble, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	troubles, err := in.o.Troubles.List(in.o.DB.With(ctx))
+	return troubles, in.wrap("read the troubles of tasks", err)
+}
+
 func timeOf(micros sql.NullInt64) time.Time {
 	if !micros.Valid {
 		return time.Time{}

@@ -29,6 +29,7 @@ type Outbox struct {
 	Rows       *EventRows      // the event table
 	States     *DeliveryStates // {exceptions}
 	Flags      *Flags          // {exceptions} under another source, and outbox_overrides
+	Troubles   Troubles        // {exceptions} under a third source
 	Done       *DoneTable      // {done}
 	Claims     *Claims         // {claims}
 	Sources    *Sources        // {sources}
@@ -49,6 +50,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.Flags = newFlags(m, o.States)
+	o.Troubles = Troubles{&DeliveryStates{m: m, source: "troubles of " + m.Source}}
 	o.Sources = &Sources{m: m, done: o.Done}
 	o.Relays = newRelays(m, o.Background, presence)
 	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}

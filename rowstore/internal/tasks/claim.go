@@ -208,6 +208,7 @@ func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams) (allowed filter, 
 	allowed, ok = typeFilter(c.o.Spec, p)
 	if allowed.recoversCanceled = p.RecoversCanceled; p.Batch != nil {
 		allowed.singly = p.Batch.Singly
+		allowed.noRecovery = p.Batch.NoRecovery
 	}
 	return allowed, ok && (p.Type == "" || t.held[p.Type] == 0)
 }

@@ -16,6 +16,7 @@ type filter struct {
 	exceptTypes []string // ignored if onlyType is set
 	isolated    []mapping.SortKey
 	unrecorded  []mapping.SortKey // their claims are not recovered; where ignores it
+	noRecovery  bool              // no claim is recovered; where ignores it
 	groupLimit  int               // see store.TakeParams; where ignores it
 
 	singly           func(taskType string) bool // see store.TaskBatch; it can be nil

@@ -158,6 +158,9 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 	m := f.m
 	allowed.isolated = slices.Concat(allowed.isolated, allowed.unrecorded)
 	where, args := f.eligible(allowed)
+	if allowed.noRecovery {
+		where += ` and 1 = 0`
+	}
 	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, f.ago(m.StuckAfter)),
 		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt, false}
 }

@@ -173,7 +173,7 @@ func (r *recorder) extraDelay(outcome store.Outcome) time.Duration {
 	switch extra := outcome.Due - r.retryDelay; {
 	case r.o.NextAttempt != "" || outcome.State != store.Waiting:
 		return 0
-	case outcome.Interrupted, outcome.KeepSlot > 0: // it is due when its handler has ended
+	case outcome.Interrupted, outcome.KeepSlot > 0, outcome.Unstarted: // it has not failed
 		return min(0, extra)
 	case r.o.DelaysInClaimedAt():
 		return max(0, extra)

@@ -1,0 +1,27 @@
+package tasks
+
+import (
+	"context"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// ReportTroubles implements store.TroubleReporter.
+func (q *Queue) ReportTroubles(ctx context.Context, troubles map[*store.Task]store.TaskTrouble, lifetime time.Duration) error {
+	byRow := map[mapping.SortKey]store.TaskTrouble{}
+	for task, trouble := range troubles {
+		c, err := claimOf(task)
+		if err != nil {
+			return err
+		}
+		trouble.Type, trouble.Worker = task.Type, q.recorder.attempts.worker
+		if byRow[c.row.Key].Kind == "" { // the withdrawal for an earlier claim must not hide a report
+			byRow[c.row.Key] = trouble
+		}
+	}
+	return q.o.Background.Write(connpool.As(ctx, connpool.Background), func(t *state.Tx) error { return q.o.Troubles.Put(t, byRow, lifetime) })
+}
