@@ -51,7 +51,7 @@ func (q *Queries) troubleFinding(ctx context.Context, t store.TaskTrouble, other
 	case store.TroubleUnrecorded:
 		f.Code = "outcome-unrecorded"
 		f.Message = fmt.Sprintf("%s holds a slot, because its outcome could not be recorded for %s: %s", name, words.Age(t.Age), q.whyUnrecorded(ctx, t))
-		action = "correct the error, or end the transaction that holds the lock, but do not restart the worker, which would repeat the task"
+		action = "correct this cause, but do not restart the worker, which would repeat the task"
 	case store.TroubleOverdue:
 		f.Code = "handler-overdue"
 		f.Message = fmt.Sprintf("%s holds a slot, because its handler has ignored its timeout for %s", name, words.Age(t.Age))

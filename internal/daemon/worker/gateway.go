@@ -64,8 +64,8 @@ func (g *gatewayErrors) forget(id string) {
 	delete(g.tasks, id)
 }
 
-// suspects reports whether a task may crash the application. If that seems to be true of more tasks than
-// run at once, they probably have another cause in common.
+// suspects reports whether a task may crash the application. If that seems to be true of many more tasks
+// than run at once, they probably have another cause in common.
 func (g *gatewayErrors) suspects(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,7 +78,7 @@ func (g *gatewayErrors) suspects(id string) bool {
 			n++
 		}
 	}
-	return n <= g.concurrency
+	return n <= 2*g.concurrency+10 // a crash also ends the tasks of other instances
 }
 
 // sendDetectingCrashes is send, except that it returns a lost connection for the 502 of a task that keeps
