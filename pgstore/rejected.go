@@ -2,8 +2,12 @@ package pgstore
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // RowRejected reports whether the contents of a row can have caused err. A trigger can raise
@@ -18,4 +22,11 @@ func (serverErrors) RowRejected(err error) bool {
 		return false
 	}
 	return true
+}
+
+// Transient reports whether an error of the server concerns the session, the transaction, a lock or a resource.
+func (serverErrors) Transient(err error) bool {
+	state := sqldb.SQLState(err)
+	prefixes := []string{"25", "26", "28", "3B", "3D", "40", "42P05", "53", "55006", "58", "72", "F0"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(state, prefix) })
 }

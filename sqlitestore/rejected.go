@@ -16,3 +16,8 @@ func (fileErrors) RowRejected(err error) bool {
 	}
 	return false
 }
+
+// Transient reports whether an error concerns the file, a lock or a resource.
+func (e fileErrors) Transient(err error) bool {
+	return code(err) != sqlite3.SQLITE_ERROR && !e.RowRejected(err)
+}

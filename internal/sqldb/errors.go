@@ -54,6 +54,17 @@ func (d *DB) IsRowRejection(err error) bool {
 	return ok && err != nil && errs.RowRejected(err)
 }
 
+// IsRefusal reports whether the server has refused a statement, and will probably refuse it again.
+// Unlike IsRowRejection, it includes codes that can concern either one row or all, such as a missing
+// privilege, which can be a trigger's. For those, the driver's Errors needs a Transient method.
+func (d *DB) IsRefusal(err error) bool {
+	if d.IsRowRejection(err) {
+		return true
+	}
+	errs, ok := d.errs.(interface{ Transient(error) bool })
+	return ok && d.IsServerError(err) && !d.IsLockConflict(err) && !errs.Transient(err)
+}
+
 // NeedsReconnect reports whether err can persist on a connection although a new connection would
 // work, as "read-only" does after a failover.
 func (d *DB) NeedsReconnect(err error) bool {

@@ -185,7 +185,7 @@ func (p *pipeline) commit(ctx context.Context) error {
 	switch d, err := p.db, p.err; {
 	case p.committed:
 		return nil
-	case IsDataError(err), IsStatementError(err), d.IsRowRejection(err), d.IsLockConflict(err):
+	case IsDataError(err), IsStatementError(err), d.IsRefusal(err), d.IsLockConflict(err):
 		return ErrNotPipelined
 	default: // a COMMIT that was canceled, or whose session was terminated, can still take effect
 		return fmt.Errorf("%w: %w", storekit.ErrAmbiguous, cmp.Or(ctx.Err(), err))

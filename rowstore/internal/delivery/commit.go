@@ -187,6 +187,9 @@ func (m *commit) writeEvents(t *state.Tx) (err error) {
 			t.Rejected.SetOutcome(r.row.Key, r.outcome)
 		}
 	}
+	for _, x := range m.exhausted {
+		t.Rejected.SetOutcome(x.Key, &store.Outcome{State: store.Failed, Attempts: x.Attempts, Class: x.Class, Message: x.Message})
+	}
 	return nil
 }
 

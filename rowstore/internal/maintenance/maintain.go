@@ -68,7 +68,7 @@ func (s *Service) repair(ctx context.Context) error {
 	if err := o.Done.Sweep(ctx, o.Background); err != nil {
 		return fmt.Errorf("rowstore: remove the delivery records of deleted rows: %w", err)
 	}
-	if err := o.Isolation.Recheck(ctx, o.Background, state.MaintenanceBatch); err != nil {
+	if err := o.Isolation.Recheck(ctx, o.Background, state.MaintenanceBatch, o.Isolation.WriteEventOutcomes); err != nil {
 		return fmt.Errorf("rowstore: recheck isolated rows: %w", err)
 	}
 	if err := o.Flags.Sweep(ctx, o.Background); err != nil {

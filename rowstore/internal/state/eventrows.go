@@ -73,10 +73,10 @@ func (e *EventRows) Delete(t *Tx, keys []mapping.SortKey, where string, args ...
 
 // exec runs a statement for each chunk of rows. build returns the part that precedes WHERE.
 func (e *EventRows) exec(t *Tx, keys []mapping.SortKey, build func(chunk []mapping.SortKey) (string, []any), where string, whereArgs []any) error {
-	err := t.inChunks(keys, func(chunk []mapping.SortKey) error {
+	err := t.inChunks(keys, func(chunk []mapping.SortKey, filter string) error {
 		statement, statementArgs := build(chunk)
 		in, list := e.m.Keys.In(chunk)
-		_, err := t.Exec(statement+` where `+t.Narrow(in, where), slices.Concat(statementArgs, list, whereArgs)...)
+		_, err := t.Exec(statement+` where `+t.Narrow(in, where)+filter, slices.Concat(statementArgs, list, whereArgs)...)
 		return err
 	})
 	if err != nil {

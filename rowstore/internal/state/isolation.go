@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 
@@ -48,6 +49,7 @@ type Isolation struct {
 	states   *DeliveryStates
 	flags    *Flags
 	finisher *Finisher
+	sources  *Sources
 	log      *slog.Logger
 }
 
@@ -65,10 +67,12 @@ func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error 
 	}
 	for _, x := range isolated {
 		message := "row isolated as FAILED; correct the cause, then retry or skip it"
-		switch x.Class {
-		case ClassClaimRejected:
+		switch {
+		case x.Waited != outcomeNotSaved:
+			message = "row isolated as FAILED; correct the cause, and its outcome is recorded automatically"
+		case x.Class == ClassClaimRejected:
 			message = "row isolated as FAILED; correct the cause, and it is tried again automatically"
-		case ClassCompletionRejected:
+		case x.Class == ClassCompletionRejected:
 			message = "row completed, but its update was rejected; it will not be repeated, and is isolated until the database accepts the update"
 		}
 		s.log.Error(message, "table", s.m.Name, "row", s.m.Keys.RowID(x.Key), "class", x.Class, "error", errtext.Logged(x.Message))
@@ -88,21 +92,38 @@ func (s *Isolation) isolate(t *Tx) (states []*DeliveryState, err error) {
 	}
 	for i, key := range keys {
 		rec, why := &rows[i].Record, t.Rejected.Rows[key]
-		states = append(states, &DeliveryState{
+		x := &DeliveryState{
 			Key: key, EventKey: rec.Key, Lane: rec.Lane, State: Failed, Live: true, BlocksKey: rec.Key != "" && !why.unblocked,
-			Attempts: max(rec.Attempts, why.attempts), Class: why.Class, Message: store.CutText(why.message()), LastFailure: now,
-		})
+			Attempts: max(rec.Attempts, why.outcome.Attempts), Class: why.Class, Message: store.CutText(why.message()), LastFailure: now,
+		}
+		x.saveOutcome(why)
+		states = append(states, x)
 	}
-	return states, s.states.Put(t, states)
+	if err := s.states.Put(t, states); err != nil {
+		return nil, err
+	}
+	return states, s.limitUncertain(t)
 }
 
-// Recheck ends the isolation of up to limit rows whose claim or completion the database now
-// accepts. Rows of ClassUpdateRejected wait for an operator: their attempts are not counted in the
-// table, so restoring them could resend them without end.
-func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
+// limitUncertain fails a transaction whose uncertain rejections bring the isolated rows above maxUncertain.
+func (s *Isolation) limitUncertain(t *Tx) error {
+	if len(t.Rejected.uncertain) == 0 {
+		return nil
+	}
+	isolated, err := ReadKeys(t, IsolatedRows+` limit ?`, s.m.Source, maxUncertain+1)
+	if err != nil || len(isolated) <= maxUncertain {
+		return err
+	}
+	return fmt.Errorf("table %s: too many rows are rejected to isolate them: %w", s.m.Name, t.Rejected.uncertain[0])
+}
+
+// Recheck ends the isolation of up to limit rows whose claim, completion or saved outcome the database
+// now accepts. Other rows of ClassUpdateRejected wait for an operator: their attempts are not counted
+// in the table, so restoring them could resend them without end.
+func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int, write OutcomeWriter) error {
 	source := s.m.Source
 	var n int
-	err := db.Row(ctx, []any{&n}, `select count(*) from (`+IsolatedRows+` and class <> ? limit 1) isolated`, source, ClassUpdateRejected)
+	err := db.Row(ctx, []any{&n}, `select count(*) from (`+IsolatedRows+` and (class <> ? or `+hasSavedOutcome+`) limit 1) isolated`, source, ClassUpdateRejected)
 	if err != nil || n == 0 {
 		return err
 	}
@@ -118,7 +139,10 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
 		if err != nil {
 			return err
 		}
-		if err := s.finisher.Finish(t, delivered, store.Published, s.m.Where.Unfinished); err != nil {
+		if err := s.finisher.Finish(t, delivered, store.Published, s.completable()); err != nil {
+			return err
+		}
+		if err := s.writeSaved(t, write); err != nil {
 			return err
 		}
 		if err := s.probeClaim(t, unclaimed); err != nil {
@@ -134,6 +158,18 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int) error {
 		s.log.Info("isolated rows are now marked as completed; a task's result is not stored", "table", s.m.Name, "rows", s.m.Keys.Describe(finished))
 	}
 	return err
+}
+
+// ReplacedMark follows claimed_by in outbox_tasks if the application has replaced a running task.
+const ReplacedMark = "+"
+
+// completable returns the condition that an earlier success still applies to a row. A replacement
+// becomes pending instead, when its claim expires.
+func (s *Isolation) completable() string {
+	if !s.m.NativeTasks {
+		return s.m.Where.Unfinished
+	}
+	return s.m.Where.Unfinished + ` and coalesce(claimed_by, '') not like '%` + ReplacedMark + `'`
 }
 
 // probeClaim adds the rows that cannot be read or claimed to t.Rejected. It changes no row.

@@ -55,7 +55,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Relays = newRelays(m, o.Background, presence)
 	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}
 	o.Finisher = &Finisher{m, o.Rows, o.States, o.Flags, o.Done, o.Revisions}
-	o.Isolation = &Isolation{m, o.Rows, o.States, o.Flags, o.Finisher, log}
+	o.Isolation = &Isolation{m, o.Rows, o.States, o.Flags, o.Finisher, o.Sources, log}
 	o.Reconciler = &Reconciler{m: m, states: o.States, sources: o.Sources, log: log}
 	return o
 }

@@ -14,22 +14,27 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// maxUncertain limits the rows that are isolated for errors that can also concern all rows. Beyond it,
+// the fault is probably general, such as a broken trigger, and the transaction fails.
+const maxUncertain = 100
+
 // Rejection is the reason why a transaction left one row unchanged.
 type Rejection struct {
 	Class string // one of the classes of isolated rows
 
 	err       error
-	unblocked bool   // the row does not block its key
-	attempts  int    // including an attempt that could not be written
-	outcome   string // the error of that attempt
+	uncertain bool          // the code of err does not show that the row is at fault
+	unblocked bool          // the row does not block its key
+	outcome   store.Outcome // that could not be written, unless it is a success
+	ofTask    bool          // the outcome is a worker's
 }
 
 func (r *Rejection) message() string {
 	switch {
 	case r.Class == ClassCompletionRejected:
 		return "completed, and will not be repeated, but the row could not be updated: " + r.err.Error()
-	case r.outcome != "":
-		return r.err.Error() + "; the last attempt failed with: " + r.outcome
+	case r.outcome.Class != "" || r.outcome.Message != "":
+		return Truncate(r.err.Error(), store.MaxMessage/2) + attemptSeparator + r.outcome.Class + ": " + r.outcome.Message
 	}
 	return r.err.Error()
 }
@@ -39,6 +44,8 @@ type Rejections struct {
 	Rows map[mapping.SortKey]*Rejection
 	// Searching is set after a statement was rejected. Statements then run under savepoints.
 	Searching bool
+
+	uncertain []error // of the rejections that are uncertain
 }
 
 // Has reports whether a row was rejected. r may be nil.
@@ -67,9 +74,15 @@ func (r *Rejections) SetOutcome(key mapping.SortKey, o *store.Outcome) {
 	case o.State == store.Published:
 		x.Class, x.unblocked = ClassCompletionRejected, true
 	default:
-		x.attempts, x.outcome = o.Attempts, o.Message
+		x.outcome = *o
 		x.unblocked = o.State == store.Scheduled || o.State == store.Failed && o.Free
 	}
+}
+
+// SetTaskOutcome is SetOutcome for a rejected task.
+func (r *Rejections) SetTaskOutcome(key mapping.SortKey, o *store.Outcome) {
+	r.SetOutcome(key, o)
+	r.Rows[key].ofTask = true
 }
 
 // Err returns an error that names the rejected rows, or nil if there are none.
@@ -146,7 +159,7 @@ func (d *DB) WriteRows(ctx context.Context, f func(*Tx) error) (*Rejections, err
 		})
 		switch {
 		case errors.Is(err, ErrRestart):
-		case d.IsRowRejection(err) && !rejected.Searching:
+		case d.IsRefusal(err) && !rejected.Searching:
 			rejected.Searching = true
 		case err != nil && committing && !d.IsRowRejection(err) && !errors.Is(err, storekit.ErrAmbiguous):
 			// A COMMIT that was canceled, or whose session was terminated, can still take effect.
@@ -157,9 +170,12 @@ func (d *DB) WriteRows(ctx context.Context, f func(*Tx) error) (*Rejections, err
 	}
 }
 
+// rowStatement runs a statement on some rows. It appends filter to its WHERE clause.
+type rowStatement func(keys []mapping.SortKey, filter string) error
+
 // inChunks runs a statement on rows of the event table.
-func (t *Tx) inChunks(keys []mapping.SortKey, statement func([]mapping.SortKey) error) error {
-	size, run := mapping.MaxBatch, statement
+func (t *Tx) inChunks(keys []mapping.SortKey, statement rowStatement) error {
+	size, run := mapping.MaxBatch, func(chunk []mapping.SortKey) error { return statement(chunk, ``) }
 	if t.Rejected != nil && t.Rejected.Searching {
 		keys = t.Rejected.Others(keys)
 		run = func(chunk []mapping.SortKey) error { return t.bisect(chunk, statement) }
@@ -177,20 +193,28 @@ func (t *Tx) inChunks(keys []mapping.SortKey, statement func([]mapping.SortKey) 
 
 // bisect runs a statement under a savepoint. If it is rejected, bisect repeats it for each half
 // of the rows, down to the rows at fault.
-func (t *Tx) bisect(keys []mapping.SortKey, statement func([]mapping.SortKey) error) error {
+func (t *Tx) bisect(keys []mapping.SortKey, statement rowStatement) error {
 	if err := t.Control(`savepoint outrider_rows`); err != nil {
 		return err
 	}
-	cause := statement(keys)
+	cause := statement(keys, ``)
 	if cause == nil {
 		return t.Control(`release savepoint outrider_rows`)
 	}
-	if !t.DB.IsRowRejection(cause) {
+	if !t.DB.IsRefusal(cause) {
 		return cause
 	}
 	err := t.Control(`rollback to savepoint outrider_rows`)
 	if err == nil {
 		err = t.Control(`release savepoint outrider_rows`)
+	}
+	if !t.DB.IsRowRejection(cause) {
+		if err != nil { // the error has ended the transaction
+			return cause
+		}
+		if len(keys) == 1 {
+			return t.rejectUncertain(keys[0], statement, cause)
+		}
 	}
 	if len(keys) == 1 {
 		t.Rejected.Add(keys[0], cause)
@@ -206,4 +230,19 @@ func (t *Tx) bisect(keys []mapping.SortKey, statement func([]mapping.SortKey) er
 		return err
 	}
 	return t.bisect(keys[len(keys)/2:], statement)
+}
+
+// rejectUncertain rejects a row, unless the cause concerns all rows. After a revoked privilege or a
+// dropped column, the statement fails even if it matches no row.
+func (t *Tx) rejectUncertain(key mapping.SortKey, statement rowStatement, cause error) error {
+	if len(t.Rejected.uncertain) >= maxUncertain {
+		return cause
+	}
+	if err := statement([]mapping.SortKey{key}, ` and 1 = 0`); err != nil {
+		return err
+	}
+	t.Rejected.Add(key, cause)
+	t.Rejected.Rows[key].uncertain = true
+	t.Rejected.uncertain = append(t.Rejected.uncertain, cause)
+	return nil
 }

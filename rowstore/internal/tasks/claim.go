@@ -82,7 +82,7 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 	if _, err := c.o.Steering.Present(ctx); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
 	}
-	c.isolation.recheck(ctx)
+	c.isolation.recheck(ctx, c.recorder.writeSaved)
 	if !c.needsClaim(ctx, p) {
 		return nil, 0, nil
 	}

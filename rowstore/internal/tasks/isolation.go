@@ -41,7 +41,7 @@ func (s *isolation) write(ctx context.Context, f func(*state.Tx) error) error {
 }
 
 // recheck restores isolated tasks whose cause was corrected, if that check is due.
-func (s *isolation) recheck(ctx context.Context) {
+func (s *isolation) recheck(ctx context.Context, write state.OutcomeWriter) {
 	o, last, now := s.o, s.checked.Load(), time.Now()
 	if s.none.Load() || last != nil && now.Sub(*last) < recheckInterval || !s.checked.CompareAndSwap(last, &now) {
 		return
@@ -51,7 +51,7 @@ func (s *isolation) recheck(ctx context.Context) {
 	defer cancel()
 	err := o.Reconciler.All(ctx, o.Background)
 	if err == nil {
-		err = o.Isolation.Recheck(ctx, o.Background, recheckBatch)
+		err = o.Isolation.Recheck(ctx, o.Background, recheckBatch, write)
 	}
 	if err != nil {
 		o.Log.Warn("could not recheck isolated tasks", "table", o.Name, "error", err)

@@ -92,7 +92,7 @@ func newOwnership(ctx context.Context, o *state.Outbox) (ownership, error) {
 
 // replacedMark follows claimed_by in outbox_tasks if the application has replaced a running task. The row
 // then holds the next run. A worker that does not know the mark loses its claim, so it cannot complete that run.
-const replacedMark = "+"
+const replacedMark = state.ReplacedMark
 
 func cutReplaced(claimedBy string) (fence string, replaced bool) {
 	fence = strings.TrimRight(claimedBy, replacedMark)

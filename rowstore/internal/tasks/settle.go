@@ -36,6 +36,14 @@ type settlement struct {
 	err     error
 }
 
+// outcomeOfRow returns the outcome, or a release if it is the success of content that the row no longer holds.
+func (s *settlement) outcomeOfRow() *store.Outcome {
+	if len(s.changed) > 0 {
+		return &store.Outcome{State: store.Pending}
+	}
+	return &s.outcome
+}
+
 // End implements store.Tasks. Concurrent calls share a transaction, which skips locked rows. The
 // call for such a row holds no connection between its attempts.
 func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outcome) error {
@@ -142,7 +150,7 @@ func (r *recorder) writeLocked(t *state.Tx, all []*settlement) error {
 	}
 	for _, s := range owned {
 		if t.Rejected.Has(s.row.Key) {
-			t.Rejected.SetOutcome(s.row.Key, &s.outcome)
+			t.Rejected.SetTaskOutcome(s.row.Key, s.outcomeOfRow())
 			s.err = t.Rejected.ErrOf(r.o.Mapping, s.row.Key)
 		}
 	}
@@ -154,6 +162,32 @@ func (r *recorder) writeLocked(t *state.Tx, all []*settlement) error {
 		s := owned[slices.Index(claims, c)]
 		s.err = cmp.Or(s.err, store.ErrFenced)
 	})
+}
+
+// writeSaved is the state.OutcomeWriter of a worker.
+func (r *recorder) writeSaved(t *state.Tx, saved []state.SavedOutcome) error {
+	all, of := make([]*settlement, len(saved)), make(map[*claim]*settlement, len(saved))
+	for i, one := range saved {
+		c := &claim{}
+		c.row.Key = one.State.Key
+		all[i] = &settlement{claim: c, outcome: one.Outcome, stored: &storedClaim{}}
+		of[c] = all[i]
+	}
+	claims := claimsOf(all, nil)
+	if err := r.owners.queueStored(t, claims, ``, func(c *claim, stored storedClaim) { *of[c].stored = stored }); err != nil {
+		return err
+	}
+	err := r.attempts.queue(t, claims, func(c *claim, attempt storedAttempt) {
+		of[c].attempt = attempt
+		c.row.Record.Attempts = attempt.number
+	})
+	if err = cmp.Or(err, t.Flush()); err != nil {
+		return err
+	}
+	if err := r.write(t, all); err != nil {
+		return err
+	}
+	return r.o.States.Delete(t, t.Rejected.Others(keysOf(claims)))
 }
 
 // claimsOf returns the claims of the settlements that match. If match is nil, all do.

@@ -1,0 +1,144 @@
+package state
+
+import (
+	"database/sql"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// An isolated row has no other use for DeliveryState.Waited, so that field saves the outcome that the
+// database has refused. A positive value is the delay of a retry. These values are stored.
+const (
+	outcomeNotSaved  = 0
+	outcomeReleased  = -1
+	outcomeFailed    = -2
+	outcomeDiscarded = -3
+
+	hasSavedOutcome = `waited <> 0`
+	// attemptSeparator precedes the class and the message of the outcome in DeliveryState.Message.
+	attemptSeparator = "; the last attempt failed with: "
+)
+
+// savedBatch is the number of saved outcomes that one recheck writes.
+const savedBatch = 100
+
+// SavedOutcome is the outcome of an isolated row. It is not a success.
+type SavedOutcome struct {
+	State   *DeliveryState
+	Outcome store.Outcome
+}
+
+// OutcomeWriter writes outcomes to their locked rows, and ends the isolation of those that the database accepts.
+type OutcomeWriter func(*Tx, []SavedOutcome) error
+
+// saveOutcome saves the outcome of a task, or of an event whose row may not be at fault.
+func (x *DeliveryState) saveOutcome(why *Rejection) {
+	if why.Class != ClassUpdateRejected || !why.ofTask && !why.uncertain {
+		return
+	}
+	if why.ofTask { // a deferral returns its attempt
+		x.Attempts = why.outcome.Attempts
+	}
+	switch why.outcome.State {
+	case store.Waiting:
+		x.Waited = max(1, storekit.CeilMicros(why.outcome.Due))
+	case store.Failed:
+		x.Waited = outcomeFailed
+	case store.Discarded:
+		x.Waited = outcomeDiscarded
+	default:
+		x.Waited = outcomeReleased
+	}
+}
+
+// savedOutcome returns the outcome with the delay that remains at a time of the database.
+func (x *DeliveryState) savedOutcome(now int64) store.Outcome {
+	o := store.Outcome{Attempts: x.Attempts, Free: !x.BlocksKey}
+	_, failure, _ := strings.Cut(x.Message, attemptSeparator)
+	o.Class, o.Message, _ = strings.Cut(failure, ": ")
+	switch x.Waited {
+	case outcomeReleased:
+		o.State = store.Pending
+	case outcomeFailed:
+		o.State = store.Failed
+	case outcomeDiscarded:
+		o.State = store.Discarded
+	default:
+		o.State, o.Due = store.Waiting, time.Duration(max(0, x.LastFailure+x.Waited-now))*time.Microsecond
+	}
+	return o
+}
+
+// writeSaved writes the saved outcomes that were checked least recently.
+func (s *Isolation) writeSaved(t *Tx, write OutcomeWriter) error {
+	keys, err := ReadKeys(t, IsolatedRows+` and `+hasSavedOutcome+` order by due_at, row_id limit ?`+t.SkipLocked(), s.m.Source, savedBatch)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	if err := s.states.Update(t, keys, `due_at = `+t.Now()); err != nil {
+		return err
+	}
+	saved, err := s.lockSaved(t, keys)
+	if err != nil || len(saved) == 0 {
+		return err
+	}
+	return write(t, saved)
+}
+
+// lockSaved returns the outcomes of those rows that it can lock, and that still have the claim under which they were isolated.
+func (s *Isolation) lockSaved(t *Tx, keys []mapping.SortKey) (saved []SavedOutcome, err error) {
+	states, err := s.states.Read(t, keys, ``)
+	if err != nil {
+		return nil, err
+	}
+	m, where := s.m, s.m.Where.Open
+	if m.MarksClaims() {
+		where = m.Where.Claimed
+	}
+	var claimedAt sql.NullInt64
+	var now int64
+	scanner := m.Keys.Scanner()
+	dest := scanner.Dest(&claimedAt, &now)
+	in, args := m.Keys.In(keys)
+	err = t.Rows(func(r *sql.Rows) error {
+		err := r.Scan(dest...)
+		if x := states[scanner.Key()]; x != nil && claimedAt.Int64 <= x.LastFailure+dueTolerance {
+			saved = append(saved, SavedOutcome{x, x.savedOutcome(now)})
+		}
+		return err
+	}, `select `+m.Keys.Columns()+`, `+m.Times.Micros(m.ClaimedAt)+`, `+t.Now()+` from `+m.ByID+` where `+t.Narrow(in, where)+t.SkipLocked(), args...)
+	return saved, err
+}
+
+// WriteEventOutcomes is the OutcomeWriter of a relay. It writes what the commit would have written.
+func (s *Isolation) WriteEventOutcomes(t *Tx, saved []SavedOutcome) error {
+	changes, states := make([]RowChange, len(saved)), make([]*DeliveryState, len(saved))
+	for i, one := range saved {
+		x, o := one.State, &one.Outcome
+		change := s.rows.undeliveredChange(Undelivered{Row: &mapping.Row{}, Outcome: o})
+		switch o.State {
+		case store.Waiting:
+			x.State, x.Due = Waiting, x.LastFailure+x.Waited
+		case store.Failed:
+			x.Due = 0
+		default:
+			change = s.rows.Change().Release()
+			x.State, x.Due, x.Redeliver = Pending, 0, true
+		}
+		x.Class, x.Message, x.Waited = o.Class, o.Message, 0
+		x.SetBlocking(s.m.Spec, o.Free)
+		changes[i], states[i] = RowChange{x.Key, change}, x
+	}
+	if err := s.rows.UpdateEach(t, changes, `1 = 1`); err != nil {
+		return err
+	}
+	if err := s.states.Put(t, slices.DeleteFunc(states, func(x *DeliveryState) bool { return t.Rejected.Has(x.Key) })); err != nil {
+		return err
+	}
+	return s.sources.wakeRelays(t) // polling does not show a new retry
+}
