@@ -1,9 +1,13 @@
 package rowstore_test
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,7 +29,7 @@ func (db *database) lockTasks(t *testing.T, last int) *sql.Tx {
 	return tx
 }
 
-func TestLockedOutcomesHoldNoConnection(t *testing.T) {
+func TestLockedOutcomesShareOneConnection(t *testing.T) {
 	t.Parallel()
 	onProxiedTasks(t, []string{"Postgres", "MySQL"}, func(t *testing.T, p *proxiedTasks) {
 		p.insert(t, "outbox_tasks", 60, `'', null`)
@@ -41,7 +45,7 @@ func TestLockedOutcomesHoldNoConnection(t *testing.T) {
 			if p.dialect == outrider.MySQL {
 				waiting = `select count(*) from performance_schema.data_locks where object_schema = database() and lock_status = 'WAITING'`
 			}
-			if n := p.text(t, waiting); n != "0" {
+			if n := p.text(t, waiting); n != "0" && n != "1" {
 				t.Fatalf("%s connections wait for a row", n)
 			}
 		}
@@ -94,5 +98,70 @@ func TestForeignKeyDoesNotDelayATask(t *testing.T) {
 		if err := q.End(t.Context(), running, store.Outcome{State: store.Published, Attempts: 1}); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// keepLocking runs short transactions that queue for the lock of one task, until stop is called.
+func (db *database) keepLocking(t *testing.T, row string) (stop func()) {
+	t.Helper()
+	var stopped atomic.Bool
+	var started, running sync.WaitGroup
+	lock := func() {
+		tx, err := db.BeginTx(t.Context(), nil)
+		if err == nil {
+			_, err = tx.Exec(`select 1 from outbox_tasks where id = ` + row + ` for update`)
+			_, sleepErr := tx.Exec(db.byDialect(`select pg_sleep(0.03)`, `do sleep(0.03)`, ``))
+			err = errors.Join(err, sleepErr, tx.Commit())
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	for range 4 {
+		started.Add(1)
+		running.Go(func() {
+			lock()
+			started.Done()
+			for !stopped.Load() {
+				lock()
+			}
+		})
+	}
+	started.Wait()
+	return func() {
+		stopped.Store(true)
+		running.Wait()
+	}
+}
+
+func TestTaskGetsItsTurnAmongShortLocks(t *testing.T) {
+	t.Parallel()
+	onProxiedTasks(t, testkit.Form([]string{"MySQL"}, serverKinds), func(t *testing.T, p *proxiedTasks) {
+		p.insert(t, "outbox_tasks", 41, `'', null`)
+		q := p.tasks(t, rowstore.OutboxTasks, time.Hour)
+		tasks, done := takeBatch(t, q, 41), store.Outcome{State: store.Published, Attempts: 1}
+		tx, busy := p.lockTasks(t, 40), tasks[40]
+		results, wait := endAll(t, q, tasks[1:40])
+		brief, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if err := q.End(brief, tasks[0], done); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "locked") {
+			t.Errorf("the error does not name the lock: %v", err)
+		}
+		stop := p.keepLocking(t, busy.Row)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		began := time.Now()
+		var until time.Time
+		var err error
+		for until.IsZero() && err == nil {
+			until, err = q.Renew(ctx, busy)
+		}
+		err = errors.Join(err, q.End(ctx, busy, done))
+		t.Log("renewed and recorded after", time.Since(began))
+		stop()
+		err = errors.Join(err, tx.Commit())
+		wait()
+		noError(t, errors.Join(append(results, err)...))
+		p.expectColumn(t, `select count(*) from outbox_tasks where status = 'DONE' and attempts = 1`, "40")
 	})
 }

@@ -41,6 +41,8 @@ type Outbox struct {
 	Revisions  *Revisions
 	Isolation  *Isolation
 	Reconciler *Reconciler
+
+	LockWaiters LockWaiters // shared by the workers of the table
 }
 
 // NewOutbox connects the writers of a table. presence may be nil.

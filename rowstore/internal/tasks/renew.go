@@ -15,6 +15,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// renewalPatience is how long Renew keeps trying to lock a row. The worker calls it again later.
+const renewalPatience = time.Second
+
 // renewer extends the claims of running tasks.
 type renewer struct {
 	o        *state.Outbox
@@ -23,11 +26,10 @@ type renewer struct {
 	batches  combiner[*renewal]
 }
 
-// renewal is one call of Renew, with its results.
+// renewal is one call of Renew, with its result.
 type renewal struct {
 	*claim
-	extended bool
-	err      error
+	err error
 }
 
 func newRenewer(o *state.Outbox, owners ownership) *renewer {
@@ -42,17 +44,30 @@ func (r *renewer) Renew(ctx context.Context, task *store.Task) (time.Time, error
 	if err != nil || r.o.ClaimedBy == "" {
 		return task.Until, err
 	}
-	call, until := &renewal{claim: c}, time.Now().Add(r.o.StuckAfter)
-	if err = r.batches.do(ctx, call); err == nil {
-		err = call.err
+	until := time.Now().Add(r.o.StuckAfter)
+	retrying, cancel := context.WithTimeout(ctx, renewalPatience)
+	defer cancel()
+	err = retryLocked(retrying, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToRenew(ctx, c, wait) })
+	if errors.Is(err, errLocked) {
+		return time.Time{}, nil
 	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("rowstore: renew task %s: %w", task.Row, err)
 	}
-	if !call.extended {
-		return time.Time{}, nil
-	}
 	return until, nil
+}
+
+func (r *renewer) tryToRenew(ctx context.Context, c *claim, wait time.Duration) (err error) {
+	call := &renewal{claim: c}
+	if wait > 0 { // not on the connection that the other renewals need
+		err = r.o.DB.Write(ctx, r.owners.afterLock(c, wait, func(t *state.Tx) error { return r.lockAndExtend(t, []*renewal{call}) }))
+	} else {
+		err = r.batches.do(ctx, call)
+	}
+	if err != nil {
+		return err
+	}
+	return call.err
 }
 
 // renewAll renews claims in one transaction. It waits for no row lock.
@@ -92,9 +107,9 @@ func (r *renewer) lockAndExtend(t *state.Tx, calls []*renewal) error {
 		return err
 	}
 	for _, call := range calls {
-		call.extended, call.err = !skipped[call.claim], reasons[call.claim]
-		if errors.Is(call.err, errLocked) { // no worker can claim the row while the handler's transaction locks it
-			call.extended, call.err = call.completing.Load(), nil
+		call.err = reasons[call.claim]
+		if errors.Is(call.err, errLocked) && call.completing.Load() { // no worker can claim the row while the handler's transaction locks it
+			call.err = nil
 		}
 	}
 	return r.contents.ignoringUpdate(t, owned, func() error {

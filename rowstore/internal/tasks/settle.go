@@ -8,17 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
-)
-
-// An outcome whose row is locked is tried again at an interval that doubles between these values. The
-// upper one is short, because other workers can recover an expired claim as soon as its row is unlocked.
-const (
-	minLockedDelay = 4 * time.Millisecond
-	maxLockedDelay = 128 * time.Millisecond
 )
 
 // settlement is one attempt to record an outcome, with its results.
@@ -45,7 +37,7 @@ func (s *settlement) outcomeOfRow() *store.Outcome {
 }
 
 // End implements store.Tasks. Concurrent calls share a transaction, which skips locked rows. The
-// call for such a row holds no connection between its attempts.
+// calls for such rows take turns waiting for their locks, and otherwise hold no connection.
 func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outcome) error {
 	c, err := claimOf(task)
 	if err != nil {
@@ -54,15 +46,7 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	if !slices.Contains([]store.State{store.Published, store.Pending, store.Waiting, store.Failed, store.Discarded}, outcome.State) {
 		return fmt.Errorf("rowstore: record the outcome of task %s: %v is not a valid task outcome", task.Row, outcome.State)
 	}
-	err = r.tryToEnd(ctx, c, outcome)
-	for delay := minLockedDelay; errors.Is(err, errLocked); delay = min(2*delay, maxLockedDelay) {
-		// Calls wake at the same multiples of the delay, so that they share a transaction again.
-		if !ctxtime.Sleep(ctx, delay-time.Duration(time.Now().UnixNano())%delay) {
-			err = fmt.Errorf("%w: %w", err, ctx.Err())
-			break
-		}
-		err = r.tryToEnd(ctx, c, outcome)
-	}
+	err = retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToEnd(ctx, c, outcome, wait) })
 	if err == nil && outcome.Unstarted {
 		c.reserved.release(ctx, r.o)
 	}
@@ -73,8 +57,14 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	return fmt.Errorf("rowstore: record the outcome of task %s: %w", task.Row, err)
 }
 
-func (r *recorder) tryToEnd(ctx context.Context, c *claim, outcome store.Outcome) error {
+func (r *recorder) tryToEnd(ctx context.Context, c *claim, outcome store.Outcome, wait time.Duration) error {
 	s := &settlement{claim: c, outcome: outcome}
+	if wait > 0 {
+		alone := []*settlement{s}
+		err := r.o.Isolation.Write(ctx, r.o.DB, r.owners.afterLock(c, wait, r.transaction(alone)))
+		r.setResults(ctx, alone, err)
+		return s.err
+	}
 	err := r.batches.do(ctx, s)
 	if err == nil && s.refused {
 		err = r.singles.do(ctx, s)
@@ -88,7 +78,13 @@ func (r *recorder) tryToEnd(ctx context.Context, c *claim, outcome store.Outcome
 
 // settle records outcomes in one transaction.
 func (r *recorder) settle(ctx context.Context, all []*settlement) {
-	err := r.isolation.write(ctx, func(t *state.Tx) error {
+	err := r.isolation.write(ctx, r.transaction(all))
+	r.setResults(ctx, all, err)
+}
+
+// transaction returns the transaction that records outcomes.
+func (r *recorder) transaction(all []*settlement) func(*state.Tx) error {
+	return func(t *state.Tx) error {
 		if err := cmp.Or(r.lock(t, all), t.Flush()); err != nil {
 			return err
 		}
@@ -102,8 +98,12 @@ func (r *recorder) settle(ctx context.Context, all []*settlement) {
 			}
 		}
 		return r.writeLocked(t, all)
-	})
-	if err != nil { // the migration may have been reverted, and no claim may follow to notice it
+	}
+}
+
+// setResults passes the result of a transaction to its settlements.
+func (r *recorder) setResults(ctx context.Context, all []*settlement, err error) {
+	if err != nil && !errors.Is(err, errLocked) { // the migration may have been reverted, and no claim may follow to notice it
 		r.o.Steering.Forget()
 		_, _ = r.o.Steering.Present(ctx) // the next claim reports an error
 	}
