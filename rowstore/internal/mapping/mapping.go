@@ -45,6 +45,8 @@ type Table struct {
 
 	sql    expressions
 	guards *usersql.Guards
+
+	charsets map[string]charset // by name; see readCharsets
 }
 
 // Qualified returns a quoted column with the table's name.
@@ -186,6 +188,9 @@ func readTable(ctx context.Context, db *sqldb.DB, spec *Spec) (*Table, error) {
 		}
 	}
 	if err := findJSONAliases(ctx, db, t); err != nil {
+		return nil, err
+	}
+	if err := readCharsets(ctx, db, t); err != nil {
 		return nil, err
 	}
 	t.Source, err = catalog.SourceName(ctx, db, t.Name)

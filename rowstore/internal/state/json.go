@@ -39,7 +39,7 @@ func (c *Change) Result(text string) *Change {
 	if len(value) > maxJSONBytes {
 		value = `{"truncated":true,"start":` + FitText(column, text) + `}`
 	}
-	return c.Set(column.Name, `?`, value)
+	return c.Set(column.Name, `?`, c.m.FitCharset(column.Name, value))
 }
 
 // StoredText returns the message or result that was read from a column, without the quotes of a JSON string.

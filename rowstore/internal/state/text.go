@@ -10,11 +10,7 @@ func (c *Change) Text(column, text string) *Change {
 	if column == "" {
 		return c
 	}
-	value := `?`
-	if charset := c.m.Columns[column].Charset; charset != "" && charset != "utf8mb4" { // other characters would fail every update
-		value = `convert(? using ` + charset + `)`
-	}
-	return c.Set(column, value, FitText(c.m.Columns[column], text))
+	return c.Set(column, `?`, c.m.FitCharset(column, FitText(c.m.Columns[column], text)))
 }
 
 // FitText cleans a message and truncates it to the length of a column. For a JSON column, it returns a JSON string.
