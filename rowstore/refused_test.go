@@ -161,3 +161,21 @@ func TestBrokenTriggerIsolatesFewEvents(t *testing.T) {
 		db.expectColumn(t, `select count(*) from guarded where status = 'PUBLISHED'`, "110")
 	})
 }
+
+func TestSkippedClaimStartsNoTask(t *testing.T) {
+	t.Parallel()
+	onEach(t, guardedDDL, func(t *testing.T, db *database) {
+		db.exec(t, `insert into guarded (id) values (1), (2)`)
+		db.exec(t, db.byDialect(`create function veto() returns trigger language plpgsql as $$ begin return null; end $$;
+			create trigger veto before update on guarded for each row when (old.id = 1) execute function veto()`,
+			`create trigger veto before update on guarded for each row if old.id = 1 then set new.status = old.status, new.claimed_at = null; end if`,
+			`create trigger veto before update on guarded when old.id = 1 begin select raise(ignore); end`))
+		for range 2 {
+			if x := take(t, db.tasks(t, guarded(true), 0)); x != nil && x.Row == "1" {
+				t.Fatal("the task starts without a claim")
+			}
+		}
+		db.expectStatuses(t, "PENDING PUBLISHING")
+		expectFailed(t, db.open(t, guarded(true)), "1:claim_rejected")
+	})
+}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -172,6 +173,9 @@ func (s *Isolation) completable() string {
 	return s.m.Where.Unfinished + ` and coalesce(claimed_by, '') not like '%` + ReplacedMark + `'`
 }
 
+// ErrClaimSkipped is the cause of isolation for a row whose claim has neither failed nor taken effect.
+var ErrClaimSkipped = errors.New("the update that claims the row had no effect, probably because of a trigger")
+
 // probeClaim adds the rows that cannot be read or claimed to t.Rejected. It changes no row.
 func (s *Isolation) probeClaim(t *Tx, keys []mapping.SortKey) error {
 	keys = t.Rejected.Others(keys)
@@ -199,6 +203,13 @@ func (s *Isolation) probeClaim(t *Tx, keys []mapping.SortKey) error {
 	}
 	if err := s.rows.Update(t, t.Rejected.Others(keys), s.rows.Change().Claim(0), s.m.Where.Unfinished); err != nil {
 		return err
+	}
+	skipped, err := s.m.Keys.Filter(t, t.Rejected.Others(keys), s.m.Where.Pending, ``)
+	if err != nil {
+		return err
+	}
+	for _, key := range skipped {
+		t.Rejected.Add(key, ErrClaimSkipped)
 	}
 	return t.Control(`rollback to savepoint outrider_probe`)
 }

@@ -128,9 +128,26 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 			wait = time.Millisecond // the search has not seen the successes, on which the mapping's condition can depend
 		}
 		if !isolated {
-			return tasks, wait, nil
+			return c.dropSkipped(ctx, tasks, wait)
 		}
 	}
+}
+
+// dropSkipped removes and isolates the tasks whose claims a trigger has skipped. Each claim would otherwise return them.
+func (c *claimer) dropSkipped(ctx context.Context, tasks []*store.Task, wait time.Duration) ([]*store.Task, time.Duration, error) {
+	var skipped []mapping.SortKey
+	kept := tasks[:0]
+	for _, task := range tasks {
+		if claimed, ok := task.Driver.(*claim); ok && c.contents.claimSkipped(claimed) {
+			skipped = append(skipped, claimed.row.Key)
+		} else {
+			kept = append(kept, task)
+		}
+	}
+	if len(skipped) == 0 {
+		return kept, wait, nil
+	}
+	return kept, time.Millisecond, c.isolation.isolateSkipped(ctx, skipped)
 }
 
 // prefetch reads the holds, together with what the search will probably need.

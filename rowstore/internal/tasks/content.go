@@ -20,6 +20,11 @@ type contentGuard struct{ m *mapping.Mapping }
 
 // queue queues a query that calls found with the content of each task. It does nothing unless changes are tracked.
 func (g contentGuard) queue(t *state.Tx, claims []*claim, found func(*claim, content)) error {
+	return g.queueWhere(t, claims, `1 = 1`, nil, found)
+}
+
+// queueWhere is queue for the rows that satisfy a condition.
+func (g contentGuard) queueWhere(t *state.Tx, claims []*claim, where string, whereArgs []any, found func(*claim, content)) error {
 	m := g.m
 	if !m.Fingerprint.Tracked || len(claims) == 0 {
 		return nil
@@ -40,15 +45,24 @@ func (g contentGuard) queue(t *state.Tx, claims []*claim, found func(*claim, con
 			found(c, row)
 		}
 		return err
-	}, `select `+m.Keys.Columns()+`, `+m.Fingerprint.Stored+` from `+m.ByID+` where `+in, args...)
+	}, `select `+m.Keys.Columns()+`, `+m.Fingerprint.Stored+` from `+m.ByID+` where `+m.Narrow(in, where), append(args, whereArgs...)...)
 }
 
 // afterClaim records the content of new claims. Their rows have been locked since they were read.
 func (g contentGuard) afterClaim(t *state.Tx, claims []*claim) error {
-	return g.queue(t, claims, func(c *claim, row content) {
+	where, args := g.m.Where.Claimed, []any(nil)
+	if g.m.ClaimedBy != "" && len(claims) > 0 { // the claims of a transaction have the same owner
+		where, args = where+` and `+g.m.Quote(g.m.ClaimedBy)+` = ?`, []any{claims[0].fence}
+	}
+	return g.queueWhere(t, claims, where, args, func(c *claim, row content) {
 		c.row.Fingerprint = row.fingerprint
 		c.content.Store(&row)
 	})
+}
+
+// claimSkipped reports whether afterClaim has found the row without its new claim.
+func (g contentGuard) claimSkipped(c *claim) bool {
+	return g.m.Fingerprint.Tracked && c.content.Load() == nil
 }
 
 // queueChanged is queue for the tasks whose rows no longer hold what their handlers received.

@@ -80,3 +80,14 @@ func (s *isolation) classifyRejected(t *state.Tx) bool {
 	}
 	return len(t.Rejected.Rows) > 0
 }
+
+// isolateSkipped isolates tasks whose claims had no effect.
+func (s *isolation) isolateSkipped(ctx context.Context, keys []mapping.SortKey) error {
+	return s.o.Isolation.Write(ctx, s.o.DB, func(t *state.Tx) error {
+		for _, key := range keys {
+			t.Rejected.Add(key, state.ErrClaimSkipped)
+		}
+		s.classifyRejected(t)
+		return nil
+	})
+}
