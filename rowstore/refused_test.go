@@ -53,7 +53,7 @@ func TestRefusedOutcomesAreRecordedAfterTheRepair(t *testing.T) {
 			if x := take(t, db.tasks(t, rowstore.OutboxTasks, 0)); x != nil {
 				t.Fatalf("row %s runs again", x.Row)
 			}
-			db.expectColumn(t, `select count(*) from outbox_row_exceptions`, fmt.Sprint(isolated))
+			db.expectColumn(t, `select count(*) from outbox_task_exceptions`, fmt.Sprint(isolated))
 		}
 		restart(len(cases))
 		repair()

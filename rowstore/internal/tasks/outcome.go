@@ -240,8 +240,12 @@ func (r *recorder) repetition(row *state.Row) *state.Change {
 	if !row.LastRevision() {
 		return change.Reset()
 	}
-	return change.Fail().Failure(&store.Outcome{State: store.Failed, Attempts: row.Record.Attempts, Class: state.ClassRowChanged,
-		Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", state.MaxRevisions)})
+	return change.Fail().Failure(changedTooOften(row))
+}
+
+func changedTooOften(row *state.Row) *store.Outcome {
+	return &store.Outcome{State: store.Failed, Attempts: row.Record.Attempts, Class: state.ClassRowChanged,
+		Message: fmt.Sprintf("the row changed during %d runs; a handler must not update the mapped columns of its task", state.MaxRevisions)}
 }
 
 // finish marks or deletes those of some successful tasks that satisfy a condition.

@@ -28,12 +28,15 @@ type settlement struct {
 	err     error
 }
 
-// outcomeOfRow returns the outcome, or a release if it is the success of content that the row no longer holds.
+// outcomeOfRow returns the outcome to store. A success does not apply to content that has changed.
 func (s *settlement) outcomeOfRow() *store.Outcome {
-	if len(s.changed) > 0 {
-		return &store.Outcome{State: store.Pending}
+	switch {
+	case len(s.changed) == 0:
+		return &s.outcome
+	case s.row.LastRevision():
+		return changedTooOften(&s.row)
 	}
-	return &s.outcome
+	return &store.Outcome{State: store.Pending}
 }
 
 // End implements store.Tasks. Concurrent calls share a transaction, which skips locked rows. The
