@@ -6,10 +6,12 @@ import (
 	"time"
 )
 
-// The time for which a LockWaiter may wait doubles between these values.
 const (
+	// The time for which a LockWaiter may wait doubles between these values.
 	minLockWait = 250 * time.Millisecond
 	maxLockWait = time.Second
+	// longLocked is the number of failed waits that includes one of maxLockWait.
+	longLocked = 3
 )
 
 // LockWaiters lets one connection at a time wait for the lock of a row. SKIP LOCKED alone never gets
@@ -20,47 +22,57 @@ type LockWaiters struct {
 	waiting bool
 }
 
-// LockWaiter is a place in the queue of LockWaiters.
+// LockWaiter is the history of the waits for one row. LockWaiters.mu guards it.
 type LockWaiter struct {
-	all   *LockWaiters
-	limit time.Duration
+	failures int // consecutive, up to longLocked
 }
 
-// Join adds a waiter at the front, because the rows of earlier ones are more likely to stay locked.
-func (q *LockWaiters) Join() *LockWaiter {
+// Join adds a waiter to the queue.
+func (q *LockWaiters) Join(w *LockWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	w := &LockWaiter{q, minLockWait}
-	q.queue = slices.Insert(q.queue, 0, w)
-	return w
+	q.insert(w)
 }
 
-// Leave removes the waiter.
-func (w *LockWaiter) Leave() {
-	q := w.all
+// Leave undoes one call of Join.
+func (q *LockWaiters) Leave(w *LockWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.queue = slices.DeleteFunc(q.queue, func(other *LockWaiter) bool { return other == w })
+	i := slices.Index(q.queue, w)
+	q.queue = slices.Delete(q.queue, i, i+1)
 }
 
-// BeginTurn returns how long the waiter may wait for its row, or 0 if it is not its turn.
-func (w *LockWaiter) BeginTurn() time.Duration {
-	q := w.all
+// BeginTurn returns how long a waiter may wait for its row, or 0 if it is not its turn.
+func (q *LockWaiters) BeginTurn(w *LockWaiter) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting || q.queue[0] != w {
 		return 0
 	}
 	q.waiting = true
-	q.queue = append(q.queue[1:], w)
-	return w.limit
+	q.queue = q.queue[1:]
+	return min(minLockWait<<w.failures, maxLockWait)
 }
 
 // EndTurn lets the next waiter begin.
-func (w *LockWaiter) EndTurn() {
-	q := w.all
+func (q *LockWaiters) EndTurn(w *LockWaiter, failed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = false
-	w.limit = min(2*w.limit, maxLockWait)
+	if failed {
+		w.failures = min(w.failures+1, longLocked)
+	} else {
+		w.failures = 0
+	}
+	q.insert(w)
+}
+
+// insert puts the waiters with the fewest failures first, and among them the newest, because the other
+// rows are more likely to stay locked. Those that have reached longLocked take turns at the end.
+func (q *LockWaiters) insert(w *LockWaiter) {
+	i := slices.IndexFunc(q.queue, func(other *LockWaiter) bool { return other.failures >= w.failures })
+	if i < 0 || w.failures == longLocked {
+		i = len(q.queue)
+	}
+	q.queue = slices.Insert(q.queue, i, w)
 }

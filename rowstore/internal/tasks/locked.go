@@ -28,22 +28,22 @@ const (
 
 // retryLocked repeats a write while it returns errLocked, until ctx ends. If its argument is 0, write
 // must skip a locked row. Otherwise it waits that long for the lock, in a transaction of its own.
-func retryLocked(ctx context.Context, waiters *state.LockWaiters, write func(wait time.Duration) error) error {
+func (c *claim) retryLocked(ctx context.Context, waiters *state.LockWaiters, write func(wait time.Duration) error) error {
 	err := write(0)
 	if !errors.Is(err, errLocked) {
 		return err
 	}
-	waiter := waiters.Join()
-	defer waiter.Leave()
+	waiters.Join(&c.waiter)
+	defer waiters.Leave(&c.waiter)
 	for delay := minLockedDelay; errors.Is(err, errLocked); delay = min(2*delay, maxLockedDelay) {
 		// Calls wake at the same multiples of the delay, so that they share a transaction again.
 		if !ctxtime.Sleep(ctx, delay-time.Duration(time.Now().UnixNano())%delay) {
 			return fmt.Errorf("%w: %w", errLocked, ctx.Err())
 		}
-		wait := waiter.BeginTurn()
+		wait := waiters.BeginTurn(&c.waiter)
 		err = write(wait)
 		if wait > 0 {
-			waiter.EndTurn()
+			waiters.EndTurn(&c.waiter, err != nil)
 		}
 	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {

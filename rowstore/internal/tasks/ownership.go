@@ -23,6 +23,7 @@ type claim struct {
 	group      string
 	slot       groupSlot
 	reserved   reservation
+	waiter     state.LockWaiter
 	fence      any         // the value of ownership.fence while the worker owns the task: a string or an int64
 	ambiguous  atomic.Bool // an outcome may have been committed
 	abandoned  atomic.Bool // a call of End has returned without the result of its batch

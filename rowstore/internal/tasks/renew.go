@@ -47,7 +47,7 @@ func (r *renewer) Renew(ctx context.Context, task *store.Task) (time.Time, error
 	until := time.Now().Add(r.o.StuckAfter)
 	retrying, cancel := context.WithTimeout(ctx, renewalPatience)
 	defer cancel()
-	err = retryLocked(retrying, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToRenew(ctx, c, wait) })
+	err = c.retryLocked(retrying, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToRenew(ctx, c, wait) })
 	if errors.Is(err, errLocked) {
 		return time.Time{}, nil
 	}

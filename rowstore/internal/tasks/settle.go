@@ -49,7 +49,7 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	if !slices.Contains([]store.State{store.Published, store.Pending, store.Waiting, store.Failed, store.Discarded}, outcome.State) {
 		return fmt.Errorf("rowstore: record the outcome of task %s: %v is not a valid task outcome", task.Row, outcome.State)
 	}
-	err = retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToEnd(ctx, c, outcome, wait) })
+	err = c.retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToEnd(ctx, c, outcome, wait) })
 	if err == nil && outcome.Unstarted {
 		c.reserved.release(ctx, r.o)
 	}
