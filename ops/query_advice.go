@@ -157,7 +157,8 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("unknown", "repair the cause of the database's error",
 			"The row could not be marked as finished. Repair the cause that the error names. It is then marked automatically, and not sent again.").withCode(adviceDatabase)
 	case errtext.IsDatabaseClass(e.Class):
-		return advise("unknown", "repair the cause of the database's error", "The row could not be read or updated. Repair the cause that the error names"+then).withCode(adviceDatabase)
+		return advise("unknown", "repair the cause of the database's error",
+			"The row could not be updated. Repair the cause that the error names, and check whether the row remains FAILED"+then).withCode(adviceDatabase)
 	case e.Class == "" && e.Message != "":
 		return advise("unknown", "make sure that the program that recorded this error has stopped",
 			"Another program recorded this error. Make sure that it no longer processes this table"+then).withCode(adviceForeign)

@@ -22,7 +22,7 @@ type Tasks interface {
 	Take(ctx context.Context, p TakeParams) (*Task, time.Duration, error)
 
 	// Renew gives a task's worker a new span, and tells its end; the zero time: not now, since
-	// somebody has the row locked. It does not wait for that. While Complete has locked it,
+	// somebody has the row locked. It waits only briefly for that. While Complete has locked it,
 	// nobody else can take it. ErrCompleted and ErrFenced are as in End.
 	Renew(ctx context.Context, t *Task) (until time.Time, err error)
 

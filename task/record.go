@@ -37,7 +37,7 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 			log.Error("task succeeded, but the database rejected the update of its row", "error", errtext.Logged(err.Error()))
 			return false
 		case errors.Is(err, store.ErrRowRejected):
-			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, then retry or skip it", "error", errtext.Logged(err.Error()))
+			log.Error("task isolated as FAILED because its outcome could not be written; correct the cause, and it is written automatically", "error", errtext.Logged(err.Error()))
 			return false
 		case late && ctx.Err() != nil:
 			log.Error("cannot record the task outcome; the task will run again", "error", err)
