@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
 // timeout bounds a call, so that a lock or a dead connection cannot stall a follower.
@@ -78,16 +79,20 @@ func (t Table) list(ctx context.Context, exists bool) (pauses []Pause, _ error) 
 			return nil, err
 		}
 	}
+	var readOnly bool
 	err := sqldb.Query(ctx, t.DB, func(rows *sql.Rows) error {
 		var p Pause
 		var micros int64
-		if err := rows.Scan(&p.Destination, &p.By, &p.Reason, &micros); err != nil {
+		if err := rows.Scan(&p.Destination, &p.By, &p.Reason, &micros, &readOnly); err != nil {
 			return err
 		}
 		p.At = time.UnixMicro(micros).UTC()
 		pauses = append(pauses, p)
 		return nil
-	}, t.bind(`select destination, paused_by, reason, paused_at
+	}, t.bind(`select destination, paused_by, reason, paused_at, `+sqldb.ReadOnlyExpression(t.Dialect)+`
 		from outbox_pauses where table_name = ? order by destination`), t.Name)
+	if server := dbserver.Of(t.DB); readOnly && server != nil {
+		server.Expire() // the pause may have ended on a new primary
+	}
 	return pauses, err
 }

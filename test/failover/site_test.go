@@ -3,7 +3,6 @@
 package failover
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,14 +11,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
-	"text/template"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
@@ -142,14 +138,10 @@ func (s *site) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 
 // cli returns the program with a configuration that connects to dsn.
 func (s *site) cli(dsn string) cli {
-	c := cli{s.t, testkit.Program(s.t), s.t.TempDir()}
-	var text bytes.Buffer
-	check(s.t, template.Must(template.ParseFiles("testdata/frozen.yaml")).Execute(&text, struct {
+	return newCLI(s.t, "frozen.yaml", struct {
 		*site
 		DSN string
-	}{s, dsn}))
-	check(s.t, os.WriteFile(filepath.Join(c.dir, "outrider.yaml"), text.Bytes(), 0o600))
-	return c
+	}{s, dsn})
 }
 
 func (s *site) start(dsn string) *relay {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -26,13 +27,15 @@ func (c *claimer) needsClaim(ctx context.Context, p store.TakeParams) bool {
 }
 
 // forecast sets f.Due, without locks. After an error, types remain unknown, and their claims show
-// whether it concerns them.
+// whether it concerns them. They also remain unknown on a read-only server, where the error of a claim
+// replaces the connections.
 func (c *claimer) forecast(ctx context.Context, f *store.TaskForecast) {
 	f.Due = map[string]bool{}
 	finder := c.finder.after(f.Within)
 	for types := range slices.Chunk(f.Types, typesPerForecast) {
-		var columns []string
-		var args, dest []any
+		var readOnly bool
+		var args []any
+		columns, dest := []string{sqldb.ReadOnlyExpression(c.o.Kind())}, []any{&readOnly}
 		due := make([]bool, len(types))
 		for i, name := range types {
 			searches, searchArgs := c.searches(finder, name)
@@ -42,7 +45,8 @@ func (c *claimer) forecast(ctx context.Context, f *store.TaskForecast) {
 			}
 			columns, args, dest = append(columns, column), append(args, searchArgs...), append(dest, &due[i])
 		}
-		if c.o.DB.Row(dbserver.Trust(ctx, dbserver.TrustWhileIdle), dest, `select `+strings.Join(columns, `, `), args...) != nil {
+		err := c.o.DB.Row(dbserver.Trust(ctx, dbserver.TrustWhileIdle), dest, `select `+strings.Join(columns, `, `), args...)
+		if err != nil || readOnly {
 			return
 		}
 		for i, name := range types {

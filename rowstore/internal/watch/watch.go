@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -21,7 +22,7 @@ const (
 	maxThrottle = 50 * time.Millisecond
 	// maxPollGap limits the time between slow polls.
 	maxPollGap = 10 * time.Second
-	// fullPollGap is the shortest time between polls that also read summary.changes and summary.due.
+	// fullPollGap is the shortest time between polls that also read summary.changes, due and readOnly.
 	fullPollGap = 250 * time.Millisecond
 )
 
@@ -103,13 +104,19 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 	}
 }
 
-// poll updates a summary with one statement.
+// poll updates a summary with one statement. It replaces the connections when the server becomes
+// read-only, because no new row appears on a former primary.
 func (w *Watcher) poll(ctx context.Context, s summary, full bool) (summary, error) {
+	wasReadOnly := s.readOnly
 	dest, more := []any{&s.lastID, &s.pending, &s.checksum}, ``
 	if full {
-		dest, more = append(dest, &s.changes, &s.due), `, `+w.changes+`, `+checksumOf(w.o.Mapping, w.due(w.o))
+		dest = append(dest, &s.changes, &s.due, &s.readOnly)
+		more = `, ` + w.changes + `, ` + checksumOf(w.o.Mapping, w.due(w.o)) + `, ` + sqldb.ReadOnlyExpression(w.o.Kind())
 	}
 	err := w.o.Background.Row(ctx, dest, summaryQuery(w.o.Mapping, w.ids, more), w.args...)
+	if s.readOnly && !wasReadOnly {
+		w.o.Background.DiscardIdle(ctx)
+	}
 	s.resends = w.o.Revisions.Resends()
 	return s, err
 }
@@ -122,6 +129,7 @@ type summary struct {
 	pending  int   // the number of the first pending rows
 	checksum int64 // of their IDs
 	due      int64 // a checksum of other rows that are due
+	readOnly bool
 }
 
 // poller compares consecutive polls, and lengthens the interval while nothing is committed.
