@@ -48,7 +48,7 @@ const (
 
 // OpenStore checks the schema and the privileges of a source, and opens its store for a relay.
 func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
-	ctx = withPool(ctx, s, connpool.Delivery)
+	ctx = withPool(ctx, s, deliveryClass(s))
 	if err := checkLogCaptureSession(ctx, s); err != nil {
 		return nil, explainLogin(s, err)
 	}

@@ -44,3 +44,11 @@ func withPool(ctx context.Context, s config.Source, class connpool.Class) contex
 	}
 	return connpool.As(connpool.With(ctx, s.Pool), class)
 }
+
+// deliveryClass returns the class of a table's relay or workers. Without a relay, workers can use the whole pool.
+func deliveryClass(s config.Source) connpool.Class {
+	if s.Secondary() {
+		return connpool.Tasks
+	}
+	return connpool.Delivery
+}

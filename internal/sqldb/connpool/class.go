@@ -15,16 +15,24 @@ const (
 	Background
 	// Renewal is for extending a lease or a claim. It comes first, and has one connection beyond Size.Limit.
 	Renewal
+	// Tasks is Delivery for workers that share the pool with a relay. It leaves a connection for
+	// Delivery, so that a lock on the task table does not stop events.
+	Tasks
+	// taskRenewal is Renewal for a Client of class Tasks. It leaves that connection too.
+	taskRenewal
 	// Dedicated is for a session that holds a lock or listens. It gets a new connection, which does
 	// not count toward Size.Limit and is closed after its use.
 	Dedicated
 )
 
+func (c Class) delivers() bool { return c == Delivery || c == Tasks }
+func (c Class) renews() bool   { return c == Renewal || c == taskRenewal }
+
 // patience is how long a caller waits for an existing connection before the pool grows, and then for
 // the new one before it takes any that is idle.
 func (c Class) patience() time.Duration {
 	switch c {
-	case Delivery:
+	case Delivery, Tasks:
 		return 20 * time.Millisecond
 	case Background:
 		return 100 * time.Millisecond

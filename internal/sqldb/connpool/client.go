@@ -114,6 +114,9 @@ func (l *Lease) end(reuse bool) {
 // Acquire waits for a connection, and prepares its session.
 func (c *Client) Acquire(ctx context.Context) (*Lease, error) {
 	class := ClassOf(ctx, c.class)
+	if class == Renewal && c.class == Tasks {
+		class = taskRenewal
+	}
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err

@@ -43,7 +43,7 @@ type Server interface {
 
 // Size has the numbers of connections of a Pool.
 type Size struct {
-	// Limit is the most connections for Delivery and Background together. There is one more for Renewal.
+	// Limit is the most connections for Delivery, Tasks and Background together. There is one more for Renewal.
 	Limit int
 	// Resident is the number that stay open without load. Default: 3.
 	Resident int
@@ -145,7 +145,7 @@ func (p *Pool) capacity(now time.Time) int { return max(1, p.maxOpen(now)-1) }
 func (p *Pool) reserve(ctx context.Context, class Class, key string) (*slot, error) {
 	p.mu.Lock()
 	now, r := time.Now(), request{class: class, key: key}
-	if class == Delivery && p.idleWith(key) == nil {
+	if class.delivers() && p.idleWith(key) == nil {
 		p.countMiss(now)
 	}
 	if len(p.waiting) == 0 {
@@ -163,7 +163,7 @@ func (p *Pool) reserve(ctx context.Context, class Class, key string) (*slot, err
 // enqueue adds a waiting request. The caller holds mu.
 func (p *Pool) enqueue(r *request) {
 	position := len(p.waiting)
-	if i := slices.IndexFunc(p.waiting, func(r *request) bool { return r.class != Renewal }); r.class == Renewal && i >= 0 {
+	if i := slices.IndexFunc(p.waiting, func(r *request) bool { return !r.class.renews() }); r.class.renews() && i >= 0 {
 		position = i
 	}
 	p.waiting = slices.Insert(p.waiting, position, r)
@@ -240,7 +240,7 @@ func (p *Pool) grant(r *request, now time.Time) (s *slot) {
 func (p *Pool) choose(r *request, now time.Time) *slot {
 	s := p.idleWith(r.key)
 	if s == nil {
-		urgent := r.class == Delivery && p.underLoad(now)
+		urgent := r.class.delivers() && p.underLoad(now)
 		if urgent || r.impatient || !p.mayReturnSoon(r) {
 			s = p.longestIdle()
 		}
@@ -264,16 +264,25 @@ func (p *Pool) occupy(s *slot, class Class, now time.Time) {
 	p.inUse[class]++
 }
 
-// admits applies the limits of a class. Quick background work takes turns, so that the pool of an
-// idle process does not grow when several periodic jobs coincide. The caller holds mu.
+// admits applies the limits of a class; see README.md. Quick background work takes turns, so that the pool
+// of an idle process does not grow when several periodic jobs coincide. The caller holds mu.
 func (p *Pool) admits(r *request, now time.Time) bool {
-	capacity := p.capacity(now)
+	// Tasks and Background can always have this many together, so that a slow report does not stop workers.
+	const oneEach = 2
+	capacity, others := p.capacity(now), p.inUse[Tasks]+p.inUse[Background]
+	full := p.inUse[Delivery]+others >= capacity
 	switch {
 	case r.class == Renewal:
 		return true
-	case p.inUse[Delivery]+p.inUse[Background] >= capacity:
+	case r.class == Delivery: // if the others fill a small pool, it shares the connection for renewals
+		return !full || p.inUse[Delivery] == 0 && capacity == oneEach
+	case others+p.inUse[taskRenewal] >= max(oneEach, capacity):
 		return false
-	case r.class == Delivery:
+	case r.class == taskRenewal:
+		return true
+	case full || others >= max(oneEach, capacity-1):
+		return false
+	case r.class == Tasks:
 		return true
 	}
 	mayEndSoon := func(s *slot) bool {
@@ -295,7 +304,7 @@ func (p *Pool) idleWith(key string) *slot {
 // mayReturnSoon reports that r should wait for a connection with its settings, which is cheaper than
 // changing those of another one and changing them back. A delivery does not wait for background work.
 func (p *Pool) mayReturnSoon(r *request) bool {
-	return r.class != Renewal && slices.ContainsFunc(p.slots, func(s *slot) bool {
+	return !r.class.renews() && slices.ContainsFunc(p.slots, func(s *slot) bool {
 		overtaken := s.conn == nil && s.class == Renewal // see substitute
 		return !overtaken && s.key == r.key && (s.class != Background || r.class == Background)
 	})

@@ -157,6 +157,31 @@ func TestLimitsOfTheClasses(t *testing.T) {
 	}
 }
 
+func TestTasksLeaveAConnectionForDelivery(t *testing.T) {
+	orders := [][]Class{{Tasks, Background, Renewal}, {Background, Renewal, Tasks}, {Renewal, Tasks, Background}, {Background, Tasks, Renewal}}
+	for _, limit := range []int{2, 3, 6} {
+		for _, order := range orders {
+			withPool(t, limit, func(f fixture) {
+				workers, held := f.client(Tasks, "tasks"), map[Class]int{}
+				for _, class := range order {
+					ctx, cancel := context.WithTimeout(As(f.Context(), class), time.Second)
+					for l, err := workers.Acquire(ctx); err == nil; l, err = workers.Acquire(ctx) {
+						f.Cleanup(l.Release)
+						held[class]++
+					}
+					cancel()
+				}
+				if len(f.take(f.client(Delivery, "events"), 1)) == 0 {
+					f.Errorf("limit %d, order %v: no connection for the relay after %v", limit, order, held)
+				}
+				if limit > 2 && held[Renewal] == 0 || order[1] == Tasks && order[0] == Background && held[Tasks] == 0 {
+					f.Errorf("limit %d, order %v: the workers got only %v", limit, order, held)
+				}
+			})
+		}
+	}
+}
+
 func TestRenewalsComeFirst(t *testing.T) {
 	withPool(t, 2, func(f fixture) {
 		c := f.client(Delivery, "")
