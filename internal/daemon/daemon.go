@@ -56,6 +56,9 @@ type Options struct {
 	// AuthenticatePrivate enables Daemon.PrivateAdmin, and identifies its callers.
 	AuthenticatePrivate func(*http.Request) (access.Principal, bool)
 
+	// StopWorkers is worker.Config.Stop. Optional.
+	StopWorkers <-chan struct{}
+
 	// InterruptHandlers is worker.Config.Interrupt. Optional.
 	InterruptHandlers func() bool
 

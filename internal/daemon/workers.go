@@ -33,7 +33,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		if !s.conf.IsTasks() {
 			continue
 		}
-		s.workers.config = worker.Config{Relay: o.Config.Relay, Interrupt: o.InterruptHandlers, Logger: s.log}
+		s.workers.config = worker.Config{Relay: o.Config.Relay, Stop: o.StopWorkers, Interrupt: o.InterruptHandlers, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
 			if w.Handlers != nil {
 				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w)})

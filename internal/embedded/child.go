@@ -36,11 +36,12 @@ type child struct {
 
 	checkingWrite sync.Mutex // limits checkWrite to one connection
 	settings      Settings
+	tasksStopped  chan struct{} // closed by stopTasks
 }
 
 // Run reads the settings from in, and delivers until in or ctx ends. It reports an error to the parent, and returns false.
 func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok bool) {
-	c := &child{version: version, out: &output{w: out}, in: bufio.NewScanner(in)}
+	c := &child{version: version, out: &output{w: out}, in: bufio.NewScanner(in), tasksStopped: make(chan struct{})}
 	c.in.Buffer(nil, maxMessage)
 	err := c.run(ctx)
 	if err != nil {
@@ -110,6 +111,7 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
 	go func() { defer stop(); c.readRequests(ctx, awaits, commands.supervisor.Load) }()
+	c.announceStoppable()
 	events := &recorder{out: c.out, log: c.log}
 	supervisor, err := c.start(ctx, text, events, commands)
 	if err != nil && c.config.InboxOnly() {
@@ -140,6 +142,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 	}
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
+	options.StopWorkers = c.tasksStopped
 	options.InterruptHandlers = func() bool { return c.interrupt(ctx) }
 	if s.Mode == modeTest {
 		options.Stdout = writerFunc(events.record)
@@ -200,6 +203,8 @@ func (c *child) readRequests(ctx context.Context, awaits chan<- request, supervi
 			go c.checkWrite(ctx, *r.Written)
 		case r.Committed != "":
 			c.wake(supervisor(), r.Committed)
+		case r.StopTasks:
+			c.stopTasks()
 		default:
 			awaits <- r
 		}

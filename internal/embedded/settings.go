@@ -101,6 +101,8 @@ type request struct {
 	Written *written `json:"written"`
 	// Committed is "events" or "tasks", after the parent has committed some.
 	Committed string `json:"committed"`
+	// StopTasks stops the workers gracefully, while the relays continue.
+	StopTasks bool `json:"stop_tasks"`
 	// AwaitMillis is the timeout of a test's wait.
 	AwaitMillis int64 `json:"await_ms"`
 	// Begin makes later waits ignore the rows that remain or have failed after this one.

@@ -9,7 +9,8 @@ import (
 
 // These keys of Settings.Properties are not fields, because an older binary must ignore them.
 const (
-	interruptsProperty   = "embedded.interrupts" // "true" if the parent interrupts its handlers on request
+	interruptsProperty   = "embedded.interrupts"  // "true" if the parent interrupts its handlers on request
+	stopsTasksProperty   = "embedded.stops-tasks" // "true" if the parent can send request.StopTasks
 	shutdownWaitProperty = "embedded.shutdown-wait"
 )
 
@@ -23,11 +24,36 @@ func (c *configurer) setShutdownWait() {
 	}
 }
 
+// announceStoppable precedes the start of the workers, so that a parent that is already closing can stop them first.
+func (c *child) announceStoppable() {
+	if c.settings.Properties[stopsTasksProperty] == "true" {
+		c.out.send("stoppable", "")
+	}
+}
+
+// stopTasks begins the shutdown wait of the workers. Only readRequests calls it.
+func (c *child) stopTasks() {
+	if !c.hasStoppedTasks() {
+		close(c.tasksStopped)
+		c.log.Debug("stopping the workers, because the application is closing")
+	}
+}
+
+func (c *child) hasStoppedTasks() bool {
+	select {
+	case <-c.tasksStopped:
+		return true
+	default:
+		return false
+	}
+}
+
 // interrupt is daemon.Options.InterruptHandlers. Only the child measures the shutdown wait, so that it cannot give up
 // a task whose handler the parent still lets run. The parent then refuses tasks until its next child starts,
-// so a worker that is replaced within this child, before ctx has ended, must not ask.
+// so a worker that is replaced within this child, before a stop, must not ask.
 func (c *child) interrupt(ctx context.Context) (asked bool) {
-	if asked = c.parentInterrupts() && ctx.Err() != nil; asked {
+	asked = c.parentInterrupts() && (ctx.Err() != nil || c.hasStoppedTasks())
+	if asked {
 		c.out.send("interrupt", "")
 	}
 	return asked

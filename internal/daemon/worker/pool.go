@@ -52,6 +52,8 @@ type Config struct {
 	Endpoints []Endpoint
 	// Relay supplies the shutdown timeouts.
 	Relay config.Relay
+	// Stop, if set, is closed to stop the workers before the context of Run ends.
+	Stop <-chan struct{}
 	// Interrupt, if set, asks the application to interrupt its handlers at the end of Relay.SoftTimeout.
 	// It reports whether it has asked.
 	Interrupt func() bool

@@ -13,17 +13,34 @@ import (
 // timeouts, a stop still ends within the 30 seconds that Kubernetes allows.
 func InterruptWait() time.Duration { return ctxtime.Limit(3 * time.Second) }
 
-// Run runs tasks until ctx ends, and then stops in the order that docs/internals/tasks.md describes. Call it once.
+// Run runs tasks until ctx ends or Config.Stop is closed. The pool counts as running until ctx ends,
+// so that the rest of the process remains ready. Call it once.
 func (p *Pool) Run(ctx context.Context) {
 	p.running.Store(true)
 	defer p.running.Store(false)
+	p.runWorkers(ctx)
+	<-ctx.Done()
+}
+
+// runWorkers runs the workers, and then stops them in the order that docs/internals/tasks.md describes.
+func (p *Pool) runWorkers(ctx context.Context) {
 	defer p.Cut()
+	select {
+	case <-p.cfg.Stop:
+		return
+	default:
+	}
+	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for _, w := range p.workers {
 		running.Go(func() { w.scheduler.Run(idle.Fix(ctx, w.FixedPolls...)) })
 		running.Go(func() { w.claims.schedules.followEndpoint(ctx, w.log) })
 	}
-	<-ctx.Done()
+	select {
+	case <-ctx.Done():
+	case <-p.cfg.Stop:
+	}
+	stop()
 	recorded := make(chan struct{})
 	go func() {
 		running.Wait()
