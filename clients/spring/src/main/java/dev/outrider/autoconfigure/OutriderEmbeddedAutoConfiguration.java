@@ -80,6 +80,14 @@ public class OutriderEmbeddedAutoConfiguration {
         handlers, options, observations.getIfUnique(() -> ObservationRegistry.NOOP), shutdownWait);
   }
 
+  @Bean
+  @Conditional(EmbeddedCondition.OrListen.class)
+  TaskShutdown outriderTaskShutdown(ApplicationContext context, TaskListener listener) {
+    return new TaskShutdown(context, context.containsLocalBean("outriderEmbedded")
+        ? context.getBean(EmbeddedOutrider.class)::stopTasks
+        : () -> new Thread(listener::stop, "outrider-task-shutdown").start());
+  }
+
   private static String newSecret() {
     byte[] key = new byte[32];
     new SecureRandom().nextBytes(key);

@@ -32,6 +32,8 @@ final class Child {
   private final CompletableFuture<Duration> ready = new CompletableFuture<>();
   /** The exit code, after all output has been read. */
   private final CompletableFuture<Integer> ended = new CompletableFuture<>();
+  /** Never completes for an older binary, which stops its tasks only at the end of its input. */
+  private final CompletableFuture<Void> stoppable = new CompletableFuture<>();
   private final List<String> failure = new CopyOnWriteArrayList<>();
   private final List<String> otherOutput = new CopyOnWriteArrayList<>();
   /** Empty until the process announces that it accepts signals. */
@@ -81,6 +83,7 @@ final class Child {
       case "ready" -> ready.complete(Duration.ofMillis(Long.parseLong(text)));
       case "signals" ->
           signals = Map.of(Table.EVENTS, startSignal("events"), Table.TASKS, startSignal("tasks"));
+      case "stoppable" -> stoppable.complete(null);
       case "failed" -> failure.add(text);
       case "config", "sent", "remaining", "failure", "settled", "interrupt" ->
           listener.accept(parts[0], text);
@@ -154,6 +157,11 @@ final class Child {
     return failure.isEmpty()
         ? "exit code " + ended.join() + "\n" + String.join("\n", otherOutput)
         : String.join("\n", failure);
+  }
+
+  /** Stops the workers as soon as the process accepts that request. It does not block. */
+  void stopTasks() {
+    stoppable.thenRun(() -> inBackground("outrider-input", () -> send(Map.of("stop_tasks", true))));
   }
 
   /** Lets deliveries in progress finish, and ends a process that does not stop in time. */

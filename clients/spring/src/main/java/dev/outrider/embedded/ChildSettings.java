@@ -66,6 +66,7 @@ public final class ChildSettings {
       properties.put("embedded.idle-poll", idlePoll.toMillis() + "ms");
     }
     properties.put("embedded.interrupts", "true");
+    properties.put("embedded.stops-tasks", "true");
     Duration shutdownWait = context.getBean(OutriderTaskProperties.class).getShutdownWait();
     if (shutdownWait != null) {
       properties.put("embedded.shutdown-wait", shutdownWait.toMillis() + "ms");

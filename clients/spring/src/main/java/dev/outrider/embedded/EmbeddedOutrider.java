@@ -81,6 +81,17 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     }
   }
 
+  /**
+   * Stops claiming tasks, and begins the shutdown wait of the running handlers. It does not wait
+   * for them. Events are relayed until {@link #stop}, after which {@link #start} resumes both.
+   */
+  public void stopTasks() {
+    Supervision current = supervision;
+    if (current != null) {
+      current.stopTasks();
+    }
+  }
+
   @Override
   public synchronized void stop() {
     Supervision current = supervision;
@@ -112,6 +123,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     private final BiConsumer<String, String> listener;
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Child child;
+    private volatile boolean tasksStopped;
     private Object login = settings.dataSource().login();
 
     Supervision(String mode, BiConsumer<String, String> listener) {
@@ -165,6 +177,9 @@ public final class EmbeddedOutrider implements SmartLifecycle {
         login = settings.dataSource().login();
         child = new Child(binary.locate(), settings.forMode(mode), this::receive);
       }
+      if (tasksStopped) {
+        child.stopTasks();
+      }
       child.awaitStart(startTimeout);
     }
 
@@ -175,6 +190,11 @@ public final class EmbeddedOutrider implements SmartLifecycle {
         LOG.warn("Outrider is no longer supervised", e);
         return true;
       }
+    }
+
+    void stopTasks() {
+      tasksStopped = true;
+      child.stopTasks();
     }
 
     synchronized void stop() {

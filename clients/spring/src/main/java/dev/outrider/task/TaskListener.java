@@ -30,7 +30,7 @@ import org.springframework.scheduling.concurrent.CustomizableThreadFactory;
  * no filter of the application applies to it.
  */
 public final class TaskListener implements SmartLifecycle {
-  /** Starts before the web server, and stops after its requests have ended. */
+  /** Starts before the web server, and has stopped before the beans are destroyed. */
   public static final int PHASE = DEFAULT_PHASE - 4096;
 
   /** The default time that running handlers have to finish when the listener stops. */
@@ -181,7 +181,6 @@ public final class TaskListener implements SmartLifecycle {
     if (stopping == null) {
       return;
     }
-    running = null;
     if (!protocol.running().isInterrupted()) {
       protocol.running().drain();
       int phase = stopping.requests().arrive();
@@ -191,6 +190,7 @@ public final class TaskListener implements SmartLifecycle {
     }
     stopping.server().stop(0);
     stopping.threads().shutdownNow();
+    running = null; // not before, because Spring waits only for a bean that is running
   }
 
   private static void awaitResponses(Phaser requests, int phase, Duration limit) {

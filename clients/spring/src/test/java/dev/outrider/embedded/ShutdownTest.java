@@ -2,6 +2,7 @@ package dev.outrider.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.outrider.Outbox;
 import dev.outrider.Task;
 import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
@@ -17,9 +18,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.boot.LazyInitializationBeanFactoryPostProcessor;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.context.SmartLifecycle;
+import org.springframework.context.support.GenericApplicationContext;
 
 /** Tests what the shutdown of an application does to the tasks that it is running. */
 class ShutdownTest extends Applications {
@@ -42,6 +46,29 @@ class ShutdownTest extends Applications {
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
       }
+    }
+  }
+
+  /** Stops in the phase of a web server's graceful shutdown, once its request has ended. */
+  static class OpenRequest implements SmartLifecycle {
+    final CompletableFuture<Void> ended = new CompletableFuture<>();
+
+    @Override
+    public void start() {}
+
+    @Override
+    public void stop() {
+      ended.join();
+    }
+
+    @Override
+    public boolean isRunning() {
+      return true;
+    }
+
+    @Override
+    public int getPhase() {
+      return DEFAULT_PHASE - 1024;
     }
   }
 
@@ -70,6 +97,58 @@ class ShutdownTest extends Applications {
         assertThat(closed).succeedsWithin(Duration.ofMinutes(2));
       });
       assertThat(tasks(db)).containsExactly("Throws DONE 1");
+    }
+  }
+
+  @Test
+  void stopsTasksButRelaysEventsWhileTheWebServerWaits() throws Exception {
+    var request = new OpenRequest();
+    Path events = directory.resolve("events.log");
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      var application = application(db, "1h", "200ms").withBean(OpenRequest.class, () -> request);
+      Files.writeString(directory.resolve("outrider.yaml"), "destinations: [{name: all, log: {file: " + events + "}}]");
+      final var otherChildren = children();
+      application.run(context -> {
+        CompletableFuture<Void> closed;
+        try {
+          enqueue(db, context, Task.of("Throws", null));
+          until(handlers.started::tryAcquire);
+          closed = CompletableFuture.runAsync(context::close, work -> new Thread(work).start());
+          until(() -> tasks(db).contains("Throws PENDING 0"));
+          for (String type : List.of("SameChild", "RestartedChild")) {
+            if (type.equals("RestartedChild")) {
+              ProcessHandle child = children().stream().filter(each -> !otherChildren.contains(each)).findAny().orElseThrow();
+              child.destroyForcibly();
+              child.onExit().join();
+            }
+            db.transactions().execute(status -> context.getBean(Outbox.class).publish("order", 1, type, "{}"));
+            until(() -> Files.readString(events).contains(type));
+          }
+        } finally {
+          request.ended.complete(null);
+        }
+        assertThat(closed).succeedsWithin(Duration.ofMinutes(2));
+      });
+      assertThat(handlers.started.availablePermits()).as("handlers that started during the shutdown").isZero();
+      assertThat(tasks(db)).containsExactly("Throws PENDING 0");
+    }
+  }
+
+  @Test
+  void runsTasksAfterARestartAndAfterAChildContextHasClosed() throws Exception {
+    handlers.release.countDown();
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      application(db, "1h", "1h").withInitializer(context -> context.addBeanFactoryPostProcessor(
+          new LazyInitializationBeanFactoryPostProcessor())).run(context -> {
+            context.getBean(EmbeddedOutrider.class).stopTasks();
+            context.stop();
+            context.start();
+            try (var child = new GenericApplicationContext(context.getSourceApplicationContext())) {
+              child.refresh();
+            }
+            enqueue(db, context, Task.of("Throws", null));
+            until(() -> tasks(db).contains("Throws DONE 1"));
+          });
     }
   }
 

@@ -36,6 +36,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.event.ContextClosedEvent;
 
 /** Tests which tasks the listener starts, and how it stops. */
 class TaskListenerTest {
@@ -174,6 +175,21 @@ class TaskListenerTest {
       assertThat(response.get()).isEqualTo("204");
       assertThat(stopped).succeedsWithin(Duration.ofMinutes(1));
     }, "outrider.tasks.shutdown-wait=1h");
+  }
+
+  @Test
+  void refusesNewTasksWhenTheContextBeginsToClose() {
+    runner.withPropertyValues("outrider.tasks.shutdown-wait=1m").run(context -> {
+      url = URI.create("http://127.0.0.1:" + context.getBean(TaskListener.class).port());
+      final var response = start("slow", Map.of());
+      context.publishEvent(new ContextClosedEvent(context.getSourceApplicationContext()));
+      until(() -> quick("new").equals("503"));
+      var closed = CompletableFuture.runAsync(context::close, work -> new Thread(work).start());
+      assertThat(closed).as("the shutdown, while a handler runs").failsWithin(Duration.ofMillis(300));
+      handlers.running.get("slow").release();
+      assertThat(response.get()).isEqualTo("204");
+      assertThat(closed).succeedsWithin(Duration.ofMinutes(1));
+    });
   }
 
   @ParameterizedTest
