@@ -14,13 +14,13 @@ import (
 // in a session that has the server's default time zone. The server takes such a value for a time in
 // its own zone, so it stores the wrong instant unless the two zones agree.
 //
-// The SQL contains the zone's rules, because many servers have no time zone tables. Both
+// The SQL contains the zone's rules, because many servers have no time zone tables. The
 // conversions take and return a DATETIME in UTC.
 type TimestampZone struct {
 	columns []string
 	offsets []string // in minutes east of UTC; one more than there are transitions
-	// The transitions in minutes since 1970, in UTC and on the local clock that they end.
-	utc, local []string
+	// The transitions in minutes since 1970, in UTC, on the local clock that they end, and on the one that they begin.
+	utc, local, nextLocal []string
 }
 
 // The rules cover these years. The range of TIMESTAMP ends in 2038.
@@ -73,6 +73,7 @@ func (z *TimestampZone) addRules(location *time.Location) {
 		}
 		if _, next := end.Zone(); next != offset {
 			z.utc, z.local = append(z.utc, minutes(end.Unix())), append(z.local, minutes(end.Unix()+int64(offset)))
+			z.nextLocal = append(z.nextLocal, minutes(end.Unix()+int64(next)))
 			z.offsets, offset = append(z.offsets, minutes(int64(next))), next
 		}
 		at = end
@@ -84,10 +85,18 @@ func (z *TimestampZone) Has(column string) bool {
 	return z != nil && slices.Contains(z.columns, column)
 }
 
+// HasTransitions reports whether the zone's offset ever changes.
+func (z *TimestampZone) HasTransitions() bool { return len(z.utc) > 0 }
+
 // Instant returns the time that a stored value means. A local time that occurs twice means the first.
-func (z *TimestampZone) Instant(stored string) string {
+func (z *TimestampZone) Instant(stored string) string { return z.instant(stored, z.local) }
+
+// LastInstant is like Instant, but a local time that occurs twice means the second.
+func (z *TimestampZone) LastInstant(stored string) string { return z.instant(stored, z.nextLocal) }
+
+func (z *TimestampZone) instant(stored string, transitions []string) string {
 	local := `convert_tz(` + stored + `, '+00:00', @@global.time_zone)`
-	return `timestampadd(minute, -(` + z.offset(local, z.local) + `), ` + local + `)`
+	return `timestampadd(minute, -(` + z.offset(local, transitions) + `), ` + local + `)`
 }
 
 // Stored returns the value that the application would store at a time. A placeholder in instant

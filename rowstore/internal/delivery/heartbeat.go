@@ -220,7 +220,7 @@ func (h *heartbeat) refreshClaims(t *sqldb.Tx, claims []claimChunk) error {
 		in, args := o.Keys.In(c.keys)
 		// Recent claims are left alone, because an update can fire a trigger that changes the message.
 		where, more := o.Rows.ClaimedUnder(c.lease)
-		where, more = where+` and `+o.Times.Compare(o.ClaimedAt, `<=`, `?`), append(more, -(o.StuckAfter/8).Microseconds())
+		where += ` and ` + o.Times.Compare(o.ClaimedAt, `<=`, -o.StuckAfter/8)
 		// The limit keeps MySQL from merging the subquery into the update.
 		unlocked := `(select ` + id + ` as unlocked_id from ` + o.ByID + ` where ` + o.Narrow(in, where) + ` limit ` + strconv.Itoa(mapping.MaxBatch) + o.SkipLocked() + `)`
 		query := `update ` + o.ByID + set + ` where ` + id + ` in ` + unlocked

@@ -91,14 +91,14 @@ func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, 
 
 func (m mappedTable) firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error) {
 	o := m.o
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, `0`) + o.Where.Aged, ByTime: o.AvailableAt}, limit)
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, 0) + o.Where.Aged, ByTime: o.AvailableAt}, limit)
 	return o.Keys.Select(o.DB.With(ctx), from, args...)
 }
 
 func (m mappedTable) nextAvailableAt(ctx context.Context) (next sql.NullInt64, err error) {
 	o := m.o
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `>`, `0`), ByTime: o.AvailableAt, TimeOnly: true}, 1)
-	err = o.DB.Row(ctx, []any{&next}, `select (select `+o.Times.Micros(o.AvailableAt)+` from `+from+`)`, args...)
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `>`, 0), ByTime: o.AvailableAt, TimeOnly: true}, 1)
+	err = o.DB.Row(ctx, []any{&next}, `select (select `+o.Times.WaitMicros(o.AvailableAt)+` from `+from+`)`, args...)
 	return next, err
 }
 

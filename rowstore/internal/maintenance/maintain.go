@@ -94,14 +94,14 @@ func (s *stuckRows) release(ctx context.Context) error {
 	}
 	began := time.Now()
 	defer func() { s.searched, s.took = time.Now(), time.Since(began) }()
-	stuck := o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, `?`)
+	stuck := o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, -o.StuckAfter)
 	for n := state.MaintenanceBatch; n >= state.MaintenanceBatch; {
 		err := o.Isolation.Write(ctx, o.Background, func(t *state.Tx) error {
 			owned, err := o.Claims.Owned(t)
 			if err != nil {
 				return err
 			}
-			keys, err := o.Keys.Select(t, o.Quoted+` where `+stuck+` limit `+strconv.Itoa(state.MaintenanceBatch+len(owned))+t.SkipLocked(), -o.StuckAfter.Microseconds())
+			keys, err := o.Keys.Select(t, o.Quoted+` where `+stuck+` limit `+strconv.Itoa(state.MaintenanceBatch+len(owned))+t.SkipLocked())
 			if err == nil { // read the owners again, now that the rows are locked
 				keys, err = o.Claims.Unowned(t, keys)
 			}

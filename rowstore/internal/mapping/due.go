@@ -3,13 +3,11 @@ package mapping
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // DueColumn returns the column that shows when a pending task is due, or when it was last attempted.
@@ -104,13 +102,12 @@ func (c *Conditions) Reached(conditions []string, column string, delay time.Dura
 // Passed returns disjoint conditions for a time that is at least delay ago. On SQLite, an integer
 // column can also hold text, which follows the scheduled rows in an index.
 func (c *Conditions) Passed(column string, delay time.Duration) []string {
-	plus := strconv.FormatInt(-storekit.CeilMicros(delay), 10)
-	t, passed := c.table, c.times.Compare(column, `<=`, plus)
+	t, passed := c.table, c.times.Compare(column, `<=`, -delay)
 	if !c.times.loose[column] || t.Columns[column].Class != sqldb.Integer || !slices.Contains(t.DueKey, column) {
 		return []string{passed}
 	}
 	passed += ` and ` + t.Qualified(column)
-	return []string{passed + ` <= ` + c.times.NowPlus(column, plus), passed + ` >= ''`}
+	return []string{passed + ` <= ` + c.times.FromNow(column, -delay), passed + ` >= ''`}
 }
 
 // DueTasks returns disjoint conditions for the pending tasks that are due. delay is the time from

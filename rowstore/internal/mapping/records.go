@@ -101,7 +101,7 @@ func (r *Records) build(evaluated func(*usersql.Expression) bool) (list selectLi
 		version = times.CreationStamp("")
 	}
 	head := []string{r.keys.Columns(), text(t.EventID), text(t.AggregateType), text(t.AggregateID), text(t.Type), text(key),
-		text(t.ContentType), times.Micros(t.CreatedAt), times.Micros(t.AvailableAt), version, t.Number(t.Attempts), times.Micros(t.NextAttempt)}
+		text(t.ContentType), times.Micros(t.CreatedAt), times.WaitMicros(t.AvailableAt), version, t.Number(t.Attempts), times.WaitMicros(t.NextAttempt)}
 	if name := t.LimitColumn(); name != "" {
 		head = append(head, t.Quote(name))
 	}

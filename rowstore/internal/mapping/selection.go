@@ -27,7 +27,7 @@ type Selection struct {
 func newSelection(t *Table, times *Times) Selection {
 	s := Selection{minAge: storekit.CeilMicros(t.MinAge)}
 	if t.ExpiresAt != "" {
-		s.Unexpired = ` and (` + t.Quote(t.ExpiresAt) + ` is null or ` + times.Compare(t.ExpiresAt, `>`, `0`) + `)`
+		s.Unexpired = ` and (` + t.Quote(t.ExpiresAt) + ` is null or ` + times.Compare(t.ExpiresAt, `>`, 0) + `)`
 	}
 	if t.MinAge > 0 { // the same comparison as in UntilAged, so that a poll and a claim agree
 		s.Aged = ` and coalesce(` + times.Micros(t.CreatedAt) + `, 0) <= ` + t.Now() + ` - ` + strconv.FormatInt(s.minAge, 10)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // Times has the SQL that reads, writes and compares time columns. Times are passed as
@@ -28,6 +27,7 @@ type Times struct {
 // zone is the time zone of timestamps that are stored without one.
 type zone struct {
 	utc    bool
+	named  bool   // it is neither UTC nor an offset
 	name   string // as an SQL expression
 	offset int64  // microseconds east of UTC, for SQLite
 }
@@ -98,6 +98,7 @@ func readZone(ctx context.Context, db *sqldb.DB, name string) (zone, error) {
 		}
 		return z, nil
 	}
+	z.named = !z.utc
 	var err error
 	known := z.utc
 	switch {
@@ -194,20 +195,20 @@ func (s *Times) integerMicros(col string) string {
 }
 
 // NowPlus returns the current time plus some microseconds, in the type of a column. plus is an
-// expression, such as 0 or a placeholder.
+// expression, such as 0 or a placeholder. For the start or end of a wait, use FromNow.
 func (s *Times) NowPlus(name, plus string) string {
 	class, kind, now := s.table.Columns[name].Class, s.table.Kind(), s.table.Now()
 	switch {
 	case class == sqldb.Integer:
 		return `(` + now + ` + ` + plus + `) / ` + strconv.Itoa(s.UnitMicros())
 	case kind == outrider.Postgres:
-		t := `statement_timestamp() + ` + plus + ` * interval '1 microsecond'`
+		t := `statement_timestamp() + ` + s.interval(plus)
 		if class == sqldb.Instant {
 			return t
 		}
 		return `((` + t + `) at time zone ` + s.zone.name + `)`
 	case kind == outrider.MySQL:
-		t := `utc_timestamp(6) + interval ` + plus + ` microsecond`
+		t := `utc_timestamp(6) + ` + s.interval(plus)
 		if s.timestamps.Has(name) {
 			return s.timestamps.Stored(t)
 		}
@@ -219,12 +220,12 @@ func (s *Times) NowPlus(name, plus string) string {
 	return `strftime('%Y-%m-%d %H:%M:%f', (` + now + ` + ` + plus + ` + ` + strconv.FormatInt(s.zone.offset, 10) + `) / 1000000.0, 'unixepoch')`
 }
 
-// Compare returns the condition "column op now + plus microseconds". plus occurs once in it, so
-// it may be a placeholder. It must not exceed a minute with < and <=, nor be negative with >.
-func (s *Times) Compare(name, op, plus string) string {
+// Compare returns the condition "column op FromNow(d)". d must not exceed a minute
+// with < and <=, nor be negative with >.
+func (s *Times) Compare(name, op string, d time.Duration) string {
 	col := s.table.Qualified(name)
 	if !s.loose[name] {
-		return col + ` ` + op + ` ` + s.NowPlus(name, plus)
+		return col + ` ` + op + ` ` + s.FromNow(name, d)
 	}
 	coarse := col + ` is not null`
 	if strings.HasPrefix(op, `<`) {
@@ -233,16 +234,16 @@ func (s *Times) Compare(name, op, plus string) string {
 		coarse = col + ` >= ` + s.NowPlus(name, `0`) // includes text
 	}
 	// Text that is not a time is before or after all times, as it sorts.
-	return coarse + ` and coalesce(` + s.Micros(name) + `, case when ` + col + ` < datetime('now') then 0 else 9e18 end) ` + op + ` ` + s.table.Now() + ` + ` + plus
+	return coarse + ` and coalesce(` + s.Micros(name) + `, case when ` + col + ` < datetime('now') then 0 else 9e18 end) ` + op + ` ` + s.table.Now() + ` + ` + microsLiteral(d)
 }
 
 // OldestBefore returns the end of a WHERE clause for rows whose time is at least age ago. On SQLite
 // they are not sorted, and recent times are not parsed.
 func (s *Times) OldestBefore(name string, age time.Duration) string {
-	plus := strconv.FormatInt(-storekit.CeilMicros(age), 10)
 	if !s.loose[name] {
-		return s.Compare(name, `<=`, plus) + ` order by ` + s.SortBy(name)
+		return s.Compare(name, `<=`, -age) + ` order by ` + s.SortBy(name)
 	}
+	plus := microsLiteral(-age)
 	return s.mayPrecede(name, plus) + ` and ` + s.Micros(name) + ` <= ` + s.table.Now() + ` + ` + plus
 }
 

@@ -98,7 +98,7 @@ func resetFailed(t *state.Tx, o *state.Outbox, keys []mapping.SortKey, keepAttem
 	}
 	if o.HasWorkers() && o.AvailableAt != "" {
 		due := o.Rows.Change().After(o.AvailableAt, -time.Second) // the column may round to seconds
-		if err := o.Rows.Update(t, keys, due, o.Where.Pending+` and `+o.Times.Compare(o.AvailableAt, `>`, `0`)); err != nil {
+		if err := o.Rows.Update(t, keys, due, o.Where.Pending+` and `+o.Times.Compare(o.AvailableAt, `>`, 0)); err != nil {
 			return err
 		}
 	}

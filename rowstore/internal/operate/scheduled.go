@@ -2,7 +2,6 @@ package operate
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -28,7 +27,7 @@ func (op *operation) lockScheduled(t *state.Tx, keys []mapping.SortKey) ([]mappi
 	if o.Delivered == mapping.ByNote { // the role need not be able to lock the table
 		lock = ``
 	}
-	where := o.Where.Pending + ` and ` + o.Times.Compare(o.AvailableAt, `>`, strconv.FormatInt(margin.Microseconds(), 10))
+	where := o.Where.Pending + ` and ` + o.Times.Compare(o.AvailableAt, `>`, margin)
 	return o.Keys.Filter(t, keys, where, lock)
 }
 

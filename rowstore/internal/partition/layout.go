@@ -9,7 +9,6 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -153,14 +152,10 @@ func (l *layout) missing() (missing []partition) {
 	return missing[max(0, len(missing)-maxNewPartitions):]
 }
 
-// expired returns the partitions whose range ended before the period of published events, and at
-// least an hour ago: an open transaction can still insert rows with the time of its start.
-func (l *layout) expired(periods store.Periods) (expired []partition) {
-	if !l.maintained() || periods.Published <= 0 {
-		return nil
-	}
+// endedBy returns the partitions that end at or before a time, except the reserved ones.
+func (l *layout) endedBy(cutoff time.Time) (expired []partition) {
 	for _, p := range l.partitions[:max(0, len(l.partitions)-l.reserved)] {
-		if l.now.Sub(p.to) >= max(periods.Published, time.Hour) {
+		if !p.to.After(cutoff) {
 			expired = append(expired, p)
 		}
 	}

@@ -125,13 +125,34 @@ func (m *Manager) Trim(ctx context.Context) error {
 	return err
 }
 
+// expired returns the partitions whose range ended before the period of published events, and at
+// least an hour ago: an open transaction can still insert rows with the time of its start.
+func (m *Manager) expired(ctx context.Context, l *layout, periods store.Periods) ([]partition, error) {
+	if !l.maintained() || periods.Published <= 0 {
+		return nil, nil
+	}
+	o, period := m.o, max(periods.Published, time.Hour)
+	if !o.Times.HasClockChanges(o.CreatedAt) {
+		return l.endedBy(l.now.Add(-period)), nil
+	}
+	var cutoff int64
+	if err := o.DB.Row(ctx, []any{&cutoff}, `select `+o.Times.WallMicros(o.CreatedAt, o.Times.FromNow(o.CreatedAt, -period))); err != nil {
+		return nil, err
+	}
+	return l.endedBy(time.UnixMicro(cutoff)), nil
+}
+
 // Expired returns a segment for each expired partition that can be dropped.
 func (m *Manager) Expired(ctx context.Context, params store.SegmentParams) (segments []store.Segment, err error) {
 	l, err := m.layout(ctx)
 	if err != nil || params.Payloads {
 		return nil, err
 	}
-	for _, p := range l.expired(params.Periods) {
+	expired, err := m.expired(ctx, l, params.Periods)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range expired {
 		ok, err := m.ddl.droppable(ctx, l, p)
 		if err != nil {
 			return nil, fmt.Errorf("partition %s: %w", p.name, err)
@@ -150,7 +171,11 @@ func (m *Manager) Drop(ctx context.Context, segment store.Segment, record store.
 	if err != nil {
 		return err
 	}
-	for _, p := range l.expired(segment.Periods) {
+	expired, err := m.expired(ctx, l, segment.Periods)
+	if err != nil {
+		return err
+	}
+	for _, p := range expired {
 		if p.name != segment.Partition || p.to.Format(time.RFC3339) != segment.Token {
 			continue
 		}

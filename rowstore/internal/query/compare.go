@@ -35,7 +35,7 @@ func CompareCondition(ctx context.Context, db *sqldb.DB, spec mapping.Spec, cond
 	}
 	due := dueNow(m)
 	if m.Where.Claimed != "" && m.ClaimedAt != "" {
-		due = fmt.Sprintf(`%s or %s and %s < %s - %d`, due, m.Where.Claimed+m.Where.Owned, m.Times.Micros(m.ClaimedAt), m.Now(), m.StuckAfter.Microseconds())
+		due = fmt.Sprintf(`%s or %s and %s < %s - %d`, due, m.Where.Claimed+m.Where.Owned, m.Times.WaitMicros(m.ClaimedAt), m.Now(), m.StuckAfter.Microseconds())
 	}
 	verb := `select`
 	if deadline, ok := ctx.Deadline(); ok && db.Kind() == outrider.MySQL { // these servers continue after the client has left

@@ -25,7 +25,7 @@ type rowStatus struct {
 
 // statusColumns returns the select list of a rowStatus.
 func statusColumns(m *mapping.Mapping) string {
-	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + m.Text(m.ClaimedBy) + `, ` + m.Times.Micros(m.ClaimedAt)
+	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + m.Text(m.ClaimedBy) + `, ` + m.Times.WaitMicros(m.ClaimedAt)
 }
 
 // splitError splits a stored error of the form "class: message". An error that another program

@@ -36,8 +36,8 @@ func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error)
 		return found, err
 	}
 	// Renewals skip locked rows too.
-	from = o.ByStatus + ` where ` + o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<=`, `?`) + ` limit ?`
-	return in.checkLocksOf(ctx, "claimed", o.Where.Claimed, from, -o.StuckAfter.Microseconds()/2, store.DiagnosisSample)
+	from = o.ByStatus + ` where ` + o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<=`, -o.StuckAfter/2) + ` limit ?`
+	return in.checkLocksOf(ctx, "claimed", o.Where.Claimed, from, store.DiagnosisSample)
 }
 
 // checkLocksOf examines the rows that from selects. They are in a state that has a name and a condition.

@@ -55,7 +55,7 @@ func compileUnmigrated(ctx context.Context, db *sqldb.DB, spec mapping.Spec) (*m
 func dueNow(m *mapping.Mapping) string {
 	where := m.Where.Pending + m.Where.Aged
 	for _, name := range tablecheck.NonEmpty(m.AvailableAt, m.NextAttempt) {
-		where += ` and coalesce(` + m.Times.Micros(name) + `, 0) <= ` + m.Now()
+		where += ` and coalesce(` + m.Times.WaitMicros(name) + `, 0) <= ` + m.Now()
 	}
 	return where
 }

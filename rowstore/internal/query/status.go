@@ -206,7 +206,7 @@ func foreignClaimWarning(ctx context.Context, s *snapshot, leases []store.LeaseS
 	if o.Builtin || o.HasWorkers() || o.ClaimedAt == "" || !o.MarksClaims() || !slices.ContainsFunc(leases, store.LeaseStatus.Held) {
 		return "", nil
 	}
-	age := o.Now() + ` - ` + o.Times.Micros(o.ClaimedAt)
+	age := o.Now() + ` - ` + o.Times.WaitMicros(o.ClaimedAt)
 	old := fmt.Sprintf(`%s and %s between %d and %d`, o.Where.Claimed+o.Where.Owned, age, foreignClaimAge.Microseconds(), o.StuckAfter.Microseconds())
 	err = o.DB.Read(ctx, func(t *state.Tx) error {
 		keys, err := o.Keys.Select(t, o.ByStatus+` where `+old+` limit ?`, countCap)

@@ -51,7 +51,7 @@ func (x *expiry) finishedAt() string {
 		if name == "" {
 			continue
 		}
-		at := x.Times.Micros(name)
+		at := x.Times.WaitMicros(name)
 		if !x.Builtin {
 			at = `case when ` + at + ` >= ` + earliestTime + ` then ` + at + ` end`
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
@@ -72,7 +71,8 @@ func (c *Change) After(column string, delay time.Duration) *Change {
 	if column == "" {
 		return c
 	}
-	return c.Set(column, c.m.Times.NowPlus(column, `?`), storekit.CeilMicros(delay))
+	expression, args := c.m.Times.FromNowArgs(column, delay)
+	return c.Set(column, expression, args...)
 }
 
 // Status sets the status to the mapped value of a state, if it has one. state is Pending, InHand,

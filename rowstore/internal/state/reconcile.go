@@ -128,7 +128,7 @@ func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c
 			c.rescheduled = append(c.rescheduled, x)
 		}
 		return nil
-	}, `select `+m.Keys.Columns()+`, `+m.Where.State+`, `+m.Times.Micros(m.NextAttempt)+`, case when 1 = 1`+m.Where.Selected()+` then 1 else 0 end,
+	}, `select `+m.Keys.Columns()+`, `+m.Where.State+`, `+m.Times.WaitMicros(m.NextAttempt)+`, case when 1 = 1`+m.Where.Selected()+` then 1 else 0 end,
 		case when 1 = 1`+m.Where.Owned+m.Where.Unexpired+` then 1 else 0 end from `+m.ByID+` where `+in, args...)
 	if err == nil && m.Fingerprint.Tracked {
 		var rows []*mapping.Row

@@ -111,8 +111,8 @@ func (f *fairFinder) recoversFirst(allowed filter) bool {
 func (f *fairFinder) urgent(allowed filter) lookup[lockedRow] {
 	m, r := f.finder.m, f.finder.expiredRange(allowed)
 	if allowed.groupLimit > 0 {
-		r.where += ` and (claimed_by not like ? or ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`) + `)`
-		r.args = append(r.args, interruptedOwner+"%", f.finder.ago(m.StuckAfter+interruptedWait))
+		r.where += ` and (claimed_by not like ? or ` + m.Times.Compare(m.ClaimedAt, `<=`, f.finder.ago(m.StuckAfter+interruptedWait)) + `)`
+		r.args = append(r.args, interruptedOwner+"%")
 	}
 	return f.finder.locking(r)
 }

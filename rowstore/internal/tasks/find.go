@@ -3,11 +3,9 @@ package tasks
 import (
 	"database/sql"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
 
@@ -33,12 +31,10 @@ func newFinder(m *mapping.Mapping, retryDelay time.Duration) *finder {
 func (f *finder) after(ahead time.Duration) *finder {
 	later, m := *f, f.m
 	if later.ahead = ahead; m.AvailableAt != "" {
-		later.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, microsLiteral(ahead)) + `)`
+		later.available = ` and (` + m.Qualified(m.AvailableAt) + ` is null or ` + m.Times.Compare(m.AvailableAt, `<=`, ahead) + `)`
 	}
 	return &later
 }
-
-func microsLiteral(d time.Duration) string { return strconv.FormatInt(d.Microseconds(), 10) }
 
 // next locks up to n pending tasks that are due, in order. If the next task is still claimed by a worker
 // that has crashed or stopped renewing it, next returns only that one, with expired set.
@@ -161,7 +157,7 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 	if allowed.noRecovery {
 		where += ` and 1 = 0`
 	}
-	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, `?`), append(args, f.ago(m.StuckAfter)),
+	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args,
 		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt, false}
 }
 
@@ -169,7 +165,7 @@ func (f *finder) expiredRange(allowed filter) indexRange {
 func (f *finder) expired(allowed filter) lookup[lockedRow] { return f.locking(f.expiredRange(allowed)) }
 
 // ago returns the argument of Times.Compare for a time in the past.
-func (f *finder) ago(age time.Duration) int64 { return -storekit.CeilMicros(age - f.ahead) }
+func (f *finder) ago(age time.Duration) time.Duration { return f.ahead - age }
 
 // inOrder returns the part after FROM of a query for a range.
 func (f *finder) inOrder(r indexRange) string {

@@ -56,7 +56,7 @@ func (x readyIndex) dueWithin(d time.Duration, where string) string {
 	if x.o.Kind() == outrider.MySQL {
 		return x.timed + `wait_until <= ` + nowPlus(x.o, d) + where + ` order by wait_until`
 	}
-	return x.timed + x.o.Times.Compare(x.o.NextAttempt, `<=`, microsLiteral(d)) + where + ` order by available_at`
+	return x.timed + x.o.Times.Compare(x.o.NextAttempt, `<=`, d) + where + ` order by available_at`
 }
 
 // promote makes up to maxBatch due tasks ready, and reports whether more may be due.

@@ -18,7 +18,7 @@ func (f *finder) watchedTasks() (newest []string, older func(*state.Outbox) []st
 	id := m.Quote(m.ID) // the cast keeps an unsigned difference from overflowing
 	recent := id + ` > (select cast(max(` + id + `) as ` + m.Bigint() + `) - ` + strconv.Itoa(watch.RangeRows) + ` from ` + m.Quoted + `)`
 	due := m.Where.Pending + m.Where.Aged + f.available + ` and (` + m.Qualified(f.dueColumn) + ` is null or ` +
-		m.Times.Compare(f.dueColumn, `<=`, strconv.FormatInt(f.ago(f.dueAfter), 10)) + `)`
+		m.Times.Compare(f.dueColumn, `<=`, f.ago(f.dueAfter)) + `)`
 	// COALESCE keeps the database from using an index on the status.
 	return []string{m.ByID + ` where ` + recent + ` and coalesce(` + due + `, false)`}, f.indexedRanges
 }

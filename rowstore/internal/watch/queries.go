@@ -48,7 +48,7 @@ func dueEvents(o *state.Outbox) (ranges []string) {
 		return nil
 	}
 	for _, where := range m.Where.PendingRanges() {
-		ranges = append(ranges, m.ByStatus+` where `+where+m.Where.Aged+` and `+m.Times.Compare(m.AvailableAt, `<=`, `0`)+m.IndexOrder(m.AvailableAt))
+		ranges = append(ranges, m.ByStatus+` where `+where+m.Where.Aged+` and `+m.Times.Compare(m.AvailableAt, `<=`, 0)+m.IndexOrder(m.AvailableAt))
 	}
 	return ranges
 }
