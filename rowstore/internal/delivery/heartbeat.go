@@ -216,7 +216,8 @@ func (h *heartbeat) claimsToRefresh() (claims []claimChunk) {
 func (h *heartbeat) refreshClaims(t *sqldb.Tx, claims []claimChunk) error {
 	o := h.o
 	for _, c := range claims {
-		id, set := o.Qualified(o.ID), ` set `+o.Quote(o.ClaimedAt)+` = `+o.Times.NowPlus(o.ClaimedAt, `0`)
+		clause, _ := o.Rows.Change().Now(o.ClaimedAt).Assign(o.OnUpdate).Clause() // it has no arguments
+		id, set := o.Qualified(o.ID), ` set `+clause
 		in, args := o.Keys.In(c.keys)
 		// Recent claims are left alone, because an update can fire a trigger that changes the message.
 		where, more := o.Rows.ClaimedUnder(c.lease)

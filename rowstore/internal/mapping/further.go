@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -36,16 +36,19 @@ func (s *Spec) furtherWrites() (writes []furtherWrite) {
 	return writes
 }
 
+// bareNow matches a setting whose SQL is only the current time of the session.
+var bareNow = regexp.MustCompile(`(?i)^` + expressionPrefix + `\s*(?:now\s*\(\s*\d?\s*\)|(?:current_timestamp|localtimestamp)\s*(?:\(\s*\d?\s*\))?)\s*$`)
+
 // newAssignments compiles one list of further columns. Expressions precede constants, because on
-// MySQL an expression sees the values that earlier assignments have written. In on_failure, the current
-// time is written to a mapped time column in that column's zone and unit.
+// MySQL an expression sees the values that earlier assignments have written. The current time is
+// written in the column's zone and unit, if they are known.
 func newAssignments(t *Table, times *Times, list string) []Assignment {
 	var expressions, constants []Assignment
 	for _, w := range t.furtherWrites() {
 		switch {
 		case w.list != list:
-		case list == onFailureKey && strings.EqualFold(w.value, SQL("current_timestamp")) && slices.Contains(t.TimeColumns(), w.column):
-			expressions = append(expressions, Assignment{w.column, times.NowPlus(w.column, `0`)})
+		case bareNow.MatchString(w.value) && times.current(w.column) != "":
+			expressions = append(expressions, Assignment{w.column, times.current(w.column)})
 		case IsExpression(w.value):
 			expressions = append(expressions, Assignment{w.column, t.sql.assignments[w.key()].SQL})
 		default:

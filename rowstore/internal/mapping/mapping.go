@@ -112,6 +112,9 @@ type Mapping struct {
 	Fingerprint *Fingerprint
 	OnDelivery  []Assignment
 	OnFailure   []Assignment
+	// OnUpdate has the MySQL ON UPDATE columns that hold local time. Every update must set them,
+	// because the server would use the zone of Outrider's session, which is UTC.
+	OnUpdate []Assignment
 	// ConfiguredName identifies the table in the ops tables. Name can have a schema that it lacks.
 	ConfiguredName string
 }
@@ -136,6 +139,9 @@ func Compile(ctx context.Context, db *sqldb.DB, spec Spec) (*Mapping, error) {
 		return nil, err
 	}
 	if err := readIndexes(ctx, db, t); err != nil {
+		return nil, err
+	}
+	if m.OnUpdate, err = readOnUpdate(ctx, db, t, m.Times); err != nil {
 		return nil, err
 	}
 	m.Keys = &Keys{table: t, times: m.Times}

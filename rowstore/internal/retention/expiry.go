@@ -214,7 +214,13 @@ func (x *expiry) eraseAssignments() string {
 	if x.Version != "" { // an application must not write back its copy of the row
 		set += `, ` + x.Quote(x.Version) + ` = ` + state.Increment(x.Mapping, x.Version, `0`)
 	}
-	for _, name := range []string{x.PublishedAt, x.ClaimedAt, x.CreatedAt} {
+	kept := []string{x.PublishedAt, x.ClaimedAt, x.CreatedAt}
+	for _, a := range x.OnUpdate {
+		if !slices.Contains(kept, a.Column) {
+			set += `, ` + x.Quote(a.Column) + ` = ` + a.Value
+		}
+	}
+	for _, name := range kept {
 		if name != "" && x.Columns[name].AutoUpdated { // ON UPDATE would restart the period
 			set += `, ` + x.Quote(name) + ` = ` + x.Quote(name)
 		}

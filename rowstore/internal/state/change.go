@@ -27,8 +27,8 @@ type assignment struct {
 	args               []any
 }
 
-// clause returns the SET clause, without the keyword, and its arguments.
-func (c *Change) clause() (set string, args []any) {
+// Clause returns the SET clause, without the keyword, and its arguments.
+func (c *Change) Clause() (set string, args []any) {
 	list := make([]string, len(c.set))
 	for i, a := range c.set {
 		list[i] = c.m.Quote(a.column) + ` = ` + a.expression
@@ -44,6 +44,14 @@ func (c *Change) Empty() bool { return len(c.set) == 0 }
 func (c *Change) Set(column, expression string, args ...any) *Change {
 	if column != "" && !slices.ContainsFunc(c.set, func(a assignment) bool { return a.column == column }) {
 		c.set = append(c.set, assignment{column, expression, args})
+	}
+	return c
+}
+
+// Assign calls Set for each assignment.
+func (c *Change) Assign(list []mapping.Assignment) *Change {
+	for _, a := range list {
+		c.Set(a.Column, a.Value)
 	}
 	return c
 }
@@ -146,19 +154,14 @@ func (c *Change) Failure(o *store.Outcome) *Change {
 // expressions see the status and time from before the update.
 func (c *Change) Finish(state store.State) *Change {
 	if state == store.Published {
-		for _, a := range c.m.OnDelivery {
-			c.Set(a.Column, a.Value)
-		}
+		c.Assign(c.m.OnDelivery)
 	}
 	return c.Status(state).Now(c.m.PublishedAt)
 }
 
 // Fail marks a task as Failed. Spec.OnFailure comes first, so it takes precedence over the time of the claim.
 func (c *Change) Fail() *Change {
-	for _, a := range c.m.OnFailure {
-		c.Set(a.Column, a.Value)
-	}
-	return c.Status(store.Failed)
+	return c.Assign(c.m.OnFailure).Status(store.Failed)
 }
 
 // OwnerPrefix begins every claimed_by value that a relay or worker writes.

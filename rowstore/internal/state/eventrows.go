@@ -18,15 +18,17 @@ import (
 type EventRows struct {
 	m         *mapping.Mapping
 	qualifier string // empty, or a quoted schema and a dot
+	foreign   bool   // the statements run in a session of the application
 }
 
 // InSchema returns EventRows whose statements name the table's schema, so that they work on any
 // connection. schema is the result of catalog.ResolveSchema.
 func (e *EventRows) InSchema(schema string) *EventRows {
-	if schema == "" {
-		return e
+	rows := &EventRows{m: e.m, foreign: true}
+	if schema != "" {
+		rows.qualifier = e.m.Quote(schema) + `.`
 	}
-	return &EventRows{e.m, e.m.Quote(schema) + `.`}
+	return rows
 }
 
 // Change returns an empty Change.
@@ -39,10 +41,17 @@ func (e *EventRows) Update(t *Tx, keys []mapping.SortKey, c *Change, where strin
 
 func (e *EventRows) updateStatement(c *Change) (string, []any) {
 	m := e.m
-	if m.Version != "" {
-		c = (&Change{m, slices.Clip(c.set)}).Set(m.Version, Increment(m, m.Version, `0`))
+	c = &Change{m, slices.Clip(c.set)}
+	for _, a := range m.OnUpdate {
+		// In the application's session, the server gives an unmapped column the application's time.
+		if !e.foreign || slices.Contains(m.TimeColumns(), a.Column) {
+			c.Set(a.Column, a.Value)
+		}
 	}
-	set, args := c.clause()
+	if m.Version != "" {
+		c.Set(m.Version, Increment(m, m.Version, `0`))
+	}
+	set, args := c.Clause()
 	return `update ` + e.qualifier + m.ByID + ` set ` + set, args
 }
 

@@ -31,7 +31,7 @@ func (e *EventRows) UpdateEach(t *Tx, changes []RowChange, where string, args ..
 		if c.Change.Empty() {
 			continue
 		}
-		clause, _ := c.Change.clause()
+		clause, _ := c.Change.Clause()
 		if groups[clause] == nil {
 			clauses = append(clauses, clause)
 		}
