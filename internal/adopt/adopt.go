@@ -98,12 +98,28 @@ func propose(table *sample.Table, facts Facts) (*Report, error) {
 	return r, reviewReport(r, newEvidence(table, cmp.Or(r.present, &r.Table)), in.exclusions)
 }
 
-// infer returns a report that has no lines and was not reviewed.
+// infer returns a report that has no lines and was not reviewed. The zone is inferred after the
+// roles, whose evidence depends on it, so an unexpected zone takes a second pass.
 func infer(table *sample.Table, facts Facts) (*Report, *inference) {
+	r, in := inferInZone(table, facts, "")
+	if r.Table.Zone == facts.Table.Zone {
+		return r, in
+	}
+	if server, _ := table.DB.ServerZone(); r.Table.Zone == server {
+		return r, in
+	}
+	return inferInZone(table, facts, r.Table.Zone)
+}
+
+// inferInZone is one pass of infer. zone is the value of subject.expectedZone.
+func inferInZone(table *sample.Table, facts Facts, zone string) (*Report, *inference) {
 	r := &Report{table: table, facts: facts, Table: facts.clone().Table, Preset: facts.Library, Tasks: facts.Tasks,
 		Notes: slices.Clone(facts.Notes), Finding: slices.Clone(facts.Findings)}
 	r.Table.Name = table.Name
-	in := newInference(r)
+	in := newInference(r, zone)
+	if facts.ConvertWhere != nil {
+		r.Table.Where = facts.ConvertWhere(r.Table.Where, in.localNow)
+	}
 	in.run()
 	r.reasons = in.draft.reasons
 	return r, in
@@ -167,6 +183,12 @@ func (r *Report) MaxAttempts() int {
 		return cmp.Or(r.facts.MaxAttempts, 5)
 	}
 	return r.facts.MaxAttempts
+}
+
+// LocalNow returns SQL for the current time as the application stores it in a column. It returns ""
+// if current_timestamp needs no conversion.
+func (r *Report) LocalNow(c rowstore.Column) string {
+	return subject{db: r.table.DB, table: r.table, mapping: &r.Table}.localNow(c)
 }
 
 // Configured reports whether the mapping came from a configuration instead of being inferred.

@@ -115,6 +115,9 @@ func (f *filterQuestions) askForCondition() {
 	}
 	if slices.Contains(f.draft.facts.Partial, q.Key) && len(q.columns) > 0 {
 		q.Evidence = append(q.Evidence, "the query does not test "+alternatives(q.columns)+", but your publisher's code may")
+		if q.Default != q.answer() {
+			q.Default, q.Likely = "", false // the rows contradict the query
+		}
 	}
 	last := Choice{Answer: None, Label: "send all undelivered rows"}
 	if q.known != "" {

@@ -70,6 +70,7 @@ func (f *filterQuestions) askForTime(key, text, none string, columns []rowstore.
 		switch {
 		case len(f.profile.delivered) > 0 && f.profile.setByPublisher(c):
 			q.Default, q.Likely, q.Evidence = None, true, append(q.Evidence, c.Name+" is set only after an attempt, so it may serve cleanup")
+		case slices.Contains(f.draft.facts.Partial, "where") && !mentions(f.mapping.Where, c.Name): // the query ignores it
 		case nameHas(c.Name, "until", "schedule", "after", "available", "next"):
 			q.Default = yamlValue(c.Name)
 		}

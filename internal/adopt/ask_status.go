@@ -55,10 +55,23 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 	}
 	q.routine = !assumed && len(q.Choices) == initial
 	q.Likely = q.Likely || !q.routine && q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
+	if si.draft.facts.knows(q.Key) && q.Default != settingOf(q.Key).format(&si.draft.facts.Table) {
+		q.Default, q.Likely = "", false // the rows contradict the query
+	}
+	si.offerKnownValues(&q, s)
 	if s.Pending != "" && s.Published != "" && s.Failed != "" {
 		q.offer(si.retriedChoice(s))
 	}
 	si.draft.ask(q)
+}
+
+// offerKnownValues adds the pending list without the values whose meaning only the rows suggest.
+func (si *statusInference) offerKnownValues(q *Question, s *rowstore.Status) {
+	known := slices.DeleteFunc(slices.Clone(si.mapping.AlsoPending), func(value string) bool { return mayBePending(value) && !isRetry(value) })
+	if s.Pending != "" && len(known) < len(si.mapping.AlsoPending) && !si.draft.facts.knows(q.Key) {
+		q.offer(Choice{Answer: settingOf(q.Key).format(&rowstore.Table{Status: s, AlsoPending: known})})
+		q.routine = q.routine && !si.draft.report.Tasks // a file for tasks lists no such assumption
+	}
 }
 
 func (si *statusInference) retriedChoice(s *rowstore.Status) Choice {
@@ -90,7 +103,10 @@ func (si *statusInference) offerClaimedRows(q *Question, s *rowstore.Status) {
 	q.Choices[0].Label = "rows left in " + claimed + " are not sent, unless you also map status.publishing and claimed_at"
 	q.Choices = append(q.Choices, Choice{Answer: q.Default, Label: "rows left in " + claimed + " are sent; stop your publisher first"})
 	q.Evidence = append(q.Evidence, "no column was recognized as the time at which a row became "+claimed+", so the relay cannot tell when that claim expires")
-	s.Publishing, si.mapping.AlsoPending = "", append(si.mapping.AlsoPending, claimed)
+	s.Publishing = ""
+	if !facts.knows(q.Key) {
+		si.mapping.AlsoPending = append(si.mapping.AlsoPending, claimed)
+	}
 }
 
 // offerRetriedRows adds the pending lists that include unmapped values or the failed status.

@@ -86,7 +86,7 @@ func columnChoices(columns []rowstore.Column) (choices []Choice) {
 
 // firstQuestions are asked before all others, whose evidence depends on their answers. The written
 // columns precede the payload, which cannot read them.
-var firstQuestions = []string{"status.column", "published_at", "delivered", "status.pending", "status.published", "where", "on_delivery", "payload"}
+var firstQuestions = []string{"status.column", "published_at", "delivered", "zone", "timestamp_zone", "status.pending", "status.published", "where", "on_delivery", "payload"}
 
 func (d *draft) sortQuestions() {
 	rank := func(q Question) int {

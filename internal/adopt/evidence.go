@@ -15,6 +15,8 @@ type subject struct {
 	db      *sample.DB
 	table   *sample.Table
 	mapping *rowstore.Table
+	// expectedZone applies until the mapping has a zone. If it is empty, the server's zone does.
+	expectedZone string
 }
 
 // evidence interprets the sample according to the mapping. It changes neither.
@@ -26,7 +28,7 @@ type evidence struct {
 }
 
 func newEvidence(table *sample.Table, mapping *rowstore.Table) *evidence {
-	e := &evidence{subject: subject{table.DB, table, mapping}}
+	e := &evidence{subject: subject{db: table.DB, table: table, mapping: mapping}}
 	for _, c := range table.Columns {
 		if IsCounter(c) {
 			e.counters = append(e.counters, c.Name)

@@ -88,7 +88,7 @@ func (e *evidence) retryScheduled(rows sample.Rows) bool {
 	if column == "" || len(rows) == 0 || len(e.unattempted(rows)) > 0 {
 		return false
 	}
-	recent := float64(time.Now().Add(-time.Hour).Unix())
+	recent := e.storedNow(column) - time.Hour.Seconds()
 	return !slices.ContainsFunc(rows, func(r sample.Row) bool {
 		at, _ := r.Seconds(column)
 		return at < recent
@@ -102,8 +102,8 @@ func (e *evidence) plannedRetries(rows sample.Rows) sample.Rows {
 
 // awaitingRetry returns the rows whose next attempt is in the future.
 func (e *evidence) awaitingRetry(rows sample.Rows) sample.Rows {
-	column, current := e.retryTimeColumn(), float64(time.Now().Unix())
-	current += float64(e.storedOffset(e.table.Column(column), cmp.Or(e.mapping.Zone, "UTC")))
+	column := e.retryTimeColumn()
+	current := e.storedNow(column)
 	return rows.Where(func(r sample.Row) bool { at, _ := r.Seconds(column); return at > current+1 })
 }
 

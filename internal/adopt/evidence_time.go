@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/words"
@@ -101,13 +102,29 @@ func (s subject) timestampZone() (conversion *sqldb.TimestampZone) {
 }
 
 // storedOffset returns the seconds by which the values of a column are now ahead of UTC according to the mapping.
-func (s subject) storedOffset(c rowstore.Column, zone string) int64 {
+func (s subject) storedOffset(c rowstore.Column) int64 {
 	if z := s.timestampZone(); z.Has(c.Name) {
-		return s.db.Number(`select ` + s.db.SecondsAhead(z.Stored("utc_timestamp()")))
+		return s.db.Constant(`select ` + s.db.SecondsAhead(z.Stored("utc_timestamp()")))
 	} else if c.Is("naive") {
-		return s.db.UTCOffset(zone)
+		return s.db.UTCOffset(s.zone())
 	}
 	return 0
+}
+
+// storedNow returns the current time in the form of Row.Seconds for a column.
+func (s subject) storedNow(column string) float64 {
+	return float64(time.Now().Unix() + s.storedOffset(s.table.Column(column)))
+}
+
+// localNow implements Report.LocalNow. SQLite's clock is the same in all sessions.
+func (s subject) localNow(c rowstore.Column) string {
+	if z := s.timestampZone(); z.Has(c.Name) {
+		return z.Stored("utc_timestamp(6)")
+	}
+	if !c.Is("naive") || s.db.Dialect == outrider.SQLite || s.zone() == "UTC" {
+		return ""
+	}
+	return "(" + s.currentTimeSQL(c) + ")"
 }
 
 // zoneKey returns zone or timestamp_zone for a column that can hold local time, and otherwise "".
@@ -224,7 +241,7 @@ func (e *evidence) correction(key string, shifts []shift) (zone, why string) {
 	if s.other != "" { // the database presumably fills the other column in its own zone
 		return sample.FormatOffset(s.seconds + e.db.UTCOffset("")), s.why
 	}
-	offset := s.seconds + e.storedOffset(e.table.Column(s.column), e.mapping.Zone)
+	offset := s.seconds + e.storedOffset(e.table.Column(s.column))
 	if key == "timestamp_zone" {
 		offset += e.db.UTCOffset("")
 	}

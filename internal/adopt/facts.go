@@ -29,6 +29,9 @@ type Facts struct {
 	// large objects and missing status values are inferred.
 	Exact bool
 
+	// ConvertWhere, if set, rewrites the current time in Table.Where. now is as Report.LocalNow.
+	ConvertWhere func(where string, now func(rowstore.Column) string) string
+
 	Library string // the library that owns the table
 	Tasks   bool   // the rows are tasks for a worker
 	// MaxAttempts is the limit on a task's attempts, or 0. Counter is the column that the query compares with it.

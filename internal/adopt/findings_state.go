@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
@@ -176,7 +175,8 @@ func (rv *review) findAmbiguousFailed() {
 	if s == nil || !isFailure(s.Failed) {
 		return
 	}
-	column, current := rv.evidence.retryTimeColumn(), float64(time.Now().Unix())
+	column := rv.evidence.retryTimeColumn()
+	current := rv.evidence.storedNow(column)
 	waiting := rv.table.RowsWith(s.Column, s.Failed).Where(func(r sample.Row) bool {
 		at, _ := r.Seconds(column)
 		// With a configured mapping, a past time may be that of the relay's own last attempt.

@@ -19,8 +19,9 @@ type inference struct {
 	worker     workerNeeds
 }
 
-func newInference(r *Report) *inference {
+func newInference(r *Report, expectedZone string) *inference {
 	e := newEvidence(r.table, &r.Table)
+	e.expectedZone = expectedZone
 	roles := r.Table
 	roles.Where, roles.Order, roles.ClaimOrder, roles.Key, roles.HeaderColumns = "", nil, nil, "", nil // their columns can have another role too
 	if typeRole.names(roles.Topic) || aggregateTypeRole.names(roles.Topic) {

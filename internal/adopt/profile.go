@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
@@ -205,8 +204,8 @@ func (p *profile) overtaken() sample.Rows {
 
 // zone returns the time zone of timestamps that have none.
 func (s subject) zone() string {
-	if s.mapping.Zone != "" {
-		return s.mapping.Zone
+	if zone := cmp.Or(s.mapping.Zone, s.expectedZone); zone != "" {
+		return zone
 	}
 	zone, _ := s.db.ServerZone()
 	return zone
@@ -214,7 +213,7 @@ func (s subject) zone() string {
 
 // countFuture counts the rows in which a time has not yet come, and those in which it has.
 func (p *profile) countFuture(rows sample.Rows, c rowstore.Column) (future, past int) {
-	current := float64(time.Now().Unix() + p.storedOffset(c, p.zone()))
+	current := p.storedNow(c.Name)
 	for _, r := range rows {
 		if at, ok := r.Seconds(c.Name); ok && at > current+1 {
 			future++

@@ -79,6 +79,7 @@ func (r *Report) factsWith(key, answer string) (Facts, error) {
 	facts.Why[key] = yourAnswer
 	facts.Partial = slices.DeleteFunc(facts.Partial, func(partial string) bool { return partial == key })
 	if key == "where" {
+		facts.ConvertWhere = nil
 		r.keepMarker(&facts)
 	}
 	facts.Questions = slices.DeleteFunc(slices.Clone(facts.Questions), func(q Question) bool { return q.Key == key })
@@ -91,8 +92,10 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 	for len(r.questions) > 0 {
 		q, answer := r.questions[0], r.questions[0].Default
 		switch q.Key {
-		case "key", "header_columns", "on_delivery", "where", "event_id", partitionKey:
+		case "key", "header_columns", "on_delivery", "event_id", partitionKey:
 			answer = cmp.Or(answer, None)
+		case "where":
+			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table), None)
 		case IgnoreKey:
 			answer = q.Choices[len(q.Choices)-1].Answer
 		case "payload", "status.pending":

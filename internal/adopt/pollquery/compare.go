@@ -56,9 +56,9 @@ func (q *Query) Compare(ctx context.Context, pool *sql.DB, r *adopt.Report) *Com
 		r.Finding = append(r.Finding, adopt.Finding{Name: name, What: what, Evidence: evidence, Fix: fix})
 	}
 	const unchecked, again = "the mapping was not compared with the query", "run adopt again with -c FILE, --check and --query"
-	if column := q.localTimeIn(r.Table); column != "" {
-		report("query-zone", "where compares "+column+" with the time of the relay's database session, which can be in another zone than "+r.Table.Zone,
-			r.Table.Where, "convert the current time to "+r.Table.Zone+" in where")
+	if column := q.table.unconverted(r.Table.Where, r.LocalNow); column != nil {
+		report("query-zone", "where compares "+column.Name+" with the time of the relay's database session, which can be in another zone than the column",
+			r.Table.Where, "convert the current time in where, as in "+r.LocalNow(*column))
 	}
 	for _, question := range r.Questions() {
 		onlyExtends := question.Key == "status.pending" && r.Table.Status != nil && r.Table.Status.Pending != ""
@@ -69,15 +69,12 @@ func (q *Query) Compare(ctx context.Context, pool *sql.DB, r *adopt.Report) *Com
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := rowstore.CompareCondition(ctx, pool, q.table.Dialect, r.Present(), q.Condition())
+	c, err := rowstore.CompareCondition(ctx, pool, q.table.Dialect, r.Present(), q.table.convertNow(q.Condition(), r.LocalNow))
 	if err != nil {
 		report("query-unchecked", unchecked, err.Error(), "correct the cause, and "+again)
 		return nil
 	}
 	fix := "compare status.pending, where, except and the time columns with the query"
-	if !isUTC(r.Table.Zone) {
-		fix += "; the query was evaluated in the time zone of this session, which can differ from the publisher's"
-	}
 	if rows := c.OnlyCondition; rows.Count > 0 {
 		report("query-unsent", "the query selects rows that the relay would not send", describe(rows), fix)
 	}
@@ -101,19 +98,4 @@ func describe(rows rowstore.RowCount) string {
 		return "1 row, with ID " + rows.Example
 	}
 	return fmt.Sprintf("%d rows, such as ID %s", rows.Count, rows.Example)
-}
-
-func isUTC(zone string) bool { return zone == "" || zone == "UTC" || zone == "+00:00" }
-
-// localTimeIn returns a column with local times that where compares with the current time, or "".
-func (q *Query) localTimeIn(t rowstore.Table) string {
-	where, _ := tokenize(t.Where, q.table.Dialect) // the comparison reports invalid SQL
-	if isUTC(t.Zone) || !where.has("now", "current_timestamp", "localtimestamp", "sysdate") || where.has("zone", "convert_tz") {
-		return ""
-	}
-	i := slices.IndexFunc(q.table.Columns, func(c rowstore.Column) bool { return c.Is("naive") && where.hasName(c.Name) })
-	if i < 0 {
-		return ""
-	}
-	return q.table.Columns[i].Name
 }

@@ -44,6 +44,7 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 			tr.where = append(library.conjuncts(), tr.where...)
 		}
 		tr.facts.Table.Where, tr.facts.Why["where"] = joinConditions(tr.where), "from the query; other rows are not sent, but retention deletes those that are finished"
+		tr.facts.ConvertWhere = q.table.convertNow
 	}
 	tr.translateClaim()
 	tr.translateOrder()

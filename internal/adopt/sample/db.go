@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -140,6 +141,13 @@ func (d *DB) Strings(query string) (out []string, err error) {
 		d.cached[query] = slices.Clone(out)
 	}
 	return out, err
+}
+
+// Constant is like Number, but runs each query only once.
+func (d *DB) Constant(query string) int64 {
+	texts, _ := d.Strings(query)                            // a failure yields 0
+	n, _ := strconv.ParseFloat(strings.Join(texts, ""), 64) // and so does NULL
+	return int64(n)
 }
 
 // Scalar returns a number. It reports false if the result is NULL or the query fails.

@@ -39,15 +39,15 @@ func (d *DB) UTCOffset(zone string) int64 {
 	switch d.Dialect {
 	case outrider.Postgres:
 		if zone == "" {
-			return d.Number(`select extract(epoch from localtimestamp) - extract(epoch from now())`)
+			return d.Constant(`select extract(epoch from localtimestamp) - extract(epoch from now())`)
 		}
-		return d.Number(`select extract(epoch from now() at time zone ` + d.ZoneLiteral(zone) + `) - extract(epoch from now())`)
+		return d.Constant(`select extract(epoch from now() at time zone ` + d.ZoneLiteral(zone) + `) - extract(epoch from now())`)
 	case outrider.MySQL:
 		to := `@@global.time_zone`
 		if zone != "" {
 			to = d.Literal(zone)
 		}
-		return d.Number(`select timestampdiff(second, t, convert_tz(t, '+00:00', ` + to + `)) from (select utc_timestamp() as t) s`)
+		return d.Constant(`select timestampdiff(second, t, convert_tz(t, '+00:00', ` + to + `)) from (select utc_timestamp() as t) s`)
 	}
 	var h, m int64
 	if n, _ := fmt.Sscanf(zone, "%3d:%d", &h, &m); n == 2 {
