@@ -39,6 +39,8 @@ func TestTroubles(t *testing.T) {
 	}{
 		{"RefusedFailure", refusedFailure, variant{"postgres", "jobs", 1}},
 		{"RefusedSuccess", refusedSuccess, variant{"mysql", "outbox_tasks", 1}},
+		{"RefusedResult", refusedResult, variant{"postgres", "jobs", 1}},
+		{"BrokenTrigger", brokenTrigger, variant{"postgres", "outbox_tasks", 10}},
 		{"RefusedClaim", refusedClaim, variant{"mariadb", "outbox_tasks", 10}},
 		{"RevokedGrant", revokedGrant, variant{"postgres", "outbox_tasks", 1}},
 		{"MissingCharacter", missingCharacter, variant{"mariadb", "jobs", 1}},
@@ -76,13 +78,40 @@ func refusedFailure(s *scene) {
 
 func refusedSuccess(s *scene) {
 	repair := s.refuse(`new.status = 'DONE' and new.id = 1`)
-	s.start(nil)
+	s.start(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Outrider-Result", "kept") })
 	s.awaitOutput(isolatedRow, "status")
 	s.expireClaims()
 	s.othersComplete()
 	s.awaitOutput(isolatedRow, "status")
 	repair()
 	s.completesOnce()
+	s.awaitRows(1, `result = 'kept'`)
+}
+
+func refusedResult(s *scene) {
+	s.start(func(w http.ResponseWriter, r *http.Request) {
+		s.block(w, r)
+		w.Header().Set("Outrider-Result", "invalid")
+	})
+	s.exec(`alter table {table} add check (result <> 'invalid')`) // a worker would not start with this in outbox_tasks
+	s.release()
+	s.othersComplete()
+	s.completesOnce()
+}
+
+// brokenTrigger refuses every success.
+func brokenTrigger(s *scene) {
+	repair := s.refuse(`new.status = 'DONE'`)
+	withResult := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Outrider-Result", "of "+r.Header.Get("Outrider-Row"))
+	}
+	s.add(sound, soundTasks)
+	s.serve(s.application(handlers{troubled: withResult, sound: withResult}))
+	s.awaitCalls(sound, soundTasks)
+	s.awaitOutput(`missing_audit`, "status")
+	repair()
+	s.awaitRows(1+soundTasks, `status = 'DONE' and result = concat('of ', id)`)
+	s.wantCalls(sound, soundTasks)
 }
 
 func refusedClaim(s *scene) {

@@ -69,7 +69,7 @@ func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error 
 	for _, x := range isolated {
 		message := "row isolated as FAILED; correct the cause, then retry or skip it"
 		switch {
-		case x.Waited != outcomeNotSaved:
+		case x.Class == ClassUpdateRejected && x.Waited != outcomeNotSaved:
 			message = "row isolated as FAILED; correct the cause, and its outcome is recorded automatically"
 		case x.Class == ClassClaimRejected:
 			message = "row isolated as FAILED; correct the cause, and it is tried again automatically"
@@ -98,7 +98,11 @@ func (s *Isolation) isolate(t *Tx) (states []*DeliveryState, err error) {
 			Attempts: max(rec.Attempts, why.outcome.Attempts), Class: why.Class, Message: store.CutText(why.message()), LastFailure: now,
 		}
 		x.saveOutcome(why)
+		x.saveResult(s.m, why)
 		states = append(states, x)
+	}
+	if err := s.states.Delete(t, keys); err != nil { // Put would keep an earlier EventKey
+		return nil, err
 	}
 	if err := s.states.Put(t, states); err != nil {
 		return nil, err
@@ -140,7 +144,7 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int, write Outcom
 		if err != nil {
 			return err
 		}
-		if err := s.finisher.Finish(t, delivered, store.Published, s.completable()); err != nil {
+		if err := s.complete(t, delivered); err != nil {
 			return err
 		}
 		if err := s.writeSaved(t, write); err != nil {
@@ -156,7 +160,7 @@ func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int, write Outcom
 		return s.states.Delete(t, slices.Concat(finished, t.Rejected.Others(unclaimed)))
 	})
 	if err == nil && len(finished) > 0 {
-		s.log.Info("isolated rows are now marked as completed; a task's result is not stored", "table", s.m.Name, "rows", s.m.Keys.Describe(finished))
+		s.log.Info("isolated rows are now marked as completed; a task's result is omitted if the database still rejects it", "table", s.m.Name, "rows", s.m.Keys.Describe(finished))
 	}
 	return err
 }

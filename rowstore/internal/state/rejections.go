@@ -25,7 +25,7 @@ type Rejection struct {
 	err       error
 	uncertain bool          // the code of err does not show that the row is at fault
 	unblocked bool          // the row does not block its key
-	outcome   store.Outcome // that could not be written, unless it is a success
+	outcome   store.Outcome // that could not be written; of a success, only its result
 	ofTask    bool          // the outcome is a worker's
 }
 
@@ -73,6 +73,7 @@ func (r *Rejections) SetOutcome(key mapping.SortKey, o *store.Outcome) {
 	switch x := r.Rows[key]; {
 	case x == nil:
 	case o.State == store.Published:
+		x.outcome.Message = o.Message
 		x.Class, x.unblocked = ClassCompletionRejected, true
 	default:
 		x.outcome = *o

@@ -18,8 +18,9 @@ const (
 	outcomeReleased  = -1
 	outcomeFailed    = -2
 	outcomeDiscarded = -3
+	outcomeResult    = -4 // a success; see saveResult
 
-	hasSavedOutcome = `waited <> 0`
+	hasSavedOutcome = `waited <> 0 and class = '` + ClassUpdateRejected + `'`
 	// attemptSeparator precedes the class and the message of the outcome in DeliveryState.Message.
 	attemptSeparator = "; the last attempt failed with: "
 )
