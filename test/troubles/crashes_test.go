@@ -75,7 +75,10 @@ func crashBehindProxy(s *scene) {
 // crashWithTwoInstances has a neighbor that each crash ends too, so that either can be the cause.
 func crashWithTwoInstances(s *scene) {
 	s.add(export, 1)
-	proxy := s.crashing(handlers{export: s.block})
+	proxy := s.crashing(handlers{export: func(w http.ResponseWriter, r *http.Request) {
+		s.block(w, r)
+		ctxtime.Sleep(r.Context(), 500*time.Millisecond) // longer than the retry delay
+	}})
 	s.serve(proxy)
 	s.serve(proxy)
 	s.awaitCalls(troubled, 18) // twice as many as the free deferrals and the attempts

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,9 @@ const (
 	// suspectAfter is the number of apparent crashes from which a task is reported, and runs alone.
 	suspectAfter = 2
 	maxProbes    = 10
+	// Several suspects each wait for up to maxSpread retry delays, at random, so that different instances
+	// stop running them at the same time.
+	maxSpread = 10
 	// maxGatewayTasks limits the tasks whose 502 responses a worker remembers.
 	maxGatewayTasks = 1000
 )
@@ -101,12 +105,16 @@ func (w *worker) sendDetectingCrashes(ctx context.Context, t *store.Task) sink.R
 	if wasUp {
 		h.crashes++
 	}
-	h.expires = time.Now().Add(w.RetryDelay + w.timeoutOf(t) + time.Minute)
+	h.expires = time.Now().Add(maxSpread*w.RetryDelay + w.timeoutOf(t) + time.Minute)
 	gateway.put(t.ID, h)
 	w.reportGateway(ctx, t, h)
-	if wasUp && t.BadGateway && h.crashes >= refusal.Allowance(r.Class) && w.isOnlySuspect(ctx, t) { // the first 502 had no probe
+	if !wasUp || !t.BadGateway || h.crashes < refusal.Allowance(r.Class) { // the first 502 had no probe
+		return r
+	}
+	if w.isOnlySuspect(ctx, t) {
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: errCrashBehindProxy}
 	}
+	r.RetryAfter = max(r.RetryAfter, (1+rand.N[time.Duration](maxSpread))*w.RetryDelay)
 	return r
 }
 
