@@ -84,6 +84,11 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
 	if i < 0 {
+		if len(o.Failures.Groups) > 0 && hasCode(o.Status.Conditions, "rows-isolated") &&
+			!slices.ContainsFunc(o.Failures.Groups, func(g FailureGroup) bool { return !errtext.IsDatabaseClass(g.Class) }) {
+			f.Because = "rows-isolated"
+			return f.remedy("resolve the finding rows-isolated; to see the errors", f.Next)
+		}
 		if slices.ContainsFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Advice.OneAtATime() }) {
 			return f.remedy("find the causes; a task may crash the application, so retry those that lost their connection one at a time", f.Next)
 		}

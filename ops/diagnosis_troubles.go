@@ -78,7 +78,7 @@ func (q *Queries) whyUnrecorded(ctx context.Context, t store.TaskTrouble) string
 	case t.Error == "":
 		return "the write is waiting for a lock or for the database"
 	case q.cfg.masksErrors(ctx):
-		return "the database's error is masked"
+		return "the database's error is masked here, and is in the log of process " + t.Worker
 	}
 	return t.Error
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -128,7 +127,7 @@ func (w *Worker) logTroubles(previous, current map[*store.Task]store.TaskTrouble
 		case sameTrouble(trouble, previous[t]):
 		case trouble.Kind == store.TroubleUnrecorded:
 			w.cfg.Logger.Warn("task outcome is not yet recorded; retrying", "id", t.ID, "row", t.Row,
-				"error", errtext.Logged(cmp.Or(trouble.Error, "the write is waiting for a lock or for the database")))
+				"error", cmp.Or(trouble.Error, "the write is waiting for a lock or for the database"))
 		case trouble.Kind == store.TroubleOverdue:
 			w.cfg.Logger.Warn("task handler ignores its timeout, and holds a slot until it returns", "id", t.ID, "row", t.Row, "type", t.Type,
 				"hint", "restart the process, and pass the handler's context to every call that can block")
