@@ -114,7 +114,7 @@ func (w *worker) sendDetectingCrashes(ctx context.Context, t *store.Task) sink.R
 	if w.isOnlySuspect(ctx, t) {
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: errCrashBehindProxy}
 	}
-	r.RetryAfter = max(r.RetryAfter, (1+rand.N[time.Duration](maxSpread))*w.RetryDelay)
+	r.RetryAfter = max(r.RetryAfter, time.Duration(1+rand.IntN(maxSpread))*w.RetryDelay)
 	return r
 }
 
