@@ -21,9 +21,9 @@ type Tasks interface {
 	// for so long. A try whose worker dies counts like any other.
 	Take(ctx context.Context, p TakeParams) (*Task, time.Duration, error)
 
-	// Renew gives a task's worker a new span, and tells its end; the zero time: not now, since
-	// somebody has the row locked. It waits only briefly for that. While Complete has locked it,
-	// nobody else can take it. ErrCompleted and ErrFenced are as in End.
+	// Renew extends a task's claim, and returns its new expiry. It returns the zero time if another
+	// transaction still locks the row after a short wait. While Complete has locked the row, no other
+	// worker can claim it. ErrCompleted and ErrFenced are as in End.
 	Renew(ctx context.Context, t *Task) (until time.Time, err error)
 
 	// Complete notes in a transaction of the caller's that a task is done. ErrFenced: it is
