@@ -212,9 +212,11 @@ func TestPoolFollowsTheLoad(t *testing.T) {
 		const period = 10 * time.Minute
 		running.Go(func() { f.work(events, period, 25*time.Millisecond, 2*time.Millisecond) })
 		running.Go(func() { f.work(tasks, period, 50*time.Millisecond, 2*time.Millisecond) })
+		// A delivery that meets background work takes another connection. The intervals differ, because
+		// with the test's exact clock, two jobs that met once would otherwise meet every second.
 		for range 2 {
 			running.Go(func() { f.work(pauses, period, time.Second, 2*time.Millisecond) })
-			running.Go(func() { f.work(ops, period, time.Second, 2*time.Millisecond) })
+			running.Go(func() { f.work(ops, period, 937*time.Millisecond, 2*time.Millisecond) })
 			running.Go(func() { f.work(ops, period, time.Minute, 30*time.Millisecond) })
 		}
 		for range 20 {
