@@ -15,7 +15,7 @@ type gauges struct {
 	// InHand is how many events have been started and not been settled, those
 	// of leases that were lost included: all that may be sent again.
 	InHand atomic.Int64
-	// Most is the highest that InHand has been.
+	// Most is the highest total of an inFlight.
 	Most atomic.Int64
 	// Again counts what was sent again, or went back to be, although the broker
 	// may have it.
@@ -49,8 +49,7 @@ func mapGauges(path string) (*gauges, error) {
 	return (*gauges)(unsafe.Pointer(&mem[0])), nil
 }
 
-func (g *gauges) hand(n int) {
-	now := g.InHand.Add(int64(n))
+func (g *gauges) raiseMost(now int64) {
 	for most := g.Most.Load(); now > most && !g.Most.CompareAndSwap(most, now); most = g.Most.Load() {
 	}
 }

@@ -79,21 +79,23 @@ func (p *probe) at(here point) {
 }
 
 // starting counts claims whose start is about to be committed, once each.
-func (p *probe) starting(claims []*store.Claim) {
+func (p *probe) starting(claims []*store.Claim) (change int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range claims {
 		if !p.claims[c] {
 			p.claims[c] = true
-			p.gauges.hand(len(c.Records))
+			change += len(c.Records)
 		}
 	}
+	p.gauges.InHand.Add(int64(change))
+	return change
 }
 
 // settled counts what is in hand no more. What goes back although the broker
 // may have it will be there twice: it had no clear end, or it was sent behind a
 // slow message of its key.
-func (p *probe) settled(settlements []store.Settlement) {
+func (p *probe) settled(settlements []store.Settlement) (change int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := 0
@@ -110,7 +112,8 @@ func (p *probe) settled(settlements []store.Settlement) {
 			delete(p.sent, id)
 		}
 	}
-	p.gauges.hand(n)
+	p.gauges.InHand.Add(int64(n))
+	return n
 }
 
 // sending notes what is handed to the sink, and counts what is sent once more
@@ -152,7 +155,7 @@ func (s probedStore) Join(ctx context.Context, p store.JoinParams) (store.Sessio
 		return nil, err
 	}
 	s.probe.gauges.Joined.Store(1)
-	return probedSession{ses.(nativeSession), s.probe}, nil
+	return probedSession{ses.(nativeSession), s.probe, &inFlight{byLease: map[leaseTerm]int{}}}, nil
 }
 
 type nativeSession interface {
@@ -163,6 +166,7 @@ type nativeSession interface {
 type probedSession struct {
 	nativeSession
 	probe *probe
+	held  *inFlight
 }
 
 func (s probedSession) Commit(ctx context.Context, c store.CommitParams) error {
@@ -170,14 +174,18 @@ func (s probedSession) Commit(ctx context.Context, c store.CommitParams) error {
 	if len(c.Settle) > 0 {
 		p.at(pointSettling)
 	}
-	p.starting(c.Start)
+	started := p.starting(c.Start)
+	total := s.held.add(c.Lease, started)
+	p.gauges.raiseMost(int64(total))
 	err := s.nativeSession.Commit(ctx, c)
 	switch {
 	case errors.Is(err, store.ErrFenced):
+		s.held.lose(c.Lease.ID)
 		p.gauges.Fenced.Add(1)
 		p.gauges.Stale.Add(int64(len(c.Settle)))
 	case err == nil:
-		p.settled(c.Settle)
+		settled := p.settled(c.Settle)
+		s.held.add(c.Lease, settled)
 		if len(c.Settle) > 0 {
 			p.at(pointSettled)
 		}
@@ -191,6 +199,7 @@ func (s probedSession) Commit(ctx context.Context, c store.CommitParams) error {
 func (s probedSession) Claim(ctx context.Context, c store.ClaimParams) (*store.Claim, error) {
 	claim, err := s.nativeSession.Claim(ctx, c)
 	if errors.Is(err, store.ErrFenced) {
+		s.held.lose(c.Lease.ID)
 		s.probe.gauges.Fenced.Add(1)
 	}
 	return claim, err
@@ -198,6 +207,7 @@ func (s probedSession) Claim(ctx context.Context, c store.ClaimParams) (*store.C
 
 func (s probedSession) Renew(ctx context.Context, leases []store.Lease) (store.Renewal, error) {
 	r, err := s.nativeSession.Renew(ctx, leases)
+	s.held.lose(r.Lost...)
 	s.probe.gauges.Fenced.Add(int64(len(r.Lost)))
 	return r, err
 }
