@@ -8,11 +8,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit/override"
 )
 
 // inspectTimeout limits each query of an operator.
-const inspectTimeout = 10 * time.Second
+var inspectTimeout = ctxtime.Limit(10 * time.Second)
 
 // querier is the pool or a transaction.
 type querier interface {

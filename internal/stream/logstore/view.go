@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // inspectTimeout limits each call that only reads for an operator.
-const inspectTimeout = 10 * time.Second
+var inspectTimeout = ctxtime.Limit(10 * time.Second)
 
 // A view is the progress of some destinations at one time. The state of an event is computed from
 // it, and from rows that are read later. Events only advance, so one can appear less advanced than

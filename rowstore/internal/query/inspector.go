@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/partition"
@@ -21,7 +22,7 @@ import (
 )
 
 // Timeout limits one call that an operator makes.
-const Timeout = 10 * time.Second
+var Timeout = ctxtime.Limit(10 * time.Second)
 
 // countCap is the largest number of rows that are counted one by one.
 const countCap = 10_000
