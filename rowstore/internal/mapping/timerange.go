@@ -8,9 +8,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// clockChange is the most by which local times can be out of order.
-const clockChange = 2 * time.Hour
-
 // IndexRange returns the end of a condition that an index on a time column can serve. It selects at
 // least the rows from since to until, inclusive, so the caller must still compare Micros. A zero time
 // is no bound. The result is empty for SQLite columns whose values need not sort by time.
@@ -20,7 +17,7 @@ func (s *Times) IndexRange(name string, since, until time.Time) (where string) {
 	}
 	margin := time.Second // for integers, which are rounded
 	if s.timestamps.Has(name) || s.zone.named && s.IsLocal(name) {
-		margin = clockChange
+		margin += clockChange
 	}
 	add := func(operator string, t time.Time) {
 		if year := t.Year(); year > 1970 && (year < 2038 || t.Before(time.Now())) { // the range of MySQL's TIMESTAMP
