@@ -27,6 +27,7 @@ type Report struct {
 	Tasks   bool     // the rows are tasks for a worker, not messages for a relay
 	Notes   []string // remarks on the mapping as a whole
 	Rows    int64    // the size of the sample, or 0 if it contains all rows
+	Large   bool     // the table has more than sqldb.LargeTable rows
 	Finding []Finding
 	Columns []ColumnUse // empty for a configured mapping
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -139,7 +140,7 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 // retriesHaveAnotherStatus reports whether rows wait for a retry in a status other than the failed one.
 func (si *statusInference) retriesHaveAnotherStatus(s *rowstore.Status) bool {
 	pollsOnlyPending := func(x sample.Index) bool {
-		return selects(x.Where, s.Column, s.Pending) && !selects(x.Where, s.Column, s.Failed)
+		return sqldb.Selects(x.Where, s.Column, s.Pending) && !sqldb.Selects(x.Where, s.Column, s.Failed)
 	}
 	pending := si.table.RowsWith(s.Column, s.Pending)
 	return slices.ContainsFunc(si.table.Indexes, pollsOnlyPending) || len(si.evidence.unattempted(pending)) < len(pending) ||

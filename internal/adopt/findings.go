@@ -70,6 +70,11 @@ func (rv *review) run() error {
 	rv.findTextPriority()
 	rv.findNullPayloads()
 	rv.findBinaryKey()
+	large, err := rv.isLarge()
+	if err != nil {
+		return err
+	}
+	rv.report.Large = large
 	rv.afterChanges().findIndex()
 	rv.findDuplicateIDs()
 	rv.findReusedIDs()

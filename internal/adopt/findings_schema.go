@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"cmp"
+	"database/sql"
 	"fmt"
 	"regexp"
 	"slices"
@@ -55,15 +56,6 @@ func (rv *review) reserved(rows int64) int64 {
 	return rows
 }
 
-// selects reports whether a condition refers to a column and accepts a value, by naming it or by
-// excluding other values.
-func selects(condition, column, word string) bool {
-	text, name := strings.ToLower(condition), regexp.QuoteMeta(strings.ToLower(column))
-	names := strings.Contains(text, strings.ToLower(word)) || word == "false" && strings.Contains(text, "0")
-	not := regexp.MustCompile(`\bnot\s+\(?["` + "`" + `]?` + name + `\b|\b` + name + `["` + "`" + `)]*(?:::[\w ]+)?\s*(?:<>|!=|(?:is\s+)?not\b)`)
-	return strings.Contains(text, strings.ToLower(column)) && names != not.MatchString(text)
-}
-
 // findIndex reports the lack of an index that selects the rows that are due.
 func (rv *review) findIndex() {
 	t := rv.mapping
@@ -75,7 +67,7 @@ func (rv *review) findIndex() {
 	var usable []sqldb.Index
 	for _, x := range rv.table.Indexes {
 		names = append(names, x.String())
-		if x.Where == "" && x.Columns[0] == marker || x.Where != "" && len(t.AlsoPending) == 0 && selects(x.Where, marker, pending) {
+		if x.Where == "" && x.Columns[0] == marker || x.Where != "" && len(t.AlsoPending) == 0 && sqldb.Selects(x.Where, marker, pending) {
 			usable = append(usable, x)
 		}
 	}
@@ -89,14 +81,33 @@ func (rv *review) findIndex() {
 	}
 	switch claim := claimColumns(t); {
 	case len(claim) > 0 && !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, claim[0]) }):
-		rv.add("no-index", "no index orders the pending rows by "+claim[0]+", so every claim sorts all of them", evidence, rv.createIndex("_by_priority", ""))
+		rv.add(NoIndex, "no index orders the pending rows by "+claim[0]+", so every claim sorts all of them", evidence, rv.createIndex("_by_priority", ""))
 	case len(usable) == 0:
-		rv.add("no-index", "no index selects the pending rows, so every poll scans the whole table", evidence, rv.createIndex("_pending", due))
+		rv.add(NoIndex, "no index selects the pending rows, so every poll scans the whole table", evidence, rv.createIndex("_pending", due))
 	case len(claim) == 0 && due != "" && !slices.ContainsFunc(usable, func(x sqldb.Index) bool { return rv.searchesBy(x, due) }):
-		rv.add("no-index", "no index selects the pending rows by "+due+", so every poll reads all scheduled rows", evidence, rv.createIndex("_due", due))
+		rv.add(NoIndex, "no index selects the pending rows by "+due+", so every poll reads all scheduled rows", evidence, rv.createIndex("_due", due))
 	case rv.table.Partial() && t.Status != nil && (rv.lacksIndex(t.Status.Publishing) || rv.lacksIndex(t.Status.Failed)):
-		rv.add("partial-index", "no index selects the claimed and failed rows, so metrics and maintenance scan the whole table", evidence, rv.createIndex("_by_status", due))
+		name := "partial-index"
+		if rv.report.Large {
+			name = NoIndex
+		}
+		rv.add(name, onlyPendingIndexed, evidence, rv.createIndex("_by_status", due))
 	}
+}
+
+// NoIndex is the name of the finding that a table needs an index.
+const NoIndex = "no-index"
+
+const onlyPendingIndexed = "no index selects the claimed and failed rows, so metrics and maintenance scan the whole table"
+
+// isLarge reports whether the table has more than sqldb.LargeTable rows by the server's estimate.
+func (rv *review) isLarge() (large bool, err error) {
+	if !rv.table.Partial() {
+		return false, nil
+	}
+	query := fmt.Sprintf(`select %s > %d`, sqldb.EstimateRows(sqldb.For(rv.db.Dialect), rv.table.Name), sqldb.LargeTable)
+	err = rv.db.Query(query, func(r *sql.Rows) error { return r.Scan(&large) })
+	return large, err
 }
 
 // searchesBy reports whether an index has a column, and no column with mostly distinct values precedes it.
@@ -108,9 +119,7 @@ func (rv *review) searchesBy(x sqldb.Index, column string) bool {
 // lacksIndex reports whether a status value is mapped, and no index selects its rows.
 func (rv *review) lacksIndex(value string) bool {
 	status := rv.mapping.Status.Column
-	return value != "" && !slices.ContainsFunc(rv.table.Indexes, func(x sqldb.Index) bool {
-		return x.Where == "" && x.BeginsWith(status) || selects(x.Where, status, value)
-	})
+	return value != "" && !slices.ContainsFunc(rv.table.Indexes, func(x sqldb.Index) bool { return x.Finds(status, value) })
 }
 
 // createIndex returns the statement for the advised index. due can be empty.
@@ -171,7 +180,7 @@ func (rv *review) findJobs() error {
 		switch s := rv.mapping.Status; {
 		case marker != "" && !strings.Contains(strings.ToLower(job), strings.ToLower(marker)):
 			rv.add("deletes", "a trigger or scheduled job deletes rows regardless of their status, so undelivered events can be lost", oneLine(job), "restrict the statement to delivered rows")
-		case s != nil && s.Failed != "" && selects(job, s.Column, s.Failed):
+		case s != nil && s.Failed != "" && sqldb.Selects(job, s.Column, s.Failed):
 			rv.add("failed-deleted", "a trigger or scheduled job deletes failed events, so they cannot be investigated or retried", oneLine(job), "keep failed rows until an operator retries or skips them")
 		default:
 			rv.add("deletes", "a trigger or scheduled job deletes rows; verify that it keeps undelivered events", oneLine(job), "")

@@ -25,7 +25,7 @@ func (rv *review) findAbandoned() {
 	}
 	where := strings.Join(append(rv.evidence.sendConditions(), stale), " and ")
 	query, among := `select count(*) from `+rv.table.Quoted+` where `+where, ""
-	if marker, _ := rv.evidence.marker(); marker == "" || slices.ContainsFunc(rv.report.Finding, func(f Finding) bool { return f.Name == "no-index" }) {
+	if marker, _ := rv.evidence.marker(); marker == "" || slices.ContainsFunc(rv.report.Finding, func(f Finding) bool { return f.Name == NoIndex && f.What != onlyPendingIndexed }) {
 		query, among = `select count(x) from `+rv.table.Subquery("case when "+where+" then 1 end as x"), rv.table.Scope()
 	}
 	n := rv.db.Number(query)

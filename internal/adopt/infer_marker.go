@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -57,7 +58,7 @@ func (si *statusInference) inferTimeMarker(times []rowstore.Column) {
 	}
 	times = prefer(times, func(c rowstore.Column) bool { return si.evidence.notDeliveryTime(c) == "" })
 	times = prefer(times, func(c rowstore.Column) bool {
-		return slices.ContainsFunc(si.table.Indexes, func(x sample.Index) bool { return selects(x.Where, c.Name, "null") })
+		return slices.ContainsFunc(si.table.Indexes, func(x sample.Index) bool { return sqldb.Selects(x.Where, c.Name, "null") })
 	})
 	switch reason := si.evidence.notDeliveryTime(times[0]); {
 	case reason != "":

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -34,7 +35,7 @@ func (si *statusInference) proposeRetriedFailures(s *rowstore.Status, values []s
 		}
 		rows := si.table.RowsWith(s.Column, value)
 		polled := slices.ContainsFunc(si.table.Indexes, func(x sample.Index) bool {
-			return !x.Unique && strings.Contains(x.Where, si.db.Literal(s.Pending)) && strings.Contains(x.Where, si.db.Literal(value)) && selects(x.Where, s.Column, value)
+			return !x.Unique && strings.Contains(x.Where, si.db.Literal(s.Pending)) && strings.Contains(x.Where, si.db.Literal(value)) && sqldb.Selects(x.Where, s.Column, value)
 		})
 		if polled || dead != "" && (si.evidence.retryScheduled(rows) || si.evidence.fewerAttempts(rows, si.table.RowsWith(s.Column, dead))) {
 			si.mapping.AlsoPending = append(si.mapping.AlsoPending, value)

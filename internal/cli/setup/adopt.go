@@ -187,6 +187,11 @@ func (c *Adopt) report(t *selection.Table, src config.Source, r *adopt.Report, s
 			view.Mapping = append(view.Mapping, mappingView{x.Key, x.Value, x.Why})
 		}
 	}
+	for _, f := range r.Finding {
+		if r.Large && f.Name == adopt.NoIndex { // the findings are easy to miss in a redirected file
+			t.Say("warning: the table has over a million rows, and %s; run: %s", f.What, f.Fix)
+		}
+	}
 	var next string
 	if t.JSON { // in text, it is a comment like the findings, because the output is a configuration file
 		next = c.next(r)

@@ -65,6 +65,7 @@ const (
 type Pool struct {
 	server Server
 	size   Size
+	shared sync.Map // see Shared
 
 	mu       sync.Mutex
 	slots    []*slot // oldest first
