@@ -14,6 +14,7 @@ import (
 var (
 	_ store.Inspector        = (*Store)(nil)
 	_ store.LeaseInspector   = (*Store)(nil)
+	_ store.QuickInspector   = (*Store)(nil)
 	_ store.RowFinder        = (*Store)(nil)
 	_ store.BlockerFinder    = (*Store)(nil)
 	_ store.Scanner          = (*Store)(nil)
@@ -28,7 +29,16 @@ var (
 // Status implements store.Inspector. Beyond a cap, the pending count is estimated and the
 // other counts are lower bounds.
 func (s *Store) Status(ctx context.Context) (store.Status, error) {
-	status, err := s.query.Status(ctx)
+	return s.status(ctx, tablecheck.Recent)
+}
+
+// QuickStatus implements store.QuickInspector.
+func (s *Store) QuickStatus(ctx context.Context) (store.Status, error) {
+	return s.status(ctx, tablecheck.Available)
+}
+
+func (s *Store) status(ctx context.Context, f tablecheck.Freshness) (store.Status, error) {
+	status, err := s.query.Status(ctx, f)
 	status.ClockAdvice = tablecheck.ClockAdvice(s.outbox.Mapping)
 	return status, err
 }

@@ -13,6 +13,7 @@ package rowstore
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -75,7 +76,11 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	o := state.NewOutbox(m, db, background, cfg.Presence, cfg.Logger)
 	o.Relays.Pooled = cfg.Pooled
-	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o), records: history.NewRecords(o),
+	scans, err := tablecheck.NewScans(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: %w", err)
+	}
+	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o, scans), records: history.NewRecords(o),
 		partition: partition.New(o), operator: operate.New(o)}
 	s.reuse = history.NewReuse(o, s.records)
 	s.watcher = watch.New(o, cfg.BusyPoll, cfg.IdlePoll)
@@ -134,4 +139,7 @@ func (s *Store) Maintain(ctx context.Context) error {
 }
 
 // Close implements store.Store.
-func (s *Store) Close() error { return s.outbox.Close() }
+func (s *Store) Close() error {
+	s.survey.Scans.Close()
+	return s.outbox.Close()
+}

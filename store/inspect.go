@@ -150,6 +150,25 @@ type DestinationStatus struct {
 	// while the relays are stopped. It is empty for a Retirer, whose destination
 	// is retired and added again instead.
 	IncludeSQL string `json:"include_sql,omitempty"`
+	// Ages is nil unless the store examines the undelivered events in order to count them.
+	Ages *BacklogAges `json:"-"`
+}
+
+// BacklogAges has the details of DestinationStatus.OldestPending.
+type BacklogAges struct {
+	// ByType has the highest age among the examined events of each type.
+	ByType map[string]time.Duration
+	// Unexamined is the age of the first event that was not examined, or 0.
+	Unexamined time.Duration
+	// FirstPublishing is the creation time of the oldest event that is being sent, or zero.
+	FirstPublishing time.Time
+}
+
+// QuickInspector is an Inspector whose Status can have to read a whole table.
+type QuickInspector interface {
+	// QuickStatus is like Status, but takes the counts that need such a scan from the last one, and
+	// repeats it in the background. Until a scan has succeeded, they are lower bounds.
+	QuickStatus(ctx context.Context) (Status, error)
 }
 
 // ReasonUnmappedStatus is the Entry.Reason of a row whose status in an adopted

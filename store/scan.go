@@ -36,6 +36,9 @@ type ScanParams struct {
 	// InKeyOrder returns the events of Key in the order of their delivery, if that differs from the
 	// row order. FromRow and ToRow then refer to that order, and their rows and that of After must exist.
 	InKeyOrder bool
+	// ByTime returns the events in the order of their creation, if the row IDs are not integers and
+	// the store need not sort its finished rows for it; see ScanPage.NotByTime. InKeyOrder takes precedence.
+	ByTime bool
 	// Limit is the most rows in a page. 0: 50. Maximum: MaxRows. A row has one
 	// result for each destination, and a page never splits them.
 	Limit int
@@ -60,6 +63,8 @@ type ScanPage struct {
 	Next string
 	// Now is the time by the database's clock.
 	Now time.Time
+	// NotByTime reports that ByTime had no effect, and that the order of the row IDs can be random.
+	NotByTime bool
 }
 
 // Scanned is the state of one event for one destination.

@@ -27,7 +27,7 @@ type Service struct {
 
 // New returns the Service of a table.
 func New(o *state.Outbox, survey *tablecheck.Survey, rowSecurity *tablecheck.RowSecurity, reuse *history.Reuse) *Service {
-	return &Service{o: o, survey: survey, rowSecurity: rowSecurity, reuse: reuse, stuck: stuckRows{o: o}}
+	return &Service{o: o, survey: survey, rowSecurity: rowSecurity, reuse: reuse, stuck: stuckRows{o: o, scans: survey.Scans}}
 }
 
 // Maintain does the work of store.Maintainer, except for trimming the delivery records. It removes
@@ -81,6 +81,7 @@ func (s *Service) repair(ctx context.Context) error {
 // which the next owner of their lease recovers.
 type stuckRows struct {
 	o        *state.Outbox
+	scans    *tablecheck.Scans
 	searched time.Time     // the end of the last search
 	took     time.Duration // its duration, including waits for locks
 }
@@ -94,14 +95,18 @@ func (s *stuckRows) release(ctx context.Context) error {
 	}
 	began := time.Now()
 	defer func() { s.searched, s.took = time.Now(), time.Since(began) }()
-	stuck := o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, -o.StuckAfter)
+	located, err := s.scans.Locate(ctx, tablecheck.Recent)
+	if err != nil {
+		return err
+	}
+	stuck := located.Claimed().And(o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<`, -o.StuckAfter))
 	for n := state.MaintenanceBatch; n >= state.MaintenanceBatch; {
 		err := o.Isolation.Write(ctx, o.Background, func(t *state.Tx) error {
 			owned, err := o.Claims.Owned(t)
 			if err != nil {
 				return err
 			}
-			keys, err := o.Keys.Select(t, o.Quoted+` where `+stuck+` limit `+strconv.Itoa(state.MaintenanceBatch+len(owned))+t.SkipLocked())
+			keys, err := o.Keys.Select(t, o.Quoted+` where `+stuck.Where+` limit `+strconv.Itoa(state.MaintenanceBatch+len(owned))+t.SkipLocked(), stuck.Args...)
 			if err == nil { // read the owners again, now that the rows are locked
 				keys, err = o.Claims.Unowned(t, keys)
 			}

@@ -8,11 +8,14 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
+// Indexable reports whether an index on a column has the order of time. On SQLite, it can mix formats.
+func (s *Times) Indexable(name string) bool { return !s.loose[name] }
+
 // IndexRange returns the end of a condition that an index on a time column can serve. It selects at
 // least the rows from since to until, inclusive, so the caller must still compare Micros. A zero time
-// is no bound. The result is empty for SQLite columns whose values need not sort by time.
+// is no bound. The result is empty unless the column is Indexable.
 func (s *Times) IndexRange(name string, since, until time.Time) (where string) {
-	if s.loose[name] {
+	if !s.Indexable(name) {
 		return ``
 	}
 	margin := time.Second // for integers, which are rounded

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -36,7 +37,8 @@ type counter struct {
 func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKey) (store.DestinationStatus, error) {
 	leases, err := readLeases(ctx, s.o)
 	c := &counter{snap: s, orphans: orphans, unheld: store.Unheld(leases), blocked: map[string]bool{},
-		total: store.DestinationStatus{Name: s.destination, Leases: leases, FailedByType: map[string]int64{}}}
+		total: store.DestinationStatus{Name: s.destination, Leases: leases, FailedByType: map[string]int64{},
+			Ages: &store.BacklogAges{ByType: map[string]time.Duration{}}}}
 	if err == nil && !s.excludesAll {
 		err = c.countUnfinished(ctx)
 	}
@@ -51,14 +53,12 @@ func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKe
 
 // countedRange describes rows that an index returns in order.
 type countedRange struct {
-	table, where, order string
-	args                []any
-	byID                bool // the order is that of the IDs
+	mapping.Range
+	order string
+	byID  bool // the order is that of the IDs
 }
 
-func (r countedRange) from() string { return r.table + ` where ` + r.where + r.order }
-
-func (r countedRange) with(args ...any) []any { return slices.Concat(r.args, args) }
+func (r countedRange) from() string { return r.From() + r.order }
 
 func (c *counter) countUnfinished(ctx context.Context) (err error) {
 	o, d := c.snap.o, &c.total
@@ -68,37 +68,73 @@ func (c *counter) countUnfinished(ctx context.Context) (err error) {
 		err = c.countPending(ctx)
 	}
 	if err == nil && o.MarksClaims() {
-		err = c.countRows(ctx, o.Where.Claimed+` limit ?`, &d.Publishing)
+		err = c.countClaimed(ctx)
 	}
 	switch {
 	case err != nil:
 	case o.Builtin:
 		err = c.countFailed(ctx)
 	case o.HasFailedStatus():
-		err = c.countRows(ctx, firstFailed(o), &d.Failed)
+		err = c.countFailedRows(ctx)
 	}
 	d.BlockedKeys.N = int64(len(c.blocked))
 	return err
 }
 
+func (c *counter) countClaimed(ctx context.Context) error {
+	claimed, err := c.snap.claimed(ctx)
+	if err != nil {
+		return err
+	}
+	c.total.Publishing.Estimate = c.snap.located.Partial
+	_, err = c.countRows(ctx, claimed.From()+` limit ?`, claimed.Args, &c.total.Publishing)
+	return err
+}
+
+func (c *counter) countFailedRows(ctx context.Context) error {
+	failed, err := c.snap.failed(ctx)
+	if err != nil {
+		return err
+	}
+	from := failed.From() + ` limit ?`
+	if !c.snap.located.Scanned() {
+		from = failed.Table + ` where ` + firstFailed(c.snap.o)
+	}
+	c.total.Failed.Estimate = c.snap.located.Partial
+	_, err = c.countRows(ctx, from, failed.Args, &c.total.Failed)
+	return err
+}
+
 func (c *counter) countPending(ctx context.Context) error {
-	o, d := c.snap.o, &c.total
-	order := o.Keys.OrderBy()
+	o := c.snap.o
 	if o.AvailableAt != "" {
 		at := o.Qualified(o.AvailableAt)
 		for _, where := range o.Where.PendingRanges() {
-			if err := c.countRows(ctx, where+` and `+at+` is not null order by `+at+indexLimit(o), &d.Scheduled); err != nil {
+			if _, err := c.countRows(ctx, o.ByStatus+` where `+where+` and `+at+` is not null order by `+at+indexLimit(o), nil, &c.total.Scheduled); err != nil {
 				return err
 			}
 		}
-		if o.SortsUndelayed(cmp.Or(cmp.Or(o.Order...), o.ID)) {
-			order = at + `, ` + order
+	}
+	sorted, terms := cmp.Or(cmp.Or(o.Order...), o.ID), o.Keys.OrderTerms()
+	if o.OldestFirst() && hasRandomIDs(o.Mapping) {
+		sorted, terms = o.CreatedAt, []string{o.Times.SortBy(o.CreatedAt)}
+	}
+	for _, r := range o.Where.PendingByStatus(sorted) {
+		r = o.Where.OnlyUndelayed(r, sorted)
+		if err := c.countUndelayed(ctx, countedRange{r, ` order by ` + strings.Join(slices.Concat(r.Lead, terms), `, `), canSample(o)}); err != nil {
+			return err
 		}
 	}
-	r := countedRange{table: o.ByStatus, where: o.Where.Pending + o.Where.Undelayed(), order: ` order by ` + order, byID: canSample(o)}
-	if err := c.countRows(ctx, r.where+r.order+` limit ?`, &d.Pending); err != nil || !d.Pending.Estimate {
+	return nil
+}
+
+func (c *counter) countUndelayed(ctx context.Context, r countedRange) error {
+	o, d := c.snap.o, &c.total
+	next, err := c.countRows(ctx, r.from()+` limit ?`, r.Args, &d.Pending)
+	if err != nil || next == nil {
 		return err
 	}
+	c.stopAt(next)
 	if !r.byID {
 		r.order = ``
 	}
@@ -107,17 +143,30 @@ func (c *counter) countPending(ctx context.Context) error {
 	return err
 }
 
-// countRows adds up to countCap rows. If there are more, capped becomes an estimate. where ends with a LIMIT clause.
-func (c *counter) countRows(ctx context.Context, where string, capped *store.Count) error {
-	o := c.snap.o
-	rows, err := c.snap.entries(ctx, o.Records.Bare, o.ByStatus+` where `+where, countCap+1)
+// countRows adds up to countCap rows. If there are more, it returns the next one, and capped becomes an
+// estimate. from ends with a LIMIT clause.
+func (c *counter) countRows(ctx context.Context, from string, args []any, capped *store.Count) (next *entryRow, err error) {
+	rows, err := c.snap.entries(ctx, c.snap.o.Records.Bare, from, append(slices.Clip(args), countCap+1)...)
 	if len(rows) > countCap {
-		rows, capped.Estimate = rows[:countCap], true
+		next, rows = &rows[countCap], rows[:countCap]
+		capped.Estimate = true
 	}
 	for i := range rows {
 		c.add(&rows[i])
 	}
-	return err
+	return next, err
+}
+
+// stopAt records the first pending row of a range that is not examined.
+func (c *counter) stopAt(r *entryRow) {
+	c.total.Ages.Unexamined = max(c.total.Ages.Unexamined, c.age(&r.entry))
+}
+
+func (c *counter) age(e *store.Entry) time.Duration {
+	if e.CreatedAt.IsZero() {
+		return 0
+	}
+	return max(0, time.Duration(c.snap.now-e.CreatedAt.UnixMicro())*time.Microsecond)
 }
 
 // indexLimit returns the LIMIT clause for rows in the order of an index. It hides the number from
@@ -141,27 +190,28 @@ func firstFailed(o *state.Outbox) string {
 
 func (c *counter) add(r *entryRow) {
 	e, d := &r.entry, &c.total
-	var age time.Duration
-	if !e.CreatedAt.IsZero() {
-		age = max(0, time.Duration(c.snap.now-e.CreatedAt.UnixMicro())*time.Microsecond)
+	age := c.age(e)
+	if e.State == store.Pending || e.State == store.InHand || e.State == store.Waiting {
+		d.OldestPending = max(d.OldestPending, age)
+		d.Ages.ByType[e.Type] = max(d.Ages.ByType[e.Type], age)
 	}
 	switch e.State {
 	case store.Pending:
 		d.Pending.N++
-		d.OldestPending = max(d.OldestPending, age)
 		if head := c.snap.live.Heads[e.Key]; e.Reason != reasonNew && (head == nil || !cause.IsRelease(head.Class, head.Message)) {
 			c.blocked[e.Key] = true
 			d.OldestBlocked = max(d.OldestBlocked, age)
 		}
 	case store.InHand:
 		d.Publishing.N++
-		d.OldestPending = max(d.OldestPending, age)
+		if first := d.Ages.FirstPublishing; age > 0 && (first.IsZero() || e.CreatedAt.Before(first)) {
+			d.Ages.FirstPublishing = e.CreatedAt
+		}
 		if c.stuck(r) {
 			d.Stuck.N++
 		}
 	case store.Waiting:
 		d.Waiting.N++
-		d.OldestPending = max(d.OldestPending, age)
 	case store.Scheduled:
 		d.Scheduled.N++
 	case store.Failed:
@@ -269,7 +319,7 @@ func countBeyond(ctx context.Context, o *state.Outbox, r countedRange, counted i
 	var n int64
 	var start sql.NullString
 	err := o.DB.Row(ctx, []any{&n, &start}, `select count(*), `+edge+`(outrider_id)
-		from (select `+id+` as outrider_id from `+r.from()+` limit ?) counted`, r.with(limit)...)
+		from (select `+id+` as outrider_id from `+r.from()+` limit ?) counted`, r.With(limit)...)
 	count := store.Count{N: max(0, n-counted), Estimate: true, Approximate: n < limit}
 	last, unsigned := strconv.ParseInt(start.String, 10, 64)
 	if err != nil || n < limit || !canSample(o) || unsigned != nil {
@@ -279,8 +329,8 @@ func countBeyond(ctx context.Context, o *state.Outbox, r countedRange, counted i
 	n, err = streamscan.Estimate(ctx, func(ctx context.Context, from, to int64, limit int) (sample streamscan.Sample, err error) {
 		err = o.DB.Row(ctx, []any{&sample.Rows, &sample.Matches, &sample.First, &sample.Last, &sample.Highest}, `
 			select count(*), count(outrider_match), coalesce(min(outrider_id), 0), coalesce(max(outrider_id), 0), coalesce((select max(`+id+`)`+rows+`), 0)
-			from (select `+id+` as outrider_id, case when `+r.where+` then 1 end as outrider_match`+rows+` order by `+o.Keys.OrderBy()+` limit ?) sample`,
-			append([]any{from, to}, r.with(from, to, limit)...)...)
+			from (select `+id+` as outrider_id, case when `+r.Where+` then 1 end as outrider_match`+rows+` order by `+o.Keys.OrderBy()+` limit ?) sample`,
+			append([]any{from, to}, r.With(from, to, limit)...)...)
 		return sample, err
 	}, last+1)
 	if !r.byID { // the samples include the rows that were counted

@@ -45,7 +45,7 @@ func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding
 		return nil, err
 	}
 	unmappedErr := s.loadUnmapped(ctx)
-	orphans, err := findOrphans(ctx, in.o)
+	orphans, err := findOrphans(ctx, s)
 	if err := errors.Join(unmappedErr, err, s.loadLive(ctx, state.IsIsolated)); err != nil {
 		return nil, err
 	}

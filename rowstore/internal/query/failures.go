@@ -13,7 +13,7 @@ import (
 // CountFailures implements store.FailureCounter. Of more than 10,000 FAILED events it counts the
 // first and the last 5,000, and marks the counts as estimates: they are lower bounds.
 func (in *Inspector) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
 	rows, capped, err := in.sampleFailures(ctx, destination)
 	if err != nil {

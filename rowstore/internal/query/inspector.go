@@ -24,6 +24,9 @@ import (
 // Timeout limits one call that an operator makes.
 var Timeout = ctxtime.Limit(10 * time.Second)
 
+// scanTimeout replaces Timeout for a call that can read the whole table.
+const scanTimeout = time.Minute
+
 // countCap is the largest number of rows that are counted one by one.
 const countCap = 10_000
 
@@ -46,12 +49,20 @@ func (in *Inspector) wrap(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("rowstore: %s: %w", operation, in.o.DB.Explain(err))
+	return fmt.Errorf("rowstore: %s: %w", operation, in.o.DB.Explain(in.survey.Scans.Explain(err)))
+}
+
+// limit bounds a call that searches by status. scans is true if it can read all rows in spite of an index on that.
+func (in *Inspector) limit(ctx context.Context, scans bool) (context.Context, context.CancelFunc) {
+	if scans || in.survey.Scans.Slow() {
+		return context.WithTimeout(ctx, scanTimeout)
+	}
+	return context.WithTimeout(ctx, Timeout)
 }
 
 // Show implements store.Inspector.
 func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
 	s, err := in.snapshot(ctx)
 	if err == nil {
@@ -72,7 +83,7 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 	}
 	var orphans []mapping.SortKey
 	if slices.ContainsFunc(rows, func(r entryRow) bool { return r.entry.State == store.InHand }) {
-		if orphans, err = findOrphans(ctx, o); err != nil {
+		if orphans, err = findOrphans(ctx, s); err != nil {
 			return nil, in.wrap("show "+id, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -28,7 +29,7 @@ func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error)
 	if o.Kind() == outrider.SQLite || o.Delivered == mapping.ByNote { // delivery locks no row of the table
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
 	from, args := o.Where.FirstPending(mapping.PendingQuery{}, store.DiagnosisSample)
 	found, err := in.checkLocksOf(ctx, "pending", o.Where.Pending, from, args...)
@@ -36,8 +37,12 @@ func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error)
 		return found, err
 	}
 	// Renewals skip locked rows too.
-	from = o.ByStatus + ` where ` + o.Where.Claimed + o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<=`, -o.StuckAfter/2) + ` limit ?`
-	return in.checkLocksOf(ctx, "claimed", o.Where.Claimed, from, store.DiagnosisSample)
+	located, err := in.survey.Scans.Locate(ctx, tablecheck.Recent)
+	if err != nil {
+		return nil, in.wrap("find locked rows", err)
+	}
+	old := located.Claimed().And(o.Where.Owned + ` and ` + o.Times.Compare(o.ClaimedAt, `<=`, -o.StuckAfter/2))
+	return in.checkLocksOf(ctx, "claimed", o.Where.Claimed, old.From()+` limit ?`, old.With(store.DiagnosisSample)...)
 }
 
 // checkLocksOf examines the rows that from selects. They are in a state that has a name and a condition.

@@ -136,25 +136,43 @@ func (o *Observer) readOnly(ctx context.Context, f func(sqldb.Querier) error) er
 // those values. Without Recency, it returns the largest IDs, and all values are 0.
 func (o *Observer) Newest(ctx context.Context, limit int) (ids []string, ranks []int64, err error) {
 	m := o.m
-	rank, where, order := `0`, ``, m.Qualified(m.ID)+` desc`
-	if o.Recency != "" {
-		rank, where = m.Times.Micros(o.Recency), ` where `+m.Quote(o.Recency)+` is not null`
-		if m.Columns[o.Recency].Class == sqldb.Integer {
-			rank = `cast(` + m.Quote(o.Recency) + ` as ` + m.Bigint() + `)`
-		}
-		order = m.Qualified(o.Recency) + ` desc` // without a tie-breaker, an index on the column suffices
-	}
 	key, value := m.Keys.Scanner(), sql.NullInt64{}
 	err = o.readOnly(ctx, func(q sqldb.Querier) error {
+		parts, err := sortedParts(q, m, o.Recency)
+		if err != nil {
+			return err
+		}
 		return q.Rows(func(r *sql.Rows) error {
 			if err := r.Scan(key.Dest(&value)...); err != nil {
 				return err
 			}
 			ids, ranks = append(ids, m.Keys.RowID(key.Key())), append(ranks, value.Int64)
 			return nil
-		}, `select `+m.Keys.Columns()+`, `+rank+` from `+m.Quoted+where+` order by `+order+` limit ?`, limit)
+		}, o.newestQuery(parts, limit))
 	})
 	return ids, ranks, err
+}
+
+// newestQuery merges the newest rows of some parts of the table. It is one statement, because rows move between them.
+func (o *Observer) newestQuery(parts []string, limit int) string {
+	m := o.m
+	rank, where, order := `0`, ``, m.Qualified(m.ID)
+	if o.Recency != "" {
+		rank, where = m.Times.Micros(o.Recency), ` and `+m.Quote(o.Recency)+` is not null`
+		if m.Columns[o.Recency].Class == sqldb.Integer {
+			rank = `cast(` + m.Quote(o.Recency) + ` as ` + m.Bigint() + `)`
+		}
+		order = m.Qualified(o.Recency) // without a tie-breaker, an index on the column suffices
+	}
+	last := ` desc limit ` + strconv.Itoa(limit)
+	queries := make([]string, len(parts))
+	for i, part := range parts {
+		queries[i] = `select ` + m.Keys.Columns() + `, ` + rank + ` as outrider_rank from ` + m.Quoted + ` where ` + part + where + ` order by ` + order + last
+	}
+	if len(queries) == 1 {
+		return queries[0]
+	}
+	return `(` + strings.Join(queries, `) union all (`) + `) order by outrider_rank` + last
 }
 
 // Due returns the IDs of the first rows that a relay would send now.

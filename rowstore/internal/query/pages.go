@@ -24,7 +24,7 @@ const (
 
 // List implements store.Inspector. If many rows did not match, a page that is not full can have Next set.
 func (in *Inspector) List(ctx context.Context, p store.ListParams) (store.Page, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := in.limit(ctx, p.Key != "")
 	defer cancel()
 	if _, ok := in.o.Keys.ParseID(p.AfterRow); !ok && p.AfterRow != "" {
 		return store.Page{}, outrider.WithHint(fmt.Errorf("rowstore: list: %q is %w", p.AfterRow, store.ErrNotRowID), "use the last row id of the previous page")
@@ -52,7 +52,7 @@ func (in *Inspector) List(ctx context.Context, p store.ListParams) (store.Page, 
 // Scan implements store.Scanner. Rows are in the order of the ID column. In an adopted table,
 // finding a state or a key is fast only if an index begins with its column.
 func (in *Inspector) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := in.limit(ctx, p.Key != "")
 	defer cancel()
 	page, err := in.scanPage(ctx, p)
 	if err != nil {
@@ -70,18 +70,19 @@ func (in *Inspector) scanPage(ctx context.Context, p store.ScanParams) (page sto
 	if err != nil {
 		return page, err
 	}
-	page = store.ScanPage{Now: time.UnixMicro(q.snap.now).UTC(), Next: rowid.Format(q.after)}
+	page = store.ScanPage{Now: time.UnixMicro(q.snap.now).UTC(), Next: q.cursor(q.after, q.afterTime),
+		NotByTime: p.ByTime && hasRandomIDs(in.o.Mapping) && !q.inTimeOrder && !q.inKeyOrder}
 	records, n, err := readContent(ctx, q.snap, rows, p.Content)
 	if err != nil {
 		return page, err
 	}
 	if n < len(rows) {
-		rows, page.Next = rows[:n], rows[n-1].Record.Row
+		rows, page.Next = rows[:n], q.cursor(rows[n-1].Record.Row, rows[n-1].Record.CreatedAt)
 	}
 	erased, err := findErased(in.o.DB.With(ctx), in.o.Mapping, rows)
 	for i := range rows {
 		r := &rows[i]
-		event := store.Scanned{Entry: r.entry, Cursor: r.Record.Row, Erased: slices.Contains(erased, r.Key)}
+		event := store.Scanned{Entry: r.entry, Cursor: q.cursor(r.Record.Row, r.Record.CreatedAt), Erased: slices.Contains(erased, r.Key)}
 		if full := records[r.Key]; full != nil {
 			event.Record = &full.Record
 		} else if p.Content != store.EntryOnly { // deleted during the scan

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -23,7 +24,7 @@ func (in *Inspector) LastForeignClaim(ctx context.Context) (last store.ForeignCl
 	if o.Builtin || o.ClaimedBy == "" {
 		return last, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
 	var owner sql.NullString
 	var micros sql.NullInt64
@@ -43,8 +44,12 @@ func (in *Inspector) LastForeignClaim(ctx context.Context) (last store.ForeignCl
 	}
 	// A row was not claimed before its creation.
 	elapsed := o.Now() + ` - coalesce(` + o.Times.Micros(o.ClaimedAt) + `, ` + o.Times.Micros(o.CreatedAt) + `)`
-	for _, from := range claimSamples(o.Mapping) {
-		err = o.DB.Rows(ctx, scan, `select `+o.Keys.Columns()+`, `+o.Text(o.ClaimedBy)+`, `+elapsed+` from `+from+` limit ?`, countCap)
+	located, err := in.survey.Scans.Locate(ctx, tablecheck.Recent)
+	if err != nil {
+		return last, in.wrap("find the claims of other programs", err)
+	}
+	for _, sample := range claimSamples(o.Mapping, located) {
+		err = o.DB.Rows(ctx, scan, `select `+o.Keys.Columns()+`, `+o.Text(o.ClaimedBy)+`, `+elapsed+` from `+sample.From()+` limit ?`, sample.With(countCap)...)
 		if err != nil {
 			return store.ForeignClaim{}, in.wrap("find the claims of other programs", err)
 		}
@@ -55,15 +60,19 @@ func (in *Inspector) LastForeignClaim(ctx context.Context) (last store.ForeignCl
 	return last, nil
 }
 
-// claimSamples returns the parts that follow FROM in the queries for rows that can show a claim. It omits
-// those in which Outrider leaves or writes a claimed_by that is not its own.
-func claimSamples(m *mapping.Mapping) []string {
-	samples := []string{m.ByStatus + ` where ` + m.Where.Claimed}
+// claimSamples returns the rows that can show a claim. It omits those in which Outrider leaves or writes
+// a claimed_by that is not its own.
+func claimSamples(m *mapping.Mapping, located tablecheck.Located) []mapping.Range {
+	samples := []mapping.Range{located.Claimed()}
 	if _, overwritten := m.Spec.OnFailure[m.ClaimedBy]; m.HasFailedStatus() && !overwritten {
-		samples = append(samples, m.ByStatus+` where `+m.Where.StatusIs(m.Status.Failed))
+		samples = append(samples, located.Failed())
 	}
-	if _, overwritten := m.Spec.OnDelivery[m.ClaimedBy]; !overwritten {
-		samples = append(samples, m.ByID+` where `+mapping.Unless(` and `+m.Where.Open)+` order by `+m.Qualified(m.ID)+` desc`)
+	if _, overwritten := m.Spec.OnDelivery[m.ClaimedBy]; overwritten {
+		return samples
 	}
-	return samples
+	newest := mapping.Range{Table: m.ByID, Where: mapping.Unless(` and `+m.Where.Open) + ` order by ` + m.Qualified(m.ID) + ` desc`}
+	if column := recencyColumn(m); column != m.ID && m.SortsEachStatus(column) {
+		newest = mapping.Range{Table: m.ByStatus, Where: m.Where.StatusIs(m.Status.Published) + ` order by ` + m.Qualified(column) + ` desc`}
+	}
+	return append(samples, newest)
 }

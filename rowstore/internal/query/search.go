@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -22,18 +20,20 @@ const (
 	timeWindow      = 25_000 // rows that one step examines for a range of creation times
 )
 
-// search finds rows in ID order, or in the order of delivery. Each step takes the first candidates from every source of its
+// search finds rows in the order of their IDs, delivery or creation. Each step takes the first candidates from every source of its
 // plan, and then computes the exact states of the first among them.
 type search struct {
 	plan
-	snap            *snapshot
-	eventType       string // "" matches all
-	from, to, after any    // row IDs; nil means no bound
+	eventType       string    // "" matches all
+	from, to, after any       // row IDs; nil means no bound
+	afterTime       time.Time // the creation time of after
 	inKeyOrder      bool
+	inTimeOrder     bool
 }
 
 func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *search, err error) {
 	q = &search{plan: plan{o: in.o, params: p}}
+	q.cutTimeCursor()
 	if err := q.parseBounds(); err != nil {
 		return nil, err
 	}
@@ -46,8 +46,30 @@ func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *sear
 	if err := q.chooseOrder(ctx); err != nil {
 		return nil, err
 	}
-	return q, q.build(ctx, q.snap.inFlight)
+	return q, q.choosePlan(ctx)
 }
+
+// choosePlan builds the plan for the order of time if that is possible, and otherwise for that of chooseOrder.
+func (q *search) choosePlan(ctx context.Context) error {
+	if q.inTimeOrder || q.canOrderByTime() {
+		q.sorted = q.o.CreatedAt
+		if err := q.build(ctx); err != nil || q.inTimeOrder {
+			return err
+		}
+		if lacks, err := q.lacksTimes(ctx); err != nil || !lacks {
+			q.inTimeOrder = true
+			return err
+		}
+	}
+	q.sorted = q.o.ID
+	if q.inKeyOrder {
+		q.sorted = q.o.OrderColumns[0].Name
+	}
+	return q.build(ctx)
+}
+
+// advance continues the search after a row.
+func (q *search) advance(r *entryRow) { q.after, q.afterTime = q.o.Keys.ID(r.Key), r.Record.CreatedAt }
 
 // chooseOrder sets inKeyOrder, unless a row of the key has NULL in an order column, which no bound could select.
 func (q *search) chooseOrder(ctx context.Context) error {
@@ -105,7 +127,7 @@ func (q *search) page(ctx context.Context, steps int) (found []entryRow, err err
 			return nil, err
 		}
 		if found = append(found, rows...); len(found) > limit {
-			q.after = q.o.Keys.ID(found[limit-1].Key)
+			q.advance(&found[limit-1])
 			return found[:limit], nil
 		}
 		if q.after == nil {
@@ -143,31 +165,45 @@ func (q *search) step(ctx context.Context, n int) ([]entryRow, error) {
 		return q.step(ctx, n)
 	default:
 		rows = rows[:certain]
-		q.after = q.o.Keys.ID(rows[certain-1].Key)
+		q.advance(&rows[certain-1])
 	}
 	return slices.DeleteFunc(rows, func(r entryRow) bool { return !q.matches(&r.entry) }), nil
 }
 
 // first returns the part that follows FROM in a query for the first n rows of a range after
 // q.after, up to the ID end unless it is nil.
-func (q *search) first(r rowRange, end any, n int) (from string, args []any) {
+func (q *search) first(r mapping.Range, end any, n int) (from string, args []any) {
+	var terms []string
+	if q.inTimeOrder {
+		r, terms = q.afterInTime(r)
+	} else {
+		r, terms = q.withinBounds(r, end)
+	}
+	direction := ``
+	if q.params.Descending {
+		direction = ` desc`
+	}
+	return r.From() + ` order by ` + strings.Join(slices.Concat(r.Lead, terms), direction+`, `) + direction + ` limit ` + strconv.Itoa(n), r.Args
+}
+
+// withinBounds restricts a range to the bounds that are row IDs, and returns the terms of its order.
+func (q *search) withinBounds(r mapping.Range, end any) (mapping.Range, []string) {
 	terms := []string{q.o.Qualified(q.o.ID)}
 	position, boundary := terms[0], q.o.Placeholder(q.o.IDColumn)
 	if q.inKeyOrder {
 		terms, position = q.o.Keys.OrderTerms(), `(`+q.o.Keys.OrderBy()+`)`
 		boundary = `(select ` + q.o.Keys.OrderBy() + ` from ` + q.o.ByID + ` where ` + q.o.Qualified(q.o.ID) + ` = ` + boundary + `)`
 	}
-	operators, direction := []string{` >= `, ` <= `, ` > `, ` <= `}, ``
+	operators := []string{` >= `, ` <= `, ` > `, ` <= `}
 	if q.params.Descending {
-		operators, direction = []string{` >= `, ` <= `, ` < `, ` >= `}, ` desc`
+		operators = []string{` >= `, ` <= `, ` < `, ` >= `}
 	}
-	where, args := r.where, slices.Clone(r.args)
 	for i, bound := range []any{q.from, q.to, q.after, end} {
 		if bound != nil {
-			where, args = where+` and `+position+operators[i]+boundary, append(args, bound)
+			r = r.And(` and `+position+operators[i]+boundary, bound)
 		}
 	}
-	return r.table + ` where ` + where + ` order by ` + strings.Join(terms, direction+`, `) + direction + ` limit ` + strconv.Itoa(n), args
+	return r, terms
 }
 
 // windowEnd returns the last ID that a step examines, or nil if the step has no such bound.
@@ -175,7 +211,7 @@ func (q *search) windowEnd(ctx context.Context) (end any, err error) {
 	if !q.windowed {
 		return nil, nil
 	}
-	from, args := q.first(rowRange{table: q.o.ByID, where: `1 = 1`}, nil, 1)
+	from, args := q.first(mapping.Range{Table: q.o.ByID, Where: `1 = 1`}, nil, 1)
 	keys, err := q.o.Keys.Select(q.o.DB.With(ctx), from+` offset `+strconv.Itoa(timeWindow), args...)
 	if err != nil || len(keys) == 0 {
 		return nil, err
@@ -183,23 +219,28 @@ func (q *search) windowEnd(ctx context.Context) (end any, err error) {
 	return q.o.Keys.ID(keys[0]), nil
 }
 
-func (q *search) rangeOf(keys []mapping.SortKey) rowRange {
+func (q *search) rangeOf(keys []mapping.SortKey) mapping.Range {
 	in, args := q.o.Keys.In(keys)
-	return rowRange{q.o.ByID, in, args}
+	return mapping.Range{Table: q.o.ByID, Where: in, Args: args}
+}
+
+// sources returns the ranges of the plan, and its listed rows.
+func (q *search) sources() []mapping.Range {
+	ranges := slices.Clone(q.ranges)
+	for chunk := range slices.Chunk(q.listed, mapping.MaxBatch) {
+		ranges = append(ranges, q.rangeOf(chunk))
+	}
+	return ranges
 }
 
 // candidates returns at most 2n rows that include the first n of all ranges and listed rows.
 // The database merges them, because only it knows the collation of the IDs.
 func (q *search) candidates(ctx context.Context, end any, n int) (keys []mapping.SortKey, err error) {
-	read := func(r rowRange) ([]mapping.SortKey, error) {
+	read := func(r mapping.Range) ([]mapping.SortKey, error) {
 		from, args := q.first(r, end, n)
 		return q.o.Keys.Select(q.o.DB.With(ctx), from, args...)
 	}
-	ranges := slices.Clone(q.ranges)
-	for chunk := range slices.Chunk(q.listed, mapping.MaxBatch) {
-		ranges = append(ranges, q.rangeOf(chunk))
-	}
-	for _, r := range ranges {
+	for _, r := range q.sources() {
 		more, err := read(r)
 		if keys = append(keys, more...); err == nil && len(keys) > 2*n {
 			keys, err = read(q.rangeOf(keys))
@@ -216,159 +257,4 @@ func (q *search) matches(e *store.Entry) bool {
 	return (len(p.States) == 0 || slices.Contains(p.States, e.State)) && (q.eventType == "" || q.eventType == e.Type) &&
 		(p.Key == "" || p.Key == e.Key || e.Unordered && p.Key == e.AggregateID) &&
 		!e.CreatedAt.Before(p.Since) && (p.Until.IsZero() || e.CreatedAt.Before(p.Until))
-}
-
-// plan lists where the rows that a search wants can be. It may include other rows.
-type plan struct {
-	o      *state.Outbox
-	params store.ScanParams
-
-	ranges   []rowRange
-	listed   []mapping.SortKey // candidates whose state is not in the event table
-	windowed bool              // a filter without an index applies to the whole table
-}
-
-// rowRange is a condition that one index can serve.
-type rowRange struct {
-	table, where string
-	args         []any
-}
-
-func (p *plan) timed() bool { return !p.params.Since.IsZero() || !p.params.Until.IsZero() }
-
-// build sets the sources of candidates.
-func (p *plan) build(ctx context.Context, inFlight map[mapping.SortKey]bool) error {
-	o, states := p.o, p.params.States
-	inHistory := func(s store.State) bool { return s == store.Published || s == store.Excluded || s == store.Unchanged }
-	switch {
-	case p.params.Rows != nil:
-		if ids := o.Keys.ParseIDs(p.params.Rows); len(ids) > 0 {
-			in, args := o.Keys.InIDs(ids)
-			p.ranges = []rowRange{{o.ByID, in, args}}
-		}
-	case p.params.Expired:
-		if o.ExpiresAt != "" {
-			p.addStatus(o.Where.Expired)
-		}
-	case len(states) == 0 || slices.ContainsFunc(states, inHistory):
-		p.windowed = p.timed() && p.params.Key == ""
-		p.addRange(o.ByID, `1 = 1`)
-	default:
-		for _, wanted := range states {
-			if err := p.addState(ctx, wanted, inFlight); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (p *plan) addState(ctx context.Context, wanted store.State, inFlight map[mapping.SortKey]bool) error {
-	dueColumn := p.o.NextAttempt
-	if p.o.DelaysInClaimedAt() {
-		dueColumn = p.o.ClaimedAt
-	}
-	switch o := p.o; wanted {
-	case store.Failed:
-		if !o.HasFailedStatus() {
-			return p.addListed(ctx, `live = 1 and state = 'FAILED'`)
-		}
-		p.addStatus(o.Where.StatusIs(o.Status.Failed))
-		return p.addListed(ctx, `live = 1 and `+state.IsIsolated)
-	case store.Discarded:
-		if !o.HasDiscardedStatus() {
-			return p.addListed(ctx, `live = 0 and state = 'DISCARDED'`)
-		}
-		p.addStatus(o.Where.StatusIs(o.Status.Discarded))
-	case store.InHand:
-		if o.MarksClaims() {
-			p.addStatus(o.Where.Claimed)
-		}
-		p.listed = slices.AppendSeq(p.listed, maps.Keys(inFlight))
-		return p.addListed(ctx, `live = 1 and state = 'PUBLISHING'`)
-	case store.Waiting:
-		p.addWithTime(o.Where.Pending, dueColumn)
-		return p.addListed(ctx, `live = 1 and state in ('WAITING', 'PUBLISHING')`)
-	case store.Scheduled:
-		p.addWithTime(o.Where.Pending, dueColumn)
-		p.addWithTime(o.Where.Pending, o.AvailableAt)
-		if o.MinAge > 0 {
-			p.addRange(o.ByStatus, o.Where.Pending+` and `+mapping.Unless(o.Where.Aged))
-		}
-	default:
-		p.addStatus(o.Where.Pending)
-	}
-	return nil
-}
-
-// addStatus adds the rows with a status. An index on the status and available_at has the rows
-// without a delay in ID order, so only the others need sorting.
-func (p *plan) addStatus(status string) {
-	p.addWithTime(status, p.o.AvailableAt)
-	p.addRange(p.o.ByStatus, status+p.o.Where.Undelayed())
-}
-
-// addWithTime adds the rows with a status that have a time in a column, if it is mapped.
-func (p *plan) addWithTime(status, column string) {
-	if column != "" {
-		p.addRange(p.o.ByStatus, status+` and `+p.o.Quote(column)+` is not null`)
-	}
-}
-
-// addRange adds a range, narrowed to the key and the creation times.
-func (p *plan) addRange(table, where string) {
-	o, r := p.o, rowRange{table: table, where: where}
-	if key, args := keyCondition(o.Table, p.params.Key); key != "" {
-		r = rowRange{o.Quoted, where + ` and ` + key, args}
-	}
-	if since := p.params.Since; !since.IsZero() {
-		r.where += fmt.Sprintf(` and %s >= %d`, o.Times.Micros(o.CreatedAt), since.UnixMicro())
-	}
-	if until := p.params.Until; !until.IsZero() { // search.matches applies the exact bound
-		r.where += fmt.Sprintf(` and %s <= %d`, o.Times.Micros(o.CreatedAt), until.UnixMicro())
-	}
-	p.ranges = append(p.ranges, r)
-}
-
-// addListed adds the rows whose delivery state satisfies a condition that begins with live.
-func (p *plan) addListed(ctx context.Context, where string) error {
-	keys, err := state.ReadKeys(p.o.DB.With(ctx), `select row_id from `+p.o.States.ByLive()+` where source = ? and `+where, p.o.Source)
-	p.listed = append(p.listed, keys...)
-	return err
-}
-
-// keyCondition selects at least the rows of an ordering key. It is "" if SQL cannot narrow them.
-func keyCondition(t *mapping.Table, key string) (string, []any) {
-	aggregate, args := columnEquals(t, t.AggregateID, key)
-	if aggregate == "" || t.Key == "" || t.Unordered {
-		return aggregate, args
-	}
-	own, ownArgs := columnEquals(t, t.Key, key)
-	if own == "" {
-		return "", nil
-	}
-	return `(` + own + ` or ` + keyValue(t) + ` is null and ` + aggregate + `)`, append(ownArgs, args...)
-}
-
-func keyValue(t *mapping.Table) string {
-	if mapping.IsExpression(t.Key) {
-		return t.Text(t.Key)
-	}
-	return t.Quote(t.Key)
-}
-
-// columnEquals compares a column with a value in the column's type. It is "" if that is not possible.
-func columnEquals(t *mapping.Table, column, text string) (string, []any) {
-	if mapping.IsExpression(column) && text != "" {
-		return t.TextEquals(column, text)
-	}
-	c := t.Columns[column]
-	if c == nil || text == "" || len(c.EnumValues) > 0 || !slices.Contains([]sqldb.Class{sqldb.Text, sqldb.Integer, sqldb.UUID, sqldb.Binary}, c.Class) {
-		return "", nil
-	}
-	value, ok := t.ParseValue(c, text)
-	if !ok {
-		return `1 = 0`, nil
-	}
-	return t.Quote(column) + ` = ` + t.Placeholder(c), []any{value}
 }

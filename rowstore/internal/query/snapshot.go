@@ -3,6 +3,7 @@ package query
 import (
 	"context"
 	"database/sql"
+	"maps"
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -15,8 +16,9 @@ import (
 // snapshot has what one call needs, besides a row itself, to determine the row's state. Its parts
 // are read by separate queries, not in one transaction.
 type snapshot struct {
-	o      *state.Outbox
-	survey *tablecheck.Survey
+	o         *state.Outbox
+	survey    *tablecheck.Survey
+	freshness tablecheck.Freshness
 
 	now         int64 // the database's time, in microseconds
 	number      int64 // of the outbox, or 0 before it is registered
@@ -26,6 +28,7 @@ type snapshot struct {
 	inFlight    map[mapping.SortKey]bool
 	live        *state.StateSet      // only the rows that loadLive has read
 	unmapped    *tablecheck.Unmapped // nil before loadUnmapped
+	located     *tablecheck.Located  // nil before locate
 	taskColumns taskColumns          // zero if the entries need no details
 }
 
@@ -61,9 +64,48 @@ func (s *snapshot) loadLive(ctx context.Context, where string, args ...any) erro
 // loadUnmapped searches for rows with an unmapped status, unless it has done so.
 func (s *snapshot) loadUnmapped(ctx context.Context) (err error) {
 	if s.unmapped == nil {
-		s.unmapped, err = s.survey.Find(ctx)
+		s.unmapped, err = s.survey.Find(ctx, s.freshness)
 	}
 	return err
+}
+
+// locate sets s.located, unless it has done so.
+func (s *snapshot) locate(ctx context.Context) error {
+	if s.located != nil {
+		return nil
+	}
+	located, err := s.survey.Scans.Locate(ctx, s.freshness)
+	if err == nil {
+		s.located = &located
+	}
+	return err
+}
+
+// claimed returns the rows with the claimed status, including those that relays have claimed since a scan.
+func (s *snapshot) claimed(ctx context.Context) (mapping.Range, error) {
+	if err := s.locate(ctx); err != nil {
+		return mapping.Range{}, err
+	}
+	known, err := s.changedSinceScan(ctx, `live = 1 and state in ('PUBLISHING', 'WAITING')`)
+	return s.located.Claimed(slices.AppendSeq(known, maps.Keys(s.inFlight))...), err
+}
+
+// failed is like claimed for the failed status.
+func (s *snapshot) failed(ctx context.Context) (mapping.Range, error) {
+	if err := s.locate(ctx); err != nil {
+		return mapping.Range{}, err
+	}
+	known, err := s.changedSinceScan(ctx, `live in (0, 1) and state = 'FAILED'`)
+	return s.located.Failed(known...), err
+}
+
+// changedSinceScan returns the rows that failed last among those whose delivery state satisfies a condition.
+func (s *snapshot) changedSinceScan(ctx context.Context, where string) ([]mapping.SortKey, error) {
+	if !s.located.Scanned() {
+		return nil, nil
+	}
+	o := s.o
+	return state.ReadKeys(o.DB.With(ctx), `select row_id from `+o.States.ByLive()+` where source = ? and `+where+` order by last_failed desc limit ?`, o.Source, countCap+1)
 }
 
 // loadBlockers reads what can block the pending rows of some ordering keys.

@@ -22,15 +22,15 @@ import (
 
 // Status implements store.Inspector. Above a cap, the pending count is an estimate and the other
 // counts are lower bounds.
-func (in *Inspector) Status(ctx context.Context) (store.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+func (in *Inspector) Status(ctx context.Context, f tablecheck.Freshness) (store.Status, error) {
+	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
 	status := store.Status{Destinations: []store.DestinationStatus{}, Relays: []store.RelayStatus{}}
-	err := in.readStatus(ctx, &status)
+	err := in.readStatus(ctx, f, &status)
 	return status, in.wrap("status", err)
 }
 
-func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error {
+func (in *Inspector) readStatus(ctx context.Context, f tablecheck.Freshness, status *store.Status) error {
 	o := in.o
 	if err := o.Relays.RecordDisconnected(ctx, 0); err != nil {
 		return err
@@ -38,6 +38,7 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 	status.Workers, status.DiscardWrites = o.HasWorkers(), in.DiscardWrites()
 	s, err := in.snapshot(ctx)
 	if err == nil {
+		s.freshness = f
 		err = s.loadLive(ctx, state.IsIsolated)
 	}
 	if err == nil {
@@ -46,7 +47,7 @@ func (in *Inspector) readStatus(ctx context.Context, status *store.Status) error
 	if err != nil {
 		return err
 	}
-	orphans, err := findOrphans(ctx, o)
+	orphans, err := findOrphans(ctx, s)
 	isolated, _ := isolationWarning(o.Mapping, s.live)
 	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolated, orphanWarning(o, orphans)))
 	if err != nil {
@@ -149,12 +150,17 @@ func sizeQuery(t *mapping.Table) string {
 }
 
 // findOrphans returns the rows that state.Claims.Orphans describes, sorted.
-func findOrphans(ctx context.Context, o *state.Outbox) (orphans []mapping.SortKey, err error) {
+func findOrphans(ctx context.Context, s *snapshot) (orphans []mapping.SortKey, err error) {
+	o := s.o
 	if !o.MarksClaims() {
 		return nil, nil
 	}
+	claimed, err := s.claimed(ctx)
+	if err != nil {
+		return nil, err
+	}
 	err = o.DB.Read(ctx, func(t *state.Tx) error {
-		keys, err := o.Keys.Select(t, o.ByStatus+` where `+o.Where.NeverExpires()+` limit ?`, countCap)
+		keys, err := o.Keys.Select(t, claimed.From()+` and `+o.Where.NeverExpires()+` limit ?`, claimed.With(countCap)...)
 		if err == nil {
 			keys, err = o.Claims.Unowned(t, keys)
 		}
@@ -208,8 +214,12 @@ func foreignClaimWarning(ctx context.Context, s *snapshot, leases []store.LeaseS
 	}
 	age := o.Now() + ` - ` + o.Times.WaitMicros(o.ClaimedAt)
 	old := fmt.Sprintf(`%s and %s between %d and %d`, o.Where.Claimed+o.Where.Owned, age, foreignClaimAge.Microseconds(), o.StuckAfter.Microseconds())
+	claimed, err := s.claimed(ctx)
+	if err != nil {
+		return "", err
+	}
 	err = o.DB.Read(ctx, func(t *state.Tx) error {
-		keys, err := o.Keys.Select(t, o.ByStatus+` where `+old+` limit ?`, countCap)
+		keys, err := o.Keys.Select(t, claimed.From()+` and `+old+` limit ?`, claimed.With(countCap)...)
 		if err == nil {
 			keys, err = o.Claims.Unowned(t, keys)
 		}

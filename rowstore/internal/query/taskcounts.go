@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -43,7 +44,7 @@ func (c *counter) countPendingTasks(ctx context.Context) error {
 func (c *counter) countDue(ctx context.Context, r countedRange) error {
 	o, d := c.snap.o, &c.total
 	limit := int(max(countCap-d.Pending.N, rangeHead))
-	rows, err := c.snap.entries(ctx, o.Records.Bare, r.from()+indexLimit(o), r.with(limit+1)...)
+	rows, err := c.snap.entries(ctx, o.Records.Bare, r.from()+indexLimit(o), r.With(limit+1)...)
 	for i := range rows[:min(len(rows), limit)] {
 		if rows[i].entry.State == store.Pending {
 			c.add(&rows[i])
@@ -51,6 +52,9 @@ func (c *counter) countDue(ctx context.Context, r countedRange) error {
 	}
 	if err != nil || len(rows) <= limit {
 		return err
+	}
+	if !o.NativeTasks { // otherwise, other types have their own ranges
+		c.stopAt(&rows[limit])
 	}
 	rest, err := countBeyond(ctx, o, r, int64(limit))
 	d.Pending = d.Pending.Add(rest)
@@ -69,7 +73,7 @@ func (c *counter) dueRanges(ctx context.Context) (ranges []countedRange, _ error
 	}
 	add := func(types string, args ...any) {
 		for _, where := range o.Where.DueTasks(delay) {
-			ranges = append(ranges, countedRange{table: o.ByDue, where: where + types, args: args, order: o.IndexOrder(o.DueKey...)})
+			ranges = append(ranges, countedRange{Range: mapping.Range{Table: o.ByDue, Where: where + types, Args: args}, order: o.IndexOrder(o.DueKey...)})
 		}
 	}
 	if !o.NativeTasks {

@@ -21,13 +21,18 @@ type foreignClaims struct {
 }
 
 // findForeignClaims returns the claimed rows that no relay owns. It does not rely on claimed_by or
-// claimed_at, which need not be mapped. Without an index on the status, it reads the whole table.
-func findForeignClaims(ctx context.Context, o *state.Outbox) (foreignClaims, error) {
+// claimed_at, which need not be mapped.
+func findForeignClaims(ctx context.Context, scans *Scans, f Freshness) (foreignClaims, error) {
+	o := scans.o
 	if o.Builtin || o.HasWorkers() || !o.MarksClaims() || !hasOrderingKeys(o.Mapping) {
 		return foreignClaims{}, nil
 	}
-	q := o.DB.With(ctx)
-	rows, err := o.Keys.Select(q, o.ByStatus+` where `+isClaimed(o.Mapping)+` limit ?`, maxBlockers)
+	located, err := scans.Locate(ctx, f)
+	if err != nil {
+		return foreignClaims{}, err
+	}
+	q, claimed := o.DB.With(ctx), located.Claimed().And(o.Where.Owned+o.Where.Unexpired)
+	rows, err := o.Keys.Select(q, claimed.From()+` limit ?`, claimed.With(maxBlockers)...)
 	if err == nil {
 		rows, err = o.Claims.Unowned(q, rows)
 	}

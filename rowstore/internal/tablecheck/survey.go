@@ -15,9 +15,6 @@ import (
 // repeatWarnings is how often a relay logs the same findings again.
 const repeatWarnings = time.Hour
 
-// slowSearch is the duration from which Find reuses a search for claims.
-const slowSearch = 250 * time.Millisecond
-
 // ScanPause returns how long to wait after a periodic check that can read the whole table, so that
 // it takes 2% of the time, but runs at least once a minute.
 func ScanPause(took time.Duration) time.Duration { return min(49*took, time.Minute) }
@@ -25,12 +22,14 @@ func ScanPause(took time.Duration) time.Duration { return min(49*took, time.Minu
 // Survey holds the result of a relay's periodic search for unmapped rows, so that claims need no
 // query for it.
 type Survey struct {
+	Scans *Scans
+
 	o         *state.Outbox
 	latest    atomic.Pointer[Unmapped]
 	misread   atomic.Pointer[error] // from the last CheckColumns
 	orderSkip atomic.Bool           // from the last claim; false in a process that runs no relay
 
-	reusable atomic.Pointer[reusableClaims] // from the last slow search of Find
+	reusable atomic.Pointer[datedSearch] // the last search of Find in a slow table
 
 	mu       sync.Mutex     // serializes searches and guards the rest
 	next     time.Time      // of the next search
@@ -39,13 +38,13 @@ type Survey struct {
 	loggedAt time.Time
 }
 
-type reusableClaims struct {
-	foreignClaims
+type datedSearch struct {
+	*Unmapped
 	until time.Time
 }
 
 // NewSurvey returns the survey of a table.
-func NewSurvey(o *state.Outbox) *Survey { return &Survey{o: o} }
+func NewSurvey(o *state.Outbox, scans *Scans) *Survey { return &Survey{o: o, Scans: scans} }
 
 func (s *Survey) search(ctx context.Context) (*Unmapped, error) {
 	return statusSearch{s.o.Mapping, s.o.DB.With(ctx)}.run()
@@ -61,19 +60,29 @@ func (s *Survey) effective(u *Unmapped) *Unmapped {
 
 // Find searches for unmapped rows now, for an operator. It does not affect claims, or log the result.
 // As for a relay that starts, all claims of other publishers block their keys.
-func (s *Survey) Find(ctx context.Context) (*Unmapped, error) {
-	u, err := s.search(ctx)
+func (s *Survey) Find(ctx context.Context, f Freshness) (*Unmapped, error) {
+	claims, err := findForeignClaims(ctx, s.Scans, f)
 	if err != nil {
 		return nil, err
 	}
-	var claims foreignClaims
-	began := time.Now()
-	if last := s.reusable.Load(); last != nil && began.Before(last.until) { // each page of a list would read the whole table
-		claims, err = readClaims(ctx, s.o, last.rows())
-	} else if claims, err = findForeignClaims(ctx, s.o); err == nil && time.Since(began) > slowSearch {
-		s.reusable.Store(&reusableClaims{claims, time.Now().Add(ScanPause(time.Since(began)))})
+	u, err := s.recentSearch(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return s.effective(u.withClaims(claims)), err
+	return s.effective(u.withClaims(claims)), nil
+}
+
+// recentSearch is like search, but reuses a recent result in a slow table.
+func (s *Survey) recentSearch(ctx context.Context) (*Unmapped, error) {
+	began := time.Now()
+	if last := s.reusable.Load(); last != nil && began.Before(last.until) {
+		return last.Unmapped, nil
+	}
+	u, err := s.search(ctx)
+	if err == nil && s.Scans.Slow() {
+		s.reusable.Store(&datedSearch{u, time.Now().Add(max(minReuse, ScanPause(time.Since(began))))})
+	}
+	return u, err
 }
 
 // blockingClaims returns the claims of other publishers that exist at the first search, or in two
@@ -83,7 +92,7 @@ func (s *Survey) blockingClaims(ctx context.Context) (foreignClaims, error) {
 		s.seen = nil
 		return foreignClaims{}, nil
 	}
-	found, err := findForeignClaims(ctx, s.o)
+	found, err := findForeignClaims(ctx, s.Scans, Current)
 	earlier := s.seen
 	switch {
 	case err != nil && earlier != nil:
@@ -116,7 +125,7 @@ func (s *Survey) Run(ctx context.Context) error {
 	u = s.effective(u)
 	sorting, err := SortWarning(ctx, s.o, s.o.AvailableAt)
 	future, futureErr := FutureWarning(ctx, s.o)
-	s.next = time.Now().Add(ScanPause(time.Since(began)))
+	s.next = time.Now().Add(ScanPause(max(time.Since(began), s.Scans.last().took)))
 	findings := fmt.Sprint(sorting, future != "", len(u.retries) > 0, len(u.claims.keys) > 0)
 	for _, v := range u.values {
 		findings += v.where

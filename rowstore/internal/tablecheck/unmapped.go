@@ -55,6 +55,28 @@ func (u *Unmapped) Blocks(eventKey string, key mapping.SortKey) bool {
 	return ok && u.m.Keys.Precedes(first, key)
 }
 
+// Statuses returns disjoint conditions that together select all rows: one for each status, unless there
+// are too many. An index must begin with the status.
+func Statuses(q sqldb.Querier, m *mapping.Mapping) (conditions []string, err error) {
+	u, err := statusSearch{m, q}.run()
+	known := slices.Compact(slices.Sorted(slices.Values(mappedValues(m))))
+	if err != nil || u.sampled || len(known)+len(u.values) >= unmappedValues-1 {
+		return []string{`1 = 1`}, err
+	}
+	for _, value := range known {
+		conditions = append(conditions, m.Where.StatusIs(value))
+	}
+	for _, v := range u.values {
+		conditions = append(conditions, v.where)
+	}
+	return conditions, nil
+}
+
+func mappedValues(m *mapping.Mapping) []string {
+	known := slices.Concat(m.PendingValues(), NonEmpty(m.Status.Publishing, m.Status.Published, m.Status.Failed, m.Status.Discarded), m.IgnoreStatus)
+	return slices.DeleteFunc(known, m.IsAbsentStatus)
+}
+
 // Warnings reports the unmapped values and the keys that they block.
 func (u *Unmapped) Warnings() []string { return NonEmpty(u.valuesWarning(), u.blockersWarning()) }
 
@@ -97,8 +119,7 @@ func (s statusSearch) run() (*Unmapped, error) {
 	if s.Status == nil || s.NativeTasks {
 		return u, nil
 	}
-	known := slices.Concat(s.PendingValues(), NonEmpty(s.Status.Publishing, s.Status.Published, s.Status.Failed, s.Status.Discarded), s.IgnoreStatus)
-	known = slices.DeleteFunc(known, s.IsAbsentStatus)
+	known := mappedValues(s.Mapping)
 	if c := s.Columns[s.Status.Column]; !c.Nullable && len(c.EnumValues) > 0 &&
 		!slices.ContainsFunc(c.EnumValues, func(v string) bool { return !slices.Contains(known, v) }) {
 		return u, nil
