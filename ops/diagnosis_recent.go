@@ -30,7 +30,7 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 		if !byType && !receipts && !q.cfg.mapped() {
 			continue
 		}
-		page, err := q.scan(ctx, store.ScanParams{Destination: d.Name, Descending: true, Limit: recentRows})
+		page, err := q.scan(ctx, store.ScanParams{Destination: d.Name, ByTime: true, Descending: true, Limit: recentRows})
 		if err != nil {
 			return findings, err
 		}

@@ -60,6 +60,9 @@ func (m *Monitor) SLAOf(ctx context.Context, status store.Status) (SLAReport, er
 }
 
 func (m *Monitor) inspectStore(ctx context.Context) (store.Status, error) {
+	if quick := m.cfg.optional.quickInspector; quick != nil {
+		return quick.QuickStatus(ctx)
+	}
 	inspector := m.cfg.optional.inspector
 	if inspector == nil {
 		return store.Status{}, errors.New("the store does not report its status")
@@ -101,12 +104,29 @@ func (m *Monitor) slaAges(ctx context.Context, d store.DestinationStatus, config
 	return ages, nil
 }
 
+// group returns the highest age for each key of l. It omits those that an unexamined event can exceed.
+func (l slaLimits) group(ages *store.BacklogAges) map[string]time.Duration {
+	oldest := map[string]time.Duration{}
+	for eventType, age := range ages.ByType {
+		if l[eventType] == 0 {
+			eventType = ""
+		}
+		if age >= ages.Unexamined {
+			oldest[eventType] = max(oldest[eventType], age)
+		}
+	}
+	return oldest
+}
+
 // oldestByType returns the highest age for each key of limits. If it stops before
 // the end of the backlog, unexamined bounds the age of the remaining events.
 func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, limits slaLimits) (oldest map[string]time.Duration, unexamined time.Duration, err error) {
 	scanner := m.cfg.optional.scanner
 	if scanner == nil || len(limits) == 1 || d.OldestPending <= 0 {
 		return map[string]time.Duration{"": d.OldestPending}, d.OldestPending, nil
+	}
+	if d.Ages != nil {
+		return limits.group(d.Ages), d.Ages.Unexamined, nil
 	}
 	oldest, unexamined = map[string]time.Duration{}, d.OldestPending
 	p := store.ScanParams{Destination: d.Name, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: store.MaxRows}

@@ -48,6 +48,9 @@ func (m *Monitor) Vitals(ctx context.Context, status store.Status) (Vitals, erro
 }
 
 func (m *Monitor) oldestPublishing(ctx context.Context, d store.DestinationStatus) (time.Time, error) {
+	if d.Ages != nil {
+		return d.Ages.FirstPublishing, nil
+	}
 	scanner := m.cfg.optional.scanner
 	if scanner == nil || d.Publishing.N == 0 {
 		return time.Time{}, nil

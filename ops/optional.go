@@ -21,6 +21,7 @@ type optionalInterfaces struct {
 	leaseInspector   store.LeaseInspector
 	operator         store.Operator
 	partitionLister  store.PartitionLister
+	quickInspector   store.QuickInspector
 	recorder         store.DeliveryRecorder
 	reinserter       store.Reinserter
 	retirer          store.Retirer
@@ -45,6 +46,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.leaseInspector, _ = s.(store.LeaseInspector)
 	o.operator, _ = s.(store.Operator)
 	o.partitionLister, _ = s.(store.PartitionLister)
+	o.quickInspector, _ = s.(store.QuickInspector)
 	o.recorder, _ = s.(store.DeliveryRecorder)
 	o.reinserter, _ = s.(store.Reinserter)
 	o.retirer, _ = s.(store.Retirer)

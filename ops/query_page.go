@@ -38,6 +38,7 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 	}
 	s.params.After, s.params.Descending = from.position, r.Descending != from.backward
 	s.params.InKeyOrder = s.params.FromRow+s.params.ToRow == ""
+	s.params.ByTime = r.ByTime
 	found, err := s.take(ctx, limit)
 	if err == nil && len(found.events) == 0 {
 		err = q.checkDestination(ctx, s.params.Destination)
@@ -45,7 +46,7 @@ func (q *Queries) Events(ctx context.Context, r EventsRequest) (EventPage, error
 	if err != nil {
 		return EventPage{}, err
 	}
-	page := EventPage{Events: found.list(), Where: f.String(), Partial: found.partial}
+	page := EventPage{Events: found.list(), Where: f.String(), Partial: found.partial, NotByTime: s.notByTime}
 	page.Next = pageCursor{found.next, from.backward}.String()
 	if q.cfg.Archive != nil && r.Cursor == "" && len(found.events) == 0 && !found.partial && page.Where != "" && slices.Contains(f.States(), store.Published) {
 		page.ArchiveCommand = previewCommand("replay --from-archive", page.Where)

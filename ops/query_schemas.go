@@ -98,7 +98,7 @@ func (q *Queries) visitNewest(ctx context.Context, where string, content store.C
 	if err != nil {
 		return false, err
 	}
-	s.params.Descending = true
+	s.params.ByTime, s.params.Descending = true, true
 	for start := time.Now(); !s.done && time.Since(start) < summarySearchTime; {
 		events, err := s.next(ctx)
 		if err != nil || slices.ContainsFunc(events, func(e store.Scanned) bool { return e.Record != nil && !visit(e) }) {

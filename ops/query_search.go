@@ -22,6 +22,8 @@ type search struct {
 	params  store.ScanParams
 	now     time.Time
 	done    bool
+
+	notByTime bool // of the last page
 }
 
 func (q *Queries) newSearch(ctx context.Context, f filter.Filter, content store.Content) (*search, error) {
@@ -60,6 +62,7 @@ func (s *search) next(ctx context.Context) ([]store.Scanned, error) {
 		return nil, cmp.Or(s.checkRange(ctx), err)
 	}
 	s.params.After, s.done = page.Next, page.Next == ""
+	s.notByTime = page.NotByTime
 	return slices.DeleteFunc(page.Events, func(e store.Scanned) bool {
 		var headers map[string]string
 		if e.Record != nil {

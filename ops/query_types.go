@@ -14,6 +14,8 @@ type EventsRequest struct {
 	Cursor string `json:"cursor,omitempty"`
 	// Descending lists the highest row ID first.
 	Descending bool `json:"descending,omitempty"`
+	// ByTime orders by creation time instead of row ID, if the IDs are not integers and an index allows it.
+	ByTime bool `json:"by_time,omitempty"`
 	// Limit is the most rows in the page. Default: 50. Maximum: 1000.
 	Limit int `json:"limit,omitempty"`
 }
@@ -29,6 +31,8 @@ type EventPage struct {
 	// Partial reports that the search reached its time limit before the page was
 	// full. The cursor continues the search.
 	Partial bool `json:"partial,omitempty"`
+	// NotByTime reports that ByTime had no effect, and that the order of the row IDs can be random.
+	NotByTime bool `json:"not_by_time,omitempty"`
 	// ArchiveCommand searches the archive with the same filter. It is set if the table has no match.
 	ArchiveCommand string `json:"archive_command,omitempty"`
 }

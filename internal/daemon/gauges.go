@@ -171,8 +171,12 @@ func (g *databaseGauges) figures(ctx context.Context) (s store.Status, took time
 		}
 		g.inspector = i
 	}
+	read := g.inspector.Status
+	if quick, ok := g.inspector.(store.QuickInspector); ok {
+		read = quick.QuickStatus
+	}
 	began := time.Now()
-	s, err = g.inspector.Status(ctx)
+	s, err = read(ctx)
 	return s, time.Since(began), err
 }
 

@@ -63,7 +63,7 @@ func searchFilter(v *view) string {
 }
 
 func loadEvents(ctx context.Context, v *view) (eventList, error) {
-	request := ops.EventsRequest{Where: searchFilter(v), Cursor: v.Param("cursor"), Descending: v.Param("order") != "oldest"}
+	request := ops.EventsRequest{Where: searchFilter(v), Cursor: v.Param("cursor"), ByTime: true, Descending: v.Param("order") != "oldest"}
 	found, err := web.Cached(ctx, v.service, v.service.Events, request)
 	v.Live = !found.Partial // do not repeat an expensive search
 	if err == nil && v.Tasks {
