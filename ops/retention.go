@@ -103,7 +103,7 @@ func (e *execution) erasePayloads(ctx context.Context) error {
 func (e *execution) deleteEvents(ctx context.Context) error {
 	policy := e.cfg.Policy
 	p := pass{
-		params:  store.SegmentParams{Periods: store.Periods{Published: policy.Published, Discarded: policy.Discarded}},
+		params:  store.SegmentParams{Periods: store.Periods{Published: policy.Published, Discarded: policy.Discarded}, Quick: !e.needsFullPass()},
 		cursor:  &e.checkpoint.Delete,
 		process: e.drop,
 	}
@@ -111,6 +111,13 @@ func (e *execution) deleteEvents(ctx context.Context) error {
 		p.groupSize, p.process = int64(policy.ArchiveEvents), e.archiveIfDeletable
 	}
 	return e.completePass(ctx, p)
+}
+
+// needsFullPass reports whether the deletion must examine every event. Scheduled runs do so on each
+// day, in UTC, until one has completed. A checkpoint can belong to such a run.
+func (e *execution) needsFullPass() bool {
+	const day = 24 * time.Hour
+	return e.run.Manual || e.checkpoint.Delete != "" || !e.lease.LastCompletedStart.Truncate(day).Equal(e.lease.StartedAt.Truncate(day))
 }
 
 // completePass scans to the end of the store. A resumed manual run then starts
@@ -144,6 +151,9 @@ func (e *execution) scan(ctx context.Context, p pass) error {
 		})
 		if err != nil {
 			return err
+		}
+		if page.Transient {
+			p.cursor = new(string) // an interrupted pass starts again
 		}
 		free, err := e.withoutHeldRows(ctx, page.Segments, opsdb.HoldToChange)
 		if err == nil && !p.params.Payloads { // erasure keeps the evidence of delivery

@@ -78,6 +78,9 @@ type SegmentParams struct {
 	Limit int
 	// Payloads selects only events that still have a payload, as segments of rows.
 	Payloads bool
+	// Quick allows the store to omit expired events that it could find only by examining
+	// the unexpired ones too. It must be the same for all pages of a pass.
+	Quick bool
 }
 
 // SegmentPage is one step of a pass over a store.
@@ -85,6 +88,9 @@ type SegmentPage struct {
 	Segments []Segment
 	// Next continues the pass, also in another process. It is empty at the end.
 	Next string
+	// Transient reports that only a Quick pass can continue from this page and the later
+	// ones, so their Next must not be saved as a checkpoint.
+	Transient bool
 	// Needed counts the examined events that are old enough but not finished.
 	Needed int64
 }

@@ -22,6 +22,8 @@ type Lease struct {
 	StartedAt time.Time
 	// Checkpoint is where the previous run stopped.
 	Checkpoint Checkpoint
+	// LastCompletedStart is when the last completed run started, or zero.
+	LastCompletedStart time.Time
 
 	db  *database
 	job string
@@ -53,8 +55,10 @@ func (d Jobs) Acquire(ctx context.Context, p AcquireParams) (*Lease, error) {
 			return err
 		}
 		err = tx.QueryRowContext(ctx, d.render(`
-			select epoch, {now}, coalesce(erase_checkpoint, ''), coalesce(delete_checkpoint, '')
-			from outbox_cleanup_jobs where job = ?`), p.Job).Scan(&l.Epoch, micros{&l.StartedAt}, &l.Checkpoint.Erase, &l.Checkpoint.Delete)
+			select epoch, {now}, coalesce(erase_checkpoint, ''), coalesce(delete_checkpoint, ''),
+				coalesce((select r.started_at from outbox_cleanup_runs r where r.job = ? and r.outcome = ? order by r.epoch desc limit 1), 0)
+			from outbox_cleanup_jobs where job = ?`), p.Job, Completed, p.Job).
+			Scan(&l.Epoch, micros{&l.StartedAt}, &l.Checkpoint.Erase, &l.Checkpoint.Delete, micros{&l.LastCompletedStart})
 		if err != nil {
 			return err
 		}

@@ -60,13 +60,16 @@ func (x *expiry) finishedAt() string {
 	return `coalesce(` + strings.Join(times, `, `) + `, null)`
 }
 
+func (x *expiry) shortestPeriod() time.Duration {
+	if shortest := min(x.periods.Published, x.periods.Discarded); shortest > 0 {
+		return shortest
+	}
+	return max(x.periods.Published, x.periods.Discarded)
+}
+
 // cutoff returns the latest time for which the shortest period has passed.
 func (x *expiry) cutoff() string {
-	shortest := min(x.periods.Published, x.periods.Discarded)
-	if shortest <= 0 {
-		shortest = max(x.periods.Published, x.periods.Discarded)
-	}
-	return `(` + x.Now() + ` - ` + strconv.FormatInt(shortest.Microseconds(), 10) + `)`
+	return `(` + x.Now() + ` - ` + strconv.FormatInt(x.shortestPeriod().Microseconds(), 10) + `)`
 }
 
 // revision returns the best available indicator that a row was updated.

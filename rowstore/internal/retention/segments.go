@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -19,8 +21,9 @@ const (
 	// would occupy the database for longer than the deletion of a batch does.
 	windowRows = 2000
 
-	// Values of SegmentPage.Next. A pass lists rows in ID order, and then partitions.
-	rowCursor       = "row:" // followed by an ID in hexadecimal
+	// Values of SegmentPage.Next. A pass lists rows by ID or by time, and then partitions.
+	rowCursor       = "row:"  // followed by an ID in hexadecimal
+	timeCursor      = "time:" // followed by a timePosition
 	partitionCursor = "partitions"
 
 	// payloadToken starts the token of a segment that was listed for erasure.
@@ -28,7 +31,42 @@ const (
 )
 
 // page examines the next window of rows.
-func (x *expiry) page(t *state.Tx, p store.SegmentParams) (page store.SegmentPage, err error) {
+func (x *expiry) page(t *state.Tx, p store.SegmentParams) (store.SegmentPage, error) {
+	sequential := x.Builtin || x.IDColumn.Class == sqldb.Integer && len(x.OrderColumns) == 0
+	if !p.Quick || sequential || strings.HasPrefix(p.After, rowCursor) {
+		return x.pageByID(t, p)
+	}
+	index, err := findTimeIndex(t, x.Mapping, x.shortestPeriod())
+	if err != nil {
+		return store.SegmentPage{}, err
+	}
+	if index == nil {
+		p.After = "" // the index can have been dropped during the pass
+		return x.pageByID(t, p)
+	}
+	return x.pageByTime(t, p, index)
+}
+
+// pageByTime examines the next candidates of an index.
+func (x *expiry) pageByTime(t *state.Tx, p store.SegmentParams, index *timeIndex) (page store.SegmentPage, err error) {
+	keys, next, err := index.candidates(t, p.After)
+	if err != nil {
+		return page, err
+	}
+	var rows []agedRow
+	if len(keys) > 0 {
+		in, args := x.Keys.In(keys)
+		if rows, err = x.aged(t, in, args, ``); err != nil {
+			return page, err
+		}
+	}
+	page = x.newPage(rows, next, p.Limit)
+	page.Transient = true
+	return page, nil
+}
+
+// pageByID examines the rows with the next IDs.
+func (x *expiry) pageByID(t *state.Tx, p store.SegmentParams) (page store.SegmentPage, err error) {
 	where, args, next, err := x.window(t, p.After)
 	if err != nil {
 		return page, err
@@ -37,28 +75,34 @@ func (x *expiry) page(t *state.Tx, p store.SegmentParams) (page store.SegmentPag
 	if err != nil {
 		return page, err
 	}
-	if x.Builtin && len(rows) == 0 && next != "" {
-		// IDs follow creation times here, so a window of recent rows ends the pass.
+	// The IDs of Outrider's tables follow creation times, and a quick pass assumes that of all integers.
+	chronological := x.Builtin || p.Quick && x.IDColumn.Class == sqldb.Integer
+	if chronological && len(rows) == 0 && next != "" { // a window of recent rows ends the pass
 		var more bool
 		err := t.Row([]any{&more}, `select exists (select 1 from `+x.from+` where `+where+` and `+
-			x.Times.Micros(x.CreatedAt)+` not between `+x.cutoff()+` and `+x.Now()+`)`, args...)
+			x.Times.Micros(cmp.Or(x.CreatedAt, x.PublishedAt, x.ClaimedAt))+` not between `+x.cutoff()+` and `+x.Now()+`)`, args...)
 		if err != nil || !more {
 			return page, err
 		}
 	}
-	page.Next = next
+	return x.newPage(rows, next, p.Limit), nil
+}
+
+// newPage divides the expired rows into segments of up to limit rows, and counts the needed ones.
+func (x *expiry) newPage(rows []agedRow, next string, limit int) store.SegmentPage {
+	page := store.SegmentPage{Next: next}
 	for _, r := range rows {
 		if r.state == store.Unchanged {
 			page.Needed++
 		}
 	}
-	if p.Limit <= 0 || p.Limit > store.MaxRows {
-		p.Limit = store.MaxRows
+	if limit <= 0 || limit > store.MaxRows {
+		limit = store.MaxRows
 	}
-	for chunk := range slices.Chunk(slices.DeleteFunc(rows, func(r agedRow) bool { return !r.expired }), p.Limit) {
+	for chunk := range slices.Chunk(slices.DeleteFunc(rows, func(r agedRow) bool { return !r.expired }), limit) {
 		page.Segments = append(page.Segments, x.segment(chunk))
 	}
-	return page, nil
+	return page
 }
 
 // window returns the condition for the windowRows rows after a cursor, and the next cursor.
