@@ -19,6 +19,8 @@ const (
 	// A peak hour has at least peakRate events per second, and peakFactor times the median.
 	peakRate   = 10
 	peakFactor = 3
+	// Kept rows are a warning if a run needs at least this many.
+	manyNeededRows = 1000
 )
 
 func (d *Doctor) checkRetention(ctx context.Context) ([]Finding, error) {
@@ -31,6 +33,7 @@ func (d *Doctor) checkRetention(ctx context.Context) ([]Finding, error) {
 		return nil, err
 	}
 	findings := cleanupFindings(history, cmp.Or(policy, &Policy{Interval: longestCleanupInterval}).withDefaults())
+	findings = append(findings, keptRowsFindings(history.Runs)...)
 	if policy == nil {
 		if len(history.Runs) == 0 {
 			findings = append(findings, d.retentionUnset("cleanup has never run")...)
@@ -85,6 +88,20 @@ func cleanupFindings(h CleanupHistory, p Policy) []Finding {
 	}
 	return []Finding{{Code: "cleanup-late", Message: "no cleanup has completed for " + words.Age(time.Since(since)),
 		Fix: "run a relay with the retention block, raise busy_percent, or shorten the blackouts. To see the runs: outrider cleanup history"}}
+}
+
+// keptRowsFindings reports the expired rows that the last completed run has kept.
+func keptRowsFindings(runs []CleanupRun) []Finding {
+	i := slices.IndexFunc(runs, func(r CleanupRun) bool { return r.Outcome == Completed })
+	if i < 0 || runs[i].Kept == "" {
+		return nil
+	}
+	f := Finding{Code: "cleanup-keeps-rows", Message: "the last cleanup kept expired rows: " + runs[i].Kept,
+		Fix: "if these rows should be deleted, remove the cause, such as the rows that reference them; see docs/runbook/table-too-big.md"}
+	if runs[i].Needed >= manyNeededRows {
+		f.Severity = SeverityWarning
+	}
+	return []Finding{f}
 }
 
 // cleanupIsLate counts only the time outside blackout windows, for up to a week.

@@ -25,6 +25,7 @@ type execution struct {
 	lease      *opsdb.Lease // nil in a dry run
 	run        opsdb.Run
 	checkpoint opsdb.Checkpoint
+	kept       keptEvents // in the latest scan
 	savedAt    time.Time
 	worked     time.Duration // database time since the last rest
 	backedOff  bool
@@ -131,11 +132,14 @@ func (e *execution) finish(ctx context.Context, err error) error {
 	if outcome == Failed || outcome == ArchiveFailed {
 		e.run.Error = err.Error()
 	}
+	if outcome == Completed {
+		e.run.Kept = e.kept.String()
+	}
 	if e.DryRun {
 		return err
 	}
 	// After a takeover, the new owner has already closed this run.
-	failure := e.lease.Finish(ctx, e.checkpoint, e.run.Totals, e.run.Outcome, e.run.Error)
+	failure := e.lease.Finish(ctx, e.checkpoint, e.run.Totals, e.run.Outcome, cmp.Or(e.run.Error, e.run.Kept))
 	if failure != nil && !errors.Is(failure, opsdb.ErrRefused) {
 		return errors.Join(err, fmt.Errorf("record the cleanup run: %w", failure))
 	}

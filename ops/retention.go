@@ -139,6 +139,7 @@ func (e *execution) completePass(ctx context.Context, p pass) error {
 func (e *execution) scan(ctx context.Context, p pass) error {
 	p.params.After, p.params.Limit = *p.cursor, e.cfg.Policy.Batch
 	e.run.Needed = 0 // each scan examines the same events
+	e.kept = keptEvents{}
 	var group []store.Segment
 	for first := true; ; first = false {
 		var page store.SegmentPage
@@ -162,7 +163,9 @@ func (e *execution) scan(ctx context.Context, p pass) error {
 		if err != nil {
 			return err
 		}
-		e.run.Needed += page.Needed + countEvents(page.Segments) - countEvents(free)
+		held := countEvents(page.Segments) - countEvents(free)
+		e.run.Needed += page.Needed + held
+		e.kept.add(page.Kept, held)
 		for _, s := range free {
 			if group = append(group, s); countEvents(group) < p.groupSize {
 				continue

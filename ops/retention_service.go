@@ -185,7 +185,7 @@ func (r Run) Report(source string) CleanupRun {
 		Source: source, Table: r.Job, Owner: r.Owner, Manual: r.Manual, DryRun: r.DryRun, Resumed: r.Resumed,
 		StartedAt: r.StartedAt.UTC(), FinishedAt: r.FinishedAt.UTC(), Outcome: r.Outcome, Error: r.Error,
 		Deleted: r.Deleted, Partitions: r.Partitions, Archived: r.Archived, Erased: r.Erased,
-		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive,
+		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive, Kept: r.Kept,
 	}
 	if r.ID != 0 {
 		run.ID = strconv.FormatInt(r.ID, 10)

@@ -63,6 +63,7 @@ type CleanupRun struct {
 	Needed      int64     `json:"needed"`
 	Skipped     int64     `json:"skipped"`
 	LastArchive string    `json:"last_archive,omitempty"`
+	Kept        string    `json:"kept,omitempty"`
 }
 
 // RetentionRequest is the request of Retention.RetentionStatus. It has no options.

@@ -62,7 +62,7 @@ func (s *scheduler) poll(ctx context.Context) error {
 	r, err := s.execute(ctx, RunOptions{}, s.cfg.Policy.Interval)
 	if r.Deleted+r.Erased+r.Archived+r.Skipped > 0 {
 		s.cfg.Logger.Info("cleanup ended", "outcome", string(r.Outcome), "deleted", r.Deleted, "erased", r.Erased,
-			"archived", r.Archived, "needed", r.Needed, "skipped", r.Skipped)
+			"archived", r.Archived, "needed", r.Needed, "skipped", r.Skipped, "kept", r.Kept)
 	}
 	if errors.Is(err, ErrBusy) || errors.Is(err, ErrPaused) || errors.Is(err, ErrBlackout) {
 		return nil

@@ -42,9 +42,11 @@ type Run struct {
 	Erased      int64 // erased payloads
 	Archived    int64 // events in verified archives
 	Trimmed     int64 // deleted journal entries; not counted in a dry run
-	Needed      int64 // examined events that are old enough but not finished
+	Needed      int64 // examined events that are old enough but not finished, or are in Kept
 	Skipped     int64 // events left for a later run because they changed or were locked
 	LastArchive string
+	// Kept describes how many expired events a completed run has kept, and why. It is empty if there are none.
+	Kept string
 }
 
 func (c *Cleaner) describe(r opsdb.Run) Run {
@@ -52,7 +54,7 @@ func (c *Cleaner) describe(r opsdb.Run) Run {
 		ID: r.Epoch, Job: c.cfg.Job, Owner: r.Owner, Manual: r.Manual, Resumed: r.Resumed,
 		StartedAt: r.StartedAt, FinishedAt: r.FinishedAt, Outcome: Outcome(r.Outcome), Error: r.Error,
 		Deleted: r.Deleted, Partitions: r.Partitions, Erased: r.Erased, Archived: r.Archived,
-		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive,
+		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive, Kept: r.Kept,
 	}
 }
 

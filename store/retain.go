@@ -91,8 +91,11 @@ type SegmentPage struct {
 	// Transient reports that only a Quick pass can continue from this page and the later
 	// ones, so their Next must not be saved as a checkpoint.
 	Transient bool
-	// Needed counts the examined events that are old enough but not finished.
+	// Needed counts the examined events that are old enough but not finished, and those in Kept.
 	Needed int64
+	// Kept counts the expired events that the store keeps, by reason. A reason can follow
+	// a number in a message, as "referenced by foreign key F of table T" does.
+	Kept map[string]int64
 }
 
 // Segment is a set of expired events that are removed in one transaction: either

@@ -24,6 +24,7 @@ func (v *CleanupView) writePreview(w io.Writer) {
 	if len(rows) > 1 {
 		output.Table(w, rows...)
 	}
+	v.writeKept(w)
 	fmt.Fprintln(w, "dry run: nothing was changed")
 }
 
@@ -34,6 +35,22 @@ func (v *CleanupView) writeRuns(w io.Writer) {
 			fmt.Sprint(r.Deleted), fmt.Sprint(r.Archived), fmt.Sprint(r.Erased), fmt.Sprint(r.Needed), fmt.Sprint(r.Skipped)})
 	}
 	output.Table(w, rows...)
+	v.writeKept(w)
+}
+
+// writeKept explains the expired rows that the latest completed run of each table keeps.
+func (v *CleanupView) writeKept(w io.Writer) {
+	seen := map[string]bool{}
+	for _, r := range v.Runs {
+		job := fmt.Sprintf("source %s, table %s", r.Source, output.Printable(r.Table))
+		if r.Outcome != ops.Completed || seen[job] {
+			continue
+		}
+		seen[job] = true
+		if r.Kept != "" {
+			fmt.Fprintf(w, "%s: cleanup keeps expired rows: %s\n", job, output.Line(r.Kept, 1000))
+		}
+	}
 }
 
 func (v *CleanupView) writeJobs(w io.Writer) {

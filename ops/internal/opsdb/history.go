@@ -35,6 +35,7 @@ type Run struct {
 	Manual, Resumed       bool
 	StartedAt, FinishedAt time.Time
 	Outcome, Error        string
+	Kept                  string // stored in the column error, which a completed run does not otherwise use
 	Totals
 }
 
@@ -86,6 +87,9 @@ func (d Jobs) History(ctx context.Context, job string, limit int) ([]Run, error)
 			&r.Deleted, &r.Partitions, &r.Erased, &r.Archived, &r.Trimmed, &r.Needed, &r.Skipped, &r.LastArchive, &expired)
 		if expired && r.Outcome == Running {
 			r.Outcome = Interrupted
+		}
+		if r.Outcome == Completed {
+			r.Kept, r.Error = r.Error, ""
 		}
 		runs = append(runs, r)
 		return err

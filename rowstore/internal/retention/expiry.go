@@ -22,8 +22,8 @@ import (
 type expiry struct {
 	*state.Outbox
 	periods store.Periods
-	from    string          // the table, with a hint for the index on its ID
-	keep    []string        // conditions under which a finished row is kept
+	from    string // the table, with a hint for the index on its ID
+	keep    keepRules
 	erasure *erasure.Method // nil if rows are deleted
 
 	erasesAttempts bool // the table has the errors of a task's attempts
@@ -34,6 +34,7 @@ type agedRow struct {
 	key      mapping.SortKey
 	state    store.State // Unchanged if the row is still needed
 	expired  bool
+	keptBy   string // the reason of the keepRule without which the row would have expired
 	revision string // changes if the row is replaced or completed again
 }
 
@@ -85,26 +86,26 @@ var finishedStates = map[string]store.State{mapping.Published: store.Published, 
 
 // aged returns the aged rows that satisfy a condition, in ID order. lock is a locking clause or "".
 func (x *expiry) aged(t *state.Tx, where string, args []any, lock string) ([]agedRow, error) {
-	status, old := x.Where.ShownState, x.finishedAt()+` <= `+x.cutoff()
-	if len(x.keep) > 0 {
-		status = `case when ` + strings.Join(x.keep, ` or `) + ` then 'HELD' else ` + status + ` end`
-	}
+	old := x.finishedAt() + ` <= ` + x.cutoff()
 	if x.erasure != nil {
 		old += ` and ` + x.erasure.Present
 	}
 	var rows []agedRow
 	var times []int64
+	var rules []int
+	var rule int
 	var finished, now int64
 	var shown, created, revision sql.RawBytes
 	scanner := x.Keys.Scanner()
-	dest := scanner.Dest(&shown, &finished, &now, &created, &revision)
+	dest := scanner.Dest(&shown, &rule, &finished, &now, &created, &revision)
 	err := t.Rows(func(r *sql.Rows) error {
 		err := r.Scan(dest...)
 		text := string(shown) + " " + strconv.FormatInt(finished, 10) + " " + string(created) + " " + string(revision) + "\n"
 		rows = append(rows, agedRow{key: scanner.Key(), state: finishedStates[string(shown)], revision: text})
 		times = append(times, finished)
+		rules = append(rules, rule)
 		return err
-	}, `select `+strings.Join([]string{x.Keys.Columns(), status, x.finishedAt(), x.Now(), x.Times.CreationStamp(""), x.revision()}, `, `)+
+	}, `select `+strings.Join([]string{x.Keys.Columns(), x.Where.ShownState, x.keep.firstMatch(), x.finishedAt(), x.Now(), x.Times.CreationStamp(""), x.revision()}, `, `)+
 		` from `+x.from+` where `+x.Narrow(where, old)+` order by `+x.Qualified(x.ID)+lock, args...)
 	if err != nil {
 		return nil, err
@@ -119,6 +120,9 @@ func (x *expiry) aged(t *state.Tx, where string, args []any, lock string) ([]age
 			times[i] = max(times[i], delivery.Due)
 		}
 		rows[i].classify(delivery, mapping.Duration(now-times[i]), x.periods)
+		if rules[i] >= 0 {
+			rows[i].keep(x.keep[rules[i]])
+		}
 	}
 	return rows, nil
 }
@@ -134,6 +138,14 @@ func (r *agedRow) classify(delivery *state.DeliveryState, age time.Duration, per
 		r.state, period = store.Discarded, periods.Discarded
 	}
 	r.expired = period > 0 && age >= period
+}
+
+// keep marks a classified row as needed.
+func (r *agedRow) keep(rule keepRule) {
+	if r.expired {
+		r.keptBy = rule.reason
+	}
+	r.state, r.expired = store.Unchanged, false
 }
 
 func keysOf(rows []agedRow) []mapping.SortKey {

@@ -56,10 +56,10 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 	}
 	x := &expiry{Outbox: o, periods: periods, from: o.Quoted + keys.hint}
 	for _, name := range o.Except {
-		x.keep = append(x.keep, `not (`+o.Where.Unset(name)+`)`)
+		x.keep = append(x.keep, keepRule{where: `not (` + o.Where.Unset(name) + `)`, reason: "excluded by column " + name})
 	}
 	if column := o.Content.Unresolved(); column != `null` { // the content could not be archived
-		x.keep = append(x.keep, column+` is not null`)
+		x.keep = append(x.keep, keepRule{where: column + ` is not null`, reason: "with a value that may refer to a large object"})
 	}
 	if payloads {
 		x.erasure, err = erasure.Choose(o.DB.With(ctx), o.Mapping)
@@ -100,7 +100,7 @@ func (r *Retainer) expiredRows(ctx context.Context, p store.SegmentParams) (page
 			return err
 		})
 		if err != nil {
-			return page, err
+			return page, x.keep.explainDenial(err)
 		}
 	}
 	if page.Next != "" || p.Payloads {

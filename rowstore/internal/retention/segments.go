@@ -90,10 +90,13 @@ func (x *expiry) pageByID(t *state.Tx, p store.SegmentParams) (page store.Segmen
 
 // newPage divides the expired rows into segments of up to limit rows, and counts the needed ones.
 func (x *expiry) newPage(rows []agedRow, next string, limit int) store.SegmentPage {
-	page := store.SegmentPage{Next: next}
+	page := store.SegmentPage{Next: next, Kept: map[string]int64{}}
 	for _, r := range rows {
 		if r.state == store.Unchanged {
 			page.Needed++
+		}
+		if r.keptBy != "" {
+			page.Kept[r.keptBy]++
 		}
 	}
 	if limit <= 0 || limit > store.MaxRows {

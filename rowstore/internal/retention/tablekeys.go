@@ -165,20 +165,27 @@ func (c *keyCatalog) checkVisible(ctx context.Context) error {
 	return err
 }
 
-// protectedRows returns conditions for rows that must not be deleted. It fails if a deletion
+// protectedRows returns the rules for rows that must not be deleted. It fails if a deletion
 // would change other rows, which the archive does not contain.
-func (k *tableKeys) protectedRows(m *mapping.Mapping) (conditions []string, err error) {
+func (k *tableKeys) protectedRows(m *mapping.Mapping) (rules keepRules, err error) {
 	for _, key := range k.references {
 		if key.cascades {
 			return nil, outrider.WithHint(fmt.Errorf("deleting events could delete or update rows of %s through its foreign key %s", key.table, key.name),
 				"change the foreign key to ON DELETE RESTRICT, which keeps referenced events, or remove retention from the source; "+
 					"MariaDB shows the rule only to users with REFERENCES on the database")
 		}
-		conditions = append(conditions, `exists (select 1 from `+key.table+` outrider_referencing where `+strings.Join(key.matches, ` and `)+`)`)
+		rules = append(rules, keepRule{
+			where:  `exists (select 1 from ` + key.table + ` outrider_referencing where ` + strings.Join(key.matches, ` and `) + `)`,
+			reason: "referenced by foreign key " + key.name + " of table " + key.table,
+			reads:  key.table,
+		})
 	}
 	// Consumers would drop a new event whose ID is derived from a reused row ID.
 	if c := m.Columns[m.EventID]; k.reusesIDs && (c == nil || c == m.IDColumn || c.Nullable) {
-		conditions = append(conditions, m.Quote(m.ID)+` = (select max(`+m.Quote(m.ID)+`) from `+m.Quoted+`)`)
+		rules = append(rules, keepRule{
+			where:  m.Quote(m.ID) + ` = (select max(` + m.Quote(m.ID) + `) from ` + m.Quoted + `)`,
+			reason: "with the highest ID, which SQLite would reuse",
+		})
 	}
-	return conditions, nil
+	return rules, nil
 }
