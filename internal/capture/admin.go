@@ -71,6 +71,9 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 			r, err = a.update(ctx, p, status)
 			return err
 		}
+		if err := p.recordStart(ctx); err != nil {
+			return err
+		}
 		rows := Backfill{Skip: spec.Start == FromNow || spec.Start == FromSlot, Undelivered: spec.Start == FromUndelivered}
 		if p.Rows != nil {
 			r, err = a.installCopies(ctx, p, rows)

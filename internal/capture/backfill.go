@@ -42,10 +42,18 @@ func (p *Plan) missingRows(rows Backfill, compareContent bool) (from, order stri
 	if p.ContentIDs() {
 		from += fmt.Sprintf(` and not exists (select 1 from %s as renamed where renamed.event_id = %s)`, p.own("outbox_events"), event.eventID())
 	}
-	if !rows.Since.IsZero() {
-		from += fmt.Sprintf(" and (f_created is null or f_created >= %d)", rows.Since.UnixMicro())
+	return from + " and " + rows.timeCondition("f_created"), strings.Join(keys, ", ")
+}
+
+// timeCondition selects rows by their creation time, which is an expression in microseconds.
+func (b Backfill) timeCondition(created string) string {
+	switch {
+	case !b.Since.IsZero():
+		return fmt.Sprintf("coalesce(%s >= %d, true)", created, b.Since.UnixMicro())
+	case !b.before.IsZero():
+		return fmt.Sprintf("%s < %d", created, b.before.UnixMicro())
 	}
-	return from, strings.Join(keys, ", ")
+	return "true"
 }
 
 // comparesContent reports whether a row that differs from the event with its ID is copied.

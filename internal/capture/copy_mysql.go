@@ -151,10 +151,7 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 		list += ", " + f.expression + " as " + f.name
 	}
 	fields := "(select " + list + " from " + p.QuotedTable() + " where " + where + ") as f"
-	from := " from " + fields + " where not " + s.copyExists(fmt.Sprint(rows.Undelivered))
-	if !rows.Since.IsZero() {
-		from += expand(fmt.Sprintf(" and coalesce(#created >= %d, true)", rows.Since.UnixMicro()))
-	}
+	from := " from " + fields + " where not " + s.copyExists(fmt.Sprint(rows.Undelivered)) + " and " + rows.timeCondition(expand("#created"))
 	statement := "insert into " + s.events + " (" + EventColumns + ") select " + s.values() + from + expand(" order by #position")
 	if rows.replace != "" {
 		joined := fields + " join " + s.events + " as copied on " + s.replaceable(rows)

@@ -117,14 +117,11 @@ func (p copyPlan) postgresCopyFunction(name string) string {
 // copyPostgresRows copies the existing rows that have no copy, or only counts them. tx must be a transaction.
 func (p copyPlan) copyPostgresRows(ctx context.Context, tx Querier, rows Backfill, write bool) (n int64, err error) {
 	s := postgresCopy{p.copySQL()}
-	delivered, recent, action := s.Delivered, "true", ""
+	delivered, action := s.Delivered, ""
 	if rows.Undelivered {
 		delivered = "false"
 	}
-	if !rows.Since.IsZero() {
-		recent = expand(fmt.Sprintf("coalesce(#created >= %d, true)", rows.Since.UnixMicro()))
-	}
-	wanted := recent + " and not " + s.copyExists(fmt.Sprint(rows.Undelivered)+expand(" or #failure is not null"))
+	wanted := rows.timeCondition(expand("#created")) + " and not " + s.copyExists(fmt.Sprint(rows.Undelivered)+expand(" or #failure is not null"))
 	if write {
 		action = s.insert()
 	}

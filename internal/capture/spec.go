@@ -170,6 +170,8 @@ type Backfill struct {
 	// Undelivered omits the rows that the first destination of an adopted table has received.
 	// It also omits those whose copy is FAILED, which Recopy repairs.
 	Undelivered bool
+	// before selects only the rows that the same Since omits.
+	before time.Time
 	// replace is set by Recopy to the row IDs of the copies to replace, separated by commas.
 	replace string
 }

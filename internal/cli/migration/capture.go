@@ -69,6 +69,9 @@ type captureResyncView struct {
 	// ReusedIDs is the number of events that are copied again, because an earlier event has their ID.
 	ReusedIDs int64  `json:"reused_ids,omitempty"`
 	Warning   string `json:"warning,omitempty"`
+	// OlderRows is how many of a preview's Rows were created before StartedAt, when capture was installed without them.
+	OlderRows int64           `json:"older_rows,omitempty"`
+	StartedAt *output.Instant `json:"started_at,omitempty"`
 }
 
 func (c *captureResyncCmd) Run(t *selection.Table) (*output.Result, error) {
@@ -101,11 +104,13 @@ func (c *captureResyncCmd) Run(t *selection.Table) (*output.Result, error) {
 			view.Warning = repair.OrderWarning()
 		}
 		if !c.Yes {
-			next := "outrider capture resync" + t.Args() + c.rowFlags() + " --yes --reason TEXT"
-			if repair.NeedsRelay {
-				next = "outrider run -c " + output.Quote(t.File)
+			older, err := repair.OlderRows(t.Ctx, rows)
+			if err != nil {
+				return nil, err
 			}
-			return t.Result(view, func(w io.Writer) { writeResyncPreview(w, target.status, repair, view.Warning) }, next), nil
+			view.OlderRows, view.StartedAt = older.Count, output.TimeOrNil(older.Before)
+			next := c.afterPreview(t, target.status, repair, older)
+			return t.Result(view, func(w io.Writer) { writeResyncPreview(w, target.status, repair, older, view.Warning) }, next), nil
 		}
 		done, err := c.resync(t, target, spec, rows, repair)
 		if err != nil {
@@ -119,6 +124,22 @@ func (c *captureResyncCmd) Run(t *selection.Table) (*output.Result, error) {
 			}
 		}, "outrider status"+t.Args()), nil
 	})
+}
+
+// afterPreview returns the next step, which copies no row that the installation excluded.
+func (c *captureResyncCmd) afterPreview(t *selection.Table, s *capture.Status, r *capture.Repair, older capture.OlderRows) string {
+	flags := c.rowFlags()
+	switch {
+	case r.NeedsRelay:
+		return "outrider run -c " + output.Quote(t.File)
+	case older.Unknown:
+		return "to omit the rows that precede capture, map table.created_at and repeat this command; to send them too, add --yes --reason TEXT"
+	case s.Health != capture.Lost && r.Rows+r.Reused == older.Count:
+		return "outrider status" + t.Args()
+	case older.Count > 0:
+		flags = output.Option("since", output.Stamp(older.Before))
+	}
+	return "outrider capture resync" + t.Args() + flags + " --yes --reason TEXT"
 }
 
 func (c *captureResyncCmd) resync(t *selection.Table, target captureTarget, spec capture.Spec, rows capture.Backfill, repair *capture.Repair) (result capture.Result, err error) {
@@ -154,10 +175,14 @@ func describeGap(s *capture.Status) string {
 	return s.Problem + "; the last checkpoint was at " + output.Stamp(s.CapturedUntil)
 }
 
-func writeResyncPreview(w io.Writer, s *capture.Status, r *capture.Repair, warning string) {
+func writeResyncPreview(w io.Writer, s *capture.Status, r *capture.Repair, older capture.OlderRows, warning string) {
 	fmt.Fprintln(w, output.Printable(describeGap(s)))
 	fmt.Fprintf(w, "a resync would copy %s without an event in the outbox; messages and deleted rows cannot be recovered\n", output.Plural(int(r.Rows), "row", "rows"))
-	if r.Rows > 0 {
+	if older.Count > 0 {
+		fmt.Fprintf(w, "  %s created since capture started at %s: the gap, and any whose events were cleaned up\n",
+			output.Plural(int(r.Rows-older.Count), "row", "rows"), output.Stamp(older.Before))
+		fmt.Fprintf(w, "  %s, which the destinations may never have received; --since omits them\n", output.Plural(int(older.Count), "older row", "older rows"))
+	} else if r.Rows > 0 {
 		fmt.Fprintln(w, "this includes rows whose events were cleaned up or that precede capture; --since omits older rows")
 	}
 	if r.Reused > 0 {
