@@ -66,7 +66,7 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 		if err != nil {
 			return err
 		}
-		a.warn(p.triggerWarning(ctx, status))
+		a.warn(p.triggerWarning(ctx, status, a.CreateOnly))
 		if status != nil && !status.incomplete() {
 			r, err = a.update(ctx, p, status)
 			return err

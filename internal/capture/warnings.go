@@ -16,14 +16,26 @@ const (
 )
 
 // triggerWarning returns a side effect of the trigger that the application's authors must check, or "".
-func (p *Plan) triggerWarning(ctx context.Context, installed *Status) string {
+func (p *Plan) triggerWarning(ctx context.Context, installed *Status, createOnly bool) string {
 	switch {
 	case p.DB.Dialect == outrider.Postgres && p.Mode == Trigger && installed == nil:
 		return warnLastval
-	case p.DB.Dialect == outrider.MySQL && p.Rows != nil && !(copyPlan{p}).identifiesTransactions(ctx):
+	case p.DB.Dialect == outrider.MySQL && p.Rows != nil && p.definesTrigger(ctx, installed, createOnly) && !(copyPlan{p}).identifiesTransactions(ctx):
 		return warnRevisions
 	}
 	return ""
+}
+
+// definesTrigger reports whether the MySQL trigger runs as the current user after an installation.
+// Otherwise, this session's privileges do not show what the trigger can do.
+func (p *Plan) definesTrigger(ctx context.Context, installed *Status, createOnly bool) bool {
+	if installed == nil || !createOnly && installed.mapping != p.fingerprint() {
+		return true
+	}
+	var own bool
+	err := p.DB.QueryRowContext(ctx, `select cast(definer as binary) = cast(current_user() as binary) from information_schema.triggers
+		where event_object_schema = ? and event_object_table = ? and trigger_name = ?`, p.Schema, p.Table, installed.Object).Scan(&own)
+	return err == nil && own
 }
 
 // adoptionWarning reports that capture is about to copy the rows of a table that a relay has served as an adopted table.

@@ -25,6 +25,9 @@ func TestCopiesOfRowsThatTheirTransactionUpdates(t *testing.T) {
 			if out := c.local(grants.Owner, "migrate", "up").stderr; strings.Contains(out, "warning") {
 				t.Errorf("a repeated migration warns:\n%s", out)
 			}
+			if out := c.local(grants.Relay, "migrate", "up", "--create-only").stderr; strings.Contains(out, bothVersions) {
+				t.Errorf("the relay's privileges are taken for the trigger's:\n%s", out)
+			}
 			c.db.exec(superuser, "grant select, update on shop_outbox to %s", c.db.user(grants.App))
 			exec := func(tx *sql.Tx, format string, args ...any) {
 				t.Helper()
