@@ -266,7 +266,7 @@ func requireCopySchema(ctx context.Context, copies *config.Copies) error {
 	}
 	return outrider.WithHint(fmt.Errorf("%w for table %s: %s does not exist or is not accessible", ErrCopiesMissing, copies.Origin.Table.Name, copies.Schema),
 		RoutesAdvice(append([]config.Destination{copies.First}, copies.Destinations...))+
-			"as the owner of the table, run: outrider migrate up; if relays have another login, add --grant USER")
+			"as the owner of the table, run: outrider migrate up; if relays have another login, add --grant USER, which on MySQL needs an administrator")
 }
 
 // RoutesAdvice begins a hint with the alternative to several destinations, if all use the same Kafka brokers. Otherwise it is empty.

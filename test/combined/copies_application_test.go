@@ -101,6 +101,21 @@ func TestMigrationReportsTheTriggersSideEffects(t *testing.T) {
 	}
 }
 
+func TestAdministratorGrantsAfterTheOwnersMigration(t *testing.T) {
+	t.Parallel()
+	c := newOrders(t, "mysql")
+	c.configure("first", "second")
+	c.db.createUsers()
+	c.db.exec(superuser, "grant super on *.* to %s", c.db.user(grants.Owner))
+	c.grant(grants.Owner)
+	command := []string{"migrate", "up", "--grant", c.db.user(grants.Relay)}
+	wantText(t, c.local(grants.Owner, command...).stderr, "the tables are migrated", "as an administrator")
+	c.run(superuser, command...)
+	c.db.exec(superuser, insertOrder, "one", "a")
+	c.start(grants.Relay)
+	c.awaitIDs("second", 1)
+}
+
 func TestCapturingAnAdoptedTableWarns(t *testing.T) {
 	t.Parallel()
 	for _, server := range testkit.Variants(t, "postgres", "mysql") {

@@ -56,7 +56,7 @@ func grantRelay(t *selection.Table, db *sql.DB, user string) error {
 	for _, statement := range view.Roles[0].Statements {
 		if _, err := db.ExecContext(t.Ctx, statement); err != nil {
 			return outrider.WithHint(fmt.Errorf("the tables are migrated, but %q failed: %w", statement, err),
-				"check that the user exists, and repeat the command as a user who can grant this")
+				"check that the user exists, and repeat the command as an administrator, or another user who can grant this")
 		}
 	}
 	t.Say("granted the privileges of a relay to %s", output.Printable(user))
