@@ -49,3 +49,9 @@ export function portable(dialect: Dialect, parameters: Parameter[]): Parameter[]
 export function portableSql(sql: string): string {
   return sql.replace(/(\$\d+)::json/g, "$1::text::json");
 }
+
+/** Restores the snake case of column names, which a driver such as postgres.js can change to camel, Pascal or kebab case. */
+export function portableRows(rows: unknown[]): unknown[] {
+  const restore = (name: string): string => name.replace(/-|(?<=[a-z])(?=[A-Z])/g, "_").toLowerCase();
+  return rows.map((row) => Object.fromEntries(Object.entries(row as Record<string, unknown>).map(([name, value]) => [restore(name), value])));
+}

@@ -1,9 +1,11 @@
+import { drizzle } from "drizzle-orm/postgres-js";
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import mysql from "mysql2/promise";
 import pg from "pg";
+import postgres from "postgres";
 import { newId, Outbox, type Queryable, type Transaction } from "../src/index.js";
 import { FakeOutbox } from "../src/testing/index.js";
 import { Database, missing, type Server } from "./database.js";
@@ -53,6 +55,14 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         assert.deepEqual(await outbox.findTask(root, id), { ...NEW, id, state: "Retrying", attempts: 2, dueAt: AT, lastError: TEXT });
         await db.query(`update outbox_tasks set status = 'DONE', result = '{"a": "${TEXT}"}' where task_type = '${type}'`);
         assert.deepEqual(await outbox.findTaskByKey(root, type, "k"), { ...NEW, id, state: "Completed", attempts: 2, dueAt: AT, result: `{"a": "${TEXT}"}` });
+      });
+    }
+
+    for (const style of server === "postgres" ? (["camel", "pascal", "kebab"] as const) : []) {
+      test(`Drizzle finds tasks if postgres.js renames columns to ${style} case`, async (t) => {
+        const client = postgres(db.url, { transform: postgres[style] });
+        t.after(() => client.end());
+        await drizzle({ client }).transaction((tx) => checkWaitingTasks(outbox, tx));
       });
     }
 

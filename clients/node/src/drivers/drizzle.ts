@@ -1,6 +1,6 @@
 import type { Dialect } from "../config.js";
 import { OutriderError } from "../errors.js";
-import { MAX_PARAMETERS, notATransaction, type Parameter, portable, portableSql, type Session } from "../session.js";
+import { MAX_PARAMETERS, notATransaction, type Parameter, portable, portableRows, portableSql, type Session } from "../session.js";
 import { affectedRows } from "./mysql2.js";
 
 export interface DrizzleDatabase {
@@ -75,8 +75,8 @@ export class DrizzleSession implements Session {
       return this.driver.select(sql, parameters);
     }
     const result = await this.run(sql, parameters);
-    if (!Array.isArray(result)) return (result as { rows: unknown[] }).rows;
-    return (this.dialect === "mysql" ? result[0] : result) as unknown[];
+    if (!Array.isArray(result)) return portableRows((result as { rows: unknown[] }).rows);
+    return portableRows((this.dialect === "mysql" ? result[0] : result) as unknown[]);
   }
 
   /** Passes a compiled query, so that this package need not import drizzle-orm. */

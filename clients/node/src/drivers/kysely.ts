@@ -1,6 +1,6 @@
 import type { Dialect } from "../config.js";
 import { OutriderError } from "../errors.js";
-import { MAX_PARAMETERS, notATransaction, type Parameter, portable, portableSql, type Session } from "../session.js";
+import { MAX_PARAMETERS, notATransaction, type Parameter, portable, portableRows, portableSql, type Session } from "../session.js";
 import { type KyselyConnection, type KyselyResult, rawQuery, TransactionGuard } from "./kysely-guard.js";
 
 export interface KyselyDatabase {
@@ -48,7 +48,7 @@ export class KyselySession implements Session {
   }
 
   async select(sql: string, parameters: Parameter[]): Promise<unknown[]> {
-    return (await this.run(sql, parameters)).rows;
+    return portableRows((await this.run(sql, parameters)).rows);
   }
 
   private run(sql: string, parameters: Parameter[]): Promise<KyselyResult> {
