@@ -117,9 +117,11 @@ func (b *dueBuilder) delayed(ctx context.Context) ([]mapping.SortKey, error) {
 		b.c.dueIn(max(dueNow, mapping.Duration(next.Int64-b.now)))
 	}
 	l.mu.Lock()
+	omit := b.keysToOmit()
+	b.c.Waits = b.c.Waits || slices.ContainsFunc(omit, l.claims.hasKey)
 	limit := b.p.MaxRecords + 1 + len(l.claims.rows) + l.skipped.len() + len(b.states.Rows)
 	l.mu.Unlock()
-	keys, err := l.table.firstAvailable(ctx, limit)
+	keys, err := l.table.firstAvailable(ctx, omit, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +184,7 @@ func (b *dueBuilder) offer(ctx context.Context, keys []mapping.SortKey) (full bo
 		r.State = b.states.Rows[row]
 		switch key, retry := r.Record.Key, r.State.Is(state.Waiting); {
 		case !l.Lanes.Has(r.Record.Lane):
-			l.skipped.addOtherLane(row)
+			l.skipped.addOtherLane(row, key)
 		case !retry && b.unmapped.Blocks(key, row):
 			l.skipped.add(row, key, nil)
 			b.dequeue(row)

@@ -18,7 +18,7 @@ type freshBuilder struct {
 	postponed []*state.DeliveryState // of rows for which another publisher has scheduled a retry
 	young     youngRows
 
-	// unchecked means that states is from an earlier claim. The first query that finds a row checks it.
+	// unchecked means that states is from an earlier claim. The first query that finds a row or omits a key checks it.
 	unchecked bool
 
 	// These fields describe one call of fill.
@@ -53,6 +53,9 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 	l.mu.Lock()
 	if l.claims.open(c); l.bursts.hasRows() {
 		c.NextDue = dueNow
+	}
+	if !c.More { // otherwise keys could expire faster than claims get past their rows
+		l.omitted.expire(time.Now())
 	}
 	l.mu.Unlock()
 	if c.tentative {
@@ -145,6 +148,8 @@ func (b *freshBuilder) fill(ctx context.Context, last mapping.SortKey) error {
 func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, want int) (keys []mapping.SortKey, rows map[mapping.SortKey]*state.Row, complete bool, err error) {
 	l := b.l
 	l.mu.Lock()
+	omit := b.keysToOmit()
+	b.c.Waits = b.c.Waits || slices.ContainsFunc(omit, b.awaitsSettlement)
 	limit := want + l.skipped.len() + len(b.states.Rows) + l.claims.unmarked()
 	if !l.o.MarksClaims() { // claimed rows look pending
 		limit += len(l.claims.rows)
@@ -159,8 +164,11 @@ func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, wa
 	if b.now == 0 && (l.o.NextAttempt != "" || l.o.MinAge > 0) { // one time for the whole claim
 		also.add(l.o.Now(), &b.now)
 	}
-	keys, found, err := l.table.firstPending(ctx, limit, b.payloadLimit(), mostlyNew, also)
-	if err == nil && b.unchecked && len(keys) > 0 {
+	keys, found, err := l.table.firstPending(ctx, omit, limit, b.payloadLimit(), mostlyNew, also)
+	if err == nil && b.unchecked && len(keys) == 0 && len(omit) > 0 { // an omitted key may have been unblocked
+		err = l.o.DB.Row(ctx, []any{&checksum}, `select `+l.live.Checksum)
+	}
+	if err == nil && b.unchecked && len(keys)+len(omit) > 0 {
 		if b.unchecked = false; checksum != b.states.Checksum {
 			err = errStatesChanged
 		}
@@ -244,6 +252,13 @@ func (b *freshBuilder) reportWait(key string) {
 	b.c.Waits = b.c.Waits || b.l.bursts[key] == nil
 }
 
+// awaitsSettlement reports whether a settlement can unblock a key. After an operator has unblocked
+// one, the watcher wakes the relay.
+func (b *freshBuilder) awaitsSettlement(key string) bool {
+	head := b.states.Heads[key]
+	return head != nil && head.State != state.Failed
+}
+
 // choose claims or skips rows, in the order of keys.
 func (b *freshBuilder) choose(keys []mapping.SortKey, rows map[mapping.SortKey]*state.Row) {
 	l, c := b.l, b.c
@@ -258,7 +273,7 @@ func (b *freshBuilder) choose(keys []mapping.SortKey, rows map[mapping.SortKey]*
 		r.State = b.states.Rows[row]
 		switch key := r.Record.Key; {
 		case !l.Lanes.Has(r.Record.Lane):
-			l.skipped.addOtherLane(row)
+			l.skipped.addOtherLane(row, key)
 		case l.o.Where.UntilAged(&r.Row, b.now) > 0:
 			b.skipYoung(r)
 		case b.unmapped.Blocks(key, row), b.young.blocks(l.o.Keys, key, row):

@@ -11,7 +11,7 @@ import (
 // they are not read in full for every claim.
 type skippedRows struct {
 	waiting    map[mapping.SortKey]waitingRow // rows that wait for other rows of their key
-	otherLanes map[mapping.SortKey]struct{}
+	otherLanes map[mapping.SortKey]string     // the ordering keys of rows that belong to other leases
 
 	pruned  int       // the number of rows after prune last removed rows that are not pending
 	expired time.Time // when prune last removed rows because of their age
@@ -25,7 +25,7 @@ type waitingRow struct {
 }
 
 func newSkippedRows() skippedRows {
-	return skippedRows{waiting: map[mapping.SortKey]waitingRow{}, otherLanes: map[mapping.SortKey]struct{}{}}
+	return skippedRows{waiting: map[mapping.SortKey]waitingRow{}, otherLanes: map[mapping.SortKey]string{}}
 }
 
 func (s *skippedRows) len() int { return len(s.waiting) + len(s.otherLanes) }
@@ -37,9 +37,28 @@ func (s *skippedRows) add(row mapping.SortKey, key string, in *burst) {
 
 func (s *skippedRows) remove(row mapping.SortKey) { delete(s.waiting, row) }
 
-func (s *skippedRows) addOtherLane(row mapping.SortKey) { s.otherLanes[row] = struct{}{} }
+func (s *skippedRows) addOtherLane(row mapping.SortKey, key string) { s.otherLanes[row] = key }
 
 func (s *skippedRows) inOtherLane(row mapping.SortKey) bool { _, ok := s.otherLanes[row]; return ok }
+
+// countByKey returns the number of rows of each ordering key.
+func (s *skippedRows) countByKey() map[string]int {
+	counts := map[string]int{}
+	for _, w := range s.waiting {
+		counts[w.key]++
+	}
+	for _, key := range s.otherLanes {
+		counts[key]++
+	}
+	return counts
+}
+
+// removeKeys forgets the rows of some ordering keys, which must have no burst.
+func (s *skippedRows) removeKeys(keys map[string]bool) {
+	maps.DeleteFunc(s.waiting, func(_ mapping.SortKey, w waitingRow) bool { return keys[w.key] })
+	maps.DeleteFunc(s.otherLanes, func(_ mapping.SortKey, key string) bool { return keys[key] })
+	s.pruned = min(s.pruned, s.len())
+}
 
 // skippedLifetime, plus a millisecond for each row, is how long skipped rows are remembered. The
 // application can change their keys or reuse their IDs.
@@ -60,6 +79,6 @@ func (s *skippedRows) prune(now time.Time, pending []mapping.SortKey, current bu
 	maps.DeleteFunc(s.waiting, func(row mapping.SortKey, w waitingRow) bool {
 		return !listed[row] && (w.burst == nil || w.burst != current[w.key])
 	})
-	maps.DeleteFunc(s.otherLanes, func(row mapping.SortKey, _ struct{}) bool { return !listed[row] })
+	maps.DeleteFunc(s.otherLanes, func(row mapping.SortKey, _ string) bool { return !listed[row] })
 	s.pruned = s.len()
 }

@@ -17,7 +17,7 @@ func TestSkippedRowsExpireUnlessTheyAreInABurst(t *testing.T) {
 	b.start("a")
 	s.add("a1", "a", b.add("a", "a1", false))
 	s.add("b1", "b", nil)
-	s.addOtherLane("c1")
+	s.addOtherLane("c1", "c")
 	if s.prune(start.Add(skippedLifetime), nil, b); s.len() != 3 {
 		t.Errorf("%d of 3 rows remain within their lifetime", s.len())
 	}
@@ -39,7 +39,7 @@ func TestSkippedRowsDropThoseThatAreNotPending(t *testing.T) {
 	s.add("pending", "p", nil)
 	s.add("deleted", "d", nil)
 	for i := range 1000 {
-		s.addOtherLane(mapping.SortKey(strconv.Itoa(i)))
+		s.addOtherLane(mapping.SortKey(strconv.Itoa(i)), "")
 	}
 	s.prune(now, []mapping.SortKey{"pending", "7"}, b)
 	expectKeys(t, "waiting rows", slices.Sorted(maps.Keys(s.waiting)), "current", "pending")

@@ -16,9 +16,10 @@ import (
 type eventTable interface {
 	// firstPending lists up to limit pending rows without available_at, in order. mostlyNew means
 	// that nearly all of them will be claimed. It may then read them too; otherwise found is zero.
-	firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error)
+	// Like firstAvailable, it may leave out the rows whose ordering keys are in omit.
+	firstPending(ctx context.Context, omit []string, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error)
 	// firstAvailable lists up to limit pending rows whose available_at has passed, the earliest first.
-	firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error)
+	firstAvailable(ctx context.Context, omit []string, limit int) ([]mapping.SortKey, error)
 	// nextAvailableAt returns the earliest future available_at of a pending row, in microseconds.
 	nextAvailableAt(ctx context.Context) (sql.NullInt64, error)
 	// read reads those of some rows that are pending. The rows in inPlace may have the claimed
@@ -58,10 +59,10 @@ func (e *extraColumns) add(expression string, dest *int64) {
 // mappedTable is the eventTable that builds its SQL from the mapping.
 type mappedTable struct{ o *state.Outbox }
 
-func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error) {
+func (m mappedTable) firstPending(ctx context.Context, omit []string, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error) {
 	o := m.o
 	withRows := mostlyNew && o.Kind() == outrider.Postgres // other servers would sort or copy the whole rows
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed(), Records: withRows}, limit)
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed(), OmitKeys: omit, Records: withRows}, limit)
 	if !withRows {
 		scanner := o.Keys.Scanner()
 		dest := scanner.Dest(also.dest...)
@@ -89,9 +90,9 @@ func (m mappedTable) firstPending(ctx context.Context, limit, payloadLimit int, 
 	return state.KeysOf(list), rowSet{rows, reader.LastFlag()}, err
 }
 
-func (m mappedTable) firstAvailable(ctx context.Context, limit int) ([]mapping.SortKey, error) {
+func (m mappedTable) firstAvailable(ctx context.Context, omit []string, limit int) ([]mapping.SortKey, error) {
 	o := m.o
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, 0) + o.Where.Aged, ByTime: o.AvailableAt}, limit)
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: ` and ` + o.Times.Compare(o.AvailableAt, `<=`, 0) + o.Where.Aged, OmitKeys: omit, ByTime: o.AvailableAt}, limit)
 	return o.Keys.Select(o.DB.With(ctx), from, args...)
 }
 

@@ -15,6 +15,7 @@ type tracker struct {
 	mu      sync.Mutex
 	claims  openClaims
 	skipped skippedRows
+	omitted omittedKeys
 	bursts  bursts
 	recent  *recentChanges // nil unless a claim is being read
 }
@@ -27,7 +28,7 @@ type recentChanges struct {
 }
 
 func newTracker() *tracker {
-	return &tracker{claims: newOpenClaims(), skipped: newSkippedRows(), bursts: bursts{}}
+	return &tracker{claims: newOpenClaims(), skipped: newSkippedRows(), omitted: omittedKeys{}, bursts: bursts{}}
 }
 
 // beginRead collects recentChanges until end is called.

@@ -236,11 +236,12 @@ func (c *Conditions) Undelayed() string {
 
 // PendingQuery describes a query for the first pending rows.
 type PendingQuery struct {
-	Where    string // further conditions, beginning with " and "
-	ByTime   string // a time column that takes precedence over the table's order
-	TimeOnly bool   // leave rows with the same ByTime unordered
-	Records  bool   // provide all columns of a record, not only those of the order
-	Stored   bool   // sort times as they are stored, which an ordinary index supports
+	Where    string   // further conditions, beginning with " and "
+	OmitKeys []string // see Table.WithoutKeys
+	ByTime   string   // a time column that takes precedence over the table's order
+	TimeOnly bool     // leave rows with the same ByTime unordered
+	Records  bool     // provide all columns of a record, not only those of the order
+	Stored   bool     // sort times as they are stored, which an ordinary index supports
 }
 
 // FirstPending returns the part of a query that follows FROM, and its arguments. It is one
@@ -268,8 +269,11 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 		}
 		return ` order by ` + strings.Join(terms, `, `) + ` limit ?`
 	}
+	otherKeys, args := t.WithoutKeys(q.OmitKeys)
+	args = append(args, limit)
+	rest := q.Where + otherKeys + orderBy(t.Quoted)
 	if len(t.AlsoPending) == 0 {
-		return t.ByStatus + ` where ` + c.Pending + q.Where + orderBy(t.Quoted), []any{limit}
+		return t.ByStatus + ` where ` + c.Pending + rest, args
 	}
 	var columns []string
 	if q.Records {
@@ -283,9 +287,9 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 	list := strings.Join(slices.Compact(columns), `, `)
 	var branches []string
 	for _, where := range c.PendingRanges() {
-		branches = append(branches, `select * from (select `+list+` from `+t.ByStatus+` where `+where+q.Where+orderBy(t.Quoted)+`) branch`)
+		branches = append(branches, `select * from (select `+list+` from `+t.ByStatus+` where `+where+rest+`) branch`)
 	}
-	return `(` + strings.Join(branches, ` union all `) + `) merged` + orderBy(`merged`), slices.Repeat([]any{limit}, len(branches)+1)
+	return `(` + strings.Join(branches, ` union all `) + `) merged` + orderBy(`merged`), append(slices.Repeat(args, len(branches)), limit)
 }
 
 func (t *Table) quoteAll(names []string) []string {
