@@ -98,7 +98,8 @@ type Config struct {
 	// new events where the store cannot tell of them. 0: 2 ms and 100 ms.
 	PollMin, PollMax time.Duration
 
-	// SafetyPoll is the same where the store can. 0: 1 s.
+	// SafetyPoll is the same where the store can. 0: 1 s, which grows to a
+	// minute while claims are empty and store.Claim.Costly.
 	SafetyPoll time.Duration
 
 	// DuePoll is how often waiting events are looked at even if none is
@@ -297,7 +298,7 @@ func (c Config) withDefaults() Config {
 	def(&c.SettleTimeout, 5*time.Second)
 	def(&c.PollMin, 2*time.Millisecond)
 	def(&c.PollMax, max(100*time.Millisecond, c.PollMin))
-	def(&c.SafetyPoll, time.Second)
+	def(&c.SafetyPoll, defaultSafetyPoll)
 	def(&c.DuePoll, 500*time.Millisecond)
 	def(&c.MaintainEvery, 30*time.Second)
 	def(&c.SweepEvery, time.Minute)

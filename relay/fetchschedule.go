@@ -8,6 +8,11 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+const (
+	defaultSafetyPoll = time.Second
+	maxCostlyPoll     = time.Minute
+)
+
 // fetch is one call of Session.Claim.
 type fetch struct {
 	kind        store.Kind
@@ -43,6 +48,9 @@ type fetchSchedule struct {
 	pollInterval time.Duration // of Fresh polls
 	fastDueUntil time.Duration // see dueInterval
 
+	fixedSafetyPoll bool          // costlyInterval does not apply
+	quietSince      time.Duration // the end of the last Fresh fetch that was not an empty poll
+
 	silenceEnded <-chan struct{} // nil unless a poll has been postponed; see idleInterval
 
 	lastWasDue bool // the last fetch was Due
@@ -56,6 +64,7 @@ type fetchSchedule struct {
 // when a table is unreadable.
 type kindSchedule struct {
 	wanted       bool
+	requested    bool          // request was called since the last successful fetch
 	awaitsSettle bool          // Claim.Waits of the last claim
 	pollAt       time.Duration // when it becomes wanted
 	retryAt      time.Duration // the end of the backoff after an error
@@ -70,7 +79,10 @@ func newFetchSchedule(cfg *Config, watched bool) *fetchSchedule {
 }
 
 // request asks for a fetch as soon as possible.
-func (s *fetchSchedule) request(kind store.Kind) { s.kinds[kind].wanted = true }
+func (s *fetchSchedule) request(kind store.Kind) {
+	s.kinds[kind].wanted = true
+	s.kinds[kind].requested = true
+}
 
 // requestDueBy asks for a Due fetch no later than t.
 func (s *fetchSchedule) requestDueBy(t time.Duration) {
@@ -173,6 +185,10 @@ func (s *fetchSchedule) succeeded(f *fetch, now time.Duration) (recovered bool) 
 	// The settlement that the store waits for may have been committed during the fetch.
 	again := c.More || c.Waits && s.settlements != f.settlements
 	k.wanted = k.wanted || again
+	if f.kind == store.Fresh && (k.requested || len(c.Records) > 0) {
+		s.quietSince = now
+	}
+	k.requested = false
 	if f.kind == store.Due {
 		s.dueEmpty = len(c.Records) == 0
 		delay := s.dueInterval(c, now)
@@ -186,7 +202,7 @@ func (s *fetchSchedule) succeeded(f *fetch, now time.Duration) (recovered bool) 
 	if len(c.Records) == 0 && c.NextDue > 0 { // no settlement will request it
 		s.request(store.Due)
 	}
-	k.pollAt = now + s.freshInterval(f, again)
+	k.pollAt = now + max(s.freshInterval(f, again), s.costlyInterval(c, now))
 	return recovered
 }
 
@@ -202,6 +218,15 @@ func (s *fetchSchedule) freshInterval(f *fetch, again bool) time.Duration {
 		s.pollInterval = min(2*s.pollInterval, s.cfg.PollMax)
 	}
 	return s.pollInterval
+}
+
+// costlyInterval returns the least delay of the next Fresh poll. It doubles with each empty poll, so
+// a late commit that the watcher misses waits about as long as its transaction was open.
+func (s *fetchSchedule) costlyInterval(c *store.Claim, now time.Duration) time.Duration {
+	if !c.Costly || !s.watched || s.fixedSafetyPoll {
+		return 0
+	}
+	return min(now-s.quietSince, maxCostlyPoll)
 }
 
 // dueInterval returns the delay of the next Due poll. It is shorter while claims find records,

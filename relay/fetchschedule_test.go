@@ -40,6 +40,29 @@ func TestPollIntervalGrowsWhileIdle(t *testing.T) {
 	}
 }
 
+func TestCostlyPollsBecomeRare(t *testing.T) {
+	s, now := testSchedule(true), time.Hour
+	expect := func(c store.Claim, seconds ...int) {
+		t.Helper()
+		for _, want := range seconds {
+			s.complete(c, now)
+			_, at := s.poll(store.Fresh, now)
+			if at-now != time.Duration(want)*time.Second {
+				t.Fatalf("the next poll is in %v, want %d s", at-now, want)
+			}
+			now = at
+		}
+	}
+	costly := store.Claim{Kind: store.Fresh, Costly: true}
+	expect(costly, 1, 1, 2, 4, 8, 16, 32, 60, 60)
+	expect(store.Claim{Kind: store.Fresh}, 1)
+	s.request(store.Fresh)
+	expect(costly, 1, 1, 2)
+	expect(store.Claim{Kind: store.Fresh, Costly: true, Records: make([]outrider.Record, 1)}, 1)
+	s.fixedSafetyPoll = true
+	expect(costly, 1, 1, 1)
+}
+
 func TestDueIsFetchedFirstUnlessFreshWouldStarve(t *testing.T) {
 	one := make([]outrider.Record, 1)
 	for name, c := range map[string]struct {

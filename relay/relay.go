@@ -51,6 +51,8 @@ type Relay struct {
 	silence *idle.Silence
 	follows [2]*idle.Silence // what the polls of each store.Kind follow
 
+	fixedSafetyPoll bool // the user has chosen Config.SafetyPoll
+
 	mu       sync.Mutex
 	maintain error // of the latest maintenance, for Health
 

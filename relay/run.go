@@ -26,6 +26,7 @@ func (r *Relay) join(ctx context.Context, again bool) (store.Session, error) {
 func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it means kctx: leases are renewed during the soft stop
 	r.silence = idle.From(ctx)
 	r.follows[store.Fresh], r.follows[store.Due] = idle.For(ctx, idle.SafetyPoll), idle.For(ctx, idle.DuePoll)
+	r.fixedSafetyPoll = idle.IsFixed(ctx, idle.SafetyPoll) || r.cfg.SafetyPoll != defaultSafetyPoll
 	began := r.now()
 	sess, err := r.join(ctx, false)
 	if ctx.Err() != nil && sess == nil {

@@ -67,6 +67,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 		late:    newLateAcks(),
 	}
 	w.fetches.follows = r.follows
+	w.fetches.fixedSafetyPoll = r.fixedSafetyPoll
 	history := newFailureHistory(d.Breaker.Unknowns)
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
 	w.calls = newDispatcher(d, w.mailbox.waker)

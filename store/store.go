@@ -300,6 +300,10 @@ type Claim struct {
 	// commit it at once, and uses Advancer if the session has it.
 	Steady bool
 
+	// Costly reports that a Fresh claim has searched many events that it cannot send, and
+	// that the store's Watcher misses few others. An idle relay then polls less often.
+	Costly bool
+
 	// Driver is the driver's own.
 	Driver any
 }

@@ -147,7 +147,7 @@ type Relay struct {
 	PollMax time.Duration `yaml:"poll_max" default:"100ms" min:"100us" max:"1h"`
 
 	// Fallback polling interval when the store signals new events.
-	// Unless it is set, it grows on an idle source whose `idle_poll` is `1s` or more.
+	// Unless it is set, it grows on an idle source whose `idle_poll` is `1s` or more, or that has a large backlog behind a blocked key.
 	SafetyPoll time.Duration `yaml:"safety_poll" default:"1s" min:"10ms" max:"1h"`
 
 	// Interval between checks for events that were released externally, for example by

@@ -122,9 +122,12 @@ func Fix(ctx context.Context, polls ...Poll) context.Context {
 	return ctx
 }
 
+// IsFixed reports whether Fix has exempted a poll.
+func IsFixed(ctx context.Context, p Poll) bool { return ctx.Value(p) != nil }
+
 // For returns the Silence that a poll follows, or nil.
 func For(ctx context.Context, p Poll) *Silence {
-	if ctx.Value(p) != nil {
+	if IsFixed(ctx, p) {
 		return nil
 	}
 	return From(ctx)

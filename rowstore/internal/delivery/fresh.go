@@ -54,6 +54,8 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (*claim, er
 	if l.claims.open(c); l.bursts.hasRows() {
 		c.NextDue = dueNow
 	}
+	// The watcher does not see when an unmapped row stops blocking its key.
+	c.Costly = len(l.omitted) > 0 && len(b.unmapped.Blockers) == 0 && l.ses.svc.watcher.SeesPastBacklog()
 	if !c.More { // otherwise keys could expire faster than claims get past their rows
 		l.omitted.expire(time.Now())
 	}

@@ -241,6 +241,7 @@ type PendingQuery struct {
 	ByTime   string   // a time column that takes precedence over the table's order
 	TimeOnly bool     // leave rows with the same ByTime unordered
 	Records  bool     // provide all columns of a record, not only those of the order
+	Reverse  bool     // return the last rows, in descending order; requires Stored
 	Stored   bool     // sort times as they are stored, which an ordinary index supports
 }
 
@@ -260,6 +261,10 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 	if strings.HasPrefix(q.Where, c.Undelayed()) && t.SortsUndelayed(sorted[0].Name) {
 		sorted = slices.Insert(sorted, 0, t.Columns[t.AvailableAt])
 	}
+	direction := ``
+	if q.Reverse {
+		direction = ` desc`
+	}
 	orderBy := func(table string) string {
 		terms := make([]string, len(sorted))
 		for i, column := range sorted {
@@ -267,7 +272,7 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 				terms[i] = strings.Join(c.times.SortTerms(column, terms[i]), `, `)
 			}
 		}
-		return ` order by ` + strings.Join(terms, `, `) + ` limit ?`
+		return ` order by ` + strings.Join(terms, direction+`, `) + direction + ` limit ?`
 	}
 	otherKeys, args := t.WithoutKeys(q.OmitKeys)
 	args = append(args, limit)

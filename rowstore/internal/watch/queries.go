@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +20,38 @@ var checksums = map[outrider.Dialect]string{
 	outrider.MySQL:    `cast(coalesce(bit_xor(crc32(x)), 0) as signed)`,
 	outrider.Postgres: `coalesce(bit_xor(hashtextextended(x::text, 0)), 0)`,
 	outrider.SQLite:   `coalesce(sum(length(x) + unicode(substr(x, -1))), 0)`,
+}
+
+// idQuery selects IDs as column x.
+type idQuery struct {
+	text string
+	args []any
+}
+
+// pendingEvents selects the first or the last pending events.
+func pendingEvents(m *mapping.Mapping, last bool, limit int) idQuery {
+	from, args := m.Where.FirstPending(mapping.PendingQuery{Where: m.Where.Undelayed() + m.Where.Aged, Stored: true, Reverse: last}, limit)
+	return idQuery{`select ` + m.Quote(m.ID) + ` as x from ` + from, args}
+}
+
+// backlogEnds selects RangeRows pending events at each end. It is zero if new events can be anywhere
+// between them, or if only SQLite's weak checksum would show them.
+func backlogEnds(m *mapping.Mapping) idQuery {
+	if !appendsEvents(m) || m.Kind() == outrider.SQLite && m.IDColumn.Class != sqldb.Integer {
+		return idQuery{}
+	}
+	first, last := pendingEvents(m, false, RangeRows), pendingEvents(m, true, RangeRows)
+	return idQuery{`select x from (` + first.text + `) head union select x from (` + last.text + `) tail`, slices.Concat(first.args, last.args)}
+}
+
+// appendsEvents reports whether a row normally becomes pending after the rows that precede it.
+func appendsEvents(m *mapping.Mapping) bool {
+	first := m.IDColumn
+	if len(m.OrderColumns) > 0 {
+		first = m.OrderColumns[0]
+	}
+	increases := first.AutoIncrement || first.Name == m.CreatedAt || m.Kind() == outrider.SQLite && first.PrimaryKey
+	return increases && m.Where.Matching == `` && len(m.Except)+len(m.IgnoreStatus) == 0
 }
 
 // selectIDs selects the first IDs of each range as column x.

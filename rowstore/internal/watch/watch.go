@@ -8,7 +8,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
-	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -24,14 +23,17 @@ const (
 	maxPollGap = 10 * time.Second
 	// fullPollGap is the shortest time between polls that also read summary.changes, due and readOnly.
 	fullPollGap = 250 * time.Millisecond
+
+	// polledEvents is the number of pending events that a poll reads at most.
+	polledEvents = 1000
 )
 
 // Watcher watches one table. It is safe for concurrent use.
 type Watcher struct {
 	o          *state.Outbox
 	busy, idle time.Duration
-	ids        string // selects the rows that every poll reads
-	args       []any
+	ids        idQuery                      // the rows that every poll reads
+	ends       idQuery                      // replaces ids during a backlog, unless it is zero
 	changes    string                       // the expression for summary.changes
 	due        func(*state.Outbox) []string // the ranges of summary.due
 	backlog    atomic.Bool                  // the last Fresh claim could not hold all pending rows
@@ -40,16 +42,18 @@ type Watcher struct {
 
 // New returns a Watcher. busy and idle are its shortest and its longest interval.
 func New(o *state.Outbox, busy, idle time.Duration) *Watcher {
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed() + o.Where.Aged, Stored: true}, 1000)
-	return &Watcher{o: o, busy: busy, idle: idle, ids: `select ` + o.Quote(o.ID) + ` as x from ` + from, args: args, due: dueEvents,
+	return &Watcher{o: o, busy: busy, idle: idle, ids: pendingEvents(o.Mapping, false, polledEvents), ends: backlogEnds(o.Mapping), due: dueEvents,
 		changes: `coalesce((select changes from {sources} where source = ` + o.Literal(o.Source) + `), 0)`}
 }
 
 // Of returns a Watcher of tasks. Every poll reads the ranges in newest, and a full poll also those of due.
 // Its longest interval is twice as long, which pays for the worker's own polls.
 func (w *Watcher) Of(newest []string, due func(*state.Outbox) []string) *Watcher {
-	return &Watcher{o: w.o, busy: w.busy, idle: 2 * w.idle, ids: selectIDs(w.o.Mapping, newest), changes: `0`, due: due}
+	return &Watcher{o: w.o, busy: w.busy, idle: 2 * w.idle, ids: idQuery{text: selectIDs(w.o.Mapping, newest)}, changes: `0`, due: due}
 }
+
+// SeesPastBacklog reports whether polls find new events behind any number of pending ones.
+func (w *Watcher) SeesPastBacklog() bool { return w.ends.text != `` }
 
 // Claimed records the result of a Fresh claim.
 func (w *Watcher) Claimed(rows int, more bool) {
@@ -108,12 +112,17 @@ func (w *Watcher) Watch(ctx context.Context, notify func()) error {
 // read-only, because no new row appears on a former primary.
 func (w *Watcher) poll(ctx context.Context, s summary, full bool) (summary, error) {
 	wasReadOnly := s.readOnly
+	s.ends = w.SeesPastBacklog() && (s.pending == polledEvents || s.ends && s.pending == 2*RangeRows)
+	ids := w.ids
+	if s.ends {
+		ids = w.ends
+	}
 	dest, more := []any{&s.lastID, &s.pending, &s.checksum}, ``
 	if full {
 		dest = append(dest, &s.changes, &s.due, &s.readOnly)
 		more = `, ` + w.changes + `, ` + checksumOf(w.o.Mapping, w.due(w.o)) + `, ` + sqldb.ReadOnlyExpression(w.o.Kind())
 	}
-	err := w.o.Background.Row(ctx, dest, summaryQuery(w.o.Mapping, w.ids, more), w.args...)
+	err := w.o.Background.Row(ctx, dest, summaryQuery(w.o.Mapping, ids.text, more), ids.args...)
 	if s.readOnly && !wasReadOnly {
 		w.o.Background.DiscardIdle(ctx)
 	}
@@ -130,6 +139,7 @@ type summary struct {
 	checksum int64 // of their IDs
 	due      int64 // a checksum of other rows that are due
 	readOnly bool
+	ends     bool // pending and checksum describe Watcher.ends
 }
 
 // poller compares consecutive polls, and lengthens the interval while nothing is committed.
@@ -176,6 +186,9 @@ func (p *poller) observe(now time.Time, seen summary, took time.Duration, err er
 	// The last pending rows disappear when a relay claims or settles them.
 	changed := seen != before && (seen.pending > 0 || seen.lastID != before.lastID || seen.changes != before.changes ||
 		seen.resends != before.resends || seen.due != before.due && seen.due != 0)
+	if seen.ends { // the number of rows is constant
+		before.pending = seen.pending
+	}
 	var arrivals int64
 	if changed && !first {
 		arrivals = max(1, seen.lastID-before.lastID, int64(seen.pending-before.pending))
