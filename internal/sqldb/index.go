@@ -23,6 +23,8 @@ type Index struct {
 	Ordered bool
 	// DefaultOrder is false if PostgreSQL sorts the first column by another operator class or collation than its own.
 	DefaultOrder bool
+	// HasSortOptions means that a column of a PostgreSQL index has DESC or NULLS FIRST.
+	HasSortOptions bool
 }
 
 // BeginsWith reports whether these are the first columns of the index.
@@ -50,7 +52,7 @@ func readIndexes(q Querier, d Dialect, schema, name string) (indexes []Index, er
 		var x Index
 		var column sql.NullString
 		var inKey bool
-		if err := r.Scan(&x.Name, &x.Unique, &x.Primary, &x.Where, &x.Ordered, &x.DefaultOrder, &column, &inKey); err != nil {
+		if err := r.Scan(&x.Name, &x.Unique, &x.Primary, &x.Where, &x.Ordered, &x.DefaultOrder, &x.HasSortOptions, &column, &inKey); err != nil {
 			return err
 		}
 		if n := len(indexes); n == 0 || indexes[n-1].Name != x.Name {

@@ -45,7 +45,7 @@ func (mysql) columnsQuery(table string) (string, []any) {
 }
 
 func (mysql) indexesQuery(schema, name string) (string, []any) {
-	return `select index_name, non_unique = 0, index_name = 'PRIMARY', '', true, true, column_name, true from information_schema.statistics
+	return `select index_name, non_unique = 0, index_name = 'PRIMARY', '', true, true, false, column_name, true from information_schema.statistics
 		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by index_name, seq_in_index`, []any{schema, name}
 }
 

@@ -72,7 +72,7 @@ func (d postgres) columnsQuery(table string) (string, []any) {
 
 func (d postgres) indexesQuery(schema, name string) (string, []any) {
 	return `select c.relname, i.indisunique, i.indisprimary, coalesce(pg_get_expr(i.indpred, i.indrelid), ''), m.amname = 'btree',
-			coalesce(o.opcdefault and i.indcollation[0] = a.attcollation, false), a.attname, k.at <= i.indnkeyatts
+			coalesce(o.opcdefault and i.indcollation[0] = a.attcollation, false), 0 <> any(i.indoption::int2[]), a.attname, k.at <= i.indnkeyatts
 		from pg_index i join pg_class c on c.oid = i.indexrelid join pg_am m on m.oid = c.relam join pg_opclass o on o.oid = i.indclass[0]
 		cross join lateral unnest(i.indkey::int2[]) with ordinality k (num, at)
 		left join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.num and k.num > 0

@@ -23,6 +23,6 @@ func (sqlite) columnsQuery(table string) (string, []any) {
 func (sqlite) indexesQuery(_, name string) (string, []any) {
 	return `select i.name, i."unique", i.origin = 'pk',
 			case when i.partial then (select substr(m.sql, instr(lower(m.sql), 'where') + 6) from sqlite_master m where m.type = 'index' and m.name = i.name) else '' end,
-			true, true, c.name, true
+			true, true, false, c.name, true
 		from pragma_index_list(?) i join pragma_index_info(i.name) c order by i.name, c.seqno`, []any{name}
 }

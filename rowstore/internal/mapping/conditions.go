@@ -48,6 +48,8 @@ type Conditions struct {
 	table *Table
 	times *Times
 	keys  *Keys
+
+	sortsByStatus bool // see SortedBy
 }
 
 func newConditions(t *Table, times *Times, keys *Keys, selection Selection) *Conditions {
@@ -147,6 +149,8 @@ func (c *Conditions) StatusIs(value string) string {
 		return column + ` is null`
 	case c.table.IsAbsentStatus(value):
 		return `1 = 0`
+	case c.sortsByStatus:
+		return column + ` in (` + c.StatusLiteral(value) + `, ` + c.StatusLiteral(value) + `)`
 	}
 	return column + ` = ` + c.StatusLiteral(value)
 }
@@ -265,20 +269,21 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 	if q.Reverse {
 		direction = ` desc`
 	}
-	orderBy := func(table string) string {
+	orderBy := func(table, prefix string) string {
 		terms := make([]string, len(sorted))
 		for i, column := range sorted {
 			if terms[i] = table + `.` + t.Quote(column.Name); !q.Stored {
 				terms[i] = strings.Join(c.times.SortTerms(column, terms[i]), `, `)
 			}
 		}
-		return ` order by ` + strings.Join(terms, direction+`, `) + direction + ` limit ?`
+		return ` order by ` + prefix + strings.Join(terms, direction+`, `) + direction + ` limit ?`
 	}
 	otherKeys, args := t.WithoutKeys(q.OmitKeys)
 	args = append(args, limit)
-	rest := q.Where + otherKeys + orderBy(t.Quoted)
+	status := c.SortedBy(sorted[0].Name)
+	rest := q.Where + otherKeys + orderBy(t.Quoted, status.StatusOrder(q.Reverse))
 	if len(t.AlsoPending) == 0 {
-		return t.ByStatus + ` where ` + c.Pending + rest, args
+		return t.ByStatus + ` where ` + status.Pending + rest, args
 	}
 	var columns []string
 	if q.Records {
@@ -291,10 +296,10 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 	}
 	list := strings.Join(slices.Compact(columns), `, `)
 	var branches []string
-	for _, where := range c.PendingRanges() {
+	for _, where := range status.PendingRanges() {
 		branches = append(branches, `select * from (select `+list+` from `+t.ByStatus+` where `+where+rest+`) branch`)
 	}
-	return `(` + strings.Join(branches, ` union all `) + `) merged` + orderBy(`merged`), append(slices.Repeat(args, len(branches)), limit)
+	return `(` + strings.Join(branches, ` union all `) + `) merged` + orderBy(`merged`, ``), append(slices.Repeat(args, len(branches)), limit)
 }
 
 func (t *Table) quoteAll(names []string) []string {

@@ -33,6 +33,14 @@ func claimOrderTerms(m *mapping.Mapping) (terms string) {
 	return terms
 }
 
+func (f *finder) byClaimOrder() rangeOrder {
+	column, descending, nulls := mapping.ParseClaimTerm(f.m.ClaimOrder[0])
+	if nulls != "" { // the index on the status may not have that order
+		return rangeOrder{f.m.Where, f.claimOrder}
+	}
+	return f.orderBy(column, descending, f.claimOrder)
+}
+
 // nextInClaimOrder is next for a mapping with a ClaimOrder.
 func (f *finder) nextInClaimOrder(t *claimTx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
 	var rows []lockedRow
@@ -43,7 +51,7 @@ func (f *finder) nextInClaimOrder(t *claimTx, allowed filter, n int) (keys []map
 		}
 		rows = append(rows, found...)
 	}
-	abandoned, err := f.lockSorted(t, f.expiredRange(allowed), 1)
+	abandoned, err := f.lockSorted(t, f.expiredInOrder(allowed, f.byClaimOrder()), 1)
 	if rows = append(rows, abandoned...); err != nil || len(rows) < 2 {
 		return keysOfRows(rows), len(abandoned) > 0, err
 	}
@@ -57,7 +65,7 @@ func (f *finder) nextInClaimOrder(t *claimTx, allowed filter, n int) (keys []map
 
 // sorting reads the first rows of a range in the claim order, without locks.
 func (f *finder) sorting(r indexRange) lookup[mapping.SortKey] {
-	return keyLookup(f.m, f.m.ByDue+` where `+r.where+` order by `+f.claimOrder+f.m.Keys.OrderBy()+` limit ?`, r.args)
+	return keyLookup(f.m, f.inOrder(r)+` limit ?`, r.args)
 }
 
 // lockSorted locks the first n unlocked rows in the claim order. It sorts without locks and then locks

@@ -72,7 +72,7 @@ func (f *finder) prefetch(t *claimTx, allowed filter, n int) {
 		}
 		return
 	}
-	for _, r := range append(f.due(allowed), f.expiredRange(allowed)) {
+	for _, r := range append(f.due(allowed), f.expiredInOrder(allowed, f.byClaimOrder())) {
 		f.sorting(r).prefetch(t, n+spareCandidates)
 	}
 }
@@ -86,6 +86,18 @@ type indexRange struct {
 	byID   bool   // where lists the IDs
 }
 
+// rangeOrder is an indexRange.order with the conditions on the status that suit it.
+type rangeOrder struct {
+	status *mapping.Conditions
+	terms  string
+}
+
+// orderBy returns the rangeOrder for ORDER BY terms that begin with a column.
+func (f *finder) orderBy(column string, descending bool, terms string) rangeOrder {
+	status := f.m.Where.SortedBy(column)
+	return rangeOrder{status, status.StatusOrder(descending) + terms}
+}
+
 // eligible is filter.where with the conditions that apply to tasks in any state.
 func (f *finder) eligible(allowed filter) (where string, args []any) {
 	if where, args = allowed.where(f.m); f.ahead == 0 {
@@ -95,11 +107,11 @@ func (f *finder) eligible(allowed filter) (where string, args []any) {
 }
 
 // pending returns a range for each status value of pending tasks and each of some conditions.
-func (f *finder) pending(allowed filter, order string, conditions ...string) (ranges []indexRange) {
+func (f *finder) pending(allowed filter, order rangeOrder, conditions ...string) (ranges []indexRange) {
 	where, args := f.eligible(allowed)
-	for _, status := range f.m.Where.PendingRanges() {
+	for _, status := range order.status.PendingRanges() {
 		for _, condition := range conditions {
-			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order, f.dueColumn, false})
+			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order.terms, f.dueColumn, false})
 		}
 	}
 	return ranges
@@ -116,7 +128,7 @@ func (f *finder) fresh(allowed filter) (ranges []indexRange) {
 		} else if i == 0 {
 			order = ``
 		}
-		ranges = append(ranges, f.pending(allowed, order, condition)...)
+		ranges = append(ranges, f.pending(allowed, f.orderBy(f.dueColumn, false, order), condition)...)
 	}
 	return ranges
 }
@@ -127,12 +139,12 @@ func (f *finder) retries(allowed filter) []indexRange {
 	if !slices.Contains(f.m.DueKey, f.dueColumn) { // otherwise the index already omits the scheduled tasks
 		passed = f.splitByAvailability(passed...)
 	}
-	return f.pending(allowed, f.m.Times.SortBy(f.dueColumn)+`, `+f.availabilityOrder(), passed...)
+	return f.pending(allowed, f.orderBy(f.dueColumn, false, f.m.Times.SortBy(f.dueColumn)+`, `+f.availabilityOrder()), passed...)
 }
 
-// due returns the tasks of both fresh and retries.
+// due returns the tasks of both fresh and retries, in the claim order.
 func (f *finder) due(allowed filter) []indexRange {
-	return f.pending(allowed, ``, f.splitByAvailability(f.m.Where.Reached([]string{`1 = 1`}, f.dueColumn, f.dueAfter-f.ahead)...)...)
+	return f.pending(allowed, f.byClaimOrder(), f.splitByAvailability(f.m.Where.Reached([]string{`1 = 1`}, f.dueColumn, f.dueAfter-f.ahead)...)...)
 }
 
 // splitByAvailability returns conditions that an index on Spec.AvailableAt can serve. That for NULL is first.
@@ -151,14 +163,18 @@ func (f *finder) availabilityOrder() string {
 
 // expiredRange returns the tasks whose claims have expired, in that order.
 func (f *finder) expiredRange(allowed filter) indexRange {
+	return f.expiredInOrder(allowed, f.orderBy(f.m.ClaimedAt, false, f.m.Times.SortBy(f.m.ClaimedAt)+`, `))
+}
+
+func (f *finder) expiredInOrder(allowed filter, order rangeOrder) indexRange {
 	m := f.m
 	allowed.isolated = slices.Concat(allowed.isolated, allowed.unrecorded)
 	where, args := f.eligible(allowed)
 	if allowed.noRecovery {
 		where += ` and 1 = 0`
 	}
-	return indexRange{m.Where.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args,
-		m.Times.SortBy(m.ClaimedAt) + `, `, m.ClaimedAt, false}
+	return indexRange{order.status.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args,
+		order.terms, m.ClaimedAt, false}
 }
 
 // expired locks the tasks of expiredRange.

@@ -36,9 +36,12 @@ func (f *finder) indexedRanges(o *state.Outbox) []string {
 }
 
 func (f *finder) dueRanges() (ranges []string) {
-	m := f.m
-	for _, where := range m.Where.DueTasks(f.dueAfter) {
-		ranges = append(ranges, m.ByDue+` where `+where+m.Where.Aged+m.IndexOrder(m.DueKey...))
+	m, status := f.m, f.m.Where
+	if m.DueKey != nil {
+		status = status.SortedBy(m.DueKey[0])
+	}
+	for _, where := range status.DueTasks(f.dueAfter) {
+		ranges = append(ranges, m.ByDue+` where `+where+m.Where.Aged+status.IndexOrder(m.DueKey...))
 	}
 	return ranges
 }

@@ -80,8 +80,9 @@ func dueEvents(o *state.Outbox) (ranges []string) {
 	if m.PendingIndex(m.AvailableAt) == "" {
 		return nil
 	}
-	for _, where := range m.Where.PendingRanges() {
-		ranges = append(ranges, m.ByStatus+` where `+where+m.Where.Aged+` and `+m.Times.Compare(m.AvailableAt, `<=`, 0)+m.IndexOrder(m.AvailableAt))
+	status := m.Where.SortedBy(m.AvailableAt)
+	for _, where := range status.PendingRanges() {
+		ranges = append(ranges, m.ByStatus+` where `+where+m.Where.Aged+` and `+m.Times.Compare(m.AvailableAt, `<=`, 0)+status.IndexOrder(m.AvailableAt))
 	}
 	return ranges
 }
