@@ -410,9 +410,9 @@ bench-idle: servers ## count an idle process's statements in 4 minutes, or its d
 		$(GO) test ./test/idle -timeout=1h -run '^$$' -bench '$(or $(BENCH),Statements)' -benchtime 1x $(ARGS)
 
 .PHONY: bench-ops
-bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup and redrive: make bench-ops ARGS='-db mysql queries'
+bench-ops: servers ## benchmark diagnosis, the console, archiving, cleanup, redrive and adopted tables: make bench-ops ARGS='-db mysql queries'
 	@scripts/need zstd:zstd mariadb:mariadb-client-core
-	@eval "$$(scripts/servers env)" && $(GO) run ./bench/operations $(ARGS)
+	@$(if $(FSYNC),$(WITH_FSYNC),eval "$$(scripts/servers env)") && $(GO) run ./bench/operations -program "$$(scripts/program)" $(ARGS)
 
 .PHONY: lint
 lint: fmt-check lint-layout lint-go lint-js lint-shell lint-workflows ## check formatting and the layout, and run golangci-lint, ShellCheck, ESLint, tsc and actionlint

@@ -26,6 +26,10 @@ type database struct {
 
 // open returns a database from an earlier scenario or run, or creates and fills it.
 func (b *bench) open(ctx context.Context, kind string, events int, fill func(*database, context.Context) error) (*database, error) {
+	return b.openWith(ctx, kind, events, (*database).connect, fill)
+}
+
+func (b *bench) openWith(ctx context.Context, kind string, events int, connect, fill func(*database, context.Context) error) (*database, error) {
 	name := fmt.Sprintf("%s_%s_%d", b.prefix, kind, events)
 	if d := b.databases[name]; d != nil {
 		return d, nil
@@ -40,14 +44,14 @@ func (b *bench) open(ctx context.Context, kind string, events int, fill func(*da
 	}
 	b.databases[name] = d
 	if d.reusable(ctx) {
-		return d, d.connect(ctx)
+		return d, connect(d, ctx)
 	}
 	fmt.Fprintln(b.out, "loading", name)
 	d.db.SetMaxIdleConns(0) // its connections would outlive the database
 	if err := b.onServer(ctx, b.dropSQL(name), "create database "+name); err != nil {
 		return nil, err
 	}
-	if err := d.connect(ctx); err != nil {
+	if err := connect(d, ctx); err != nil {
 		return nil, err
 	}
 	if err := fill(d, ctx); err != nil {
@@ -92,9 +96,16 @@ func newDatabase(e engine, dsn url.URL, events int) (*database, error) {
 	return &database{engine: e, dsn: dsn, events: events, blocked: events / blockEvery, db: db, outbox: outbox}, err
 }
 
-func (d *database) connect(ctx context.Context) error {
+func (d *database) connectPool(ctx context.Context) error {
 	d.db.SetMaxOpenConns(2 * writers)
 	d.db.SetMaxIdleConns(2 * writers)
+	return d.db.PingContext(ctx)
+}
+
+func (d *database) connect(ctx context.Context) error {
+	if err := d.connectPool(ctx); err != nil {
+		return err
+	}
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Ops} {
 		if _, err := migrate.Up(ctx, d.db, migrate.Options{Dialect: d.engine.dialect, Set: set}); err != nil {
 			return err

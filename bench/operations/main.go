@@ -29,13 +29,27 @@ var scenarios = map[string]func(*bench, context.Context) error{
 	"archive":  (*bench).archive,
 	"cleanup":  (*bench).cleanup,
 	"redrive":  (*bench).redrive,
+
+	"a-commands": onSystem(systemA, (*bench).commands, "mysql"),
+	"b-commands": onSystem(systemB, (*bench).commands, "postgres", "mysql"),
+	"b-blocked":  onSystem(systemB, (*bench).blockedKey, "postgres", "mysql"),
+	"b-drain":    onSystem(systemB, (*bench).drain, "postgres"),
+	"c-scans":    onSystem(systemC, (*bench).scans, "postgres"),
+	"c-commands": onSystem(systemC, (*bench).commands, "postgres"),
+	"c-cleanup":  onSystem(systemC, (*bench).hourlyCleanup, "postgres"),
+	"c-drain":    onSystem(systemC, (*bench).drain, "postgres"),
 }
 
-var defaultScenarios = []string{"queries", "pages", "unblock", "queries", "pages", "consoles", "archive", "cleanup", "redrive"}
+var (
+	ownScenarios     = []string{"queries", "pages", "unblock", "queries", "pages", "consoles", "archive", "cleanup", "redrive"}
+	adoptedScenarios = []string{"a-commands", "b-commands", "b-blocked", "b-drain", "c-scans", "c-commands", "c-cleanup", "c-drain"}
+)
 
 type options struct {
 	engines, scenarios []string
 	prefix, profile    string
+	program, examples  string
+	finished, backlog  int
 	events, pairs      int
 	rate               float64
 	window, limit      time.Duration
@@ -56,6 +70,10 @@ func parseOptions(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("operations", flag.ContinueOnError)
 	names := flags.String("db", "postgres,mysql", "servers to measure")
 	flags.IntVar(&o.events, "events", 1_000_000, "events in the small table; the large one has ten times as many, and a redrive a tenth")
+	flags.IntVar(&o.finished, "finished", 5_000_000, "finished rows in each adopted table")
+	flags.IntVar(&o.backlog, "backlog", 300_000, "pending rows in an adopted table; a blocked key has a third as many")
+	flags.StringVar(&o.program, "program", "outrider", "binary that serves the adopted tables")
+	flags.StringVar(&o.examples, "examples", "examples/adopted", "directory with their schemas and configurations")
 	flags.IntVar(&o.pairs, "pairs", 5, "repetitions of each query, page and archive")
 	flags.Float64Var(&o.rate, "rate", 1000, "events per second of the redrive")
 	flags.DurationVar(&o.window, "window", 3*time.Second, "length of one measurement of live traffic")
@@ -66,11 +84,13 @@ func parseOptions(args []string) (o options, err error) {
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	if o.events < blockEvery || o.events%blockEvery != 0 || o.pairs < 1 || o.rate <= 0 || o.window <= 0 {
-		return o, fmt.Errorf("-events must be a multiple of %d, and -pairs, -rate and -window must be positive", blockEvery)
+	if o.events < blockEvery || o.events%blockEvery != 0 || min(o.pairs, o.finished, o.backlog) < 1 || o.rate <= 0 || o.window <= 0 {
+		return o, fmt.Errorf("-events must be a multiple of %d, and -pairs, -finished, -backlog, -rate and -window must be positive", blockEvery)
 	}
 	if o.engines, o.scenarios = strings.Split(*names, ","), flags.Args(); len(o.scenarios) == 0 {
-		o.scenarios = defaultScenarios
+		o.scenarios = slices.Concat(ownScenarios, adoptedScenarios)
+	} else if slices.Equal(o.scenarios, []string{"adopted"}) {
+		o.scenarios = adoptedScenarios
 	}
 	return o, errors.Join(checkNames("server", o.engines, engines), checkNames("scenario", o.scenarios, scenarios))
 }
@@ -115,8 +135,12 @@ func runOn(ctx context.Context, e engine, o options, out io.Writer) error {
 	}
 	defer stopProxy()
 	e.server = server
-	b := &bench{options: o, engine: e, report: report{out}, databases: map[string]*database{}}
-	return errors.Join(b.runScenarios(ctx), b.close(context.WithoutCancel(ctx)))
+	dir, err := os.MkdirTemp("", "outrider-bench")
+	if err != nil {
+		return err
+	}
+	b := &bench{options: o, dir: dir, engine: e, report: report{out}, databases: map[string]*database{}}
+	return errors.Join(b.runScenarios(ctx), b.close(context.WithoutCancel(ctx)), os.RemoveAll(dir))
 }
 
 // bench runs scenarios on one server.
@@ -124,6 +148,7 @@ type bench struct {
 	options
 	report
 	engine    engine
+	dir       string // for temporary files
 	databases map[string]*database
 }
 

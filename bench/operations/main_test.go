@@ -21,7 +21,7 @@ func TestScenarios(t *testing.T) {
 			requireServer(t)
 			var out strings.Builder
 			args := "-events 2000 -pairs 1 -window 50ms -limit 5s -db " + name + " -prefix t_bench_" + strings.ToLower(rand.Text())
-			if err := run(t.Context(), strings.Fields(args), &out); err != nil {
+			if err := run(t.Context(), append(strings.Fields(args), ownScenarios...), &out); err != nil {
 				t.Fatalf("%v\n%s", err, &out)
 			}
 			for _, figure := range []string{"failures (ms)", "first load", "50 consoles", "archive vs. export", "commit p99", "live p99"} {
@@ -33,6 +33,20 @@ func TestScenarios(t *testing.T) {
 				t.Errorf("a figure has no samples:\n%s", &out)
 			}
 		})
+	}
+}
+
+func TestAdoptedScenarios(t *testing.T) {
+	t.Parallel()
+	testdb.Postgres(t)
+	testdb.MySQL(t)
+	testdb.Kafka(t)
+	args := "-finished 500 -backlog 30 -pairs 1 -window 50ms -examples ../../examples/adopted -prefix t_bench_" + strings.ToLower(rand.Text()) +
+		testkit.Form(" -db postgres c-scans c-drain", " adopted")
+	var out strings.Builder
+	err := run(t.Context(), append([]string{"-program", testkit.Program(t)}, strings.Fields(args)...), &out)
+	if err != nil || strings.Contains(out.String(), "FAILED") || !strings.Contains(out.String(), "relay vs. publisher") {
+		t.Errorf("%v\n%s", err, &out)
 	}
 }
 
