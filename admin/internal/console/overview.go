@@ -59,6 +59,9 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	if v.HasTasks && !v.Tasks {
 		o.Tasks = loadTaskSummary(ctx, v)
 	}
+	if o.Verdict.Tone == "good" && o.othersMayBeLate() {
+		o.Verdict.Text = v.Term("Every destination", "Every task") + " of this source is within its SLA."
+	}
 	for _, d := range destinations {
 		for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
 			o.Holds = append(o.Holds, ops.HeldGroup{Type: name, Until: d.HeldTypes[name]})
@@ -69,6 +72,12 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 		}
 	}
 	return o, cmp.Or(statusErr, destinationsErr, failuresErr, seriesErr)
+}
+
+// othersMayBeLate reports whether the page shows another table that is late, or whose state is unknown.
+func (o overview) othersMayBeLate() bool {
+	return o.Tasks != nil && o.Tasks.Verdict.Tone != "good" ||
+		slices.ContainsFunc(o.Sources, func(s sourceState) bool { return s.State != "on_time" && s.State != "no_destinations" })
 }
 
 // taskSummary is the state of the tasks on the overview of the events.

@@ -105,7 +105,7 @@ func (c *Doctor) diagnoseServer(t *selection.Table, view *DoctorView) error {
 		if copies, ok := s.RemoteCopies(); ok && err == nil && t.Source == "" {
 			err = examine(t.Of(copies, true), nil)
 		}
-		if err == nil && s.HasFailingTasks(s.Source) {
+		if err == nil && s.HasTasks(src.Name) {
 			s.Tasks = true
 			err = examine(s, nil)
 		}

@@ -62,7 +62,7 @@ func (c *Status) Run(t *selection.Table) (*output.Result, error) {
 	}
 	next := nextForStatus(tables)
 	return t.Result(view, func(w io.Writer) {
-		if len(failed) == 0 && !slices.ContainsFunc(tables, statusOfTable.mayHaveProblems) {
+		if len(failed) == 0 && !t.OmitsTasks && !slices.ContainsFunc(tables, statusOfTable.mayHaveProblems) {
 			fmt.Fprint(w, "nothing is late, and nothing has failed\n\n")
 		}
 		for i, one := range tables {
@@ -103,7 +103,14 @@ func newStatusOfTable(t *selection.Table, src config.Source, o ops.Overview) sta
 
 // mayHaveProblems is also true without SLAs, because no age was checked then.
 func (t statusOfTable) mayHaveProblems() bool {
-	return len(t.reasons)+len(t.status.Warnings) > 0 || len(t.monitor.SLA) == 0
+	return len(t.reasons)+len(t.status.Warnings) > 0 || len(t.monitor.SLA) == 0 || slices.ContainsFunc(t.status.Destinations, t.exceedsEverySLA)
+}
+
+// exceedsEverySLA can be true without a reported breach, because the ages of the SLAs are read after the backlog.
+func (t statusOfTable) exceedsEverySLA(d ops.DestinationStatus) bool {
+	return !slices.ContainsFunc(t.monitor.SLA, func(a ops.SLAAge) bool {
+		return a.Destination == d.Name && d.OldestPendingSeconds <= a.MaxAgeSeconds
+	})
 }
 
 // withoutRepeatedWarnings omits the store's warnings that are among the reasons.

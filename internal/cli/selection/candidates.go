@@ -1,12 +1,10 @@
 package selection
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers"
@@ -97,12 +95,7 @@ func (s scoped) withTaskTables(sources []config.Source) ([]config.Source, error)
 func (t *Table) remoteTables() (tables []*sourceTable, err error) {
 	info, err := t.Info()
 	read := func(found *sourceTable) (status ops.SourceStatus, err error) {
-		ctx, cancel := context.WithTimeout(t.Ctx, OpenTimeout)
-		defer cancel()
-		err = t.Call(found.Name, found.Secondary(), func(c *admin.Client) (err error) {
-			status, err = ReadBacklog(ctx, c)
-			return err
-		})
+		status, err = t.remoteStatus(found.Name, found.Secondary())
 		for _, d := range status.Destinations {
 			found.destinations = append(found.destinations, d.Name)
 		}
@@ -147,7 +140,7 @@ func (t *Table) ReadableTables() ([]config.Source, error) {
 	case err != nil:
 		return nil, err
 	case t.Remote():
-		return t.withFailingTasks(sources), nil
+		return t.withRemoteTasks(sources), nil
 	}
 	return scoped{Scope{Reads: true}, t}.withTaskTables(sources)
 }

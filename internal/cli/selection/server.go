@@ -3,8 +3,11 @@ package selection
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
@@ -132,33 +135,47 @@ func (t *Table) NamedSources() ([]config.Source, error) {
 	return sources, err
 }
 
-// HasFailingTasks reports whether a server's source has failing tasks besides the selected events.
-// A server does not list its workers, so commands include a task table only in that case.
-func (t *Table) HasFailingTasks(source string) (failing bool) {
-	if _, known := t.launcher.tasksOf(source); t.Tasks || known { // a launcher reports idle workers too
-		return !t.Tasks
+// HasTasks reports whether a server's source has a task table in use besides the selected events.
+// If the server cannot read that table, HasTasks prints a warning and sets OmitsTasks. That is no
+// error, because the role of a relay needs no privileges for tasks.
+func (t *Table) HasTasks(source string) bool {
+	if t.Tasks || strings.HasSuffix(source, config.CopiesSuffix) {
+		return false
 	}
-	ctx, cancel := context.WithTimeout(t.Ctx, OpenTimeout)
-	defer cancel()
-	_ = t.Call(source, true, func(c *admin.Client) error { // most sources have no task table
-		report, err := c.Causes(ctx, ops.CausesRequest{})
-		failing = len(report.Causes)+len(report.Unknown)+len(report.Unserved) > 0
-		return err
-	})
-	if failing {
-		_ = t.Call(source, false, func(c *admin.Client) error { // the caller reports this table's errors
-			status, err := c.Status(ctx, ops.StatusRequest{})
-			failing = !status.Tasks // a source without events selects its tasks anyway
-			return err
-		})
+	if _, known := t.launcher.tasksOf(source); known { // a launcher reports idle workers too
+		return true
 	}
-	return failing
+	tasks, err := t.remoteStatus(source, true)
+	if errors.Is(err, ops.ErrNotFound) {
+		return false
+	}
+	// The caller reports the errors of the events. A source without events selects its tasks anyway.
+	if events, err := t.remoteStatus(source, false); err != nil || events.Tasks {
+		return false
+	}
+	if err != nil {
+		t.OmitsTasks = true
+		fmt.Fprintf(t.Err, "warning: the report omits the tasks of source %s: %s\n", source, output.Line(err.Error(), 500))
+	}
+	return len(tasks.Destinations) > 0 || slices.ContainsFunc(tasks.Conditions, func(f ops.Finding) bool { return f.Code == "worker-absent" })
 }
 
-// withFailingTasks is config.Config.WithTaskTables for the sources of a server.
-func (t *Table) withFailingTasks(sources []config.Source) (tables []config.Source) {
+// remoteStatus reads the status of one of a server's tables.
+func (t *Table) remoteStatus(source string, tasks bool) (status ops.SourceStatus, err error) {
+	ctx, cancel := context.WithTimeout(t.Ctx, OpenTimeout)
+	defer cancel()
+	err = t.Call(source, tasks, func(c *admin.Client) (err error) {
+		status, err = c.Status(ctx, ops.StatusRequest{})
+		return err
+	})
+	return status, err
+}
+
+// withRemoteTasks is config.Config.WithTaskTables for the sources of a server.
+func (t *Table) withRemoteTasks(sources []config.Source) (tables []config.Source) {
 	for _, src := range sources {
-		if tables = append(tables, src); t.HasFailingTasks(src.Name) {
+		tables = append(tables, src)
+		if t.HasTasks(src.Name) {
 			tables = append(tables, src.TaskTable())
 		}
 	}

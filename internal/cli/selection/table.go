@@ -22,6 +22,8 @@ type Table struct {
 	OneOfSeveral bool
 	// SharesIDs reports that another table can have the same IDs, and that the flags do not exclude it.
 	SharesIDs bool
+	// OmitsTasks reports that a server could not read one of its task tables.
+	OmitsTasks bool
 
 	chosen          *sourceTable // nil if the flags decide
 	tasksOnly       bool         // the source has only tasks, so --tasks is implied
