@@ -67,12 +67,9 @@ func sessionSettings(settings string, path searchPath) pglogin.Settings {
 	return pglogin.Settings{Session: settings + flushCommits(false) + path.statement(false), Local: localParameters(settings, path), ReadCommitted: true}
 }
 
-// inspectUsage is for a store with Config.Inspect, which applies its settings to each transaction. Its
+// inspectUsage is for a stream with Config.Inspect, which applies its settings to each transaction. Its
 // statements are described inside their transaction, and none is kept.
 func inspectUsage(path searchPath) pglogin.Usage {
-	if path.adopted {
-		path.schema = "" // each transaction adds it to the application's search path
-	}
 	return pglogin.Usage{Settings: pglogin.Plain(path.schema), ExecMode: pgx.QueryExecModeDescribeExec}
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
@@ -25,16 +27,16 @@ func OpenTable(ctx context.Context, cfg Config, t rowstore.Table) (*rowstore.Sto
 		return nil, err
 	}
 	path := searchPath{schema: cfg.Schema, adopted: t.Set() == string(migrate.Rows)}
-	usage, inspectSetup := pglogin.Usage{Settings: sessionSettings(rowSettings, path)}, ""
+	usage := pglogin.Usage{Settings: sessionSettings(rowSettings, path)}
 	if cfg.Inspect {
-		usage, inspectSetup = inspectUsage(path), localSettings(rowSettings, path)
+		usage.ExecMode = pgx.QueryExecModeCacheDescribe // the server plans each search for its arguments
 	}
 	pool := shared.Client(connpool.ClassOf(ctx, connpool.Delivery), usage.Session()).OpenDB()
 	var s *rowstore.Store
 	tableSchema, err := checkTableSchema(ctx, shared, path, t)
 	if err == nil {
 		s, err = rowstore.Open(ctx, rowstore.Config{Dialect: outrider.Postgres, Pool: pool, Aside: pool, Errors: serverErrors{}, Table: t, TableSchema: tableSchema,
-			InspectSetup: inspectSetup, Pooled: mode == pglogin.ModeTransaction, Pipeline: pipeline, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
+			Inspect: cfg.Inspect, Pooled: mode == pglogin.ModeTransaction, Pipeline: pipeline, BusyPoll: cfg.BusyPoll, IdlePoll: cfg.IdlePoll, Logger: cfg.Logger})
 	}
 	if err != nil {
 		return nil, errors.Join(Explain(fmt.Errorf("pgstore: %w", err)), pool.Close())

@@ -29,9 +29,11 @@ type Config struct {
 	// Errors classifies the driver's errors. Required.
 	Errors Errors
 
-	// InspectSetup, if set, opens the Store for operator commands through connections
-	// that keep no session state. Every query then runs in a transaction that starts
-	// with these statements, and Join and Tasks are refused.
+	// Inspect opens the Store only for operator commands: Join and Tasks are refused.
+	Inspect bool
+
+	// InspectSetup, if set, implies Inspect, and is for connections that keep no session
+	// state. Every query then runs in a transaction that starts with these statements.
 	InspectSetup string
 
 	// Pooled reports that the pools lead to a pooler, so Capabilities has no LiveTakeOver.

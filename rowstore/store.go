@@ -62,7 +62,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	db := sqldb.New(cfg.Pool, cfg.Dialect, sqldb.Options{Prefix: cfg.Prefix, Errors: cfg.Errors, Setup: cfg.InspectSetup, Pipeline: cfg.Pipeline})
+	db := sqldb.New(cfg.Pool, cfg.Dialect, sqldb.Options{Prefix: cfg.Prefix, Errors: cfg.Errors, Setup: cfg.InspectSetup, Stateless: cfg.Inspect, Pipeline: cfg.Pipeline})
 	background := db.Sibling(cfg.Aside)
 	spec := cfg.Table.spec()
 	spec.Name = sqldb.WithDefaultSchema(spec.Name, cfg.TableSchema)

@@ -111,6 +111,29 @@ func TestOperatorCommandsThroughPooler(t *testing.T) {
 	}
 }
 
+func TestReportsThroughPoolerWithStricterIsolation(t *testing.T) {
+	t.Parallel()
+	for _, level := range []string{"repeatable read", "serializable"} {
+		direct := testdb.Postgres(t)
+		mustRun(t, "migrate", "up", "--set", "tasks", "--db", direct)
+		db, err := sql.Open("pgx", direct)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = db.Close() })
+		name := testdb.DatabaseName(t, direct)
+		_, err = db.Exec(`insert into outbox_tasks (task_type, status) values ('mail', 'FAILED');
+			alter database ` + name + ` set default_transaction_isolation = '` + level + `'`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		dsn := testdb.Pooler(t, name) + "&default_query_exec_mode=describe_exec&description_cache_capacity=0"
+		for _, command := range []string{"status", "list", "retry 1"} {
+			mustRun(t, append(strings.Fields(command), "--tasks", "--db", dsn)...)
+		}
+	}
+}
+
 func TestSessionPoolerHasNoFinding(t *testing.T) {
 	t.Parallel()
 	dsn := testdb.NewPgBouncer(t, testdb.Postgres(t), "pool_mode = session", "default_pool_size = 20").DSN

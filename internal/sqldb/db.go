@@ -26,6 +26,8 @@ type Options struct {
 	// Setup, if set, runs at the start of every transaction, and every query then runs in a
 	// transaction. It is for connections that keep no session state.
 	Setup string
+	// Stateless marks a DB for operator commands, which hold no session. Setup implies it.
+	Stateless bool
 	// Pipeline, if set, lets the DB send a Batch. SQLite has none.
 	Pipeline Pipeline
 }
@@ -42,18 +44,19 @@ type DB struct {
 	// Adopted is the name of an application's table that the statements use, if any. See Explain.
 	Adopted string
 
-	errs     Errors
-	setup    string
-	pipeline Pipeline
-	writer   chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
-	pools    *[]*sql.DB    // of this DB and its siblings
-	rewriter *Rewriter     // shared with the siblings
+	errs      Errors
+	setup     string
+	stateless bool
+	pipeline  Pipeline
+	writer    chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
+	pools     *[]*sql.DB    // of this DB and its siblings
+	rewriter  *Rewriter     // shared with the siblings
 }
 
 // New returns a DB for a pool. kind must be a known database.
 func New(pool *sql.DB, kind outrider.Dialect, o Options) *DB {
 	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, Server: dbserver.Of(pool),
-		errs: o.Errors, setup: o.Setup, pools: &[]*sql.DB{pool}, rewriter: new(Rewriter)}
+		errs: o.Errors, setup: o.Setup, stateless: o.Stateless || o.Setup != "", pools: &[]*sql.DB{pool}, rewriter: new(Rewriter)}
 	if d.errs == nil {
 		d.errs = plainErrors{}
 	}
@@ -74,8 +77,8 @@ func (d *DB) Sibling(pool *sql.DB) *DB {
 	return &sibling
 }
 
-// Stateless reports whether the DB was opened with Options.Setup.
-func (d *DB) Stateless() bool { return d.setup != "" }
+// Stateless reports whether the DB was opened with Options.Stateless or Options.Setup.
+func (d *DB) Stateless() bool { return d.stateless }
 
 // Bind replaces {table} names and ? placeholders in a query. It leaves quoted text and each
 // Fragment unchanged.
@@ -138,7 +141,7 @@ func (d *DB) Rows(ctx context.Context, scan func(*sql.Rows) error, query string,
 
 // Read runs queries that do not need a common transaction.
 func (d *DB) Read(ctx context.Context, f func(*Tx) error) error {
-	if d.Stateless() {
+	if d.setup != "" {
 		return d.WriteOnce(ctx, f)
 	}
 	if d.Guard != nil {

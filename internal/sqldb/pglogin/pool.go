@@ -1,6 +1,7 @@
 package pglogin
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -22,6 +23,7 @@ func (l *Login) NewPool(c *pgx.ConnConfig, mode Mode, size connpool.Size) *connp
 		// A pooler's DSN often asks for these modes, but the stores' queries need the types of their parameters.
 		c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	}
+	c.DescriptionCacheCapacity = cmp.Or(c.DescriptionCacheCapacity, 512) // Usage.ExecMode can need this cache, which keeps nothing on the server
 	s := &server{login: l, config: c, mode: make(chan Mode, 1)}
 	s.mode <- mode
 	return connpool.New(s, size)

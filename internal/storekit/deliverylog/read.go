@@ -1,7 +1,6 @@
 package deliverylog
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,12 +8,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit/override"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // rangesPerQuery bounds the index ranges that one statement reads.
 const rangesPerQuery = 32
+
+// hashesPerQuery bounds a list of hashed IDs. MariaDB converts a longer list to a join.
+const hashesPerQuery = 999
 
 // idRange selects the records that begin from start to last, and end at or after first.
 type idRange struct{ start, first, last int64 }
@@ -62,9 +65,8 @@ func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnn
 		})
 		return nil
 	}
-	for ranges := range slices.Chunk(rangesOf(wanted), rangesPerQuery) {
-		query, args := t.selectSQL(ranges)
-		if err := c(ctx, scan, query, args...); err != nil {
+	for _, s := range t.lookups(wanted) {
+		if err := c(ctx, scan, t.bind(s.Query), s.Args...); err != nil {
 			return nil, fmt.Errorf("read delivery records: %w", err)
 		}
 	}
@@ -92,30 +94,43 @@ func (t *Table) describes(r *Record, created time.Time) bool {
 	return !t.CheckCreated || created.IsZero() || r.CreatedFrom == 0 && r.CreatedTo == 0 || r.CreatedFrom <= micros && micros <= r.CreatedTo
 }
 
-// rangesOf returns one range for each block, so that no record is read twice.
-func rangesOf(wanted map[position][]int) []idRange {
-	ranges := make([]idRange, 0, len(wanted))
+// lookups returns the statements that read the records of some positions. The record of a hashed ID
+// covers only that ID, so it needs no range.
+func (t *Table) lookups(wanted map[position][]int) (statements []sqldb.Statement) {
+	var ids []int64
+	var hashes []any
 	for p := range wanted {
-		ranges = append(ranges, idRange{blockStart(p.id), p.id, p.id})
-	}
-	slices.SortFunc(ranges, func(a, b idRange) int { return cmp.Compare(a.first, b.first) })
-	merged := ranges[:1]
-	for _, r := range ranges[1:] {
-		if previous := &merged[len(merged)-1]; previous.start == r.start {
-			previous.last = r.last
+		if p.row == "" {
+			ids = append(ids, p.id)
 		} else {
-			merged = append(merged, r)
+			hashes = append(hashes, p.id)
 		}
 	}
-	return merged
+	query := `select first_id, row_id, destination, marks, created_from, created_to, relay, settled_at from ` + t.Name + ` where source = ? and `
+	for chunk := range slices.Chunk(hashes, hashesPerQuery) {
+		in, args := sqldb.For(t.Dialect).InList(`first_id`, `bigint`, chunk)
+		statements = append(statements, sqldb.Statement{Query: query + in, Args: append([]any{t.Source}, args...)})
+	}
+	for ranges := range slices.Chunk(rangesOf(ids), rangesPerQuery) {
+		var args []any
+		for _, r := range ranges {
+			args = append(args, t.Source, r.start, r.last, r.first)
+		}
+		branches := slices.Repeat([]string{query + `first_id between ? and ? and last_id >= ?`}, len(ranges))
+		statements = append(statements, sqldb.Statement{Query: strings.Join(branches, ` union all `), Args: args})
+	}
+	return statements
 }
 
-func (t *Table) selectSQL(ranges []idRange) (string, []any) {
-	one := `select first_id, row_id, destination, marks, created_from, created_to, relay, settled_at from ` + t.Name +
-		` where source = ? and first_id between ? and ? and last_id >= ?`
-	var args []any
-	for _, r := range ranges {
-		args = append(args, t.Source, r.start, r.last, r.first)
+// rangesOf sorts ids, and returns one range for each block, so that no record is read twice.
+func rangesOf(ids []int64) (ranges []idRange) {
+	slices.Sort(ids)
+	for _, id := range ids {
+		if n := len(ranges); n > 0 && ranges[n-1].start == blockStart(id) {
+			ranges[n-1].last = id
+		} else {
+			ranges = append(ranges, idRange{blockStart(id), id, id})
+		}
 	}
-	return t.bind(strings.Join(slices.Repeat([]string{one}, len(ranges)), ` union all `)), args
+	return ranges
 }

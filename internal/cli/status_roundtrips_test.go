@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/memsink"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// randomIDTable is the table of examples/adopted/events. Its file connects through a proxy.
+type randomIDTable struct {
+	*testing.T
+	db    *sql.DB
+	proxy *faults.Proxy
+	file  string
+}
+
+func newRandomIDTable(t *testing.T) randomIDTable {
+	t.Helper()
+	r, direct := randomIDTable{T: t}, testdb.Postgres(t)
+	dsn, err := url.Parse(direct)
+	r.check(err)
+	r.db, err = sql.Open("pgx", direct)
+	r.check(err)
+	t.Cleanup(func() { r.db.Close() })
+	definition, err := os.ReadFile("../../examples/adopted/events/postgres.sql")
+	r.check(err)
+	_, err = r.db.Exec(string(definition))
+	r.check(err)
+	r.proxy = faults.NewProxy(t, dsn.Host)
+	dsn.Host = r.proxy.Addr()
+	r.file = writeConfig(t, fmt.Sprintf(`listen: off
+sources:
+  - name: shop
+    postgres: {dsn: %q}
+    table: {name: outbox_events, order: [created_at], aggregate_type: aggregate_type, aggregate_id: aggregate_id, type: event_type,
+      key: event_key, payload: payload, created_at: created_at, published_at: published_at, attempts: retry_count, error: last_error,
+      status: {publishing: PUBLISHING, failed: FAILED}, claimed_by: locked_by, claimed_at: locked_at, stuck_after: 5m}
+    operations: {approval: {above: 100}}
+    retention: {published: 14d, archive: {dir: %q}}
+destinations: [{name: events, log: {}, from: earliest, sla: {max_age: 5m}}]`, dsn, t.TempDir()))
+	mustRun(t, "migrate", "up", "-c", r.file)
+	return r
+}
+
+func (r randomIDTable) check(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// add inserts late events on some keys whose names begin with a prefix.
+func (r randomIDTable) add(events, keys int, prefix string) {
+	r.Helper()
+	_, err := r.db.Exec(`insert into outbox_events (aggregate_type, aggregate_id, event_key, event_type, payload, created_at)
+		select 'order', i, $3::text || i % $2::int, 'Placed', '{}', (clock_timestamp() at time zone 'UTC') - interval '10 minutes'
+		from generate_series(1, $1::int) i`, events, keys, prefix)
+	r.check(err)
+}
+
+// fail adds events on separate keys, and runs a relay until all are FAILED.
+func (r randomIDTable) fail(events int, prefix string) {
+	r.Helper()
+	r.add(events, events, prefix)
+	log := slog.New(slog.DiscardHandler)
+	c, err := config.Load(r.file)
+	r.check(err)
+	st, err := drivers.OpenStore(r.Context(), c.Sources[0], log)
+	r.check(err)
+	defer st.Close()
+	to := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {
+		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New("invalid order")}
+	}})
+	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
+		{Name: "events", Sink: to, FromEarliest: true}}}))
+	r.check(err)
+	ctx, cancel := context.WithCancel(r.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { _ = engine.Run(ctx) })
+	testkit.Until(r.T, "each event has an error", func() bool {
+		var n int
+		r.check(r.db.QueryRow(`select count(last_error) from outbox_events where starts_with(event_key, $1)`, prefix).Scan(&n))
+		return n == events
+	})
+}
+
+// wantQuick runs a command, and limits its round trips.
+func (r randomIDTable) wantQuick(command, text string, limit int) {
+	r.Helper()
+	before := r.proxy.RoundTrips()
+	out := mustRun(r.T, append(strings.Fields(command), "-c", r.file)...)
+	n := r.proxy.RoundTrips() - before
+	r.Logf("%s: %d round trips", command, n)
+	if n > limit || !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+		r.Errorf("%s: want at most %d round trips, and %q in:\n%s", command, limit, text, out)
+	}
+}
+
+func TestRoundTripsOfReportsWithRandomIDs(t *testing.T) {
+	t.Parallel()
+	r := newRandomIDTable(t)
+	r.fail(3020, "failed")
+	r.add(9020, 3020, "failed")
+	r.wantQuick("status", "3020 events for events have failed", 250)
+}
