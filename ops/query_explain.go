@@ -17,15 +17,26 @@ import (
 // Explain reports why an event is in its state, and whether it is safe to send
 // it again. It returns ErrNotFound for an unknown ID.
 func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations, error) {
-	return guarded(ctx, q.cfg, func(ctx context.Context) (Explanations, error) { return q.explain(ctx, r) })
+	diagnose := func(ctx context.Context) (*Overview, error) {
+		o, err := q.service.overview(ctx, true)
+		return &o, err
+	}
+	return guarded(ctx, q.cfg, func(ctx context.Context) (Explanations, error) { return q.explain(ctx, r, diagnose) })
 }
 
-func (q *Queries) explain(ctx context.Context, r DiagnosisRequest) (Explanations, error) {
+// ExplainWith is like Explain, for a caller that has the result of Service.Overview. If o is nil,
+// the explanations omit the reasons that concern the table or the destination.
+func (q *Queries) ExplainWith(ctx context.Context, o *Overview, r DiagnosisRequest) (Explanations, error) {
+	diagnose := func(context.Context) (*Overview, error) { return o, nil }
+	return guarded(ctx, q.cfg, func(ctx context.Context) (Explanations, error) { return q.explain(ctx, r, diagnose) })
+}
+
+func (q *Queries) explain(ctx context.Context, r DiagnosisRequest, diagnose func(context.Context) (*Overview, error)) (Explanations, error) {
 	details, err := q.details(ctx, r)
 	if err != nil {
 		return Explanations{}, err
 	}
-	x := explainer{queries: q}
+	x := explainer{queries: q, diagnose: diagnose}
 	var out Explanations
 	for _, d := range details {
 		if len(d.Entries) == 0 { // no destination is registered yet
@@ -50,6 +61,7 @@ func (q *Queries) explain(ctx context.Context, r DiagnosisRequest) (Explanations
 // explainer reads the diagnosis at most once, and only for events that need it.
 type explainer struct {
 	queries  *Queries
+	diagnose func(context.Context) (*Overview, error) // can return nil
 	overview *Overview
 	leases   store.Status
 	settings settingsInUse
@@ -149,14 +161,17 @@ var stateReasonCodes = map[string]string{
 // one that blocks its key.
 func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store.Entry, lane int) (found []Finding, err error) {
 	if q := x.queries; x.overview == nil {
-		o, err := q.service.overview(ctx, true)
+		o, err := x.diagnose(ctx)
 		if err == nil {
 			x.leases, err = q.leaseStatus(ctx)
 		}
 		if err != nil {
 			return nil, err
 		}
-		x.overview, x.settings = &o, q.settings(ctx, x.leases)
+		x.overview, x.settings = o, q.settings(ctx, x.leases)
+		if o == nil {
+			return nil, nil
+		}
 		x.noteUnread("Pauses, circuit breakers or current errors", o.incomplete())
 	}
 	for _, f := range x.overview.Reasons() {

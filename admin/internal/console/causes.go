@@ -1,24 +1,13 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
-	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/ops"
 )
 
 const retryWaitingCommand = "retry --waiting"
-
-func loadDiagnosis(ctx context.Context, v *view) (ops.Overview, error) {
-	return web.CachedFunc(ctx, v.service, "overview", v.service.Overview)
-}
-
-func loadCauses(ctx context.Context, v *view) (ops.CauseReport, error) {
-	o, err := loadDiagnosis(ctx, v)
-	return o.Causes, cmp.Or(err, o.CausesErr)
-}
 
 // causesOf copies the part of a cached report that concerns one destination.
 func causesOf(r ops.CauseReport, name string) ops.CauseReport {
@@ -35,11 +24,16 @@ type failuresPage struct {
 }
 
 func loadFailuresPage(ctx context.Context, v *view) (p failuresPage, err error) {
-	var causesErr error
-	if p.failureReport, err = loadFailures(ctx, v); v.Param("where") == "" {
-		p.Current, causesErr = loadCauses(ctx, v)
+	if p.failureReport, err = loadFailures(ctx, v); err != nil || v.Param("where") != "" {
+		return p, err
 	}
-	return p, cmp.Or(err, causesErr)
+	if o := v.optionalDiagnosis(ctx); o != nil {
+		p.Current = o.Causes
+		if o.CausesErr != nil {
+			v.DiagnosisNote = "The current errors could not be read: " + v.Site.Problem(o.CausesErr).Detail
+		}
+	}
+	return p, nil
 }
 
 func retryWaitingRequest(v *view) ops.RetryWaitingRequest {

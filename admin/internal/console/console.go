@@ -11,7 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/internal/web"
 )
 
-// loadTimeout is how long a page waits for the database before it reports an outage.
+// loadTimeout is how long a page waits for the database.
 const loadTimeout = 20 * time.Second
 
 // page describes a page of the console.
@@ -22,6 +22,7 @@ type page struct {
 	taskTitle string // replaces Title for tasks
 	template  string
 	offline   bool // it is shown even if the database is unavailable
+	waitsLong bool // see longWait
 	load      loader
 }
 
@@ -56,7 +57,7 @@ func (c *console) Routes() []web.Route {
 		{Pattern: "POST /operations", Role: access.Operator, Handler: c.submit(previewPage, start)},
 	}
 	for path, p := range map[string]page{
-		"/{$}":             {Title: "Overview", Section: "/", template: "overview", Live: true, load: from(loadOverview)},
+		"/{$}":             {Title: "Overview", Section: "/", template: "overview", Live: true, waitsLong: true, load: from(loadOverview)},
 		"/events":          {Title: "Events", Section: "/events", template: "events", Live: true, load: from(loadEvents)},
 		"/tasks":           {Title: "Tasks", Section: "/tasks", template: "events", Live: true, load: from(loadEvents)},
 		"/event":           {Title: "Event", Section: "/events", template: "event", Live: true, load: from(loadEvent)},
@@ -99,7 +100,7 @@ func (c *console) read(r *http.Request, p page) *view {
 	if err == nil || p.offline {
 		err = p.load(ctx, v)
 	}
-	v.report(err)
+	v.finish(r.Context(), err)
 	return v
 }
 
@@ -122,7 +123,7 @@ func (c *console) submit(form page, change func(context.Context, *view) (string,
 				return
 			}
 		}
-		v.report(err)
+		v.finish(ctx, err)
 		c.write(w, v)
 	}
 }

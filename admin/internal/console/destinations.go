@@ -67,14 +67,8 @@ func (d destination) State() string {
 
 func slaUsed(a ops.SLAAge) float64 { return a.AgeSeconds / cmp.Or(a.MaxAgeSeconds, 1) }
 
-func loadStatus(ctx context.Context, v *view) (ops.SourceStatus, error) {
-	o, err := loadDiagnosis(ctx, v)
-	return o.Status, err
-}
-
-// loadDestinations sorts by name, so that rows do not move during live updates.
-func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
-	o, err := loadDiagnosis(ctx, v)
+// destinationsOf sorts by name, so that rows do not move during live updates.
+func destinationsOf(o ops.Overview) ([]destination, error) {
 	status, sla, breakers, pauses, causes := o.Status, o.SLA, o.Breakers, o.Pauses, o.Causes
 	var all []destination
 	for _, backlog := range status.Destinations {
@@ -93,11 +87,15 @@ func loadDestinations(ctx context.Context, v *view) ([]destination, error) {
 		all = append(all, d)
 	}
 	slices.SortFunc(all, func(a, b destination) int { return cmp.Compare(a.Name, b.Name) })
-	return all, cmp.Or(err, o.CausesErr, withoutOpsTables(o.ReportErr))
+	return all, cmp.Or(o.CausesErr, withoutOpsTables(o.ReportErr))
 }
 
 func loadDestinationRates(ctx context.Context, v *view) ([]destination, error) {
-	all, err := loadDestinations(ctx, v)
+	o, err := v.diagnosis.Wait(ctx) // it is this page's content
+	if err != nil {
+		return nil, err
+	}
+	all, err := destinationsOf(o)
 	for i := 0; i < len(all) && err == nil; i++ {
 		var series ops.Series
 		series, err = readSeries(ctx, v, all[i].Name, "5m")

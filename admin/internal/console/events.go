@@ -128,12 +128,13 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 	s, id := v.service, v.Params.Get("id")
 	v.Title, v.Section = sentence(v.Noun())+" "+clip(id), "/"+v.Noun()+"s"
 	v.Shown = shownErrors{}
-	details, err := web.Cached(ctx, s, s.Event, ops.EventRequest{ID: id, Neighbors: 2})
+	details, err := web.CachedFunc(ctx, s, "event "+id, func(ctx context.Context) (eventDetails, error) { return readEvent(ctx, s, id) })
 	if err != nil {
 		return nil, err
 	}
-	explained, explainErr := web.Cached(ctx, s, s.Explain, ops.DiagnosisRequest{ID: id})
 	traced, traceErr := web.Cached(ctx, s, s.Trace, ops.DiagnosisRequest{ID: id})
+	explained, explainErr := loadExplanations(ctx, v, id)
+	v.Live = v.Live && len(details.notes) == 0 // do not repeat an expensive search
 	var events []event
 	for _, detail := range details.Events {
 		e := event{EventDetail: detail, SameKey: slices.Concat(detail.Before, detail.Destinations, detail.After)}
@@ -151,7 +152,7 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 				e.Deliveries = append(e.Deliveries, newDelivery(x, e.Trace))
 			}
 		}
-		e.Notes = slices.Concat(explained.Notes, e.Trace.Notes)
+		e.Notes = slices.Concat(details.notes, explained.Notes, e.Trace.Notes)
 		v.Live = v.Live && !e.Payload.Truncated // do not read a large payload repeatedly
 		events = append(events, e)
 	}

@@ -14,6 +14,7 @@ const eventStream = "text/event-stream"
 // stream sends the page as a server-sent event at every refresh. The data is a JSON
 // string, so that line breaks in users' text cannot end the event.
 func (c *console) stream(w http.ResponseWriter, r *http.Request, p page) {
+	p.waitsLong = true
 	w.Header().Set("Content-Type", eventStream)
 	w.Header().Set("X-Accel-Buffering", "no")
 	fmt.Fprint(w, "retry: 1000\n\n")

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -37,8 +38,6 @@ type overview struct {
 type sourceState struct{ Name, State string }
 
 func loadOverview(ctx context.Context, v *view) (overview, error) {
-	diagnosis, statusErr := loadDiagnosis(ctx, v)
-	destinations, destinationsErr := loadDestinations(ctx, v)
 	failures, failuresErr := web.Cached(ctx, v.service, v.service.Failures, ops.FailuresRequest{Limit: 4})
 	window := v.Param("window")
 	if window == "" {
@@ -46,18 +45,24 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	}
 	series, seriesErr := readSeries(ctx, v, v.Param("destination"), window)
 	o := overview{
-		Verdict: newVerdict(diagnosis), Sources: sourceStates(ctx, v.Site), Destinations: destinations,
+		Sources:  sourceStates(ctx, v.Site),
 		Failures: failureReport{FailureReport: failures}, Window: window, Total: series.Total, Charts: charts(series),
-	}
-	o.Current = diagnosis.Causes
-	for _, c := range o.Current.Causes { // the page lists them
-		o.Verdict.Text = withoutError(o.Verdict.Text, c.Class, c.Error)
 	}
 	if v.Tasks && series.Total.Published == nil {
 		o.Charts = nil // no worker has recorded samples
 	}
 	if v.HasTasks && !v.Tasks {
 		o.Tasks = loadTaskSummary(ctx, v)
+	}
+	diagnosis := v.optionalDiagnosis(ctx)
+	if diagnosis == nil {
+		o.Verdict = verdict{"warn", "Whether anything is late is unknown.", fix{"Check the setup", "/doctor"}}
+		return o, cmp.Or(failuresErr, seriesErr)
+	}
+	destinations, destinationsErr := destinationsOf(*diagnosis)
+	o.Verdict, o.Destinations, o.Current = newVerdict(*diagnosis), destinations, diagnosis.Causes
+	for _, c := range o.Current.Causes { // the page lists them
+		o.Verdict.Text = withoutError(o.Verdict.Text, c.Class, c.Error)
 	}
 	if o.Verdict.Tone == "good" && o.othersMayBeLate() {
 		o.Verdict.Text = v.Term("Every destination", "Every task") + " of this source is within its SLA."
@@ -71,7 +76,7 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 			o.Oldest = d.SLA
 		}
 	}
-	return o, cmp.Or(statusErr, destinationsErr, failuresErr, seriesErr)
+	return o, cmp.Or(destinationsErr, failuresErr, seriesErr)
 }
 
 // othersMayBeLate reports whether the page shows another table that is late, or whose state is unknown.
@@ -151,6 +156,8 @@ func lateness(ctx context.Context, site *web.Site, source string) string {
 		o, err = web.CachedFunc(ctx, s, "overview", s.Overview)
 	}
 	switch capture := o.Status.Capture; {
+	case errors.Is(err, context.DeadlineExceeded) && s != nil: // the diagnosis is slow
+		return "unknown"
 	case err != nil:
 		return "unavailable"
 	case o.SLA.Breached, captureIsLate(capture):

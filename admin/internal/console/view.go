@@ -29,6 +29,9 @@ type view struct {
 	ReadOnly bool // the ops tables are missing
 	service  *web.Service
 
+	diagnosis     *diagnosis // nil until the source is open
+	DiagnosisNote string     // why the page omits the diagnosis
+
 	Totals     totals
 	Unfinished []ops.Operation
 
@@ -37,8 +40,9 @@ type view struct {
 
 	outcome string // of an action, if it has a notice of its own
 
-	Problem *web.Problem
-	Data    any // what the page's loader returned; nil if it failed
+	Problem  *web.Problem
+	Responds bool // the database responds, although the page could not be loaded
+	Data     any  // what the page's loader returned; nil if it failed
 }
 
 func newView(site *web.Site, r *http.Request, p page) *view {
@@ -49,7 +53,7 @@ func newView(site *web.Site, r *http.Request, p page) *view {
 	}
 }
 
-// connect opens the source and reads what the sidebar shows.
+// connect opens the source, starts the diagnosis and reads the operations for the sidebar.
 func (v *view) connect(ctx context.Context) (err error) {
 	if v.service, err = openSource(ctx, v.Site, v.Source, v.Tasks); err != nil {
 		return err
@@ -57,11 +61,9 @@ func (v *view) connect(ctx context.Context) (err error) {
 	if v.Tasks = v.service.Config().Tasks; v.Tasks {
 		v.Title = cmp.Or(v.taskTitle, v.Title)
 	}
-	status, err := loadStatus(ctx, v)
-	if err != nil {
+	if err := v.startDiagnosis(ctx); err != nil {
 		return err
 	}
-	v.Totals = sumDestinations(status.Destinations)
 	v.HasTasks, _ = web.CachedFunc(ctx, v.service, "has tasks", func(ctx context.Context) (bool, error) {
 		_, err := v.Site.Service(ctx, v.Source, true)
 		return err == nil, err
@@ -88,6 +90,19 @@ func withoutOpsTables(err error) error {
 		return nil
 	}
 	return err
+}
+
+// finish adds the error of the page, which can be nil, and the counts in the sidebar.
+func (v *view) finish(ctx context.Context, err error) {
+	v.report(err)
+	switch {
+	case !v.Loaded() && v.Problem != nil && v.Problem.Status == http.StatusServiceUnavailable:
+		v.Responds, v.DiagnosisNote = v.databaseResponds(ctx, err), ""
+	case v.diagnosis != nil:
+		if o := v.optionalDiagnosis(ctx); o != nil {
+			v.Totals = sumDestinations(o.Status.Destinations)
+		}
+	}
 }
 
 // report shows an error. A page for an optional table that is absent explains how to create it.

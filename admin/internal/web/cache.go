@@ -53,18 +53,35 @@ func Cached[Request, Result any](ctx context.Context, s *Service, method func(co
 }
 
 // CachedFunc is like Cached for a function that is identified by name.
-func CachedFunc[Result any](ctx context.Context, s *Service, name string, load func(context.Context) (Result, error)) (result Result, err error) {
-	key := fmt.Sprintf("%p %t %T %s", s.Service, CallerOf(ctx).Payloads, result, name)
+func CachedFunc[Result any](ctx context.Context, s *Service, name string, load func(context.Context) (Result, error)) (Result, error) {
+	return Start(ctx, s, name, load).Wait(ctx)
+}
+
+// Future is a result that may still be loading. It stays available after it has left the cache.
+type Future[Result any] struct{ entry *cacheEntry }
+
+// Start is like CachedFunc, but does not wait for the result.
+func Start[Result any](ctx context.Context, s *Service, name string, load func(context.Context) (Result, error)) Future[Result] {
+	key := fmt.Sprintf("%p %t %T %s", s.Service, CallerOf(ctx).Payloads, (*Result)(nil), name)
 	cache := &s.site.Cache
 	entry, created := cache.entry(key)
 	if created {
 		go cache.fill(ctx, entry, func(ctx context.Context) (any, error) { return load(ctx) })
 	}
+	return Future[Result]{entry}
+}
+
+// Wait returns the result, or the error of ctx if that ends while the result is still loading.
+func (f Future[Result]) Wait(ctx context.Context) (result Result, err error) {
 	select {
-	case <-entry.done:
-		result, _ = entry.value.(Result)
-		return result, entry.err
+	case <-f.entry.done:
 	case <-ctx.Done():
+	}
+	select {
+	case <-f.entry.done:
+		result, _ = f.entry.value.(Result)
+		return result, f.entry.err
+	default:
 		return result, ctx.Err()
 	}
 }

@@ -45,7 +45,9 @@ func (s Server) Guard(ctx context.Context, table string, work func(context.Conte
 	var probing sync.WaitGroup
 	probing.Go(func() {
 		for obstacle == nil && ctxtime.Sleep(ctx, probeInterval) {
-			obstacle = s.probe(ctx, table)
+			if err := s.Probe(ctx, table); errors.As(err, new(*Obstacle)) {
+				obstacle = err
+			}
 		}
 		cancel()
 	})
@@ -57,8 +59,9 @@ func (s Server) Guard(ctx context.Context, table string, work func(context.Conte
 	return err
 }
 
-// probe returns an Obstacle, or nil if it has no evidence of one.
-func (s Server) probe(ctx context.Context, table string) error {
+// Probe returns an Obstacle to reading table, or the error of a connection that fails. It returns
+// nil if the server responds, and if all connections are in use.
+func (s Server) Probe(ctx context.Context, table string) error {
 	if pool := s.DB.Stats(); pool.MaxOpenConnections > 0 && pool.InUse >= pool.MaxOpenConnections {
 		return nil // it would wait for the pool, not for the server
 	}
@@ -70,6 +73,8 @@ func (s Server) probe(ctx context.Context, table string) error {
 	} else if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		return outrider.WithHint(&Obstacle{Unreachable, fmt.Sprintf("the database server did not respond within %v", ctxtime.Limit(probeTimeout)), true},
 			"check that the server is running and can be reached; relays and workers reconnect automatically")
+	} else if err != nil {
+		return err
 	}
 	err := s.CheckLocks(limited, table)
 	if lock, ok := errors.AsType[*Obstacle](err); ok && lock.BlocksReads {
