@@ -72,6 +72,15 @@ func TestPreviewCountsOtherEventsOfKeys(t *testing.T) {
 	})
 }
 
+func TestPreviewCountsBlockedEventsOfManyKeys(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := newBlockingBulk(f, "outbox_events", f.store)
+		b.addFailed(210, 210)
+		b.add(420, 210)
+		testkit.Until(f, "all new events are counted", func() bool { return b.preview(redriveAll).Unblocks == store.Count{N: 420} })
+	})
+}
+
 func TestEstimateAccountsForKeys(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		b := newBulk(f, "outbox_events")

@@ -18,6 +18,7 @@ type optionalInterfaces struct {
 	inspector        store.Inspector
 	interference     store.InterferenceChecker
 	keyBlocker       store.KeyBlocker
+	keyOrderReader   store.KeyOrderReader // its entries are not masked, and must only be counted
 	leaseInspector   store.LeaseInspector
 	operator         store.Operator
 	partitionLister  store.PartitionLister
@@ -43,6 +44,7 @@ func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	o.inspector, _ = s.(store.Inspector)
 	o.interference, _ = s.(store.InterferenceChecker)
 	o.keyBlocker, _ = s.(store.KeyBlocker)
+	o.keyOrderReader, _ = s.(store.KeyOrderReader)
 	o.leaseInspector, _ = s.(store.LeaseInspector)
 	o.operator, _ = s.(store.Operator)
 	o.partitionLister, _ = s.(store.PartitionLister)

@@ -121,4 +121,5 @@ func TestRoundTripsOfReportsWithRandomIDs(t *testing.T) {
 	r.fail(3020, "failed")
 	r.add(9020, 3020, "failed")
 	r.wantQuick("status", "3020 events for events have failed", 250)
+	r.wantQuick("redrive --all --dry-run", " 9020 waiting events are blocked", 300)
 }

@@ -195,8 +195,7 @@ func TestPreviewCountsOvertakenEvents(t *testing.T) {
 		}
 		a.exec(`insert into outbox_events (id, k, status, created_at) select concat('n', id), k, 'PUBLISHED', created_at + 1000 from outbox_events`)
 		p = a.preview(ops.VerbDiscard, "")
-		a.want("a lower bound", p.Overtaken.Estimate, true)
-		a.contains("its note", p.Order, "Only part of the selection")
+		a.want("with many keys", p.Overtaken, store.Count{N: 204})
 	})
 }
 
