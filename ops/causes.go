@@ -147,9 +147,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 			limits, err = c.eventLimits(ctx, waits)
 		}
 		causes := c.finish(processes)
-		if len(causes) == 0 { // rows that fail are old for that reason
-			limits = append(c.ageFindings(processes, status.ClockAdvice), limits...)
-		}
+		limits = c.withAgeFinding(limits, processes, status.ClockAdvice)
 		report.Limits, report.Unmeasured = append(report.Limits, convertAll(limits, Finding.completed)...), processes.unmeasured()
 		if err != nil {
 			return CauseReport{Causes: []Cause{}}, fmt.Errorf("find the current errors of destination %s: %w", d.Name, err)

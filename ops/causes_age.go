@@ -2,6 +2,7 @@ package ops
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
@@ -21,7 +22,7 @@ func (r *processReports) oldOnArrival(d store.DestinationStatus) bool {
 	var latency timeseries.Histogram
 	for _, s := range r.samples {
 		m := s.Destinations[d.Name]
-		if m.Backlog != nil && m.Backlog.Oldest+r.now.Sub(s.End) < d.OldestPending/2 {
+		if r.predatesOldRows(s, d) {
 			return true
 		}
 		if m.Growth != nil { // all processes observe the same backlog
@@ -33,18 +34,39 @@ func (r *processReports) oldOnArrival(d store.DestinationStatus) bool {
 	return median != nil && *median > d.OldestPending.Seconds()/2 && published+growth > undeliveredEvents(d)
 }
 
-// ageFindings reports rows that are old when they appear. An import looks the same as a wrong
-// zone, so the cause is unknown. clockAdvice is store.Status.ClockAdvice.
-func (c *causeCollector) ageFindings(processes *processReports, clockAdvice string) []Finding {
+// predatesOldRows reports whether the rows in a sample were much too young to be the oldest ones now.
+func (r *processReports) predatesOldRows(s timeseries.Sample, d store.DestinationStatus) bool {
+	backlog := s.Destinations[d.Name].Backlog
+	return backlog != nil && backlog.Oldest+r.now.Sub(s.End) < d.OldestPending/2
+}
+
+// withAgeFinding adds a finding to limits if rows were old when they appeared. It precedes them,
+// and so replaces them as the cause, unless the rows have also failed or waited since.
+// clockAdvice is store.Status.ClockAdvice.
+func (c *causeCollector) withAgeFinding(limits []Finding, processes *processReports, clockAdvice string) []Finding {
 	d := c.backlog
-	if clockAdvice == "" || !processes.oldOnArrival(d) {
-		return nil
+	if clockAdvice == "" {
+		return limits
 	}
-	subject := "events for " + d.Name
+	if len(c.causes) == 0 && processes.oldOnArrival(d) {
+		return slices.Insert(limits, 0, c.ageFinding(d.OldestPending, clockAdvice))
+	}
+	for _, s := range processes.history {
+		if age := d.OldestPending - processes.now.Sub(s.End); age >= minMisreadAge && processes.predatesOldRows(s, d) {
+			return append(limits, c.ageFinding(age, clockAdvice))
+		}
+	}
+	return limits
+}
+
+// ageFinding has the code cause-unknown, because an import looks the same as a wrong zone.
+func (c *causeCollector) ageFinding(age time.Duration, clockAdvice string) Finding {
+	name := c.backlog.Name
+	subject := "events for " + name
 	if c.tasks {
 		subject = "tasks"
 	}
-	return []Finding{Finding{Code: "cause-unknown", Destination: d.Name,
-		Message: fmt.Sprintf("%s are already about %v old when they appear", subject, d.OldestPending.Round(time.Minute))}.
-		remedy("unless old rows were imported or sent again, the time zone may be wrong: "+clockAdvice+"; to see their times", listUndelivered(d.Name))}
+	return Finding{Code: "cause-unknown", Destination: name,
+		Message: fmt.Sprintf("%s are already about %v old when they appear", subject, age.Round(time.Minute))}.
+		remedy("unless old rows were imported or sent again, the time zone may be wrong: "+clockAdvice+"; to see their times", listUndelivered(name))
 }

@@ -49,4 +49,18 @@ func TestSecondsOfWaitingDoNotExplainHoursOfAge(t *testing.T) {
 			equal(b.fixture, name+": the finding about the receiver", b.reason(service, "receiver-slow"), ops.Finding{})
 		}
 	}
+
+	for because, cause := range map[string]string{
+		"receiver-slow":    `"waits":[{"kind":"receiver","latency_ns":300000000}]`,
+		"delivery-failing": `"breaker":{"state":"open","error":"connection refused"}`,
+	} {
+		b.sample("adopted", `"tracks_waits":true,"destinations":{"main":{`+cause+`,`+busy(1, 0, 9*time.Hour)+`}}`)
+		equal(b.fixture, because+" without an earlier sample", b.reason(service, "cause-unknown"), ops.Finding{})
+		b.exec(fmt.Sprintf(`insert into outbox_samples values ('adopted', 0, %d, 1, '{"span":1,"destinations":{"main":{"backlog":{}}}}')`,
+			time.Now().Add(-40*time.Second).UnixMicro()))
+		equal(b.fixture, "the cause of the wait", b.reason(service, "sla-exceeded").Because, because)
+		if f := b.reason(service, "cause-unknown"); !strings.Contains(f.Message, "old when they appear") || f.Because != "" {
+			t.Errorf("%s hides that the rows appeared old: %+v", because, f)
+		}
+	}
 }

@@ -23,6 +23,7 @@ const unexplainedAge = 5 * time.Second
 // processReports are the latest samples of the running relays and workers.
 type processReports struct {
 	samples []timeseries.Sample
+	history []timeseries.Sample // also their earlier samples and those of stopped processes, the newest first
 	now     time.Time
 	err     error // why they cannot be read
 }
@@ -32,10 +33,10 @@ func (q *Queries) readProcessReports(ctx context.Context) *processReports {
 	if r.now, r.err = m.db.Clock(ctx); r.err != nil {
 		return r
 	}
-	if r.samples, r.err = m.latestSamples(ctx); len(r.samples) == 0 && r.err == nil {
+	if r.history, r.err = m.latestSamples(ctx); len(r.history) == 0 && r.err == nil {
 		r.err = m.requireSamples(ctx)
 	}
-	r.samples = timeseries.Live(r.samples, r.now)
+	r.samples = timeseries.Live(r.history, r.now)
 	return r
 }
 

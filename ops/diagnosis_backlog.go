@@ -195,6 +195,12 @@ func (o Overview) causeOfDelay(age SLAAge, d DestinationStatus, causes []Finding
 		}
 		added = append(added, limit)
 	}
+	for _, f := range o.Causes.Limits {
+		if f.Code == "cause-unknown" && f.Destination == age.Destination { // no other cause explains rows that appeared old
+			f.Summary = f.Message
+			added = append(added, f)
+		}
+	}
 	return code, added
 }
 
