@@ -227,8 +227,12 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 		wanted bool
 		pages  int
 	}
+	waitingPages := maxCausePages
+	if c.queries.cfg.mapped() && !c.tasks { // each page of an adopted table takes about 20 round trips
+		waitingPages = 1
+	}
 	searches := []stateSearch{
-		{[]store.State{store.Waiting}, d.Waiting.N > 0, maxCausePages},
+		{[]store.State{store.Waiting}, d.Waiting.N > 0, waitingPages},
 		{[]store.State{store.InHand}, d.Publishing.N > 0 && (d.OldestPending == 0 || d.OldestPending > time.Second), 1},
 		{[]store.State{store.Pending}, d.Pending.N > 0 && c.tasks, 1}, // a task is pending again when its retry is due
 	}
