@@ -110,7 +110,7 @@ func (d *destination) status(now time.Time, live bool) store.DestinationStatus {
 		case store.Pending:
 			out.Pending.N++
 			out.OldestPending = max(out.OldestPending, age)
-			if h := x.holder(); h != nil && !cause.IsRelease(h.class, h.message) {
+			if h := x.holder(); h != nil && !cause.KeyAdvances(h.state == store.InHand, h.class, h.message) {
 				blocked[x.key] = true
 				out.OldestBlocked = max(out.OldestBlocked, age)
 			}

@@ -13,7 +13,7 @@ import (
 )
 
 // BlockedKeys lists the keys on which at least one event waits for an earlier one. It omits
-// those whose first event a relay has only released, without a failure.
+// those whose first event is in flight or was released, without a failure.
 func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (BlockedKeyList, error) {
 	limit, err := resultLimit(r.Limit)
 	if err != nil {
@@ -50,7 +50,7 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 		}
 		for _, k := range chunk {
 			head, ok := heads[k]
-			if !ok || cause.IsRelease(head.Class, head.Message) {
+			if !ok || cause.KeyAdvances(head.State == store.InHand, head.Class, head.Message) {
 				continue
 			}
 			if len(out.Keys) == limit {

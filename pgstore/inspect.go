@@ -222,8 +222,8 @@ func inState(state string) string {
 const beforeSuccessors = `case when h.target is null then coalesce(h.low, 9223372036854775807) - 1
 	else least(case when h.head - 1 = h.at then h.head else h.at end, h.low - 1) end`
 
-// blockingHead is the head of the key h, or NULL if its relay has only released it.
-var blockingHead = `case when (select ` + cause.IsReleaseSQL(`r.class`, `r.message`) + ` from outbox_exceptions r
+// blockingHead is the head of the key h, or NULL if it has not failed.
+var blockingHead = `case when (select ` + cause.KeyAdvancesSQL(`r`) + ` from outbox_exceptions r
 	where r.destination = h.destination and r.id = h.head) is not true then h.head end`
 
 // blockedStatusSQL counts up to $2 events in up to $2 blocked keys.

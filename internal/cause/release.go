@@ -12,3 +12,14 @@ func IsRelease(class, message string) bool {
 func IsReleaseSQL(class, message string) string {
 	return `(` + message + ` = '' and ` + class + ` in ('` + string(sink.ClassHeld) + `', '` + string(sink.ClassStopped) + `'))`
 }
+
+// KeyAdvances reports whether the first event of a key is only slow or released, and has not failed.
+// The later events of that key wait for it, but reports do not count the key as blocked.
+func KeyAdvances(inFlight bool, class, message string) bool {
+	return IsRelease(class, message) || inFlight && class == "" && message == ""
+}
+
+// KeyAdvancesSQL is KeyAdvances for the alias of a stream's delivery state table.
+func KeyAdvancesSQL(x string) string {
+	return `(` + IsReleaseSQL(x+`.class`, x+`.message`) + ` or ` + x + `.state = 'PUBLISHING' and ` + x + `.class = '' and ` + x + `.message = '')`
+}

@@ -29,7 +29,7 @@ type counter struct {
 	destination *destinationView
 	status      store.DestinationStatus
 	blockedKeys map[string]bool
-	released    map[string]bool // keys whose heads have not failed; see cause.IsRelease
+	released    map[string]bool // keys whose heads have not failed; see cause.KeyAdvances
 }
 
 // countEvents returns the status of a destination.
@@ -188,7 +188,7 @@ func (c *counter) readBlockedKeys(ctx context.Context) (keys []countedKey, err e
 		keys = append(keys, k)
 		return true, err
 	}, `select event_key, at, lane, head is not null, in_hand,
-			(select `+cause.IsReleaseSQL(`x.class`, `x.message`)+` from {exceptions} x where x.destination = h.destination and x.id = h.head)
+			(select `+cause.KeyAdvancesSQL(`x`)+` from {exceptions} x where x.destination = h.destination and x.id = h.head)
 		from {held_keys} h where destination = ? and joined = 0 limit ?`,
 		c.destination.name, maxBlockedKeys+1)
 	if len(keys) > maxBlockedKeys {
