@@ -198,7 +198,7 @@ func (c *counter) add(r *entryRow) {
 	switch e.State {
 	case store.Pending:
 		d.Pending.N++
-		if head := c.snap.live.Heads[e.Key]; e.Reason != reasonNew && (head == nil || !cause.IsRelease(head.Class, head.Message)) {
+		if head := c.snap.live.Heads[e.Key]; e.Reason != reasonNew && (head == nil || !cause.KeyAdvances(head.Is(state.Publishing), head.Class, head.Message)) {
 			c.blocked[e.Key] = true
 			d.OldestBlocked = max(d.OldestBlocked, age)
 		}
