@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
@@ -168,7 +169,10 @@ func (s *DeliveryStates) EachLive(q sqldb.Querier, f func(*DeliveryState), more 
 // Read returns the delivery state of some rows. lock is a locking clause or "".
 func (s *DeliveryStates) Read(q sqldb.Querier, keys []mapping.SortKey, lock string) (map[mapping.SortKey]*DeliveryState, error) {
 	states := map[mapping.SortKey]*DeliveryState{}
-	const maxList = 999 // MariaDB converts a longer list to a join, which reads all rows of the source
+	maxList := 999 // MariaDB converts a longer list to a join, which reads all rows of the source
+	if s.m.Kind() == outrider.Postgres {
+		maxList = mapping.MaxBatch
+	}
 	for chunk := range slices.Chunk(slices.Sorted(slices.Values(keys)), maxList) {
 		// A range is much cheaper to plan than a list, but would lock other rows.
 		where, args := `row_id between ? and ?`, []any{[]byte(chunk[0]), []byte(chunk[len(chunk)-1])}
