@@ -18,7 +18,11 @@ func (c *Conditions) SortedBy(column string) *Conditions {
 	if t.Kind() != outrider.Postgres || !t.LeadsIndex(column) || !t.needsStatusIndex(column) {
 		return c
 	}
-	sorted := *c
+	return c.sortedByStatus()
+}
+
+func (c *Conditions) sortedByStatus() *Conditions {
+	t, sorted := c.table, *c
 	sorted.sortsByStatus = true
 	if t.Status != nil {
 		sorted.Pending = sorted.StatusIn(t.PendingValues()) + c.allowed()

@@ -12,7 +12,7 @@ type Range struct {
 	Table, Where string
 	Args         []any
 	// Lead has the terms with which ORDER BY must begin. They have one value in the
-	// range, and keep PostgreSQL from following the primary key through the rows of other statuses.
+	// range; see Conditions.SortedBy.
 	Lead []string
 }
 
@@ -38,34 +38,38 @@ func (k *Keys) Range(keys []SortKey, where string) Range {
 	return Range{Table: k.table.ByID, Where: k.table.Narrow(in, where), Args: args}
 }
 
-// StatusRange returns the rows with a status, for a query that sorts them by a column.
+// StatusRange returns the rows with a status, for a search that sorts them by a column.
 func (c *Conditions) StatusRange(value, sorted string) Range {
-	t := c.table
-	r := Range{Table: t.ByStatus, Where: c.StatusIs(value)}
-	if sorted != t.ID || !t.needsLead(t.Status.Column, value) || t.IsAbsentStatus(value) {
-		return r
-	}
-	r.Lead = []string{t.Qualified(t.Status.Column)}
-	if value != "NULL" { // with a single value, PostgreSQL removes the status from the order
-		r.Where = c.StatusIn([]string{value, value})
-	}
-	return r
+	status := c.searchedBy(sorted, value)
+	return status.rangeOf(status.StatusIs(value))
 }
 
 // PendingByStatus is like StatusRange for the pending rows. It has one range for each of their values.
 func (c *Conditions) PendingByStatus(sorted string) (ranges []Range) {
-	t := c.table
-	if t.Status == nil {
-		r := Range{Table: t.ByStatus, Where: c.Pending}
-		if t.Delivered == ByMark && sorted == t.ID && t.needsLead(t.PublishedAt, "is null") {
-			r.Lead = []string{t.Qualified(t.PublishedAt)}
-		}
-		return []Range{r}
+	if c.table.Status == nil {
+		return []Range{c.searchedBy(sorted, "is null").rangeOf(c.Pending)}
 	}
-	for _, value := range t.PendingValues() {
+	for _, value := range c.table.PendingValues() {
 		ranges = append(ranges, c.StatusRange(value, sorted).And(c.allowed()))
 	}
 	return ranges
+}
+
+// searchedBy is SortedBy for an operator's search. Unlike a claim, that can afford to sort the rows
+// of a status if no index has them in the order of their IDs.
+func (c *Conditions) searchedBy(column, value string) *Conditions {
+	if t := c.table; column == t.ID && t.stateColumn() != "" && t.needsLead(t.stateColumn(), value) {
+		return c.sortedByStatus()
+	}
+	return c.SortedBy(column)
+}
+
+func (c *Conditions) rangeOf(where string) Range {
+	r := Range{Table: c.table.ByStatus, Where: where}
+	if c.sortsByStatus {
+		r.Lead = []string{c.table.Qualified(c.table.stateColumn())}
+	}
+	return r
 }
 
 // OnlyUndelayed restricts a range to the rows that have no available_at.
@@ -76,12 +80,12 @@ func (c *Conditions) OnlyUndelayed(r Range, sorted string) Range {
 	return r.And(c.Undelayed())
 }
 
-// needsLead is false if a partial index has the order, because a Lead would hide that, and if
-// the table keeps no finished rows.
+// needsLead is false if a partial or descending index has the order, because a Lead would hide that,
+// and if the table keeps no finished rows.
 func (t *Table) needsLead(column, value string) bool {
 	return t.Kind() == outrider.Postgres && t.Delivered != ByDelete && !slices.ContainsFunc(t.Indexes, func(x sqldb.Index) bool {
 		ordered := x.BeginsWith(t.ID) || x.BeginsWith(t.AvailableAt, t.ID)
-		return ordered && x.Where != "" && x.Finds(column, value)
+		return ordered && x.Where != "" && x.Finds(column, value) || x.HasSortOptions && x.BeginsWith(column, t.ID)
 	})
 }
 

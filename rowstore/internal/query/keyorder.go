@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -155,9 +154,8 @@ func newSuccessorRange(o *state.Outbox, events []store.Entry) *successorRange {
 	} else if len(o.OrderColumns) == 0 || o.OrderColumns[0].Name != column || r.bound() == `` {
 		return r
 	}
-	byStatus := func(x sqldb.Index) bool { return x.Ordered && x.Where == "" && x.BeginsWith(o.Status.Column, column) }
 	switch {
-	case o.Status != nil && o.Status.Published != "NULL" && slices.ContainsFunc(o.Indexes, byStatus):
+	case o.SortsEachStatus(column) && o.Status.Published != "NULL":
 		// With a single value, PostgreSQL ignores the status in the order, and can choose another index.
 		r.where = o.Where.StatusIn([]string{o.Status.Published, o.Status.Published})
 		r.order = ` order by ` + o.Qualified(o.Status.Column) + ` desc, ` + o.Qualified(column) + ` desc`
