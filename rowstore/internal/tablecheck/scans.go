@@ -3,6 +3,7 @@ package tablecheck
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -110,6 +111,9 @@ func (s *Scans) Locate(ctx context.Context, f Freshness) (Located, error) {
 			return Located{}, s.Explain(ctx.Err())
 		}
 		last = s.last()
+		if errors.Is(last.err, context.Canceled) { // the store that started it was closed
+			return s.Locate(ctx, f)
+		}
 	}
 	located := Located{m: s.o.Mapping}
 	if !last.overflow {
