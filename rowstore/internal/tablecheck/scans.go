@@ -62,6 +62,8 @@ type scan struct {
 	err             error
 }
 
+func (s scan) complete() bool { return !s.ended.IsZero() && s.err == nil && !s.overflow }
+
 func (s scan) serves(f Freshness) bool {
 	switch age := time.Since(s.ended); {
 	case s.err != nil:
@@ -102,7 +104,7 @@ func (s *Scans) Locate(ctx context.Context, f Freshness) (Located, error) {
 	}
 	last, done := s.lastOrStart(ctx, f)
 	if f == Available {
-		return Located{m: s.o.Mapping, scan: &last, Partial: last.ended.IsZero() || last.err != nil || last.overflow || s.o.HasWorkers()}, nil
+		return Located{m: s.o.Mapping, scan: &last, Partial: !last.complete() || s.o.HasWorkers()}, nil
 	}
 	if done != nil {
 		select {
@@ -151,7 +153,7 @@ func (s *Scans) lastOrStart(ctx context.Context, f Freshness) (scan, <-chan stru
 func (s *Scans) run(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), scanLimit)
 	defer cancel()
-	defer context.AfterFunc(s.closed, cancel)()
+	defer context.AfterFunc(s.closed, cancel)() //nolint:contextcheck // the scan outlives its caller, but not its store
 	began := time.Now()
 	next, err := s.read(ctx)
 
