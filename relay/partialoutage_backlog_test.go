@@ -240,9 +240,12 @@ func TestPauseBesideAPartThatIsSilent(t *testing.T) {
 					}, nil)
 					time.AfterFunc(10*time.Second, func() { w.store.SetFaults(nil, nil) })
 				}
-				w.add(fmt.Sprint("part", i))
+				// They commit together, because a claim with only unanswered messages counts as an outage.
+				keys := []string{fmt.Sprint("part", i)}
 				for j := range 4 {
-					id := w.add(fmt.Sprint("rest", (4*i+j)%200))[0]
+					keys = append(keys, fmt.Sprint("rest", (4*i+j)%200))
+				}
+				for _, id := range w.add(keys...)[1:] {
 					if i > 600 { // a minute later
 						born[id] = time.Now()
 					}
