@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -33,15 +34,20 @@ func (d mysql) assertAffected(b *Batch, statement string, args []any, n int) {
 	b.add(d.assertion(`row_count() = ?`), []any{n})
 }
 
+// columnsQuery names the table in each subquery; with a correlated condition, MariaDB opens every
+// table of the server. The unique columns are a derived table, which is computed once, whereas MySQL
+// can choose to repeat an IN or EXISTS subquery for each column.
 func (mysql) columnsQuery(table string) (string, []any) {
-	schema, name := SplitName(table)
-	return `select column_name, column_type, is_nullable = 'YES', '', column_key = 'PRI',
-		exists (select 1 from information_schema.statistics s where s.table_schema = c.table_schema and s.table_name = c.table_name and s.non_unique = 0 and s.column_name = c.column_name
-			and (not exists (select 1 from information_schema.statistics o where o.table_schema = s.table_schema and o.table_name = s.table_name and o.index_name = s.index_name and o.seq_in_index <> s.seq_in_index)
-				or exists (select 1 from information_schema.partitions p where p.table_schema = s.table_schema and p.table_name = s.table_name and p.partition_name is not null))),
+	const ofTable = ` where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
+	const keyParts = `select column_name, count(*) over (partition by index_name) as width from information_schema.statistics` + ofTable + ` and non_unique = 0`
+	const partitioned = `exists (select 1 from information_schema.partitions` + ofTable + ` and partition_name is not null)`
+	const unique = `select distinct column_name as unique_column from (` + keyParts + `) k where width = 1 or ` + partitioned
+	const query = `select column_name, column_type, is_nullable = 'YES', '', column_key = 'PRI', unique_column is not null,
 		coalesce(generation_expression, '') <> '', extra like '%on update%', coalesce(character_set_name, ''), '',
 		column_default, column_comment, extra like '%auto_increment%'
-		from information_schema.columns c where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? order by ordinal_position`, []any{schema, name}
+		from information_schema.columns left join (` + unique + `) u on unique_column = column_name` + ofTable + ` order by ordinal_position`
+	schema, name := SplitName(table)
+	return query, slices.Repeat([]any{schema, name}, strings.Count(query, ofTable))
 }
 
 func (mysql) indexesQuery(schema, name string) (string, []any) {
