@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // A destination that wants to be left alone is not waited for at a stop, and gets nothing more.
@@ -46,8 +47,9 @@ func TestRetriesOfSomeEvents(t *testing.T) {
 			c.Destinations[0].Retry = Retry{MaxAttempts: 3, Immediate: -1, Base: time.Second}
 			c.Destinations[0].Retries = []RetryRule{{Match: of("b"), Retry: Retry{MaxAttempts: 2, Immediate: -1, Base: time.Minute}}, {Match: of("b")}, {Match: of("c")}}
 		})
-		w.add("a", "b", "c")
-		time.Sleep(time.Hour)
+		ids := w.add("a", "b", "c")
+		w.advance(70 * time.Minute) // the default delays add up to 48 to 66 minutes, depending on their jitter
+		w.mustBe(store.Failed, ids...)
 		a, b, c := tries.of("a"), tries.of("b"), tries.of("c")
 		if len(a) != 3 || len(b) != 2 || len(c) != 20 {
 			t.Fatalf("%d, %d and %d tries, want 3, 2 and 20", len(a), len(b), len(c))
