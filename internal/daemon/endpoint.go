@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // endpoint is an HTTP handler and the address at which a Daemon serves it.
@@ -98,7 +99,7 @@ func startHTTPServer(ctx context.Context, e endpoint) (*httpServer, error) {
 	}
 	s.server = &http.Server{
 		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.current.Load().handler.ServeHTTP(w, r) }),
-		ReadHeaderTimeout: 5 * time.Second,
+		ReadHeaderTimeout: ctxtime.Limit(5 * time.Second),
 		WriteTimeout:      30 * time.Second,
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    16 << 10,
