@@ -25,8 +25,9 @@ func TestTaskSteering(t *testing.T) {
 			for _, role := range roles {
 				text, err := os.ReadFile(s.path(string(role) + ".yaml"))
 				check(t, err)
-				s.writeFile(string(role)+".yaml", strings.NewReplacer("priority: 1,", "group_concurrency: 1,", "every: 3650d",
-					"every: 1s, payload: '"+newEvent("recurring-1").payload()+"'").Replace(string(text)))
+				s.writeFile(string(role)+".yaml", strings.NewReplacer("priority: 1,", "group_concurrency: 1,",
+					"done: 1s", "done: 1d", // the first cleanup must not delete the task that the test looks up
+					"every: 3650d", "every: 1s, payload: '"+newEvent("recurring-1").payload()+"'").Replace(string(text)))
 			}
 			s.remote(access.Admin, "reload").want(t, 0)
 
