@@ -88,7 +88,7 @@ type SegmentPage struct {
 	Segments []Segment
 	// Next continues the pass, also in another process. It is empty at the end.
 	Next string
-	// Transient reports that only a Quick pass can continue from this page and the later
+	// Transient reports that only the current pass can continue from this page and the later
 	// ones, so their Next must not be saved as a checkpoint.
 	Transient bool
 	// Needed counts the examined events that are old enough but not finished, and those in Kept.

@@ -84,12 +84,17 @@ func (x *expiry) revision() string {
 // finishedStates omits EXCLUDED: such a row was never sent, and the time of its exclusion is unknown.
 var finishedStates = map[string]store.State{mapping.Published: store.Published, mapping.Discarded: store.Discarded}
 
-// aged returns the aged rows that satisfy a condition, in ID order. lock is a locking clause or "".
-func (x *expiry) aged(t *state.Tx, where string, args []any, lock string) ([]agedRow, error) {
+// isAged returns the condition for the rows that aged returns.
+func (x *expiry) isAged() string {
 	old := x.finishedAt() + ` <= ` + x.cutoff()
 	if x.erasure != nil {
 		old += ` and ` + x.erasure.Present
 	}
+	return old
+}
+
+// aged returns the aged rows that satisfy a condition, in ID order. lock is a locking clause or "".
+func (x *expiry) aged(t *state.Tx, where string, args []any, lock string) ([]agedRow, error) {
 	var rows []agedRow
 	var times []int64
 	var rules []int
@@ -106,7 +111,7 @@ func (x *expiry) aged(t *state.Tx, where string, args []any, lock string) ([]age
 		rules = append(rules, rule)
 		return err
 	}, `select `+strings.Join([]string{x.Keys.Columns(), x.Where.ShownState, x.keep.firstMatch(), x.finishedAt(), x.Now(), x.Times.CreationStamp(""), x.revision()}, `, `)+
-		` from `+x.from+` where `+x.Narrow(where, old)+` order by `+x.Qualified(x.ID)+lock, args...)
+		` from `+x.from+` where `+x.Narrow(where, x.isAged())+` order by `+x.Qualified(x.ID)+lock, args...)
 	if err != nil {
 		return nil, err
 	}

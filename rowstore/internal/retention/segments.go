@@ -21,9 +21,10 @@ const (
 	// would occupy the database for longer than the deletion of a batch does.
 	windowRows = 2000
 
-	// Values of SegmentPage.Next. A pass lists rows by ID or by time, and then partitions.
-	rowCursor       = "row:"  // followed by an ID in hexadecimal
-	timeCursor      = "time:" // followed by a timePosition
+	// Values of SegmentPage.Next. A pass lists rows by ID, time or block, and then partitions.
+	rowCursor       = "row:"   // followed by an ID in hexadecimal
+	timeCursor      = "time:"  // followed by a timePosition
+	blockCursor     = "block:" // followed by a blockRange
 	partitionCursor = "partitions"
 
 	// payloadToken starts the token of a segment that was listed for erasure.
@@ -33,18 +34,29 @@ const (
 // page examines the next window of rows.
 func (x *expiry) page(t *state.Tx, p store.SegmentParams) (store.SegmentPage, error) {
 	sequential := x.Builtin || x.IDColumn.Class == sqldb.Integer && len(x.OrderColumns) == 0
-	if !p.Quick || sequential || strings.HasPrefix(p.After, rowCursor) {
+	if sequential || strings.HasPrefix(p.After, rowCursor) {
 		return x.pageByID(t, p)
 	}
-	index, err := findTimeIndex(t, x.Mapping, x.shortestPeriod())
+	if p.Quick && !strings.HasPrefix(p.After, blockCursor) {
+		index, err := findTimeIndex(t, x.Mapping, x.shortestPeriod())
+		if err != nil {
+			return store.SegmentPage{}, err
+		}
+		if index != nil {
+			return x.pageByTime(t, p, index)
+		}
+	}
+	h, err := x.findHeap(t)
 	if err != nil {
 		return store.SegmentPage{}, err
 	}
-	if index == nil {
-		p.After = "" // the index can have been dropped during the pass
-		return x.pageByID(t, p)
+	if h != nil {
+		return x.pageByBlock(t, p, h)
 	}
-	return x.pageByTime(t, p, index)
+	if strings.HasPrefix(p.After, timeCursor) || strings.HasPrefix(p.After, blockCursor) {
+		p.After = "" // the index was dropped during the pass, or the table has shrunk
+	}
+	return x.pageByID(t, p)
 }
 
 // pageByTime examines the next candidates of an index.
