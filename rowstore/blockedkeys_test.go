@@ -96,6 +96,21 @@ func TestOneClaimPassesTheBacklogOfAnotherLease(t *testing.T) {
 	expectFirstRows(t, o.claim(), "1", "2")
 }
 
+func TestLateCommitAmongClaimedRows(t *testing.T) {
+	t.Parallel()
+	db, s := keyColumns["Postgres/binary"].create(t)
+	o := newLeaseOwner(t, s)
+	db.addKeyed(t, `'a'`, 2, 48)
+	db.addKeyed(t, `'b'`, 51, 60)
+	expectFirstRows(t, o.start(), "2", "3")
+	db.addKeyed(t, `'c'`, 1, 1)
+	db.addKeyed(t, `'c'`, 50, 1)
+	expectFirstRows(t, o.start(), "1", "50", "103", "104")
+	if c := o.claim(); len(c.Records) > 0 {
+		t.Errorf("row %s was claimed twice", c.Records[0].Row)
+	}
+}
+
 func expectFirstRows(t *testing.T, c *store.Claim, want ...string) {
 	t.Helper()
 	var got []string

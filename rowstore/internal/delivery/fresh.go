@@ -145,19 +145,34 @@ func (b *freshBuilder) fill(ctx context.Context, last mapping.SortKey) error {
 	}
 }
 
+// planListing returns a listing with room for want rows, besides those that the lease knows.
+func (b *freshBuilder) planListing(want int) listing {
+	l := b.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q := listing{omitKeys: b.keysToOmit()}
+	q.limit = want + l.skipped.len() + len(b.states.Rows) + l.claims.unmarked()
+	mostlyNew := func(limit int) bool { return want == b.p.MaxRecords+1 && limit <= want+want/16 }
+	switch claimed := l.claims.rows; {
+	case l.o.MarksClaims(): // otherwise claimed rows look pending
+	case l.o.CanOmitIDs() && mostlyNew(q.limit) && !mostlyNew(q.limit+len(claimed)):
+		q.omitIDs = make([]int64, 0, len(claimed))
+		for row := range claimed {
+			id, _ := l.o.Keys.ID(row).(int64)
+			q.omitIDs = append(q.omitIDs, id)
+		}
+	default:
+		q.limit += len(claimed)
+	}
+	q.mostlyNew = mostlyNew(q.limit)
+	return q
+}
+
 // listPending lists the first pending rows: those that the lease knows, and want others. rows is nil
 // unless the query has also read them. complete means that there are no more up to last.
 func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, want int) (keys []mapping.SortKey, rows map[mapping.SortKey]*state.Row, complete bool, err error) {
-	l := b.l
-	l.mu.Lock()
-	omit := b.keysToOmit()
-	b.c.Waits = b.c.Waits || slices.ContainsFunc(omit, b.awaitsSettlement)
-	limit := want + l.skipped.len() + len(b.states.Rows) + l.claims.unmarked()
-	if !l.o.MarksClaims() { // claimed rows look pending
-		limit += len(l.claims.rows)
-	}
-	l.mu.Unlock()
-	mostlyNew := want == b.p.MaxRecords+1 && limit <= want+want/16
+	l, q := b.l, b.planListing(want)
+	b.c.Waits = b.c.Waits || slices.ContainsFunc(q.omitKeys, b.awaitsSettlement)
 	var checksum int64
 	var also extraColumns
 	if b.unchecked {
@@ -166,11 +181,11 @@ func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, wa
 	if b.now == 0 && (l.o.NextAttempt != "" || l.o.MinAge > 0) { // one time for the whole claim
 		also.add(l.o.Now(), &b.now)
 	}
-	keys, found, err := l.table.firstPending(ctx, omit, limit, b.payloadLimit(), mostlyNew, also)
-	if err == nil && b.unchecked && len(keys) == 0 && len(omit) > 0 { // an omitted key may have been unblocked
+	keys, found, err := l.table.firstPending(ctx, q, b.payloadLimit(), also)
+	if err == nil && b.unchecked && len(keys) == 0 && len(q.omitKeys) > 0 { // an omitted key may have been unblocked
 		err = l.o.DB.Row(ctx, []any{&checksum}, `select `+l.live.Checksum)
 	}
-	if err == nil && b.unchecked && len(keys)+len(omit) > 0 {
+	if err == nil && b.unchecked && len(keys)+len(q.omitKeys) > 0 {
 		if b.unchecked = false; checksum != b.states.Checksum {
 			err = errStatesChanged
 		}
@@ -181,7 +196,7 @@ func (b *freshBuilder) listPending(ctx context.Context, last mapping.SortKey, wa
 	if err != nil {
 		return nil, nil, false, err
 	}
-	complete = len(keys) < limit
+	complete = len(keys) < q.limit
 	if i := slices.IndexFunc(keys, func(key mapping.SortKey) bool { return key > last }); i >= 0 {
 		keys, complete = keys[:i], true
 	}

@@ -14,11 +14,11 @@ import (
 // eventTable finds pending rows and records their results. An implementation can use SQL that is
 // specific to one table or database. Leases, fencing, delivery state and crash recovery are shared.
 type eventTable interface {
-	// firstPending lists up to limit pending rows without available_at, in order. mostlyNew means
-	// that nearly all of them will be claimed. It may then read them too; otherwise found is zero.
-	// Like firstAvailable, it may leave out the rows whose ordering keys are in omit.
-	firstPending(ctx context.Context, omit []string, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error)
+	// firstPending lists pending rows without available_at, in order. If they are mostly new, it may
+	// read them too; otherwise found is zero.
+	firstPending(ctx context.Context, q listing, payloadLimit int, also extraColumns) (keys []mapping.SortKey, found rowSet, err error)
 	// firstAvailable lists up to limit pending rows whose available_at has passed, the earliest first.
+	// It may leave out the rows whose ordering keys are in omit.
 	firstAvailable(ctx context.Context, omit []string, limit int) ([]mapping.SortKey, error)
 	// nextAvailableAt returns the earliest future available_at of a pending row, in microseconds.
 	nextAvailableAt(ctx context.Context) (sql.NullInt64, error)
@@ -40,6 +40,14 @@ type eventTable interface {
 	release(t *state.Tx, lease int64, keys []mapping.SortKey) error
 }
 
+// listing selects the rows of firstPending.
+type listing struct {
+	limit     int
+	omitKeys  []string // ordering keys whose rows may be left out
+	omitIDs   []int64  // claimed rows, which must be left out
+	mostlyNew bool     // nearly all rows will be claimed
+}
+
 // rowSet has rows that were read to be sent.
 type rowSet struct {
 	rows     map[mapping.SortKey]*state.Row
@@ -59,10 +67,10 @@ func (e *extraColumns) add(expression string, dest *int64) {
 // mappedTable is the eventTable that builds its SQL from the mapping.
 type mappedTable struct{ o *state.Outbox }
 
-func (m mappedTable) firstPending(ctx context.Context, omit []string, limit, payloadLimit int, mostlyNew bool, also extraColumns) (keys []mapping.SortKey, found rowSet, err error) {
+func (m mappedTable) firstPending(ctx context.Context, q listing, payloadLimit int, also extraColumns) (keys []mapping.SortKey, found rowSet, err error) {
 	o := m.o
-	withRows := mostlyNew && o.Kind() == outrider.Postgres // other servers would sort or copy the whole rows
-	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed(), OmitKeys: omit, Records: withRows}, limit)
+	withRows := q.mostlyNew && o.Kind() == outrider.Postgres // other servers would sort or copy the whole rows
+	from, args := o.Where.FirstPending(mapping.PendingQuery{Where: o.Where.Undelayed(), OmitKeys: q.omitKeys, OmitIDs: q.omitIDs, Records: withRows}, q.limit)
 	if !withRows {
 		scanner := o.Keys.Scanner()
 		dest := scanner.Dest(also.dest...)

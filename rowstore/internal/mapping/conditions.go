@@ -242,6 +242,7 @@ func (c *Conditions) Undelayed() string {
 type PendingQuery struct {
 	Where    string   // further conditions, beginning with " and "
 	OmitKeys []string // see Table.WithoutKeys
+	OmitIDs  []int64  // see Table.CanOmitIDs
 	ByTime   string   // a time column that takes precedence over the table's order
 	TimeOnly bool     // leave rows with the same ByTime unordered
 	Records  bool     // provide all columns of a record, not only those of the order
@@ -279,9 +280,10 @@ func (c *Conditions) FirstPending(q PendingQuery, limit int) (from string, args 
 		return ` order by ` + prefix + strings.Join(terms, direction+`, `) + direction + ` limit ?`
 	}
 	otherKeys, args := t.WithoutKeys(q.OmitKeys)
-	args = append(args, limit)
+	otherIDs, idArgs := t.withoutIDs(q.OmitIDs)
+	args = slices.Concat(args, idArgs, []any{limit})
 	status := c.SortedBy(sorted[0].Name)
-	rest := q.Where + otherKeys + orderBy(t.Quoted, status.StatusOrder(q.Reverse))
+	rest := q.Where + otherKeys + otherIDs + orderBy(t.Quoted, status.StatusOrder(q.Reverse))
 	if len(t.AlsoPending) == 0 {
 		return t.ByStatus + ` where ` + status.Pending + rest, args
 	}

@@ -21,6 +21,20 @@ func (t *Table) WithoutKeys(keys []string) (where string, args []any) {
 	return ` and coalesce(` + byKey + `, ` + byAggregate + `, true)`, slices.Concat(keyArgs, aggregateArgs)
 }
 
+// CanOmitIDs reports whether a PendingQuery may have OmitIDs.
+func (t *Table) CanOmitIDs() bool {
+	return t.Kind() == outrider.Postgres && t.IDColumn.Class == sqldb.Integer
+}
+
+// withoutIDs is like WithoutKeys for row IDs. The inner subquery hides their number from the planner,
+// which would not hash a list that exceeds work_mem.
+func (t *Table) withoutIDs(ids []int64) (where string, args []any) {
+	if len(ids) == 0 {
+		return ``, nil
+	}
+	return ` and ` + t.Quote(t.ID) + ` not in (select unnest((select ?::bigint[])))`, []any{ids}
+}
+
 // differsFrom returns the condition that a setting's value is none of some keys. It is NULL if the value is NULL.
 func (t *Table) differsFrom(setting string, keys []string) (string, []any) {
 	if setting == "" {
