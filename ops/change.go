@@ -205,7 +205,7 @@ func (c directChange) scanFailed(ctx context.Context) ([]store.Entry, error) {
 	if scanner == nil {
 		return nil, errorf(ErrInvalid, "this source does not support scanning")
 	}
-	p := store.ScanParams{Destination: c.Destination, States: []store.State{store.Failed}, Key: c.Key, Rows: c.Rows, Limit: store.MaxRows}
+	p := store.ScanParams{Destination: c.Destination, States: []store.State{store.Failed}, Key: c.Key, Rows: c.Rows, Limit: store.MaxRows, Fresh: true}
 	var entries []store.Entry
 	// An empty list selects nothing, but a scan would treat it as no condition.
 	for more := c.Key != "" || len(c.Rows) > 0; more; more = p.After != "" {

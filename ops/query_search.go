@@ -137,6 +137,7 @@ func (q *Queries) matches(ctx context.Context, f filter.Filter, content store.Co
 			yield(store.Scanned{}, err)
 			return
 		}
+		s.params.Fresh = slices.Contains(f.States(), store.Failed)
 		s.yieldAll(ctx, yield)
 	}
 }

@@ -91,6 +91,9 @@ type Status struct {
 	Storage Storage `json:"storage"`
 	// Warnings are findings that need somebody, each with its fix.
 	Warnings []string `json:"warnings,omitempty"`
+	// Findings has those warnings that explain undelivered rows, with their codes. If it is empty,
+	// a Diagnoser provides the codes.
+	Findings []Finding `json:"-"`
 	// NeedsRebase reports that relays cannot start until Rebaser.Rebase is called.
 	NeedsRebase bool `json:"needs_rebase,omitempty"`
 }
@@ -152,6 +155,8 @@ type DestinationStatus struct {
 	IncludeSQL string `json:"include_sql,omitempty"`
 	// Ages is nil unless the store examines the undelivered events in order to count them.
 	Ages *BacklogAges `json:"-"`
+	// FailedUnknown reports that QuickStatus has no count of the failed rows yet.
+	FailedUnknown bool `json:"-"`
 }
 
 // BacklogAges has the details of DestinationStatus.OldestPending.

@@ -39,6 +39,8 @@ type ScanParams struct {
 	// ByTime returns the events in the order of their creation, if the row IDs are not integers and
 	// the store need not sort its finished rows for it; see ScanPage.NotByTime. InKeyOrder takes precedence.
 	ByTime bool
+	// Fresh makes a store that caches which rows are failed or claimed refresh that list for the first page.
+	Fresh bool
 	// Limit is the most rows in a page. 0: 50. Maximum: MaxRows. A row has one
 	// result for each destination, and a page never splits them.
 	Limit int

@@ -103,6 +103,23 @@ func (h *history) add(first, last int, status, age string) {
 	h.exec("analyze " + h.table)
 }
 
+// addRecords gives the published rows as many delivery records as a relay writes at a low rate: one for each.
+// For a UUID, the hash differs from the relay's, so only the size of the table is realistic.
+func (h *history) addRecords() {
+	h.t.Helper()
+	position, row, analyze := "id", "''", "analyze "
+	if h.system == shopEvents {
+		position, row = "hashtextextended(id::text, 0)", "id::text"
+	}
+	if h.mysql {
+		analyze += "table "
+	}
+	h.exec("truncate table outbox_row_deliveries")
+	h.exec(fmt.Sprintf(`insert into outbox_row_deliveries (source, first_id, nonce, last_id, row_id, destination, marks, created_from, created_to, relay, settled_at)
+		select '%[1]s', %[2]s, 1, %[2]s, %[3]s, '', 'c', 0, 9e15, 'test', 1 from %[1]s where status = 'PUBLISHED' order by 2`, h.table, position, row))
+	h.exec(analyze + "outbox_row_deliveries")
+}
+
 func (h *history) number(query string) (n int) {
 	h.t.Helper()
 	h.check(h.QueryRowContext(h.t.Context(), query).Scan(&n))

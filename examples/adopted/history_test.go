@@ -2,6 +2,8 @@ package adopted_test
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -77,12 +79,14 @@ func TestRowsReadDoNotGrowWithHistory(t *testing.T) {
 				h.exec(advisedIndex(t))
 			}
 			h.add(many-few+1, many+backlog, fmt.Sprintf("case when i > %d then 'PENDING' when i %% 1000 = 0 then 'FAILED' else '%s' end", many, s.finished), age)
+			h.addRecords()
 			work, before := h.everydayWork(), map[string]int{}
 			names := slices.Sorted(maps.Keys(work))
 			for _, name := range names {
 				before[name] = h.rowsRead(work[name])
 			}
 			h.add(1, many-few, "'"+s.finished+"'", age)
+			h.addRecords()
 			for _, name := range names {
 				after := h.rowsRead(work[name])
 				t.Logf("%s: %d rows, then %d", name, before[name], after)
@@ -123,6 +127,7 @@ func TestHistoryWithoutTheIndex(t *testing.T) {
 		}
 	}
 	h.withStore(h.checkCachedCounts)
+	h.withStore(h.checkFailedScan)
 	h.withStore(h.checkTimeout)
 }
 
@@ -141,21 +146,65 @@ func (h *history) checkCachedCounts(s rowStore) {
 			return nil
 		})
 	}
+	first, err := s.QuickStatus(h.t.Context())
+	h.check(err)
+	if d := first.Destinations[0]; !d.FailedUnknown && d.Failed.N != 20 {
+		h.t.Errorf("the first status has %+v failed rows", d.Failed)
+	}
 	await(20)
 	h.exec("update outbox_events set status = 'PUBLISHED' where id = md5('10000')::uuid")
 	await(19)
+
+	h.exec("update outbox_events set status = 'FAILED' where id = md5('1')::uuid")
+	page, err := s.Scan(h.t.Context(), store.ScanParams{States: []store.State{store.Failed}, Fresh: true})
+	h.check(err)
+	if len(page.Events) != 20 {
+		h.t.Errorf("a fresh search finds %d failed rows", len(page.Events))
+	}
+}
+
+// lockTable returns a transaction that blocks all queries of the table.
+func (h *history) lockTable() *sql.Tx {
+	tx, err := h.BeginTx(h.t.Context(), nil)
+	h.check(err)
+	_, err = tx.ExecContext(h.t.Context(), "lock table outbox_events")
+	h.check(err)
+	return tx
 }
 
 func (h *history) checkTimeout(s rowStore) {
-	tx, err := h.BeginTx(h.t.Context(), nil)
-	h.check(err)
+	tx := h.lockTable()
 	defer tx.Rollback()
-	_, err = tx.ExecContext(h.t.Context(), "lock table outbox_events")
-	h.check(err)
 	ctx, cancel := context.WithTimeout(h.t.Context(), time.Second)
 	defer cancel()
 	if _, err := s.CountFailures(ctx, "", 1); !strings.Contains(outrider.Hint(err), advisedIndex(h.t)) {
 		h.t.Errorf("the error is %v, with the hint %q", err, outrider.Hint(err))
+	}
+}
+
+// checkFailedScan cancels a store's first scan at the server.
+func (h *history) checkFailedScan(s rowStore) {
+	tx := h.lockTable()
+	defer tx.Rollback()
+	result := make(chan error, 1)
+	go func() {
+		_, err := s.CountFailures(h.t.Context(), "", 1)
+		result <- err
+	}()
+	testkit.Eventually(h.t, func() error {
+		if h.number("select count(pg_cancel_backend(pid)) from pg_stat_activity where datname = current_database() and wait_event = 'relation' and query like '%FAILED%'") == 0 {
+			return errors.New("no scan is waiting")
+		}
+		return nil
+	})
+	if err := <-result; err == nil {
+		h.t.Fatal("the canceled scan succeeded")
+	}
+	h.check(tx.Rollback())
+	status, err := s.QuickStatus(h.t.Context())
+	h.check(err)
+	if d := status.Destinations[0]; !d.FailedUnknown {
+		h.t.Errorf("without a scan, the status has %+v failed rows", d.Failed)
 	}
 }
 

@@ -122,4 +122,9 @@ func TestRoundTripsOfReportsWithRandomIDs(t *testing.T) {
 	r.add(9020, 3020, "failed")
 	r.wantQuick("status", "3020 events for events have failed", 250)
 	r.wantQuick("redrive --all --dry-run", " 9020 waiting events are blocked", 300)
+
+	r.add(1, 1, "early")
+	_, err := r.db.Exec(`update outbox_events set status = 'PUBLISHING' where event_key = 'early0'`)
+	r.check(err)
+	r.wantQuick("status", "fix: unless another process is working on it", 250)
 }

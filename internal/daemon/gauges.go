@@ -230,12 +230,14 @@ func (g *databaseGauges) Collect(ch chan<- prometheus.Metric) {
 			estimate = estimate || c.count.Estimate
 		}
 		estimate = estimate || d.Failed.Estimate
-		others := d.Failed.N
-		for _, t := range g.types {
-			gauge(g.failed, float64(d.FailedByType[t]), d.Name, t)
-			others -= d.FailedByType[t]
+		if !d.FailedUnknown { // alerts would take the first count for new failures
+			others := d.Failed.N
+			for _, t := range g.types {
+				gauge(g.failed, float64(d.FailedByType[t]), d.Name, t)
+				others -= d.FailedByType[t]
+			}
+			gauge(g.failed, float64(max(0, others)), d.Name, relayprom.Other)
 		}
-		gauge(g.failed, float64(max(0, others)), d.Name, relayprom.Other)
 		gauge(g.isEstimate, boolValue(estimate), d.Name)
 	}
 }

@@ -101,6 +101,7 @@ func (c *counter) countFailedRows(ctx context.Context) error {
 		from = failed.Table + ` where ` + firstFailed(c.snap.o)
 	}
 	c.total.Failed.Estimate = c.snap.located.Partial
+	c.total.FailedUnknown = c.snap.located.Unknown()
 	_, err = c.countRows(ctx, from, failed.Args, &c.total.Failed)
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/store"
@@ -32,37 +33,54 @@ func (in *Inspector) Diagnose(ctx context.Context) (d store.Diagnosis, failures 
 	return d, errors.Join(failures, err)
 }
 
-// diagnoseRows gives codes to the warnings of Status, which have the form "problem; fix".
-func (in *Inspector) diagnoseRows(ctx context.Context) (findings []store.Finding, err error) {
-	add := func(code string, warnings ...string) {
-		for _, warning := range tablecheck.NonEmpty(warnings...) {
-			message, fix, _ := strings.Cut(warning, "; ")
-			findings = append(findings, store.Finding{Code: code, Message: message, Fix: fix})
-		}
-	}
+// diagnoseRows returns the findings of Status, and reports an order that no index serves.
+func (in *Inspector) diagnoseRows(ctx context.Context) ([]store.Finding, error) {
 	s, err := in.snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	unmappedErr := s.loadUnmapped(ctx)
-	orphans, err := findOrphans(ctx, s)
-	if err := errors.Join(unmappedErr, err, s.loadLive(ctx, state.IsIsolated)); err != nil {
+	var status store.Status
+	_, rowsErr := checkRows(ctx, s, &status)
+	sorting, sortErr := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
+	addWarnings(&status, "index-missing", sorting)
+	leases, err := readLeases(ctx, in.o)
+	if err := errors.Join(rowsErr, sortErr, err); err != nil {
+		return status.Findings, err
+	}
+	foreign, err := foreignClaimWarning(ctx, s, leases)
+	addWarnings(&status, "stuck-publishing", foreign)
+	return status.Findings, err
+}
+
+// checkRows adds warnings about the rows that relays cannot send, and returns the orphaned rows.
+func checkRows(ctx context.Context, s *snapshot, status *store.Status) (orphans []mapping.SortKey, err error) {
+	if err := s.loadLive(ctx, state.IsIsolated); err != nil {
 		return nil, err
 	}
-	add("unmapped-status", s.unmapped.Warnings()...)
-	if isolated, databaseError := isolationWarning(in.o.Mapping, s.live); isolated != "" {
-		add("rows-isolated", isolated)
-		findings[len(findings)-1].Cause = databaseError
+	if err := s.loadUnmapped(ctx); err != nil {
+		return nil, err
 	}
-	add("stuck-publishing", orphanWarning(in.o, orphans))
-	sorting, err := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
-	add("index-missing", sorting)
-	future, futureErr := tablecheck.FutureWarning(ctx, in.o)
-	add("times-in-future", future)
-	leases, leasesErr := readLeases(ctx, in.o)
-	foreign, foreignErr := foreignClaimWarning(ctx, s, leases)
-	add("stuck-publishing", foreign)
-	return findings, errors.Join(err, futureErr, leasesErr, foreignErr)
+	addWarnings(status, "unmapped-status", s.unmapped.Warnings()...)
+	if isolated, databaseError := isolationWarning(s.o.Mapping, s.live); isolated != "" {
+		addWarnings(status, "rows-isolated", isolated)
+		status.Findings[len(status.Findings)-1].Cause = databaseError
+	}
+	if orphans, err = findOrphans(ctx, s); err != nil {
+		return nil, err
+	}
+	addWarnings(status, "stuck-publishing", orphanWarning(s.o, orphans))
+	future, err := tablecheck.FutureWarning(ctx, s.o)
+	addWarnings(status, "times-in-future", future)
+	return orphans, err
+}
+
+// addWarnings adds warnings of the form "problem; fix", and their findings. It ignores empty ones.
+func addWarnings(status *store.Status, code string, warnings ...string) {
+	for _, warning := range tablecheck.NonEmpty(warnings...) {
+		message, fix, _ := strings.Cut(warning, "; ")
+		status.Warnings = append(status.Warnings, warning)
+		status.Findings = append(status.Findings, store.Finding{Code: code, Message: message, Fix: fix})
+	}
 }
 
 // tableChecks has the checks that need only the table and its mapping.

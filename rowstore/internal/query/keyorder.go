@@ -196,6 +196,9 @@ func (r *successorRange) limitToWindow(ctx context.Context) (complete bool, _ er
 		r.start, _ = strconv.ParseInt(edge.String, 10, 64) // without a position, the earlier bound remains
 		r.where += r.bound()
 	}
+	if r.byID { // the server can choose the primary key, in which a backlog follows the window
+		r.where += ` and ` + position + ` <= (select ` + position + ` from ` + r.from() + r.order + ` limit 1)`
+	}
 	return false, err
 }
 

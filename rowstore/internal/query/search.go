@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -39,6 +40,11 @@ func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *sear
 	}
 	if q.snap, err = in.snapshot(ctx); err != nil || p.Destination != "" && p.Destination != q.snap.destination {
 		return q, err
+	}
+	if p.Fresh && p.After == "" && len(p.Rows) == 0 {
+		if _, err := in.survey.Scans.Locate(ctx, tablecheck.Fresh); err != nil {
+			return nil, err
+		}
 	}
 	if q.snap.taskColumns, err = findTaskColumns(ctx, in.o, false); err != nil {
 		return nil, err

@@ -139,7 +139,7 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	reader.Also(taskDest...)
 	scan := func(r *sql.Rows) error {
 		if len(rows) == cap(rows) { // append would grow by a quarter, and copy each large element five times
-			rows = slices.Grow(rows, len(rows))
+			rows = append(make([]entryRow, 0, nextCapacity(len(rows))), rows...)
 		}
 		rows = append(rows, entryRow{})
 		err := reader.Scan(r, &rows[len(rows)-1].Row)
@@ -195,4 +195,13 @@ func keysOf(rows []entryRow) []mapping.SortKey {
 		keys[i] = rows[i].Key
 	}
 	return keys
+}
+
+// nextCapacity doubles a capacity. From a tenth of countCap, it allows for exactly the rows of a capped
+// count, which a relay reads periodically while it drains a backlog.
+func nextCapacity(n int) int {
+	if n > countCap/10 && n <= countCap {
+		return countCap + 1
+	}
+	return 2*n + 1
 }

@@ -37,24 +37,12 @@ func (in *Inspector) readStatus(ctx context.Context, f tablecheck.Freshness, sta
 	}
 	status.Workers, status.DiscardWrites = o.HasWorkers(), in.DiscardWrites()
 	s, err := in.snapshot(ctx)
-	if err == nil {
-		s.freshness = f
-		err = s.loadLive(ctx, state.IsIsolated)
-	}
-	if err == nil {
-		err = s.loadUnmapped(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	orphans, err := findOrphans(ctx, s)
-	isolated, _ := isolationWarning(o.Mapping, s.live)
-	status.Warnings = slices.Concat(s.unmapped.Warnings(), tablecheck.NonEmpty(isolated, orphanWarning(o, orphans)))
-	if err != nil {
-		return err
-	}
-	future, err := tablecheck.FutureWarning(ctx, o)
-	status.Warnings = slices.Concat(in.partitions.Warnings(ctx), status.Warnings, tablecheck.NonEmpty(future))
+	s.freshness = f
+	status.Warnings = in.partitions.Warnings(ctx)
+	orphans, err := checkRows(ctx, s, status)
 	if err != nil {
 		return err
 	}
@@ -74,7 +62,7 @@ func (in *Inspector) readStatus(ctx context.Context, f tablecheck.Freshness, sta
 		if err == nil && d.Publishing.N > 0 {
 			var warning string
 			warning, err = foreignClaimWarning(ctx, s, d.Leases)
-			status.Warnings = append(status.Warnings, tablecheck.NonEmpty(warning)...)
+			addWarnings(status, "stuck-publishing", warning)
 		}
 		if status.Destinations = append(status.Destinations, d); err != nil {
 			return err

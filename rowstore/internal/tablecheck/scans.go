@@ -32,6 +32,8 @@ const (
 	Current
 	// Available starts a scan like Recent, but does not wait for it.
 	Available
+	// Fresh accepts no scan that has already succeeded.
+	Fresh
 )
 
 // Scans finds the claimed and the failed rows. In a large table that has no index for them, one
@@ -56,18 +58,21 @@ type sharedScan struct {
 // scan is the result of one scan. After an error, it has the rows of the previous one.
 type scan struct {
 	claimed, failed []mapping.SortKey
+	listed          bool // this scan or an earlier one has succeeded
 	overflow        bool // there are too many to list
 	ended           time.Time
 	took            time.Duration
 	err             error
 }
 
-func (s scan) complete() bool { return !s.ended.IsZero() && s.err == nil && !s.overflow }
+func (s scan) complete() bool { return s.listed && s.err == nil && !s.overflow }
 
 func (s scan) serves(f Freshness) bool {
 	switch age := time.Since(s.ended); {
 	case s.err != nil:
 		return age < ScanPause(s.took)
+	case f == Fresh:
+		return false
 	case f == Current:
 		return age < min(s.took, time.Second)
 	default:
@@ -189,6 +194,7 @@ func (s *Scans) read(ctx context.Context) (found scan, err error) {
 		}
 		return err
 	}, s.query(), limit)
+	found.listed = err == nil
 	found.overflow = len(found.claimed)+len(found.failed) == limit
 	return found, err
 }
@@ -217,6 +223,9 @@ type Located struct {
 
 // Scanned reports whether the rows come from a scan.
 func (l Located) Scanned() bool { return l.scan != nil }
+
+// Unknown reports that the rows need a scan, and that none has succeeded.
+func (l Located) Unknown() bool { return l.scan != nil && !l.scan.listed }
 
 // Claimed returns the claimed rows. known are further candidates.
 func (l Located) Claimed(known ...mapping.SortKey) mapping.Range {
