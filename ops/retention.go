@@ -202,11 +202,14 @@ func countEvents(segments []store.Segment) (n int64) {
 }
 
 func (e *execution) saveIfDue(ctx context.Context) error {
-	if e.DryRun || time.Since(e.savedAt) < saveInterval {
+	if time.Since(e.savedAt) < saveInterval {
 		return nil
 	}
 	e.savedAt = time.Now()
 	e.report("")
+	if e.DryRun {
+		return nil
+	}
 	return wrap("save the checkpoint", e.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
 		return e.lease.Save(ctx, tx, e.checkpoint, e.run.Totals)
 	}))

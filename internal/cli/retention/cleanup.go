@@ -159,7 +159,10 @@ func (c *cleanupRunCmd) Run(t *selection.Table) (*output.Result, error) {
 		}
 		return err
 	})
-	if err != nil && ctx.Err() != nil {
+	switch interrupted := err != nil && ctx.Err() != nil; {
+	case interrupted && c.DryRun:
+		err = errors.New("the dry run was interrupted; nothing was changed")
+	case interrupted:
 		err = outrider.WithHint(errors.New("cleanup was interrupted"), "run the same command again to continue; to keep relays from continuing, run: "+cleanupCommand(t, "pause", c.Table))
 	}
 	if c.DryRun {
