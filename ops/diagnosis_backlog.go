@@ -104,7 +104,9 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	if text := cause.Describe(g.Class, briefError(cause.Summary(g.Message))); text != "" {
 		f.Summary = f.Message + ": " + text
 	}
-	f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), cause.Describe(g.Class, cause.Summary(g.Message)))
+	if text := cause.Describe(g.Class, cause.Summary(g.Message)); text != "" {
+		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), text)
+	}
 	f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen
 	if errtext.IsRechecked(g.Class) {
 		f.Fix, f.Remedy = g.Advice.Text, g.Advice.Remedy
