@@ -10,7 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-const unseenValue = "assumed: no row has this value yet"
+const unseenValue = "assumed: no sampled row has this value"
 
 // retryValues returns the status values, other than s.Pending, whose rows wait for a retry.
 func (si *statusInference) retryValues(s *rowstore.Status, values []string) (retries []string) {
