@@ -47,6 +47,7 @@ type adopted struct {
 	*database
 	system
 	program, config, dir string
+	peak                 float64 // the most megabytes that a relay has used, or 0 if that is unknown
 }
 
 // onSystem returns a scenario that measures a system's table on some servers.
@@ -76,7 +77,7 @@ func (b *bench) adopt(ctx context.Context, s system, finished int) (*adopted, er
 	d, err := b.openWith(ctx, s.folder, finished, (*database).connectPool, func(d *database, ctx context.Context) error {
 		a.database = d
 		statements := strings.Split(strings.TrimSpace(string(schema)), ";\n")
-		statements = append(statements, a.insert(finished, s.finished, threePerKey, historyAge, 0), a.insert(failedRows, "FAILED", "-i", time.Hour, 0))
+		statements = append(statements, a.load(finished), a.insert(failedRows, "FAILED", "-i", time.Hour, 0))
 		if err := execAll(ctx, d.db, statements...); err != nil {
 			return err
 		}
@@ -111,6 +112,19 @@ func (a *adopted) insert(n int, status, key string, oldest, newest time.Duration
 		"{key}", key, "{uuid}", uuid, "{time}", at, "{payload}", "'"+string(payload)+"'").Replace(query)
 }
 
+// load returns SQL that inserts the history. PostgreSQL builds an index of random values much faster afterward.
+func (a *adopted) load(n int) string {
+	insert := a.insert(n, a.finished, threePerKey, historyAge, 0)
+	if a.engine.dialect != outrider.Postgres {
+		return insert
+	}
+	name, definition := "order_outbox_event_id_key", "unique (event_id)"
+	if a.system == systemC {
+		name, definition = "outbox_events_pkey", "primary key (id)"
+	}
+	return fmt.Sprintf("alter table %[1]s drop constraint %[2]s; %[3]s; alter table %[1]s add %[4]s", a.table, name, insert, definition)
+}
+
 // change runs statements, and updates the table's statistics.
 func (a *adopted) change(ctx context.Context, statements ...string) error {
 	analyze := "vacuum analyze "
@@ -129,7 +143,11 @@ func (a *adopted) command(ctx context.Context, args string) error {
 	cmd := exec.CommandContext(ctx, a.program, append(strings.Fields(args), "-c", file)...)
 	cmd.Env = []string{"OUTRIDER_DSN=" + a.dsn.String(), "KAFKA_BROKER=" + os.Getenv(testdb.EnvKafka), "ARCHIVE_DIR=" + a.dir,
 		"WEBHOOK_SECRET=whsec_" + strings.Repeat("A", 32), "OUTRIDER_ACTOR=bench"}
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.Cancel = func() error {
+		peak, _ := peakMegabytes(cmd.Process.Pid)
+		a.peak = max(a.peak, peak)
+		return cmd.Process.Signal(os.Interrupt)
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("outrider %s: %w: %s", args, err, out)
 	}

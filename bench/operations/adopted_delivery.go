@@ -159,6 +159,9 @@ func (b *bench) drain(ctx context.Context, a *adopted) error {
 		p.add(rates[0], rates[1])
 	}
 	b.compare("events/s, relay vs. publisher", p, publishers[a.system].goal)
+	if a.peak > 0 {
+		b.check("peak memory of the relay (MB)", a.peak, atMost(200))
+	}
 	return nil
 }
 

@@ -60,7 +60,7 @@ func (b *bench) archive(ctx context.Context) error {
 	}
 	b.compare("events/s, archive vs. export", rates, atLeast(0.5))
 	b.note("time spent verifying (%)", 100*median(shares))
-	peak, err := peakMegabytes()
+	peak, err := peakMegabytes(os.Getpid())
 	if err := cmp.Or(memoryErr, err); err != nil {
 		fmt.Fprintln(b.out, "peak memory is unknown:", err)
 	} else {
@@ -111,8 +111,8 @@ func resetPeakMemory() error {
 	return os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)
 }
 
-func peakMegabytes() (float64, error) {
-	text, err := os.ReadFile("/proc/self/status")
+func peakMegabytes(pid int) (float64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}
