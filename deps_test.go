@@ -24,14 +24,14 @@ func TestDependencies(t *testing.T) {
 	}
 }
 
-func TestMigrateImportsNoDriver(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "./migrate").Output()
+func TestMigrateAndDefinitionsImportNoDriver(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "./migrate", "./task", "./event", "./outridertest").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for module := range strings.FieldsSeq(string(out)) {
 		if module != "github.com/outrider-dev/outrider" {
-			t.Fatalf("package migrate imports %s", module)
+			t.Fatalf("a package imports %s", module)
 		}
 	}
 }

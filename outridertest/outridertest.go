@@ -7,7 +7,7 @@
 //	placeOrder(ctx, tx, outbox)
 //	order := outridertest.Decode[Order](t, enqueued.Event("OrderPlaced").Payload)
 //
-// A Recorder replaces the transaction in tests without a database. RunTask runs a handler once.
+// A Recorder replaces the transaction in tests without a database. Run and RunTask run a handler once.
 //
 // The functions fail the test instead of returning errors, so call them from its goroutine.
 package outridertest

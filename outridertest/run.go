@@ -23,10 +23,10 @@ const (
 	Completed State = "completed" // the handler returned nil
 	Retried   State = "retried"   // an error or a panic, which uses an attempt
 	Deferred  State = "deferred"  // task.Snooze or task.Postpone, which uses none
-	Failed    State = "failed"    // task.Reject
+	Failed    State = "failed"    // task.Reject, or an error in the last attempt
 )
 
-// Outcome is the result of a task's first attempt.
+// Outcome is the result of one attempt of a task.
 type Outcome struct {
 	State State
 	// Err is what the handler returned.
@@ -71,6 +71,8 @@ type singleTask struct {
 	watcher *Watcher // nil without a database
 	where   string   // selects the task's row
 
+	lastAttempt int // the number of this attempt, or 0 for the first of many
+
 	unclaimed *store.Task
 	stop      context.CancelFunc
 	outcome   Outcome
@@ -83,12 +85,12 @@ const claimTime = 24 * time.Hour
 
 func (s *singleTask) run(t testing.TB, handler task.Handler, tsk outrider.Task) Outcome {
 	t.Helper()
-	s.unclaimed = &store.Task{Until: time.Now().Add(claimTime), Record: &outrider.Record{Row: "1", Attempts: 1, CreatedAt: time.Now(), Event: outrider.Event{
+	s.unclaimed = &store.Task{Until: time.Now().Add(claimTime), Group: tsk.Group, Record: &outrider.Record{Row: "1", Attempts: max(1, s.lastAttempt), CreatedAt: time.Now(), Event: outrider.Event{
 		ID: cmp.Or(tsk.ID, outrider.NewID()), AggregateType: "task", AggregateID: tsk.Unique, Type: tsk.Type, Unordered: true,
 		Payload: tsk.Payload, ContentType: cmp.Or(tsk.ContentType, defaultContentType), Headers: tsk.Headers, Traceparent: tsk.Traceparent,
 	}}}
 	worker, err := task.New(task.Config{
-		Tasks: s, MaxAttempts: math.MaxInt32, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Tasks: s, MaxAttempts: cmp.Or(s.lastAttempt, math.MaxInt32), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Do: func(ctx context.Context, claimed *store.Task) error {
 			s.outcome.Err = handler(ctx, claimed)
 			s.succeeded = s.outcome.Err == nil

@@ -3,30 +3,21 @@ package task_test
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"log"
 
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
-// A worker runs the tasks that the application adds with Outbox.AddTasks.
+// A worker runs the tasks that the application enqueues.
 // Create their table with outrider migrate up --set tasks.
 func ExampleWorker() {
 	// For example, the Tasks of the store that pgstore.OpenTable returns for rowstore.OutboxTasks.
 	var tasks store.Tasks
 
-	sendReceipt := func(_ context.Context, t *store.Task) error {
-		var receipt struct{ Email string }
-		if err := json.Unmarshal(t.Payload, &receipt); err != nil {
-			return task.Reject(err) // marks the task as FAILED; a plain error causes a retry
-		}
-		log.Println("sending a receipt to", receipt.Email)
-		return nil
-	}
 	worker, err := task.New(task.Config{
 		Tasks:       tasks,
-		Types:       map[string]task.Type{"SendReceipt": {Do: sendReceipt}},
+		Types:       task.Types(SendReceipt.Handle(sendReceipt)),
 		Concurrency: 10,
 	})
 	if err != nil {

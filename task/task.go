@@ -1,16 +1,18 @@
-// Package task does slow work that an application has written into a table beside its data,
-// such as calls of an API: each task until it is done or given up, no more of them at once,
-// and no faster, than was said.
+// Package task runs background work that an application enqueues in its own transactions, such as
+// calls of a slow API, with retries and with limits on concurrency and rate.
 //
-// A task may be done more than once, as when a process dies between the work and the note
-// of it, so what it does has to bear that. Its ID is the same each time: it is what to give
-// an API as the key by which it knows a call that comes again. What a task writes into the
-// application's own database is written once: see Complete.
+//	var Classify = task.Define[Site]("Classify")
 //
-// Tasks are added with Outbox.AddTasks, or by an INSERT from any language, to the table that
-// migrations of the set migrate.Tasks make. Workers open it as they open any other table of
-// tasks: with OpenTable of the database's driver, given rowstore.OutboxTasks, and the Store's
-// Tasks.
+//	err := Classify.Add(ctx, outbox, tx, Site{ID: id})
+//
+//	types := task.Types(Classify.Handle(func(ctx context.Context, t *task.Of[Site]) error { ... }))
+//
+// Pass the types to package service, which creates the tables and runs a worker. For a smaller program,
+// apply the migrations of migrate.Tasks, call OpenTable of the database's store with rowstore.OutboxTasks,
+// and pass the result of its Tasks method to New. Other languages can enqueue with an INSERT.
+//
+// A task can run more than once, for example after a crash. Its ID does not change, so pass it to
+// an API as the idempotency key. Complete makes a handler's writes to the same database take effect once.
 package task
 
 import (
