@@ -23,7 +23,11 @@ import (
 // can be set in a field or in a configuration file.
 type Config struct {
 	// Database is a URL as for --db: postgres://user@host:5432/name, mysql://user@host:3306/name
-	// or sqlite:path/to/file.db. The source is named "db". Required unless the file has sources.
+	// or sqlite:path/to/file.db. It can have the parameters of a pgx pool, which are ignored, or the
+	// form of the MySQL driver, user@tcp(host:3306)/name.
+	//
+	// The file can configure this source, if it has no other and omits the address. The source's
+	// default name is "db". Database is required unless the file has addresses.
 	Database string
 
 	// Schema is the PostgreSQL schema of Outrider's tables in Database, which the migrations
@@ -38,11 +42,15 @@ type Config struct {
 	// FAILED ones are never deleted. Default: forever.
 	Retention time.Duration
 
+	// InboxRetention makes New create the table of package inbox in Database, and is how long its
+	// entries stay, at least 1 s. A duplicate that arrives later is processed again. Default: no inbox.
+	InboxRetention time.Duration
+
 	// Destinations receive the events. With several, New converts a MySQL outbox to the
 	// stream layout, which requires the PROCESS privilege.
 	Destinations []Destination
 
-	// Tasks are the handlers, by task type. Tasks of other types wait for another worker.
+	// Tasks are the handlers, by task type; see task.Types. Tasks of other types wait for another worker.
 	// A type's zero fields take their values from Worker.
 	Tasks map[string]task.Type
 
@@ -114,6 +122,9 @@ type Worker struct {
 
 	// Poll is the polling interval while no task is due. Default: 250 ms.
 	Poll time.Duration
+
+	// SLA is the longest time that a due task should wait. Status and the metrics report a breach. Default: 5 min.
+	SLA time.Duration
 }
 
 const minTokenLength = 16
@@ -144,12 +155,14 @@ func (c Config) validate() error {
 		return errors.New("Config.File and Config.YAML are both set; keep one of them")
 	case c.Database == "" && !hasFile:
 		return errors.New("Config.Database is empty; set it to a URL such as postgres://user@host:5432/name")
-	case c.Database == "" && (c.Schema != "" || c.Table != nil || c.Retention != 0):
-		return errors.New("Config.Schema, Table and Retention require Config.Database; for the file's sources, use the keys of those names")
-	case len(c.Destinations)+len(c.Tasks) == 0 && !hasFile:
+	case c.Database == "" && (c.Schema != "" || c.Table != nil || c.Retention != 0 || c.InboxRetention != 0):
+		return errors.New("Config.Schema, Table, Retention and InboxRetention require Config.Database; for the file's sources, use their keys")
+	case len(c.Destinations)+len(c.Tasks) == 0 && c.InboxRetention == 0 && !hasFile:
 		return errors.New("Config.Destinations and Config.Tasks are both empty; to only enqueue, use outrider.New")
 	case c.Retention != 0 && c.Retention < time.Second:
 		return fmt.Errorf("Config.Retention is %v; expected at least 1s", c.Retention)
+	case c.InboxRetention != 0 && c.InboxRetention < time.Second:
+		return fmt.Errorf("Config.InboxRetention is %v; expected at least 1s", c.InboxRetention)
 	case c.AdminToken != "" && len(strings.TrimSpace(c.AdminToken)) < minTokenLength:
 		return fmt.Errorf("Config.AdminToken has fewer than %d characters; generate one with: outrider access token", minTokenLength)
 	case c.Outbox.Schema != "" || c.Outbox.Table != "" || c.Outbox.Tasks != "":
@@ -163,7 +176,7 @@ func (c Config) validate() error {
 func (c Config) program() (p config.Program, err error) {
 	p = config.Program{Access: c.access(), Prefix: c.Prefix}
 	if c.Database != "" {
-		p.Source = &config.ProgramSource{URL: c.Database, Schema: c.Schema, Table: c.Table, Retention: c.Retention}
+		p.Source = &config.ProgramSource{URL: c.Database, Schema: c.Schema, Table: c.Table, Retention: c.Retention, InboxRetention: c.InboxRetention}
 	}
 	for i, d := range c.Destinations {
 		dest, err := d.program(c.Logger)
@@ -197,6 +210,9 @@ func (c Config) worker() (*config.Worker, error) {
 		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Every: limits.Every,
 		InstanceRate: config.Rate(limits.Rate), Rate: config.Rate(limits.SharedRate), Timeout: limits.Timeout,
 		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll,
+	}
+	if limits.SLA != 0 {
+		w.SLA = &config.SLA{MaxAge: limits.SLA}
 	}
 	if b := limits.Backoff; b != (task.Backoff{}) {
 		w.Backoff = &config.TaskBackoff{Base: b.Base, Cap: b.Cap}

@@ -4,9 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/tasksink"
@@ -14,7 +18,7 @@ import (
 
 // Destination receives events. Set exactly one of Func, Sink and URL.
 //
-// A new destination starts at the earliest stored event. For other settings, such as retry, order
+// A new destination starts at the earliest stored event. For other settings, such as order
 // or source, give the file a destination of the same name without a sink block.
 type Destination struct {
 	// Name is the name under which delivery progress is stored, so renaming creates a new
@@ -23,6 +27,7 @@ type Destination struct {
 
 	// Func handles events in this process: those of one key in order, and up to 16 keys at once,
 	// for up to 30 s each. For other limits, pass the result of tasksink.New as Sink.
+	// event.Types makes a Func from typed handlers.
 	Func tasksink.Handler
 
 	// Sink is an open sink. The caller closes it after Run has returned.
@@ -38,10 +43,19 @@ type Destination struct {
 
 	// Match selects events, as in "type:Order* !header.tenant:acme". Default: every event.
 	Match string
+
+	// Retry is the retry policy. A zero field has the file's value, or else the default. Cap must be at least Base.
+	Retry relay.Retry
+
+	// SLA is the longest time that an event should wait. Status and the metrics report a breach. Default: 5 min.
+	SLA time.Duration
+
+	// TypeSLAs replaces SLA for some event types.
+	TypeSLAs map[string]time.Duration
 }
 
 func (d Destination) program(log *slog.Logger) (p config.ProgramDestination, err error) {
-	p = config.ProgramDestination{Name: d.Name, URL: d.URL, Sink: d.Sink}
+	p = config.ProgramDestination{Name: d.Name, URL: d.URL, Sink: d.Sink, Retry: d.Retry, SLA: d.sla()}
 	if err := d.validate(); err != nil {
 		return p, err
 	}
@@ -63,7 +77,23 @@ func (d Destination) program(log *slog.Logger) (p config.ProgramDestination, err
 	return p, err
 }
 
+func (d Destination) sla() *config.SLA {
+	if d.SLA == 0 && len(d.TypeSLAs) == 0 {
+		return nil
+	}
+	sla := &config.SLA{MaxAge: d.SLA}
+	for _, name := range slices.Sorted(maps.Keys(d.TypeSLAs)) {
+		sla.EventTypes = append(sla.EventTypes, config.TypeSLA{Type: name, MaxAge: d.TypeSLAs[name]})
+	}
+	return sla
+}
+
 func (d Destination) validate() error {
+	for name, age := range d.TypeSLAs {
+		if age < time.Second {
+			return fmt.Errorf("TypeSLAs[%q] is %v; expected at least 1s", name, age)
+		}
+	}
 	given := 0
 	for _, set := range []bool{d.Func != nil, d.Sink != nil, d.URL != ""} {
 		if set {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/service"
-	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -17,22 +16,23 @@ import (
 // The application enqueues in its own transactions with Service.Outbox.
 func Example() {
 	ctx := context.Background()
-	sendReceipt := func(_ context.Context, t *store.Task) error {
-		log.Println("sending a receipt for order", t.AggregateID)
+	sendReceipt := func(_ context.Context, t *task.Of[Order]) error {
+		log.Println("sending a receipt for order", t.Args.ID)
 		return nil
 	}
 	svc, err := service.New(ctx, service.Config{
 		Database:     "postgres://app@localhost/shop",
 		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: "kafka://localhost:9092/orders"}},
-		Tasks:        map[string]task.Type{"SendReceipt": {Do: sendReceipt}},
+		Tasks:        task.Types(SendReceipt.Handle(sendReceipt)),
 		Retention:    7 * 24 * time.Hour,
 		AdminToken:   os.Getenv("ADMIN_TOKEN"),
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	http.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler())) // on the application's server
+	mux := http.NewServeMux()
+	mux.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler())) // on the application's server
 
 	if err := svc.Run(ctx); err != nil { // until ctx is canceled
 		log.Fatal(err)

@@ -58,7 +58,7 @@ func TestSeparateSchemaInTheApplicationsTransaction(t *testing.T) {
 			c.Tasks = map[string]task.Type{"Mail": {Do: completeIn(app, results)}}
 			svc := open(t, c)
 			enqueued := outridertest.Watch(t, svc.Outbox(), app)
-			check(t, svc.Outbox().Add(t.Context(), app, event("Placed")))
+			check(t, svc.Outbox().Add(t.Context(), app, newEvent("Placed")))
 			_, err = svc.Outbox().AddTasks(t.Context(), app, outrider.Task{Type: "Mail"}, outrider.Task{Type: "Mail"})
 			check(t, err)
 

@@ -5,7 +5,7 @@
 //		Database:     "postgres://app@localhost/shop",
 //		Outbox:       outrider.Config{RequireTransaction: true},
 //		Destinations: []service.Destination{{Name: "orders", URL: "kafka://localhost:9092/orders"}},
-//		Tasks:        map[string]task.Type{"SendReceipt": {Do: sendReceipt}},
+//		Tasks:        task.Types(SendReceipt.Handle(sendReceipt)),
 //		AdminToken:   os.Getenv("ADMIN_TOKEN"),
 //	})
 //	if err != nil {
@@ -15,7 +15,8 @@
 //	return svc.Run(ctx)
 //
 // The package links the drivers of all databases and brokers. A program that needs only some of
-// them can combine packages relay, task, ops and admin itself.
+// them can combine packages relay, task, ops and admin itself. Its dependencies register the SQL
+// drivers pgx, mysql and sqlite, and pages under /debug/ on http.DefaultServeMux, so do not serve that mux.
 package service
 
 import (

@@ -88,7 +88,7 @@ func run(t *testing.T, svc *service.Service) (stop func()) {
 	return stop
 }
 
-func event(eventType string) outrider.Event {
+func newEvent(eventType string) outrider.Event {
 	return outrider.Event{AggregateType: "order", AggregateID: "1", Type: eventType, Payload: []byte("{}")}
 }
 
@@ -141,7 +141,7 @@ func TestEachKindOfDestinationReceivesEventsEnqueuedBeforeRun(t *testing.T) {
 		{Name: "sink", Sink: own, Match: "type:Paid", To: "{aggregate_type}-events"},
 		{Name: "url", URL: webhook.URL + "/{type}", Match: "type:Shipped"},
 	}})
-	check(t, svc.Outbox().Add(t.Context(), db, event("Placed"), event("Paid"), event("Shipped")))
+	check(t, svc.Outbox().Add(t.Context(), db, newEvent("Placed"), newEvent("Paid"), newEvent("Shipped")))
 	stop := run(t, svc)
 	want := map[string]bool{"Placed to ": true, "Paid to order-events": true, "/Shipped": true}
 	for len(want) > 0 {
@@ -192,7 +192,7 @@ workers: [{name: tasks, retry_delay: 10ms, poll: 10ms}]
 		}}},
 	})
 	run(t, svc)
-	check(t, svc.Outbox().Add(t.Context(), db, event("Placed")))
+	check(t, svc.Outbox().Add(t.Context(), db, newEvent("Placed")))
 	_, err := svc.Outbox().AddTasks(t.Context(), db, outrider.Task{Type: "Mail"})
 	check(t, err)
 	if got := fmt.Sprint(receive(t, letters), receive(t, attempts), receive(t, attempts)); got != "dead1 2" {
@@ -298,6 +298,11 @@ func TestInvalidConfigurationCreatesNothing(t *testing.T) {
 		"workers[0].concurrency":       {Tasks: anyTasks, Worker: service.Worker{Concurrency: -1}},
 		"workers[0].instance_rate":     {Tasks: anyTasks, Worker: service.Worker{Rate: -1}},
 		"at least 1s":                  {Tasks: anyTasks, Retention: 7},
+		"InboxRetention is":            {InboxRetention: 7},
+		"has a mysql block":            {Tasks: anyTasks, YAML: []byte("sources: [{mysql: {}}]")},
+		"except for one source":        {Tasks: anyTasks, YAML: []byte("sources: [{name: a}, {name: b}]")},
+		"published: cannot be":         {Destinations: anyDestination, Retention: time.Hour, YAML: []byte("sources: [{retention: {published: 9d}}]")},
+		"sla.max_age: is 5ns":          {Destinations: to(service.Destination{Name: "a", Func: ignoreEvent, SLA: 5})},
 		"fewer than 16":                {Tasks: anyTasks, AdminToken: "admin"},
 		"Schema requires PostgreSQL":   {Tasks: anyTasks, Schema: "outbox"},
 		"YAML:1: sources: cannot be":   {Tasks: anyTasks, YAML: []byte("sources: [{name: a, sqlite: {path: a.db}}]")},

@@ -22,7 +22,7 @@ func TestRequireTransactionRefusesAPoolForWrites(t *testing.T) {
 	ctx, mail := t.Context(), outrider.Task{Type: "Mail", Unique: "1"}
 	write := func(tx outrider.Execer, want error) {
 		for i, err := range []error{
-			o.Add(ctx, tx, event("A")), errorOf(o.AddTasks(ctx, tx, mail)), errorOf(o.ReplaceTask(ctx, tx, mail)),
+			o.Add(ctx, tx, newEvent("A")), errorOf(o.AddTasks(ctx, tx, mail)), errorOf(o.ReplaceTask(ctx, tx, mail)),
 			errorOf(o.MoveTask(ctx, tx, "Mail", "1", outrider.Due{})), errorOf(o.CancelTask(ctx, tx, "Mail", "1")),
 		} {
 			if !errors.Is(err, want) {

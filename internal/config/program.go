@@ -7,14 +7,9 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/config/dburl"
-	"github.com/outrider-dev/outrider/route"
-	"github.com/outrider-dev/outrider/rowstore"
-	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -28,21 +23,6 @@ type Program struct {
 	// Access replaces the file's authentication settings.
 	Access *access.Config
 	Prefix string
-}
-
-// ProgramSource is the only source of a file that has none.
-type ProgramSource struct {
-	URL, Schema string
-	Table       *rowstore.Table
-	Retention   time.Duration
-}
-
-// ProgramDestination has either a Sink or a --to URL.
-type ProgramDestination struct {
-	Name, URL string
-	Sink      sink.Sink
-	To        *route.Template
-	Match     *route.Match
 }
 
 // TaskHandlers are the functions of a worker that runs in a Go program, by task type. The type ""
@@ -99,81 +79,6 @@ func (m merger) conflict(path, field string) {
 	m.fail(path, fmt.Errorf("cannot be combined with %s of the Go program; remove one of them", field))
 }
 
-func (m merger) source(p ProgramSource, hasEvents, hasTasks bool) {
-	if m.given("sources") {
-		m.conflict("sources", "Database")
-		return
-	}
-	m.supply("sources")
-	native := dburl.Translate(p.URL, dburl.Options{})
-	m.d.programURLs = append(m.d.programURLs, p.URL, native)
-	for _, secret := range dsnSecrets(native)[1:] {
-		m.d.secrets = append(m.d.secrets, NewSecret(secret))
-	}
-	s, err := adhocSource(native)
-	if err != nil {
-		m.fail("sources", err)
-		return
-	}
-	if s.Postgres != nil {
-		s.Postgres.Schema = p.Schema
-	} else if p.Schema != "" {
-		m.fail("sources", outrider.WithHint(errors.New("the field Schema requires PostgreSQL"), insteadOfSchema(s.Dialect())))
-	}
-	if p.Table != nil {
-		s.Table = new(*p.Table) // the checks modify it
-	}
-	if p.Retention > 0 {
-		s.Retention = new(defaults[Retention]())
-		if hasEvents {
-			s.Retention.Published, s.Retention.Discarded = p.Retention, p.Retention
-		}
-		if hasTasks {
-			s.Retention.Tasks = &TaskRetention{Done: p.Retention, Discarded: p.Retention}
-		}
-	}
-	m.c.Sources = []Source{s}
-}
-
-// destination merges p into one of the first inFile destinations, or appends it.
-func (m merger) destination(p ProgramDestination, inFile int) {
-	i := slices.IndexFunc(m.c.Destinations[:inFile], func(d Destination) bool { return d.Name == p.Name })
-	if i < 0 {
-		i = len(m.c.Destinations)
-		m.c.Destinations = append(m.c.Destinations, defaults[Destination]())
-	}
-	d, path := &m.c.Destinations[i], fmt.Sprintf("destinations[%d]", i)
-	d.Name = p.Name
-	if sinks := d.givenSinks(); len(sinks) > 0 {
-		m.conflict(path+"."+sinks[0].key, fmt.Sprintf("the destination %q", p.Name))
-		return
-	}
-	if !m.given(path + ".from") { // the program can enqueue before the destination is registered
-		d.From = "earliest"
-	}
-	target := d.To
-	if p.Sink != nil {
-		d.Go, d.To = &GoSink{p.Sink}, p.To
-	} else {
-		d.To = nil
-		m.d.programURLs = append(m.d.programURLs, p.URL)
-		if err := d.setURL(p.URL); err != nil {
-			m.fail(path, err)
-			return
-		}
-		m.d.secrets = append(m.d.secrets, d.Sink().traits().password)
-	}
-	if target != nil && d.To != nil {
-		m.conflict(path+".to", "the target")
-	}
-	d.To = cmp.Or(d.To, target)
-	if p.Match != nil {
-		if d.Match = *p.Match; m.given(path + ".match") {
-			m.conflict(path+".match", "Match")
-		}
-	}
-}
-
 func (m merger) worker(p Worker) {
 	i := slices.IndexFunc(m.c.Workers, func(w Worker) bool { return w.Name == p.Name })
 	if i < 0 {
@@ -203,6 +108,7 @@ func (m merger) worker(p Worker) {
 		w.Backoff = cmp.Or(w.Backoff, new(defaults[TaskBackoff]()))
 		m.overlay(w.Backoff, *p.Backoff, path+".backoff")
 	}
+	p.SLA = m.sla(w.SLA, p.SLA, path+".sla")
 	p.Types, p.Backoff, p.Schedules = nil, nil, append(w.Schedules, p.Schedules...)
 	m.overlay(w, p, path)
 }

@@ -129,7 +129,7 @@ func (k taskChecker) mapping(path string, w Worker, table *rowstore.Table) {
 			k.bad(at+".group_concurrency", "requires outbox_tasks, because an adopted table stores no groups")
 		}
 		if (isConstant || table.Type == "") && t.Name != constant {
-			k.bad(at, "matches no task, because every row has the type %q; remove types, or map a column as table.type", constant)
+			k.bad(at, "matches no task, because every row has the type %q; remove types, or map a column as table.type, or set it to %q", constant, "="+t.Name)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 
 func (s sourceChecks) configuration(ctx context.Context) ([]ops.Finding, error) {
 	findings := configFindings(ctx, s.config, s.source.Name)
-	if s.isRelay() && !s.source.InboxOnly() && (s.config.Listen == config.Off || s.config.Metrics.DatabaseEvery < 0) {
+	if s.isRelay() && !s.source.InboxOnly() && (!s.config.ServesMetrics() || s.config.Metrics.DatabaseEvery < 0) {
 		findings = append(findings, ops.Finding{Code: "age-unmonitored",
 			Message: "the age of the oldest pending event is not exported, so Prometheus cannot alert on it",
 			Fix:     "enable listen and metrics.database_every, or have your monitoring run outrider doctor --format nagios"})

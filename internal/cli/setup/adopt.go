@@ -31,7 +31,7 @@ type Adopt struct {
 	Limit    int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
 	Query    string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
 	NoInput  bool   `help:"Do not ask questions on a terminal. Write them to the output as required keys."`
-	Embedded bool   `help:"Print the mapping for embedded mode in Spring: a file without addresses or secrets, and the properties that complete it. With --verify, --check or --preview, FILE is such a file, and --db is its database."`
+	Embedded bool   `help:"Print the mapping for embedded mode in Spring or for a Go service: a file without addresses or secrets, and the Spring properties that complete it. With --verify, --check or --preview, FILE is such a file, and --db is its database."`
 	verifyFlags
 }
 

@@ -21,7 +21,10 @@ func LocalZone(dsn string) string {
 	if !ok {
 		return ""
 	}
-	zone := u.takeZone()
+	return unlessUTC(u.takeZone())
+}
+
+func unlessUTC(zone string) string {
 	if slices.Contains([]string{"UTC", "ETC/UTC", "GMT", "Z", "+00:00"}, strings.ToUpper(zone)) {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package pglogin
 
 import (
+	"maps"
 	"regexp"
 	"time"
 
@@ -16,6 +17,7 @@ func SetDefaults(c *pgx.ConnConfig) {
 	if c.RuntimeParams == nil {
 		c.RuntimeParams = map[string]string{}
 	}
+	maps.DeleteFunc(c.RuntimeParams, func(name, _ string) bool { return poolParameter.MatchString(name) })
 	c.RuntimeParams["client_encoding"] = "UTF8" // so that a database with another encoding can be reported
 	if c.RuntimeParams["application_name"] == "" {
 		c.RuntimeParams["application_name"] = "outrider"
@@ -24,6 +26,9 @@ func SetDefaults(c *pgx.ConnConfig) {
 		c.ConnectTimeout = connectTimeout
 	}
 }
+
+// poolParameter matches the settings of an application's pgxpool, which the server would refuse.
+var poolParameter = regexp.MustCompile(`^pool_\w+$`)
 
 var unescapedPassword = regexp.MustCompile(`^postgres(ql)?://[^/@?]*:[^/@?]*(@[^/?]+@|(@[^/?]*)?/[^?]*@[^?]*[:/])`)
 
