@@ -11,17 +11,23 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
+type website struct {
+	ID string `json:"id"`
+}
+
+// classifyWebsite takes a pointer, because the tasks in the application's own table have no payload.
+var classifyWebsite = task.Define[*website]("Classify")
+
 // classifier is the handler: it asks the API, unless the answer is there already, and stores
 // the answer together with the note that the task is done.
-func (a *app) classifier(api string) task.Handler {
-	return func(ctx context.Context, t *store.Task) error {
+func (a *app) classifier(api string) func(context.Context, *task.Of[*website]) error {
+	return func(ctx context.Context, t *task.Of[*website]) error {
 		id := t.AggregateID
-		if a.outbox != nil {
-			id = string(t.Payload)
+		if t.Args != nil {
+			id = t.Args.ID
 		}
 		var site string
 		var known bool

@@ -68,7 +68,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, closeTasks()) }()
 	w, err := task.New(task.Config{
-		Tasks: tasks, Types: map[string]task.Type{"Classify": {Do: a.classifier(*api)}},
+		Tasks: tasks, Types: task.Types(classifyWebsite.Handle(a.classifier(*api))),
 		Concurrency: 5, SharedRate: *rate, Timeout: *timeout, MaxAttempts: *attempts,
 	})
 	if err != nil {

@@ -105,7 +105,7 @@ func (a *app) add(ctx context.Context, url string) error {
 		return err // it is known
 	}
 	if a.outbox != nil {
-		_, err = a.outbox.AddTasks(ctx, tx, outrider.Task{Type: "Classify", Payload: []byte(id), ContentType: "text/plain", Unique: id, Once: true})
+		err = classifyWebsite.With(outrider.Task{Unique: id, Once: true}).Add(ctx, a.outbox, tx, &website{ID: id})
 	} else {
 		_, err = tx.ExecContext(ctx, `insert into website_category_classification_outbox (id, website_id, status, attempt_count, created_at, version)
 			values (unhex(replace(uuid(), '-', '')), unhex(replace(?, '-', '')), 'PENDING', 0, now(6), 0)`, id)

@@ -7,7 +7,6 @@ import (
 	"database/sql"
 	_ "embed" // for the sample
 	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +15,10 @@ import (
 	"sync"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/event"
 )
+
+var flightDeparted = event.Define[flight]("airport", "FlightDeparted")
 
 //go:embed sample.csv.gz
 var sample []byte
@@ -170,12 +172,7 @@ func (o *office) book(ctx context.Context, f flight) error {
 		f.Origin, f.Number, f.DepartedAt, f.Destination, f.Miles, f.Delay); err != nil {
 		return err
 	}
-	payload, err := json.Marshal(f)
-	if err != nil {
-		return err
-	}
-	if err := o.outbox.Add(ctx, tx, outrider.Event{ID: f.ID, AggregateType: "airport", AggregateID: f.Origin,
-		Type: "FlightDeparted", Payload: payload}); err != nil {
+	if err := flightDeparted.With(outrider.Event{ID: f.ID}).Add(ctx, o.outbox, tx, f.Origin, f); err != nil {
 		return err
 	}
 	return tx.Commit()

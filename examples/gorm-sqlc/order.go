@@ -3,10 +3,10 @@ package shop
 
 import (
 	"context"
-	"encoding/json"
 	"strconv"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/event"
 )
 
 // Order is a row of the table orders.
@@ -15,12 +15,8 @@ type Order struct {
 	Customer string `json:"customer"`
 }
 
+var orderPlaced = event.Define[Order]("order", "OrderPlaced")
+
 func enqueuePlaced(ctx context.Context, outbox *outrider.Outbox, tx outrider.Execer, order Order) error {
-	payload, err := json.Marshal(order)
-	if err != nil {
-		return err
-	}
-	return outbox.Add(ctx, tx, outrider.Event{
-		AggregateType: "order", AggregateID: strconv.FormatInt(order.ID, 10), Type: "OrderPlaced", Payload: payload,
-	})
+	return orderPlaced.Add(ctx, outbox, tx, strconv.FormatInt(order.ID, 10), order)
 }

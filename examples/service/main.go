@@ -30,16 +30,17 @@ func main() {
 		Database:     os.Getenv("DATABASE_URL"),
 		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: cmp.Or(os.Getenv("EVENTS_URL"), "log:")}},
-		Tasks:        map[string]task.Type{"Invoice": {Do: invoice(db)}},
+		Tasks:        task.Types(invoiceOrder.Handle(invoice(db))),
 		Retention:    7 * 24 * time.Hour,
 		AdminToken:   os.Getenv("ADMIN_TOKEN"),
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	http.Handle("POST /orders/{id}", orders(db, svc.Outbox()))
-	http.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler()))
-	go func() { log.Fatal(http.ListenAndServe(cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8080"), nil)) }()
+	mux := http.NewServeMux() // the default one has debug pages
+	mux.Handle("POST /orders/{id}", orders(db, svc.Outbox()))
+	mux.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler()))
+	go func() { log.Fatal(http.ListenAndServe(cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8080"), mux)) }()
 	if err := svc.Run(ctx); err != nil {
 		log.Fatal(err)
 	}

@@ -3,18 +3,22 @@ package main
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"log/slog"
 	"net/http"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/event"
 	"github.com/outrider-dev/outrider/task"
 )
 
 type order struct {
 	ID string `json:"id"`
 }
+
+var (
+	orderPlaced  = event.Define[order]("order", "OrderPlaced")
+	invoiceOrder = task.Define[order]("Invoice")
+)
 
 func orders(db *sql.DB, outbox *outrider.Outbox) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -31,29 +35,20 @@ func orders(db *sql.DB, outbox *outrider.Outbox) http.HandlerFunc {
 
 // placeOrder stores an order together with its event and its task.
 func placeOrder(ctx context.Context, tx *sql.Tx, outbox *outrider.Outbox, o order) error {
-	payload, err := json.Marshal(o)
-	if err != nil {
-		return err
-	}
 	if _, err := tx.ExecContext(ctx, `insert into orders (id) values ($1)`, o.ID); err != nil {
 		return err
 	}
-	if err := outbox.Add(ctx, tx, outrider.Event{AggregateType: "order", AggregateID: o.ID, Type: "OrderPlaced", Payload: payload}); err != nil {
+	if err := orderPlaced.Add(ctx, outbox, tx, o.ID, o); err != nil {
 		return err
 	}
-	_, err = outbox.AddTasks(ctx, tx, outrider.Task{Type: "Invoice", Payload: payload})
-	return err
+	return invoiceOrder.Add(ctx, outbox, tx, o)
 }
 
 // invoice completes its task in the transaction that records the invoice, so it takes effect once.
-func invoice(db *sql.DB) task.Handler {
-	return func(ctx context.Context, t *store.Task) error {
-		var o order
-		if err := json.Unmarshal(t.Payload, &o); err != nil {
-			return task.Reject(err)
-		}
+func invoice(db *sql.DB) func(context.Context, *task.Of[order]) error {
+	return func(ctx context.Context, t *task.Of[order]) error {
 		return inTransaction(ctx, db, func(tx *sql.Tx) error {
-			if _, err := tx.ExecContext(ctx, `update orders set invoices = invoices + 1 where id = $1`, o.ID); err != nil {
+			if _, err := tx.ExecContext(ctx, `update orders set invoices = invoices + 1 where id = $1`, t.Args.ID); err != nil {
 				return err
 			}
 			return task.Complete(ctx, tx)

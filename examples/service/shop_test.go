@@ -58,7 +58,7 @@ func TestInvoice(t *testing.T) {
 
 	enqueued := outridertest.Watch(t, outbox, db)
 	check(t, inTransaction(t.Context(), db, func(tx *sql.Tx) error { return placeOrder(t.Context(), tx, outbox, order{ID: "42"}) }))
-	if got := enqueued.RunTask(invoice(db), enqueued.Task("Invoice")); got.State != outridertest.Completed {
+	if got := enqueued.RunTask(invoiceOrder.Handle(invoice(db)).Do, enqueued.Task("Invoice")); got.State != outridertest.Completed {
 		t.Errorf("the outcome is %+v", got)
 	}
 }

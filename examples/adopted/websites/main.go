@@ -29,6 +29,9 @@ var table = rowstore.Table{
 	Version: "version",
 }
 
+// classify has no argument, because the table has no payload.
+var classify = task.Define[struct{}]("Classify")
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -50,10 +53,13 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	send := func(ctx context.Context, t *task.Of[struct{}]) error {
+		return task.Send(lines, "classifier")(ctx, t.Task)
+	}
 	svc, err := service.New(ctx, service.Config{
 		Database: *dsn,
 		Table:    &table,
-		Tasks:    map[string]task.Type{"Classify": {Do: task.Send(lines, "classifier")}},
+		Tasks:    task.Types(classify.Handle(send)),
 		Worker:   service.Worker{Name: "classifier", Every: *every, RetryDelay: *rest},
 	})
 	if err != nil {
