@@ -220,8 +220,16 @@ bench-clients: servers client-tools ## compare each client with a hand-written I
 	@scripts/clients bench $(CLIENTS)
 	@eval "$$(scripts/servers env)" && $(GO) test -run '^$$' -bench Add -benchtime 21x ./test/enqueue
 
-.PHONY: client-tools
-client-tools: jdk-and-python
+.PHONY: client-tools spring-tools python-tools node-tools
+client-tools: spring-tools python-tools node-tools
+
+spring-tools:
+	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
+
+python-tools:
+	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
+
+node-tools:
 	@scripts/need npm:npm
 
 .PHONY: test-plain-sql
@@ -249,7 +257,7 @@ test-examples: example-tools ## lint the Spring, Node.js and Python examples, te
 
 .PHONY: test-spring
 test-spring: example-tools
-	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run $(if $(OUTRIDER_TEST_FULL),Spring,SpringWebsites)
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run $(if $(OUTRIDER_TEST_FULL),Spring,'SpringWebsites|SpringAndGo')
 	@MAVEN_OPTS="$$MAVEN_OPTS -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn --batch-mode --quiet --file test/publishers checkstyle:check
 
 .PHONY: test-publishers
@@ -269,9 +277,7 @@ bench-scheduler: example-tools ## compare embedded mode with db-scheduler: make 
 example-tools: servers node_modules jdk-and-python
 
 .PHONY: jdk-and-python
-jdk-and-python:
-	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
-	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
+jdk-and-python: spring-tools python-tools
 
 .PHONY: dist
 dist: ## build archives, deb and rpm packages and the clients in dist/ (needs GoReleaser): make dist LINUX_AMD64_ONLY=1
@@ -281,7 +287,7 @@ dist: ## build archives, deb and rpm packages and the clients in dist/ (needs Go
 	@$(if $(RELEASE),scripts/release check dist)
 
 .PHONY: dist-clients
-dist-clients: $(if $(CLIENTS),client-tools) ## build the clients and their binaries in dist/clients/: make dist-clients PLATFORMS=host
+dist-clients: $(CLIENTS:%=%-tools) ## build the clients and their binaries in dist/clients/: make dist-clients PLATFORMS=host
 	@for client in $(CLIENTS); do clients/$$client/run dist "$(CURDIR)/dist/clients" || exit 1; done
 
 .PHONY: test-packages
