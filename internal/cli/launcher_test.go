@@ -120,7 +120,7 @@ func taskEndpoint(t *testing.T, hanging *atomic.Bool, types ...string) *embedded
 	return tasks
 }
 
-// The file of adopt --embedded and its properties run with a login without DDL rights, and the launcher redrives a failure.
+// The guide's mapping and the properties of adopt --embedded run with a login without DDL rights, and the launcher redrives a failure.
 func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "mysql", "website_category_classification_outbox", "select 1")
@@ -131,8 +131,16 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	if strings.Count(keys, "\n") >= 17 || len(properties) != 6 || regexp.MustCompile(`(?i)dsn|url|secret|mysql://`).MatchString(keys) || strings.Contains(text, "WEBHOOK") {
 		t.Fatalf("want at most 17 lines without an address or a secret, and 6 properties:\n%s", text)
 	}
-	if shown := doctest.Read(t, "docs/guides/task-queue.md").Blocks("yaml")[0].Code; shown != keys+"\n" {
-		t.Errorf("the guide does not show:\n%s", keys)
+	shown := doctest.Read(t, "docs/guides/task-queue.md").Blocks("yaml")[0].Code
+	for key := range strings.SplitSeq(keys, "\n") {
+		if !strings.Contains(shown, key) {
+			t.Errorf("the guide's mapping lacks %q", key)
+		}
+	}
+	var checked strings.Builder
+	Run(t.Context(), []string{"adopt", "--check", "--embedded", "--tasks", "--db", a.dsn, "--table", a.table, "-c", writeVerbatim(t, shown)}, nil, &checked, &checked)
+	if findings := regexp.MustCompile(`(?m)^# [a-z-]+:`).FindAllString(checked.String(), -1); strings.Join(findings, "") != "# unique:" {
+		t.Errorf("want only the finding that the guide names:\n%s", &checked)
 	}
 	const verify = "adopt --verify --embedded --db DSN -c src/main/resources/outrider.yaml"
 	args := strings.Fields(strings.NewReplacer("DSN", a.dsn, "src/main/resources/outrider.yaml", writeVerbatim(t, text)).Replace(verify))
@@ -152,7 +160,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	dsn.User = url.UserPassword(user, "secret1")
 	var hanging atomic.Bool
 	hanging.Store(true)
-	s := embedded.Settings{Mode: "run", DSN: dsn.String(), FileText: text, CreateTables: true, Tasks: taskEndpoint(t, &hanging, ""),
+	s := embedded.Settings{Mode: "run", DSN: dsn.String(), FileText: shown, CreateTables: true, Tasks: taskEndpoint(t, &hanging, ""),
 		Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "web sites"}, Properties: map[string]string{}}
 	for _, p := range properties {
 		if strings.HasPrefix(p[1], "worker.") {

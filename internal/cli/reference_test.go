@@ -43,7 +43,7 @@ func TestReference(t *testing.T) {
 
 const optionsHeader = "\n| Option | Description |\n|---|---|\n"
 
-// referenceWriter describes a flag once if more than two commands have it. Both maps have the flag's row as their key.
+// referenceWriter describes a flag once if more than two commands have it. The keys of its maps are flags' rows, or paragraphs.
 type referenceWriter struct {
 	strings.Builder
 	uses  map[string]int
@@ -75,7 +75,7 @@ func (w *referenceWriter) commonOptions(t *testing.T, root *kong.Node) {
 
 func (w *referenceWriter) command(command *kong.Node) {
 	name := command.FullPath()
-	fmt.Fprintf(w, "\n## %s\n\n%s\n", name, strings.TrimSpace(command.Help+"\n\n"+command.Detail))
+	fmt.Fprintf(w, "\n## %s\n\n%s\n", name, strings.TrimSpace(command.Help+"\n\n"+w.detail(command)))
 	var rows []string
 	for _, arg := range command.Positional {
 		rows = append(rows, doctest.Row("`"+arg.Summary()+"`", arg.Help))
@@ -98,6 +98,19 @@ func (w *referenceWriter) command(command *kong.Node) {
 	for _, link := range slices.Sorted(maps.Keys(shared)) {
 		fmt.Fprintf(w, "\n%s: %s.\n", link, strings.Join(shared[link], ", "))
 	}
+}
+
+// detail returns a command's description, with a link in place of each long paragraph that an earlier command has.
+func (w *referenceWriter) detail(command *kong.Node) string {
+	name, paragraphs := command.FullPath(), strings.Split(command.Detail, "\n\n")
+	for i, text := range paragraphs {
+		if link := w.links[text]; link != "" {
+			paragraphs[i] = link
+		} else if len(text) > 200 {
+			w.links[text] = fmt.Sprintf("It is used like [%s](#%s).", name, strings.ReplaceAll(name, " ", "-"))
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
 }
 
 func visibleFlags(command *kong.Node) []*kong.Flag {

@@ -1,4 +1,4 @@
-# Added to the example in docs/guides/deploying.md.
+# Added to the example in docs/guides/kubernetes.md.
 config:
   metrics: {sample_every: off}
   relay: {max_bytes: 16000000}

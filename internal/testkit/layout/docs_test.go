@@ -100,7 +100,7 @@ func TestNamedTestsExist(t *testing.T) {
 }
 
 var (
-	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	link    = regexp.MustCompile(`\]\(([^)\s"]+)\)`) // Define[T]("name") is no link
 	heading = regexp.MustCompile(`(?m)^#+ +(.+)$`)
 	notSlug = regexp.MustCompile("[^a-z0-9 _-]")
 )

@@ -23,7 +23,7 @@ func packagePaths(t *testing.T) []string {
 	return strings.Fields(goCommand(t, "list", "./..."))
 }
 
-// Every Go block is formatted and compiles. Blocks consist of declarations without imports.
+// Every Go block is formatted and compiles. A block is a whole program, or declarations without imports.
 func TestGoSnippetsCompile(t *testing.T) {
 	importable := append(packagePaths(t), "context", "database/sql", "encoding/json", "fmt", "net/http", "testing", "time", "github.com/jackc/pgx/v5")
 	// The packages exist only in an overlay, so nothing is written to the source tree.
@@ -41,6 +41,9 @@ func TestGoSnippetsCompile(t *testing.T) {
 				if !strings.Contains(p, "/cmd/") && !strings.Contains(p, "/examples/") && !strings.Contains(p, "/internal/") && used.MatchString(b.Code) {
 					source += fmt.Sprintf("import %q\n", p)
 				}
+			}
+			if strings.HasPrefix(b.Code, "package ") {
+				source = ""
 			}
 			name := fmt.Sprintf("%s_%d", strings.ReplaceAll(page.Path, "/", "_"), i)
 			virtual, err := filepath.Abs(filepath.Join(name, "snippet.go"))
@@ -88,9 +91,21 @@ func TestDocumentedInsert(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range []string{"README.md", "README.ko.md", "docs/guides/plain-sql.md"} {
-		if got := strings.TrimSpace(doctest.SQL(t, page, "enqueue")); got != script {
-			t.Errorf("%s has %q, want %q", page, got, script)
+	if got := strings.TrimSpace(doctest.SQL(t, "docs/guides/plain-sql.md", "enqueue")); got != script {
+		t.Errorf("the guide has %q, want %q", got, script)
+	}
+}
+
+// The Spring client's tests compile the Java example, and both languages have the same code.
+func TestReadmesShowTestedCode(t *testing.T) {
+	english, korean := doctest.Read(t, "README.md"), doctest.Read(t, "README.ko.md")
+	compiled := doctest.Read(t, "clients/spring/src/test/java/dev/outrider/readme/Shop.java").Text
+	if !strings.Contains(strings.ReplaceAll(compiled, "\n  ", "\n"), english.Blocks("java")[0].Code) {
+		t.Error("Shop.java lacks the README's example")
+	}
+	for _, b := range english.Blocks("go", "java", "properties", "sql") {
+		if !strings.Contains(korean.Text, b.Code) {
+			t.Errorf("%s lacks:\n%s", korean.Path, b.Code)
 		}
 	}
 }
@@ -131,7 +146,12 @@ func TestLinksOfReleasesWork(t *testing.T) {
 }
 
 func TestIndexListsEveryPage(t *testing.T) {
-	index := doctest.Read(t, "docs/README.md").Text
+	listed := map[string]bool{}
+	for _, dir := range []string{"docs", "docs/reference"} {
+		for _, m := range link.FindAllStringSubmatch(doctest.Read(t, dir+"/README.md").Text, -1) {
+			listed[path.Join(dir, m[1])] = true
+		}
+	}
 	for page := range files(t, isDocument) {
 		if path.Dir(page) == "docs/runbook" && path.Base(page) != "README.md" {
 			continue // test/monitoring checks the runbook's own index
@@ -139,8 +159,8 @@ func TestIndexListsEveryPage(t *testing.T) {
 		if slices.Contains(pointers, page) {
 			continue
 		}
-		if name, ok := strings.CutPrefix(page, "docs/"); ok && name != "README.md" && !strings.Contains(index, "]("+name+")") {
-			t.Errorf("docs/README.md has no link to %s", name)
+		if strings.HasPrefix(page, "docs/") && !listed[page] {
+			t.Errorf("neither index has a link to %s", page)
 		}
 	}
 }
