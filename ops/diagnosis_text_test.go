@@ -123,3 +123,17 @@ func TestOnlyFailuresLeadToAdviceToDiscard(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingQuotesOnlyARecordedError(t *testing.T) {
+	t.Parallel()
+	failed := store.Count{N: 2}
+	for recorded, want := range map[string]string{
+		"":         "2 events have failed",
+		"no stock": "2 events have failed; row 7 has the error no stock",
+	} {
+		o := Overview{Failures: FailureReport{Groups: []FailureGroup{{Count: failed, Row: "7", Message: recorded}}}}
+		if got := o.describeFailures(Finding{Message: "2 events have failed"}, failed).Message; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -243,6 +244,19 @@ func TestCleanupReportsProgressAndStopsOnInterrupt(t *testing.T) {
 	r.wantCount(t, "outbox_events", 0)
 	if runs := cleanupJSON(t, "history", "-c", file).Runs; len(runs) != 2 || runs[1].Outcome != ops.Interrupted {
 		t.Errorf("history: %+v", runs)
+	}
+}
+
+func TestInterruptedDryRunOffersNoContinuation(t *testing.T) {
+	t.Parallel()
+	r := newRetentionDB(t, "sqlite")
+	r.allowRetention(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var out strings.Builder
+	code := Run(ctx, []string{"cleanup", "run", "--dry-run", "-c", r.config(t, "published: 1s")}, nil, &out, &out)
+	if text := out.String(); code != exitFailed || !strings.Contains(text, "the dry run was interrupted") || strings.Contains(text, "to continue") {
+		t.Errorf("exit %d:\n%s", code, text)
 	}
 }
 
