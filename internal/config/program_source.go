@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"reflect"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config/dburl"
+	"github.com/outrider-dev/outrider/internal/typed"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -95,25 +95,14 @@ func (m merger) table(s *Source, t *rowstore.Table, zone string) {
 	if t != nil {
 		m.exclusive("table", "Table")
 		hasZone = t.Zone != ""
-		s.Table = withDefaults(*t)
+		s.Table = new(typed.Merge(defaults[rowstore.Table](), *t))
 		if t.Status != nil {
-			s.Table.Status = withDefaults(*t.Status)
+			s.Table.Status = new(typed.Merge(defaults[rowstore.Status](), *t.Status))
 		}
 	}
 	if zone != "" && s.Table != nil && !hasZone && s.Table.TimestampZone == nil {
 		m.fail(onlySource+".table", fmt.Errorf("needs a time zone, because Database names %s; %s", zone, dburl.ZoneAdvice))
 	}
-}
-
-// withDefaults returns a copy of a block whose zero fields have the defaults of a file.
-func withDefaults[T any](block T) *T {
-	to, from := reflect.ValueOf(&block).Elem(), reflect.ValueOf(defaults[T]())
-	for i := range to.NumField() {
-		if to.Field(i).IsZero() && !from.Field(i).IsZero() {
-			to.Field(i).Set(from.Field(i))
-		}
-	}
-	return &block
 }
 
 func (m merger) retention(s *Source, p ProgramSource, hasEvents, hasTasks bool) {

@@ -1,4 +1,4 @@
-// Package typed has the rules that typed tasks and typed events share.
+// Package typed decodes the payloads of typed tasks and events, and merges structs of options.
 package typed
 
 import (
@@ -22,12 +22,13 @@ func Decode[T any](payload []byte) (value T, err error) {
 }
 
 // Merge returns a struct with the fields of options that are not zero, and the others from base.
+// The unexported fields of base must be zero.
 func Merge[T any](base, options T) T {
-	to, from := reflect.ValueOf(&base).Elem(), reflect.ValueOf(options)
-	for i := range from.NumField() {
-		if !from.Field(i).IsZero() {
+	to, from := reflect.ValueOf(&options).Elem(), reflect.ValueOf(base)
+	for i := range to.NumField() {
+		if to.Field(i).IsZero() && !from.Field(i).IsZero() {
 			to.Field(i).Set(from.Field(i))
 		}
 	}
-	return base
+	return options
 }
