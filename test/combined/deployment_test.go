@@ -1,6 +1,7 @@
 package combined
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +24,9 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 )
+
+// errorBanner matches the line of a console page that says why it has failed.
+var errorBanner = regexp.MustCompile(`<div class="banner bad".*`)
 
 // deployment is one relay with its database, receivers and operators.
 type deployment struct {
@@ -216,7 +221,8 @@ func (d *deployment) fetch(url, token string) (string, error) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s: %s: %s", url, response.Status, body)
+		reason := cmp.Or(errorBanner.FindString(string(body)), string(body))
+		err = fmt.Errorf("GET %s: %s: %s", url, response.Status, reason)
 	}
 	return string(body), err
 }
