@@ -52,6 +52,8 @@ func TestConsoleWithSlowQueries(t *testing.T) {
 		{"/event?id=1", time.Hour, 0, http.StatusOK, "It will not be retried", slow},
 		{"/event?id=1", time.Second, 0, http.StatusOK, "the payload", `<span class="count">1<`},
 		{"/event?id=1", 0, time.Hour, http.StatusOK, "the payload", "their search is slow"},
+		{"/event?id=1", time.Hour, time.Hour, http.StatusOK, "the payload", "their search is slow"},
+		{"/events?where=key:1", time.Hour, 10 * time.Second, http.StatusOK, "OrderPlaced", slow},
 		{"/destinations", time.Hour, 0, http.StatusServiceUnavailable, "no figures", "The database responds"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -64,7 +66,7 @@ func TestConsoleWithSlowQueries(t *testing.T) {
 			if n := st.statusCalls.Load(); n != 1 {
 				t.Errorf("%s: %d diagnoses, want 1", c.path, n)
 			}
-			time.Sleep(time.Minute) // the diagnosis outlives the request
+			time.Sleep(time.Hour) // the diagnosis outlives the request
 		})
 	}
 }

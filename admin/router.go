@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/auth"
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -49,7 +50,7 @@ func (rt *router) register(routes []web.Route) error {
 }
 
 func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	setDeadlines(w, requestTimeout)
+	setDeadlines(w, ctxtime.TotalLimit(requestTimeout))
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -111,7 +112,7 @@ func (rt *router) checkRoute(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route) {
-	timeout, limit := requestTimeout, cmp.Or(route.MaxBody, web.MaxBody)
+	timeout, limit := ctxtime.TotalLimit(requestTimeout), cmp.Or(route.MaxBody, web.MaxBody)
 	change := r.Method == http.MethodPost && route.Role != web.Public
 	if route.Stream || change {
 		timeout = longTimeout

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/store"
@@ -103,7 +104,7 @@ func (d *Doctor) Diagnose(ctx context.Context, req DoctorRequest) (DoctorReport,
 
 // runChecks checks the destinations concurrently, but sends the database one query at a time.
 func (d *Doctor) runChecks(ctx context.Context) (version string, results []checkResult) {
-	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.TotalLimit(doctorTimeout))
 	defer cancel()
 	destinations := make([]checkResult, len(d.cfg.Doctor.Destinations))
 	var wg sync.WaitGroup
@@ -132,7 +133,7 @@ func (d *Doctor) databaseChecks(ctx context.Context) (version string, checks []C
 	if d.cfg.DB == nil {
 		return "", d.cfg.Doctor.Checks
 	}
-	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.TotalLimit(doctorCheckTimeout))
 	defer cancel()
 	server := d.cfg.server()
 	version, err := server.Version(ctx)
@@ -159,7 +160,7 @@ type checkResult struct {
 }
 
 func (c Check) result(ctx context.Context) checkResult {
-	ctx, cancel := context.WithTimeout(ctx, doctorCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.TotalLimit(doctorCheckTimeout))
 	defer cancel()
 	findings, err := c.Run(ctx)
 	if sqldb.IsDenied(err) && outrider.Hint(err) == "" {

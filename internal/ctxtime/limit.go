@@ -14,3 +14,10 @@ func Limit(d time.Duration) time.Duration {
 	minimum, _ := time.ParseDuration(minLimit) // an invalid value raises nothing
 	return max(d, minimum)
 }
+
+// TotalLimit returns d, a fixed time limit for a sequence of requests that have their own Limit, such as
+// those of a page. Test builds extend it, because a few raised limits would otherwise use all of it.
+func TotalLimit(d time.Duration) time.Duration {
+	const requests = 6
+	return d + requests*Limit(0)
+}

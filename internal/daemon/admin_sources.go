@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
@@ -41,7 +42,7 @@ func (d *Daemon) adminSources(ctx context.Context, c *config.Config) []admin.Sou
 }
 
 func openAdminService(ctx context.Context, c *config.Config, src config.Source, tasks bool, log *slog.Logger) (*drivers.Service, error) {
-	ctx, cancel := context.WithTimeout(ctx, adminOpenTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(adminOpenTimeout))
 	defer cancel()
 	if tasks {
 		src.OfTasks()

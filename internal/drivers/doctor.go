@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
@@ -22,7 +23,7 @@ import (
 // WithDoctor calls use with the Doctor of a source. If the store cannot be opened, the
 // Doctor reports why, and runs the checks that do not need it.
 func WithDoctor(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger, use func(*ops.Doctor) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.TotalLimit(30*time.Second))
 	defer cancel()
 	cfg := ops.ServiceConfig{Source: src.Name, Table: tableName(src), Tasks: src.IsTasks(), Logger: log}
 	report := func(name, code string, err error) error { // a dbcheck.Obstacle keeps its own code

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // loadTimeout is how long a page waits for the database.
@@ -93,7 +94,7 @@ func (c *console) show(p page) http.HandlerFunc {
 }
 
 func (c *console) read(r *http.Request, p page) *view {
-	ctx, cancel := context.WithTimeout(r.Context(), loadTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), ctxtime.TotalLimit(loadTimeout))
 	defer cancel()
 	v := newView(c.site, r, p)
 	err := v.connect(ctx)

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 const (
@@ -105,7 +107,7 @@ func (c *Cache) entry(key string) (e *cacheEntry, created bool) {
 
 // fill outlives the request that started it, because other requests can be waiting.
 func (c *Cache) fill(ctx context.Context, e *cacheEntry, load func(context.Context) (any, error)) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ctxtime.TotalLimit(loadTimeout))
 	defer cancel()
 	defer func() {
 		// net/http recovers only its own goroutines, and a page must not stop the relay.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -62,7 +63,7 @@ func ReadBacklog(ctx context.Context, s Service) (ops.SourceStatus, error) {
 }
 
 // OpenTimeout bounds what an operator waits for a database that is away.
-const OpenTimeout = 30 * time.Second
+var OpenTimeout = ctxtime.TotalLimit(30 * time.Second)
 
 // CleanupService is the part of Service that the cleanup commands use.
 type CleanupService interface {
