@@ -40,15 +40,19 @@ func Truncate(ctx context.Context, db *sql.DB, o Options) (Truncation, error) {
 	if err != nil {
 		return Truncation{}, err
 	}
-	var done Truncation
-	err = m.transact(ctx, db, func(c *sql.Conn) (err error) {
-		done, err = m.truncate(ctx, c)
-		return err
-	})
-	if err != nil {
-		return Truncation{}, m.explainTruncate(fmt.Errorf("migrate truncate: %w", err))
+	for attempt := truncateAttempt(1); ; attempt++ {
+		var done Truncation
+		err := m.transact(ctx, db, func(c *sql.Conn) (err error) {
+			done, err = m.truncate(ctx, c, attempt)
+			return err
+		})
+		if err == nil {
+			return done, nil
+		}
+		if !attempt.retries(err) {
+			return Truncation{}, m.explainTruncate(fmt.Errorf("migrate truncate: %w", err))
+		}
 	}
-	return done, nil
 }
 
 // referencedRow matches a foreign key violation on MySQL and SQLite.
@@ -59,7 +63,7 @@ func (m *migrator) explainTruncate(err error) error {
 	switch state := sqldb.SQLState(err); {
 	case outrider.Hint(err) != "":
 		return err
-	case state == "55P03" || state == "40P01":
+	case isLockFailure(err):
 		return outrider.WithHint(err, "another transaction is using the tables; commit or roll it back first")
 	case state == "42501" && !strings.Contains(err.Error(), "for database "):
 		return outrider.WithHint(err, "connect as the role that owns Outrider's tables, or as a member of that role")
@@ -74,8 +78,8 @@ func (m *migrator) explainTruncate(err error) error {
 // keptByTruncate are views, and tables that describe the installation instead of events.
 var keptByTruncate = []string{"outbox_state", "outbox_source", "outbox_row_sources", "outbox_task_sources", "outbox_capture", "outbox_capture_namespaces"}
 
-func (m *migrator) truncate(ctx context.Context, c *sql.Conn) (done Truncation, err error) {
-	setup := map[outrider.Dialect]string{outrider.Postgres: "set local lock_timeout = '5s'", outrider.MySQL: "start transaction"}[m.Dialect]
+func (m *migrator) truncate(ctx context.Context, c *sql.Conn, attempt truncateAttempt) (done Truncation, err error) {
+	setup := map[outrider.Dialect]string{outrider.Postgres: attempt.setLockTimeout(), outrider.MySQL: "start transaction"}[m.Dialect]
 	if setup != "" {
 		if _, err := c.ExecContext(ctx, setup); err != nil {
 			return done, err
@@ -110,14 +114,14 @@ func (m *migrator) truncate(ctx context.Context, c *sql.Conn) (done Truncation, 
 	if len(done.Tables) == 0 {
 		return done, outrider.WithHint(fmt.Errorf("%w: there are no tables to empty", ErrMissing), "check "+m.whereabouts()+", or run: "+m.command("up --set all"))
 	}
-	return done, m.empty(ctx, c, done.Tables)
+	return done, m.empty(ctx, c, done.Tables, attempt)
 }
 
 // empty relies on the order of creation: a trigger on SQLite keeps rows of outbox_journal while
 // outbox_leases has any. MySQL's TRUNCATE would commit, and reset the row IDs.
-func (m *migrator) empty(ctx context.Context, c *sql.Conn, tables []string) error {
+func (m *migrator) empty(ctx context.Context, c *sql.Conn, tables []string, attempt truncateAttempt) error {
 	if m.Dialect == outrider.Postgres {
-		_, err := c.ExecContext(ctx, "truncate "+strings.Join(tables, ", "))
+		_, err := c.ExecContext(ctx, "truncate "+strings.Join(attempt.lockOrder(tables), ", "))
 		return err
 	}
 	for _, table := range tables {

@@ -103,7 +103,7 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 }
 
 func isLockFailure(err error) bool {
-	return sqldb.IsLockTimeout(err) || sqldb.SQLState(err) == "40P01"
+	return sqldb.IsLockTimeout(err) || sqldb.IsDeadlock(err)
 }
 
 // UpgradeSQL returns what Up would run on a database that is at version from,

@@ -48,3 +48,9 @@ func IsTableDenied(err error) bool {
 func IsLockTimeout(err error) bool {
 	return SQLState(err) == "55P03" || IsMySQLError(err, MySQLLockTimeout)
 }
+
+// IsDeadlock reports whether the server has aborted a transaction to end a deadlock.
+func IsDeadlock(err error) bool {
+	const mysqlDeadlock = 1213
+	return SQLState(err) == "40P01" || IsMySQLError(err, mysqlDeadlock)
+}
