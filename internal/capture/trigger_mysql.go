@@ -157,7 +157,8 @@ func (db DB) inspectMySQLTrigger(ctx context.Context, s *Status) error {
 	moved := "trigger " + s.Object + " is on another table, because " + s.Table + " was renamed or replaced"
 	var onTable, privileged bool
 	var definer string
-	err := db.QueryRowContext(ctx, `select event_object_table = ?, coalesce(definer, '') from information_schema.triggers where trigger_schema = ? and trigger_name = ?`,
+	// With trigger_schema, which has the same value, MariaDB would read the triggers of all databases.
+	err := db.QueryRowContext(ctx, `select event_object_table = ?, coalesce(definer, '') from information_schema.triggers where event_object_schema = ? and trigger_name = ?`,
 		s.Table, s.Schema, s.Object).Scan(&onTable, &definer)
 	if onTable {
 		return db.inspectDefiner(ctx, s, definer)
