@@ -20,12 +20,19 @@ func endMySQLSessions(ctx context.Context, server *sql.DB, name string) error {
 		if err != nil || len(sessions) == 0 {
 			return err
 		}
-		for _, s := range sessions {
+		for _, s := range slices.DeleteFunc(sessions, mayReadCatalog) {
 			if _, err := server.ExecContext(ctx, "KILL "+s[0].String); err != nil && !errors.Is(err, unknownThread) {
 				return err
 			}
 		}
 	}
+}
+
+// mayReadCatalog reports a brief state in which a session can belong to another test. While MariaDB parses
+// a trigger or view for information_schema, it lists the session under the database of that object.
+func mayReadCatalog(session mysqlRow) bool {
+	state := session[6].String
+	return state == "checking permissions" || state == "Opening tables"
 }
 
 type mysqlRow = []sql.NullString
