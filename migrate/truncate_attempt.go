@@ -13,9 +13,9 @@ type truncateAttempt int
 // briefAttempts is the number of attempts with a short lock timeout on PostgreSQL.
 const briefAttempts = 20
 
-// setLockTimeout returns a statement for PostgreSQL. A brief attempt releases its locks before the
-// server looks for a deadlock, by default after a second, and aborts the other transaction. Later
-// attempts wait for slow transactions, and long enough for the server to cancel an autovacuum.
+// setLockTimeout returns a statement for PostgreSQL. A brief attempt releases its locks before
+// deadlock_timeout, by default one second, after which the server could abort the other transaction.
+// Later attempts wait long enough for slow transactions to end, and for the server to cancel an autovacuum.
 func (a truncateAttempt) setLockTimeout() string {
 	if a <= briefAttempts {
 		return "set local lock_timeout = '100ms'"
@@ -24,7 +24,7 @@ func (a truncateAttempt) setLockTimeout() string {
 }
 
 // lockOrder alternates the direction, because a busy client that uses the opposite order would defeat
-// every attempt. The first is that of a worker's claim, which locks outbox_tasks last.
+// every attempt. It starts in reverse, because a worker's claim locks a state table before outbox_tasks.
 func (a truncateAttempt) lockOrder(tables []string) []string {
 	order := slices.Clone(tables)
 	if a%2 == 1 {
@@ -33,7 +33,7 @@ func (a truncateAttempt) lockOrder(tables []string) []string {
 	return order
 }
 
-// retries reports whether another attempt follows after err.
+// retries reports whether another attempt follows after err. A lock timeout on MySQL is never brief, so it is final.
 func (a truncateAttempt) retries(err error) bool {
 	if sqldb.IsDeadlock(err) {
 		return a < lockAttempts
