@@ -23,14 +23,15 @@ type build struct {
 }
 
 var (
-	firstRelease  = newRelease("f607456") // 0.1.0
-	secondRelease = newRelease("ee3bd76") // 0.2.0 adds the ops tables, capture, archives and the admin API
-	thirdRelease  = newRelease("e627a29") // 0.3.0 adds MySQL's stream layout, delivery records, copies and archive format 2
-	fourthRelease = newRelease("514a691") // 0.4.0 adds stored IDs on MySQL, and task groups, priorities and schedules
-	fifthRelease  = newRelease("f629343") // 0.5.0 adds paused schedules and recorded limits, without a migration
-	sixthRelease  = newRelease("6bf71e0") // 0.6.0 adds task lookup and more mapping keys for job tables, without a migration
-	releases      = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
-	current       = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
+	firstRelease   = newRelease("f607456") // 0.1.0
+	secondRelease  = newRelease("ee3bd76") // 0.2.0 adds the ops tables, capture, archives and the admin API
+	thirdRelease   = newRelease("e627a29") // 0.3.0 adds MySQL's stream layout, delivery records, copies and archive format 2
+	fourthRelease  = newRelease("514a691") // 0.4.0 adds stored IDs on MySQL, and task groups, priorities and schedules
+	fifthRelease   = newRelease("f629343") // 0.5.0 adds paused schedules and recorded limits, without a migration
+	sixthRelease   = newRelease("6bf71e0") // 0.6.0 adds task lookup and more mapping keys for job tables, without a migration
+	seventhRelease = newRelease("6d95986") // 0.7.0 adds typed tasks and events, and reports of troubled tasks, without a migration
+	releases       = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease}
+	current        = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
 )
 
 const tools = "../../scripts/tools"
