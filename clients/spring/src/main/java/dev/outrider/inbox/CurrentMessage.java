@@ -28,8 +28,9 @@ public final class CurrentMessage {
     CurrentMessage message = CURRENT.get();
     if (message == null) {
       throw new IllegalStateException("CurrentMessage.eventId was called without a message. It does"
-          + " not work on another thread, in a batch listener or in a container created after"
-          + " startup; in a test, use CurrentMessage.run");
+          + " not work on another thread, in a batch, AMQP 1.0, native stream or share group"
+          + " listener, or in a container created after startup; in a test, use"
+          + " CurrentMessage.run");
     }
     return message.id();
   }

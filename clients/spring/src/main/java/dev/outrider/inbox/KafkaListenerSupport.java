@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.listener.AbstractMessageListenerContainer;
+import org.springframework.kafka.listener.BatchMessageListener;
 import org.springframework.kafka.listener.CompositeRecordInterceptor;
 import org.springframework.kafka.listener.ContainerProperties.AckMode;
 import org.springframework.kafka.listener.DelegatingMessageListener;
@@ -23,6 +24,9 @@ import org.springframework.util.ReflectionUtils;
 
 /** Supplies the event IDs of Kafka records to listeners. */
 public final class KafkaListenerSupport extends ListenerSupport {
+  private static final String SHARE_CONTAINER =
+      "org.springframework.kafka.listener.AbstractShareKafkaMessageListenerContainer";
+
   private final ObjectProvider<KafkaListenerEndpointRegistry> registries;
   private final PayloadCodec codec;
 
@@ -50,7 +54,8 @@ public final class KafkaListenerSupport extends ListenerSupport {
   @Override
   Stream<Subscription> subscriptions() {
     return registries.stream().flatMap(registry -> registry.getListenerContainers().stream())
-        .filter(AbstractMessageListenerContainer.class::isInstance)
+        .filter(container -> container instanceof AbstractMessageListenerContainer
+            || isInstance(SHARE_CONTAINER, container))
         .map(KafkaListenerSupport::describe);
   }
 
@@ -61,8 +66,18 @@ public final class KafkaListenerSupport extends ListenerSupport {
     }
     AckMode mode = container.getContainerProperties().getAckMode();
     boolean manual = mode == AckMode.MANUAL || mode == AckMode.MANUAL_IMMEDIATE;
-    return new Subscription(
-        container, listener, "group " + container.getGroupId(), manual ? mode : null);
+    return new Subscription(container, listener, "group " + container.getGroupId(),
+        manual ? mode : null, refusal(container));
+  }
+
+  /** The record interceptor does not run in these containers. */
+  private static @Nullable String refusal(MessageListenerContainer container) {
+    if (isInstance(SHARE_CONTAINER, container)) {
+      return "it uses a share group; use a consumer group, or call Inbox.once with the id header"
+          + " of the ConsumerRecord";
+    }
+    Object listener = container.getContainerProperties().getMessageListener();
+    return listener instanceof BatchMessageListener ? Subscription.BATCH_REFUSAL : null;
   }
 
   /** Keeps the application's interceptor, whose getter is protected in Spring Kafka 3. */

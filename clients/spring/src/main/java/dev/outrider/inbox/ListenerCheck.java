@@ -34,6 +34,7 @@ public final class ListenerCheck implements SmartLifecycle {
   @Override
   public void start() {
     List<Subscription> subscriptions = subscriptions();
+    subscriptions.forEach(ListenerCheck::checkContainer);
     subscriptions.forEach(ListenerCheck::checkAcknowledgment);
     checkNames(subscriptions);
     if (!subscriptions.isEmpty()) {
@@ -54,6 +55,17 @@ public final class ListenerCheck implements SmartLifecycle {
   private List<Subscription> subscriptions() {
     return beans.getBeanProvider(ListenerSupport.class).stream()
         .flatMap(ListenerSupport::idempotentSubscriptions).toList();
+  }
+
+  private static void checkContainer(Subscription subscription) {
+    if (subscription.refusal() == null) {
+      return;
+    }
+    List<String> methods =
+        subscription.idempotentMethods().stream().map(ListenerCheck::nameOf).sorted().toList();
+    throw new IllegalStateException("@Idempotent %s cannot run in %s [%s], because %s".formatted(
+        String.join(" and ", methods), subscription.container().getClass().getName(),
+        subscription.group(), subscription.refusal()));
   }
 
   private static void checkAcknowledgment(Subscription subscription) {

@@ -1,8 +1,10 @@
 package dev.outrider.inbox;
 
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.core.NativeDetector;
+import org.springframework.util.ClassUtils;
 
 /**
  * Makes a broker's listener containers set the {@link CurrentMessage}. It runs after they have been
@@ -25,6 +27,12 @@ abstract class ListenerSupport implements SmartLifecycle {
     return methods.isUsedByListeners()
         ? subscriptions().filter(subscription -> !subscription.idempotentMethods().isEmpty())
         : Stream.empty();
+  }
+
+  /** Tests for a type that only some modules or versions of Spring have. */
+  static boolean isInstance(String type, @Nullable Object value) {
+    return ClassUtils.isPresent(type, null)
+        && ClassUtils.resolveClassName(type, null).isInstance(value);
   }
 
   @Override

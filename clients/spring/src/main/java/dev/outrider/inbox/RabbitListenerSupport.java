@@ -1,19 +1,23 @@
 package dev.outrider.inbox;
 
 import java.util.stream.Stream;
-import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.springframework.amqp.core.AcknowledgeMode;
 import org.springframework.amqp.core.Message;
-import org.springframework.amqp.core.MessageListener;
 import org.springframework.amqp.rabbit.listener.AbstractMessageListenerContainer;
+import org.springframework.amqp.rabbit.listener.MessageListenerContainer;
 import org.springframework.amqp.rabbit.listener.RabbitListenerEndpointRegistry;
-import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.ObjectProvider;
 
 /** Supplies the event IDs of RabbitMQ messages to listeners. */
 public final class RabbitListenerSupport extends ListenerSupport {
+  private static final String AMQP_1_LISTENER =
+      "org.springframework.amqp.rabbitmq.client.listener.RabbitAmqpMessageListener";
+  private static final String NATIVE_STREAM_LISTENER =
+      "org.springframework.rabbit.stream.listener.StreamMessageListener";
+
   private final ObjectProvider<RabbitListenerEndpointRegistry> registries;
 
   /** Creates an instance. */
@@ -23,16 +27,11 @@ public final class RabbitListenerSupport extends ListenerSupport {
     this.registries = registries;
   }
 
-  /** Wraps each listener, because a container's advice chain is fixed once it has been created. */
   @Override
   void install() {
     for (var registry : registries) {
       for (var container : registry.getListenerContainers()) {
-        if (container.getMessageListener() instanceof MessageListener listener) {
-          var proxy = new ProxyFactory(listener);
-          proxy.addAdvice((MethodInterceptor) RabbitListenerSupport::deliver);
-          container.setupMessageListener((MessageListener) proxy.getProxy());
-        }
+        RabbitListenerProxy.install(container, RabbitListenerSupport::deliver);
       }
     }
   }
@@ -40,15 +39,39 @@ public final class RabbitListenerSupport extends ListenerSupport {
   @Override
   Stream<Subscription> subscriptions() {
     return registries.stream().flatMap(registry -> registry.getListenerContainers().stream())
-        .filter(AbstractMessageListenerContainer.class::isInstance)
-        .map(container -> describe((AbstractMessageListenerContainer) container));
+        .map(RabbitListenerSupport::describe);
   }
 
-  private static Subscription describe(AbstractMessageListenerContainer container) {
-    AcknowledgeMode mode = container.getAcknowledgeMode();
-    return new Subscription(container, container.getMessageListener(),
-        "queue " + String.join(", ", container.getQueueNames()),
-        mode == AcknowledgeMode.AUTO ? null : mode);
+  private static Subscription describe(MessageListenerContainer container) {
+    Object listener = container.getMessageListener();
+    if (!(container instanceof AbstractMessageListenerContainer standard)) {
+      return new Subscription(container, listener, "listener " + idOf(container), null,
+          refusal(listener));
+    }
+    AcknowledgeMode mode = standard.getAcknowledgeMode();
+    return new Subscription(container, listener,
+        "queue " + String.join(", ", standard.getQueueNames()),
+        mode == AcknowledgeMode.AUTO ? null : mode,
+        standard.isConsumerBatchEnabled() ? Subscription.BATCH_REFUSAL : null);
+  }
+
+  /** There is no common getter, and the registry's lookup does not link with Spring AMQP 4.2. */
+  private static @Nullable Object idOf(MessageListenerContainer container) {
+    var fields = new DirectFieldAccessor(container);
+    return fields.isReadableProperty("listenerId") ? fields.getPropertyValue("listenerId") : "?";
+  }
+
+  /** These listeners receive the message type of their client library, not a {@link Message}. */
+  private static @Nullable String refusal(@Nullable Object listener) {
+    if (isInstance(AMQP_1_LISTENER, listener)) {
+      return "it uses AMQP 1.0; use a simple or direct container factory, or call Inbox.once with"
+          + " the id header of the AMQP Message";
+    }
+    if (isInstance(NATIVE_STREAM_LISTENER, listener)) {
+      return "it delivers native stream messages; turn off the factory's nativeListener, or call"
+          + " Inbox.once with the message's application property id";
+    }
+    return null;
   }
 
   private static @Nullable Object deliver(MethodInvocation invocation) throws Throwable {

@@ -14,10 +14,14 @@ import org.springframework.messaging.handler.HandlerMethod;
  *
  * @param group describes its consumer group or queues
  * @param unsafeAckMode its acknowledgment mode, unless it acknowledges when the method has returned
+ * @param refusal the reason and the remedy, if it cannot supply event IDs
  */
 record Subscription(
     SmartLifecycle container, @Nullable Object listener, String group,
-    @Nullable Enum<?> unsafeAckMode) {
+    @Nullable Enum<?> unsafeAckMode, @Nullable String refusal) {
+  static final String BATCH_REFUSAL = "it delivers batches; use a container factory that delivers"
+      + " single messages, or call Inbox.once for each message";
+
   /** The fields that lead from Spring's listener adapters to their methods. None is public. */
   private static final List<String> FIELDS = List.of(
       "handlerMethod", "handlerAdapter", "invokerHandlerMethod", "delegatingHandler", "handlers");

@@ -1,7 +1,9 @@
 package dev.outrider.inbox;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.mockito.Mockito.mock;
 
+import com.rabbitmq.stream.Environment;
 import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
 import dev.outrider.autoconfigure.OutriderAutoConfiguration;
@@ -101,6 +103,8 @@ class ListenerCheckTest {
             OutriderMigrationAutoConfiguration.class, OutriderTaskAutoConfiguration.class, OutriderEmbeddedAutoConfiguration.class))
         .withBean(DataSource.class, () -> dataSource, definition -> definition.setDestroyMethodName(""))
         .withBean(JdbcTransactionManager.class, () -> new JdbcTransactionManager(dataSource))
+        // Replaces Spring Boot's unused stream client, which takes a second to close.
+        .withBean("rabbitStreamEnvironment", Environment.class, () -> mock(Environment.class))
         .withUserConfiguration(listeners)
         .withPropertyValues("name=spring-" + UUID.randomUUID(), "spring.flyway.enabled=false",
             "spring.kafka.bootstrap-servers=" + TestDatabase.environment("OUTRIDER_TEST_KAFKA"),
