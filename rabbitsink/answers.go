@@ -28,6 +28,7 @@ var (
 	errCut     = errors.New("publish canceled while the message was in flight")
 	errTimeout = errors.New("timed out waiting for the publisher confirm")
 	errRetired = errors.New("the channel was closed because it was idle")
+	errFrozen  = errors.New("the relay was suspended while the message was in flight, and may have missed its return")
 )
 
 // String is the place as rules write it.

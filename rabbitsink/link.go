@@ -131,7 +131,7 @@ func (l *link) open(exchange string) (*channel, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch := &channel{s: l.s, ch: c, way: map[uint64]*sent{}}
+	ch := &channel{s: l.s, ch: c, way: map[uint64]*sent{}, awake: time.Now()}
 	closes := c.NotifyClose(make(chan *amqp.Error, 1))
 	if err := c.Confirm(false); err != nil {
 		_ = c.Close()
@@ -187,6 +187,7 @@ type channel struct {
 	way     map[uint64]*sent // what awaits its confirm, by delivery tag
 	works   bool             // something was confirmed
 	retired bool             // it takes nothing more
+	awake   time.Time        // when detectFreeze last ran
 }
 
 // sent is a message on its way.
@@ -196,6 +197,7 @@ type sent struct {
 	confirm *amqp.DeferredConfirmation
 	back    *amqp.Return // nil: it did not come back
 	early   bool         // the server responded before send stored confirm
+	frozen  bool         // the client may have discarded its return
 }
 
 // idle retires a channel on which nothing is on its way.
@@ -274,11 +276,30 @@ func (ch *channel) listen(returns <-chan amqp.Return, confirms <-chan amqp.Confi
 			}
 			ch.confirmed(c.DeliveryTag)
 		case <-look.C:
+			ch.detectFreeze()
 			for _, tag := range ch.overtaken() {
 				ch.confirmed(tag)
 			}
 		}
 	}
+}
+
+// maxFreeze is less than the five seconds after which the client discards a return that listen has not received.
+const maxFreeze = 4 * time.Second
+
+// detectFreeze marks the messages in flight if listen has not run for maxFreeze, as in a suspended process.
+// Their confirmations then do not prove that they were routed. A buffer for returns would not be enough,
+// because the client selects at random between a free buffer and its expired timer.
+func (ch *channel) detectFreeze() {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	now := time.Now()
+	if now.Sub(ch.awake) > maxFreeze {
+		for _, s := range ch.way {
+			s.frozen = true
+		}
+	}
+	ch.awake = now
 }
 
 // overtaken are confirmed messages that the client has not told of. Of a no it cannot be
@@ -330,6 +351,7 @@ func (ch *channel) confirmed(tag uint64) {
 	if ch.single { // also for one of which nobody waits to hear any more
 		go ch.ch.Close() //nolint:errcheck // it has done what it was for
 	}
+	ch.detectFreeze()
 	s := ch.take(tag)
 	if s == nil {
 		return
@@ -343,6 +365,8 @@ func (ch *channel) confirmed(tag uint64) {
 		s.answer(unroutable(s.back))
 	case !s.confirm.Acked():
 		s.answer(sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, Err: errNack})
+	case s.frozen:
+		s.answer(sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: errFrozen})
 	default:
 		s.answer(sink.Result{Status: sink.Delivered, Receipt: s.c.places[s.i].String()})
 	}
