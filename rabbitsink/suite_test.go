@@ -2,6 +2,7 @@ package rabbitsink
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -73,6 +74,7 @@ func (a *admin) read(t *testing.T, to string, n int) []sinktest.Arrived {
 	var last uint64
 	for _, d := range a.consume(t, to, n) {
 		last = d.DeliveryTag
+		delete(d.Headers, "x-delivery-count") // added by a quorum queue
 		h := map[string]string{}
 		for name, v := range d.Headers {
 			h[name] = v.(string)
@@ -96,6 +98,10 @@ func (a *admin) read(t *testing.T, to string, n int) []sinktest.Arrived {
 // consume receives at least n messages without acknowledging them.
 func (a *admin) consume(t *testing.T, queue string, n int) (got []amqp.Delivery) {
 	t.Helper()
+	// A quorum queue limits a consumer without a prefetch count to 2,000 messages.
+	if err := a.ch.Qos(math.MaxUint16, 0, false); err != nil {
+		t.Fatal(err)
+	}
 	consumer := name()
 	deliveries, err := a.ch.Consume(queue, consumer, false, false, false, false, nil)
 	if err != nil {
@@ -129,15 +135,23 @@ func open(t *testing.T, cfg Config) *Sink {
 	return s
 }
 
-func TestSuite(t *testing.T) {
+func TestSuite(t *testing.T) { runSuite(t, nil) }
+
+func TestSuiteOnQuorumQueues(t *testing.T) {
+	testkit.FullOnly(t, "TestSuite")
+	runSuite(t, amqp.Table{"x-queue-type": "quorum"})
+}
+
+func runSuite(t *testing.T, queueArgs amqp.Table) {
+	t.Helper()
 	url := testdb.RabbitMQ(t)
 	sinktest.Run(t, sinktest.Harness{ChecksLease: true, New: func(t *testing.T) sinktest.Env {
 		network, a := sinktest.NewNetwork(), connect(t, url)
 		here, missing := place{name(), "here"}, place{name(), "here"}
 		there := place{here.exchange, "there"}
 		a.exchange(here.exchange)
-		a.queue(here, nil)
-		a.queue(there, nil)
+		a.queue(here, queueArgs)
+		a.queue(there, queueArgs)
 		return sinktest.Env{
 			Open: func(t *testing.T) sink.Sink {
 				return open(t, Config{URLs: []string{url}, ConfirmTimeout: 10 * time.Second, dial: network.Dial})
@@ -146,7 +160,7 @@ func TestSuite(t *testing.T) {
 			Unroutable: here.exchange + "/unbound",
 			Make: func(*testing.T) {
 				a.exchange(missing.exchange)
-				a.queue(missing, nil)
+				a.queue(missing, queueArgs)
 			},
 			Refusing: func(*testing.T) string {
 				full := place{here.exchange, "full"}
