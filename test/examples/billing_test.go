@@ -35,7 +35,13 @@ func TestGuideShowsTheBillingExample(t *testing.T) {
 func TestEachOrderHasOneInvoice(t *testing.T) {
 	testkit.Timed(t, "outages with the default timeouts and leases")
 	t.Run("Kafka", func(t *testing.T) { billThroughFaults(t, privateKafka) })
-	t.Run("RabbitMQ", func(t *testing.T) { billThroughFaults(t, boundedQueue) })
+	t.Run("RabbitMQ", func(t *testing.T) {
+		billThroughFaults(t, func(d *deployment) broker { return boundedQueue(d, "classic") })
+	})
+	t.Run("RabbitMQ quorum", func(t *testing.T) {
+		requireRabbitMQ4(t)
+		billThroughFaults(t, func(d *deployment) broker { return boundedQueue(d, "quorum") })
+	})
 }
 
 func billThroughFaults(t *testing.T, newBroker func(*deployment) broker) { //nolint:thelper // the body of a test

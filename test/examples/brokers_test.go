@@ -69,33 +69,74 @@ func controlKafka(t testing.TB, dir, action string) string {
 }
 
 // boundedQueue refuses messages whenever it is full.
-func boundedQueue(d *deployment) broker {
+func boundedQueue(d *deployment, queueType string) broker {
 	const capacity = 700
-	address, queue := testdb.RabbitMQ(d), "billing-"+outrider.NewID()
-	uri, err := amqp.ParseURI(address)
+	uri, err := amqp.ParseURI(testdb.RabbitMQ(d))
 	d.must(err)
-	conn, err := amqp.Dial(address)
-	d.must(err)
-	d.Cleanup(func() { conn.Close() })
-	channel, err := conn.Channel()
-	d.must(err)
-	_, err = channel.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-max-length": capacity, "x-overflow": "reject-publish"})
-	d.must(err)
-	d.Cleanup(func() {
-		_, err := channel.QueueDelete(queue, false, false, false)
-		d.must(err)
-	})
-	length := func() int {
-		state, err := channel.QueueDeclarePassive(queue, true, false, false, false, nil)
-		d.must(err)
-		return state.Messages
-	}
+	queue := declareQueue(d, amqp.Table{"x-queue-type": queueType, "x-max-length": capacity, "x-overflow": "reject-publish"})
 	return broker{
-		destination: fmt.Sprintf("rabbitmq: {urls: ['amqp://%s:%d/'], user: %q, password: %q}, to: /%s", uri.Host, uri.Port, uri.Username, uri.Password, queue),
-		consumer:    []string{"--spring.profiles.active=rabbitmq", "--spring.rabbitmq.addresses=" + strings.TrimSuffix(address, "/"), "--billing.queue=" + queue},
+		destination: fmt.Sprintf("rabbitmq: {urls: ['amqp://%s:%d/'], user: %q, password: %q}, to: /%s", uri.Host, uri.Port, uri.Username, uri.Password, queue.name),
+		consumer:    queue.consumerArguments(),
 		refuse: func(during func()) {
 			during()
-			testkit.Until(d, "a full queue", func() bool { return length() >= capacity })
+			testkit.Until(d, "a full queue", func() bool { return queue.length() >= capacity })
 		},
 	}
+}
+
+func dialRabbitMQ(t testing.TB) *amqp.Connection {
+	t.Helper()
+	conn, err := amqp.Dial(testdb.RabbitMQ(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// requireRabbitMQ4 skips a test of the default delivery limit on a server that has none.
+func requireRabbitMQ4(t testing.TB) {
+	t.Helper()
+	workDir(t) // skips the test before it requires a server
+	if version := fmt.Sprint(dialRabbitMQ(t).Properties["version"]); strings.HasPrefix(version, "3.") {
+		t.Skipf("the server is RabbitMQ %s; run scripts/matrix rabbitmq=4.2", version)
+	}
+}
+
+// rabbitQueue is a durable queue that is deleted after the test.
+type rabbitQueue struct {
+	d       *deployment
+	name    string
+	conn    *amqp.Connection
+	channel *amqp.Channel
+}
+
+func declareQueue(d *deployment, arguments amqp.Table) rabbitQueue {
+	q := rabbitQueue{d: d, name: "billing-" + outrider.NewID(), conn: dialRabbitMQ(d)}
+	q.channel = q.openChannel()
+	_, err := q.channel.QueueDeclare(q.name, true, false, false, false, arguments)
+	d.must(err)
+	d.Cleanup(func() {
+		_, err := q.channel.QueueDelete(q.name, false, false, false)
+		d.must(err)
+	})
+	return q
+}
+
+func (q rabbitQueue) openChannel() *amqp.Channel {
+	channel, err := q.conn.Channel()
+	q.d.must(err)
+	return channel
+}
+
+// length excludes the messages that a consumer holds.
+func (q rabbitQueue) length() int {
+	state, err := q.channel.QueueDeclarePassive(q.name, true, false, false, false, nil)
+	q.d.must(err)
+	return state.Messages
+}
+
+func (q rabbitQueue) consumerArguments() []string {
+	address := strings.TrimSuffix(testdb.RabbitMQ(q.d), "/")
+	return []string{"--spring.profiles.active=rabbitmq", "--spring.rabbitmq.addresses=" + address, "--billing.queue=" + q.name}
 }

@@ -2,9 +2,11 @@ package example.billing;
 
 import dev.outrider.inbox.Idempotent;
 import java.io.IOException;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.slf4j.LoggerFactory;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
-import org.springframework.amqp.rabbit.retry.ImmediateRequeueMessageRecoverer;
-import org.springframework.amqp.rabbit.retry.MessageRecoverer;
+import org.springframework.amqp.rabbit.config.ContainerCustomizer;
+import org.springframework.amqp.rabbit.listener.SimpleMessageListenerContainer;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Profile;
 import org.springframework.stereotype.Component;
@@ -25,7 +27,19 @@ class RabbitBilling {
   }
 
   @Bean
-  static MessageRecoverer requeueAfterRetries() {
-    return new ImmediateRequeueMessageRecoverer();
+  static ContainerCustomizer<SimpleMessageListenerContainer> retryInPlace() {
+    return container -> container.setAdviceChain((MethodInterceptor) listener -> {
+      while (true) {
+        try {
+          return listener.proceed();
+        } catch (RuntimeException e) {
+          if (!container.isRunning()) {
+            throw e;
+          }
+          LoggerFactory.getLogger("billing").warn("The listener failed; retrying", e);
+          Thread.sleep(1000);
+        }
+      }
+    });
   }
 }
