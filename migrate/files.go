@@ -2,9 +2,7 @@ package migrate
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"embed"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,7 +25,7 @@ type file struct {
 	version  int
 	name     string
 	up, down string
-	// checksum is that of the up file as it is embedded, whatever payload it
+	// checksum is that of the up file with LF line endings, whatever payload it
 	// is rendered with: the column's type is compared by itself.
 	checksum string
 	tables   []string // and views, that the migrations up to this one make
@@ -133,10 +131,9 @@ func readFiles(fsys fs.FS, dir string) ([]file, error) {
 		for _, t := range createTable.FindAllSubmatch(up, -1) {
 			tables = append(tables, string(t[1])+string(t[2]))
 		}
-		sum := sha256.Sum256(up)
 		files = append(files, file{
 			version: i + 1, name: match[2], up: string(up), down: string(down),
-			checksum: hex.EncodeToString(sum[:]), tables: tables[:len(tables):len(tables)],
+			checksum: checksumOf(up), tables: tables[:len(tables):len(tables)],
 			optional: optionalLine.Match(up), listed: changesLine.FindAllStringSubmatch(string(up), -1),
 		})
 	}
@@ -149,11 +146,11 @@ func readFiles(fsys fs.FS, dir string) ([]file, error) {
 // readFile reads one. {{rows}} in it stands for the migration of the set Rows, with tables of
 // its own: what is kept beside tasks is what is kept beside any table whose rows have a state.
 func readFile(fsys fs.FS, name string) ([]byte, error) {
-	text, err := fs.ReadFile(fsys, name)
+	text, err := readLF(fsys, name)
 	if err != nil || !bytes.Contains(text, []byte("{{rows}}")) {
 		return text, err
 	}
-	rows, err := fs.ReadFile(fsys, strings.ReplaceAll(name, "tasks", "rows"))
+	rows, err := readLF(fsys, strings.ReplaceAll(name, "tasks", "rows"))
 	rows = bytes.ReplaceAll(bytes.TrimSpace(rows), []byte("outbox_row_"), []byte("outbox_task_"))
 	return bytes.ReplaceAll(text, []byte("{{rows}}"), rows), err
 }

@@ -290,7 +290,7 @@ func (m *migrator) compare(s *state) error {
 			return outrider.WithHint(fmt.Errorf("%w: outbox_migrations lacks version %d but has %d", ErrDrift, i+1, a.version),
 				"restore the missing row from a backup, or migrate an empty database")
 		}
-		if f := m.files[i]; a.checksum != f.checksum {
+		if f := m.files[i]; a.checksum != f.checksum && !f.appliedWithCRLF(a) {
 			return outrider.WithHint(fmt.Errorf("%w: version %d (%s) was applied from a different script: recorded checksum %.12s, expected %.12s",
 				ErrDrift, f.version, f.name, a.checksum, f.checksum),
 				"use the release of outrider that migrated it, or migrate an empty database")

@@ -20,7 +20,7 @@ import (
 //	-- changes: WHAT it creates, alters or drops this object of the fingerprint; a table
 //	                 includes its columns, indexes and constraints
 var (
-	optionalLine = regexp.MustCompile(`(?m)^-- optional\r?$`)
+	optionalLine = regexp.MustCompile(`(?m)^-- optional$`)
 	changesLine  = regexp.MustCompile(`(?m)^-- changes: (\S+ \S+)`)
 )
 
@@ -68,7 +68,8 @@ func (m *migrator) drift(history []applied, now string) []difference {
 		f := m.files[a.version-1]
 		out = slices.DeleteFunc(out, func(d difference) bool { return f.changes(d.what) })
 		for _, d := range differences(a.fingerprint, now) {
-			if f.changes(d.what) {
+			unrecorded := isView(d.what) && f.appliedWithCRLF(a)
+			if f.changes(d.what) && !unrecorded {
 				out = append(out, d)
 			}
 		}

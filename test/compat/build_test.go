@@ -39,7 +39,7 @@ const tools = "../../scripts/tools"
 func newRelease(commit string) *build {
 	source := sync.OnceValues(func() (string, error) {
 		return execute(".", tools, "run", "release-"+commit, "./build "+commit+` "$1"`,
-			"build", "testdata/"+commit+".tar.gz", "app/main.go", "names/main.go", "../../go.mod")
+			"build", "testdata/"+strings.TrimSuffix(commit, "-crlf")+".tar.gz", "app/main.go", "names/main.go", "../../go.mod")
 	})
 	return &build{name: commit, source: source, bin: func() (string, error) {
 		dir, err := source()

@@ -18,6 +18,10 @@ import org.springframework.core.io.support.PathMatchingResourcePatternResolver;
  * outbox_migrations, and can run again.
  */
 record Script(String set, int version, String name, String sql) {
+  Script {
+    sql = sql.replace("\r\n", "\n");
+  }
+
   /** Returns the scripts of a set in version order. */
   static List<Script> of(Dialect dialect, PayloadColumn payload, MigrationSet set) {
     String setName = set.name().toLowerCase(Locale.ROOT);
