@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -33,6 +34,7 @@ func TestServerInLocalTime(t *testing.T) {
 		root.exec(t, `insert into time_zone_transition values (1, ?, 1), (1, ?, 0)`, clocksForward.Unix(), clocksBack.Unix())
 		db := migrated(t, connectTo(t, testdb.EnvMySQL, server.DSN("shop")))
 		checkLocalUpdates(t, db, 3)
+		checkOnUpdateZones(t, db, 3)
 		checkClockChanges(t, db, "datetime")
 		root.exec(t, `set global time_zone = ?`, newYork)
 		checkClockChanges(t, db, "timestamp")
@@ -74,4 +76,59 @@ func checkLocalUpdates(t *testing.T, db *database, serverHours int) {
 			}
 		}
 	}
+}
+
+func TestUnmappedColumnFollowsTheApplicationsSessions(t *testing.T) {
+	t.Parallel()
+	onKinds(t, mysqlKinds, func(t *testing.T, db *database) { checkOnUpdateZones(t, db, 0) })
+}
+
+func checkOnUpdateZones(t *testing.T, db *database, serverHours int) {
+	t.Helper()
+	for i, c := range []struct {
+		created, zone, override string
+		hours                   int
+	}{
+		{"datetime default now()", "UTC", "", 0},
+		{"datetime default now()", "", "", 0},
+		{"datetime default now()", "+09:00", "", 9},
+		{"datetime(6) default localtimestamp(6)", "-05:00", "", -5},
+		{"datetime default (now())", "+09:00", "", 9},
+		{"datetime", "+09:00", "", serverHours},
+		{"datetime default '2020-01-01'", "+09:00", "", serverHours},
+		{"datetime default (utc_timestamp())", "UTC", "", serverHours},
+		{"timestamp null default now()", "+09:00", "", serverHours},
+		{"datetime default now()", "+09:00", "server", serverHours},
+		{"datetime", "+09:00", "UTC", 0},
+		{"datetime", "UTC", "-05:00", -5},
+	} {
+		name := fmt.Sprint("zoned", i)
+		db.exec(t, `create table `+name+` (id int primary key, payload text, status varchar(12), attempts int, claimed datetime(6),
+			created `+c.created+`, updated datetime default now() on update now())`)
+		db.exec(t, `insert into `+name+` values (1, '', 'PENDING', 0, null, '2020-01-01', '2020-01-01')`)
+		q := db.tasks(t, rowstore.Table{Name: name, Type: "=Job", Payload: "payload", Status: &rowstore.Status{Publishing: "RUNNING", Failed: "FAILED"},
+			Attempts: "attempts", ClaimedAt: "claimed", CreatedAt: "created", Zone: c.zone, OnUpdateZone: c.override, Workers: true}, time.Minute)
+		noError(t, q.End(t.Context(), take(t, q), store.Outcome{State: store.Published, Attempts: 1}))
+		var got int
+		noError(t, db.QueryRow(`select round(timestampdiff(minute, utc_timestamp(), updated) / 60) from `+name).Scan(&got))
+		if got != c.hours {
+			t.Errorf("%+v: the column is %d hours ahead of UTC", c, got)
+		}
+	}
+}
+
+func TestOnUpdateZoneIsChecked(t *testing.T) {
+	t.Parallel()
+	if err := (rowstore.Table{Name: "t", OnUpdateZone: "UTC"}).Validate(outrider.Postgres); err == nil || !strings.Contains(err.Error(), "on_update_zone") {
+		t.Errorf("on PostgreSQL: %v", err)
+	}
+	onKinds(t, mysqlKinds, func(t *testing.T, db *database) {
+		db.exec(t, `create table t (id int primary key, sent datetime, updated datetime on update now())`)
+		for _, zone := range []string{"Mars/Olympus", "+25:00", "9", "') --"} {
+			err := rowstore.Check(t.Context(), db.DB, db.dialect, rowstore.Table{Name: "t", PublishedAt: "sent", OnUpdateZone: zone})
+			if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("on_update_zone: %q: unknown time zone", zone)) {
+				t.Errorf("%s: %v", zone, err)
+			}
+		}
+	})
 }

@@ -95,6 +95,10 @@ type Table struct {
 	// Time zone of MySQL TIMESTAMP columns into which the application writes its local time.
 	TimestampZone *TimestampZone `yaml:"timestamp_zone"`
 
+	// Time zone in which Outrider writes MySQL's `DATETIME ... ON UPDATE` columns that are not mapped
+	// as times. Use that of the application's sessions, or `server` for the server's default zone.
+	OnUpdateZone string `yaml:"on_update_zone" means:"zone if a mapped DATETIME defaults to the current time, otherwise server"`
+
 	// Unit of times stored as integers (Unix time).
 	Unit string `yaml:"unit" default:"ms" enum:"s|ms|us"`
 
@@ -273,7 +277,7 @@ func (t Table) spec() mapping.Spec {
 		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
 		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery, OnFailure: t.OnFailure,
 		MaxAttempts: t.MaxAttempts, MaxRetries: t.MaxRetries, TimestampZone: (*mapping.TimestampZone)(t.TimestampZone),
-		RetryDelays: t.RetryDelays, NativeTasks: t.prefix != "",
+		OnUpdateZone: t.OnUpdateZone, RetryDelays: t.RetryDelays, NativeTasks: t.prefix != "",
 	}
 }
 

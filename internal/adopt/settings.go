@@ -69,6 +69,7 @@ var settings = []setting{
 	{key: "version", column: func(t *rowstore.Table) *string { return &t.Version }},
 	{key: "zone", text: func(t *rowstore.Table) *string { return &t.Zone }},
 	{key: "timestamp_zone"},
+	{key: "on_update_zone", text: func(t *rowstore.Table) *string { return &t.OnUpdateZone }},
 	{key: "unit", text: func(t *rowstore.Table) *string { return &t.Unit }},
 	{key: IgnoreKey, list: func(t *rowstore.Table) *[]string { return &t.IgnoreColumns }},
 }

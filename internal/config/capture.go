@@ -27,7 +27,7 @@ var slotForm = regexp.MustCompile(`^[a-z0-9_]{0,63}$`)
 
 // pollingKeys are the keys of a mapping that only apply to a table that the relay polls.
 var pollingKeys = []string{"published_at", "except", "status", "ignore_status", "attempts", "attempts_count", "error", "result",
-	"next_attempt", "claimed_by", "claimed_at", "stuck_after", "version", "delivered", "where", "expires_at", "min_age", "on_delivery"}
+	"next_attempt", "claimed_by", "claimed_at", "stuck_after", "version", "delivered", "where", "expires_at", "min_age", "on_delivery", "on_update_zone"}
 
 // captures checks the captured sources, and then presents each as the native outbox that it fills.
 func (k *checker) captures() {

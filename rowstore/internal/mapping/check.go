@@ -320,6 +320,8 @@ func (c checker) combinations() error {
 		return errors.New("unordered: cannot be combined with key")
 	case c.MaxAttempts != "" && c.MaxRetries != "":
 		return errors.New("max_retries: cannot be combined with max_attempts")
+	case c.OnUpdateZone != "" && c.Kind() != outrider.MySQL:
+		return errors.New("on_update_zone: applies only to MySQL and MariaDB; remove it")
 	case c.MinAge < 0:
 		return errors.New("min_age: cannot be negative")
 	case c.MinAge > 0 && c.CreatedAt == "":

@@ -1,12 +1,15 @@
 package mapping
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -37,6 +40,46 @@ func readOnUpdate(ctx context.Context, db *sqldb.DB, t *Table, times *Times) (li
 	return list, nil
 }
 
+// serverZone is the value of Spec.OnUpdateZone that selects the server's default zone.
+const serverZone = "server"
+
+// readOnUpdateZone returns the value of Times.onUpdateZone. It checks a configured zone, because
+// convert_tz would write NULL for an unknown one.
+func readOnUpdateZone(ctx context.Context, db *sqldb.DB, t *Table) (string, error) {
+	name := cmp.Or(t.OnUpdateZone, inferSessionZone(t))
+	switch {
+	case strings.EqualFold(name, serverZone):
+		return `@@global.time_zone`, nil
+	case strings.EqualFold(name, "UTC"): // the name would need the time zone tables
+		return `'+00:00'`, nil
+	case t.OnUpdateZone == "":
+		return db.Literal(name), nil
+	}
+	var known bool
+	if err := db.Row(ctx, []any{&known}, `select convert_tz(utc_timestamp(), '+00:00', ?) is not null`, name); err != nil {
+		return "", fmt.Errorf("check on_update_zone: %w", err)
+	}
+	if !known {
+		return "", mismatch(outrider.WithHint(fmt.Errorf("on_update_zone: %q: %w", name, errNoZone),
+			"use server, UTC or an offset such as +09:00; named zones require the server's time zone tables: see mysql_tzinfo_to_sql"))
+	}
+	return db.Literal(name), nil
+}
+
+// sessionTime matches a column's default that is in the zone of the session, which utc_timestamp() is not.
+var sessionTime = regexp.MustCompile(`(?i)^\(*(current_timestamp|now|sysdate)\b`)
+
+// inferSessionZone returns the likely zone of the application's sessions, which Outrider cannot see.
+// If they fill a mapped DATETIME through its default, they have the zone of that column.
+func inferSessionZone(t *Table) string {
+	for _, name := range t.TimeColumns() {
+		if c := t.Columns[name]; c != nil && c.Class == sqldb.LocalTime && sessionTime.MatchString(c.Default) {
+			return t.Zone
+		}
+	}
+	return serverZone
+}
+
 // current returns the current time as the application stores it in a column, or "" if that is unknown.
 func (s *Times) current(name string) string {
 	switch c := s.table.Columns[name]; {
@@ -46,7 +89,7 @@ func (s *Times) current(name string) string {
 		// With more digits than the column has, the value could be rounded up into the future.
 		_, digits, _ := strings.Cut(c.Type, "(")
 		digits, _, _ = strings.Cut(digits, ")")
-		return `convert_tz(utc_timestamp(` + digits + `), '+00:00', @@global.time_zone)`
+		return `convert_tz(utc_timestamp(` + digits + `), '+00:00', ` + s.onUpdateZone + `)`
 	}
 	return ""
 }

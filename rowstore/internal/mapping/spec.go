@@ -30,7 +30,7 @@ type Spec struct {
 	Payload, LargeObjects, ContentType, Headers              string
 	CreatedAt, AvailableAt, PublishedAt, Zone, Unit          string
 	Attempts, AttemptsCount, Error, Result, NextAttempt      string
-	ClaimedBy, ClaimedAt, Version, Delivered                 string
+	ClaimedBy, ClaimedAt, Version, Delivered, OnUpdateZone   string
 	Where, ExpiresAt, Topic, MaxAttempts, MaxRetries         string
 
 	Order, ClaimOrder, HeaderColumns, Except, AlsoPending, IgnoreStatus []string

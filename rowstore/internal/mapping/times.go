@@ -22,6 +22,8 @@ type Times struct {
 	// timestamps is nil without timestamp_zone. Sort keys ignore it, so that adding the key does not change them.
 	timestamps *sqldb.TimestampZone
 	loose      map[string]bool // SQLite columns that can hold times in any format
+	// onUpdateZone is the SQL for the zone of MySQL's unmapped DATETIME ... ON UPDATE columns.
+	onUpdateZone string
 }
 
 // zone is the time zone of timestamps that are stored without one.
@@ -45,6 +47,10 @@ func newTimes(ctx context.Context, db *sqldb.DB, t *Table) (*Times, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, mismatch(err))
+	}
+	times.onUpdateZone, err = readOnUpdateZone(ctx, db, t)
+	if err != nil {
+		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, err)
 	}
 	return times, times.findLoose(ctx, db)
 }

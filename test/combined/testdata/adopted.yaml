@@ -15,6 +15,7 @@ sources:
       claimed_at: claimed_at
       {{- if eq .Dialect "mysql"}}
       timestamp_zone: {zone: Asia/Seoul, columns: [claimed_at, published_at]}
+      on_update_zone: "+09:00"
       {{- end}}
       where: "approved and attempts < 100"
       expires_at: expires_at
