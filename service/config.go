@@ -23,8 +23,8 @@ import (
 // can be set in a field or in a configuration file.
 type Config struct {
 	// Database is a URL as for --db: postgres://user@host:5432/name, mysql://user@host:3306/name
-	// or sqlite:path/to/file.db. It can have the parameters of a pgx pool, which are ignored, or the
-	// form of the MySQL driver, user@tcp(host:3306)/name.
+	// or sqlite:path/to/file.db. It can have the parameters of a pgx pool, which are ignored, pgx's
+	// keyword form, or the form of the MySQL driver, user@tcp(host:3306)/name, with tcp or unix.
 	//
 	// The file can configure this source, if it has no other and omits the address. The source's
 	// default name is "db". Database is required unless the file has addresses.

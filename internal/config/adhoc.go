@@ -80,7 +80,7 @@ func adhocSource(db string) (Source, error) {
 	switch lower := strings.ToLower(scheme); {
 	case lower != scheme && slices.Contains([]string{"postgres", "postgresql", "mysql", "mariadb", "sqlite"}, lower):
 		return adhocSource(lower + ":" + rest)
-	case scheme == "postgres", scheme == "postgresql", strings.Contains(db, "dbname="), strings.HasPrefix(db, "host="):
+	case scheme == "postgres", scheme == "postgresql", dburl.IsPostgresKeywords(db):
 		pg := defaults[Postgres]()
 		pg.DSN = NewSecret(db)
 		s.Postgres = &pg

@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config/dburl"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -172,6 +173,7 @@ func (k *checker) dsn(path, dsn string) {
 	scheme, _, isURL := strings.Cut(dsn, "://")
 	const want = "expected postgres://USER:PASSWORD@HOST:PORT/DATABASE"
 	switch {
+	case dburl.IsPostgresKeywords(dsn): // a value can contain ://
 	case strings.HasPrefix(dsn, "sqlite:"), strings.HasPrefix(dsn, "file:"):
 		k.bad(path, "is a SQLite path; use sqlite: {path: ...} instead of postgres")
 	case mysqlForm.MatchString(dsn):

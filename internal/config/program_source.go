@@ -34,8 +34,12 @@ func (m merger) source(p ProgramSource, hasEvents, hasTasks bool) {
 	if len(m.c.Sources) == 1 {
 		s = m.c.Sources[0]
 	}
-	url, zone := dburl.FromGoMySQL(p.URL)
 	m.d.programURLs = append(m.d.programURLs, p.URL)
+	url, zone, err := dburl.FromGoMySQL(p.URL)
+	if err != nil {
+		m.fail("sources", err)
+		return
+	}
 	if err := m.address(&s, url); err != nil {
 		m.fail("sources", err)
 		return

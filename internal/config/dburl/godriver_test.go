@@ -20,11 +20,26 @@ func TestFromGoMySQL(t *testing.T) {
 		"/shop.db":                                        "",
 		"app@tcp(db)/":                                    "mysql://app@db/",
 		"app@(db)/shop?ssl-mode=REQUIRED&ssl-ca=/ca.pem":  "mysql://app@db/shop?ssl-ca=%2Fca.pem&ssl-mode=REQUIRED",
-		"app@tcp(db)/shop?tls=true;x":                     "",
+		"data/shop.db":                                    "",
 	} {
-		native, zone := FromGoMySQL(dsn)
-		if got := strings.TrimSpace(native + " " + zone); got != cmp.Or(want, dsn) {
-			t.Errorf("%s gives %s, want %s", dsn, got, cmp.Or(want, dsn))
+		native, zone, err := FromGoMySQL(dsn)
+		if got := strings.TrimSpace(native + " " + zone); err != nil || got != cmp.Or(want, dsn) {
+			t.Errorf("%s gives %s, %v; want %s", dsn, got, err, cmp.Or(want, dsn))
+		}
+	}
+}
+
+func TestFromGoMySQLNamesWhatItRefuses(t *testing.T) {
+	t.Parallel()
+	for dsn, want := range map[string]string{
+		"app:hunter2@tunnel(db:3306)/shop":                                  `"tunnel", but custom networks are not supported`,
+		"app:hunter2@cloudsql-mysql(project:region:db)/shop?parseTime=true": `"cloudsql-mysql"`,
+		"mysql+tcp(db)/shop":                                                `"mysql+tcp"`,
+		"app:hunter2@tcp(db)/shop?tls=true;x":                               "invalid parameters",
+	} {
+		_, _, err := FromGoMySQL(dsn)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want %s without the password", dsn, err, want)
 		}
 	}
 }
