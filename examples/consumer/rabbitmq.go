@@ -28,16 +28,15 @@ func (b *billing) fromRabbitMQ(ctx context.Context, url, queue string) error {
 		return err
 	}
 	for m := range messages {
-		if b.handle(ctx, m.MessageId, m.Body) == nil {
-			err = m.Ack(false)
-		} else {
+		// Returning the message would let later ones overtake it, and count toward a quorum queue's delivery limit.
+		for b.handle(ctx, m.MessageId, m.Body) != nil {
 			select {
 			case <-time.After(pause):
 			case <-ctx.Done():
+				return ctx.Err()
 			}
-			err = m.Nack(false, true)
 		}
-		if err != nil {
+		if err := m.Ack(false); err != nil {
 			return err
 		}
 	}
