@@ -142,8 +142,14 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	if findings := regexp.MustCompile(`(?m)^# [a-z-]+:`).FindAllString(checked.String(), -1); strings.Join(findings, "") != "# unique:" {
 		t.Errorf("want only the finding that the guide names:\n%s", &checked)
 	}
-	const verify = "adopt --verify --embedded --db DSN -c src/main/resources/outrider.yaml"
-	args := strings.Fields(strings.NewReplacer("DSN", a.dsn, "src/main/resources/outrider.yaml", writeVerbatim(t, text)).Replace(verify))
+	if finding := doctest.Read(t, "docs/guides/task-queue.md").Blocks("text")[0].Code; !strings.Contains(checked.String(), finding) {
+		t.Errorf("the guide shows another finding:\n%s", &checked)
+	}
+	if !strings.Contains(text, "service.Config: Database, File, Tasks, Worker.") {
+		t.Errorf("the file lacks the settings for Go:\n%s", text)
+	}
+	const verify = "adopt --verify --embedded --db DSN -c outrider.yaml"
+	args := strings.Fields(strings.NewReplacer("DSN", a.dsn, "outrider.yaml", writeVerbatim(t, text)).Replace(verify))
 	var verified strings.Builder
 	if Run(t.Context(), append(args, "--duration=10ms", "--patience=10ms"), nil, &verified, &verified); !strings.Contains(text, verify) || !strings.Contains(verified.String(), "finished by the publisher") {
 		t.Fatalf("the next step does not work:\n%s\n%s", text, &verified)

@@ -31,7 +31,7 @@ type Adopt struct {
 	Limit    int    `default:"5" placeholder:"N" help:"Number of messages that --preview shows, up to 100. Default: 5."`
 	Query    string `placeholder:"SQL" help:"The statement with which your publisher selects pending rows, or @FILE, or - for standard input. The pending condition and the order are derived from it, and the rows that both select are compared. The statement is not run."`
 	NoInput  bool   `help:"Do not ask questions on a terminal. Write them to the output as required keys."`
-	Embedded bool   `help:"Print the mapping for embedded mode in Spring or for a Go service: a file without addresses or secrets, and the Spring properties that complete it. With --verify, --check or --preview, FILE is such a file, and --db is its database."`
+	Embedded bool   `help:"Print the mapping for embedded mode in Spring or for a Go service: a file without addresses or secrets, and the settings that complete it. With --verify, --check or --preview, FILE is such a file, and --db is its database."`
 	verifyFlags
 }
 
@@ -149,9 +149,9 @@ func (c *Adopt) inspect(t *selection.Table, db *sql.DB, src config.Source, q *po
 func (c *Adopt) next(r *adopt.Report) string {
 	save, verify, start := "save this output as FILE", "outrider adopt --verify -c FILE", "outrider migrate up -c FILE; outrider run -c FILE; see docs/guides/adopting.md"
 	if c.Embedded {
-		const file = "src/main/resources/outrider.yaml"
+		const file = "outrider.yaml"
 		save, verify = "save this output as "+file, "outrider adopt --verify --embedded --db DSN -c "+file
-		start = "add the properties above, and deploy the application; see docs/guides/spring-embedded.md"
+		start = "add the settings above, and deploy the application; see docs/guides/go.md or docs/guides/spring-embedded.md"
 	}
 	if len(r.Missing) > 0 {
 		start = "to see which rows would run: " + strings.Replace(verify, "--verify", "--preview --table TABLE", 1) + "; " + start

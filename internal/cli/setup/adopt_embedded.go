@@ -34,25 +34,31 @@ func (c *Adopt) source(t *selection.Table) (src config.Source, err error) {
 	return t.Config.Sources[0], nil
 }
 
-// writeEmbedded writes a file without addresses, and the properties that complete it as comments.
+// writeEmbedded writes a file without addresses, and as comments the Go fields and Spring properties that complete it.
 func writeEmbedded(w io.Writer, src config.Source, r *adopt.Report) {
 	fmt.Fprintf(w, "sources:\n  - name: %s\n    %s:\n%s", adoptedSource, src.Dialect(), config.StarterIdlePoll)
 	r.WriteShortMapping(w, "    ")
 	properties := []string{"embedded.file=classpath:outrider.yaml", "migrations.enabled=true", "migrations.sets=rows,ops"}
+	fields := []string{"Database", "File"}
 	if schema := src.PostgresSchema(); schema != "" {
 		properties = append(properties, "schema="+schema)
+		fields = append(fields, "Schema")
 	}
 	values := "your scheduler's delays and attempts"
 	if r.Tasks {
 		properties = append(properties, "worker.every=1s", "worker.retry-delay=30s", fmt.Sprint("worker.max-attempts=", r.MaxAttempts()))
+		fields = append(fields, "Tasks", "Worker")
 	} else {
+		fields = append(fields, "Destinations")
 		values, properties = "your publisher's topic", append(properties, "destinations.events.to="+cmp.Or(r.Target.TemplateFor("kafka://"), "TOPIC"))
 	}
 	if lines := r.KafkaLines(); len(lines) > 0 && !r.Tasks {
 		fmt.Fprint(w, "destinations:\n  - name: events\n    kafka:\n")
 		adopt.WriteLines(w, "    ", lines)
 	}
-	fmt.Fprintf(w, "# Add these to application.properties, with %s:\n", values)
+	fmt.Fprintf(w, "# Complete this file with %s.\n", values)
+	fmt.Fprintf(w, "# In Go, set these fields of service.Config: %s.\n", strings.Join(fields, ", "))
+	fmt.Fprintln(w, "# In Spring, put the file in src/main/resources, and add these to application.properties:")
 	for _, property := range properties {
 		fmt.Fprintf(w, "#   outrider.%s\n", adopt.Comment(property))
 	}
