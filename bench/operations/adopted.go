@@ -141,7 +141,7 @@ func (a *adopted) command(ctx context.Context, args string) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, a.program, append(strings.Fields(args), "-c", file)...)
-	cmd.Env = []string{"OUTRIDER_DSN=" + a.dsn.String(), "KAFKA_BROKER=" + os.Getenv(testdb.EnvKafka), "ARCHIVE_DIR=" + a.dir,
+	cmd.Env = []string{"OUTRIDER_DB=" + a.dsn.String(), "KAFKA_BROKER=" + os.Getenv(testdb.EnvKafka), "ARCHIVE_DIR=" + a.dir,
 		"WEBHOOK_SECRET=whsec_" + strings.Repeat("A", 32), "OUTRIDER_ACTOR=bench"}
 	cmd.Cancel = func() error {
 		peak, _ := peakMegabytes(cmd.Process.Pid)

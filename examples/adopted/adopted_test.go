@@ -50,7 +50,7 @@ func open(t *testing.T, folder, topic, kind string) *example {
 	}
 	t.Cleanup(func() { _ = e.Close() })
 	testdb.Script(t, e.DB, filepath.Join(folder, kind+".sql"))
-	t.Setenv("OUTRIDER_DSN", dsn)
+	t.Setenv("OUTRIDER_DB", dsn)
 	t.Setenv("KAFKA_BROKER", e.broker)
 	t.Setenv("ARCHIVE_DIR", t.TempDir())
 	replacements := []string{"to: " + topic, "to: " + e.topic}

@@ -63,7 +63,7 @@ func TestOrdersWithSlowWebhookAndDistantDatabase(t *testing.T) {
 			t.Cleanup(webhook.Close)
 			proxy := faults.NewProxy(t, address.Host)
 			address.Host = proxy.Addr()
-			e.configure("orders", "postgres:", kind+":", "{env: OUTRIDER_DSN}", strconv.Quote(address.String()),
+			e.configure("orders", "postgres:", kind+":", "{env: OUTRIDER_DB}", strconv.Quote(address.String()),
 				"kafka:", "http:", `brokers: ["${KAFKA_BROKER:-127.0.0.1:9092}"]`, "allow: [127.0.0.1/32]", "order-events", webhook.URL,
 				"sources:", "relay: {lease_ttl: 15s}\nsources:")
 			e.command("migrate", "up")

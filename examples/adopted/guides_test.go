@@ -89,7 +89,7 @@ func TestWebsites(t *testing.T) {
 		}
 	}))
 	t.Cleanup(application.Close)
-	t.Setenv("OUTRIDER_DSN", dsn)
+	t.Setenv("OUTRIDER_DB", dsn)
 	t.Setenv("TASK_URL", application.URL)
 	t.Setenv("WEBHOOK_SECRET", "whsec_"+strings.Repeat("A", 32))
 

@@ -68,7 +68,7 @@ func newHistory(t *testing.T, s system) *history {
 		h.exec("grant all on " + address.Path[1:] + ".* to " + h.user)
 		address.User = url.User(h.user)
 	}
-	h.configure(s.folder, "postgres:", s.kind+":", "{env: OUTRIDER_DSN}", strconv.Quote(address.String()), "${KAFKA_BROKER:-127.0.0.1:9092}", testdb.Kafka(t),
+	h.configure(s.folder, "postgres:", s.kind+":", "{env: OUTRIDER_DB}", strconv.Quote(address.String()), "${KAFKA_BROKER:-127.0.0.1:9092}", testdb.Kafka(t),
 		"${ARCHIVE_DIR:-/var/lib/outrider/archive}", t.TempDir(), "{env: WEBHOOK_SECRET}", "whsec_"+strings.Repeat("A", 32),
 		"${TASK_URL:-http://127.0.0.1:8080/outrider/tasks}", fmt.Sprint("http://127.0.0.1:", testdb.AssignedPort(t)))
 	h.command("migrate", "up")

@@ -13,7 +13,7 @@ import (
 
 // Of the examples' tables, which have no rows yet, the words are those that the examples use.
 func TestWordsOfExamples(t *testing.T) {
-	t.Setenv("OUTRIDER_DSN", "postgres://x/x")
+	t.Setenv("OUTRIDER_DB", "postgres://x/x")
 	for _, x := range [][2]string{{"orders", "postgres"}, {"orders", "mysql"}, {"events", "postgres"}} {
 		t.Run(x[0]+" "+x[1], func(t *testing.T) {
 			folder := filepath.Join("../../examples/adopted", x[0])

@@ -69,7 +69,7 @@ func TestCrashAdopted(t *testing.T) {
 			db.SetMaxIdleConns(10)
 			folder := filepath.Join("..", "..", "examples", "adopted", test.folder)
 			testdb.Script(t, db, filepath.Join(folder, ddl))
-			t.Setenv("OUTRIDER_DSN", "postgres://unused")
+			t.Setenv("OUTRIDER_DB", "postgres://unused")
 			cfg, err := config.Load(filepath.Join(folder, "outrider.yaml"))
 			if err != nil {
 				t.Fatal(err)

@@ -106,7 +106,6 @@ func billThroughFaults(t *testing.T, newBroker func(*deployment) broker) { //nol
 func deployOrderTable(t *testing.T, destination string) *deployment {
 	t.Helper()
 	d := deploy(t, t.TempDir(), testdb.Postgres)
-	d.env = append(d.env, "OUTRIDER_DSN="+d.dsn)
 	d.exec(doctest.Read(t, "examples/adopted/orders/postgres.sql").Text)
 	text, _, _ := strings.Cut(doctest.Read(t, "examples/adopted/orders/outrider.yaml").Text, "destinations:")
 	text = strings.Replace(text, ":9477", ":0", 1)

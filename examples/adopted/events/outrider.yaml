@@ -4,7 +4,7 @@ admin:
 sources:
   - name: shop
     postgres:
-      dsn: {env: OUTRIDER_DSN}
+      dsn: {env: OUTRIDER_DB}
     table:
       name: outbox_events
       order: [created_at]

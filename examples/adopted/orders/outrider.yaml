@@ -2,7 +2,7 @@ listen: 127.0.0.1:9477 # metrics
 sources:
   - name: shop
     postgres: # or mysql
-      dsn: {env: OUTRIDER_DSN}
+      dsn: {env: OUTRIDER_DB}
     table:
       name: order_outbox
       event_id: event_id # the header id, by which consumers drop duplicates

@@ -1,7 +1,7 @@
 listen: 127.0.0.1:9477 # metrics
 sources:
   - name: websites
-    mysql: {dsn: {env: OUTRIDER_DSN}}
+    mysql: {dsn: {env: OUTRIDER_DB}}
     table:
       name: website_category_classification_outbox
       order: [created_at]
