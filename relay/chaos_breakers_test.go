@@ -13,6 +13,7 @@ import (
 
 // TestChaosWithBreakers is TestChaos where some events have breakers of their own.
 func TestChaosWithBreakers(t *testing.T) {
+	costly(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawStorm(rt)
 		s.breakers = rapid.IntRange(1, 3).Draw(rt, "breakers")

@@ -96,6 +96,7 @@ func TestDeadLettersAreAway(t *testing.T) {
 
 // A sink that does not return from a letter holds nobody else up for long.
 func TestDeadLettersHang(t *testing.T) {
+	costly(t)
 	var until atomic.Int64
 	withLetters(t, memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		if m.Key == "bad" {

@@ -12,6 +12,7 @@ import (
 // However little may be held back, and however many bursts there are: what waits
 // for something to be settled is asked for when that is, and no poll is waited for.
 func TestNothingWaitsForAPoll(t *testing.T) {
+	costly(t)
 	for _, rows := range []bool{false, true} {
 		for _, exceptions := range []int{1, 3, -1} {
 			for _, records := range []int{1, 2, 50} {

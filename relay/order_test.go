@@ -33,6 +33,7 @@ func eachKind(t *testing.T, decide func(context.Context, sink.Message) sink.Resu
 
 // ORD-03: events of one transaction arrive in the order of their inserts.
 func TestORD03_OneTransactionKeepsItsOrder(t *testing.T) {
+	costly(t)
 	eachKind(t, func(ctx context.Context, _ sink.Message) sink.Result {
 		sleep(ctx, time.Millisecond)
 		return memsink.Deliver
@@ -58,6 +59,7 @@ func TestORD03_OneTransactionKeepsItsOrder(t *testing.T) {
 // ORD-07: a send that hangs delays its own key only, and no operation of the
 // store is open meanwhile.
 func TestORD07_SlowSendDelaysNoOtherKey(t *testing.T) {
+	costly(t)
 	eachKind(t, func(ctx context.Context, m sink.Message) sink.Result {
 		if m.Key == "slow" {
 			sleep(ctx, time.Minute)

@@ -227,6 +227,7 @@ func TestDatabaseOutage(t *testing.T) {
 // Memory is bounded in bytes, however large payloads are and however much
 // waits.
 func TestMemoryIsBounded(t *testing.T) {
+	costly(t)
 	const mb = 1 << 20
 	inWorld(t, memsink.Config{Discard: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
 		sleep(ctx, 50*time.Millisecond)

@@ -81,6 +81,7 @@ func (n *settleCounter) hook(c *Config) {
 func clustered(n, keys int) []string { return slices.Sorted(slices.Values(many(n, keys))) }
 
 func TestProgressIsSavedWithinSecondsAtASlowReceiver(t *testing.T) {
+	costly(t)
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		keys        []string
@@ -191,6 +192,7 @@ func TestClaimsGrowAgainWhenTheReceiverRecovers(t *testing.T) {
 
 // The limits are the commits of a relay whose claims always have the configured size.
 func TestFastDrainsGetNoFurtherCommits(t *testing.T) {
+	costly(t)
 	for _, c := range []struct {
 		keys    int
 		latency time.Duration

@@ -110,6 +110,7 @@ func TestBurstOfPagesForAPartThatIsDown(t *testing.T) {
 // Behind a key that has failed once comes what was in hand at a death. It bears nothing
 // beside it, so it waits for an event that goes to a part that is down: that one makes room.
 func TestSuspectBesideAPartThatIsDown(t *testing.T) {
+	costly(t)
 	p, tries := &patchy{at: map[string]time.Time{}}, atomic.Int64{}
 	inWorld(t, memsink.Config{Decide: func(ctx context.Context, m sink.Message) sink.Result {
 		switch m.Key {

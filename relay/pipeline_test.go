@@ -111,6 +111,7 @@ func TestNothingIsSentBeforeItsStart(t *testing.T) {
 
 // A key's burst delays others by no more than a few claims.
 func TestBurstOfOneKeyDelaysNoOther(t *testing.T) {
+	costly(t)
 	inWorld(t, memsink.Config{Decide: func(ctx context.Context, _ sink.Message) sink.Result {
 		sleep(ctx, 5*time.Millisecond)
 		return memsink.Deliver

@@ -34,6 +34,7 @@ func TestStopBesideAThrottledDestination(t *testing.T) {
 
 // Some events have a policy of their own.
 func TestRetriesOfSomeEvents(t *testing.T) {
+	costly(t)
 	var tries *attempts
 	inWorld(t, memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		tries.note(m.Key)

@@ -83,6 +83,7 @@ func TestLostAnswerOfAReleaseBesideOneThatLeaves(t *testing.T) {
 
 // One event takes all the room that its destination has, and cannot be delivered.
 func TestLargeEventForAPartThatIsDown(t *testing.T) {
+	costly(t)
 	inWorld(t, badAnswers(unreachable), func(w *world) {
 		w.start(func(c *Config) { c.MaxBytes, c.MaxBytesInFlight = 1<<20, 1<<20 })
 		tx := w.store.Begin()
@@ -183,6 +184,7 @@ func TestBurstForAPartWithoutALimit(t *testing.T) {
 
 // A few messages without an answer leave a backlog its pace.
 func TestBacklogBesideSilence(t *testing.T) {
+	costly(t)
 	inWorld(t, memsink.Config{Decide: func(ctx context.Context, m sink.Message) sink.Result {
 		if strings.HasPrefix(m.Key, "bad") {
 			<-ctx.Done()
@@ -246,6 +248,7 @@ func (s tardy) Publish(ctx context.Context, b sink.Batch) {
 
 // Calls that return, if late, are no reason to give a message up.
 func TestCallsThatReturnLate(t *testing.T) {
+	costly(t)
 	inWorld(t, memsink.Config{}, func(w *world) {
 		w.start(func(c *Config) { c.Destinations[0].Sink = tardy{w.sink, time.Now().Add(10 * time.Minute)} })
 		ids := w.add("bad")

@@ -82,6 +82,7 @@ func (a *attempts) of(key string) []time.Duration {
 
 // RTY-02: the interval of a row holds, however many relays there are.
 func TestRTY02_IntervalHoldsForAnyNumberOfRelays(t *testing.T) {
+	costly(t)
 	var tries *attempts
 	inWorld(t, memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 		tries.note(m.Key)

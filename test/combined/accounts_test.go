@@ -164,7 +164,7 @@ func (d *deployment) list() []account {
 
 // expect waits until the webhook's events have these states and the other destinations have
 // finished. It then compares the lists and counts with the ledgers, and also the reports on each
-// event whose account has changed.
+// event whose account has changed. The short form compares only the list, unless it shows a new state.
 func (d *deployment) expect(want states) {
 	d.t.Helper()
 	reached := func(listed []account) error {
@@ -197,15 +197,16 @@ func (d *deployment) expect(want states) {
 		return reached(listed)
 	})
 
+	changed := d.changedAccounts(listed)
+	if len(changed) == 0 && !testkit.Full() {
+		return
+	}
 	defer d.db.suspendDelay()()
 	d.sameAccounts("list --server", listed, decode[eventList](d.t, d.remote(access.Viewer, "list", "-o", "json", "--limit", "1000").want(d.t, 0)).accounts())
 	d.sameAccounts("GET /events", listed, decode[eventList](d.t, d.get(access.Viewer, "/api/v1/events?limit=1000")).accounts())
-	for _, a := range listed {
-		if isMain(a.Destination) && !slices.Contains(d.checked, a) {
-			d.checkRow(a.Row, slices.DeleteFunc(slices.Clone(listed), func(other account) bool { return other.Row != a.Row }))
-		}
+	for _, a := range changed {
+		d.checkRow(a.Row, slices.DeleteFunc(slices.Clone(listed), func(other account) bool { return other.Row != a.Row }))
 	}
-	d.checked = listed
 	d.checkCounts("status", d.run(grants.Viewer, "status", "-o", "json"), want)
 	d.checkCounts("GET /status", d.get(access.Viewer, "/api/v1/status"), want)
 	failures := decode[struct{ Total store.Count }](d.t, d.run(grants.Viewer, "failures", "-o", "json"))
@@ -215,6 +216,22 @@ func (d *deployment) expect(want states) {
 	if d.t.Failed() {
 		d.t.FailNow()
 	}
+}
+
+// changedAccounts returns the webhook's accounts that differ from those of the previous call.
+// In the short form, one event stands for all that ever have its state and delivery.
+func (d *deployment) changedAccounts(listed []account) (changed []account) {
+	for _, a := range listed {
+		identity := testkit.Form(account{State: a.State, Delivery: a.Delivery}, a)
+		if isMain(a.Destination) && !slices.Contains(d.checked, identity) {
+			changed = append(changed, a)
+			d.checked = append(d.checked, identity)
+		}
+	}
+	if testkit.Full() {
+		d.checked = listed
+	}
+	return changed
 }
 
 func (d *deployment) sameAccounts(report string, want, got []account) {

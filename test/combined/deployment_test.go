@@ -41,7 +41,7 @@ type deployment struct {
 	clientTLS *tls.Config
 	client    *http.Client
 	tokens    map[access.Role]string
-	checked   []account // by the last call of expect
+	checked   []account // see changedAccounts
 }
 
 // newDeployment applies options before it writes the configurations.

@@ -10,7 +10,7 @@ import { sessionOf } from "../src/drivers/index.js";
 import { DatabaseError, Inbox, newId, Outbox, type Transaction, TransactionRequiredError, ValidationError } from "../src/index.js";
 import { FakeOutbox, record } from "../src/testing/index.js";
 import { Database, missing, type Server } from "./database.js";
-import { libraries, type Library, olderMysql, olderPg } from "./libraries.js";
+import { libraries, type Library, olderMysql, olderPg, selected } from "./libraries.js";
 
 const AWKWARD = `김 🎉 \\ \\' "q" ? $1 :name \n\\x41`;
 const BINARY = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
@@ -19,20 +19,14 @@ const nothing = (): void => undefined;
 const order = (type: string) => ({ aggregateType: "order", aggregateId: 1, type });
 const handWritten = (type: string) => `insert into outbox_events (aggregate_type, aggregate_id, event_type) values ('a', '1', '${type}')`;
 
-const full = Boolean(process.env.OUTRIDER_TEST_FULL);
-/** The short form runs each of the client's adapters on one server. */
-const shortForm: Record<Server, string[]> = { postgres: ["pg", "Drizzle's own driver", "older Kysely", "Prisma"], mysql: ["mysql2", "Drizzle, awkward settings"], mariadb: [] };
-
 for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
-  const names = full ? Object.keys(libraries[server]) : shortForm[server];
-  if (names.length === 0) continue;
+  if (selected(server).length === 0) continue;
   describe(server, { skip: missing(server) }, () => {
     const db = new Database(server);
     before(() => db.create());
     after(() => db.drop());
 
-    for (const name of names) {
-      const connect = libraries[server][name] ?? assert.fail(`unknown library ${name}`);
+    for (const [name, connect] of selected(server)) {
       describe(name, () => {
         let library: Library;
         before(() => (library = connect(db.url)));

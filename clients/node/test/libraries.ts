@@ -169,3 +169,11 @@ export const libraries: Record<Server, Libraries> = {
   mysql: onMysql,
   mariadb: onMysql,
 };
+
+const shortForm: Record<Server, string[]> = { postgres: ["pg"], mysql: ["mysql2"], mariadb: [] };
+
+/** Returns the libraries to test on a server: the plain driver, or all of them in the full form. */
+export function selected(server: Server): [string, (url: string) => Library][] {
+  const full = Boolean(process.env.OUTRIDER_TEST_FULL);
+  return Object.entries(libraries[server]).filter(([name]) => full || shortForm[server].includes(name));
+}

@@ -112,17 +112,8 @@ BACKENDS = {
     "session-asyncpg": ("postgres", AsyncSQLAlchemy, "asyncpg", True),
     "session-aiomysql": ("mysql", AsyncSQLAlchemy, "aiomysql", True),
 }
-# The short form runs each of the client's adapters on one server.
-SHORT_FORM = [
-    "psycopg",
-    "psycopg-async",
-    "pymysql",
-    "django-mysql",
-    "connection-pymysql",
-    "session-psycopg",
-    "connection-aiomysql",
-    "session-asyncpg",
-]
+# The short form runs one variant of psycopg, Django and SQLAlchemy.
+SHORT_FORM = ["psycopg", "django-mysql", "session-asyncpg"]
 SELECTED = list(BACKENDS) if os.environ.get("OUTRIDER_TEST_FULL") else SHORT_FORM
 SESSIONS = [name for name in SELECTED if name.startswith("session")]
 ASYNC = [name for name in SELECTED if BACKENDS[name][1].is_async]
