@@ -22,8 +22,8 @@ QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PA
 # Test builds raise the product's short time limits (ctxtime.Limit), except in the packages whose subject is time.
 MODULE = github.com/outrider-dev/outrider
 MIN_LIMIT = 15s
-PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep '^[a-z]' test/timed.txt))
-CHECKS_IN_GO = check test-again lint-layout test-all test-stall test-go test-race lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
+PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep -x '[a-z][^ ]*' test/timed.txt))
+CHECKS_IN_GO = check test-again lint-layout test-all test-stall test-go test-concurrent test-timed test-spring-shutdown test-race test-relay-race test-reports test-node-libraries test-python-libraries lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 $(CHECKS_IN_GO): export OUTRIDER_TEST_MIN_LIMIT := $(MIN_LIMIT)
@@ -34,6 +34,7 @@ compile lint-go: export GOGC := 400
 
 # These targets run every variant of their checks. bite is not among them: the short form must detect each mutation.
 test-full drills crash failover ledger model sizes race test-aws test-capture test-debezium test-registry test-analytics \
+	test-relay-race test-reports test-node-libraries test-python-libraries \
 	test-clients-matrix test-examples test-publishers test-migration-tools: export OUTRIDER_TEST_FULL := 1
 
 .DEFAULT_GOAL := help
@@ -77,7 +78,7 @@ WHOLE = $(if $(ARGS),,$(if $(filter test-ci test-full,$(MAKECMDGOALS)),1))
 
 .PHONY: plan-all
 plan-all:
-	@{ scripts/affected --packages && printf 'client %s\n' $(CLIENTS) && printf 'make %s\n' lint $(filter-out test-clients,$(EXTERNAL)); } | scripts/pending plan
+	@{ scripts/affected --packages && printf 'client %s\n' $(CLIENTS) && printf 'make %s\n' lint test-spring-shutdown $(filter-out test-clients,$(EXTERNAL)); } | scripts/pending plan
 
 .PHONY: test-full
 test-full: test-ci ## run every check of test-ci on every variant
@@ -93,7 +94,7 @@ test-short: ## run the core tests that need no server; with PKG, such tests of t
 
 .PHONY: test-all
 test-all: fmt-check
-	@$(if $(EVERYTHING),echo 'Running lint and all checks on optimized code. On two cores this takes about 25 minutes; 40 or more the first time.')
+	@$(if $(EVERYTHING),echo 'Running lint and all checks on optimized code. test/README.md says how long this takes.')
 	@scripts/report run $(SUBMAKE) test-phases
 
 .PHONY: test-stall
@@ -117,12 +118,13 @@ check-phases: timed-install-all
 	@$(SUBMAKE) -k $(PHASES:%=timed-%)
 
 # The Go tests take one of the two jobs, and the other phases take turns in the other. The longest
-# come first, so that the run does not end with one of them on a single core.
+# come first, so that the run does not end with one of them on a single core. The tests with the shipped time limits then run alone.
 .PHONY: test-phases
 test-phases:
 	@$(SUBMAKE) -j2 timed-install-all timed-compile
 	@$(SUBMAKE) timed-lint
-	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-go test-race $(if $(EVERYTHING),$(EXTERNAL)))
+	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-concurrent test-race $(if $(EVERYTHING),$(EXTERNAL))); concurrent=$$?; \
+		$(SUBMAKE) -k -j1 $(addprefix timed-,test-timed $(if $(EVERYTHING),test-spring-shutdown)) && exit $$concurrent
 
 EXTERNAL = test-clients test-spring test-alembic-drizzle test-browser test-plain-sql test-oidc
 
@@ -143,9 +145,36 @@ GO_TEST = -timeout=$(TIMEOUT) $(ARGS) -- $(PKG)
 test-go: servers ## run the Go tests without lint: make test-go PKG=./pgstore ARGS='-run Window'
 	@eval "$$(scripts/servers env)" && scripts/test go $(GO_TEST)
 
+.PHONY: test-concurrent
+test-concurrent: servers
+	@eval "$$(scripts/servers env)" && scripts/test concurrent $(GO_TEST)
+
+.PHONY: test-timed
+test-timed: servers ## run the tests of test/timed.txt that need the machine for themselves, with the shipped time limits
+	@eval "$$(scripts/servers env)" && scripts/test timed $(GO_TEST)
+
+.PHONY: test-spring-shutdown
+test-spring-shutdown: servers spring-tools
+	@OUTRIDER_TEST_MIN_LIMIT= OUTRIDER_TEST_SHIPPED=1 OUTRIDER_TEST_REQUIRE=1 \
+		clients/spring/run test -Dcheckstyle.skip '-Dtest=ShutdownTest#stopsInTimeWithTheDefaults'
+
 .PHONY: test-race
 test-race: servers ## run the tests of the relay, task workers and in-memory drivers with the race detector
 	@eval "$$(scripts/servers env)" && scripts/test race $(GO_TEST)
+
+# These have no entries in the report of packages, where they would count as the short form.
+.PHONY: test-relay-race test-reports test-node-libraries test-python-libraries
+test-relay-race: ## run the relay's tests with the race detector, including the slowest
+	@OUTRIDER_REPORT= scripts/test race -timeout=$(TIMEOUT) $(ARGS) -- ./relay
+
+test-reports: servers ## compare all reports with the ledgers after each step of the scenario in test/combined
+	@eval "$$(scripts/servers env)" && OUTRIDER_REPORT= scripts/test go -timeout=$(TIMEOUT) -run '^TestScenario$$' $(ARGS) -- ./test/combined
+
+test-node-libraries: servers node-tools ## test the Node.js client with every library on every database
+	@OUTRIDER_REPORT= scripts/clients test node
+
+test-python-libraries: servers python-tools ## test the Python client with every library on every database
+	@OUTRIDER_REPORT= scripts/clients test python
 
 .PHONY: test-env
 test-env: ## run test-go and test-race on the servers named in the environment (scripts/compose.yaml)
@@ -153,7 +182,7 @@ test-env: ## run test-go and test-race on the servers named in the environment (
 	@scripts/test race $(GO_TEST)
 
 .PHONY: test-matrix
-test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6 (needs micromamba): make test-matrix VERSIONS=mysql=9.6
+test-matrix: ## test PostgreSQL 14 and 18, MySQL 8.4 and 9.6, and RabbitMQ 4.2 (needs micromamba): make test-matrix VERSIONS=mysql=9.6
 	@scripts/matrix $(VERSIONS)
 
 .PHONY: test-mysql-stream

@@ -31,6 +31,12 @@ func TestChangeSelectsItsChecks(t *testing.T) {
 		"migrate/deleted/a b.sql":                  "lint ./migrate, test ./migrate, test ./test/compat",
 		"clients/python/run":                       "client python, make lint-shell",
 		"examples/gorm-sqlc/shop_test.go":          "make test-examples",
+		"task/scheduler.go":                        "lint ./task, test ./examples/adopted, test ./task, test ./test/model, test ./test/restarts, test ./test/troubles",
+		"rowstore/internal/mapping/times.go":       "lint ./rowstore/internal/mapping, test ./examples/adopted, test ./rowstore, test ./test/model, test ./test/restarts, test ./test/troubles",
+		"relay/worker.go":                          "lint ./relay, make test-relay-race, test ./relay",
+		"test/combined/accounts_test.go":           "lint ./test/combined, make test-reports, test ./test/combined",
+		"clients/node/src/index.ts":                "client node, make test-node-libraries",
+		"clients/python/tests/backends.py":         "client python, make test-python-libraries",
 		"LICENSE":                                  "",
 	} {
 		if got := affected(t, file); got != want {

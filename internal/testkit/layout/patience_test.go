@@ -28,7 +28,7 @@ func patientCode(t *testing.T) (code []testCode) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	timed := strings.Fields(regexp.MustCompile(`#.*`).ReplaceAllString(string(list), ""))
+	timed := strings.Split(string(list), "\n") // a line that names tests equals no package
 	exemptFile := regexp.MustCompile(`^bench/|bench_test\.go$|(^|/)testdata/|^internal/testkit/layout/`)
 	exemptCode := regexp.MustCompile(`^func (Example|Benchmark)|testkit\.Timed\(`)
 	sources := files(t, func(name string) bool {

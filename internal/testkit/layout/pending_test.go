@@ -37,7 +37,7 @@ func TestFailedAndUnfinishedChecksStayPending(t *testing.T) {
 	}
 	results, _ := exec.CommandContext(t.Context(), "go", "test", "-C", dir, "-vet=off", "-json", "./...").Output() // it fails on purpose
 	write("go.json", string(results))
-	write("phases", "1 1 1 0 lint-go\n1 1 1 2 test-go\n1 1 1 2 test-browser\n1 1 1 0 test-oidc\n")
+	write("phases", "1 1 1 0 lint-go\n1 1 1 2 test-concurrent\n1 1 1 2 test-browser\n1 1 1 0 test-oidc\n")
 	write("packages", "1 1 1 0 ./clients/node\n1 1 1 1 ./clients/python\n")
 
 	const failures = "client python, make test-browser, test ./broken, test ./fails TestA, test ./panics"

@@ -7,17 +7,31 @@ package patient
 
 import (
 	"cmp"
+	"os"
 	"regexp"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/relay"
 )
 
 const limit = time.Minute
 
+// disabled reports whether make test-timed is repeating a test with the default settings.
+func disabled() bool {
+	shipped := os.Getenv("OUTRIDER_TEST_SHIPPED") != ""
+	if shipped && ctxtime.Limit(0) != 0 {
+		panic("OUTRIDER_TEST_SHIPPED is set, but this build has raised time limits")
+	}
+	return shipped
+}
+
 // Relay returns c with the profile.
 func Relay(c relay.Config) relay.Config {
+	if disabled() {
+		return c
+	}
 	c.LeaseTTL, c.SettleTimeout = cmp.Or(c.LeaseTTL, limit), cmp.Or(c.SettleTimeout, limit)
 	return c
 }
@@ -27,6 +41,9 @@ var relayKey = regexp.MustCompile(`(?m)^relay: *(?:\{|(?:#.*)?\n( +))(.*(?:\n +.
 
 // YAML returns the text of a configuration file with the profile. If the file has no relay key, one is appended.
 func YAML(text string) string {
+	if disabled() {
+		return text
+	}
 	at := relayKey.FindStringSubmatchIndex(text)
 	if at == nil {
 		return YAML(strings.TrimSuffix(text, "\n") + "\nrelay: {}\n")

@@ -15,6 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -149,6 +150,24 @@ class ShutdownTest extends Applications {
             enqueue(db, context, Task.of("Throws", null));
             until(() -> tasks(db).contains("Throws DONE 1"));
           });
+    }
+  }
+
+  @Test
+  @EnabledIfEnvironmentVariable(named = "OUTRIDER_TEST_SHIPPED", matches = ".+", disabledReason = "make test-spring-shutdown runs it alone")
+  @ExtendWith(OutputCaptureExtension.class)
+  void stopsInTimeWithTheDefaults(CapturedOutput log) throws Exception {
+    try (var db = TestDatabase.empty(Server.MYSQL)) {
+      var application = application(db.dataSource()).withBean(Handlers.class, () -> handlers);
+      application.run(context -> {
+        enqueue(db, context, Task.of("Throws", null));
+        until(handlers.started::tryAcquire);
+      });
+      assertThat(tasks(db)).containsExactly("Throws PENDING 0");
+      assertThat(log).doesNotContain("failed", "did not stop in time");
+
+      handlers.release.countDown();
+      application.run(context -> until(() -> tasks(db).contains("Throws DONE 1")));
     }
   }
 
