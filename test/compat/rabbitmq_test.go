@@ -77,7 +77,7 @@ func TestReplayRecoversWhatRabbitMQRefused(t *testing.T) {
 func (d *deployment) runGuide(id string) {
 	d.t.Helper()
 	token := ""
-	for _, block := range doctest.Read(d.t, "docs/guides/upgrading.md").Blocks("sh") {
+	for _, block := range doctest.Read(d.t, "CHANGELOG.md").Blocks("sh") {
 		if block.ID != id {
 			continue
 		}
