@@ -153,6 +153,7 @@ func (k startupChecker) mapping(path string, s Source) {
 		_, err := sqldb.NewTimestampZone(s.Dialect(), z.Zone, z.Columns, []string{t.CreatedAt, t.AvailableAt})
 		k.driverError(path, err)
 	}
+	k.onUpdateZone(path+".on_update_zone", t.OnUpdateZone)
 	if t.Zone == "" || t.Zone == "UTC" || zoneOffset.MatchString(t.Zone) {
 		return
 	}
@@ -164,6 +165,17 @@ func (k startupChecker) mapping(path string, s Source) {
 		k.bad(path+".zone", "is the unknown zone %q; %s", t.Zone, fix)
 	case err != nil: // the server converts the times, and can know more names
 		k.advice.warn(CodeConflict, path+".zone", fmt.Sprintf("%q is not an IANA time zone, so the relay starts only if the database knows it", t.Zone), fix)
+	}
+}
+
+// mysqlZone matches the values of on_update_zone that need no time zone tables.
+var mysqlZone = regexp.MustCompile(`(?i)^(server|system|utc|[+-](0?\d|1[0-4]):[0-5]\d)$`)
+
+// onUpdateZone only warns, because the server can know more names.
+func (k startupChecker) onUpdateZone(path, zone string) {
+	if _, err := time.LoadLocation(zone); err != nil && !mysqlZone.MatchString(zone) {
+		k.advice.warn(CodeConflict, path, fmt.Sprintf("%q is not an IANA time zone, so the relay starts only if the database knows it", zone),
+			"use server, UTC, an offset such as +09:00, or a name such as Asia/Seoul")
 	}
 }
 
