@@ -56,7 +56,7 @@ func writeEmbedded(w io.Writer, src config.Source, r *adopt.Report) {
 		fmt.Fprint(w, "destinations:\n  - name: events\n    kafka:\n")
 		adopt.WriteLines(w, "    ", lines)
 	}
-	fmt.Fprintf(w, "# Complete this file with %s.\n", values)
+	fmt.Fprintf(w, "# The application sets the rest, including %s.\n", values)
 	fmt.Fprintf(w, "# In Go, set these fields of service.Config: %s.\n", strings.Join(fields, ", "))
 	fmt.Fprintln(w, "# In Spring, put the file in src/main/resources, and add these to application.properties:")
 	for _, property := range properties {
