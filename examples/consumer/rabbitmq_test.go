@@ -43,5 +43,5 @@ func TestFailuresDoNotReachTheDeliveryLimit(t *testing.T) {
 		return b.db.QueryRowContext(ctx, `select 1 from totals where cents = 5`).Scan(new(int))
 	})
 	cancel()
-	<-done
+	t.Log("the consumer stopped:", <-done)
 }
