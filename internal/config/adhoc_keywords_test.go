@@ -11,6 +11,8 @@ func TestFormOfAnAddressSelectsTheDatabase(t *testing.T) {
 	t.Parallel()
 	for dsn, want := range map[string]outrider.Dialect{
 		"user=app host=db database=shop":    outrider.Postgres,
+		"password=secret; dbname=shop":      outrider.Postgres,
+		"password='a'dbname=shop":           outrider.Postgres,
 		"host=db":                           outrider.Postgres,
 		"service=shop":                      outrider.Postgres,
 		" port = 5433\n user = app":         outrider.Postgres,
