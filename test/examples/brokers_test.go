@@ -95,10 +95,14 @@ func dialRabbitMQ(t testing.TB) *amqp.Connection {
 }
 
 // requireRabbitMQ4 skips a test of the default delivery limit on a server that has none.
+// It fails if scripts/matrix has asked for a later version.
 func requireRabbitMQ4(t testing.TB) {
 	t.Helper()
 	workDir(t) // skips the test before it requires a server
 	if version := fmt.Sprint(dialRabbitMQ(t).Properties["version"]); strings.HasPrefix(version, "3.") {
+		if want := os.Getenv("OUTRIDER_RABBITMQ_VERSION"); want != "" && !strings.HasPrefix(want, "3") {
+			t.Fatalf("the server is RabbitMQ %s, want %s", version, want)
+		}
 		t.Skipf("the server is RabbitMQ %s; run scripts/matrix rabbitmq=4.2", version)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Git for Windows sets core.autocrlf, which converts every file whose attribute "text" is not unset.
 func TestGitConvertsNoFile(t *testing.T) {
 	t.Parallel()
-	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
+	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil && os.Getenv("CI") == "" {
 		t.Skip("the source tree is not a clone")
 	}
 	out, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "--eol").Output()
