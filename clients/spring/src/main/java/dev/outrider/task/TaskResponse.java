@@ -26,8 +26,8 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
   static TaskResponse of(TaskOutcome outcome) {
     return switch (outcome.kind()) {
       case COMPLETE -> completion(outcome.message());
-      case RETRY -> new TaskResponse(500, delayHeader(outcome), describeFailure(outcome));
-      case DEFER -> new TaskResponse(429, delayHeader(outcome), outcome.message());
+      case RETRY -> new TaskResponse(500, waitHeaders(outcome), describeFailure(outcome));
+      case DEFER -> new TaskResponse(429, waitHeaders(outcome), outcome.message());
       case FAIL -> refusal(422, outcome.message());
     };
   }
@@ -53,14 +53,15 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     return text.substring(0, chars.position());
   }
 
-  private static Map<String, String> delayHeader(TaskOutcome outcome) {
+  private static Map<String, String> waitHeaders(TaskOutcome outcome) {
+    var headers = new HashMap<>(WaitHeaders.of(outcome));
     Duration delay = outcome.delay();
-    if (delay == null) {
-      return Map.of();
+    if (delay != null) {
+      long roundedUp = delay.getSeconds() + (delay.getNano() > 0 ? 1 : 0);
+      String seconds = Long.toString(Math.max(1, roundedUp));
+      headers.putAll(Map.of(WaitHeaders.RETRY_AFTER, seconds, "Outrider-Delay", seconds));
     }
-    long roundedUp = delay.getSeconds() + (delay.getNano() > 0 ? 1 : 0);
-    String seconds = Long.toString(Math.max(1, roundedUp));
-    return Map.of("Retry-After", seconds, "Outrider-Delay", seconds);
+    return headers;
   }
 
   private static TaskResponse completion(String result) {
