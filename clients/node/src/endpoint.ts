@@ -43,7 +43,7 @@ export interface Task<Payload = unknown> extends Delivery<Payload> {
 
 /**
  * Does the work. Returning completes it, and a returned string is stored as the task's result.
- * Throw or return `Retry`, `Defer` or `Fail` for another outcome.
+ * Throw or return `Retry`, `Snooze`, `Defer`, `HoldType` or `Fail` for another outcome.
  * In the object form, `parse` validates the payload first; if it throws, the outcome is `Fail`.
  *
  * @typeParam Parsed the message with the payload that `parse` returns
@@ -60,7 +60,7 @@ export interface EndpointOptions {
   secrets: Secrets;
   /** A larger body is refused with status 413. Default: 1 MiB. */
   maxBodyBytes?: number | undefined;
-  /** Receives exceptions other than `Retry`, `Defer` and `Fail`. Default: `console.error`. */
+  /** Receives exceptions other than `Retry`, `Snooze`, `Defer`, `HoldType` and `Fail`. Default: `console.error`. */
   onError?: ((error: unknown) => void) | undefined;
 }
 

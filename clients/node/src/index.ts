@@ -10,7 +10,7 @@ export { Inbox } from "./inbox.js";
 export type { TaskState, TaskStatus } from "./lookup.js";
 export type { AnyTasks, Due, MessageOptions, NewEvent, NewTask, TaskOptions } from "./message.js";
 export { Outbox } from "./outbox.js";
-export { Defer, Fail, Retry } from "./outcome.js";
+export { Defer, Fail, HoldType, Retry, Snooze } from "./outcome.js";
 export type { Jsonify, Received } from "./payload.js";
 export type { Schedule } from "./schedule.js";
 export { verifyWebhook } from "./signature.js";

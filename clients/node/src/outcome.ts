@@ -1,6 +1,20 @@
 import { causes, messageOf } from "./errors.js";
 
 const MAX_DELAY_MS = 30 * 24 * 60 * 60 * 1000;
+const HEADER_VALUE = /^[!-~]([ -~]{0,62}[!-~])?$/;
+
+interface Delay {
+  /** At most 30 days. */
+  afterMs?: number;
+  /**
+   * An API's `Retry-After` header, which replaces `afterMs`. The worker reads seconds or a date, up to an hour.
+   * It is ignored unless it has 1 to 64 printable ASCII characters.
+   */
+  retryAfter?: string | null | undefined;
+}
+
+/** Distinguishes an absent `Defer.afterMs`, whose type is number, from 0, which means one second. */
+const withoutAfterMs = new WeakSet<Error>();
 
 function checkDelay(millis: number | undefined): void {
   if (millis !== undefined && millis > MAX_DELAY_MS) throw new RangeError("the delay exceeds the limit of 30 days");
@@ -10,24 +24,53 @@ function checkDelay(millis: number | undefined): void {
 export class Retry extends Error {
   override name = "Retry";
   readonly afterMs: number | undefined;
+  readonly retryAfter?: Delay["retryAfter"];
 
-  /** @param options `afterMs` is the minimum wait, at most 30 days; the worker's `retry_delay` applies if it is longer */
-  constructor(message: string, options: ErrorOptions & { afterMs?: number } = {}) {
+  /** @param options the minimum wait; the worker's `retry_delay` applies if it is longer */
+  constructor(message: string, options: ErrorOptions & Delay = {}) {
     super(message, options);
     checkDelay(options.afterMs);
     this.afterMs = options.afterMs;
+    this.retryAfter = options.retryAfter;
   }
 }
 
-/** Thrown or returned by a handler: try again after `afterMs` (at most 30 days), without counting this attempt. */
+/**
+ * Thrown or returned by a handler: this customer is limited. The task runs again after the delay, normally without using an attempt.
+ * Its group waits too, for up to an hour. Without groups, the whole type waits once three tasks in a row are deferred.
+ */
 export class Defer extends Error {
   override name = "Defer";
+  /** 0 if there is none. */
   readonly afterMs: number;
+  readonly retryAfter?: Delay["retryAfter"];
 
-  constructor(message: string, options: ErrorOptions & { afterMs: number }) {
+  constructor(message: string, options: ErrorOptions & Delay & ({ afterMs: number } | { retryAfter: Delay["retryAfter"] })) {
     super(message, options);
     checkDelay(options.afterMs);
-    this.afterMs = options.afterMs;
+    this.afterMs = options.afterMs ?? 0;
+    this.retryAfter = options.retryAfter;
+    if ("retryAfter" in options && options.afterMs === undefined) withoutAfterMs.add(this);
+  }
+}
+
+/**
+ * Thrown or returned by a handler: this task is not ready. Only this task waits, any number of times, without using an attempt.
+ * For an event webhook, it is the same as `Defer`.
+ */
+export class Snooze extends Defer {
+  override name = "Snooze";
+}
+
+/**
+ * Thrown or returned by a handler: an API is limited or down. All tasks of this type wait, in all instances, for up to an hour.
+ * Without a delay, the wait doubles from 1 to 30 seconds. It normally uses no attempt. For an event webhook, it is the same as `Defer`.
+ */
+export class HoldType extends Defer {
+  override name = "HoldType";
+
+  constructor(message: string, options: ErrorOptions & Delay = {}) {
+    super(message, { retryAfter: null, ...options });
   }
 }
 
@@ -61,11 +104,16 @@ export function failure(error: unknown): Response {
     .map(messageOf)
     .reduce((text, cause) => (text.includes(cause) ? text : `${text}: ${cause}`));
   if (error instanceof Fail) return textResponse(422, message);
-  if (error instanceof Defer) return textResponse(429, message, retryAfter(error.afterMs));
-  return textResponse(500, message, error instanceof Retry && error.afterMs !== undefined ? retryAfter(error.afterMs) : {});
+  if (error instanceof Snooze) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "task" });
+  if (error instanceof HoldType) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "type" });
+  if (error instanceof Defer) return textResponse(429, message, delayHeaders(error));
+  return textResponse(500, message, error instanceof Retry ? delayHeaders(error) : {});
 }
 
-function retryAfter(millis: number): Record<string, string> {
-  const seconds = String(millis > 1000 ? Math.ceil(millis / 1000) : 1);
+function delayHeaders(outcome: Retry | Defer): Record<string, string> {
+  const { afterMs, retryAfter } = outcome;
+  if (retryAfter && HEADER_VALUE.test(retryAfter)) return { "retry-after": retryAfter };
+  if (afterMs === undefined || withoutAfterMs.has(outcome)) return {};
+  const seconds = String(afterMs > 1000 ? Math.ceil(afterMs / 1000) : 1);
   return { "retry-after": seconds, "outrider-delay": seconds };
 }

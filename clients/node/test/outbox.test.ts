@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { context, INVALID_SPAN_CONTEXT, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { Defer, type Delivery, Fail, Inbox, type NewEvent, Outbox, type TaskHandlers, TransactionRequiredError, webhookEndpoint } from "../src/index.js";
+import { Defer, type Delivery, Fail, HoldType, Inbox, type NewEvent, Outbox, Snooze, type TaskHandlers, TransactionRequiredError, webhookEndpoint } from "../src/index.js";
 import { FakeInbox, FakeOutbox, runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
 import { SECRET, taskRequest } from "./request.js";
@@ -160,4 +160,16 @@ test("runTask returns the outcome", async () => {
   assert.deepEqual(await runTask(handlers, { ...mail, payload: { to: "" } }), { outcome: "fail", message: "no address" });
   assert.deepEqual(await runTask(handlers, { type: "Sweep" }), { outcome: "retry", message: "broken" });
   await assert.rejects(runTask<Record<string, unknown>>({}, mail), /no handler for the task type SendMail/);
+});
+
+test("runTask reports what waits", async () => {
+  for (const [error, expected] of [
+    [new Snooze("x", { afterMs: 0 }), { wait: "task", afterMs: 1000 }],
+    [new HoldType("x", { retryAfter: "1.5" }), { wait: "type", retryAfter: "1.5" }],
+    [new HoldType("x"), { wait: "type" }],
+    [new Defer("x", { retryAfter: undefined }), {}],
+    [new Defer("x", {} as { afterMs: number }), { afterMs: 1000 }],
+  ] as const) {
+    assert.deepEqual(await runTask({ T: () => error }, { type: "T" }), { outcome: "defer", message: "x", ...expected });
+  }
 });

@@ -9,7 +9,7 @@ import { runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
 import { probeRequest, SECRET, taskRequest } from "./request.js";
 
-const { Defer, Fail, Inbox, Outbox, Retry, taskEndpoint } = outrider;
+const { Defer, Fail, HoldType, Inbox, Outbox, Retry, Snooze, taskEndpoint } = outrider;
 
 /** Reads a file of clients/testdata, and expands its notation for strings and bytes. */
 function load(name: string) {
@@ -311,8 +311,16 @@ describe("responses.json", () => {
   }
   for (const { name, handler, response: expected } of outcomes) {
     test(name, async () => {
-      const { outcome, message, result, afterMillis: afterMs } = handler;
-      const errors: Record<string, () => Error> = { retry: () => new Retry(message, { afterMs }), defer: () => new Defer(message, { afterMs }), fail: () => new Fail(message), exception: () => new Error(message) };
+      const { outcome, message, result, afterMillis: afterMs, ...rest } = handler;
+      const delay = { afterMs, ...rest };
+      const errors: Record<string, () => Error> = {
+        retry: () => new Retry(message, delay),
+        defer: () => new Defer(message, delay),
+        snooze: () => new Snooze(message, delay),
+        holdType: () => new HoldType(message, delay),
+        fail: () => new Fail(message),
+        exception: () => new Error(message),
+      };
       const error = errors[outcome];
       for (const T of [() => error?.() ?? result, () => (error ? Promise.reject(error()) : Promise.resolve(result))]) {
         const logged: unknown[] = [];

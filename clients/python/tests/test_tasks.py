@@ -24,7 +24,7 @@ from django.test import Client, override_settings
 from django.urls import path
 from opentelemetry import trace
 
-from outrider import ConfigurationError, Defer, Fail, Retry, Task, TaskRequest, Tasks
+from outrider import ConfigurationError, Defer, Fail, HoldType, Retry, Snooze, Task, TaskRequest, Tasks
 from outrider._endpoint import Response
 from outrider.django import task_view
 from outrider.testing import run_task
@@ -90,6 +90,7 @@ def call(request, databases):
 @pytest.mark.parametrize("is_async", [False, True])
 def test_outcome(call, case, is_async):
     spec, expected, tasks = case["handler"], case["response"], Tasks(SECRET)
+    waits = {"retry": Retry, "defer": Defer, "snooze": Snooze, "holdType": HoldType}
 
     def handle(receipt: Receipt):
         assert receipt == Receipt(17)
@@ -97,10 +98,8 @@ def test_outcome(call, case, is_async):
         match spec["outcome"]:
             case "complete":
                 return spec.get("result")
-            case "retry":
-                raise Retry(spec["message"], after=after)
-            case "defer":
-                raise Defer(spec["message"], after=after)
+            case name if name in waits:
+                raise waits[name](spec["message"], after=after, retry_after=spec.get("retryAfter"))
             case "fail":
                 raise Fail(spec["message"])
         raise RuntimeError(spec["message"])
@@ -112,7 +111,7 @@ def test_outcome(call, case, is_async):
     tasks.handler("T")(handle_async if is_async else handle)
     status, headers, body = call(tasks, "POST", signed("T", b'{"order":17}'), b'{"order":17}')
     assert (status, re.sub(r"^\w+Error: ", "", body)) == (expected["status"], expected["body"])
-    names = ("retry-after", "outrider-delay", "outrider-result-in")
+    names = ("retry-after", "outrider-delay", "outrider-wait", "outrider-result-in")
     assert {name: headers[name] for name in names if name in headers} == expected["headers"]
     assert status == 204 or headers["content-type"] == "text/plain; charset=utf-8"
 

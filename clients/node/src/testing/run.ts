@@ -8,10 +8,10 @@ import { RowBuilder } from "../row.js";
 import { hmac, TASK } from "../signature.js";
 import { storedTask, type StoredTask } from "./stored.js";
 
-/** What a worker would conclude from the handler's response. */
+/** What a worker would conclude from the handler's response. `Snooze` and `HoldType` are "defer", with `wait`. */
 export type TaskOutcome =
   | { outcome: "complete"; result?: string }
-  | { outcome: "retry" | "defer" | "fail"; message: string; afterMs?: number };
+  | { outcome: "retry" | "defer" | "fail"; message: string; afterMs?: number; retryAfter?: string; wait?: "task" | "type" };
 
 const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fail", 429: "defer", 500: "retry" };
 
@@ -33,8 +33,9 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
   const message = await response.text();
   const outcome = OUTCOMES[response.status];
   if (!outcome) throw new OutriderError(`outrider: ${message}`);
-  const seconds = response.headers.get("retry-after");
-  return seconds === null ? { outcome, message } : { outcome, message, afterMs: Number(seconds) * 1000 };
+  const [seconds, retryAfter, wait] = ["outrider-delay", "retry-after", "outrider-wait"].map((name) => response.headers.get(name));
+  const delay = seconds ? { afterMs: Number(seconds) * 1000 } : retryAfter && { retryAfter };
+  return { outcome, message, ...delay, ...((wait === "task" || wait === "type") && { wait }) };
 }
 
 function signedRequest(key: Buffer, task: StoredTask, attempt: number, maxAttempts: number | undefined): Request {

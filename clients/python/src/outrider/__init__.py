@@ -15,7 +15,7 @@ from ._errors import (
     SignatureError,
     ValidationError,
 )
-from ._handlers import Defer, Fail, Outcome, Retry, TaskRequest
+from ._handlers import Defer, Fail, HoldType, Outcome, Retry, Snooze, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox
 from ._lookup import TaskState, TaskStatus
@@ -31,6 +31,7 @@ __all__ = [
     "Defer",
     "Event",
     "Fail",
+    "HoldType",
     "Inbox",
     "Limits",
     "MissingTableError",
@@ -41,6 +42,7 @@ __all__ = [
     "OutriderError",
     "Retry",
     "SignatureError",
+    "Snooze",
     "Task",
     "TaskRequest",
     "TaskState",

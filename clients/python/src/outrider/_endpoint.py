@@ -33,8 +33,11 @@ def _respond(outcome: Outcome) -> Response:
     if outcome.kind == "complete":
         result = outcome.message[:_MAX_RESULT].encode(errors="replace")[:_MAX_RESULT].decode(errors="ignore")
         return _text(200, result, ("outrider-result-in", "body")) if result else Response(204, [])
-    names = () if outcome.retry_after is None else ("retry-after", "outrider-delay")
-    headers = [(name, str(outcome.retry_after)) for name in names]
+    headers: list[tuple[str, str]] = [("outrider-wait", outcome.wait)] if outcome.wait else []
+    if outcome.retry_after_header:
+        headers.append(("retry-after", outcome.retry_after_header))
+    elif outcome.retry_after is not None:
+        headers += [(name, str(outcome.retry_after)) for name in ("retry-after", "outrider-delay")]
     return _text(_STATUS[outcome.kind], outcome.message[:_MAX_MESSAGE], *headers)
 
 

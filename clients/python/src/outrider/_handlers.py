@@ -3,6 +3,7 @@
 import inspect
 import logging
 import math
+import re
 import typing
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
@@ -54,20 +55,57 @@ def _seconds(after: timedelta | float) -> int:
     return max(1, math.ceil(seconds))
 
 
-class Retry(Exception):
-    """Raise it to use an attempt and retry, not earlier than after (a timedelta, or seconds; at most 30 days)."""
+def _header_value(value: str | None) -> str | None:
+    return str(value) if value is not None and re.fullmatch(r"[!-~]([ -~]{0,62}[!-~])?", str(value)) else None
 
-    def __init__(self, message: str, *, after: timedelta | float | None = None) -> None:
+
+class Retry(Exception):
+    """Raise it to use an attempt and retry, not earlier than after (a timedelta, or seconds; at most 30 days).
+
+    retry_after is an API's Retry-After header, which replaces after. The worker reads seconds or a date, up to an
+    hour. It is ignored unless it has 1 to 64 printable ASCII characters.
+    """
+
+    def __init__(self, message: str, *, after: timedelta | float | None = None, retry_after: str | None = None) -> None:
         super().__init__(message)
         self.seconds = None if after is None else _seconds(after)
+        self._header = _header_value(retry_after)
 
 
 class Defer(Exception):
-    """Raise it to run the task again after a timedelta or seconds (at most 30 days), without using an attempt."""
+    """Raise it if this customer is limited. The task runs again later, normally without using an attempt.
 
-    def __init__(self, message: str = "deferred by the handler", *, after: timedelta | float) -> None:
+    Its group waits too, for up to an hour. Without groups, the whole type waits once three tasks in a row are
+    deferred. See Retry for after and retry_after. Without them, the worker's retry_delay applies.
+    """
+
+    _wait: Literal["task", "type"] | None = None
+
+    def __init__(
+        self,
+        message: str = "deferred by the handler",
+        *,
+        after: timedelta | float | None = None,
+        retry_after: str | None = None,
+    ) -> None:
         super().__init__(message)
-        self.seconds = _seconds(after)
+        self.seconds = 0 if after is None else _seconds(after)
+        self._header = _header_value(retry_after)
+
+
+class Snooze(Defer):
+    """Raise it if this task is not ready. Only this task waits, any number of times, without using an attempt."""
+
+    _wait = "task"
+
+
+class HoldType(Defer):
+    """Raise it if an API is limited or down. All tasks of this type wait, in all instances, for up to an hour.
+
+    Without a delay, the wait doubles from 1 to 30 seconds. It normally uses no attempt.
+    """
+
+    _wait = "type"
 
 
 class Fail(Exception):
@@ -84,6 +122,10 @@ class Outcome:
     retry_after: int | None = None
     """In seconds."""
     error: Exception | None = None
+    retry_after_header: str | None = None
+    """The Retry-After value that the handler has passed on. It replaces retry_after."""
+    wait: Literal["task", "type"] | None = None
+    """What waits after Snooze or HoldType, whose kind is "defer"."""
 
 
 def _describe(error: Exception) -> str:
@@ -93,9 +135,9 @@ def _describe(error: Exception) -> str:
 def _outcome(request: TaskRequest, result: object) -> Outcome:
     """Interpret what a handler has returned or raised."""
     if isinstance(result, Retry):
-        return Outcome("retry", str(result), result.seconds, result)
+        return Outcome("retry", str(result), result.seconds, result, result._header)
     if isinstance(result, Defer):
-        return Outcome("defer", str(result), result.seconds, result)
+        return Outcome("defer", str(result), result.seconds or None, result, result._header, result._wait)
     if isinstance(result, Fail):
         return Outcome("fail", str(result), None, result)
     if inspect.isgenerator(result) or inspect.isasyncgen(result):

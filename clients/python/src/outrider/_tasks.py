@@ -39,8 +39,8 @@ class Tasks:
 
         It may take the payload, a TaskRequest, or both. The payload's annotation selects the decoding:
         bytes, str, a dataclass, a Pydantic model, or by default the content type.
-        Returning completes the task, and a returned string is stored as its result. Raise Retry, Defer or Fail for
-        the other outcomes. Any other exception is a retry.
+        Returning completes the task, and a returned string is stored as its result. Raise Retry, Snooze, Defer,
+        HoldType or Fail for the other outcomes. Any other exception is a retry.
 
         cron or every makes the task recur, with an empty payload, if the worker has endpoint_schedules: true.
         cron has five fields, or six with seconds first. zone is its IANA time zone, by default UTC.

@@ -3,6 +3,7 @@ package dev.outrider.task;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
@@ -95,18 +96,25 @@ class TaskEndpointTest {
   static class Application {}
 
   /** The description of a handler in responses.json. */
-  record Script(String outcome, String result, String message, Long afterMillis) {
+  record Script(String outcome, String result, String message, Long afterMillis, String retryAfter) {
+    Script(String outcome, String result, String message, Long afterMillis) {
+      this(outcome, result, message, afterMillis, null);
+    }
+
     TaskOutcome play() throws IOException {
       Duration delay = afterMillis == null ? null : Duration.ofMillis(afterMillis);
-      return switch (outcome) {
+      TaskOutcome chosen = switch (outcome) {
         case "complete" -> result == null ? TaskOutcome.complete() : TaskOutcome.complete(result);
         case "retry" -> TaskOutcome.retry(message, delay);
-        case "defer" -> TaskOutcome.defer(message, delay);
+        case "defer" -> delay == null ? TaskOutcome.defer(message) : TaskOutcome.defer(message, delay);
+        case "snooze" -> delay == null ? TaskOutcome.snooze(message) : TaskOutcome.snooze(message, delay);
+        case "holdType" -> delay == null ? TaskOutcome.holdType(message) : TaskOutcome.holdType(message, delay);
         case "fail" -> TaskOutcome.fail(message);
         case "throw" -> throw TaskException.fail(message);
         case "wrap" -> throw new IllegalStateException(TaskException.defer(message, delay));
         default -> throw new IOException(message);
       };
+      return chosen.retryAfter(retryAfter);
     }
   }
 
@@ -210,6 +218,20 @@ class TaskEndpointTest {
   }
 
   @Test
+  void waitsCanBeThrownAndInspected() {
+    var hold = TaskOutcome.holdType("x").retryAfter("7");
+    assertThat(hold).isEqualTo(TaskOutcome.holdType("x").retryAfter("7"))
+        .isNotEqualTo(TaskOutcome.snooze("x").retryAfter("7"));
+    var thrown = TaskException.of(hold).outcome();
+    assertThat(TaskResponse.of(thrown)).isEqualTo(TaskResponse.of(hold));
+    assertThat(thrown).returns(true, TaskOutcome::isHoldType).returns(false, TaskOutcome::isSnooze);
+    assertThat(thrown.retryAfter()).isEqualTo("7");
+    assertThat(TaskOutcome.snooze("x").isSnooze()).isTrue();
+    assertThat(TaskOutcome.retry("x").retryAfter("7").mayResultFromInterrupt()).isFalse();
+    assertThatThrownBy(() -> TaskException.of(TaskOutcome.complete())).hasMessageContaining("cannot complete");
+  }
+
+  @Test
   void resultIsTruncatedToOneMebibyte() {
     var response = TaskResponse.of(TaskOutcome.complete("x" + "😀".repeat(1 << 18)));
     assertThat(response.bytes().length).isEqualTo((1 << 20) - 3);
@@ -224,7 +246,7 @@ class TaskEndpointTest {
       assertThat(response.body()
               .replaceFirst("^the handler threw an exception: java[\\w.]+Exception: ", ""))
           .isEqualTo(want.get("body").asText());
-      for (String name : List.of("retry-after", "outrider-delay", "outrider-result-in")) {
+      for (String name : List.of("retry-after", "outrider-delay", "outrider-wait", "outrider-result-in")) {
         assertThat(response.headers().firstValue(name).orElse(null))
             .isEqualTo(want.get("headers").path(name).textValue());
       }
@@ -284,7 +306,7 @@ class TaskEndpointTest {
   @CsvSource({"Idempotent", "Both"})
   void idempotentHandlerCommitsOnlyItsFirstCompleteAttempt(String type) {
     var task = TaskContext.of(type);
-    for (String script : List.of("retry", "defer", "fail", "throw", "exception")) {
+    for (String script : List.of("retry", "defer", "snooze", "holdType", "fail", "throw", "exception")) {
       assertThat(handlers.run(task, new Script(script, null, "the cause", 1L)).message())
           .endsWith("the cause");
       assertThat(effects(task.id())).isZero();
