@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, test, type TestContext } from "node:test";
-import { Fail, Outbox, Retry, type Transaction } from "../src/index.js";
+import { Fail, HoldType, Outbox, Retry, Snooze, type Transaction } from "../src/index.js";
 import { type DeliveryOptions, FakeOutbox, startDelivery } from "../src/testing/index.js";
 import { Database, missing } from "./database.js";
 import { libraries } from "./libraries.js";
@@ -47,6 +47,15 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       await commit((tx) => fake.enqueue(tx, events));
       assert.deepEqual(events.map(({ id }) => delivery.assertEvent({ id })), fake.events);
       assert.equal(delivery.events.length, 2);
+    });
+
+    test("snoozes and holds are skipped, and use no attempt", async (t) => {
+      const outcomes = [new Snooze("not ready", { afterMs: 3600_000 }), new HoldType("quota", { retryAfter: "3600" })];
+      const attempts: number[] = [];
+      const delivery = await start(t, { Waits: ({ attempt }) => outcomes[attempts.push(attempt) - 1] });
+      await commit((tx) => outbox.enqueueTask(tx, { type: "Waits" }));
+      await delivery.settle();
+      assert.deepEqual(attempts, [1, 1, 1]);
     });
 
     test("failed and unfinished tasks are named, and do not affect the next test", async (t) => {
