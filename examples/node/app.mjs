@@ -15,4 +15,5 @@ app.post("/orders", async (request, response) => {
   response.sendStatus(204);
 });
 
-app.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
+const server = app.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
+process.once("SIGTERM", () => server.close(() => process.exit()));

@@ -13,11 +13,15 @@ destinations:
       secrets: [{env: WEBHOOK_SECRET}]
       max_per_host: 4
 
+relay:
+  soft_timeout: 5m # a deployment repeats the tasks that take longer
+
 workers:
   - name: receipts
     url: http://127.0.0.1:${PORT:-8080}/tasks
     types: [WriteReceipt]
     concurrency: 4
+    timeout: 5m
     retry_delay: 5s
     http:
       allow: [127.0.0.1/32]

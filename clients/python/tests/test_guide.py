@@ -9,9 +9,12 @@ from pathlib import Path
 from types import ModuleType
 from unittest.mock import Mock
 
+import httpx
 import pytest
 from sqlalchemy.orm import Session
 
+from outrider import Task
+from outrider.testing import run_task
 from test_outbox import Order
 from test_tasks import KEY, SECRET
 
@@ -20,7 +23,7 @@ from test_tasks import KEY, SECRET
 def test_guide(db, monkeypatch, capsys):
     monkeypatch.setenv("WEBHOOK_SECRET", SECRET)
     monkeypatch.setenv("OUTRIDER_DB", db.database.url)
-    guide = {"__name__": __name__, "mailer": Mock(), "write_invoice": Mock()}
+    guide = {"__name__": __name__, "mailer": Mock(), "write_invoice": Mock(), "API_URL": "http://127.0.0.1/"}
     text = (Path(__file__).parents[3] / "docs/guides/python.md").read_text(encoding="utf-8")
     application, *blocks = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     monkeypatch.setitem(sys.modules, "app", ModuleType("app"))
@@ -40,3 +43,8 @@ def test_guide(db, monkeypatch, capsys):
     guide["write_invoice"].assert_called_once_with(session, [7])
     guide["mailer"].send.assert_called_once()
     guide["test_signup"](capsys)
+
+    for headers in ({"Retry-After": "7"}, {}):
+        monkeypatch.setattr(httpx, "post", Mock(return_value=httpx.Response(429, headers=headers)))
+        outcome = run_task(guide["tasks"], Task("Classify", {"url": "a"}))
+        assert (outcome.kind, outcome.wait, outcome.retry_after_header) == ("defer", "type", headers.get("Retry-After"))
