@@ -17,7 +17,8 @@ type Due struct {
 
 // CancelTask discards the waiting or failed task with a type and unique key, and frees the key. It
 // returns false if there is none. A running task is left alone, unless ReplaceTask has given it a
-// replacement: then the worker asks the handler to stop, and discards the replacement.
+// replacement: then the worker asks the handler to stop, and discards the replacement. To stop any
+// running task, use StopTaskByKey.
 //
 // CancelTask, MoveTask and ReplaceTask need the latest migration of the set tasks, and the privileges
 // that outrider migrate grants prints. They lock the task until the transaction ends. On MySQL, tx
@@ -28,7 +29,7 @@ func (o *Outbox) CancelTask(ctx context.Context, tx Execer, taskType, unique str
 	if err != nil {
 		return false, err
 	}
-	return o.tasks.change(ctx, tx, r, o.tasks.cancellation())
+	return o.tasks.change(ctx, tx, r, o.tasks.cancellation("status <> 'RUNNING' OR "+replaced))
 }
 
 // MoveTask sets the time of the waiting task with a type and unique key, or of the replacement of a

@@ -93,6 +93,10 @@ func TestChangeVectors(t *testing.T) {
 		switch c.Call {
 		case "cancel":
 			got, err = o.CancelTask(t.Context(), conn, task.Type, task.Unique)
+		case "stop":
+			got, err = o.StopTaskByKey(t.Context(), conn, task.Type, task.Unique)
+		case "stopById":
+			got, err = o.StopTask(t.Context(), conn, task.ID)
 		case "move":
 			got, err = o.MoveTask(t.Context(), conn, task.Type, task.Unique, Due{AvailableAt: task.AvailableAt, Delay: task.Delay})
 		default:

@@ -59,6 +59,16 @@ func (o *Outbox) FindTask(ctx context.Context, db Execer, id string) (status Tas
 		return TaskStatus{}, false, nil //nolint:nilerr // no task has such an ID
 	}
 	s := o.tasks.selectStatus()
+	s.writeTaskID(id)
+	s.WriteString(newest)
+	return o.tasks.readStatus(ctx, db, s)
+}
+
+// newest ends a query by task ID. The addition prevents a scan of the primary key.
+const newest = " ORDER BY id + 0 DESC LIMIT 1"
+
+// writeTaskID writes the condition for a checked ID.
+func (s *statement) writeTaskID(id string) {
 	if s.dialect == MySQL {
 		s.WriteString("task_id = unhex(replace(")
 		s.param(id, "")
@@ -67,8 +77,6 @@ func (o *Outbox) FindTask(ctx context.Context, db Execer, id string) (status Tas
 		s.WriteString("task_id = ")
 		s.param(id, "::uuid")
 	}
-	s.WriteString(" ORDER BY id + 0 DESC LIMIT 1") // the addition prevents a scan of the primary key
-	return o.tasks.readStatus(ctx, db, s)
 }
 
 // FindTaskByKey is like FindTask, for the task that holds a type and unique key. A task holds its key

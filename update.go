@@ -26,10 +26,11 @@ func (o *Outbox) newUpdate(only string) *taskUpdate {
 	return u
 }
 
-// cancellation assigns status last, because on MySQL an assignment sees the earlier ones.
-func (o *Outbox) cancellation() *taskUpdate {
+// cancellation assigns status last, because on MySQL an assignment sees the earlier ones. A repeated
+// request overwrites its time, which the role app cannot read. MySQL therefore counts the row as changed.
+func (o *Outbox) cancellation(only string) *taskUpdate {
 	now := map[Dialect]string{Postgres: "clock_timestamp()", MySQL: mysqlNow, SQLite: sqliteNow}[o.config.Dialect]
-	u := o.newUpdate("status <> 'RUNNING' OR " + replaced)
+	u := o.newUpdate(only)
 	u.WriteString("cancel_requested_at = CASE WHEN status = 'RUNNING' THEN " + now + " END" +
 		", done_at = CASE WHEN status <> 'RUNNING' THEN " + now + " END" +
 		", unique_kept = (unique_kept AND status = 'RUNNING')" +

@@ -32,5 +32,12 @@ func TestFindTask(t *testing.T) {
 		if _, found, err := o.FindTaskByKey(ctx, db, "T", "absent"); found || err != nil {
 			t.Errorf("%s: got %t, %v for an absent key", mode, found, err)
 		}
+		stopped := outrider.Task{ID: outrider.NewID(), Type: "T"}
+		if _, err := o.AddTasks(ctx, db, stopped); err != nil {
+			t.Fatal(err)
+		}
+		if found, err := o.StopTask(ctx, db, stopped.ID); !found || err != nil {
+			t.Errorf("%s: StopTask returned %t, %v", mode, found, err)
+		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 
 // Recorder is an outrider.Execer that keeps events and tasks in memory. Pass it to Outbox.Add and
 // Outbox.AddTasks, of any dialect, in place of a transaction. The Outbox applies its usual checks,
-// and a task whose type and unique key are already recorded is not added. CancelTask, MoveTask and
-// ReplaceTask treat every recorded task as waiting. FindTask and FindTaskByKey report it as queued,
+// and a task whose type and unique key are already recorded is not added. The calls that change
+// a task treat every recorded task as waiting. FindTask and FindTaskByKey report it as queued,
 // scheduled or canceled. It is safe for concurrent use.
 type Recorder struct {
 	t testing.TB

@@ -13,6 +13,8 @@ import (
 
 var updateStatement = regexp.MustCompile(`^UPDATE .+? SET ((\w+) = .+) WHERE task_type = \S+ AND (unique_key|unique_now) = `)
 
+var stopStatement = regexp.MustCompile(`^UPDATE .+? SET cancel_requested_at = .+ WHERE id = \(SELECT id FROM `)
+
 // updateArguments maps the first column of an UPDATE to the columns of its arguments.
 var updateArguments = map[string][]string{
 	"cancel_requested_at": {"task_type", "unique_key"},
@@ -20,8 +22,11 @@ var updateArguments = map[string][]string{
 	"task_id":             {"task_id", "payload", "content_type", "headers", "available_at", "group_key", "priority", "task_type", "unique_key"},
 }
 
-// update applies the UPDATE of CancelTask, MoveTask or ReplaceTask.
+// update applies the UPDATE of CancelTask, StopTask, StopTaskByKey, MoveTask or ReplaceTask.
 func (r *Recorder) update(query string, args []any) (sql.Result, error) {
+	if stopStatement.MatchString(query) && len(args) > 0 {
+		return r.stop(args[0]), nil
+	}
 	first, given, err := parseUpdate(query, args)
 	if err != nil {
 		return nil, fmt.Errorf("outridertest: %w", err)
@@ -38,10 +43,27 @@ func (r *Recorder) update(query string, args []any) (sql.Result, error) {
 	case first == "available_at":
 		r.tasks[i].AvailableAt, r.tasks[i].Delay = given.availableAt, given.delay
 	default:
-		r.canceled = append(r.canceled, r.tasks[i])
-		r.tasks = slices.Delete(r.tasks, i, i+1)
+		r.cancel(i)
 	}
 	return driver.RowsAffected(1), nil
+}
+
+// stop cancels the newest task with an ID.
+func (r *Recorder) stop(id any) sql.Result {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, t := range slices.Backward(r.tasks) {
+		if t.ID == id {
+			r.cancel(i)
+			return driver.RowsAffected(1)
+		}
+	}
+	return driver.RowsAffected(0)
+}
+
+func (r *Recorder) cancel(i int) {
+	r.canceled = append(r.canceled, r.tasks[i])
+	r.tasks = slices.Delete(r.tasks, i, i+1)
 }
 
 // parseUpdate returns the first column that an UPDATE assigns, and its arguments.

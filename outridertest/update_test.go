@@ -43,3 +43,24 @@ func TestChangedTasks(t *testing.T) {
 		}
 	})
 }
+
+func TestStoppedTasks(t *testing.T) {
+	t.Parallel()
+	eachDatabase(t, []migrate.Set{migrate.Tasks}, func(t *testing.T, db database) {
+		o, ctx, id := db.outbox, t.Context(), outrider.NewID()
+		for _, tx := range []outrider.Execer{outridertest.NewRecorder(t), db.DB} {
+			must(o.AddTasks(ctx, tx, outrider.Task{Type: "T", ID: id, Unique: "older"}, outrider.Task{Type: "T", ID: id}))
+			got := []bool{
+				must(o.StopTask(ctx, tx, outrider.NewID())),
+				must(o.StopTask(ctx, tx, id)),
+				must(o.StopTaskByKey(ctx, tx, "T", "older")),
+				must(o.StopTaskByKey(ctx, tx, "T", "older")),
+				must(o.StopTask(ctx, tx, id)),
+			}
+			status, _, err := o.FindTask(ctx, tx, id)
+			if !cmp.Equal(got, []bool{false, true, true, false, false}) || status.State != outrider.TaskCanceled {
+				t.Errorf("%T: got %v, %+v, %v", tx, got, status, err)
+			}
+		}
+	})
+}

@@ -78,8 +78,10 @@ func TestCanceledTaskIsNotRetried(t *testing.T) {
 
 func TestHandlerSeesTheCancellation(t *testing.T) {
 	t.Parallel()
-	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
-		db.addGrouped(t, 0, "-")
+	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
+		id := outrider.NewID()
+		_, err := o.AddTasks(t.Context(), db.DB, outrider.Task{ID: id, Type: "T"})
+		noError(t, err)
 		cause, release := make(chan error, 1), make(chan struct{})
 		w, err := task.New(task.Config{Tasks: db.tasks(t, rowstore.OutboxTasks, 0), Logger: slog.New(slog.DiscardHandler), Timeout: time.Minute,
 			Do: func(ctx context.Context, _ *store.Task) error {
@@ -97,13 +99,15 @@ func TestHandlerSeesTheCancellation(t *testing.T) {
 		end := sync.OnceFunc(func() { close(release) })
 		defer end()
 		db.until(t, "it runs", `select status = 'RUNNING' from outbox_tasks`)
-		db.exec(t, `update outbox_tasks set cancel_requested_at = claimed_at`)
+		if found, err := o.StopTask(t.Context(), db.DB, id); !found || err != nil {
+			t.Fatal(found, err)
+		}
 		if err := <-cause; !errors.Is(err, task.ErrCanceled) {
 			t.Error(err)
 		}
 		db.expectColumn(t, `select status from outbox_tasks`, "RUNNING")
 		end()
-		db.until(t, "it is canceled", `select status = 'DISCARDED' and error like '%canceled' from outbox_tasks`)
+		db.until(t, "it is canceled", `select status = 'DISCARDED' and attempts = 1 and error like '%canceled' from outbox_tasks`)
 	})
 }
 

@@ -110,6 +110,7 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			testReplacedColumns(t, db)
 			testTransitions(t, db, map[string]func() (bool, error){
 				"cancel": func() (bool, error) { return db.CancelTask(ctx, db.app, "T", "k") },
+				"stop":   func() (bool, error) { return db.StopTaskByKey(ctx, db.app, "T", "k") },
 				"move":   func() (bool, error) { return db.MoveTask(ctx, db.app, "T", "k", outrider.Due{}) },
 				"replace": func() (bool, error) {
 					return db.ReplaceTask(ctx, db.app, outrider.Task{Type: "T", Unique: "k"})
@@ -117,7 +118,13 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			})
 			if server != "sqlite" {
 				testTransitions(t, db, documentedChanges(t, db))
+				_, err = db.StopTask(ctx, db.app, changedID)
+				wantError(t, err, "outrider migrate grants --with task-lookup")
+				db.grant(grants.TaskLookup)
 			}
+			testTransitions(t, db, map[string]func() (bool, error){
+				"stop": func() (bool, error) { return db.StopTask(ctx, db.app, changedID) },
+			})
 		})
 	}
 }
@@ -146,22 +153,25 @@ func testReplacedColumns(t *testing.T, db taskTable) {
 	}
 }
 
+const changedID = "0190f3a2-7c00-7000-8000-00000000000a"
+
 // testTransitions applies each call to a task with Once in each state. An empty result means that the call returns false.
 func testTransitions(t *testing.T, db taskTable, calls map[string]func() (bool, error)) {
 	t.Helper()
 	const describe = `select status, coalesce(claimed_by, '-'), case when attempts = 0 then 'new' else '' end,
 		case when available_at is null then 'now' else '' end, case when done_at is null then '' else 'done' end,
 		case when unique_kept then '' else 'free' end, case when cancel_requested_at is null then '' else 'requested' end from outbox_tasks`
-	for _, c := range []struct{ status, worker, cancel, move, replace string }{
-		{"PENDING", "-", "DISCARDED - done free", "PENDING - now", "PENDING - new now"},
-		{"FAILED", "w", "DISCARDED w done free", "", "PENDING w+ new now"},
-		{"RUNNING", "w", "", "", "RUNNING w+ new now"},
-		{"RUNNING", "w+", "RUNNING w+ requested", "RUNNING w+ now", "RUNNING w+ new now"},
-		{"DONE", "w+", "", "", ""},
+	for _, c := range []struct{ status, worker, cancel, stop, move, replace string }{
+		{"PENDING", "-", "DISCARDED - done free", "DISCARDED - done free", "PENDING - now", "PENDING - new now"},
+		{"FAILED", "w", "DISCARDED w done free", "DISCARDED w done free", "", "PENDING w+ new now"},
+		{"RUNNING", "w", "", "RUNNING w requested", "", "RUNNING w+ new now"},
+		{"RUNNING", "w+", "RUNNING w+ requested", "RUNNING w+ requested", "RUNNING w+ now", "RUNNING w+ new now"},
+		{"DONE", "w+", "", "", "", ""},
 	} {
-		for call, want := range map[string]string{"cancel": c.cancel, "move": c.move, "replace": c.replace} {
+		for call := range calls {
+			want := map[string]string{"cancel": c.cancel, "stop": c.stop, "move": c.move, "replace": c.replace}[call]
 			mustExec(t, db.admin, "delete from outbox_tasks")
-			if _, err := db.AddTasks(t.Context(), db.app, outrider.Task{Type: "T", Unique: "k", Once: true, Delay: time.Hour}); err != nil {
+			if _, err := db.AddTasks(t.Context(), db.app, outrider.Task{ID: changedID, Type: "T", Unique: "k", Once: true, Delay: time.Hour}); err != nil {
 				t.Fatal(err)
 			}
 			mustExec(t, db.admin, fmt.Sprintf("update outbox_tasks set attempts = 1, status = '%s', claimed_by = nullif('%s', '-')", c.status, c.worker))

@@ -4,20 +4,53 @@ import type { Parameter, Session } from "./session.js";
 import { DO_NOTHING, idParameter, Insert, MYSQL_NOW, payloadParameter, placeholder, TABLES, timeParameter } from "./statement.js";
 import { indexKey } from "./unique.js";
 
-export type Call = "cancel" | "move" | "replace";
+export type Call = "cancel" | "stop" | "move" | "replace";
 
 export const UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
 /** A + after the worker's name marks a running task whose row holds a replacement. */
 const REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
 const CONDITIONS = {
   cancel: `${UNFINISHED} AND (status <> 'RUNNING' OR ${REPLACED})`,
+  stop: UNFINISHED,
   move: `${UNFINISHED} AND (status = 'PENDING' OR ${REPLACED})`,
   replace: UNFINISHED,
 };
 /** Unlike DO NOTHING, this locks the existing row. */
 const LOCK_DUPLICATE = ` ON CONFLICT (task_type, unique_key) WHERE unique_kept OR ${UNFINISHED} DO UPDATE SET attempts = 0 WHERE false`;
 
-/** Cancels, moves or replaces the task that holds a row's type and unique key. */
+/** Ends a query by task ID. The addition prevents a scan of the primary key. */
+export const NEWEST = "ORDER BY id + 0 DESC LIMIT 1";
+
+/** Returns the condition for a task ID, which is the parameter at a position. */
+export function hasId({ dialect }: Session, position: number): string {
+  return dialect === "mysql" ? "task_id = unhex(replace(?, '-', ''))" : `task_id = $${position}::uuid`;
+}
+
+/** The status is last, because on MySQL an assignment sees the earlier ones. */
+function cancellation(mysql: boolean): string[] {
+  const now = mysql ? MYSQL_NOW : "clock_timestamp()";
+  return [
+    `cancel_requested_at = CASE WHEN status = 'RUNNING' THEN ${now} END`,
+    `done_at = CASE WHEN status <> 'RUNNING' THEN ${now} END`,
+    "unique_kept = (unique_kept AND status = 'RUNNING')",
+    "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END",
+  ];
+}
+
+/** Stops the newest task with a checked ID. The UPDATE checks the ID again, because a replacement may have taken the row. */
+export async function stopById(config: Config, session: Session, id: string): Promise<boolean> {
+  const mysql = session.dialect === "mysql";
+  const table = qualifier(session.dialect, config.schema) + quote(session.dialect, TABLES.task);
+  session.requireTransaction();
+  const [found] = (await session.select(`SELECT id FROM ${table} WHERE ${hasId(session, 1)} ${NEWEST}`, [id])) as { id: number | string | bigint }[];
+  if (!found) return false;
+  session.requireTransaction();
+  // Without coalesce, MariaDB would use the index of task_id, and lock a range of it.
+  const sql = `UPDATE ${table} SET ${cancellation(mysql).join(", ")} WHERE id = ${mysql ? "?" : "$1"} AND coalesce(${hasId(session, 2)}, false) AND ${UNFINISHED}`;
+  return (await session.execute(sql, [BigInt(found.id), id])) > 0;
+}
+
+/** Cancels, stops, moves or replaces the task that holds a row's type and unique key. */
 export class Change {
   private readonly mysql: boolean;
   private readonly table: string;
@@ -67,7 +100,7 @@ export class Change {
   }
 
   private boundColumns(): Record<string, Parameter> {
-    if (this.call === "cancel") return {};
+    if (this.call === "cancel" || this.call === "stop") return {};
     const { dialect } = this.session;
     const { content, group, priority } = this.row;
     const time = { available_at: timeParameter(dialect, content) };
@@ -77,15 +110,10 @@ export class Change {
   }
 
   private computedColumns(): string[] {
-    const now = this.mysql ? MYSQL_NOW : "clock_timestamp()";
     switch (this.call) {
-      case "cancel": // status is last, because on MySQL an assignment sees the earlier ones
-        return [
-          `cancel_requested_at = CASE WHEN status = 'RUNNING' THEN ${now} END`,
-          `done_at = CASE WHEN status <> 'RUNNING' THEN ${now} END`,
-          "unique_kept = (unique_kept AND status = 'RUNNING')",
-          "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END",
-        ];
+      case "cancel":
+      case "stop":
+        return cancellation(this.mysql);
       case "move": // MySQL counts only the rows that change
         return this.mysql ? ["asked = asked + 1"] : [];
       case "replace":

@@ -1,4 +1,4 @@
-import { UNFINISHED } from "./change.js";
+import { hasId, NEWEST, UNFINISHED } from "./change.js";
 import { type Config, qualifier, quote } from "./config.js";
 import { ValidationError } from "./errors.js";
 import { isId } from "./id.js";
@@ -46,7 +46,6 @@ const EXPRESSIONS = {
     error: "error",
     result: "result",
     noTime: "NULL::timestamptz",
-    byId: "task_id = $1::uuid",
     byKey: `task_type = $1 AND unique_key = $2 AND (unique_kept OR ${UNFINISHED})`,
   },
   mysql: {
@@ -56,7 +55,6 @@ const EXPRESSIONS = {
     error: "CAST(error AS BINARY)",
     result: "CAST(result AS BINARY)",
     noTime: "NULL",
-    byId: "task_id = unhex(replace(?, '-', ''))",
     byKey: "task_type = ? AND unique_now = ?",
   },
 };
@@ -64,7 +62,7 @@ const EXPRESSIONS = {
 /** Reads a task with one query. */
 export async function readStatus(config: Config, session: Session, lookup: Lookup): Promise<TaskStatus | undefined> {
   const { dialect } = session;
-  const { id, now, due, error, result, noTime, byId, byKey } = EXPRESSIONS[dialect];
+  const { id, now, due, error, result, noTime, byKey } = EXPRESSIONS[dialect];
   // The join supplies the column that a table without the steering migration lacks.
   const select =
     `SELECT ${id} AS task_id, CASE` +
@@ -75,7 +73,7 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
     `, attempts, ${due} AS due, CASE WHEN status <> 'DONE' THEN ${error} END AS error, CASE WHEN status = 'DONE' THEN ${result} END AS result` +
     ` FROM ${qualifier(dialect, config.schema)}${quote(dialect, TABLES.task)} NATURAL LEFT JOIN (SELECT ${noTime} AS cancel_requested_at) AS fallback WHERE `;
   const [row] = await (typeof lookup === "string"
-    ? session.select(`${select}${byId} ORDER BY id + 0 DESC LIMIT 1`, [lookup]) // the addition prevents a scan of the primary key
+    ? session.select(`${select}${hasId(session, 1)} ${NEWEST}`, [lookup])
     : session.select(select + byKey, dialect === "mysql" ? indexKey(lookup) : [lookup.content.type, lookup.uniqueKey]));
   return row === undefined ? undefined : toStatus(row as StatusRow);
 }

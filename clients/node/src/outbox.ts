@@ -1,5 +1,5 @@
 import { channel } from "node:diagnostics_channel";
-import { type Call, Change } from "./change.js";
+import { type Call, Change, stopById } from "./change.js";
 import { checkDialect, type Config, configure, type OutboxOptions } from "./config.js";
 import { type Queryable, sessionOf, type Transaction } from "./drivers/index.js";
 import { OutriderError } from "./errors.js";
@@ -9,6 +9,8 @@ import type { AnyTasks, Due, NewEvent, NewTask } from "./message.js";
 import { type Row, RowBuilder, type TaskRow } from "./row.js";
 import { Insert, TABLES } from "./statement.js";
 import { isUnique, sortUnique, withoutDuplicates } from "./unique.js";
+
+const LOOKUP_GRANT = "grant SELECT on the table: outrider migrate grants --with task-lookup";
 
 /** Announces the rows of each successful call to the recorders of tests. */
 export const enqueued = channel("outrider:enqueued");
@@ -75,6 +77,25 @@ export class Outbox<Tasks = AnyTasks> {
     return this.change(tx, "cancel", new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
   }
 
+  /**
+   * Like `cancelTask`, but also asks a running task to stop, without waiting for it. If its handler then fails, the task is canceled;
+   * if it succeeds, the task is complete. Returns false if no waiting, running or failed task has the type and key.
+   */
+  async stopTaskByKey(tx: Transaction, type: keyof Tasks & string, uniqueKey: string): Promise<boolean> {
+    return this.change(tx, "stop", new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
+  }
+
+  /** Like `stopTaskByKey`, for the task that `findTask` returns. It also needs that call's privilege. */
+  async stopTask(tx: Transaction, id: string): Promise<boolean> {
+    const checked = lookupId(id);
+    try {
+      return checked !== undefined && (await stopById(this.config, sessionOf(tx), checked));
+    } catch (error) {
+      if (error instanceof OutriderError) throw error;
+      throw explain("stop a task in", { set: "tasks", name: TABLES.task, schema: this.config.schema }, error, LOOKUP_GRANT);
+    }
+  }
+
   /** Sets the time of a waiting task or a replacement, by default to now. Returns false if there is none. */
   async moveTask(tx: Transaction, type: keyof Tasks & string, uniqueKey: string, to: Due = {}): Promise<boolean> {
     return this.change(tx, "move", new RowBuilder(this.config, "task", 0).movedTask(type, uniqueKey, to));
@@ -112,8 +133,7 @@ export class Outbox<Tasks = AnyTasks> {
       return await readStatus(config, sessionOf(db), lookup);
     } catch (error) {
       if (error instanceof OutriderError) throw error;
-      const grant = "grant SELECT on the table: outrider migrate grants --with task-lookup";
-      throw explain("find a task in", { set: "tasks", name: TABLES.task, schema: config.schema }, error, grant);
+      throw explain("find a task in", { set: "tasks", name: TABLES.task, schema: config.schema }, error, LOOKUP_GRANT);
     }
   }
 

@@ -31,6 +31,14 @@ async function checkWaitingTasks(subject: Outbox, tx: Transaction): Promise<void
   await subject.cancelTask(tx, type, TEXT);
   assert.equal(await subject.findTaskByKey(tx, type, TEXT), undefined);
   assert.deepEqual(await subject.findTask(tx, second), { ...NEW, id: second, state: "Canceled", dueAt: AT });
+
+  await subject.enqueueTask(tx, [{ type, id: first }, { type, uniqueKey: TEXT }]);
+  for (const found of [true, false]) {
+    assert.equal(await subject.stopTask(tx, "no UUID"), false);
+    assert.equal(await subject.stopTask(tx, first.toUpperCase()), found);
+    assert.equal(await subject.stopTaskByKey(tx, type, TEXT), found);
+  }
+  assert.equal((await subject.findTask(tx, first))?.state, "Canceled");
 }
 
 test("the fake finds tasks", () => checkWaitingTasks(new FakeOutbox(), {} as Transaction));
@@ -53,6 +61,10 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         await library.transaction((tx) => outbox.enqueueTask(tx, { type, id, uniqueKey: "k", once: true, availableAt: AT }));
         await db.query(`update outbox_tasks set attempts = 2, error = '${TEXT}' where task_type = '${type}'`);
         assert.deepEqual(await outbox.findTask(root, id), { ...NEW, id, state: "Retrying", attempts: 2, dueAt: AT, lastError: TEXT });
+        await db.query(`update outbox_tasks set status = 'RUNNING', claimed_by = 'w' where task_type = '${type}'`);
+        await assert.rejects(outbox.stopTask(root as Transaction, id), { name: "TransactionRequiredError" });
+        await library.transaction(async (tx) => assert.deepEqual([await outbox.stopTask(tx, id), await outbox.stopTaskByKey(tx, type, "k")], [true, true]));
+        assert.equal((await outbox.findTask(root, id))?.state, "Cancel requested");
         await db.query(`update outbox_tasks set status = 'DONE', result = '{"a": "${TEXT}"}' where task_type = '${type}'`);
         assert.deepEqual(await outbox.findTaskByKey(root, type, "k"), { ...NEW, id, state: "Completed", attempts: 2, dueAt: AT, result: `{"a": "${TEXT}"}` });
       });
@@ -85,6 +97,8 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
       await old.query("insert into outbox_tasks (task_type, unique_key, status) values ('T', 'k', 'RUNNING')");
       await grant("tasks");
       await assert.rejects(outbox.findTaskByKey(pool, "T", "k"), { name: "DatabaseError", message: /outrider migrate grants --with task-lookup/ });
+      const app = libraries[server][server === "postgres" ? "pg" : "mysql2"]?.(url) ?? assert.fail(server);
+      await assert.rejects(app.transaction((tx) => outbox.stopTask(tx, newId())).finally(() => app.close()), /--with task-lookup/);
       await grant("task-lookup");
       const found = await outbox.findTaskByKey(pool, "T", "k");
       assert.deepEqual([found?.state, found?.id === undefined], ["Running", server !== "postgres"]);

@@ -71,7 +71,8 @@ describe("statements.json", () => {
         const { sql, args: expected, result } = rest.shift();
         assert.deepEqual([typeof query === "string" ? query : query.sql, args.length], [sql, expected.length]);
         args.forEach((actual, i) => assertArgument(actual, expected[i]));
-        if (sql.startsWith("SELECT")) return Promise.resolve([result === null ? [] : [{ id: result }]]);
+        const rows = result === null ? [] : [{ id: result }];
+        if (sql.startsWith("SELECT")) return Promise.resolve(c.config.dialect === "mysql" ? [rows] : { rows });
         return Promise.resolve(c.config.dialect === "mysql" ? [{ affectedRows: result }] : { rowCount: result });
       };
       const tx = { ...recordingConnection(c.config.dialect).tx, query };
@@ -80,6 +81,8 @@ describe("statements.json", () => {
       const outbox = new Outbox();
       const calls: Record<string, () => Promise<boolean>> = {
         cancel: () => outbox.cancelTask(tx, type, uniqueKey),
+        stop: () => outbox.stopTaskByKey(tx, type, uniqueKey),
+        stopById: () => outbox.stopTask(tx, c.task.id),
         move: () => outbox.moveTask(tx, type, uniqueKey, { delayMs, availableAt }),
         replace: () => outbox.replaceTask(tx, task),
       };

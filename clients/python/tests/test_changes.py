@@ -5,7 +5,7 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 from backends import done
-from outrider import ConfigurationError, Outbox, Task
+from outrider import ConfigurationError, Outbox, Task, new_id
 from outrider.testing import FakeAsyncOutbox, FakeOutbox, read_tasks
 from servers import new_database
 
@@ -24,6 +24,12 @@ async def change(outbox, tx):
     assert await done(outbox.cancel_task(tx, "T", "canceled"))
     assert not await done(outbox.cancel_task(tx, "T", "canceled"))
     assert not await done(outbox.move_task(tx, "T", "canceled"))
+    task_id = new_id()
+    await done(outbox.add_tasks(tx, [Task("T", id=task_id), Task("T", unique_key="stopped")]))
+    for found in (True, False):
+        assert await done(outbox.stop_task(tx, "no UUID")) is False
+        assert await done(outbox.stop_task(tx, task_id.upper())) is found
+        assert await done(outbox.stop_task_by_key(tx, "T", "stopped")) is found
 
 
 def summary(tasks):
@@ -53,6 +59,11 @@ async def test_running_and_finished_tasks(db):
     async with db.begin() as tx:
         assert not await done(outbox.replace_task(tx, Task("T", unique_key="done")))
         assert not await done(outbox.cancel_task(tx, "T", "running"))
+        assert not await done(outbox.stop_task_by_key(tx, "T", "done"))
+        assert await done(outbox.stop_task_by_key(tx, "T", "running"))
+        running = await done(outbox.find_task_by_key(tx, "T", "running"))
+        assert running.state == "Cancel requested"
+        assert await done(outbox.stop_task(tx, running.id))
         assert await done(outbox.replace_task(tx, Task("T", unique_key="running")))
         assert await done(outbox.cancel_task(tx, "T", "running"))
     requested = "select status, claimed_by from outbox_tasks where cancel_requested_at is not null"

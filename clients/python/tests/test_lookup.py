@@ -75,5 +75,7 @@ def test_first_version_of_the_table_needs_only_the_printed_grant(server, request
         with app.connect(autocommit=True) as conn:
             with pytest.raises(ConfigurationError, match="outrider migrate grants --with task-lookup"):
                 Outbox().find_task_by_key(conn, "T", "k")
+            with app.connect(autocommit=False) as tx, pytest.raises(ConfigurationError, match="--with task-lookup"):
+                Outbox().stop_task(tx, new_id())
             grant(database, user, "task-lookup")
             assert Outbox().find_task_by_key(conn, "T", "k").state == "Running"

@@ -124,6 +124,8 @@ def test_change(case):
     tx, outbox, task = Script(case), outbox_for(case["config"]), message(Task, case["task"])
     call = {
         "cancel": lambda: outbox.cancel_task(tx, task.type, task.unique_key),
+        "stop": lambda: outbox.stop_task_by_key(tx, task.type, task.unique_key),
+        "stopById": lambda: outbox.stop_task(tx, task.id),
         "move": lambda: outbox.move_task(
             tx, task.type, task.unique_key, delay=task.delay, available_at=task.available_at
         ),

@@ -1,6 +1,6 @@
 import type { Call } from "../change.js";
 import { checkEntry, Inbox } from "../inbox.js";
-import type { Lookup, TaskState, TaskStatus } from "../lookup.js";
+import { type Lookup, lookupId, type TaskState, type TaskStatus } from "../lookup.js";
 import type { AnyTasks } from "../message.js";
 import { Outbox } from "../outbox.js";
 import type { Row, TaskRow } from "../row.js";
@@ -22,6 +22,12 @@ export class FakeOutbox<Tasks = AnyTasks> extends Outbox<Tasks> {
     return assertOne("task", this.tasks, expected);
   }
 
+  override async stopTask(_tx: unknown, id: string): Promise<boolean> {
+    const i = this.tasks.map((task) => task.id).lastIndexOf(lookupId(id) ?? "");
+    if (i >= 0) this.canceled.push(...this.tasks.splice(i, 1));
+    return Promise.resolve(i >= 0);
+  }
+
   protected override write(_tx: unknown, _kind: Row["kind"], rows: readonly Row[]): Promise<number> {
     const before = this.events.length + this.tasks.length;
     for (const row of rows) {
@@ -38,7 +44,7 @@ export class FakeOutbox<Tasks = AnyTasks> extends Outbox<Tasks> {
     const task = this.tasks[i];
     if (!task) {
       if (call === "replace") this.tasks.push(given);
-    } else if (call === "cancel") {
+    } else if (call === "cancel" || call === "stop") {
       this.canceled.push(...this.tasks.splice(i, 1));
     } else {
       this.tasks[i] = call === "move" ? { ...task, availableAt: given.availableAt } : { ...given, once: task.once };

@@ -57,7 +57,7 @@ export class Recording {
     for (const call of this.calls) {
       for (const row of call.rows) {
         if (call.change === "move") rows = rows.map((earlier) => moved(earlier, row));
-        else if (call.change !== "cancel") rows.push(row);
+        else if (call.change !== "cancel" && call.change !== "stop") rows.push(row);
       }
     }
     return rows;

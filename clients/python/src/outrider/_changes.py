@@ -1,4 +1,4 @@
-"""Canceling, moving and replacing a task by its type and unique key.
+"""Canceling, stopping, moving and replacing a task.
 
 A + at the end of claimed_by marks a running task whose row holds a replacement.
 """
@@ -10,12 +10,14 @@ from ._drivers.base import AsyncDriver, Driver
 from ._rows import Row
 from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, id_argument, time_argument
 
-Call = Literal["cancel", "move", "replace"]
+Call = Literal["cancel", "stop", "move", "replace"]
 
 UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')"
+NEWEST = " ORDER BY id + 0 DESC LIMIT 1"  # the addition prevents a scan of the primary key
 _REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'"
 _CONDITIONS = {
     "cancel": f"{UNFINISHED} AND (status <> 'RUNNING' OR {_REPLACED})",
+    "stop": UNFINISHED,
     "move": f"{UNFINISHED} AND (status = 'PENDING' OR {_REPLACED})",
     "replace": UNFINISHED,
 }
@@ -38,8 +40,14 @@ _Steps = Generator[_Statement, Any, bool]
 class Change:
     """One call. Its steps do no I/O, so that the synchronous and asynchronous drivers share them."""
 
-    def __init__(self, builder: InsertBuilder, call: Call, row: Row) -> None:
-        self._builder, self.call, self.row = builder, call, row
+    def __init__(self, builder: InsertBuilder, call: Call, target: Row | str | None) -> None:
+        """target has the type and unique key. For "stop", it can also be the result of lookup_id."""
+        self._builder, self.call, self.target = builder, call, target
+
+    def explain(self, error: Exception) -> None:
+        if isinstance(self.target, str):
+            self._builder.table.explain_lookup(error)
+        self._builder.table.explain_change(error)
 
     def run(self, db: Driver) -> bool:
         steps, result = self._steps(db.syntax), None
@@ -54,8 +62,10 @@ class Change:
         return step
 
     def _steps(self, syntax: Syntax) -> _Steps:
-        row, table = self.row, self._builder.table
-        assignments, args = self._assignments(syntax is Syntax.MYSQL)
+        if not isinstance(self.target, Row):
+            return self.target is not None and (yield from self._stop_by_id(syntax, self.target))
+        row, table = self.target, self._builder.table
+        assignments, args = self._assignments(row, syntax is Syntax.MYSQL)
 
         def update(where: str, *values: object) -> _Statement:
             after = f" SET {assignments} WHERE {where} AND {_CONDITIONS[self.call]}"
@@ -77,16 +87,21 @@ class Change:
         # The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
         return bool((yield update(where, *key)))
 
-    def _assignments(self, mysql: bool) -> tuple[str, list[object]]:
-        if self.call == "cancel":
-            now = MYSQL_NOW if mysql else "clock_timestamp()"
-            return (  # status is last, because on MySQL an assignment sees the earlier ones
-                f"cancel_requested_at = CASE WHEN status = 'RUNNING' THEN {now} END, "
-                f"done_at = CASE WHEN status <> 'RUNNING' THEN {now} END, "
-                "unique_kept = (unique_kept AND status = 'RUNNING'), "
-                "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END"
-            ), []
-        row, builder = self.row, self._builder
+    def _stop_by_id(self, syntax: Syntax, task_id: str) -> _Steps:
+        table, mysql = self._builder.table, syntax is Syntax.MYSQL
+        query = table.statement(syntax, "SELECT id FROM ", f" WHERE {has_id(mysql)}{NEWEST}")
+        found = yield _Statement(query, [task_id], is_query=True)
+        if not found:
+            return False
+        # The UPDATE checks the ID again, because a replacement may have taken the row.
+        # Without coalesce, MariaDB would use the index of task_id, and lock a range of it.
+        after = f" SET {_cancellation(mysql)} WHERE id = ? AND coalesce({has_id(mysql)}, false) AND {UNFINISHED}"
+        return bool((yield _Statement(table.statement(syntax, "UPDATE ", after), [found[0][0], task_id])))
+
+    def _assignments(self, row: Row, mysql: bool) -> tuple[str, list[object]]:
+        if self.call in ("cancel", "stop"):
+            return _cancellation(mysql), []
+        builder = self._builder
         values = {"available_at": time_argument(row, mysql)}
         rest = ", asked = asked + 1" if mysql else ""  # MySQL counts only the rows that change
         if self.call == "replace":
@@ -106,6 +121,20 @@ class Change:
             )
         bound = ", ".join(f"{name} = {builder.placeholder(name, mysql, row.delay > 0)}" for name in values)
         return bound + rest, list(values.values())
+
+
+def has_id(mysql: bool) -> str:
+    return "task_id = unhex(replace(?, '-', ''))" if mysql else "task_id = ?::uuid"
+
+
+def _cancellation(mysql: bool) -> str:
+    now = MYSQL_NOW if mysql else "clock_timestamp()"
+    return (  # status is last, because on MySQL an assignment sees the earlier ones
+        f"cancel_requested_at = CASE WHEN status = 'RUNNING' THEN {now} END, "
+        f"done_at = CASE WHEN status <> 'RUNNING' THEN {now} END, "
+        "unique_kept = (unique_kept AND status = 'RUNNING'), "
+        "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END"
+    )
 
 
 def _advance(steps: _Steps, result: object) -> _Statement | bool:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from typing import Any, Literal
 from uuid import UUID
 
-from ._changes import UNFINISHED
+from ._changes import NEWEST, UNFINISHED, has_id
 from ._errors import ValidationError
 from ._ids import parse_id
 from ._rows import Row
@@ -77,8 +77,7 @@ def status_query(table: Table, syntax: Syntax, lookup: Lookup) -> tuple[str, lis
     mysql = syntax is Syntax.MYSQL
     args: list[object]
     if isinstance(lookup, str):
-        where, args = "task_id = unhex(replace(?, '-', ''))" if mysql else "task_id = ?::uuid", [lookup]
-        where += " ORDER BY id + 0 DESC LIMIT 1"  # the addition prevents a scan of the primary key
+        where, args = has_id(mysql) + NEWEST, [lookup]
     elif mysql:
         where, args = "task_type = ? AND unique_now = ?", [lookup.type, f"{lookup.unique_key}."]
     else:

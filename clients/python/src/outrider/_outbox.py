@@ -86,6 +86,18 @@ class Outbox(BaseOutbox):
         """
         return self._apply(tx, self._change("cancel", Task(task_type, unique_key=unique_key)))
 
+    def stop_task_by_key(self, tx: object, task_type: str, unique_key: str | int | UUID) -> bool:
+        """Like cancel_task, but also ask a running task to stop, without waiting for it.
+
+        If its handler then fails, the task is canceled; if it succeeds, the task is complete.
+        Return False if no waiting, running or failed task has the type and unique key.
+        """
+        return self._apply(tx, self._change("stop", Task(task_type, unique_key=unique_key)))
+
+    def stop_task(self, tx: object, task_id: str | UUID) -> bool:
+        """Like stop_task_by_key, for the task that find_task returns. It also needs that call's privilege."""
+        return self._apply(tx, Change(self._tasks, "stop", lookup_id(task_id)))
+
     def move_task(
         self,
         tx: object,
@@ -138,7 +150,7 @@ class Outbox(BaseOutbox):
         try:
             return change.run(db)
         except Exception as error:
-            self._tasks.table.explain_change(error)
+            change.explain(error)
             raise
 
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
@@ -186,6 +198,14 @@ class AsyncOutbox(BaseOutbox):
         """See Outbox.cancel_task."""
         return self._apply(tx, self._change("cancel", Task(task_type, unique_key=unique_key)))
 
+    def stop_task_by_key(self, tx: object, task_type: str, unique_key: str | int | UUID) -> Coroutine[Any, Any, bool]:
+        """See Outbox.stop_task_by_key."""
+        return self._apply(tx, self._change("stop", Task(task_type, unique_key=unique_key)))
+
+    def stop_task(self, tx: object, task_id: str | UUID) -> Coroutine[Any, Any, bool]:
+        """See Outbox.stop_task."""
+        return self._apply(tx, Change(self._tasks, "stop", lookup_id(task_id)))
+
     def move_task(
         self,
         tx: object,
@@ -230,7 +250,7 @@ class AsyncOutbox(BaseOutbox):
             try:
                 return await change.run_async(db)
             except Exception as error:
-                self._tasks.table.explain_change(error)
+                change.explain(error)
                 raise
 
         return guarded(tx, apply)

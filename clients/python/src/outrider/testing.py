@@ -223,10 +223,15 @@ class _Recorder(BaseOutbox):
 
     def _record_change(self, change: Change) -> bool:
         """Treat every recorded task as waiting."""
-        given = _recorded_task(change.row)
+        if not isinstance(change.target, Row):
+            found = [i for i, task in enumerate(self.tasks) if task.id == change.target]
+            if found:
+                self._canceled.append(self.tasks.pop(found[-1]))
+            return bool(found)
+        given = _recorded_task(change.target)
         for i, task in enumerate(self.tasks):
             if (task.type, task.unique_key) == (given.type, given.unique_key):
-                if change.call == "cancel":
+                if change.call in ("cancel", "stop"):
                     self._canceled.append(self.tasks.pop(i))
                 elif change.call == "move":
                     self.tasks[i] = replace(task, available_at=given.available_at)

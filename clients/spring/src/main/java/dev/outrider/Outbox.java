@@ -61,6 +61,23 @@ public interface Outbox {
     throw unsupported("cancel");
   }
 
+  /**
+   * Like {@link #cancel}, but also asks a running task to stop, without waiting for it. If its
+   * handler then fails, the task is canceled; if it succeeds, the task is complete. Returns false
+   * if no waiting, running or failed task has the type and unique key.
+   */
+  default boolean stopTaskByKey(String type, Object uniqueKey) {
+    throw unsupported("stopTaskByKey");
+  }
+
+  /**
+   * Like {@link #stopTaskByKey}, for the task that {@link #findTask} returns. It also needs that
+   * call's privilege.
+   */
+  default boolean stopTask(UUID id) {
+    throw unsupported("stopTask");
+  }
+
   /** Makes a waiting task or a replacement due now. Returns false if there is none. */
   default boolean move(String type, Object uniqueKey) {
     return move(type, uniqueKey, Duration.ZERO);

@@ -95,6 +95,17 @@ public final class JdbcOutbox implements Outbox {
   }
 
   @Override
+  public boolean stopTaskByKey(String type, Object uniqueKey) {
+    return change("Outbox.stopTaskByKey", Task.of(type, null).unique(uniqueKey)).stop();
+  }
+
+  @Override
+  public boolean stopTask(UUID id) {
+    database.requireTransaction("Outbox.stopTask");
+    return TaskChange.stopById(database, id);
+  }
+
+  @Override
   public boolean move(String type, Object uniqueKey, Duration delay) {
     return change("Outbox.move", Task.of(type, null).unique(uniqueKey).delay(delay)).move();
   }

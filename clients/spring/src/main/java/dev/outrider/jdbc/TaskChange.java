@@ -5,9 +5,10 @@ import dev.outrider.internal.Row;
 import dev.outrider.jdbc.Insert.Assignment;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
-/** Cancels, moves or replaces the task that holds a row's type and unique key. */
+/** Cancels, stops, moves or replaces the task that holds a row's type and unique key. */
 final class TaskChange {
   static final String UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
   /** A + after the worker's name marks a running task whose row holds a replacement. */
@@ -34,14 +35,33 @@ final class TaskChange {
   }
 
   boolean cancel() {
-    String now = mysql ? Insert.MYSQL_NOW : "clock_timestamp()";
+    String condition = " AND (status <> 'RUNNING' OR " + REPLACED + ")";
+    return apply(new Update(List.of(), cancellation(database), condition));
+  }
+
+  boolean stop() {
+    return apply(new Update(List.of(), cancellation(database), ""));
+  }
+
+  /** The UPDATE checks the ID again, because a replacement may have taken the row. */
+  static boolean stopById(Database database, UUID id) {
+    var lookup = new TaskLookup(database);
+    // Without coalesce, MariaDB would use the index of task_id, and lock a range of it.
+    String sql = "UPDATE " + database.name(Table.TASKS)
+        + " SET " + String.join(", ", cancellation(database))
+        + " WHERE id = ? AND coalesce(" + lookup.hasId() + ", false) AND " + UNFINISHED;
+    Long rowId = lookup.rowId(id);
+    return rowId != null && database.update(Table.TASKS, sql, rowId, id.toString()) > 0;
+  }
+
+  private static List<String> cancellation(Database database) {
+    String now = database.dialect() == Dialect.MYSQL ? Insert.MYSQL_NOW : "clock_timestamp()";
     // The status is last, because on MySQL an assignment sees the earlier ones.
-    List<String> computed = List.of(
+    return List.of(
         "cancel_requested_at = CASE WHEN status = 'RUNNING' THEN " + now + " END",
         "done_at = CASE WHEN status <> 'RUNNING' THEN " + now + " END",
         "unique_kept = (unique_kept AND status = 'RUNNING')",
         "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END");
-    return apply(new Update(List.of(), computed, " AND (status <> 'RUNNING' OR " + REPLACED + ")"));
   }
 
   boolean move() {

@@ -33,6 +33,8 @@ final class TaskLookup {
       "lower(insert(insert(insert(insert(hex(task_id),"
           + " 9, 0, '-'), 14, 0, '-'), 19, 0, '-'), 24, 0, '-'))",
       Insert.MYSQL_NOW, "available_at", "CAST(error AS BINARY)", "CAST(result AS BINARY)");
+  /** The addition prevents a scan of the primary key. */
+  private static final String NEWEST = " ORDER BY id + 0 DESC LIMIT 1";
   private static final String GRANT =
       "grant SELECT on the table: outrider migrate grants --with task-lookup";
 
@@ -45,9 +47,18 @@ final class TaskLookup {
   }
 
   Optional<TaskStatus> byId(UUID id) {
-    String where = mysql ? "task_id = unhex(replace(?, '-', ''))" : "task_id = ?::uuid";
-    // The addition prevents a scan of the primary key.
-    return find(where + " ORDER BY id + 0 DESC LIMIT 1", id.toString());
+    return find(hasId() + NEWEST, id.toString());
+  }
+
+  @Nullable Long rowId(UUID id) {
+    String sql = "SELECT id FROM " + database.name(Table.TASKS) + " WHERE " + hasId() + NEWEST;
+    return database
+        .queryWithGrant(Table.TASKS, GRANT, sql, (row, n) -> row.getLong(1), id.toString())
+        .stream().findFirst().orElse(null);
+  }
+
+  String hasId() {
+    return mysql ? "task_id = unhex(replace(?, '-', ''))" : "task_id = ?::uuid";
   }
 
   Optional<TaskStatus> byKey(Row<Task> row) {

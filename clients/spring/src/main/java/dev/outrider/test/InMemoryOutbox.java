@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
@@ -73,6 +74,22 @@ public final class InMemoryOutbox implements Outbox, RecordedMessages {
     tasks.stream().filter(task -> holdsKey(task, row)).forEach(canceled::add);
     tasks.removeIf(task -> holdsKey(task, row));
     return uniqueKeys.remove(List.of(type, row.key()));
+  }
+
+  @Override
+  public boolean stopTaskByKey(String type, Object uniqueKey) {
+    return cancel(type, uniqueKey);
+  }
+
+  @Override
+  public synchronized boolean stopTask(UUID id) {
+    Optional<RecordedTask> found = newest(tasks, task -> id.equals(task.getId()));
+    found.ifPresent(task -> {
+      tasks.remove(task);
+      canceled.add(task);
+      uniqueKeys.remove(Arrays.asList(task.getType(), task.getUniqueKey()));
+    });
+    return found.isPresent();
   }
 
   @Override

@@ -18,7 +18,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.dao.DataAccessException;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.support.TransactionTemplate;
 
 class TaskLookupTest {
   private static final Instant AT = Instant.parse("2040-02-03T04:05:06.000789Z");
@@ -58,6 +60,14 @@ class TaskLookupTest {
     outbox.cancel("Lookup", TEXT);
     assertThat(outbox.findTaskByKey("Lookup", TEXT)).isEmpty();
     assertThat(outbox.findTask(second)).hasValue(new TaskStatus(second, State.CANCELED, 0, AT, null, null));
+
+    outbox.enqueue(task.id(first));
+    assertThat(outbox.stopTask(first)).isTrue();
+    assertThat(outbox.stopTask(first)).isFalse();
+    assertThat(outbox.findTask(first)).map(TaskStatus::state).hasValue(State.CANCELED);
+    assertThat(outbox.enqueue(task.id(UUID.randomUUID()))).isTrue();
+    assertThat(outbox.stopTaskByKey("Lookup", TEXT)).isTrue();
+    assertThat(outbox.stopTaskByKey("Lookup", TEXT)).isFalse();
   }
 
   @ParameterizedTest
@@ -81,6 +91,33 @@ class TaskLookupTest {
       assertThat(app.findTask(id)).hasValue(new TaskStatus(id, State.RETRYING, 2, AT, TEXT, null));
       db.jdbc().update("update outbox_tasks set status = 'DONE', result = ?", TEXT);
       assertThat(app.findTaskByKey("T", 7)).hasValue(new TaskStatus(id, State.COMPLETED, 2, AT, null, TEXT));
+    } finally {
+      admin.execute("drop user " + user);
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void stopsARunningTaskWithThePrintedGrants(Server server) {
+    UUID id = UUID.randomUUID();
+    String user = "app_" + Long.toHexString(id.getLeastSignificantBits());
+    var admin = TestDatabase.shared(server).jdbc();
+    admin.execute("create user " + user);
+    try (TestDatabase db = TestDatabase.empty(server)) {
+      db.migrate("--set", "tasks");
+      grant(db, user, "tasks");
+      var source = new DriverManagerDataSource(db.jdbcUrl().replaceFirst("user=.*", "user=" + user));
+      var transactions = new TransactionTemplate(new DataSourceTransactionManager(source));
+      Outbox app = outbox(source);
+      transactions.execute(tx -> app.enqueue(Task.of("T", null).id(id).unique(7)));
+      db.jdbc().update("update outbox_tasks set status = 'RUNNING', claimed_by = 'w'");
+      transactions.execute(tx -> assertThat(app.stopTaskByKey("T", 7)).isTrue());
+      assertThatThrownBy(() -> transactions.execute(tx -> app.stopTask(id))).hasMessageContaining("--with task-lookup");
+
+      grant(db, user, "task-lookup");
+      assertThat(app.findTask(id)).map(TaskStatus::state).hasValue(State.CANCEL_REQUESTED);
+      assertThatThrownBy(() -> app.stopTask(id)).hasMessageContaining("Outbox.stopTask");
+      transactions.execute(tx -> assertThat(app.stopTask(id)).isTrue());
     } finally {
       admin.execute("drop user " + user);
     }

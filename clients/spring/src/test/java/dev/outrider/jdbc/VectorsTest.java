@@ -75,9 +75,14 @@ class VectorsTest {
       var database = new Database(scripted(test.at("/config/dialect").asText(), statements), null);
       var encoder = new RowEncoder(CODEC, Limits.DEFAULT, false, () -> null, (task, body) -> {});
       Supplier<Boolean> call = () -> {
+        if (test.get("call").asText().equals("stopById")) {
+          String id = test.at("/task/id").asText(); // the type UUID excludes a malformed ID
+          return id.length() == 36 && TaskChange.stopById(database, UUID.fromString(id));
+        }
         var change = new TaskChange(database, PayloadColumn.BYTEA, encoder.keyedTask(task(test.get("task"))));
         return switch (test.get("call").asText()) {
           case "cancel" -> change.cancel();
+          case "stop" -> change.stop();
           case "move" -> change.move();
           default -> change.replace();
         };

@@ -1,0 +1,71 @@
+package outrider
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+)
+
+// StopTaskByKey is like CancelTask, but also asks a running task to stop, as outrider skip does. It
+// returns false if no waiting, running or failed task has the type and unique key.
+//
+// It does not wait for the handler, which learns of the request after the commit. If the handler then
+// fails, the task is canceled and not retried; if it succeeds, the task is complete. The task holds
+// its key until then, and with Once also afterwards. See CancelTask for the requirements.
+func (o *Outbox) StopTaskByKey(ctx context.Context, tx Execer, taskType, unique string) (found bool, err error) {
+	r, err := o.keyedRow(ctx, tx, "StopTaskByKey", &Task{Type: taskType, Unique: unique})
+	if err != nil {
+		return false, err
+	}
+	return o.tasks.change(ctx, tx, r, o.tasks.cancellation(""))
+}
+
+// StopTask is like StopTaskByKey, for the task that FindTask returns. It returns false if id is not
+// a UUID. It also needs what FindTask needs: a tx that can run a query, and the feature task-lookup.
+func (o *Outbox) StopTask(ctx context.Context, tx Execer, id string) (found bool, err error) {
+	if err := o.checkWrite(ctx, tx, "StopTask"); err != nil {
+		return false, err
+	}
+	id, invalid := ParseID(id)
+	if invalid != nil {
+		return false, nil //nolint:nilerr // no task has such an ID
+	}
+	return o.tasks.stopByID(ctx, tx, id)
+}
+
+// stopByID updates by primary key, which locks no range of an index on MySQL.
+func (o *Outbox) stopByID(ctx context.Context, tx Execer, id string) (bool, error) {
+	u := o.cancellation("")
+	u.WriteString(" WHERE id = ")
+	if _, recorder := tx.(lockless); recorder || u.dialect == SQLite { // on SQLite, a write after a read cannot wait for the lock
+		u.WriteString("(")
+		o.writeRowQuery(&u.statement, id)
+		u.WriteString(")")
+	} else {
+		var rowID int64
+		query := &statement{dialect: u.dialect}
+		o.writeRowQuery(query, id)
+		err := scanRow(ctx, tx, []any{&rowID}, query)
+		if errors.Is(err, sql.ErrNoRows) {
+			return false, nil
+		}
+		if err != nil {
+			return false, o.explainLookup(fmt.Errorf("outrider: find a task in %s: %w", o.table, err))
+		}
+		u.param(rowID, "")
+	}
+	// A replacement may have taken the row since the query.
+	// Without coalesce, MariaDB would use the index of task_id, and lock a range of it.
+	u.WriteString(" AND coalesce(")
+	u.writeTaskID(id)
+	u.WriteString(", false)")
+	return o.update(ctx, tx, u.end())
+}
+
+// writeRowQuery writes the query for the row ID of a task.
+func (o *Outbox) writeRowQuery(s *statement, id string) {
+	s.WriteString("SELECT id FROM " + o.table + " WHERE ")
+	s.writeTaskID(id)
+	s.WriteString(newest)
+}
