@@ -2,11 +2,7 @@ package state
 
 import (
 	"database/sql"
-	"encoding/binary"
-	"math"
-	"slices"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
@@ -38,6 +34,10 @@ type DeliveryState struct {
 	Starts                   int // crashes while it was the only event in flight
 	RecoveryBatch            int // after a crash, the largest claim that may contain it
 	Class, Message           string
+
+	// An isolated row can save what the database has refused: an outcome, or the result of a task.
+	refused       *refusedOutcome
+	refusedResult string
 }
 
 // NewState returns a DeliveryState for a row, with an empty State.
@@ -129,30 +129,12 @@ func (s *StateSet) Blocks(eventKey string, key mapping.SortKey) bool {
 	return head != nil && (!head.Isolated() || s.keys.Precedes(head.Key, key))
 }
 
-// DeliveryStates reads and writes the rows of {exceptions} that belong to one source.
-type DeliveryStates struct {
-	m      *mapping.Mapping
-	source string
-}
+// DeliveryStates reads and writes the delivery state rows of one table.
+type DeliveryStates struct{ recordTable[*DeliveryState] }
 
-const stateColumns = `row_id, event_key, lane, state, live, holds, slow, due_at, attempts, waited, starts, together, again, class, message, last_failed`
-
-// each calls f for each row that follows FROM in a query.
-func (s *DeliveryStates) each(q sqldb.Querier, f func(*DeliveryState), from string, args []any) error {
-	return q.Rows(scanStates(f), `select `+stateColumns+` from `+from, append([]any{s.source}, args...)...)
-}
-
-// scanStates returns a function that scans stateColumns and further columns, and calls f.
-func scanStates(f func(*DeliveryState), more ...any) func(*sql.Rows) error {
-	return func(r *sql.Rows) error {
-		x := &DeliveryState{}
-		var key, eventKey []byte
-		err := r.Scan(append([]any{&key, &eventKey, &x.Lane, &x.State, &x.Live, &x.BlocksKey, &x.Slow, &x.Due, &x.Attempts, &x.Waited, &x.Starts,
-			&x.RecoveryBatch, &x.Redeliver, &x.Class, &x.Message, &x.LastFailure}, more...)...)
-		x.Key, x.EventKey = mapping.SortKey(key), string(eventKey)
-		f(x)
-		return err
-	}
+// Put inserts or replaces rows. An existing row keeps its EventKey and Lane.
+func (s *DeliveryStates) Put(t *Tx, states []*DeliveryState) error {
+	return s.put(t, states, `state`, `live`, `holds`, `slow`, `due_at`, `attempts`, `waited`, `starts`, `together`, `again`, `class`, `message`, `last_failed`)
 }
 
 // ByLive returns {exceptions} with the hint for its index on source and live. MySQL otherwise
@@ -163,97 +145,7 @@ func (s *DeliveryStates) ByLive() string {
 
 // EachLive calls f for each live row. more is empty, or further conditions beginning with " and ".
 func (s *DeliveryStates) EachLive(q sqldb.Querier, f func(*DeliveryState), more string, args ...any) error {
-	return s.each(q, f, s.ByLive()+` where source = ? and live = 1`+more, args)
-}
-
-// Read returns the delivery state of some rows. lock is a locking clause or "".
-func (s *DeliveryStates) Read(q sqldb.Querier, keys []mapping.SortKey, lock string) (map[mapping.SortKey]*DeliveryState, error) {
-	states := map[mapping.SortKey]*DeliveryState{}
-	maxList := 999 // MariaDB converts a longer list to a join, which reads all rows of the source
-	if s.m.Kind() == outrider.Postgres {
-		maxList = mapping.MaxBatch
-	}
-	for chunk := range slices.Chunk(slices.Sorted(slices.Values(keys)), maxList) {
-		// A range is much cheaper to plan than a list, but would lock other rows.
-		where, args := `row_id between ? and ?`, []any{[]byte(chunk[0]), []byte(chunk[len(chunk)-1])}
-		if lock != `` || !dense(chunk) {
-			where, args = s.In(chunk)
-		}
-		err := s.each(q, func(x *DeliveryState) {
-			if _, wanted := slices.BinarySearch(chunk, x.Key); wanted {
-				states[x.Key] = x
-			}
-		}, s.m.ForceIndex(`{exceptions}`, `primary`)+` where source = ? and `+where+lock, args)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return states, nil
-}
-
-// dense reports whether sorted keys are integer IDs that fill at least half of their range.
-func dense(keys []mapping.SortKey) bool {
-	first, last := []byte(keys[0]), []byte(keys[len(keys)-1])
-	return len(keys) > 1 && len(first) == 8 && len(last) == 8 && binary.BigEndian.Uint64(last)-binary.BigEndian.Uint64(first) < 2*uint64(len(keys))
-}
-
-// In returns the condition on row_id for some rows. There must be at least one.
-func (s *DeliveryStates) In(keys []mapping.SortKey) (string, []any) {
-	values := make([]any, len(keys))
-	for i, key := range keys {
-		values[i] = []byte(key)
-	}
-	return s.m.InList(`row_id`, `bytea`, values)
-}
-
-// batchAfter returns the next MaintenanceBatch rows.
-func (s *DeliveryStates) batchAfter(q sqldb.Querier, after mapping.SortKey) ([]mapping.SortKey, error) {
-	return ReadKeys(q, `select row_id from {exceptions} where source = ? and row_id > ? order by row_id limit ?`, s.source, []byte(after), MaintenanceBatch)
-}
-
-// Put inserts or replaces rows.
-func (s *DeliveryStates) Put(t *Tx, states []*DeliveryState) error {
-	const columns = 17
-	for chunk := range slices.Chunk(states, 500) {
-		args := make([]any, 0, columns*len(chunk))
-		for _, x := range chunk {
-			args = append(args, s.source, []byte(x.Key), []byte(x.EventKey), x.Lane, x.State, sqldb.Bit(x.Live), sqldb.Bit(x.BlocksKey), sqldb.Bit(x.Slow), x.Due,
-				min(x.Attempts, math.MaxInt32), x.Waited, x.Starts, x.RecoveryBatch, sqldb.Bit(x.Redeliver), x.Class, x.Message, x.LastFailure)
-		}
-		_, err := t.Exec(`insert into {exceptions} (source, `+stateColumns+`) values `+sqldb.Placeholders(len(chunk), columns)+
-			t.Upsert(`source, row_id`, `state`, `live`, `holds`, `slow`, `due_at`, `attempts`, `waited`, `starts`, `together`, `again`,
-				`class`, `message`, `last_failed`), args...)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Update applies a SET clause to some rows.
-func (s *DeliveryStates) Update(t *Tx, keys []mapping.SortKey, set string, args ...any) error {
-	return s.exec(t, keys, `update {exceptions} set `+set, args)
-}
-
-// Delete deletes some rows.
-func (s *DeliveryStates) Delete(t *Tx, keys []mapping.SortKey) error {
-	return s.exec(t, keys, `delete from {exceptions}`, nil)
-}
-
-// DeleteAll deletes all rows of the source.
-func (s *DeliveryStates) DeleteAll(t *Tx) error {
-	_, err := t.Exec(`delete from {exceptions} where source = ?`, s.source)
-	return err
-}
-
-func (s *DeliveryStates) exec(t *Tx, keys []mapping.SortKey, statement string, args []any) error {
-	for chunk := range slices.Chunk(keys, mapping.MaxBatch) {
-		in, list := s.In(chunk)
-		if _, err := t.Exec(statement+` where source = ? and `+in, slices.Concat(args, []any{s.source}, list)...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.each(q, func(r record) { f(decodeState(r)) }, s.ByLive()+` where source = ? and live = 1`+more, args)
 }
 
 // LockedRow is a row without its content.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -15,12 +14,12 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Values of a flag's State.
+// Values of flagRecord.reason.
 const (
 	flagOverridden = "OVERRIDDEN" // the row has an override
 	FlagRestored   = "RESTORED"   // the row can be FAILED although it has just become pending
-	flagChanged    = "CHANGED"    // the row changed during a delivery; in any flag, Attempts counts these changes
-	flagReplayed   = "REPLAYED"   // an operator replayed the row; in any flag, LastFailure is the time of that
+	flagChanged    = "CHANGED"    // the row changed during a delivery
+	flagReplayed   = "REPLAYED"   // an operator replayed the row
 )
 
 // OnlyDestination is the destination in outbox_overrides and in delivery records. It is not the
@@ -29,18 +28,17 @@ const OnlyDestination = ""
 
 // Flags mark the rows for which a claim needs a second query, such as those that an operator has
 // edited. They are stored in {exceptions} under a source of their own, because every relay can read
-// that table. A flag's EventKey is the stored event ID, in case the row ID is reused. See
-// docs/internals/row-store.md.
+// that table. See docs/internals/row-store.md.
 type Flags struct {
 	m         *mapping.Mapping
 	states    *DeliveryStates
-	flags     *DeliveryStates
+	flags     *recordTable[*flagRecord]
 	overrides override.Table
 	swept     mapping.SortKey // the last flag that Sweep checked
 }
 
 func newFlags(m *mapping.Mapping, states *DeliveryStates) *Flags {
-	return &Flags{m: m, states: states, flags: &DeliveryStates{m: m, source: "flags of " + m.Source},
+	return &Flags{m: m, states: states, flags: &recordTable[*flagRecord]{m, "flags of " + m.Source, decodeFlag},
 		overrides: override.Table{Dialect: m.Kind(), Source: m.Source}}
 }
 
@@ -61,21 +59,18 @@ func (f *Flags) QueueLast(t *Tx, key *[]byte) error {
 }
 
 // Put flags rows.
-func (f *Flags) Put(t *Tx, flag string, rows []*Row) error {
-	if len(rows) == 0 {
-		return nil
+func (f *Flags) Put(t *Tx, reason string, rows []*Row) error {
+	if reason == FlagRestored { // any existing flag has the same effect, and stays unchanged
+		return f.flags.put(t, flagsOf(rows, reason, 0), `live`)
 	}
-	var args []any
+	return f.flags.put(t, flagsOf(rows, reason, 0), columnReason, columnEventID)
+}
+
+func flagsOf(rows []*Row, reason string, replayedAt int64) (flags []*flagRecord) {
 	for _, r := range rows {
-		args = append(args, f.flags.source, []byte(r.Key), []byte(r.StoredID), flag, 0, 0, 0)
+		flags = append(flags, &flagRecord{key: r.Key, reason: reason, eventID: r.StoredID, replayedAt: replayedAt})
 	}
-	replaced := []string{`state`, `event_key`}
-	if flag == FlagRestored { // any existing flag has the same effect
-		replaced = []string{`live`}
-	}
-	_, err := t.Exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds) values `+
-		sqldb.Placeholders(len(rows), len(args)/len(rows))+t.Upsert(`source, row_id`, replaced...), args...)
-	return err
+	return flags
 }
 
 // PutReplays records that an operator made rows pending, so that their confirmations still apply
@@ -84,14 +79,11 @@ func (f *Flags) PutReplays(t *Tx, rows []*Row) error {
 	if len(rows) == 0 || !f.m.Fingerprint.Tracked {
 		return nil
 	}
-	var args []any
-	for _, r := range rows {
-		args = append(args, f.flags.source, []byte(r.Key), []byte(r.StoredID), flagReplayed)
+	var now int64
+	if err := t.Row([]any{&now}, `select `+t.Now()); err != nil {
+		return err
 	}
-	values := strings.Repeat(`, (?, ?, ?, ?, 0, 0, 0, `+t.Now()+`)`, len(rows))[2:]
-	_, err := t.Exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds, last_failed) values `+
-		values+t.Upsert(`source, row_id`, `last_failed`), args...)
-	return err
+	return f.flags.put(t, flagsOf(rows, flagReplayed, now), columnReplayedAt)
 }
 
 // Flag is the history of a flagged row.
@@ -105,7 +97,7 @@ func (f *Flags) Read(q sqldb.Querier, keys []mapping.SortKey) (map[mapping.SortK
 	stored, err := f.flags.Read(q, keys, ``)
 	flags := make(map[mapping.SortKey]Flag, len(stored))
 	for key, x := range stored {
-		flags[key] = Flag{ByOperator: x.State != flagChanged || x.LastFailure != 0, ReplayedAt: x.LastFailure}
+		flags[key] = Flag{ByOperator: x.reason != flagChanged || x.replayedAt != 0, ReplayedAt: x.replayedAt}
 	}
 	return flags, err
 }
@@ -154,12 +146,12 @@ func (f *Flags) Apply(t *Tx, rows ...*Row) error {
 	flags, err := f.flags.Read(t, KeysOf(rows), ``)
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool {
 		flag := flags[r.Key]
-		if flag == nil || flag.EventKey != r.StoredID {
+		if flag == nil || flag.eventID != r.StoredID {
 			return true
 		}
-		r.revise(flag.Attempts)
-		r.Confirmed = flag.Starts
-		return flag.State != flagOverridden
+		r.revise(flag.revision)
+		r.Confirmed = flag.confirmed
+		return flag.reason != flagOverridden
 	})
 	if err != nil || len(rows) == 0 {
 		return err
@@ -219,7 +211,7 @@ func (f *Flags) Delete(t *Tx, keys []mapping.SortKey) error {
 	if err := f.flags.Delete(t, keys); err != nil {
 		return err
 	}
-	if keys = slices.DeleteFunc(keys, func(key mapping.SortKey) bool { return flags[key].State != flagOverridden }); len(keys) == 0 {
+	if keys = slices.DeleteFunc(keys, func(key mapping.SortKey) bool { return flags[key].reason != flagOverridden }); len(keys) == 0 {
 		return nil
 	}
 	if err := checkOverridesVisible(t); err != nil {

@@ -69,7 +69,7 @@ func (s *Isolation) Write(ctx context.Context, db *DB, f func(*Tx) error) error 
 	for _, x := range isolated {
 		message := "row isolated as FAILED; correct the cause, then retry or skip it"
 		switch {
-		case x.Class == ClassUpdateRejected && x.Waited != outcomeNotSaved:
+		case x.refused != nil:
 			message = "row isolated as FAILED; correct the cause, and its outcome is recorded automatically"
 		case x.Class == ClassClaimRejected:
 			message = "row isolated as FAILED; correct the cause, and it is tried again automatically"
@@ -128,7 +128,7 @@ func (s *Isolation) limitUncertain(t *Tx) error {
 func (s *Isolation) Recheck(ctx context.Context, db *DB, limit int, write OutcomeWriter) error {
 	source := s.m.Source
 	var n int
-	err := db.Row(ctx, []any{&n}, `select count(*) from (`+IsolatedRows+` and (class <> ? or `+hasSavedOutcome+`) limit 1) isolated`, source, ClassUpdateRejected)
+	err := db.Row(ctx, []any{&n}, `select count(*) from (`+IsolatedRows+` and (class <> ? or `+hasRefusedOutcome+`) limit 1) isolated`, source, ClassUpdateRejected)
 	if err != nil || n == 0 {
 		return err
 	}

@@ -49,8 +49,8 @@ func (s *DeliveryStates) Live(lanes store.LaneSet) *LiveStates {
 func (l *LiveStates) Read(q sqldb.Querier) (*StateSet, error) {
 	set := NewStateSet(l.states.m.Keys)
 	var hash int64
-	return set, q.Rows(scanStates(func(x *DeliveryState) {
-		set.Add(x)
+	return set, q.Rows(scanRecords(func(r record) {
+		set.Add(decodeState(r))
 		set.Checksum ^= hash
 	}, &hash), `select `+stateColumns+`, `+l.hash+` from `+l.from)
 }

@@ -48,11 +48,11 @@ type Outbox struct {
 // NewOutbox connects the writers of a table. presence may be nil.
 func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, log *slog.Logger) *Outbox {
 	o := &Outbox{Mapping: m, DB: &DB{db}, Background: &DB{background}, Log: log}
-	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{m: m, source: m.Source}, &Claims{m}
+	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{recordTable[*DeliveryState]{m, m.Source, decodeState}}, &Claims{m}
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.Flags = newFlags(m, o.States)
-	o.Troubles = Troubles{&DeliveryStates{m: m, source: "troubles of " + m.Source}}
+	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}
 	o.Sources = &Sources{m: m, done: o.Done}
 	o.Relays = newRelays(m, o.Background, presence)
 	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}

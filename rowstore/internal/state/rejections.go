@@ -34,8 +34,7 @@ func (r *Rejection) message() string {
 	case r.Class == ClassCompletionRejected:
 		return "completed, and will not be repeated, but the row could not be updated: " + r.err.Error()
 	case r.outcome.Class != "" || r.outcome.Message != "":
-		cause := r.err.Error()
-		return cause[:min(len(cause), store.MaxMessage/2)] + attemptSeparator + r.outcome.Class + ": " + r.outcome.Message
+		return withAttemptError(r.err.Error(), r.outcome.Class, r.outcome.Message)
 	}
 	return r.err.Error()
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
@@ -161,26 +160,24 @@ func (v *Revisions) Count(t *Tx, changed []ChangedRow) error {
 	flags := v.flags.flags
 	counted := slices.DeleteFunc(slices.Clone(changed), func(c ChangedRow) bool { return c.Current.StoredID != c.Sent.StoredID })
 	for chunk := range slices.Chunk(counted, 500) {
-		var args []any
+		var counts []*flagRecord
 		ids := map[mapping.SortKey]string{}
 		for _, c := range chunk {
 			ids[c.Current.Key] = c.Current.StoredID
-			args = append(args, flags.source, []byte(c.Current.Key), []byte(c.Current.StoredID), flagChanged, 0, 0, 0, c.Sent.Revision+1)
+			counts = append(counts, &flagRecord{key: c.Current.Key, reason: flagChanged, eventID: c.Current.StoredID, revision: c.Sent.Revision + 1})
 		}
 		// A flag with an earlier event ID would not apply to the row, so the change would not be counted.
 		stale, err := flags.Read(t, slices.Collect(maps.Keys(ids)), t.ForUpdate())
 		if err != nil {
 			return err
 		}
-		maps.DeleteFunc(stale, func(key mapping.SortKey, x *DeliveryState) bool {
-			return x.EventKey == ids[key] || x.State == flagOverridden
+		maps.DeleteFunc(stale, func(key mapping.SortKey, x *flagRecord) bool {
+			return x.eventID == ids[key] || x.reason == flagOverridden
 		})
 		if err := flags.Delete(t, slices.Collect(maps.Keys(stale))); err != nil {
 			return err
 		}
-		_, err = t.Exec(`insert into {exceptions} (source, row_id, event_key, state, lane, live, holds, attempts) values `+
-			sqldb.Placeholders(len(chunk), len(args)/len(chunk))+t.Upsert(`source, row_id`, `attempts`), args...)
-		if err != nil {
+		if err := flags.put(t, counts, columnRevision); err != nil {
 			return err
 		}
 	}
@@ -195,7 +192,7 @@ func (v *Revisions) confirm(t *Tx, rows []*Row, changed []ChangedRow) error {
 			keys = append(keys, r.Key)
 		}
 	}
-	return v.flags.flags.Update(t, keys, `starts = attempts`)
+	return v.flags.flags.Update(t, keys, columnConfirmed+` = `+columnRevision)
 }
 
 // FailedNow is a DeliveryState.LastFailure that the writer replaces with the database's time.

@@ -3,26 +3,11 @@ package state
 import (
 	"database/sql"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
-)
-
-// An isolated row has no other use for DeliveryState.Waited, so that field saves the outcome that the
-// database has refused. A positive value is the delay of a retry. These values are stored.
-const (
-	outcomeNotSaved  = 0
-	outcomeReleased  = -1
-	outcomeFailed    = -2
-	outcomeDiscarded = -3
-	outcomeResult    = -4 // a success; see saveResult
-
-	hasSavedOutcome = `waited <> 0 and class = '` + ClassUpdateRejected + `'`
-	// attemptSeparator precedes the class and the message of the outcome in DeliveryState.Message.
-	attemptSeparator = "; the last attempt failed with: "
 )
 
 // savedBatch is the number of saved outcomes that one recheck writes.
@@ -45,39 +30,22 @@ func (x *DeliveryState) saveOutcome(why *Rejection) {
 	if why.ofTask { // a deferral returns its attempt
 		x.Attempts = why.outcome.Attempts
 	}
-	switch why.outcome.State {
-	case store.Waiting:
-		x.Waited = max(1, storekit.CeilMicros(why.outcome.Due))
-	case store.Failed:
-		x.Waited = outcomeFailed
-	case store.Discarded:
-		x.Waited = outcomeDiscarded
-	default:
-		x.Waited = outcomeReleased
-	}
+	o := why.outcome
+	x.refused = &refusedOutcome{state: o.State, delay: storekit.CeilMicros(o.Due), class: o.Class, message: o.Message}
 }
 
 // savedOutcome returns the outcome with the delay that remains at a time of the database.
 func (x *DeliveryState) savedOutcome(now int64) store.Outcome {
-	o := store.Outcome{Attempts: x.Attempts, Free: !x.BlocksKey}
-	_, failure, _ := strings.Cut(x.Message, attemptSeparator)
-	o.Class, o.Message, _ = strings.Cut(failure, ": ")
-	switch x.Waited {
-	case outcomeReleased:
-		o.State = store.Pending
-	case outcomeFailed:
-		o.State = store.Failed
-	case outcomeDiscarded:
-		o.State = store.Discarded
-	default:
-		o.State, o.Due = store.Waiting, time.Duration(max(0, x.LastFailure+x.Waited-now))*time.Microsecond
+	o := store.Outcome{State: x.refused.state, Attempts: x.Attempts, Free: !x.BlocksKey, Class: x.refused.class, Message: x.refused.message}
+	if o.State == store.Waiting {
+		o.Due = time.Duration(max(0, x.LastFailure+x.refused.delay-now)) * time.Microsecond
 	}
 	return o
 }
 
 // writeSaved writes the saved outcomes that were checked least recently.
 func (s *Isolation) writeSaved(t *Tx, write OutcomeWriter) error {
-	keys, err := ReadKeys(t, IsolatedRows+` and `+hasSavedOutcome+` order by due_at, row_id limit ?`+t.SkipLocked(), s.m.Source, savedBatch)
+	keys, err := ReadKeys(t, IsolatedRows+` and `+hasRefusedOutcome+` order by due_at, row_id limit ?`+t.SkipLocked(), s.m.Source, savedBatch)
 	if err != nil || len(keys) == 0 {
 		return err
 	}
@@ -108,7 +76,7 @@ func (s *Isolation) lockSaved(t *Tx, keys []mapping.SortKey) (saved []SavedOutco
 	in, args := m.Keys.In(keys)
 	err = t.Rows(func(r *sql.Rows) error {
 		err := r.Scan(dest...)
-		if x := states[scanner.Key()]; x != nil && claimedAt.Int64 <= x.LastFailure+dueTolerance {
+		if x := states[scanner.Key()]; x != nil && x.refused != nil && claimedAt.Int64 <= x.LastFailure+dueTolerance {
 			saved = append(saved, SavedOutcome{x, x.savedOutcome(now)})
 		}
 		return err
@@ -124,14 +92,14 @@ func (s *Isolation) WriteEventOutcomes(t *Tx, saved []SavedOutcome) error {
 		change := s.rows.undeliveredChange(Undelivered{Row: &mapping.Row{}, Outcome: o})
 		switch o.State {
 		case store.Waiting:
-			x.State, x.Due = Waiting, x.LastFailure+x.Waited
+			x.State, x.Due = Waiting, x.LastFailure+x.refused.delay
 		case store.Failed:
 			x.Due = 0
 		default:
 			change = s.rows.Change().Release()
 			x.State, x.Due, x.Redeliver = Pending, 0, true
 		}
-		x.Class, x.Message, x.Waited = o.Class, o.Message, 0
+		x.Class, x.Message, x.refused = o.Class, o.Message, nil
 		x.SetBlocking(s.m.Spec, o.Free)
 		changes[i], states[i] = RowChange{x.Key, change}, x
 	}

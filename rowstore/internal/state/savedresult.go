@@ -5,8 +5,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// saveResult saves the result of a task whose success the database has refused. Such a row blocks no
-// key, so the result takes the place of EventKey, which is the only field that is long enough.
+// saveResult saves the result of a task whose success the database has refused.
 func (x *DeliveryState) saveResult(m *mapping.Mapping, why *Rejection) {
 	result := why.outcome.Message
 	if !why.ofTask || why.Class != ClassCompletionRejected || result == "" || !storesResults(m) {
@@ -16,7 +15,7 @@ func (x *DeliveryState) saveResult(m *mapping.Mapping, why *Rejection) {
 	if m.Columns[m.Result].IsJSON() {
 		length = maxJSONBytes + 1 // Change.Result must still see that it is too long
 	}
-	x.Waited, x.EventKey = outcomeResult, Truncate(result, length)
+	x.refusedResult = Truncate(result, length)
 }
 
 func storesResults(m *mapping.Mapping) bool { return m.Result != "" && m.Delivered == mapping.ByMark }
@@ -30,8 +29,8 @@ func (s *Isolation) complete(t *Tx, keys []mapping.SortKey) error {
 	}
 	var changes []RowChange
 	for _, key := range keys {
-		if x := states[key]; x != nil && x.Waited == outcomeResult && storesResults(s.m) {
-			changes = append(changes, RowChange{key, s.rows.Change().Finish(store.Published).Result(x.EventKey)})
+		if x := states[key]; x != nil && x.refusedResult != "" && storesResults(s.m) {
+			changes = append(changes, RowChange{key, s.rows.Change().Finish(store.Published).Result(x.refusedResult)})
 		}
 	}
 	if err := s.rows.UpdateEach(t, changes, s.completable()); err != nil {
