@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -254,7 +255,7 @@ func (s *Sink) verdict(resp *http.Response) sink.Result {
 	case code == http.StatusRequestEntityTooLarge:
 		r.Class = sink.ClassOversize
 	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable:
-		r.Status, r.Class, r.RetryAfter = sink.Retry, sink.ClassThrottled, retryAfter(resp.Header.Get("Retry-After"), s.now())
+		r.Status, r.Class, r.RetryAfter = sink.Retry, sink.ClassThrottled, backoff.RetryAfter(resp.Header.Get("Retry-After"), s.now())
 	case code == http.StatusBadGateway, code == http.StatusGatewayTimeout: // what stands behind it may have got the message
 		r.Status, r.Class = sink.Unknown, sink.ClassTimeout
 	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code >= 500:
@@ -330,19 +331,4 @@ func (s *Sink) evidence(resp *http.Response) string {
 		return ""
 	}
 	return ": " + text
-}
-
-// longest is the longest wish that is heard: one may be a mistake.
-const longest = time.Hour
-
-// retryAfter reads a wish in either of its forms: seconds, or a date. 0: there is none that
-// makes sense.
-func retryAfter(wish string, now time.Time) time.Duration {
-	wait := time.Duration(0)
-	if seconds, err := strconv.ParseFloat(strings.TrimSpace(wish), 64); err == nil {
-		wait = time.Duration(min(seconds, longest.Seconds()) * float64(time.Second))
-	} else if at, err := http.ParseTime(wish); err == nil {
-		wait = at.Sub(now)
-	}
-	return min(max(wait, 0), longest)
 }

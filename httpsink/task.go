@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
@@ -88,6 +89,7 @@ type TaskConfig struct {
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
 //     is the receipt. With "Outrider-Result-In: body" the body is, and any 2xx status is a success.
 //   - Outrider-Delay, in seconds and up to 30 days, replaces Retry-After in a Retry result.
+//   - With status 429, task.ErrorOf converts "Outrider-Wait: task" to a snooze, and "Outrider-Wait: type" to task.HoldType.
 //   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning. One with
 //     "Outrider-Refusal: interrupted" has ErrTaskInterrupted.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
@@ -330,6 +332,9 @@ func (s *TaskSink) readSuccess(resp *http.Response, timeout time.Duration) sink.
 	return r
 }
 
+// waitKinds has the meaning of each value of Outrider-Wait.
+var waitKinds = map[string]taskfail.Kind{"task": taskfail.SnoozeResponse, "type": taskfail.HoldType}
+
 func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	switch resp.Header.Get("Outrider-Refusal") {
 	case "running":
@@ -337,13 +342,17 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	case "interrupted":
 		return sink.Result{Status: sink.Retry, Class: sink.ClassStopped, Err: ErrTaskInterrupted}
 	}
-	delay := handlerDelay(resp)
+	delay, retryAfter := handlerDelay(resp), backoff.RetryAfter(resp.Header.Get("Retry-After"), s.webhook.now())
+	if kind, ok := waitKinds[strings.ToLower(resp.Header.Get("Outrider-Wait"))]; ok && resp.StatusCode == http.StatusTooManyRequests {
+		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: cmp.Or(delay, retryAfter),
+			Err: taskfail.WaitError{Kind: kind, Message: cause.HandlerDeferred + s.webhook.evidence(resp)}}
+	}
 	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,
 			Err: fmt.Errorf(cause.HandlerDeferred+"%s", s.webhook.evidence(resp))}
 	}
 	r := s.webhook.verdict(resp)
-	r.RetryAfter = retryAfter(resp.Header.Get("Retry-After"), s.webhook.now())
+	r.RetryAfter = retryAfter
 	switch code := resp.StatusCode; {
 	case slices.Contains(s.unavailable, code):
 		r.Status, r.Class = sink.NotSent, sink.ClassUnreachable

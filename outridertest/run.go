@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -22,7 +23,7 @@ type State string
 const (
 	Completed State = "completed" // the handler returned nil
 	Retried   State = "retried"   // an error or a panic, which uses an attempt
-	Deferred  State = "deferred"  // task.Snooze or task.Postpone, which uses none
+	Deferred  State = "deferred"  // task.Snooze, Postpone, Throttle or HoldType, which use none
 	Failed    State = "failed"    // task.Reject, or an error in the last attempt
 )
 
@@ -142,6 +143,9 @@ func (s *singleTask) End(_ context.Context, t *store.Task, o store.Outcome) erro
 		return store.ErrCompleted
 	}
 	s.outcome.Message, s.outcome.Delay = o.Message, o.Due
+	if o.Deferred { // the worker can have lengthened it
+		s.outcome.Delay = taskfail.Of(s.outcome.Err).After
+	}
 	switch {
 	case o.State == store.Published:
 		s.outcome.State = Completed

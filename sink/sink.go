@@ -211,7 +211,7 @@ type Result struct {
 	Part bool
 
 	// MayHaveArrived reports that the destination may have processed a message
-	// despite its Retry, as after HTTP 500. The delivery is then recorded as
+	// despite its Retry or Reject, as after HTTP 500. The delivery is then recorded as
 	// unknown. It affects neither retries nor the breaker.
 	MayHaveArrived bool
 

@@ -386,6 +386,10 @@ type Outcome struct {
 	// GroupHold is the same for the tasks of its type and group.
 	GroupHold time.Duration
 
+	// Deferred, for a waiting task, reports that the run has used no attempt. Due then applies even
+	// if it is shorter than the retry delay, and 0 means that delay. A store can replace Class with its own.
+	Deferred bool
+
 	// Interrupted, for a task, reports that a shutdown has ended the run. That uses no attempt,
 	// and the retry delay does not apply.
 	Interrupted bool

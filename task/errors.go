@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
@@ -13,7 +14,7 @@ import (
 )
 
 // Reject makes an error final: the task is given up at once, until a person has looked.
-// Here and in RetryAfter, Postpone and Throttle, a nil err is stored as "unspecified error".
+// Here and in RetryAfter, Postpone, Throttle and HoldType, a nil err is stored as "unspecified error".
 func Reject(err error) error {
 	return &taskfail.Failure{Kind: taskfail.Reject, Err: err, Class: sink.ClassRefused}
 }
@@ -24,8 +25,9 @@ func RetryAfter(err error, after time.Duration) error {
 	return &taskfail.Failure{Kind: taskfail.Retry, Err: err, Class: sink.ClassOther, After: after}
 }
 
-// Postpone makes an error one that is not the task's fault, as when the other side is not
-// there: it costs no attempt, up to Config.MaxPostponements. after is as in RetryAfter.
+// Postpone reports an error that is not the task's fault. It uses no attempt, up to Config.MaxPostponements,
+// and holds no other task. The task waits for after, or for the retry delay if that is 0. In a table
+// without a due time, it waits at least for the retry delay.
 func Postpone(err error, after time.Duration) error {
 	return &taskfail.Failure{Kind: taskfail.Postpone, Err: err, Class: sink.ClassUnreachable, After: after}
 }
@@ -36,6 +38,19 @@ func Postpone(err error, after time.Duration) error {
 func Throttle(err error, after time.Duration) error {
 	return &taskfail.Failure{Kind: taskfail.Postpone, Err: err, Class: sink.ClassThrottled, After: after}
 }
+
+// HoldType reports that an API which all tasks of the type need is limited or down. No worker starts a
+// task of the type, in any group, until after has passed, for at most one hour. If after is 0, consecutive
+// holds double from one second to 30. The task is postponed until just after the hold, so that another one goes first.
+//
+// A task that is refused again while others complete holds nothing, and is treated as in Postpone.
+func HoldType(err error, after time.Duration) error {
+	return &taskfail.Failure{Kind: taskfail.HoldType, Err: err, Class: sink.ClassThrottled, After: max(after, 0)}
+}
+
+// ParseRetryAfter returns the delay in an HTTP Retry-After header, which has seconds or a date. It is
+// at most one hour, and 0 if the value is empty, invalid or in the past.
+func ParseRetryAfter(value string) time.Duration { return backoff.RetryAfter(value, time.Now()) }
 
 // Snooze is no error: it is too early for the task, which is to come again after a while, for
 // tables that can keep it. It costs no attempt. The delay is at least 100 ms.

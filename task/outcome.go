@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -27,8 +28,9 @@ type storeRule int
 
 const (
 	storeError        storeRule = iota // under its own class; the task waits for the retry delay at least
+	storePostponement                  // as a deferral, but Config.Ended and the metrics get its own class
 	storeDeferral                      // under the class "deferred"; the task waits for Failure.After
-	storeNothing                       // the previous error stays; the task waits for Failure.After
+	storeNothing                       // the error of an earlier attempt stays; the task waits for Failure.After
 	storeInterruption                  // a fixed text; the task is due at once
 )
 
@@ -50,9 +52,11 @@ var rules = map[taskfail.Kind]struct {
 	taskfail.Retry:          {attemptUsed, storeError, slotFreed},
 	taskfail.ErrorResponse:  {attemptUsed, storeError, slotFreed},
 	taskfail.Reject:         {attemptFinal, storeError, slotFreed},
-	taskfail.Postpone:       {attemptLimited, storeError, slotFreed},
+	taskfail.Postpone:       {attemptLimited, storePostponement, slotFreed},
+	taskfail.HoldType:       {attemptLimited, storePostponement, slotFreed},
 	taskfail.GroupThrottled: {attemptLimited, storeDeferral, slotFreed},
 	taskfail.Snooze:         {attemptFree, storeNothing, slotFreed},
+	taskfail.SnoozeResponse: {attemptFree, storeNothing, slotFreed},
 	taskfail.Defer:          {attemptFree, storeDeferral, slotFreed},
 	taskfail.Running:        {attemptFree, storeDeferral, slotKeptForEarlier},
 	taskfail.Unsent:         {attemptFree, storeError, slotKeptForEarlier},
@@ -76,7 +80,7 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, res
 	if errors.Is(err, errStopped) {
 		f.Kind = kindAfterStop(&f)
 	}
-	return w.failed(ctx, h, j.kind, err, &f), f.Kind == taskfail.ErrorResponse
+	return w.failed(ctx, h, j.kind, err, &f), f.Kind == taskfail.ErrorResponse || f.Kind == taskfail.SnoozeResponse
 }
 
 // kindAfterStop returns the kind of a failure whose context a shutdown has ended. A handler that
@@ -95,13 +99,20 @@ func kindAfterStop(f *taskfail.Failure) taskfail.Kind {
 func (w *Worker) failed(ctx context.Context, h *hand, k *kind, err error, f *taskfail.Failure) store.Outcome {
 	rule := rules[f.Kind]
 	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
-	if rule.attempt == attemptLimited && f.Class == sink.ClassThrottled && h.Group != "" {
+	if rule.attempt == attemptLimited && holdsGroup(h.Task, f) {
 		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
+	}
+	var verdict refusal.Verdict
+	if rule.attempt == attemptLimited && !h.canceled.Load() && !errors.Is(err, errStopped) {
+		verdict = w.recordPostponement(h.Task, f)
+	}
+	if f.Kind == taskfail.HoldType && max(verdict.Hold, o.Due) > 0 { // otherwise the retry delay applies
+		o.Due = max(o.Due, verdict.Hold+w.timeForAnotherTask(k))
 	}
 	switch {
 	case h.canceled.Load():
 		o.State = store.Discarded
-	case rule.attempt == attemptFree, rule.attempt == attemptLimited && (errors.Is(err, errStopped) || !w.usesAttempt(h.Task, f)):
+	case rule.attempt == attemptFree, rule.attempt == attemptLimited && !verdict.Counts:
 		o.Attempts--
 		rule.stored.apply(&o, f, ctx.Err() != nil)
 		rule.slot.apply(&o, cmp.Or(f.Timeout, k.Timeout))
@@ -116,9 +127,13 @@ func (w *Worker) failed(ctx context.Context, h *hand, k *kind, err error, f *tas
 func (r storeRule) apply(o *store.Outcome, f *taskfail.Failure, stopping bool) {
 	switch r {
 	case storeError:
+	case storePostponement:
+		markDeferred(o)
 	case storeNothing:
+		markDeferred(o)
 		o.Class = ""
 	case storeDeferral:
+		markDeferred(o)
 		o.Class, o.Message = taskfail.ClassDeferred, f.Error()
 	case storeInterruption:
 		o.Class, o.Message = string(sink.ClassStopped), cause.Interrupted
@@ -127,6 +142,15 @@ func (r storeRule) apply(o *store.Outcome, f *taskfail.Failure, stopping bool) {
 		if !stopping { // only the endpoint is stopping, so this worker would send the task again
 			o.Due = taskfail.MinDelay
 		}
+	}
+}
+
+func markDeferred(o *store.Outcome) {
+	o.Deferred = true
+	if o.Due > 0 {
+		o.Due = max(o.Due, taskfail.MinDelay)
+	} else {
+		o.Due = 0
 	}
 }
 

@@ -22,16 +22,36 @@ const maxThrottleBackoff = 30 * time.Second
 // an outage from the third task in a row that is postponed or throttled. It can be called while Run is running.
 func (w *Worker) Outage() (since time.Time, err error) { return w.refusals.Outage() }
 
-// usesAttempt records a postponement, and reports whether it exceeds Config.MaxPostponements.
-// Repeated throttling also holds back the task's type.
-func (w *Worker) usesAttempt(t *store.Task, f *taskfail.Failure) bool {
-	if f.Class == sink.ClassThrottled && t.Group != "" { // the store holds the group
-		return w.throttledGroups.Refused(refusal.Refusal{Row: t.ID, Group: groupOf(t), Allowance: w.cfg.MaxPostponements}).Counts
+// holdsGroup reports whether a postponement concerns the task's group.
+func holdsGroup(t *store.Task, f *taskfail.Failure) bool {
+	return f.Class == sink.ClassThrottled && f.Kind != taskfail.HoldType && t.Group != ""
+}
+
+// recordPostponement decides whether a postponement exceeds Config.MaxPostponements, and whether it holds the task's type.
+func (w *Worker) recordPostponement(t *store.Task, f *taskfail.Failure) refusal.Verdict {
+	if holdsGroup(t, f) { // the store holds the group
+		return w.throttledGroups.Refused(refusal.Refusal{Row: t.ID, Group: groupOf(t), Allowance: w.cfg.MaxPostponements})
 	}
-	return w.refusals.Refused(refusal.Refusal{
+	verdict := w.refusals.Refused(refusal.Refusal{
 		Row: t.ID, Group: t.Type, Result: sink.Result{Class: f.Class, RetryAfter: f.After, Err: f},
-		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.Class == sink.ClassThrottled,
-	}).Counts
+		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.Class == sink.ClassThrottled, Stated: f.Kind == taskfail.HoldType,
+	})
+	if verdict.Began {
+		w.cfg.Logger.Warn("the handler defers tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(f.Error()))
+	}
+	return verdict
+}
+
+// timeForAnotherTask returns how long after a hold the worker can need for its next claim. The refused
+// task waits that much longer, because its priority could otherwise make it the first each time.
+func (w *Worker) timeForAnotherTask(k *kind) time.Duration {
+	interval := w.cfg.Every
+	for _, rate := range []float64{w.cfg.Rate, w.cfg.SharedRate, k.SharedRate} {
+		if rate > 0 {
+			interval = max(interval, each(rate))
+		}
+	}
+	return interval + w.cfg.Poll + refusal.ProbeInterval
 }
 
 // recordRefusal replaces a failure of the kind Refused, and returns other errors unchanged. The task

@@ -34,7 +34,7 @@ import (
 
 // Handler does a task. nil: it is done, whether there was anything to do or not; Result keeps
 // which. An error costs an attempt, and the task is tried again after a rest; see Reject,
-// RetryAfter, Postpone and Snooze for others. ctx ends when the task has had its time, when it
+// RetryAfter, Snooze, Throttle and HoldType for others. ctx ends when the task has had its time, when it
 // is not this worker's any more, when it is canceled (see ErrCanceled), and when the worker is to stop.
 type Handler func(ctx context.Context, t *store.Task) error
 
@@ -137,8 +137,9 @@ type kind struct {
 	idleAt time.Time // when its last claim found nothing; zero if it found a task
 	away   bool      // the store has given an error
 
-	timedOut error    // the cause with which Timeout ends a context
-	reached  *reached // shared by all copies
+	timedOut       error    // the cause with which Timeout ends a context
+	defaultTimeout bool     // neither the type nor Config has set Timeout
+	reached        *reached // shared by all copies
 }
 
 // Worker does tasks.
@@ -156,7 +157,8 @@ type Worker struct {
 
 	active activeTasks
 
-	poolWarning sync.Once // see warnOfPool
+	poolWarning    sync.Once // see warnOfPool
+	timeoutWarning sync.Once
 }
 
 // New makes a Worker.
@@ -175,6 +177,7 @@ func New(cfg Config) (*Worker, error) {
 	if err := cfg.Backoff.validate(cfg.Tasks); err != nil {
 		return nil, err
 	}
+	defaultTimeout := cfg.Timeout == 0
 	orDefault(&cfg.Concurrency, 1)
 	orDefault(&cfg.Timeout, 5*time.Minute)
 	orDefault(&cfg.MaxAttempts, 5)
@@ -201,7 +204,8 @@ func New(cfg Config) (*Worker, error) {
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)
 		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
-		k := kind{Type: t, name: name, reached: &reached{}, timedOut: fmt.Errorf("%w (Timeout: %v)", errTimeout, t.Timeout)}
+		k := kind{Type: t, name: name, reached: &reached{}, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
+		k.defaultTimeout = defaultTimeout && types[name].Timeout == 0
 		// In this order everywhere: workers wait for each other.
 		if cfg.SharedRate > 0 {
 			k.rates = append(k.rates, store.Rate{Name: "", Every: each(cfg.SharedRate)})

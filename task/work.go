@@ -3,7 +3,6 @@ package task
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +16,6 @@ import (
 
 // Why a handler's context ends.
 var (
-	errTimeout = errors.New(cause.TaskTimedOut)
 	errStopped = errors.New("the worker is shutting down")
 	errLost    = errors.New("the worker lost its claim on the task")
 )
@@ -76,7 +74,7 @@ func Complete(ctx context.Context, tx outrider.Execer) error {
 
 // Result keeps what came of a task, for people: that there was nothing to do, say, which is
 // something else than a failure. It is kept once the task is done, by tables with a column for
-// it. Call it before Complete.
+// it. Call it before Complete. The worker truncates a text that is too long, and logs a warning.
 func Result(ctx context.Context, text string) error {
 	h, err := of(ctx)
 	if err != nil {
@@ -182,10 +180,13 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 	if !time.Now().Before(deadline) { // a connection can report the deadline before the context does
 		<-own.Done()
 	}
-	if err != nil && own.Err() != nil {
-		return why(own, err)
+	if err == nil || own.Err() == nil {
+		return err
 	}
-	return err
+	if k.defaultTimeout && errors.Is(context.Cause(own), k.timedOut) {
+		w.timeoutWarning.Do(func() { taskfail.WarnOfDefaultTimeout(w.cfg.Logger, h.Type, k.Timeout, "Timeout in task.Config") })
+	}
+	return withCause(own, err)
 }
 
 // withGrace returns a context that ends Config.Grace after ctx, with the cause errStopped. The caller must call release.
@@ -197,14 +198,6 @@ func (w *Worker) withGrace(ctx context.Context) (_ context.Context, cancel conte
 		}
 	})
 	return longer, cancel, func() { stop(); cancel(nil) }
-}
-
-// why is the error of a handler whose context has ended.
-func why(ctx context.Context, err error) error {
-	if errors.Is(err, ctx.Err()) {
-		return context.Cause(ctx)
-	}
-	return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 }
 
 // keepLater runs keep and watchCancel for at most limit, until stop is called. Most tasks end before their first
@@ -235,7 +228,7 @@ func (h *hand) keep(ctx context.Context, cancel context.CancelCauseFunc) {
 	for {
 		left := time.Until(h.until) - early
 		if left <= 0 {
-			cancel(fmt.Errorf("%w, because its claim could not be extended (stuck_after)", errTimeout))
+			cancel(timeoutError{", because its claim could not be extended (stuck_after)"})
 			return
 		}
 		if !pause(ctx, min(left, max(left/3, early))) {

@@ -140,10 +140,13 @@ func (s *Sink) handle(ctx context.Context, m sink.Message, maySend func() bool) 
 			return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: errLate}
 		}
 	}
-	if err != nil && ctx.Err() != nil { // it may have done a part
+	r := task.ResultOf(err)
+	if r.Status == sink.Reject && errors.Is(ctx.Err(), context.DeadlineExceeded) { // the handler forbids a repetition
+		r.MayHaveArrived = true
+	} else if err != nil && ctx.Err() != nil { // it may have done a part
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: err}
 	}
-	return task.ResultOf(err)
+	return r
 }
 
 // call calls the handler. A panic is an error.

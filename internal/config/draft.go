@@ -16,6 +16,9 @@ import (
 // firstOriginLine exceeds the lines of any file. The line of an added key is an index into Draft.origins.
 const firstOriginLine = maxFile + 2
 
+// defaultsLine is the line of the keys that are added through the Draft's own Block, without an origin.
+const defaultsLine = firstOriginLine
+
 // Draft is a configuration file to which a program adds keys. Unlike a Program, it can be written as a file again.
 type Draft struct {
 	Block

@@ -219,6 +219,13 @@ func (c *Config) WorkersOf(source string) []Worker {
 	return slices.DeleteFunc(slices.Clone(c.Workers), func(w Worker) bool { return w.Source != source })
 }
 
+// HasDefaultTimeout reports whether neither the file nor a Go program has changed a worker's timeout.
+func (c *Config) HasDefaultTimeout(w Worker) bool {
+	i := slices.IndexFunc(c.Workers, func(other Worker) bool { return other.Name == w.Name })
+	at, set := c.at[fmt.Sprintf("workers[%d].timeout", i)]
+	return at.line == defaultsLine || !set && w.Timeout == defaults[Worker]().Timeout
+}
+
 // WithTaskTables returns sources, and after each one that has both destinations and workers,
 // a copy that selects its tasks. It omits the sources that have only an inbox.
 func (c *Config) WithTaskTables(sources ...Source) []Source {

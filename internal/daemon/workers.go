@@ -36,7 +36,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		s.workers.config = worker.Config{Relay: o.Config.Relay, Stop: o.StopWorkers, Interrupt: o.InterruptHandlers, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
 			if w.Handlers != nil {
-				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w)})
+				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w), DefaultTimeout: o.Config.HasDefaultTimeout(w)})
 				continue
 			}
 			client, err := drivers.OpenTaskSink(w, s.conf.Table, func(m sink.Message) { s.workers.pages.Add(s.log.With("worker", w.Name), m) })
@@ -49,7 +49,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 			d.cleanups.add("worker "+w.Name, client.Close)
 			sinks[w.Name] = client
 			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{
-				Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w),
+				Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w), DefaultTimeout: o.Config.HasDefaultTimeout(w),
 				Probe: client.Probe, HandledTypes: client.HandledTypes, DeclaredSchedules: client.Schedules, Cancel: client.Cancel,
 			})
 		}

@@ -33,6 +33,14 @@ type BadGatewayError struct{ Err error }
 func (e BadGatewayError) Error() string { return e.Err.Error() }
 func (e BadGatewayError) Unwrap() error { return e.Err }
 
+// WaitError is the error of a response in which the handler says what must wait.
+type WaitError struct {
+	Kind    Kind
+	Message string
+}
+
+func (e WaitError) Error() string { return e.Message }
+
 // Kind is the meaning of a Failure. The table in task/outcome.go has the consequences of each.
 type Kind int
 
@@ -43,6 +51,8 @@ const (
 	Reject                     // no attempt can succeed
 	Postpone                   // something that the handler needs is unavailable or throttled
 	Snooze                     // it is too early for the task
+	SnoozeResponse             // the same, but the response shows that the endpoint works
+	HoldType                   // something that all tasks of the type need is unavailable or throttled
 	Refused                    // the endpoint has refused it; the worker decides the kind from the results of other tasks
 	Defer                      // the task waits for its endpoint
 	GroupThrottled             // the endpoint throttles the task's group
@@ -81,7 +91,9 @@ var errNoReason = errors.New("unspecified error")
 // OfResult converts the result of a task that a sink has not delivered.
 func OfResult(r sink.Result) *Failure {
 	f := &Failure{Kind: Retry, Err: r.Err, Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter}
-	switch {
+	switch wait, stated := errors.AsType[WaitError](r.Err); {
+	case stated:
+		f.Kind = wait.Kind
 	case errors.Is(r.Err, ErrInterrupted):
 		f.Kind = Interrupted
 	case errors.Is(r.Err, ErrRunning):

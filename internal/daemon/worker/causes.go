@@ -10,9 +10,12 @@ import (
 
 // trackCause records since when tasks fail with an error. The table has only their last failures.
 func (p *Pool) trackCause(t *store.Task, o store.Outcome) {
-	if o.State != store.Waiting || o.Interrupted || o.KeepSlot > 0 { // neither an interruption nor the wait for its handler is a failure
+	if o.State != store.Waiting || o.Interrupted || o.KeepSlot > 0 || o.Class == "" { // an interruption, the wait for its handler and a snooze are no failures
 		p.causes.Finish(t.Row)
 		return
+	}
+	if o.Deferred {
+		o.Class = cause.Deferred
 	}
 	p.causes.Fail(cause.Failure{Row: t.Row, Class: o.Class, Message: o.Message, Due: o.Due}, time.Since(p.started))
 }

@@ -19,6 +19,7 @@ type claims struct {
 	gateway *gatewayErrors
 	// rateName separates this worker's shared rate from those of the table's other workers.
 	rateName      string
+	retryDelay    time.Duration
 	signalsCancel bool // the endpoint can be asked to stop a handler
 	schedules     *declarations
 
@@ -51,6 +52,14 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		t.BadGateway = c.gateway.suspects(t.ID)
 	}
 	return t, wait, err
+}
+
+// End implements store.Tasks. The table knows only the delay after a failure, which a backoff changes.
+func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error {
+	if o.Deferred && o.Due == 0 {
+		o.Due = c.retryDelay
+	}
+	return c.Tasks.End(ctx, t, o)
 }
 
 // AcceptsBatch implements store.TaskBatcher.

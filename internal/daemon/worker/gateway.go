@@ -29,7 +29,8 @@ const (
 	maxGatewayTasks = 1000
 )
 
-var errCrashBehindProxy = errors.New(cause.ConnectionLost + ": the proxy answered 502, although the application had just answered the probe")
+var errCrashBehindProxy = errors.New(cause.ConnectionLost + ": the proxy answered 502, although the application had just answered the probe; " +
+	"if the handler has passed on an API's 502, make it answer 503 instead")
 
 // gatewayHistory describes the consecutive 502 responses for one task.
 type gatewayHistory struct {

@@ -49,9 +49,9 @@ func (q queue) describe(o store.Outcome) string {
 		return err.Error()
 	}
 	var effects []string
-	for i, has := range []bool{o.Interrupted, o.KeepSlot > 0, o.Unstarted, o.GroupHold > 0} {
+	for i, has := range []bool{o.Interrupted, o.KeepSlot > 0, o.Unstarted, o.GroupHold > 0, o.Hold > 0} {
 		if has {
-			effects = append(effects, []string{"interrupted", "slot", "unstarted", "hold"}[i])
+			effects = append(effects, []string{"interrupted", "slot", "unstarted", "hold", "type"}[i])
 		}
 	}
 	return fmt.Sprintf("%s %v %s", row, effects, stored)
@@ -83,6 +83,11 @@ func TestStoredOutcomes(t *testing.T) {
 		{"429", respond(429, "Retry-After", "120"), "", "PENDING 0 2m [] deferred: the endpoint returned 429"},
 		{"429 in a group", respond(429), grouped, "PENDING 0 10m [hold] deferred: the endpoint returned 429"},
 		{"429 from the handler", respond(429, "Outrider-Delay", "120"), "", "PENDING 0 2m [] deferred: the handler deferred the task"},
+		{"task waits", respond(429, "Outrider-Wait", "task", "Outrider-Delay", "120"), grouped, "PENDING 0 2m [] -"},
+		{"task waits without a delay", respond(429, "Outrider-Wait", "Task"), last, "PENDING 2 10m [] -"},
+		{"type waits", respond(429, "Outrider-Wait", "type", "Retry-After", "120"), grouped, "PENDING 0 2m [type] deferred: the handler deferred the task"},
+		{"unknown wait", respond(429, "Outrider-Wait", "region"), grouped, "PENDING 0 10m [hold] deferred: the endpoint returned 429"},
+		{"wait with another status", respond(500, "Outrider-Wait", "type"), "", "PENDING 1 10m [] refused: the endpoint returned 500"},
 		{"502 at last", respond(502), last, "PENDING 2 10m [] deferred: the endpoint returned 502"},
 		{"503 after a crash", respond(503), crashed, "PENDING 2 10m [] unreachable: connection lost"},
 		{"no response", http.HandlerFunc(die), "", "PENDING 1 10m [] unreachable: connection lost"},
@@ -95,14 +100,21 @@ func TestStoredOutcomes(t *testing.T) {
 		{"Reject", fmt.Errorf("wrapped: %w", task.Reject(cause)), "", "FAILED 1 0m [] refused: wrapped: cause"},
 		{"RetryAfter", task.RetryAfter(cause, time.Hour), "", "PENDING 1 60m [] other: cause"},
 		{"short RetryAfter", task.RetryAfter(cause, time.Minute), "", "PENDING 1 10m [] other: cause"},
-		{"Postpone", task.Postpone(cause, time.Minute), last, "PENDING 2 10m [] unreachable: cause"},
-		{"Throttle", task.Throttle(cause, time.Hour), "", "PENDING 0 60m [] throttled: cause"},
-		{"Throttle in a group", task.Throttle(cause, time.Hour), grouped, "PENDING 0 60m [hold] throttled: cause"},
+		{"Postpone", task.Postpone(cause, time.Minute), last, "PENDING 2 1m [] deferred: cause"},
+		{"Postpone without a delay", task.Postpone(cause, 0), "", "PENDING 0 10m [] deferred: cause"},
+		{"Postpone into the past", fmt.Errorf("wrapped: %w", task.Postpone(cause, -time.Hour)), "", "PENDING 0 10m [] deferred: wrapped: cause"},
+		{"short Throttle", task.Throttle(cause, time.Minute), "", "PENDING 0 1m [] deferred: cause"},
+		{"HoldType", task.HoldType(cause, time.Minute), grouped, "PENDING 0 1m [type] deferred: cause"},
+		{"HoldType without a delay", task.HoldType(cause, 0), last, "PENDING 2 0m [type] deferred: cause"},
+		{"Snooze after a deferral", task.Snooze(time.Minute), `error = 'deferred: quota'`, "PENDING 0 1m [] -"},
+		{"Snooze after a failure", task.Snooze(time.Minute), `error = 'other: cause'`, "PENDING 0 1m [] other: cause"},
+		{"Throttle", task.Throttle(cause, time.Hour), "", "PENDING 0 60m [] deferred: cause"},
+		{"Throttle in a group", task.Throttle(cause, time.Hour), grouped, "PENDING 0 60m [hold] deferred: cause"},
 		{"Snooze", task.Snooze(time.Minute), last, "PENDING 2 1m [] -"},
 
 		{"sink without a result", sent(sink.Unknown, "", nil), "", "PENDING 1 10m [] other: unspecified error"},
 		{"sink rejects", sent(sink.Reject, sink.ClassOversize, cause), "", "FAILED 1 0m [] oversize: cause"},
-		{"sink is unavailable", sent(sink.NotSent, sink.ClassAuth, cause), "", "PENDING 0 10m [] auth: cause"},
+		{"sink is unavailable", sent(sink.NotSent, sink.ClassAuth, cause), "", "PENDING 0 10m [] deferred: cause"},
 		{"sink stops after sending", sent(sink.Unknown, sink.ClassStopped, cause), "", "PENDING 1 10m [] stopped: cause"},
 		{"sink stops before sending", sent(sink.NotSent, sink.ClassStopped, cause), "", "PENDING 0 10m [slot unstarted] stopped: cause"},
 		{"sink is still running it", sent(sink.Retry, sink.ClassThrottled, httpsink.ErrTaskRunning), grouped, "PENDING 0 0m [slot unstarted] deferred: the endpoint is still"},

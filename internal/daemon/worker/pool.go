@@ -29,7 +29,9 @@ type Endpoint struct {
 	config.Worker
 	// FixedPolls do not slow down while the source has no work.
 	FixedPolls []idle.Poll
-	Sink       sink.Sink
+	// DefaultTimeout reports that the user has not chosen Timeout.
+	DefaultTimeout bool
+	Sink           sink.Sink
 	// Probe checks that the application accepts connections. Sink and the functions are nil with Handlers.
 	Probe func(context.Context) error
 	// HandledTypes is httpsink.TaskSink.HandledTypes.

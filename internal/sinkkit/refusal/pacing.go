@@ -1,6 +1,7 @@
 package refusal
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/outrider-dev/outrider/sink"
@@ -22,10 +23,11 @@ type pacing struct {
 	backoff        time.Duration // the last delay after throttling without Retry-After
 }
 
-func (p *pacing) delay(r Refusal, now time.Time, probeInterval time.Duration) {
+// delay applies a refusal, and returns Verdict.Hold.
+func (p *pacing) delay(r Refusal, now time.Time, probeInterval time.Duration) time.Duration {
 	if r.Result.Class != sink.ClassThrottled {
 		p.probeAt = now.Add(probeInterval)
-		return
+		return 0
 	}
 	wait := r.Result.RetryAfter
 	if wait == 0 && !now.Before(p.throttledUntil) {
@@ -35,6 +37,7 @@ func (p *pacing) delay(r Refusal, now time.Time, probeInterval time.Duration) {
 	if until := now.Add(wait); until.After(p.throttledUntil) {
 		p.throttledUntil, p.unshared = until, true
 	}
+	return cmp.Or(wait, p.backoff, ProbeInterval)
 }
 
 func (p *pacing) wait() time.Duration {
@@ -95,6 +98,7 @@ func (t *Tracker) Claimed(group string) {
 	defer t.mu.Unlock()
 	if g := t.groups[group]; g != nil && g.paced {
 		g.probeAt = time.Now().Add(t.probeInterval())
+		g.paced = !g.stated || time.Now().Before(g.expires) // the first success can be hours away
 	}
 }
 

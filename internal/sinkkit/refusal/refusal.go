@@ -64,6 +64,7 @@ type history struct {
 type group struct {
 	rows    []string // the first outageRows
 	certain bool     // see Refusal.Certain
+	stated  bool     // the latest refusal had Refusal.Stated
 	lastRow string
 	since   time.Time
 	err     error
@@ -85,6 +86,9 @@ type Refusal struct {
 	Pace bool
 	// Certain reports that the endpoint is known to refuse the whole group, so that its outage begins at once.
 	Certain bool
+	// Stated reports that a handler, whose endpoint works, asks to hold the whole group. The outage then
+	// begins at once, unless other rows have succeeded since this one was refused. Only a success ends it.
+	Stated bool
 }
 
 // Verdict is the meaning of a refusal.
@@ -95,6 +99,8 @@ type Verdict struct {
 	Outage, Began bool
 	// Repeated reports that the group's previous refusal was of the same row.
 	Repeated bool
+	// Hold is how long throttling holds the group.
+	Hold time.Duration
 }
 
 // Refused records a refusal.
@@ -105,7 +111,11 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	r.Result.RetryAfter = min(r.Result.RetryAfter, maxHold)
 	now, g := time.Now(), t.groups[r.Group]
 	wasDown := g.down()
-	if !wasDown && !r.Certain && t.bypassed(r.Row, now) > r.Allowance {
+	var bypassed int
+	if !wasDown && !r.Certain {
+		bypassed = t.bypassed(r.Row, now)
+	}
+	if bypassed > r.Allowance {
 		return Verdict{Counts: true}
 	}
 	if g == nil {
@@ -115,11 +125,12 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	if !wasDown && !slices.Contains(g.rows, r.Row) {
 		g.rows = append(g.rows, r.Row)
 	}
-	g.certain = g.certain || r.Certain
+	g.certain = g.certain || r.Certain || r.Stated && bypassed == 0
+	g.stated = r.Stated
 	v := Verdict{Outage: g.down(), Began: g.down() && !wasDown, Repeated: g.lastRow == r.Row}
 	g.lastRow, g.err, g.expires = r.Row, r.Result.Err, now.Add(max(r.Result.RetryAfter, r.RetryDelay)+time.Minute)
 	if g.paced = v.Outage && r.Pace; g.paced {
-		g.delay(r, now, t.probeInterval())
+		v.Hold = g.delay(r, now, t.probeInterval())
 	}
 	return v
 }
@@ -176,7 +187,7 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.rows, r.Row)
-	if g := t.groups[r.Group]; g != nil && !r.Began.Before(g.since) {
+	if g := t.groups[r.Group]; g != nil && !r.Began.Before(g.since) && (r.Success || !g.stated) {
 		if recovered = g.down(); recovered {
 			t.probeAll()
 		}
@@ -190,12 +201,13 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 }
 
 // Outage returns the start and the latest error of the longest outage, or a nil error. It omits
-// groups without recent refusals, whose rows another process or an operator has resolved.
+// groups without recent refusals, whose rows another process or an operator has resolved, and
+// those that a handler holds.
 func (t *Tracker) Outage() (since time.Time, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, g := range t.groups {
-		if g.down() && time.Now().Before(g.expires) && (err == nil || g.since.Before(since)) {
+		if g.down() && !g.stated && time.Now().Before(g.expires) && (err == nil || g.since.Before(since)) {
 			since, err = g.since, g.err
 		}
 	}

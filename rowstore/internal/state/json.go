@@ -32,14 +32,30 @@ func (c *Change) Result(text string) *Change {
 	if column == nil || !column.IsJSON() {
 		return c.Text(c.m.Result, text)
 	}
-	value := text
-	if len(text) <= maxJSONBytes && !isStorableJSON(text, maxJSONDepth(c.m.Kind(), column)) {
-		value = jsonString(store.CleanText(text))
-	}
+	value := jsonResult(c.m, text)
 	if len(value) > maxJSONBytes {
 		value = `{"truncated":true,"start":` + FitText(column, text) + `}`
 	}
 	return c.Set(column.Name, `?`, c.m.FitCharset(column.Name, value))
+}
+
+func jsonResult(m *mapping.Mapping, text string) string {
+	if len(text) > maxJSONBytes || isStorableJSON(text, maxJSONDepth(m.Kind(), m.Columns[m.Result])) {
+		return text
+	}
+	return jsonString(store.CleanText(text))
+}
+
+// CutsResult reports whether Change.Result stores only the start of a text.
+func CutsResult(m *mapping.Mapping, text string) bool {
+	if text == "" || !storesResults(m) {
+		return false
+	}
+	if column := m.Columns[m.Result]; !column.IsJSON() {
+		return FitText(column, text) != store.CleanText(text)
+	}
+	const maxGrowth = 7 // a byte can become \u0001
+	return len(text)*maxGrowth > maxJSONBytes && len(jsonResult(m, text)) > maxJSONBytes
 }
 
 // StoredText returns the message or result that was read from a column, without the quotes of a JSON string.

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -63,7 +64,24 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 		return fmt.Errorf("rowstore: complete task %s: %w", task.Row, err)
 	}
 	c.completing.Store(true)
+	r.warnOfCutResult(c, result)
 	return nil
+}
+
+func (r *recorder) warnOfCutResult(c *claim, result string) {
+	if state.CutsResult(r.o.Mapping, result) {
+		r.o.Log.Warn("task result truncated because it is too long", "id", c.row.Record.ID, "row", c.row.Record.Row, "bytes", len(result),
+			"hint", "store a long result in your own table, and return its key")
+	}
+}
+
+// deferral returns the stored form of an outcome with Deferred, which is the same for all kinds of handlers.
+func (r *recorder) deferral(outcome store.Outcome) store.Outcome {
+	outcome.Due = cmp.Or(outcome.Due, r.retryDelay)
+	if outcome.Class != "" {
+		outcome.Class = state.ClassDeferred
+	}
+	return outcome
 }
 
 // write writes the outcomes of locked tasks.
@@ -103,6 +121,8 @@ func (r *recorder) changeOf(s *settlement) (change *state.Change, err error) {
 		if change = o.Rows.Change().Finish(store.Discarded).Attempts(outcome.Attempts); outcome.Class != "" {
 			change.Failure(&outcome)
 		}
+	case s.deferred && outcome.Deferred && outcome.Class == "": // a snooze shows that the reason for the deferral has ended
+		change = r.unfinished(outcome).Clear(o.Error).Text(o.Error, "")
 	default:
 		change = r.unfinished(outcome)
 	}

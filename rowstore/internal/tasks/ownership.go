@@ -32,6 +32,7 @@ type claim struct {
 	replaced   atomic.Bool // Complete has found a replacement, and has released the row instead of finishing it
 
 	lostConnection bool // see store.Task
+	deferred       bool // the stored error is that of a deferral
 
 	// These are set for a table without claimed_by; see queueCurrent.
 	term      *dbserver.Term

@@ -36,7 +36,10 @@ func newTaskReader(o *state.Outbox) *taskReader {
 func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	c := &claim{}
 	err := r.Scan(rows, &c.row)
-	c.group, c.lostConnection = r.group, strings.HasPrefix(state.StoredText(r.m, r.m.Error, r.lastError.String), lostConnectionError)
+	lastError := state.StoredText(r.m, r.m.Error, r.lastError.String)
+	c.group = r.group
+	c.lostConnection = strings.HasPrefix(lastError, lostConnectionError)
+	c.deferred = strings.HasPrefix(lastError, state.ClassDeferred+": ")
 	return c, err
 }
 

@@ -49,6 +49,9 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	if !slices.Contains([]store.State{store.Published, store.Pending, store.Waiting, store.Failed, store.Discarded}, outcome.State) {
 		return fmt.Errorf("rowstore: record the outcome of task %s: %v is not a valid task outcome", task.Row, outcome.State)
 	}
+	if outcome.Deferred {
+		outcome = r.deferral(outcome)
+	}
 	err = c.retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToEnd(ctx, c, outcome, wait) })
 	if err == nil && outcome.Unstarted {
 		c.reserved.release(ctx, r.o)
@@ -217,6 +220,9 @@ func (r *recorder) report(ctx context.Context, all []*settlement) {
 			changed = append(changed, s.changed...)
 		case s.err == nil && s.outcome.State == store.Published, errors.Is(s.err, store.ErrCompleted):
 			finished = append(finished, &s.row)
+			if s.err == nil { // otherwise Complete has written the result
+				r.warnOfCutResult(s.claim, s.outcome.Message)
+			}
 		}
 	}
 	r.o.Revisions.Report(changed)

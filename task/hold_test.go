@@ -1,0 +1,153 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+var errQuota = errors.New("the quota is exhausted")
+
+// heldQueue adds due times and a shared hold to a queue of one type. The first task that is due goes first,
+// as if each had a higher priority than the next.
+type heldQueue struct {
+	*queue
+	due   map[string]time.Time
+	until time.Time
+	holds []time.Duration // those that began while the type was not held
+}
+
+func (*heldQueue) SharesHolds() bool { return true }
+
+func (q *heldQueue) Take(context.Context, store.TakeParams) (*store.Task, time.Duration, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(time.Now()) })
+	if i < 0 || time.Now().Before(q.until) {
+		return nil, 0, nil
+	}
+	t := *q.waiting[i]
+	t.Record = new(*t.Record)
+	t.Attempts++
+	t.Group, t.Until = t.ID, time.Now().Add(1000*time.Hour)
+	q.due[t.ID] = t.Until
+	return &t, 0, nil
+}
+
+func (q *heldQueue) End(_ context.Context, t *store.Task, o store.Outcome) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if o.Hold > 0 && !time.Now().Before(q.until) {
+		q.holds = append(q.holds, o.Hold)
+	}
+	q.until = time.Now().Add(max(o.Hold, time.Until(q.until)))
+	if o.State == store.Waiting || o.State == store.Pending {
+		q.due[t.ID] = time.Now().Add(o.Due)
+	}
+	q.waiting[slices.IndexFunc(q.waiting, func(other *store.Task) bool { return other.ID == t.ID })].Attempts = o.Attempts
+	q.ended = append(q.ended, t.ID+" "+o.State.String())
+	return nil
+}
+
+// runHeld runs some instances on n tasks for three hours.
+func runHeld(t *testing.T, n, instances int, c Config) *heldQueue {
+	t.Helper()
+	q := &heldQueue{queue: numbered(n, "a"), due: map[string]time.Time{}}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
+		defer cancel()
+		var running sync.WaitGroup
+		defer running.Wait()
+		c.Tasks, c.Logger = q, slog.New(slog.DiscardHandler)
+		for range instances {
+			w, err := New(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			running.Go(func() { w.Run(ctx) })
+		}
+	})
+	return q
+}
+
+func TestLengthOfHolds(t *testing.T) {
+	t.Parallel()
+	const s = time.Second
+	doubling := []time.Duration{s, 2 * s, 4 * s, 8 * s, 16 * s, 30 * s, 30 * s}
+	for after, want := range map[time.Duration][]time.Duration{0: doubling, -s: doubling, 7 * s: {7 * s, 7 * s}, 90 * time.Minute: {time.Hour, time.Hour}} {
+		for _, tasks := range []int{1, 50} {
+			q := runHeld(t, tasks, 1, Config{Concurrency: 4, MaxAttempts: 1, Do: func(context.Context, *store.Task) error { return HoldType(errQuota, after) }})
+			if got := q.holds[:min(len(q.holds), len(want))]; !slices.Equal(got, want) || q.count(store.Failed) > 0 {
+				t.Errorf("%d tasks that ask for %v: the holds are %v, and %d tasks failed", tasks, after, got, q.count(store.Failed))
+			}
+		}
+	}
+}
+
+func TestQuotaFailsNoTask(t *testing.T) {
+	t.Parallel()
+	const tasks, instances, slots = 200, 2, 4
+	for _, perMinute := range []int{2, 5, 50} {
+		var mu sync.Mutex
+		calls := map[time.Time]int{}
+		q := runHeld(t, tasks, instances, Config{Concurrency: slots, MaxAttempts: 1, Do: func(context.Context, *store.Task) error {
+			minute := time.Now().Truncate(time.Minute)
+			mu.Lock()
+			calls[minute]++
+			refused := calls[minute] > perMinute
+			mu.Unlock()
+			if refused {
+				time.Sleep(50 * time.Millisecond)
+				return HoldType(errQuota, time.Until(minute.Add(time.Minute)))
+			}
+			time.Sleep(3 * time.Second)
+			return nil
+		}})
+		for minute, n := range calls {
+			if n-perMinute > instances*slots {
+				t.Errorf("a quota of %d: %d calls were refused at %v", perMinute, n-perMinute, minute)
+			}
+		}
+		if q.count(store.Published) != tasks {
+			t.Errorf("a quota of %d: %d tasks completed, and %d failed", perMinute, q.count(store.Published), q.count(store.Failed))
+		}
+	}
+}
+
+func TestOversizedTaskStopsHoldingItsType(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]Config{"one slot": {}, "four slots": {Concurrency: 4}, "every": {Every: 30 * time.Second}, "rate": {Rate: 1.0 / 30}} {
+		c.Do = func(_ context.Context, t *store.Task) error {
+			if t.ID == "a-0" {
+				return HoldType(errQuota, 20*time.Second)
+			}
+			time.Sleep(15 * time.Second)
+			return nil
+		}
+		q := runHeld(t, 200, 1, c)
+		if len(q.holds) > 2 || q.count(store.Published) != 199 || q.count(store.Failed) != 1 {
+			t.Errorf("%s: %d holds, %d tasks completed, and %d failed", name, len(q.holds), q.count(store.Published), q.count(store.Failed))
+		}
+	}
+}
+
+func TestParseRetryAfter(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		date := func(d time.Duration) string { return time.Now().Add(d).UTC().Format(http.TimeFormat) }
+		for value, want := range map[string]time.Duration{"": 0, "soon": 0, "-5": 0, "NaN": 0, " 2 ": 2 * time.Second, "0.5": time.Second / 2,
+			"1e30": time.Hour, date(time.Minute): time.Minute, date(-time.Minute): 0, date(48 * time.Hour): time.Hour} {
+			if got := ParseRetryAfter(value); got != want {
+				t.Errorf("%q is %v, want %v", value, got, want)
+			}
+		}
+	})
+}
