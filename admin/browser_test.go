@@ -49,6 +49,7 @@ func controls(o *liveOutbox, database *faults.Proxy) http.Handler {
 		database.SetDown(r.PathValue("state") == "down")
 		database.Cut()
 	})
+	mux.HandleFunc("/handler-errors", func(_ http.ResponseWriter, r *http.Request) { o.addHandlerErrors(r.Context(), "PENDING") })
 	mux.HandleFunc("/delivered", func(w http.ResponseWriter, _ *http.Request) {
 		for _, m := range o.sink.Messages() {
 			fmt.Fprintln(w, m.Key)

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxCausePages bounds the search of waiting events. Other states get one page.
+	// maxCausePages bounds the search of waiting events. Other states get one page, unless a hold lacks its error.
 	maxCausePages = 5
 	// maxCauses is the most causes that are reported for one destination.
 	maxCauses = 10
@@ -58,6 +58,9 @@ type Cause struct {
 	Class       string `json:"class,omitempty"`
 	// Error has no HTTP response body.
 	Error string `json:"error"`
+	// Detail is the start of one task's error with the handler's response, as far as the caller
+	// may read it. Tasks with the same Error have a Cause for each distinct response.
+	Detail string `json:"detail,omitempty"`
 	// Events counts the events that failed last with this error. During an Outage, it
 	// includes those that were not tried.
 	Events store.Count `json:"events"`
@@ -89,7 +92,19 @@ type Cause struct {
 	Where string `json:"where"`
 
 	id, hint string
+	key      string    // what its stored errors have in common
 	types    *[]string // of the stored rows; a pointer keeps Cause comparable
+}
+
+func (c Cause) shownError() string { return cmp.Or(c.Detail, c.Error) }
+
+// causeKey returns the Cause.key of an entry's error, and for a task its Cause.Detail.
+func (c ServiceConfig) causeKey(e *store.Entry, hideResponse bool) (key, detail string) {
+	if e.Task == nil {
+		return cause.ID(e.Message), ""
+	}
+	message := c.Redact(handlerError(e.Class, e.Message, hideResponse))
+	return cause.Pattern(message), cause.Detail(message)
 }
 
 // onlyType is empty if the rows have several types, or none is known.
@@ -134,7 +149,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 			settings = q.settings(ctx, status)
 		}
 		c := causeCollector{queries: q, backlog: d, tasks: q.cfg.Tasks || status.Workers, now: processes.now,
-			settings: settings, reporters: map[*Cause][]string{}}
+			hidesResponses: q.cfg.hidesResponses(ctx), settings: settings, reporters: map[*Cause][]string{}}
 		err := c.addStored(ctx)
 		if err == nil {
 			err = c.addReported(ctx, processes)
@@ -206,8 +221,10 @@ type causeCollector struct {
 	tasks   bool
 	now     time.Time // by the database's clock
 
+	hidesResponses bool
+
 	causes  []*Cause
-	stored  map[[2]string]*Cause // by class and ID
+	stored  map[[2]string]*Cause // by class and key
 	partial bool                 // the search ended early
 
 	settings  settingsInUse
@@ -241,7 +258,7 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 	}
 	for _, search := range searches {
 		p := store.ScanParams{Destination: d.Name, States: search.states, Limit: store.MaxRows}
-		for pages := 0; search.wanted && pages < search.pages; pages++ {
+		for pages := 0; search.wanted && (pages < search.pages || pages < maxCausePages && c.hasUnexplainedHold()); pages++ {
 			page, err := c.queries.scan(ctx, p)
 			if err != nil {
 				return err
@@ -254,6 +271,16 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 		c.partial = c.partial || search.wanted
 	}
 	return nil
+}
+
+// hasUnexplainedHold reports whether a type is held, and none of its deferred tasks has been found.
+func (c *causeCollector) hasUnexplainedHold() bool {
+	for name := range c.backlog.HeldTypes {
+		if !slices.ContainsFunc(c.causes, func(g *Cause) bool { return g.Class == cause.Deferred && slices.Contains(*g.types, name) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasError is false for an event that waits for another reason, such as a shutdown.
@@ -280,10 +307,11 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	if !hasError(e) {
 		return
 	}
-	key := [2]string{e.Class, cause.ID(e.Message)}
+	common, detail := c.queries.cfg.causeKey(e, c.hidesResponses)
+	key := [2]string{e.Class, common}
 	group := c.stored[key]
 	if group == nil {
-		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Row: e.Row, id: key[1], types: new([]string)}
+		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Detail: detail, Row: e.Row, id: cause.ID(e.Message), key: common, types: new([]string)}
 		c.stored[key], c.causes = group, append(c.causes, group)
 	}
 	group.Events.N++
@@ -319,7 +347,7 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.Error)
+		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.shownError())
 		if c.tasks && out.onlyType() != "" {
 			out.Advice.Text += " The tasks have the type " + out.onlyType() + "."
 		}

@@ -84,9 +84,13 @@ func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s
 	}
 	for _, group := range c.causes {
 		if slices.Contains(ids, group.id) {
-			group.occurred(s.End.Add(-f.Age), s.End.Add(-f.Last))
+			// A sample does not distinguish the responses of a handler, so its times can be those of another.
+			if !c.tasks || !slices.ContainsFunc(c.causes, func(other *Cause) bool { return other.id == group.id && other.key != group.key }) {
+				group.occurred(s.End.Add(-f.Age), s.End.Add(-f.Last))
+				group.SinceExact = true
+			}
 			c.reporters[group] = append(c.reporters[group], s.Relay)
-			group.SinceExact, group.hint = true, cmp.Or(f.Hint, group.hint)
+			group.hint = cmp.Or(f.Hint, group.hint)
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	if d.Failed.N > 0 {
 		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"+heldKeysText(d)), d.Failed))
 	}
-	reasons = slices.Concat(reasons, heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
+	reasons = slices.Concat(reasons, o.heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {
 		reasons = append(reasons, counted("rows-expired", d.Expired, "is", "are", "past expires_at; expired rows are neither sent nor cleaned up").
 			remedy("set a later deadline, or discard them", "outrider discard --where state:expired --dry-run"))
@@ -84,6 +84,9 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
 	if i < 0 {
+		if o.Status.Tasks {
+			f.Errors = o.failedTaskErrors()
+		}
 		if len(o.Failures.Groups) > 0 && hasCode(o.Status.Conditions, "rows-isolated") &&
 			!slices.ContainsFunc(o.Failures.Groups, func(g FailureGroup) bool { return !errtext.IsDatabaseClass(g.Class) }) {
 			f.Because = "rows-isolated"
@@ -101,10 +104,16 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 			f.Because = "rows-isolated"
 		}
 	}
-	if text := cause.Describe(g.Class, briefError(cause.Summary(g.Message))); text != "" {
+	shown := cause.Summary(g.Message)
+	brief := briefError(shown)
+	if o.Status.Tasks {
+		shown = cause.Detail(handlerError(g.Class, g.Message, o.hidesResponses))
+		brief = shown
+	}
+	if text := cause.Describe(g.Class, brief); text != "" {
 		f.Summary = f.Message + ": " + text
 	}
-	if text := cause.Describe(g.Class, cause.Summary(g.Message)); text != "" {
+	if text := cause.Describe(g.Class, shown); text != "" {
 		f.Message += fmt.Sprintf("; row %s has the error %s", cmp.Or(g.OriginRow, g.Row), text)
 	}
 	f.Target, f.Limit, f.Since = g.Advice.Target, g.Advice.Limit, g.FirstSeen

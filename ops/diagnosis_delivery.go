@@ -120,7 +120,11 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 func (o Overview) errorReasons() (reasons []Finding) {
 	for _, c := range o.Causes.Causes {
 		if !o.isNamedRate(c) && !slices.ContainsFunc(reasons, func(f Finding) bool { return f.Destination == c.Destination }) {
-			reasons = append(reasons, c.finding(o.Status.Tasks))
+			f := c.finding(o.Status.Tasks)
+			if o.Status.Tasks {
+				f.Errors = o.Causes.otherErrors()
+			}
+			reasons = append(reasons, f)
 		}
 	}
 	for _, b := range o.Breakers.Destinations {
@@ -142,12 +146,13 @@ func (c Cause) finding(tasks bool) Finding {
 	if tasks {
 		resumes = " The tasks then run again automatically"
 	}
+	brief := cmp.Or(c.Detail, briefError(c.Error))
 	f := Finding{Code: "delivery-failing", Destination: c.Destination, Next: "outrider failures",
-		Message: subject + ": " + cause.Describe(c.Class, c.Error), Summary: subject + ": " + cause.Describe(c.Class, briefError(c.Error)),
+		Message: subject + ": " + cause.Describe(c.Class, c.shownError()), Summary: subject + ": " + cause.Describe(c.Class, brief),
 		Target: c.Advice.Target, Relay: c.Relay, Limit: c.Advice.Limit, Since: c.Since, Until: c.Until,
 		Fix: c.Advice.Text + resumes + "; to check: " + c.NextCommand(), Remedy: c.Advice.Remedy}
 	if c.Class == cause.Deferred { // this class says only that no attempt was used
-		f.Summary = subject + ": " + cause.Display(briefError(c.Error))
+		f.Summary = subject + ": " + cause.Display(brief)
 	}
 	if c.Relay != "" {
 		f.Summary += " (only in " + c.Relay + ")"

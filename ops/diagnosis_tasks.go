@@ -17,11 +17,11 @@ const maxGroupFindings = 5
 // heldStates selects the tasks that a hold delays.
 const heldStates = "state:pending,waiting "
 
-func heldTypeReasons(d DestinationStatus) (reasons []Finding) {
+func (o Overview) heldTypeReasons(d DestinationStatus) (reasons []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
-		f := Finding{Code: "type-held", Destination: d.Name, Type: name, Until: d.HeldTypes[name],
-			Message: fmt.Sprintf("tasks of type %s are held because their handler is throttled, and resume %s", name, words.Relative(d.HeldTypes[name]))}
-		reasons = append(reasons, f.remedy("wait, or raise the handler's limit and end the hold with a redrive",
+		f := Finding{Code: "type-held", Destination: d.Name, Type: name, Until: d.HeldTypes[name], Errors: o.Causes.deferrals(name),
+			Message: fmt.Sprintf("tasks of type %s are held because their handler has asked for a delay, and resume %s", name, words.Relative(d.HeldTypes[name]))}
+		reasons = append(reasons, f.remedy("wait, or repair the cause of the handler's error and end the hold with a redrive",
 			previewCommand("redrive", heldStates+FilterTerm("type", name))))
 	}
 	return reasons

@@ -37,6 +37,7 @@ type DoctorConfig struct {
 	ApplicationPublishes bool
 	// MaskErrors omits from all findings the database's error about a row, which can quote the row.
 	// Otherwise, only a context with masking rules omits it; see WithMask.
+	// It also omits the responses of task handlers, unless the context masks them.
 	MaskErrors bool
 	// Schemas are the PostgreSQL schemas of the configured sources, which are not reported as unserved.
 	Schemas []string

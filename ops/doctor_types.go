@@ -23,6 +23,8 @@ type Finding struct {
 	// Summary and Remedy are optional short forms of Message and Fix; see Brief.
 	Summary string `json:"summary,omitempty"`
 	Remedy  string `json:"remedy,omitempty"`
+	// Errors has errors of task handlers that Message lacks, one per line.
+	Errors string `json:"errors,omitempty"`
 	// Next is the command to run next, if there is one. It only reads or previews, unless it ends
 	// a pause or starts a relay.
 	Next string `json:"next,omitempty"`

@@ -29,7 +29,8 @@ type Overview struct {
 	// CausesErr is the error of reading Causes.
 	CausesErr error
 
-	heldGroups []store.GroupHold // including those that Status omits
+	heldGroups     []store.GroupHold // including those that Status omits
+	hidesResponses bool
 }
 
 // maxDescribedFailures is the most FAILED events whose causes an Overview includes.
@@ -57,7 +58,7 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 		return Overview{}, err
 	}
 	slices.SortStableFunc(status.Destinations, func(a, b store.DestinationStatus) int { return cmp.Compare(b.OldestPending, a.OldestPending) })
-	o := Overview{Status: s.newSourceStatus(status), CanRetire: s.cfg.optional.retirer != nil}
+	o := Overview{Status: s.newSourceStatus(status), CanRetire: s.cfg.optional.retirer != nil, hidesResponses: s.cfg.hidesResponses(ctx)}
 	for _, d := range status.Destinations {
 		o.heldGroups = append(o.heldGroups, d.HeldGroups...)
 	}
@@ -78,6 +79,9 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	o.Status.Conditions = s.conditions(ctx, status)
 	if request, ok := o.FailuresRequest(); ok {
 		o.Failures, _ = s.failures(ctx, request, status) // the status has their number
+		for i, g := range o.Failures.Groups {
+			o.Failures.Groups[i].Message = s.cfg.Redact(g.Message)
+		}
 	}
 	return o, nil
 }

@@ -99,9 +99,10 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("data", "correct the row or the mapping", "The row could not be copied, so a redrive fails again. Correct the row, or correct the mapping and run outrider migrate up. "+
 			"For a further destination of an adopted table, then run outrider capture resync --failed, which copies the row again and retries it. "+
 			"Otherwise, insert the row again, and then discard this event.")
-	case strings.HasPrefix(e.Message, cause.HandlerDeferred):
-		return advise("transient", "nothing, unless the delay is unintended", "The handler chose to run the task later. Act only if the delay is unintended.")
-	case strings.HasPrefix(e.Message, cause.RateLimit):
+	case strings.HasPrefix(e.Message, cause.HandlerDeferred), e.Task != nil && (class == sink.ClassThrottled || class == cause.Deferred && !strings.HasPrefix(e.Message, cause.HTTPStatus)):
+		return advise("transient", "wait if the error is temporary, or else repair its cause",
+			"The handler chose to run the task later. Wait if its error is temporary, or else repair the cause"+then)
+	case e.Task == nil && strings.HasPrefix(e.Message, cause.RateLimit):
 		return advise("transient", "raise max_per_second if the receiver allows, and reload the relays", "The relay's max_per_second applies (see outrider config explain). Raise it if the receiver allows, and reload the relays.")
 	case class == sink.ClassInvalid:
 		return advise("data", "fix the payload or the receiver's schema", "The content was rejected, and will be rejected again. Fix the payload or the receiver's schema"+then)

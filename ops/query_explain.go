@@ -218,9 +218,9 @@ func (x *explainer) isHeld(destination string, lane int) bool {
 
 // currentError returns the cause that delays an event, which need not be its destination's most common one.
 func (x *explainer) currentError(e *store.Entry) []Finding {
-	id := cause.ID(e.Message)
+	key, _ := x.queries.cfg.causeKey(e, x.overview.hidesResponses)
 	for _, c := range x.overview.Causes.Causes {
-		if awaitsDelivery(e.State) && c.Destination == e.Destination && (hasError(e) && c.id == id || c.InFlight > 0 || c.Outage) {
+		if awaitsDelivery(e.State) && c.Destination == e.Destination && (hasError(e) && cmp.Or(c.key, c.id) == key || c.InFlight > 0 || c.Outage) {
 			return []Finding{c.finding(x.overview.Status.Tasks)}
 		}
 	}

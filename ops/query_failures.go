@@ -59,7 +59,7 @@ func (q *Queries) failures(ctx context.Context, r FailuresRequest, status store.
 	if err != nil {
 		return FailureReport{}, err
 	}
-	report := g.report(limit, now)
+	report := g.report(limit, now, q.cfg.Tasks)
 	if len(report.Groups) > 0 {
 		settings := q.settings(ctx, status)
 		origins := q.originRows(ctx, convertAll(report.Groups, func(g FailureGroup) string { return g.Row })...)
@@ -207,13 +207,16 @@ func (g *FailureGroup) trend(now time.Time) string {
 	return "quiet"
 }
 
-func (g *failureGrouper) report(limit int, now time.Time) FailureReport {
+func (g *failureGrouper) report(limit int, now time.Time, tasks bool) FailureReport {
 	groups := slices.SortedFunc(maps.Values(g.groups), func(a, b *FailureGroup) int {
 		return cmp.Or(cmp.Compare(b.Count.N, a.Count.N), strings.Compare(a.Where, b.Where))
 	})
 	r := FailureReport{By: g.by, Total: g.total, Omitted: max(0, len(groups)-limit)}
+	if tasks && r.Omitted > 0 && slices.Contains(g.by, "cause") {
+		groups = dropRepeatedErrors(groups, limit)
+	}
 	where := g.filter.String()
-	r.Groups = convertAll(groups[:len(groups)-r.Omitted], func(group *FailureGroup) FailureGroup {
+	r.Groups = convertAll(groups[:min(len(groups), limit)], func(group *FailureGroup) FailureGroup {
 		group.Where, group.Count.Estimate = where+group.Where, g.total.Estimate
 		group.Trend = group.trend(now)
 		return *group

@@ -54,7 +54,7 @@ type DestinationStatus struct {
 	Leases               []LeaseStatus    `json:"leases"`
 	// FailedUnique counts the FAILED tasks that hold a unique key.
 	FailedUnique int64 `json:"failed_unique,omitempty"`
-	// HeldTypes has the end of the hold of each task type that no worker claims because its handler is throttled.
+	// HeldTypes has the end of the hold of each task type that no worker claims because its handler has asked for a delay.
 	HeldTypes map[string]time.Time `json:"held_types,omitempty"`
 	// HeldGroups has the 100 holds of groups that end last. OmittedHeldGroups counts the others.
 	HeldGroups        []HeldGroup `json:"held_groups,omitempty"`

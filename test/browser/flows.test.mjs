@@ -79,3 +79,13 @@ test("a viewer without JavaScript can page through events, but sees no payloads 
   await visit(viewer, "/events");
   await see(viewer, "Access token");
 });
+
+test("the Failures page has each error of a handler", async (t) => {
+  const admin = await signIn(await newPage(), "admin");
+  t.after(() => admin.close());
+  await control("/handler-errors");
+  await visit(admin, "/failures?tasks=1");
+  await see(admin, "RuntimeError: <b>invalid_api_key</b>");
+  await see(admin, "KeyError: Lovelace");
+  assert.equal(await admin.getByText("No failures found").count(), 0);
+});

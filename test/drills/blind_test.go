@@ -140,5 +140,9 @@ func (d *drill) resolveBlindly(cause string, repair func()) {
 		d.startExactly(list[1]).exits(0).prints("PENDING|PUBLISHING|Queued|Retrying|Running").omits("FAILED|Failed")
 	}
 	repair()
+	if strings.Contains(diagnosis.output(), "\nnext: outrider show ") { // for tasks, whose attempts an early retry would use
+		diagnosis.choose(`^  after the repair`)
+		return
+	}
 	diagnosis.follow()
 }

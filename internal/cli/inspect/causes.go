@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cli/output"
+	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -64,9 +65,13 @@ func (v causesView) writeDetails(w io.Writer, flags string) {
 }
 
 // next returns "" if nothing is failing.
-func (v causesView) next(flags string) string {
+func (v causesView) next(t *selection.Table) string {
 	if len(v.Causes) == 0 {
 		return ""
 	}
-	return output.Printable(v.Causes[0].NextCommand()) + flags
+	c := v.Causes[0]
+	if c.Backoff && c.Detail != "" { // before the repair, a retry would only use up the attempts of tasks
+		return t.RowCommand("show", c.Row)
+	}
+	return output.Printable(c.NextCommand()) + t.Args()
 }

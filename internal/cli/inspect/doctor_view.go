@@ -57,7 +57,7 @@ func (v *DoctorView) write(w io.Writer) {
 		}
 		fmt.Fprintf(w, "checked: %s\n\n", output.Line(strings.Join(report.Checked, ", "), 1000))
 		for _, f := range report.Findings {
-			fmt.Fprintf(w, "%s\n  %s\n  fix: %s\n\n", findingTitle(f), output.Line(f.Message, 2000), output.Line(f.Fix, 4000))
+			fmt.Fprintf(w, "%s\n  %s\n%s  fix: %s\n\n", findingTitle(f), output.Line(f.Message, 2000), errorLines(f), output.Line(f.Fix, 4000))
 		}
 	}
 	for _, test := range v.Tests {

@@ -59,7 +59,7 @@ func (c *Failures) Run(t *selection.Table) (*output.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := cmp.Or(r.next(t.Args()), c.next(t, r.FailureReport))
+	next := cmp.Or(r.next(t), c.next(t, r.FailureReport))
 	return t.Result(r, func(w io.Writer) {
 		writeReasons(w, r.Reasons, next)
 		r.writeDetails(w, t.Args())
@@ -82,7 +82,7 @@ func (c *Failures) write(t *selection.Table, w io.Writer, r ops.FailureReport) {
 	}
 	for i, g := range r.Groups {
 		output.Table(w, append([][]string{
-			{strconv.Itoa(i + 1), "example", output.Line("row "+g.Row+": "+cause.Display(g.Message), 300)},
+			{strconv.Itoa(i + 1), "example", output.Line("row "+g.Row+": "+cause.Display(g.Message), 500)},
 			{"", "advice", g.Advice.Text},
 			{"", "select", "--where " + output.Quote(g.Where)},
 		}, c.contentRemedies(t, g, r)...)...)

@@ -28,6 +28,13 @@ func diagnose(t *selection.Table, o ops.Overview) []ops.Finding {
 	return reasons
 }
 
+func errorLines(f ops.Finding) (text string) {
+	for line := range strings.Lines(f.Errors) {
+		text += "  - " + output.Line(line, 600) + "\n"
+	}
+	return text
+}
+
 // writeReasons writes two lines for each cause, and omits its symptoms. next is the command that ends the output.
 func writeReasons(w io.Writer, reasons []ops.Finding, next string) {
 	causes := slices.DeleteFunc(slices.Clone(reasons), func(f ops.Finding) bool {
@@ -38,7 +45,7 @@ func writeReasons(w io.Writer, reasons []ops.Finding, next string) {
 		if f.Next != "" && f.Next != next && !strings.Contains(remedy, ": outrider ") && !strings.HasSuffix(remedy, ";") {
 			remedy += "; see: " + f.Next
 		}
-		fmt.Fprintf(w, "%s\n  fix: %s\n", output.Line(cause, 500), output.Line(remedy, 4000))
+		fmt.Fprintf(w, "%s\n%s  fix: %s\n", output.Line(cause, 600), errorLines(f), output.Line(remedy, 4000))
 	}
 	if len(causes) > 0 {
 		fmt.Fprintln(w)
