@@ -55,6 +55,7 @@ type Config struct {
 
 	file      string
 	inProgram bool // Program.Parse returned it
+	partial   bool // ProgramFile.ForReports returned it
 	noLines   bool // the Program has no file
 	secrets   []Secret
 	urls      *strings.Replacer // masks the credentials of configured URLs

@@ -25,9 +25,9 @@ type sourceChecks struct {
 	db     *sql.DB // nil if it is unreachable
 }
 
-// hasFile is false for --db, which does not describe the relays.
+// hasFile is false for --db, which does not describe the relays, also with the file of an application.
 func (s sourceChecks) hasFile() bool {
-	return len(s.config.Destinations) > 0 || s.source.TasksOnly() || s.source.InboxOnly()
+	return !s.config.Partial() && (len(s.config.Destinations) > 0 || s.source.TasksOnly() || s.source.InboxOnly())
 }
 
 // isRelay reports whether the daemon uses this connection and table. Go workers have their own DSN.
@@ -51,7 +51,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(isPostgresStream(s.source) || s.isRelay() && s.source.SQLite == nil, "privileges", s.privileges)
 	add(s.source.Postgres != nil, "pooler", s.pooler)
 	add(isPostgresStream(s.source) && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
-	add(storeOpen && s.isRelay() && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
+	add(storeOpen && (s.isRelay() || s.config.Partial()) && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
 	add(storeOpen, "event IDs", s.eventIDs)
 	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
 	add(s.hasFile() && !ReadsOutbox(s.config, s.source), "unread events", s.unreadEvents)

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -80,7 +81,23 @@ func (c *Doctor) diagnose(t *selection.Table, view *DoctorView) error {
 			return output.WithRunnableHint(err, one.HintFlags)
 		}
 	}
+	absent := func(f ops.Finding) bool { // an interrupted migration has the same code
+		return f.Code == "schema-missing" && strings.HasSuffix(f.Message, view.Sources[0].Table+" does not exist")
+	}
+	if t.File == "" && slices.ContainsFunc(view.Sources[0].Findings, absent) {
+		return c.diagnoseOtherTable(t, sources[0], view)
+	}
 	return nil
+}
+
+// diagnoseOtherTable replaces the report on a table that --db has only assumed, if the database has another.
+func (c *Doctor) diagnoseOtherTable(t *selection.Table, missing config.Source, view *DoctorView) error {
+	if t.Tasks || errors.Is(drivers.CheckTables(t.Ctx, missing.TaskTable()), migrate.ErrMissing) {
+		return t.RequireMapping(missing)
+	}
+	t.Tasks = true
+	*view = DoctorView{Status: ops.SeverityOK}
+	return c.diagnose(t, view)
 }
 
 // diagnoseServer examines each of the server's sources. With --test-publish or --tasks, the flags must identify one.

@@ -56,7 +56,7 @@ func (s scoped) configuredTables() (tables []*sourceTable, err error) {
 	sources, err := s.withTaskTables(c.Sources)
 	for _, src := range sources {
 		t := &sourceTable{Source: src}
-		if src.IsTasks() && s.base.DB == "" { // with --db, a destination of the events can have any name
+		if src.IsTasks() && s.base.File != "" { // with --db, a destination of the events can have any name
 			t.destinations = []string{worker.SharedQueue}
 			for _, w := range c.WorkersOf(src.Name) {
 				t.destinations = append(t.destinations, w.Name)
@@ -75,7 +75,7 @@ func (s scoped) configuredTables() (tables []*sourceTable, err error) {
 // a task table that the role can read. Only a command that reads omits a missing event table,
 // because the ID in a change could be that of an adopted table.
 func (s scoped) withTaskTables(sources []config.Source) ([]config.Source, error) {
-	if s.base.DB == "" || s.base.Tasks || s.Stored || !s.Reads && s.Event+s.Operation == "" {
+	if s.base.File != "" || s.base.Tasks || s.Stored || !s.Reads && s.Event+s.Operation == "" {
 		return s.base.Config.WithTaskTables(sources...), nil
 	}
 	tasks := sources[0].TaskTable()

@@ -1,6 +1,7 @@
 package selection
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -62,6 +64,9 @@ func WithLocalService[R any](t *Table, need capability, f func(*ops.Service) (R,
 func WithSourceService[R any](t *Table, src config.Source, need capability, f func(*ops.Service) (R, error)) (r R, _ error) {
 	log := t.Logger(config.Log{Level: "warn"})
 	st, err := t.Open(t.Ctx, src, log)
+	if errors.Is(err, migrate.ErrMissing) && !src.Secondary() {
+		err = cmp.Or(t.RequireMapping(src), err)
+	}
 	if err != nil {
 		return r, err
 	}

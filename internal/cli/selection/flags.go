@@ -59,7 +59,7 @@ func (t *Table) Args() string {
 	if t.File != "" && (t.File != file || db+server != "") {
 		b.WriteString(" -c " + output.Quote(t.File))
 	}
-	if t.File == "" && t.Server == "" {
+	if (t.File == "" || t.Config != nil && t.Config.Partial()) && t.Server == "" {
 		b.WriteString(t.SchemaOption())
 	}
 	b.WriteString(t.Options())

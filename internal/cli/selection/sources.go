@@ -14,6 +14,33 @@ func (t *Table) load() (*config.Config, error) {
 	if t.Remote() || t.Given["server"] {
 		return nil, command.Usagef("this command requires a database connection: use --db or --config instead of --server")
 	}
+	c, err := t.readConfig()
+	if err != nil {
+		return nil, err
+	}
+	t.Redact, t.Config = c.Redact, c
+	if t.Tasks {
+		for i := range c.Sources {
+			c.Sources[i].OfTasks()
+		}
+	}
+	t.splitDestinations(c)
+	return c, nil
+}
+
+func (t *Table) readConfig() (*config.Config, error) {
+	f := t.programFile()
+	if f != nil && t.canComplete(f) {
+		return t.loadProgramFile(f)
+	}
+	c, err := t.readFileOrDB()
+	if err != nil && f != nil && t.File != "" {
+		return nil, outrider.WithHint(err, programFileHint)
+	}
+	return c, err
+}
+
+func (t *Table) readFileOrDB() (*config.Config, error) {
 	if t.DB != "" && t.File != "" && t.Given["db"] != t.Given["config"] {
 		// One was given, the other is the environment's: what was given counts.
 		if t.Given["db"] {
@@ -34,22 +61,13 @@ func (t *Table) load() (*config.Config, error) {
 	case t.DB == "" && t.File == "":
 		return nil, command.Usagef("no database specified: use --db DSN or --config FILE")
 	}
-	var c *config.Config
-	var err error
-	if t.DB != "" {
-		if c, err = config.AdhocInSchema(t.DB, t.Schema, ""); err != nil {
-			return nil, command.AsUsage(err)
-		}
-	} else if c, err = config.Load(t.File); err != nil {
-		return nil, err
+	if t.DB == "" {
+		return config.Load(t.File)
 	}
-	t.Redact, t.Config = c.Redact, c
-	if t.Tasks {
-		for i := range c.Sources {
-			c.Sources[i].OfTasks()
-		}
+	c, err := config.AdhocInSchema(t.DB, t.Schema, "")
+	if err != nil {
+		return nil, command.AsUsage(err)
 	}
-	t.splitDestinations(c)
 	return c, nil
 }
 
