@@ -147,6 +147,18 @@ func TestResults(t *testing.T) {
 	}
 }
 
+func TestRejectAfterTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, tasksink.Config{Do: func(ctx context.Context, _ sink.Message) error {
+			<-ctx.Done()
+			return task.Reject(ctx.Err())
+		}})
+		if r := publish(s, message("1", "a"))[0]; r.Status != sink.Reject || !r.MayHaveArrived {
+			t.Errorf("the result is %+v", r)
+		}
+	})
+}
+
 // A handler that does not heed its context is not overtaken by the next event of its key.
 func TestHandlerThatIsLate(t *testing.T) { synctest.Test(t, testHandlerThatIsLate) }
 

@@ -109,7 +109,13 @@ func (w *webhook) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	ctxtime.Sleep(r.Context(), time.Duration(w.responseTime.Load()))
 	switch w.record(r.URL.Path, referenceIn(string(body)), r.Header.Get("Webhook-Id")) {
 	case rejected:
-		http.Error(out, "cannot process "+string(body), http.StatusUnprocessableEntity)
+		status := http.StatusUnprocessableEntity
+		if strings.HasPrefix(referenceIn(string(body)), "limited") {
+			status = http.StatusTooManyRequests
+			out.Header().Set("Outrider-Wait", "type")
+			out.Header().Set("Retry-After", "3600")
+		}
+		http.Error(out, "cannot process "+string(body), status)
 	case unacknowledged:
 		panic(http.ErrAbortHandler)
 	}
@@ -123,7 +129,7 @@ func (w *webhook) record(path, ref, eventID string) response {
 	case w.repaired || path == "/dead-letters":
 	case strings.HasPrefix(ref, "lost") && w.ledgers[path].count(ref, unacknowledged) == 0:
 		result = unacknowledged
-	case strings.HasPrefix(ref, "lost"), strings.HasPrefix(ref, "rejected"):
+	case strings.HasPrefix(ref, "lost"), strings.HasPrefix(ref, "rejected"), strings.HasPrefix(ref, "limited"):
 		result = rejected
 	}
 	w.ledgers[path] = append(w.ledgers[path], receipt{ref, eventID, result})

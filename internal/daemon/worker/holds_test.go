@@ -1,13 +1,16 @@
 package worker_test
 
 import (
+	"context"
 	"net/http"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
 )
 
 func (q queue) held(taskType string) time.Duration {
@@ -37,4 +40,32 @@ func TestHoldIsSharedAndEndedByRetry(t *testing.T) {
 	_, err := q.table.Retry(t.Context(), store.Target{ID: "1"})
 	q.must(err)
 	q.await(2, `task_type = 'A' and status = 'DONE'`)
+}
+
+func TestSnoozesHoldNothingAndHaveNoLimit(t *testing.T) {
+	t.Parallel()
+	q := newQueue(t, "A", "A", "A", "A")
+	var polls atomic.Int32
+	q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {
+		switch r.Header.Get("Outrider-Row") {
+		case "1", "2", "3":
+			respond(http.StatusTooManyRequests, "Outrider-Wait", "task", "Outrider-Delay", "3600")(w, r)
+		case "4":
+			if polls.Add(1) <= 25 { // more than a deferral is allowed while others complete
+				q.add("A")
+				respond(http.StatusTooManyRequests, "Outrider-Wait", "task")(w, r)
+			}
+		}
+	}), "retry_delay: 10ms, max_attempts: 1")
+	q.await(26, `status = 'DONE' and attempts = 1`)
+}
+
+func TestPostponementIgnoresTheBackoff(t *testing.T) {
+	t.Parallel()
+	q := newQueue(t, "A")
+	q.configure = func(c *worker.Config) {
+		c.Endpoints[0].Handlers = map[string]task.Handler{"": func(context.Context, *store.Task) error { return task.Postpone(nil, 0) }}
+	}
+	q.start(q.serve(nil), "retry_delay: 1h, backoff: {base: 1m}")
+	q.await(1, `status = 'PENDING' and available_at - claimed_at > 3599e6`)
 }

@@ -42,9 +42,12 @@ func TestResponseVectors(t *testing.T) {
 					w.Header().Set(name, value)
 				}
 				w.WriteHeader(v.Response.Status)
-				fmt.Fprint(w, body)
-			}), "retry_delay: 30s")
-			q.await(1, `status = 'DONE' or status <> 'RUNNING' and error is not null`)
+				fmt.Fprint(w, cmp.Or(v.Response.Body, v.Response.BodyContains))
+			}), "retry_delay: 30s, every: 1h")
+			q.await(1, `status <> 'RUNNING' and claimed_at is not null`)
+			if v.Response.Headers["outrider-wait"] == "task" { // a snooze stores no error
+				body = ""
+			}
 			var state, message, result string
 			var attempts int
 			var wait float64
