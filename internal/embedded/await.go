@@ -84,7 +84,7 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	for deadline := time.Now().Add(time.Duration(r.AwaitMillis) * time.Millisecond); ; {
 		// A task that ends during the queries can have added rows that they missed.
 		before := a.completed()
-		if err := a.find(ctx, "state:pending,waiting,publishing", remaining); err != nil {
+		if err := a.findUnfinished(ctx, remaining); err != nil {
 			return err
 		}
 		if settled = len(remaining) == 0 && a.completed() == before; settled || time.Now().After(deadline) || !ctxtime.Sleep(ctx, awaitPoll) {
@@ -116,7 +116,18 @@ func (a *awaiter) completed() (n uint64) {
 	return n
 }
 
-// find describes the rows that match, among the newest of each table. It makes the waiting ones due.
+// findUnfinished includes snoozed tasks, which are scheduled. Its first query omits the scheduled
+// rows, because they could fill the page.
+func (a *awaiter) findUnfinished(ctx context.Context, found map[rowKey]string) error {
+	const active = "state:pending,waiting,publishing"
+	if err := a.find(ctx, active, found); err != nil || len(found) > 0 {
+		return err
+	}
+	return a.find(ctx, active+",scheduled", found)
+}
+
+// find describes the rows that match, among the newest of each table, except scheduled ones that have
+// never run. It makes the waiting and snoozed ones due.
 func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]string) error {
 	for _, table := range a.tables {
 		page, err := table.Events(ctx, ops.EventsRequest{Where: where, Descending: true, Limit: maxRows})
@@ -125,11 +136,12 @@ func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]strin
 		}
 		for _, e := range page.Events {
 			key := rowKey{kindOf(table), e.Row, e.EventID}
-			if a.earlier[key] {
+			scheduled := e.State == "SCHEDULED"
+			if a.earlier[key] || scheduled && (e.Task == nil || e.Task.StartedAt.IsZero()) {
 				continue
 			}
 			found[key] = describeRow(key.kind, e)
-			if operator, ok := table.Config().Store.(store.Operator); ok && e.State == "WAITING" {
+			if operator, ok := table.Config().Store.(store.Operator); ok && (scheduled || e.State == "WAITING") {
 				if _, err := operator.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row, KeepAttempts: true}); err != nil {
 					return err
 				}
