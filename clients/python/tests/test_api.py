@@ -51,6 +51,13 @@ def describe(path: str, value: object) -> Iterator[str]:
         yield from describe_function(path, value)
 
 
+def required_parameters(lines: set[str]) -> Iterator[tuple[str, str, set[str]]]:
+    for line in lines:
+        path, found, names = line.partition(" requires ")
+        if found:
+            yield line, path, set(re.findall(r"\w+", names))
+
+
 def test_released_api_is_kept() -> None:
     current: set[str] = set()
     for module in outrider, outrider.django, outrider.testing:
@@ -60,4 +67,6 @@ def test_released_api_is_kept() -> None:
         (RELEASES / f"{commit}.txt").write_text("\n".join(sorted(current)) + "\n")
     released = {line for file in RELEASES.iterdir() for line in file.read_text().splitlines()}
     assert "outrider.Outbox.add" in released
-    assert sorted(released - current) == [], "removed or changed since a release"
+    required = {path: names for _, path, names in required_parameters(current)}
+    relaxed = {line for line, path, names in required_parameters(released) if required.get(path, names) < names}
+    assert sorted(released - current - relaxed) == [], "removed or changed since a release"
