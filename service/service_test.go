@@ -62,7 +62,9 @@ func sqlite(t *testing.T) (string, *sql.DB) {
 
 func open(t *testing.T, c service.Config) *service.Service {
 	t.Helper()
-	c.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
 	if c.File == "" {
 		c.YAML = []byte(patient.YAML(string(c.YAML)))
 	}

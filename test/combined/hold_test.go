@@ -24,7 +24,7 @@ func TestHandlerHoldsItsType(t *testing.T) {
 			}
 			s.startRelay()
 			s.db.enqueue(newEvent("limited-1"))
-			testkit.Until(t, "the type is held", func() bool { return strings.Contains(s.get(access.Viewer, "/api/v1/status"), "type-held") })
+			testkit.Until(t, "the type is held", func() bool { return strings.Contains(s.get(access.Viewer, "/api/v1/status"), "held_types") })
 
 			s.remote(access.Admin, "reload").want(t, 0)
 			s.db.enqueue(newEvent("sound-1"))
