@@ -53,6 +53,9 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 // Table.NextAttempt or Table.Workers.
 func (q *Tasks) StoresDelays() bool { return q.NextAttempt != "" || q.Workers }
 
+// MinRetryDelay implements store.TaskRetrier.
+func (q *Tasks) MinRetryDelay() time.Duration { return q.queue.MinRetryDelay() }
+
 // Take implements store.Tasks.
 func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
 	return q.queue.Take(ctx, p)

@@ -68,6 +68,12 @@ type TaskDelayer interface {
 	StoresDelays() bool
 }
 
+// TaskRetrier is a Tasks with a retry delay of its own.
+type TaskRetrier interface {
+	// MinRetryDelay returns the shortest wait after a failed attempt.
+	MinRetryDelay() time.Duration
+}
+
 // TaskWarner is a Tasks that detects conditions which need an operator.
 type TaskWarner interface {
 	// Warnings describes the current ones. Workers call it every minute, and log the changes.
@@ -195,6 +201,9 @@ type Task struct {
 	// LostConnection reports that the task's stored error is a connection that its endpoint closed
 	// without a response. The task may have crashed that process, so its last attempt runs alone.
 	LostConnection bool
+
+	// Deferred reports that the task's stored error is that of a deferral.
+	Deferred bool
 
 	// BadGateway reports that the task has TroubleBadGateway, so that each of its attempts runs alone.
 	BadGateway bool

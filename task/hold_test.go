@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,18 +21,25 @@ var errQuota = errors.New("the quota is exhausted")
 // as if each had a higher priority than the next.
 type heldQueue struct {
 	*queue
-	due   map[string]time.Time
-	until time.Time
-	holds []time.Duration // those that began while the type was not held
+	due    map[string]time.Time
+	inTurn bool // instead, a task that has run goes last
+	until  time.Time
+	holds  []time.Duration // those that began while the type was not held
 }
 
 func (*heldQueue) SharesHolds() bool { return true }
 
+func (*heldQueue) MinRetryDelay() time.Duration { return 30 * time.Second }
+
 func (q *heldQueue) Take(context.Context, store.TakeParams) (*store.Task, time.Duration, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(time.Now()) })
-	if i < 0 || time.Now().Before(q.until) {
+	now := time.Now()
+	if now.Before(q.until) {
+		return nil, 0, nil
+	}
+	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(now) })
+	if i < 0 {
 		return nil, 0, nil
 	}
 	t := *q.waiting[i]
@@ -52,18 +60,31 @@ func (q *heldQueue) End(_ context.Context, t *store.Task, o store.Outcome) error
 	if o.State == store.Waiting || o.State == store.Pending {
 		q.due[t.ID] = time.Now().Add(o.Due)
 	}
-	q.waiting[slices.IndexFunc(q.waiting, func(other *store.Task) bool { return other.ID == t.ID })].Attempts = o.Attempts
+	if o.State == store.Waiting && (!o.Deferred || o.Due == 0) {
+		q.due[t.ID] = time.Now().Add(max(o.Due, q.MinRetryDelay()))
+	}
+	i := slices.IndexFunc(q.waiting, func(other *store.Task) bool { return other.ID == t.ID })
+	stored := q.waiting[i]
+	stored.Attempts, stored.Deferred = o.Attempts, o.Deferred && o.Class != ""
+	if o.State == store.Published {
+		q.waiting = slices.Delete(q.waiting, i, i+1)
+	} else if q.inTurn {
+		q.waiting = append(slices.Delete(q.waiting, i, i+1), stored)
+	}
 	q.ended = append(q.ended, t.ID+" "+o.State.String())
 	return nil
 }
 
-// runHeld runs some instances on n tasks for three hours.
-func runHeld(t *testing.T, n, instances int, c Config) *heldQueue {
+// runHeld runs some instances on n tasks.
+func runHeld(t *testing.T, span time.Duration, n, instances int, c Config, prepare ...func(*heldQueue)) *heldQueue {
 	t.Helper()
 	q := &heldQueue{queue: numbered(n, "a"), due: map[string]time.Time{}}
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
+		ctx, cancel := context.WithTimeout(t.Context(), span)
 		defer cancel()
+		for _, f := range prepare {
+			f(q)
+		}
 		var running sync.WaitGroup
 		defer running.Wait()
 		c.Tasks, c.Logger = q, slog.New(slog.DiscardHandler)
@@ -84,7 +105,7 @@ func TestLengthOfHolds(t *testing.T) {
 	doubling := []time.Duration{s, 2 * s, 4 * s, 8 * s, 16 * s, 30 * s, 30 * s}
 	for after, want := range map[time.Duration][]time.Duration{0: doubling, -s: doubling, 7 * s: {7 * s, 7 * s}, 90 * time.Minute: {time.Hour, time.Hour}} {
 		for _, tasks := range []int{1, 50} {
-			q := runHeld(t, tasks, 1, Config{Concurrency: 4, MaxAttempts: 1, Do: func(context.Context, *store.Task) error { return HoldType(errQuota, after) }})
+			q := runHeld(t, after+2*time.Minute, tasks, 1, Config{Concurrency: 4, MaxAttempts: 1, Do: func(context.Context, *store.Task) error { return HoldType(errQuota, after) }})
 			if got := q.holds[:min(len(q.holds), len(want))]; !slices.Equal(got, want) || q.count(store.Failed) > 0 {
 				t.Errorf("%d tasks that ask for %v: the holds are %v, and %d tasks failed", tasks, after, got, q.count(store.Failed))
 			}
@@ -95,10 +116,10 @@ func TestLengthOfHolds(t *testing.T) {
 func TestQuotaFailsNoTask(t *testing.T) {
 	t.Parallel()
 	const tasks, instances, slots = 200, 2, 4
-	for _, perMinute := range []int{2, 5, 50} {
+	for i, perMinute := range []int{2, 2, 5, 5, 50, 50} {
 		var mu sync.Mutex
 		calls := map[time.Time]int{}
-		q := runHeld(t, tasks, instances, Config{Concurrency: slots, MaxAttempts: 1, Do: func(context.Context, *store.Task) error {
+		q := runHeld(t, time.Duration(tasks/perMinute+1)*time.Minute, tasks, instances, Config{Concurrency: slots, MaxAttempts: 1, Do: func(context.Context, *store.Task) error {
 			minute := time.Now().Truncate(time.Minute)
 			mu.Lock()
 			calls[minute]++
@@ -110,7 +131,7 @@ func TestQuotaFailsNoTask(t *testing.T) {
 			}
 			time.Sleep(3 * time.Second)
 			return nil
-		}})
+		}}, func(q *heldQueue) { q.inTurn = i%2 == 0 })
 		for minute, n := range calls {
 			if n-perMinute > instances*slots {
 				t.Errorf("a quota of %d: %d calls were refused at %v", perMinute, n-perMinute, minute)
@@ -132,9 +153,78 @@ func TestOversizedTaskStopsHoldingItsType(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			return nil
 		}
-		q := runHeld(t, 200, 1, c)
+		q := runHeld(t, 3*time.Hour, 200, 1, c)
 		if len(q.holds) > 2 || q.count(store.Published) != 199 || q.count(store.Failed) != 1 {
 			t.Errorf("%s: %d holds, %d tasks completed, and %d failed", name, len(q.holds), q.count(store.Published), q.count(store.Failed))
+		}
+	}
+}
+
+// trickle makes the tasks after the first n due at intervals of seven seconds.
+func trickle(n int) func(*heldQueue) {
+	return func(q *heldQueue) {
+		q.inTurn = true
+		for i, t := range q.waiting[n:] {
+			t.AvailableAt = time.Now().Add(time.Duration(i) * 7 * time.Second)
+			q.due[t.ID] = t.AvailableAt
+		}
+	}
+}
+
+func TestSeveralOversizedTasksStopHoldingTheirType(t *testing.T) {
+	t.Parallel()
+	for _, oversized := range []int{2, 3, 12} {
+		for _, after := range []time.Duration{0, 20 * time.Second} {
+			var late atomic.Int32
+			q := runHeld(t, 25*time.Minute, 200+oversized, 2, Config{Concurrency: 2, Do: func(_ context.Context, t *store.Task) error {
+				if t.AvailableAt.IsZero() {
+					return HoldType(errQuota, after)
+				}
+				if time.Since(t.AvailableAt) > 10*time.Second {
+					late.Add(1)
+				}
+				time.Sleep(time.Second)
+				return nil
+			}}, trickle(oversized))
+			if int(late.Load()) > 10*oversized || q.count(store.Published) != 200 {
+				t.Errorf("%d tasks that ask for %v: %d holds, %d tasks completed, %d of them late", oversized, after, len(q.holds), q.count(store.Published), late.Load())
+			}
+		}
+	}
+}
+
+func TestSnoozeEndsTheSlowStartAfterAHold(t *testing.T) {
+	t.Parallel()
+	var calls []time.Time
+	runHeld(t, 2*time.Minute, 100, 1, Config{Do: func(context.Context, *store.Task) error {
+		calls = append(calls, time.Now())
+		if len(calls) == 1 {
+			return HoldType(errQuota, 0)
+		}
+		return Snooze(time.Hour)
+	}})
+	if took := calls[99].Sub(calls[0]); took > 2*time.Second {
+		t.Errorf("100 jobs were submitted in %v", took)
+	}
+}
+
+func TestShortPostponementsKeepTheirAllowance(t *testing.T) {
+	t.Parallel()
+	for wait, failed := range map[time.Duration]int{10 * time.Minute: 0, 15 * time.Minute: 1} {
+		for _, delay := range []time.Duration{0, 2 * time.Second} {
+			var ready time.Time
+			q := runHeld(t, 16*time.Minute, 200, 1, Config{Do: func(_ context.Context, t *store.Task) error {
+				if ready.IsZero() {
+					ready = time.Now().Add(wait)
+				}
+				if t.ID == "a-0" && time.Now().Before(ready) {
+					return Postpone(errQuota, delay)
+				}
+				return nil
+			}}, trickle(1))
+			if n := q.count(store.Failed); n != failed {
+				t.Errorf("postponed by %v for %v: %d tasks failed", delay, wait, n)
+			}
 		}
 	}
 }

@@ -105,7 +105,8 @@ type Config struct {
 	Backoff Backoff
 
 	// MaxPostponements is how often one task can be postponed while other tasks complete. Each
-	// further Postpone uses an attempt. Default: 20; negative: no limit.
+	// further Postpone uses an attempt. Those within one retry delay count as one.
+	// Default: 20; negative: no limit.
 	MaxPostponements int
 
 	// Grace is how long a task, or a claim that is in progress, can continue after the worker's context

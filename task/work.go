@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
@@ -112,7 +113,11 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 	}
 	o, responded := w.try(ctx, h, j)
 	j.unstarted = o.Unstarted
-	if succeeded := o.State == store.Published || h.completed; succeeded || responded || o.State == store.Failed {
+	succeeded := o.State == store.Published || h.completed
+	if snoozed := o.Deferred && o.Class == ""; succeeded || snoozed {
+		w.refusals.Accepted(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: succeeded}, t.Deferred)
+	}
+	if succeeded || responded || o.State == store.Failed {
 		w.recordResponse(t, began, succeeded)
 	}
 	w.active.update(t, (*progress).end)

@@ -98,7 +98,6 @@ func (t *Tracker) Claimed(group string) {
 	defer t.mu.Unlock()
 	if g := t.groups[group]; g != nil && g.paced {
 		g.probeAt = time.Now().Add(t.probeInterval())
-		g.paced = !g.stated || time.Now().Before(g.expires) // the first success can be hours away
 	}
 }
 

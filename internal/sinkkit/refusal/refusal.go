@@ -52,12 +52,14 @@ type Tracker struct {
 	mu     sync.Mutex
 	rows   map[string]*history
 	groups map[string]*group
+	doubts map[string]*doubts // by group
 }
 
 // history describes the consecutive refusals of a row.
 type history struct {
-	served   uint64 // Tracker.served at the last one
-	bypassed int    // those that followed a success of another row
+	at       time.Time // of the last one; see Refusal.Interval
+	served   uint64    // Tracker.served at that time
+	bypassed int       // those that followed a success of another row
 }
 
 // group describes the refusals since the endpoint last responded to a row of the group.
@@ -80,6 +82,8 @@ type Refusal struct {
 	Result     sink.Result
 	// Allowance is the number of free refusals; see the function of that name.
 	Allowance int
+	// Interval is the time within which a row's refusals count as one.
+	Interval time.Duration
 	// RetryDelay is the normal delay before the row is sent again.
 	RetryDelay time.Duration
 	// Pace makes an outage hold back the group; see Tracker.Held.
@@ -87,7 +91,7 @@ type Refusal struct {
 	// Certain reports that the endpoint is known to refuse the whole group, so that its outage begins at once.
 	Certain bool
 	// Stated reports that a handler, whose endpoint works, asks to hold the whole group. The outage then
-	// begins at once, unless other rows have succeeded since this one was refused. Only a success ends it.
+	// begins at once, unless there are doubts about the row. Only a success ends it.
 	Stated bool
 }
 
@@ -111,11 +115,8 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	r.Result.RetryAfter = min(r.Result.RetryAfter, maxHold)
 	now, g := time.Now(), t.groups[r.Group]
 	wasDown := g.down()
-	var bypassed int
-	if !wasDown && !r.Certain {
-		bypassed = t.bypassed(r.Row, now)
-	}
-	if bypassed > r.Allowance {
+	believed := r.Stated && t.believes(r, now, wasDown)
+	if !wasDown && !r.Certain && !believed && t.bypassed(r, now) > r.Allowance {
 		return Verdict{Counts: true}
 	}
 	if g == nil {
@@ -125,30 +126,34 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	if !wasDown && !slices.Contains(g.rows, r.Row) {
 		g.rows = append(g.rows, r.Row)
 	}
-	g.certain = g.certain || r.Certain || r.Stated && bypassed == 0
+	g.certain = g.certain || r.Certain || believed
 	g.stated = r.Stated
 	v := Verdict{Outage: g.down(), Began: g.down() && !wasDown, Repeated: g.lastRow == r.Row}
 	g.lastRow, g.err, g.expires = r.Row, r.Result.Err, now.Add(max(r.Result.RetryAfter, r.RetryDelay)+time.Minute)
-	if g.paced = v.Outage && r.Pace; g.paced {
+	g.paced = v.Outage && r.Pace
+	if g.paced && (believed || !r.Stated) {
 		v.Hold = g.delay(r, now, t.probeInterval())
 	}
 	return v
 }
 
 // bypassed adds a refusal to a row's history, and returns history.bypassed.
-func (t *Tracker) bypassed(row string, now time.Time) int {
-	served, h := t.served.Load(), t.rows[row]
+func (t *Tracker) bypassed(r Refusal, now time.Time) int {
+	served, h := t.served.Load(), t.rows[r.Row]
 	if h == nil {
 		if served > 0 && now.Sub(time.Unix(0, t.servedAt.Load())) < recent {
 			served-- // that success counts if the row is refused again
 		}
-		t.rows = put(t.rows, row, &history{served: served})
+		t.rows = put(t.rows, r.Row, &history{served: served, at: now})
 		return 0
+	}
+	if now.Sub(h.at) < r.Interval {
+		return h.bypassed
 	}
 	if served > h.served {
 		h.bypassed++
 	}
-	h.served = served
+	h.served, h.at = served, now
 	return h.bypassed
 }
 
@@ -187,6 +192,9 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.rows, r.Row)
+	if d := t.doubts[r.Group]; d != nil {
+		delete(d.rows, r.Row)
+	}
 	if g := t.groups[r.Group]; g != nil && !r.Began.Before(g.since) && (r.Success || !g.stated) {
 		if recovered = g.down(); recovered {
 			t.probeAll()

@@ -213,7 +213,7 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, n int) (tasks []*sto
 	for _, claimed := range claims {
 		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
 		claimed.reserved = reservation{p.Rates, start.micros}
-		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired, Canceled: found.stored.canceled,
+		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired, Canceled: found.stored.canceled, Deferred: claimed.deferred,
 			LostConnection: claimed.lostConnection, MaxAttempts: claimed.row.MaxAttempts, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
 	}
 	return tasks, wait, err

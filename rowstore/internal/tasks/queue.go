@@ -100,6 +100,9 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 // SharesHolds implements store.TaskHolder.
 func (q *Queue) SharesHolds() bool { return q.readsHolds }
 
+// MinRetryDelay implements store.TaskRetrier.
+func (q *Queue) MinRetryDelay() time.Duration { return q.retryDelay }
+
 // Watch implements store.Watcher.
 func (q *Queue) Watch(ctx context.Context, notify func()) error { return q.watcher.Watch(ctx, notify) }
 
