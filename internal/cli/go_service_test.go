@@ -79,8 +79,15 @@ func TestReportsOnAGoServiceWithItsOwnTable(t *testing.T) {
 	for _, command := range []string{"status", "doctor"} {
 		wantFailure(t, exitFailed, "pass the mapping with -c FILE", command, "--db", a.dsn)
 	}
-	wantFailure(t, exitUsage, "use --server", "retry", "--waiting", "--db", a.dsn, "-c", file)
+	wantFailure(t, exitUsage, "use --server", "pause", "tasks", "--reason", "test", "--db", a.dsn, "-c", file)
 	setenv(t, "OUTRIDER_DB", a.dsn)
 	_, out, errs := runWithInput(t, "", "status", "-c", writeConfig(t, mapping))
 	wantOutput(t, out+errs, "invalid_api_key", "the file has no retry_delay")
+
+	wantOutput(t, mustRun(t, "redrive", "--where", "state:waiting", "--dry-run", "-c", file), "--token")
+	mustRun(t, "retry", "--waiting", "-c", file)
+	testkit.Until(t, "the task has run again", func() bool {
+		var ran bool
+		return a.db.QueryRow("select version > 1 and attempted_at > now() - interval 5 minute from "+a.table).Scan(&ran) == nil && ran
+	})
 }

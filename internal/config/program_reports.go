@@ -38,7 +38,7 @@ func AsProgramFile(name string, data []byte) *ProgramFile {
 	return f
 }
 
-// ForReports returns a configuration that can only read the file's tasks in a database. It has
+// ForReports returns a configuration for commands on the file's tasks in a database. It has
 // no workers, because only the application knows their settings.
 func (f *ProgramFile) ForReports(db, schema string) (*Config, error) {
 	unused := func(context.Context, *store.Task) error { return nil }

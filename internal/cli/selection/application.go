@@ -12,11 +12,11 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// reportCommands only read. A change depends on settings that an application's file can lack.
-var reportCommands = []string{"status", "doctor", "failures", "list", "show", "explain", "trace", "top", "tail"}
+// reportCommands are the reports, and the actions that they suggest. Others depend on settings that an application's file can lack.
+var reportCommands = []string{"status", "doctor", "failures", "list", "show", "explain", "trace", "top", "tail", "retry", "skip", "redrive", "discard"}
 
 const programFileHint = "set the source's address; if an application completes this file, use --server, " +
-	"or add --db DSN --tasks to a command that only reads its tasks"
+	"or add --db DSN --tasks to a command that reads, redrives or discards its tasks"
 
 // programFile returns nil unless the selected file has no address.
 func (t *Table) programFile() *config.ProgramFile {
