@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -19,7 +20,7 @@ func TestWorkerBehindALoginPage(t *testing.T) {
 		_, _ = io.WriteString(w, "<!DOCTYPE html><title>Sign in</title>")
 	}))
 	t.Cleanup(proxy.Close)
-	if section, err := config.WorkerSection("db", proxy.URL, 3); err != nil || !strings.Contains(section.Text, "reject_pages: true") {
+	if section, err := config.WorkerSection("db", proxy.URL, 3, time.Minute); err != nil || !strings.Contains(section.Text, "reject_pages: true") {
 		t.Errorf("adopt writes %s (%v)", section.Text, err)
 	}
 	for name, c := range map[string]struct {

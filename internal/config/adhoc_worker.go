@@ -16,6 +16,7 @@ func (c *Config) AddWorker(taskURL, secret string) error {
 	}
 	w := defaults[Worker]()
 	w.Name, w.URL, w.HTTP.Allow = "tasks", url, networksOf(literals(url))
+	w.Timeout = starterTimeout
 	_, w.EndpointSchedules = url.Constant()
 	if secret != "" {
 		w.HTTP.Secrets = []Secret{NewSecret(secret)}

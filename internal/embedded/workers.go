@@ -53,11 +53,10 @@ func (c *configurer) workers() error {
 }
 
 // defaultTimeout is longer than that of a separate worker, because no proxy or network lies between
-// the worker and the handler. Without claimed_by, the request must end before the worker gives up
-// the claim, which it does up to a tenth of stuck_after early.
+// the worker and the handler.
 func defaultTimeout(source config.Block) time.Duration {
 	if limit := source.ClaimLimit(); limit > 0 && isAdopted(source) {
-		return min(limit-min(limit/8, 10*time.Second), 24*time.Hour) // the maximum of timeout
+		return config.TimeoutWithin(limit)
 	}
 	return time.Hour
 }
