@@ -8,8 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
-	"time"
 
 	"github.com/outrider-dev/outrider/task"
 )
@@ -72,7 +70,7 @@ func ask(ctx context.Context, api, site, key string) (category string, err error
 	res, err := http.DefaultClient.Do(req)
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" { // nobody is there, which is not the website's fault
-		return "", task.Postpone(err, 0)
+		return "", task.HoldType(err, 0)
 	}
 	if err != nil {
 		return "", err
@@ -82,9 +80,8 @@ func ask(ctx context.Context, api, site, key string) (category string, err error
 	switch {
 	case err != nil:
 		return "", err
-	case res.StatusCode == http.StatusTooManyRequests:
-		seconds, _ := strconv.Atoi(res.Header.Get("Retry-After")) // 0: it does not say
-		return "", task.Postpone(errors.New(res.Status), time.Duration(seconds)*time.Second)
+	case res.StatusCode == http.StatusTooManyRequests, res.StatusCode == http.StatusServiceUnavailable, res.StatusCode == http.StatusUnauthorized:
+		return "", task.HoldType(errors.New(res.Status), task.ParseRetryAfter(res.Header.Get("Retry-After")))
 	case res.StatusCode >= http.StatusInternalServerError:
 		return "", errors.New(res.Status)
 	case res.StatusCode >= http.StatusMultipleChoices:

@@ -37,7 +37,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	add := f.Int("add", 0, "add this number of websites and exit")
 	api := f.String("api", "", "URL of the classification API")
 	rate := f.Float64("rate", 10, "maximum API calls per second, across all processes")
-	timeout := f.Duration("timeout", 30*time.Second, "timeout for one API call")
+	timeout := f.Duration("timeout", 290*time.Second, "timeout for one API call; keep it shorter than --lease")
 	lease := f.Duration("lease", 5*time.Minute, "time after which an unrenewed claim on a task expires")
 	rest := f.Duration("rest", 10*time.Minute, "delay before a failed task is retried")
 	attempts := f.Int("attempts", 5, "maximum attempts per task")
@@ -69,7 +69,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	defer func() { err = errors.Join(err, closeTasks()) }()
 	w, err := task.New(task.Config{
 		Tasks: tasks, Types: task.Types(classifyWebsite.Handle(a.classifier(*api))),
-		Concurrency: 5, SharedRate: *rate, Timeout: *timeout, MaxAttempts: *attempts,
+		Concurrency: 5, SharedRate: *rate, Timeout: *timeout, Grace: *timeout, MaxAttempts: *attempts,
 	})
 	if err != nil {
 		return err

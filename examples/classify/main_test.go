@@ -77,18 +77,20 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.Contains(site, "known") {
 		a.wrong = append(a.wrong, site+" has a category already")
 	}
-	fate := rand.IntN(100)
+	fate := 1 + rand.IntN(99)
+	if len(a.calls) == 50 { // only once, because it stops all instances for a second
+		fate = 0
+	}
 	if a.done[site] {
 		a.again++
 	}
 	a.done[site] = a.done[site] || fate >= 12
 	a.mu.Unlock()
 	switch {
-	case fate < 4:
-		w.WriteHeader(http.StatusServiceUnavailable)
-	case fate < 7:
-		w.Header().Set("Retry-After", "0")
+	case fate == 0:
 		w.WriteHeader(http.StatusTooManyRequests)
+	case fate < 7:
+		w.WriteHeader(http.StatusInternalServerError)
 	case fate < 9:
 		<-r.Context().Done()
 	case fate < 12:

@@ -31,6 +31,7 @@ func main() {
 		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: cmp.Or(os.Getenv("EVENTS_URL"), "log:")}},
 		Tasks:        task.Types(invoiceOrder.Handle(invoice(db))),
+		Worker:       service.Worker{Concurrency: 4, Timeout: 5 * time.Minute},
 		Retention:    7 * 24 * time.Hour,
 		AdminToken:   os.Getenv("ADMIN_TOKEN"),
 	})

@@ -60,7 +60,7 @@ func (d *deployment) newInstance(name, classifierURL string) *instance {
 	i, port := &instance{deployment: *d, name: name}, testdb.AssignedPort(d)
 	i.address = fmt.Sprint("127.0.0.1:", port)
 	i.env = append(slices.Clip(d.env), fmt.Sprint("PORT=", port), "CLASSIFIER_URL="+classifierURL+"/"+name,
-		"OUTRIDER_WORKER_EVERY=10ms", "OUTRIDER_WORKER_CONCURRENCY=8")
+		"OUTRIDER_WORKER_EVERY=10ms", "OUTRIDER_WORKER_CONCURRENCY=8", "OUTRIDER_TASKS_SHUTDOWNWAIT=20s")
 	i.app = i.startSpring()
 	return i
 }

@@ -121,7 +121,7 @@ func deployWebsites(t testing.TB) (*deployment, *classifier) {
 	api := &classifier{charges: map[string]bool{}, during: map[int]func(){}}
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
-	d.env = append(d.env, "CLASSIFIER_URL="+server.URL, "OUTRIDER_WORKER_EVERY=10ms")
+	d.env = append(d.env, "CLASSIFIER_URL="+server.URL, "OUTRIDER_WORKER_EVERY=10ms", "OUTRIDER_WORKER_CONCURRENCY=1")
 	return d, api
 }
 

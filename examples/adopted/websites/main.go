@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/logsink"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/task"
@@ -44,23 +43,28 @@ func main() {
 func run(ctx context.Context, args []string, out io.Writer) error {
 	f := flag.NewFlagSet("websites", flag.ContinueOnError)
 	dsn := f.String("db", "", "database URL: mysql://user:password@host:3306/name")
+	api := f.String("api", "", "URL of the classification API")
 	every := f.Duration("every", time.Second, "interval between tasks")
 	rest := f.Duration("rest", 10*time.Minute, "delay before a failed task is retried")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	lines, err := logsink.New(logsink.Config{Writer: out}) // stands for the slow API
-	if err != nil {
-		return err
+	if *api == "" {
+		return errors.New("--api is required; set it to the URL of the classification API")
 	}
 	send := func(ctx context.Context, t *task.Of[struct{}]) error {
-		return task.Send(lines, "classifier")(ctx, t.Task)
+		category, err := ask(ctx, *api, t.ID, t.AggregateID)
+		if err == nil {
+			fmt.Fprintf(out, "%s: %q\n", t.AggregateID, category)
+		}
+		return err
 	}
 	svc, err := service.New(ctx, service.Config{
 		Database: *dsn,
 		Table:    &table,
 		Tasks:    task.Types(classify.Handle(send)),
-		Worker:   service.Worker{Name: "classifier", Every: *every, RetryDelay: *rest},
+		Worker:   service.Worker{Name: "classifier", Concurrency: 1, Timeout: 290 * time.Second, Every: *every, RetryDelay: *rest},
+		YAML:     []byte("relay: {soft_timeout: 5m}"), // the wait at a shutdown
 	})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/mystore"
+	"github.com/outrider-dev/outrider/test/slowapi"
 )
 
 func TestWebsites(t *testing.T) {
@@ -24,9 +25,10 @@ func TestWebsites(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	api := slowapi.NewProvider(t)
 	var out strings.Builder
 	ended := make(chan error, 1)
-	go func() { ended <- run(ctx, []string{"--db", dsn, "--every", "1ms"}, &out) }()
+	go func() { ended <- run(ctx, []string{"--db", dsn, "--api", api.URL(), "--every", "1ms"}, &out) }()
 	testkit.Until(t, "both rows to be COMPLETED", func() bool {
 		var n int
 		if err := db.QueryRowContext(ctx, `select count(*) from website_category_classification_outbox where status = 'COMPLETED'`).Scan(&n); err != nil {
@@ -38,7 +40,7 @@ func TestWebsites(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
-	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "b1b1b1b1-b1b1-b1b1-b1b1-b1b1b1b1b1b1") {
+	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "about b1b1b1b1-b1b1-b1b1-b1b1-b1b1b1b1b1b1") {
 		t.Errorf("it printed %s", got)
 	}
 }

@@ -22,7 +22,10 @@ workers:
     http: {allow: [127.0.0.1/32], secrets: [{env: WEBHOOK_SECRET}]}
     every: 1s # the pause after each task, in each instance
     rate: 30/m # across all instances
-    timeout: 1m
+    concurrency: 1
+    timeout: 4m50s # must be shorter than stuck_after
     retry_delay: 10m
     max_attempts: 5
     sla: {max_age: 1h}
+relay:
+  soft_timeout: 5m # the wait for running tasks at a shutdown

@@ -2,11 +2,16 @@ package example.websites
 
 import dev.outrider.task.TaskContext
 import dev.outrider.task.TaskHandler
+import dev.outrider.task.TaskOutcome
 import org.springframework.beans.factory.annotation.Value
 import org.springframework.jdbc.core.JdbcTemplate
 import org.springframework.stereotype.Service
+import org.springframework.web.client.ResourceAccessException
 import org.springframework.web.client.RestClient
-import org.springframework.web.client.body
+import org.springframework.web.client.RestClientResponseException
+import org.springframework.web.client.toEntity
+import java.net.ConnectException
+import java.time.Duration
 
 @Service
 class Classification(
@@ -18,11 +23,22 @@ class Classification(
 
     /** The table has no type and no payload. Its column website_id is the aggregate ID. */
     @TaskHandler
-    fun classify(task: TaskContext) {
+    fun classify(task: TaskContext): TaskOutcome {
         val unclassified = "id = uuid_to_bin(?) and category is null"
         val urls = jdbc.queryForList("select url from websites where $unclassified", String::class.java, task.aggregateId)
-        val url = urls.singleOrNull() ?: return
-        val request = api.post().header("Idempotency-Key", task.id).body(url)
-        jdbc.update("update websites set category = ? where $unclassified", request.retrieve().body<String>(), task.aggregateId)
+        val url = urls.singleOrNull() ?: return TaskOutcome.complete()
+        val call = api.post().header("Idempotency-Key", task.id).body(url)
+        try {
+            val response = call.retrieve().toEntity<String>()
+            if (response.statusCode.value() == 202) return TaskOutcome.snooze("the remote job is running", Duration.ofSeconds(3))
+            jdbc.update("update websites set category = ? where $unclassified", response.body, task.aggregateId)
+            return TaskOutcome.complete()
+        } catch (e: RestClientResponseException) {
+            if (e.statusCode.value() !in setOf(429, 503, 401)) throw e
+            return TaskOutcome.holdType(e.message.orEmpty()).retryAfter(e.responseHeaders?.getFirst("Retry-After"))
+        } catch (e: ResourceAccessException) {
+            if (e.cause !is ConnectException) throw e
+            return TaskOutcome.holdType("the API is unreachable")
+        }
     }
 }

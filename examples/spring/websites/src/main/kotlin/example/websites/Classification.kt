@@ -1,14 +1,16 @@
 package example.websites
 
 import dev.outrider.task.TaskContext
-import dev.outrider.task.TaskException
 import dev.outrider.task.TaskHandler
+import dev.outrider.task.TaskOutcome
 import org.springframework.beans.factory.annotation.Value
 import org.springframework.data.repository.findByIdOrNull
-import org.springframework.http.HttpStatus
 import org.springframework.stereotype.Service
+import org.springframework.web.client.ResourceAccessException
 import org.springframework.web.client.RestClient
-import org.springframework.web.client.body
+import org.springframework.web.client.RestClientResponseException
+import org.springframework.web.client.toEntity
+import java.net.ConnectException
 import java.time.Duration
 
 data class Classify(
@@ -28,25 +30,21 @@ class Classification(
     fun classify(
         request: Classify,
         task: TaskContext,
-    ) {
-        val website = websites.findByIdOrNull(request.websiteId) ?: return
-        if (website.category == null) {
-            websites.setCategory(website.id, categoryOf(website.url, idempotencyKey = task.id))
+    ): TaskOutcome {
+        val website = websites.findByIdOrNull(request.websiteId)
+        if (website == null || website.category != null) return TaskOutcome.complete()
+        val call = api.post().header("Idempotency-Key", task.id).body(website.url)
+        try {
+            val response = call.retrieve().toEntity<String>()
+            if (response.statusCode.value() == 202) return TaskOutcome.snooze("the remote job is running", Duration.ofSeconds(3))
+            websites.setCategory(website.id, response.body.orEmpty())
+            return TaskOutcome.complete()
+        } catch (e: RestClientResponseException) {
+            if (e.statusCode.value() !in setOf(429, 503, 401)) throw e
+            return TaskOutcome.holdType(e.message.orEmpty()).retryAfter(e.responseHeaders?.getFirst("Retry-After"))
+        } catch (e: ResourceAccessException) {
+            if (e.cause !is ConnectException) throw e
+            return TaskOutcome.holdType("the API is unreachable")
         }
     }
-
-    private fun categoryOf(
-        url: String,
-        idempotencyKey: String,
-    ): String =
-        api
-            .post()
-            .header("Idempotency-Key", idempotencyKey)
-            .body(url)
-            .retrieve()
-            .onStatus({ it == HttpStatus.TOO_MANY_REQUESTS }) { _, response ->
-                val seconds = response.headers.getFirst("Retry-After")?.toLongOrNull() ?: 60
-                throw TaskException.defer("the classifier is over its quota", Duration.ofSeconds(seconds))
-            }.body<String>()
-            .orEmpty()
 }

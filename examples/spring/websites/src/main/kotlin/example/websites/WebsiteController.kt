@@ -20,9 +20,10 @@ class WebsiteController(
     @Transactional
     fun add(
         @RequestParam url: String,
+        @RequestParam customer: String = "anonymous",
     ) {
         val website = websites.save(Website(url))
-        outbox.enqueue(Task.of(Classify(website.id)))
+        outbox.enqueue(Task.of(Classify(website.id)).group(customer))
     }
 
     @ExceptionHandler(DataIntegrityViolationException::class)

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/task"
+)
+
+// ask makes one call. While the API is limited or down, its error stops the calls of all instances.
+//
+//nolint:errcheck // the body is only read
+func ask(ctx context.Context, api, taskID, site string) (category string, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, api, strings.NewReader(site))
+	if err != nil {
+		return "", err
+	}
+	req.Header.Set("Idempotency-Key", taskID)
+	res, err := http.DefaultClient.Do(req) // ctx has the worker's timeout
+	var op *net.OpError
+	if errors.As(err, &op) && op.Op == "dial" {
+		return "", task.HoldType(fmt.Errorf("the API is unreachable: %w", err), 0)
+	} else if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	if res.StatusCode == http.StatusOK {
+		return string(body), err
+	}
+	err = fmt.Errorf("%s: %s", res.Status, body)
+	switch res.StatusCode {
+	case http.StatusAccepted: // a remote job, which the same key polls
+		return "", task.Snooze(3 * time.Second)
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusUnauthorized:
+		return "", task.HoldType(err, task.ParseRetryAfter(res.Header.Get("Retry-After")))
+	}
+	return "", err
+}
