@@ -21,11 +21,16 @@ func (d *deployment) copyProject(name string) {
 	d.must(os.CopyFS(d.dir, os.DirFS("../../examples/spring/"+name)))
 }
 
+func (d *deployment) gradle(tasks ...string) {
+	d.Helper()
+	d.output(filepath.Join(installGradle(d), "gradle"), append(tasks, "--no-daemon", "-Pkotlin.compiler.execution.strategy=in-process",
+		"-Dorg.gradle.jvmargs=-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC")...)
+}
+
 // buildWithGradle builds the jar, and runs the application's delivery test.
 func (d *deployment) buildWithGradle() {
 	d.Helper()
-	d.output(filepath.Join(installGradle(d), "gradle"), "--no-daemon", "-Pkotlin.compiler.execution.strategy=in-process",
-		"-Dorg.gradle.jvmargs=-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC", "test", "bootJar")
+	d.gradle("test", "bootJar")
 	d.expect(1, "websites where category = 'about new.example'")
 }
 

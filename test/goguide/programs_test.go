@@ -52,15 +52,21 @@ func block(t *testing.T, id string) string {
 // smallProgram adds imports and a main function to a block.
 func smallProgram(t *testing.T, id, set, call string) string {
 	t.Helper()
-	code := block(t, "small") + block(t, id) + `func main() {
+	return withImports(block(t, "small") + block(t, id) + `func main() {
 		ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		url := os.Getenv("DATABASE_URL")
 		if err := createTables(ctx, url, ` + set + `); err != nil { log.Fatal(err) }
 		log.Print("tables created")
 		if err := ` + call + `; err != nil { log.Fatal(err) }
-	}`
-	for name := range strings.FieldsSeq(strings.ReplaceAll("context log os os/signal syscall time . ./kafkasink ./migrate ./pgstore ./relay ./rowstore ./task", ".", module)) {
-		if strings.Contains(code, path.Base(name)+".") {
+	}`)
+}
+
+// withImports makes a main package of declarations.
+func withImports(code string) string {
+	const importable = "context database/sql errors fmt io log net net/http os os/signal strings syscall time " +
+		". ./kafkasink ./migrate ./mystore ./pgstore ./relay ./rowstore ./service ./task"
+	for name := range strings.FieldsSeq(strings.ReplaceAll(importable, ".", module)) {
+		if regexp.MustCompile(`\b` + path.Base(name) + `\.[A-Z]`).MatchString(code) {
 			code = fmt.Sprintf("import %q\n", name) + code
 		}
 	}
@@ -87,44 +93,58 @@ func (p program) build(source string) error {
 	return nil
 }
 
+// start runs an instance until stop is called or the test ends. It logs to the named file.
+func (p program) start(logName string, env ...string) (stop func()) {
+	log, err := os.Create(filepath.Join(p.dir, logName))
+	p.check(err)
+	defer log.Close()
+	cmd := exec.CommandContext(p.Context(), filepath.Join(p.dir, "shop"))
+	cmd.Dir, cmd.Env, cmd.Stderr = p.dir, append(env, "DATABASE_URL="+p.dsn), log
+	p.check(cmd.Start())
+	p.Cleanup(func() {
+		_ = cmd.Wait() // it was killed, or stop has checked the result
+		if p.Failed() {
+			p.Logf("%s:\n%s", logName, p.read(logName))
+		}
+	})
+	return func() {
+		p.check(cmd.Process.Signal(syscall.SIGTERM))
+		p.check(cmd.Wait())
+	}
+}
+
+func (p program) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(p.dir, name))
+	p.check(err)
+	return string(text)
+}
+
 // run builds the program, runs it during work, and returns its size in megabytes.
 func (p program) run(source string, work func(*sql.DB)) float64 {
 	p.check(p.build(source))
 	db, err := sql.Open("pgx", p.dsn)
 	p.check(err)
 	defer db.Close()
-	log, err := os.Create(filepath.Join(p.dir, "log"))
-	p.check(err)
-	defer log.Close()
-	cmd := exec.CommandContext(p.Context(), filepath.Join(p.dir, "shop"))
-	cmd.Env, cmd.Stderr = []string{"DATABASE_URL=" + p.dsn}, log
-	p.check(cmd.Start())
+	stop := p.start("log")
 	work(db)
-	p.check(cmd.Process.Signal(syscall.SIGTERM))
-	p.check(cmd.Wait())
+	stop()
 
 	var tables int
 	p.check(db.QueryRow("select count(*) from pg_tables where schemaname = current_schema()").Scan(&tables))
-	binary, err := os.Stat(cmd.Path)
+	binary, err := os.Stat(filepath.Join(p.dir, "shop"))
 	p.check(err)
 	megabytes := float64(binary.Size()) / 1e6
 	p.Logf("%.1f MB, %d tables", megabytes, tables)
 	return megabytes
 }
 
-func (p program) awaitLog(want string) {
-	testkit.Eventually(p.T, func() error {
-		text, err := os.ReadFile(filepath.Join(p.dir, "log"))
-		if !strings.Contains(string(text), want) {
-			return fmt.Errorf("the log lacks %q:\n%s", want, text)
-		}
-		return err
-	})
+func (p program) awaitLog(name, want string) {
+	testkit.Until(p.T, want, func() bool { return strings.Contains(p.read(name), want) })
 }
 
 // The builds run in turn, so that each finds the packages of the previous one in the cache.
 func TestPrograms(t *testing.T) {
-	for name, test := range map[string]func(program){"first task": firstTask, "small worker": smallWorker, "small relay": smallRelay} {
+	for name, test := range map[string]func(program){"first task": firstTask, "small worker": smallWorker, "small relay": smallRelay, "new name": newName} {
 		t.Run(name, func(t *testing.T) { test(program{t, t.TempDir(), testdb.Postgres(t)}) })
 	}
 }
@@ -134,7 +154,7 @@ func firstTask(p program) {
 	if lines := len(regexp.MustCompile(`.+`).FindAllString(source, -1)); lines > 40 {
 		p.Errorf("the program has %d lines", lines)
 	}
-	p.run(source, func(*sql.DB) { p.awaitLog("classifying go.dev") })
+	p.run(source, func(*sql.DB) { p.awaitLog("log", "classifying go.dev") })
 	if err := p.build(strings.Replace(source, `Site{URL: "go.dev"}`, `"go.dev"`, 1)); !strings.Contains(fmt.Sprint(err), "as Site value") {
 		p.Errorf("a wrong argument gives %v", err)
 	}
@@ -144,10 +164,10 @@ func smallWorker(p program) {
 	source := smallProgram(p.T, "small-worker", "migrate.Tasks", `runWorker(ctx, url, task.Types(task.Define[int]("Double").Handle(
 		func(_ context.Context, t *task.Of[int]) error { log.Print("doubled: ", 2*t.Args); return nil })))`)
 	megabytes := p.run(source, func(db *sql.DB) {
-		p.awaitLog("tables created")
+		p.awaitLog("log", "tables created")
 		_, err := db.Exec("insert into outbox_tasks (task_type, payload) values ('Double', '21')")
 		p.check(err)
-		p.awaitLog("doubled: 42")
+		p.awaitLog("log", "doubled: 42")
 	})
 	if megabytes > 15 {
 		p.Errorf("the worker has %.1f MB", megabytes)
@@ -162,7 +182,7 @@ func smallRelay(p program) {
 	_, err = kadm.NewClient(client).CreateTopic(p.Context(), 1, 1, nil, topic)
 	p.check(err)
 	p.run(smallProgram(p.T, "small-relay", "migrate.Stream", fmt.Sprintf("runRelay(ctx, url, %q, %q)", broker, topic)), func(db *sql.DB) {
-		p.awaitLog("tables created")
+		p.awaitLog("log", "tables created")
 		_, err := db.Exec("insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('order', '1', 'Placed', '42')")
 		p.check(err)
 		ctx, cancel := context.WithTimeout(p.Context(), testkit.Patience)

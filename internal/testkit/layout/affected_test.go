@@ -33,6 +33,7 @@ func TestChangeSelectsItsChecks(t *testing.T) {
 		"examples/gorm-sqlc/shop_test.go":          "make test-examples",
 		"task/scheduler.go":                        "lint ./task, test ./examples/adopted, test ./task, test ./test/model, test ./test/restarts, test ./test/troubles",
 		"rowstore/internal/mapping/times.go":       "lint ./rowstore/internal/mapping, test ./examples/adopted, test ./rowstore, test ./test/model, test ./test/restarts, test ./test/troubles",
+		"test/slowapi/provider.go":                 "lint ./test/slowapi, make test-slow-api, test ./test/goguide",
 		"relay/worker.go":                          "lint ./relay, make test-relay-race, test ./relay",
 		"test/combined/accounts_test.go":           "lint ./test/combined, make test-reports, test ./test/combined",
 		"clients/node/src/index.ts":                "client node, make test-node-libraries",
