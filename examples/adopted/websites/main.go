@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/logsink"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/task"
@@ -43,16 +44,20 @@ func main() {
 func run(ctx context.Context, args []string, out io.Writer) error {
 	f := flag.NewFlagSet("websites", flag.ContinueOnError)
 	dsn := f.String("db", "", "database URL: mysql://user:password@host:3306/name")
-	api := f.String("api", "", "URL of the classification API")
+	api := f.String("api", "", "URL of the classification API; without it, tasks are only printed")
 	every := f.Duration("every", time.Second, "interval between tasks")
 	rest := f.Duration("rest", 10*time.Minute, "delay before a failed task is retried")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if *api == "" {
-		return errors.New("--api is required; set it to the URL of the classification API")
+	lines, err := logsink.New(logsink.Config{Writer: out})
+	if err != nil {
+		return err
 	}
 	send := func(ctx context.Context, t *task.Of[struct{}]) error {
+		if *api == "" {
+			return task.Send(lines, "classifier")(ctx, t.Task)
+		}
 		category, err := ask(ctx, *api, t.ID, t.AggregateID)
 		if err == nil {
 			fmt.Fprintf(out, "%s: %q\n", t.AggregateID, category)
