@@ -39,7 +39,7 @@ func slowAPIOnOwnTable(p program) {
 	p.check(err)
 	defer db.Close()
 	testdb.Script(p.T, db, "../../examples/adopted/websites/mysql.sql")
-	mapping := doctest.Read(p.T, "docs/guides/task-queue.md").Blocks("yaml")[0].Code + "      type: =Classify\nrelay: {soft_timeout: 5m}\n"
+	mapping := doctest.Read(p.T, "docs/guides/task-queue.md").Blocks("yaml")[0].Code + "      type: =Classify\nworkers: [{name: tasks, retry_delay: 10m}]\nrelay: {soft_timeout: 5m}\n"
 	p.check(os.WriteFile(filepath.Join(p.dir, "outrider.yaml"), []byte(mapping), 0o600))
 	p.runScenario("own", slowapi.Application{DB: db, Completed: slowapi.InOwnTable, Add: func(site, _ string) {
 		_, err := db.Exec("insert into websites (id, url) values (uuid_to_bin(uuid()), ?)", site)

@@ -105,7 +105,7 @@ func (s *scenario) refuseAll(i incident) {
 	testkit.Until(s.t, "a call after the hold", func() bool { return s.refusals().span() >= retryPeriod() })
 	s.api.setIncident(incident{})
 	s.awaitAllBut(0)
-	s.checkHolds()
+	s.checkHolds(s.Slots)
 }
 
 func (s *scenario) noConnection() {
@@ -122,7 +122,7 @@ func (s *scenario) sharedQuota() {
 	s.add("site", 4*s.Slots)
 	s.awaitAllBut(0)
 	s.api.setIncident(incident{})
-	s.checkHolds()
+	s.checkHolds(s.Slots + 2) // each instance can mistake one task for an oversized request
 }
 
 // oversizedRequest leaves its task unfinished, so it is the last step.
@@ -150,8 +150,8 @@ func (s *scenario) add(prefix string, n int) {
 
 func (s *scenario) refusals() refusals { return s.api.snapshot().refusals[s.earlier:] }
 
-func (s *scenario) checkHolds() {
-	if n := s.refusals().mostPerHold(); n > s.Slots {
+func (s *scenario) checkHolds(limit int) {
+	if n := s.refusals().mostPerHold(); n > limit {
 		s.t.Errorf("one hold cost %d refused calls in %d slots", n, s.Slots)
 	}
 }
