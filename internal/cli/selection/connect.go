@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/command"
@@ -64,7 +65,8 @@ func WithLocalService[R any](t *Table, need capability, f func(*ops.Service) (R,
 func WithSourceService[R any](t *Table, src config.Source, need capability, f func(*ops.Service) (R, error)) (r R, _ error) {
 	log := t.Logger(config.Log{Level: "warn"})
 	st, err := t.Open(t.Ctx, src, log)
-	if errors.Is(err, migrate.ErrMissing) && !src.Secondary() {
+	absent := errors.Is(err, migrate.ErrMissing) && strings.HasSuffix(err.Error(), " does not exist") // a table that exists has its own advice
+	if absent && !src.Secondary() {
 		err = cmp.Or(t.RequireMapping(src), err)
 	}
 	if err != nil {
