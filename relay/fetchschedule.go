@@ -25,12 +25,13 @@ type fetch struct {
 	commit *commit
 
 	// Set by storeClient.
-	began   time.Duration
-	cancel  context.CancelFunc
-	claim   *store.Claim
-	err     error
-	took    time.Duration
-	started bool // commit includes the start of the claim
+	began    time.Duration
+	cancel   context.CancelFunc
+	claim    *store.Claim
+	err      error
+	took     time.Duration
+	timedOut bool
+	started  bool // commit includes the start of the claim
 }
 
 // fetchSchedule decides when a worker asks the store for a claim, and for which kind:

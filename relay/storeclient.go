@@ -45,6 +45,7 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 			s.advance(ctx, callCtx, f, params)
 			f.commit.took = s.relay.now() - began
 		}
+		f.timedOut = errors.Is(callCtx.Err(), context.DeadlineExceeded)
 		cancel()
 		f.took = s.relay.now() - began
 		if !s.mailbox.sendFetch(f) {

@@ -29,6 +29,7 @@ type worker struct {
 
 	claims   *claimQueue
 	fetches  *fetchSchedule
+	sizes    [2]fetchSize // by store.Kind
 	commits  commitSchedule
 	drain    drainState
 	keys     *keyOrder

@@ -50,6 +50,7 @@ func (w *worker) beginAdvance() *commit {
 // startFetch reports whether the budget allowed the fetch.
 func (w *worker) startFetch(kind store.Kind) bool {
 	size, keyShare := w.pace.next(kind)
+	size.records = lowerLimit(size.records, w.sizes[kind].records)
 	reserved, ok := w.dest.budget.reserve(w.mailbox.waker, size)
 	if !ok {
 		w.fetches.budgetRefused()
@@ -68,6 +69,7 @@ func (w *worker) startFetch(kind store.Kind) bool {
 // finishFetch queues the fetched claim and returns the unused part of its reservation.
 func (w *worker) finishFetch(f *fetch) {
 	r, c := w.relay, f.claim
+	w.sizes[f.kind].observe(f, r.cfg.LeaseTTL, r.cfg.MaxRecords)
 	if f.err != nil {
 		w.dest.budget.release(f.share)
 		w.fetches.failed(f, r.now())
