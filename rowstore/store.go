@@ -71,6 +71,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, err
 	}
 	m.ConfiguredName = cfg.Table.Name
+	m.FollowIndexes(db)
 	if !m.Builtin {
 		db.Adopted, background.Adopted = m.Name, m.Name
 	}

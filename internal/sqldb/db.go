@@ -51,12 +51,13 @@ type DB struct {
 	writer    chan struct{} // holds a value while a transaction writes; nil unless the database is SQLite
 	pools     *[]*sql.DB    // of this DB and its siblings
 	rewriter  *Rewriter     // shared with the siblings
+	hints     *indexHints   // also shared
 }
 
 // New returns a DB for a pool. kind must be a known database.
 func New(pool *sql.DB, kind outrider.Dialect, o Options) *DB {
 	d := &DB{Dialect: For(kind), Pool: pool, Prefix: o.Prefix, Server: dbserver.Of(pool),
-		errs: o.Errors, setup: o.Setup, stateless: o.Stateless || o.Setup != "", pools: &[]*sql.DB{pool}, rewriter: new(Rewriter)}
+		errs: o.Errors, setup: o.Setup, stateless: o.Stateless || o.Setup != "", pools: &[]*sql.DB{pool}, rewriter: new(Rewriter), hints: &indexHints{}}
 	if d.errs == nil {
 		d.errs = plainErrors{}
 	}
@@ -83,7 +84,7 @@ func (d *DB) Stateless() bool { return d.stateless }
 // Bind replaces {table} names and ? placeholders in a query. It leaves quoted text and each
 // Fragment unchanged.
 func (d *DB) Bind(query string) string {
-	query = d.rewrite(query)
+	query = d.hints.apply(d.rewrite(query))
 	var b strings.Builder
 	b.Grow(len(query) + 32)
 	kind, args := d.Kind(), 0

@@ -51,8 +51,9 @@ func (d *DB) rewritten(query string, run func(query string) error) error {
 	return &fragmentError{error: err, query: query, sent: sent}
 }
 
-// recover lets the Rewriter examine the error of a transaction that has ended. err may be nil.
+// recover lets the index hints and the Rewriter examine the error of a transaction that has ended. err may be nil.
 func (d *DB) recover(ctx context.Context, err error) error {
+	d.hints.observe(ctx, err)
 	e, ok := errors.AsType[*fragmentError](err)
 	if !ok || e.examined {
 		return err

@@ -40,6 +40,25 @@ func readIndexes(ctx context.Context, db *sqldb.DB, t *Table) (err error) {
 	return nil
 }
 
+// FollowIndexes makes db choose the table's index hints again when one of their indexes is dropped, renamed or hidden.
+func (t *Table) FollowIndexes(db *sqldb.DB) {
+	catalog := sqldb.New(db.Pool, db.Kind(), sqldb.Options{})
+	db.OnMissingIndex(func(ctx context.Context) (*strings.Replacer, error) {
+		now := *t
+		now.ByID = t.Quoted
+		if err := readIndexes(ctx, catalog, &now); err != nil {
+			return nil, err
+		}
+		var pairs []string
+		for _, hints := range [][]string{{t.ByID, now.ByID}, {t.ByDue, now.ByDue}, {t.ByStatus, now.ByStatus}} {
+			if hints[0] != t.Quoted {
+				pairs = append(pairs, hints...)
+			}
+		}
+		return strings.NewReplacer(pairs...), nil
+	})
+}
+
 // bestStatusIndex returns the index with the longest prefix of the columns by which pending rows
 // are selected and sorted, or "". The columns in due follow the status, unless they are empty.
 func bestStatusIndex(t *Table, due ...string) string {
