@@ -228,6 +228,9 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 	return sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: fmt.Errorf(cause.ConnectionLost+": %w", err)}
 }
 
+// proxyErrors are the statuses with which a proxy reports that it has no response from the endpoint.
+var proxyErrors = []int{http.StatusBadGateway, http.StatusGatewayTimeout, 520, 521, 522, 523, 524, 530}
+
 // verdict sorts an answer.
 func (s *Sink) verdict(resp *http.Response) sink.Result {
 	code := resp.StatusCode
@@ -256,7 +259,7 @@ func (s *Sink) verdict(resp *http.Response) sink.Result {
 		r.Class = sink.ClassOversize
 	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable:
 		r.Status, r.Class, r.RetryAfter = sink.Retry, sink.ClassThrottled, backoff.RetryAfter(resp.Header.Get("Retry-After"), s.now())
-	case code == http.StatusBadGateway, code == http.StatusGatewayTimeout: // what stands behind it may have got the message
+	case slices.Contains(proxyErrors, code): // what stands behind it may have got the message
 		r.Status, r.Class = sink.Unknown, sink.ClassTimeout
 	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code >= 500:
 		r.Status = sink.Retry

@@ -98,6 +98,11 @@ func TestAnswers(t *testing.T) {
 		{500, "", sink.Retry, sink.ClassRefused, 0, "500"},
 		{502, "", sink.Unknown, sink.ClassTimeout, 0, "502"},
 		{504, "", sink.Unknown, sink.ClassTimeout, 0, "504"},
+		{520, "", sink.Unknown, sink.ClassTimeout, 0, "520"},
+		{521, "", sink.Unknown, sink.ClassTimeout, 0, "521"},
+		{524, "", sink.Unknown, sink.ClassTimeout, 0, "524"},
+		{530, "", sink.Unknown, sink.ClassTimeout, 0, "530"},
+		{525, "", sink.Retry, sink.ClassRefused, 0, "525"},
 	} {
 		answer = func(w http.ResponseWriter, _ *http.Request) {
 			if test.wish != "" {
