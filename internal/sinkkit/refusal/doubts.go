@@ -12,11 +12,11 @@ type doubts struct {
 
 type doubt struct {
 	refused   time.Time
-	overtaken int // its refusals since whose predecessor another row has succeeded
+	overtaken int // how often it was refused again after another row had succeeded
 }
 
-// believes records a refusal with Refusal.Stated, and reports whether it holds the group. It requires t.mu.
-func (t *Tracker) believes(r Refusal, now time.Time, wasDown bool) bool {
+// allowsHold records a refusal with Refusal.Stated, and reports whether it holds the group. It requires t.mu.
+func (t *Tracker) allowsHold(r Refusal, now time.Time, wasDown bool) bool {
 	d := t.doubts[r.Group]
 	if d == nil {
 		d = &doubts{}
@@ -35,6 +35,9 @@ func (t *Tracker) believes(r Refusal, now time.Time, wasDown bool) bool {
 // Accepted records that a row has succeeded, or that its work continues elsewhere. It affects only
 // groups that had Refusal.Stated. deferred reports that the row was refused before, in any process.
 func (t *Tracker) Accepted(r Response, deferred bool) {
+	if !t.tracking.Load() {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if g := t.groups[r.Group]; g != nil && g.stated && !r.Began.Before(g.since) {

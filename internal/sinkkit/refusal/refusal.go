@@ -115,8 +115,8 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	r.Result.RetryAfter = min(r.Result.RetryAfter, maxHold)
 	now, g := time.Now(), t.groups[r.Group]
 	wasDown := g.down()
-	believed := r.Stated && t.believes(r, now, wasDown)
-	if !wasDown && !r.Certain && !believed && t.bypassed(r, now) > r.Allowance {
+	holds := r.Stated && t.allowsHold(r, now, wasDown)
+	if !wasDown && !r.Certain && !holds && t.bypassed(r, now) > r.Allowance {
 		return Verdict{Counts: true}
 	}
 	if g == nil {
@@ -126,12 +126,12 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	if !wasDown && !slices.Contains(g.rows, r.Row) {
 		g.rows = append(g.rows, r.Row)
 	}
-	g.certain = g.certain || r.Certain || believed
+	g.certain = g.certain || r.Certain || holds
 	g.stated = r.Stated
 	v := Verdict{Outage: g.down(), Began: g.down() && !wasDown, Repeated: g.lastRow == r.Row}
 	g.lastRow, g.err, g.expires = r.Row, r.Result.Err, now.Add(max(r.Result.RetryAfter, r.RetryDelay)+time.Minute)
 	g.paced = v.Outage && r.Pace
-	if g.paced && (believed || !r.Stated) {
+	if g.paced && (holds || !r.Stated) {
 		v.Hold = g.delay(r, now, t.probeInterval())
 	}
 	return v
@@ -194,6 +194,9 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 	delete(t.rows, r.Row)
 	if d := t.doubts[r.Group]; d != nil {
 		delete(d.rows, r.Row)
+		if len(d.rows) == 0 {
+			delete(t.doubts, r.Group)
+		}
 	}
 	if g := t.groups[r.Group]; g != nil && !r.Began.Before(g.since) && (r.Success || !g.stated) {
 		if recovered = g.down(); recovered {
@@ -204,7 +207,7 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 			delete(t.groups, r.Group)
 		}
 	}
-	t.tracking.Store(len(t.rows)+len(t.groups) > 0)
+	t.tracking.Store(len(t.rows)+len(t.groups)+len(t.doubts) > 0)
 	return recovered
 }
 
