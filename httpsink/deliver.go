@@ -33,8 +33,9 @@ const (
 	hintMoved     = "redirects are not followed; if the redirect target is correct, configure it as the URL"
 )
 
-// deliver sends one message and tells what became of it.
-func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool) sink.Result {
+// deliver sends one message and tells what became of it. breaker is that of the call. It applies
+// if there is only one host, because the relay's breaker then decides about later calls.
+func (s *Sink) deliver(ctx context.Context, b *sink.Batch, m *sink.Message, breaker *hostBreaker) sink.Result {
 	to, err := m.To, error(nil)
 	if to == "" {
 		to, err = s.cfg.URLs.To(m.Record)
@@ -53,22 +54,21 @@ func (s *Sink) deliver(ctx context.Context, m *sink.Message, maySend func() bool
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
 	}
 	h := s.host(u.Host)
-	leave, refused := h.enter(ctx)
+	if !s.hasOneHost() {
+		breaker = &h.down
+	}
+	leave, refused := h.enter(ctx, breaker, m, b.Probe)
 	if leave == nil {
 		return s.placed(h, refused)
 	}
-	if !maySend() { // enter may have waited
+	if !b.MaySend() { // enter may have waited
 		leave(uncounted)
 		return sink.LeaseExpired()
 	}
 	began := time.Now()
 	r := s.call(ctx, m, u)
 	s.gone.record(to, m.Row, r, s.now())
-	if h.failedBefore(m.Row, r) {
-		leave(uncounted)
-	} else {
-		leave(r)
-	}
+	leave(r)
 	return s.placed(h, h.refusals.reclassify(r, m.Row, to, began, s.hasOneHost))
 }
 

@@ -2,26 +2,15 @@ package httpsink
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/sony/gobreaker/v2"
 	"golang.org/x/time/rate"
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/sink"
-)
-
-// A host that has given no answer so many times in a row is left alone for a while; then one
-// request shows whether it is back. The others are not held up by its time-outs meanwhile.
-const (
-	hostFailures = 5
-	hostPause    = 5 * time.Second
 )
 
 // hostsMost is how many hosts are remembered before those that rest are forgotten.
@@ -35,34 +24,14 @@ const patience = 500 * time.Millisecond
 type host struct {
 	room chan struct{} // filled by requests under way
 	rate *rate.Limiter // nil: no bound
-	down *gobreaker.TwoStepCircuitBreaker[struct{}]
+	down hostBreaker
 	took atomic.Pointer[time.Time] // when it took a message last
 
 	refusals refusals
-	last     atomic.Pointer[string] // the summary of the latest error that counted against it
-
-	mu         sync.Mutex
-	unanswered []string // rows that got no response since the host last responded
 }
 
 // uncounted is a result that the host's breaker counts as neither success nor failure.
 var uncounted = sink.Result{Status: sink.NotSent, Class: sink.ClassStopped}
-
-// failedBefore records the result for a row and reports whether it repeats a missing
-// response that the breaker has already counted. One event must not pause its host.
-func (h *host) failedBefore(row string, r sink.Result) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	switch {
-	case r.Status != sink.Unknown:
-		h.unanswered = nil
-	case slices.Contains(h.unanswered, row):
-		return h.down.State() == gobreaker.StateClosed
-	case row != "" && len(h.unanswered) < hostFailures:
-		h.unanswered = append(h.unanswered, row)
-	}
-	return false
-}
 
 func (s *Sink) host(name string) *host {
 	s.mu.Lock()
@@ -73,11 +42,7 @@ func (s *Sink) host(name string) *host {
 			maps.DeleteFunc(s.hosts, func(_ string, h *host) bool { return h.rests() })
 			s.hostsMost = max(hostsMost, 2*len(s.hosts)) // not for each new one
 		}
-		h = &host{room: make(chan struct{}, s.cfg.MaxPerHost), down: gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
-			MaxRequests: 1, Timeout: hostPause,
-			ReadyToTrip: func(c gobreaker.Counts) bool { return c.ConsecutiveFailures >= hostFailures },
-			IsExcluded:  func(err error) bool { return errors.Is(err, errCut) },
-		})}
+		h = &host{room: make(chan struct{}, s.cfg.MaxPerHost)}
 		if n := s.cfg.MaxPerSecond; n > 0 {
 			h.rate = rate.NewLimiter(rate.Limit(n), max(1, n/10))
 		}
@@ -89,37 +54,27 @@ func (s *Sink) host(name string) *host {
 // rests reports whether nothing is to be known of the host: no request is under way, it is not
 // left alone, and its rate is not used.
 func (h *host) rests() bool {
-	return len(h.room) == 0 && h.down.State() != gobreaker.StateOpen &&
+	return len(h.room) == 0 && !h.down.paused() &&
 		(h.rate == nil || h.rate.Tokens() >= float64(h.rate.Burst()))
 }
 
 // enter waits for room at a host. leave has to be called with what came of the request; without
 // it, the result says why there is to be none.
-func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink.Result) {
+func (h *host) enter(ctx context.Context, breaker *hostBreaker, m *sink.Message, probe bool) (leave func(sink.Result), refused sink.Result) {
 	stopped := sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
 	select {
 	case h.room <- struct{}{}:
 	case <-ctx.Done():
 		return nil, stopped
 	}
-	done, err := h.down.Allow()
+	admitted, err := breaker.admit(m, probe)
 	if err != nil {
 		<-h.room
-		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: h.downError()}
+		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: err}
 	}
 	leave = func(r sink.Result) {
+		breaker.record(admitted, r)
 		<-h.room
-		switch {
-		case r.Class == sink.ClassStopped:
-			done(errCut)
-		case r.Class == sink.ClassUnreachable || r.Class == sink.ClassTimeout:
-			if r.Err != nil {
-				h.last.Store(new(cause.Summary(r.Err.Error())))
-			}
-			done(errDown)
-		default:
-			done(nil)
-		}
 	}
 	if h.rate == nil {
 		return leave, sink.Result{}
@@ -142,14 +97,6 @@ func (h *host) enter(ctx context.Context) (leave func(sink.Result), refused sink
 		leave(stopped)
 		return nil, stopped
 	}
-}
-
-// downError includes the error that made the sink back off, so that operators see the cause.
-func (h *host) downError() error {
-	if last := h.last.Load(); last != nil {
-		return fmt.Errorf("%w%s%s", errDown, cause.LastError, *last)
-	}
-	return errDown
 }
 
 // fresh is how long it counts that another host took a message.
@@ -178,5 +125,3 @@ func (s *Sink) placed(h *host, r sink.Result) sink.Result {
 	}
 	return r
 }
-
-var errDown = fmt.Errorf("%d consecutive requests to the host failed; backing off for %v", hostFailures, hostPause)

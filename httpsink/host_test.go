@@ -1,6 +1,7 @@
 package httpsink
 
 import (
+	"context"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,10 @@ import (
 )
 
 var delivered = sink.Result{Status: sink.Delivered}
+
+func (h *host) enterUntried(ctx context.Context) (leave func(sink.Result), refusal sink.Result) {
+	return h.enter(ctx, &h.down, new(message("", "")), false)
+}
 
 // A host gets as many requests a second as it is said to take, and hardly fewer.
 func TestRateOfAHost(t *testing.T) {
@@ -24,7 +29,7 @@ func TestRateOfAHost(t *testing.T) {
 		for range 200 {
 			all.Go(func() {
 				for time.Since(from) < seconds*time.Second {
-					leave, r := h.enter(t.Context())
+					leave, r := h.enterUntried(t.Context())
 					if leave == nil {
 						if r.Status != sink.NotSent || r.Class != sink.ClassThrottled || r.RetryAfter <= 0 {
 							t.Errorf("refused by %+v", r)
@@ -59,7 +64,7 @@ func TestHostThatIsDown(t *testing.T) {
 		h := open(t, Config{}).host("a")
 		ask := func(want bool, r sink.Result) {
 			t.Helper()
-			leave, refused := h.enter(t.Context())
+			leave, refused := h.enterUntried(t.Context())
 			if (leave != nil) != want || !want && (refused.Status != sink.NotSent || refused.Class != sink.ClassUnreachable) {
 				t.Fatalf("asked: %v, want %v; %+v", leave != nil, want, refused)
 			}
@@ -78,7 +83,7 @@ func TestHostThatIsDown(t *testing.T) {
 		}
 		ask(false, silent)
 		time.Sleep(hostPause + time.Millisecond)
-		leave, _ := h.enter(t.Context())
+		leave, _ := h.enterUntried(t.Context())
 		ask(false, silent) // beside the one that finds out
 		leave(silent)
 		ask(false, silent)

@@ -135,6 +135,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	q := sink.NewQueue(b)
 	answers := make(chan done, s.cfg.MaxInFlight)
 	inFlight := 0
+	var breaker hostBreaker
 	for q.Left() > 0 {
 		for inFlight < s.cfg.MaxInFlight && ctx.Err() == nil {
 			i, ok := q.NextToSend()
@@ -142,7 +143,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 				break
 			}
 			inFlight++
-			go func() { answers <- done{i, s.deliver(ctx, &b.Messages[i], b.MaySend)} }()
+			go func() { answers <- done{i, s.deliver(ctx, &b, &b.Messages[i], &breaker)} }()
 		}
 		if inFlight > 0 {
 			a := <-answers // each ends with ctx, or in time

@@ -53,10 +53,10 @@ func TestManyHosts(t *testing.T) {
 	s := open(t, Config{Allow: loopback, MaxPerSecond: 10})
 	down := s.host("down")
 	for range hostFailures {
-		leave, _ := down.enter(t.Context())
+		leave, _ := down.enterUntried(t.Context())
 		leave(sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable})
 	}
-	busy, _ := s.host("busy").enter(t.Context())
+	busy, _ := s.host("busy").enterUntried(t.Context())
 	for i := range 10 * hostsMost {
 		s.host(strconv.Itoa(i))
 	}

@@ -60,8 +60,12 @@ func (a *availability) acquire(w waker, want int, now time.Duration) (p permit, 
 }
 
 // assign gives a call the part of a permit that it needs, and returns the rest to the breaker.
-func (a *availability) assign(w waker, p permit, c *call) {
+func (a *availability) assign(w waker, p permit, c *call, now time.Duration) {
 	c.permit = a.breaker.shrink(w, p, len(c.msgs))
+	c.permit.shared = c.kind != kindUntried
+	if p.isProbe() && len(c.msgs) > 0 && c.kind == kindUntried {
+		a.breaker.probedUntried(now)
+	}
 }
 
 // admitRecord applies a record's rule breaker. If delay is not 0, the record must wait for
@@ -196,8 +200,8 @@ func (a *availability) recentFailures() bool { return a.breaker.recentFailures.L
 // down reports whether a stopping relay should not wait for the destination.
 func (a *availability) down(now time.Duration) bool { return a.breaker.down(now) }
 
-// onlyProbing reports whether only single messages are sent, without success.
-func (a *availability) onlyProbing() bool { return a.breaker.onlyProbing() }
+// outage returns the current state of the breaker.
+func (a *availability) outage() outage { return a.breaker.outage() }
 
 // forget removes a worker that has exited.
 func (a *availability) forget(w waker) { a.breaker.forget(w) }

@@ -45,7 +45,7 @@ func TestRuleBreakerShieldsTheDestinationBreaker(t *testing.T) {
 	if delay, probe, _ := a.admitRecord(cl.record(0), time.Second); delay != 0 || !probe {
 		t.Error("no probe after the backoff")
 	}
-	if !fail(1).down || !a.onlyProbing() {
+	if !fail(1).down || !a.outage().onlyProbing {
 		t.Error("another event did not open the destination's breaker")
 	}
 }

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,10 @@ type breaker struct {
 	window     int // while ramping
 	inFlight   int // of the window
 	partial    partialOutage
+	early      earlyProbes
+
+	failingSince time.Duration // the first failure after the last response
+	disconnected bool          // the latest failure was of the connection
 
 	err      string
 	openedAt time.Duration
@@ -51,35 +56,52 @@ func newBreaker(d *Destination, cfg *Config, log *logger) *breaker {
 
 // permit allows a call with up to n messages.
 type permit struct {
-	n     int
-	state CircuitState // when it was granted
+	n      int
+	state  CircuitState // when it was granted
+	window int          // the breaker's, while ramping
+	early  bool         // only for an untried event; see earlyProbes
+	shared bool         // the call has only its retryShare of the window
 }
 
 // isProbe reports whether the call tests the destination with a single message.
-func (p permit) isProbe() bool { return p.state != CircuitClosed && p.n == 1 }
+func (p permit) isProbe() bool { return p.state == CircuitOpen || p.window == 1 }
 
-// acquire requests a permit for up to want messages. If the permit is empty, the worker asks
+// acquire requests a permit for up to want messages. If it is empty or early, the worker asks
 // again at retryAt, or when it is signaled.
 func (b *breaker) acquire(w waker, want int, now time.Duration) (p permit, retryAt time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.state == CircuitClosed {
-		return permit{want, CircuitClosed}, 0
+		return permit{n: want}, 0
 	}
 	if ok, retryAt := b.allowsLocked(w, now); !ok {
-		return permit{}, retryAt
+		earlyAt := b.early.next()
+		if earlyAt != 0 && now >= earlyAt {
+			return permit{n: 1, state: CircuitOpen, early: true}, retryAt
+		}
+		next := alarm{retryAt}
+		next.set(earlyAt)
+		return permit{}, next.at
 	}
 	if b.state == CircuitOpen {
 		b.prober, b.lastProber = w, w
 		delete(b.waiting, w)
-		return permit{1, CircuitOpen}, 0
+		return permit{n: 1, state: CircuitOpen}, 0
 	}
 	n := min(want, b.window-b.inFlight)
 	if n <= 0 {
 		return permit{}, 0
 	}
 	b.inFlight += n
-	return permit{n, CircuitRamping}, 0
+	return permit{n: n, state: CircuitRamping, window: b.window}, 0
+}
+
+// probedUntried records that an untried event is sent as a probe.
+func (b *breaker) probedUntried(now time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.early.used++
+	b.early.pause(&b.cfg, now)
 }
 
 // allows reports whether a worker could send at least a probe. It acquires nothing.
@@ -111,7 +133,7 @@ func (b *breaker) allowsLocked(w waker, now time.Duration) (ok bool, retryAt tim
 
 // shrink reduces a permit to the messages that were used, and offers the rest to other workers.
 func (b *breaker) shrink(w waker, p permit, used int) permit {
-	if used == p.n {
+	if used == p.n || p.early {
 		return p
 	}
 	b.mu.Lock()
@@ -127,7 +149,8 @@ func (b *breaker) shrink(w waker, p permit, used int) permit {
 			other.signal()
 		}
 	}
-	return permit{used, p.state}
+	p.n = used
+	return p
 }
 
 // assessment is the state of the destination after some results.
@@ -150,9 +173,13 @@ func (b *breaker) observe(p permit, t, total tally, othersDelivered bool, now ti
 	b.partial.observe(&t, now, 2*b.cfg.Cap)
 	b.recentFailures.Store(b.partial.tracking())
 	if t.delivered+t.refused > 0 {
-		b.unknowns = 0
+		b.unknowns, b.failingSince, b.early.used = 0, 0, 0
 	} else if !othersDelivered {
 		b.unknowns += t.unknown - t.isolated
+	}
+	if t.failures() > 0 {
+		b.failingSince = cmp.Or(b.failingSince, now)
+		b.disconnected = t.disconnected > 0
 	}
 	switch {
 	case t.unreachable > 0 && !b.partial.detected():
@@ -165,7 +192,11 @@ func (b *breaker) observe(p permit, t, total tally, othersDelivered bool, now ti
 	case t.throttled > 0 && !b.partial.throttled() && total.throttled >= total.delivered &&
 		t.retryAfter <= b.cfg.Cap && b.state != CircuitOpen:
 		b.throttle(total, now)
-		a.keepClaimed = true
+		// If only some events are throttled, they serve their delay in the store, and untried ones pass.
+		a.keepClaimed = t.repeated < t.throttled || !b.partial.retriesFailMore()
+		if a.keepClaimed {
+			b.early.hold(now + total.retryAfter)
+		}
 	}
 	a.down, a.partial = b.state == CircuitOpen, b.partial.detected()
 	a.keepClaimed = a.keepClaimed || a.down
@@ -180,7 +211,14 @@ func (b *breaker) release(w waker, p permit, total *tally, now time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.state == CircuitRamping {
-		b.freeWindow(p.n, (total.throttled == 0 || b.partial.throttled()) && total.delivered+total.rejected > 0)
+		b.freeWindow(p, (total.throttled == 0 || b.partial.throttled()) && total.delivered+total.rejected > 0)
+		return
+	}
+	responded := total.delivered+total.refused+total.throttled+total.partial > 0 || b.partial.detected()
+	if p.early {
+		if b.state == CircuitOpen && responded || b.state == CircuitRamping && total.delivered > 0 && now < b.retryAt {
+			b.startRamp(total, now)
+		}
 		return
 	}
 	if b.prober != w {
@@ -190,7 +228,7 @@ func (b *breaker) release(w waker, p permit, total *tally, now time.Duration) {
 	if b.state != CircuitOpen {
 		return
 	}
-	if total.delivered+total.refused+total.throttled+total.partial == 0 && !b.partial.detected() {
+	if !responded {
 		b.backoffs++
 		b.retryAt = now + jitter(doubled(b.cfg.Base, b.cfg.Cap, b.backoffs))
 		b.signalWaiting()
@@ -207,8 +245,8 @@ func (b *breaker) releaseSlow(p permit, total *tally) permit {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.freeWindow(p.n, total.throttled == 0 && total.delivered > 0)
-	return permit{p.n, CircuitClosed}
+	b.freeWindow(p, total.throttled == 0 && total.delivered > 0)
+	return permit{n: p.n, window: p.window}
 }
 
 // forget removes a worker that has exited.
@@ -232,11 +270,23 @@ func (b *breaker) down(now time.Duration) bool {
 	return b.state == CircuitOpen || b.state == CircuitRamping && b.retryAt-now > time.Second
 }
 
-// onlyProbing reports whether only single messages are sent, without success.
-func (b *breaker) onlyProbing() bool {
+// outage is what a worker must know to have other events claimed for the next probe.
+type outage struct {
+	onlyProbing  bool // only single messages are sent, without success
+	disconnected bool // the destination seems to accept no connection at all
+	since        time.Duration
+	retryAt      time.Duration // the end of the latest backoff
+	earlyAt      time.Duration // see earlyProbes.next
+}
+
+func (b *breaker) outage() outage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.state == CircuitOpen || b.state == CircuitRamping && b.backoffs >= partialOutageEvidence
+	return outage{
+		onlyProbing:  b.state == CircuitOpen || b.state == CircuitRamping && b.backoffs > 1,
+		disconnected: b.disconnected && b.partial.retries.failed == 0,
+		since:        cmp.Or(b.failingSince, b.retryAt), retryAt: b.retryAt, earlyAt: b.early.next(),
+	}
 }
 
 func (b *breaker) report(h *DestinationHealth, now time.Duration) {
@@ -260,6 +310,7 @@ func (b *breaker) open(err error, now time.Duration) {
 	}
 	b.backoffs, b.window, b.inFlight = 0, 0, 0
 	b.openedAt, b.retryAt = now, now+jitter(b.cfg.Base)
+	b.early.pause(&b.cfg, now)
 	b.setState(CircuitOpen)
 }
 
@@ -275,6 +326,7 @@ func (b *breaker) throttle(total tally, now time.Duration) {
 		b.window = max(1, total.delivered)
 	}
 	b.retryAt = max(b.retryAt, now+jitter(delay))
+	b.early.pause(&b.cfg, now)
 	if b.state == CircuitClosed {
 		b.inFlight = 0
 	}
@@ -283,10 +335,12 @@ func (b *breaker) throttle(total tally, now time.Duration) {
 
 // startRamp ends an outage after a probe got a response.
 func (b *breaker) startRamp(probe *tally, now time.Duration) {
-	b.openedAt, b.retryAt, b.backoffs, b.unknowns = 0, 0, 0, 0
-	b.window, b.inFlight = 2, 0
+	b.openedAt, b.backoffs, b.unknowns = 0, 0, 0
+	b.retryAt = max(now, b.early.heldUntil)
+	b.window, b.inFlight = max(2, b.window), 0
 	if probe.throttled > 0 {
 		b.window, b.retryAt = 1, now+jitter(max(probe.retryAfter, b.cfg.Base))
+		b.early.hold(b.retryAt)
 	}
 	b.setState(CircuitRamping)
 	if probe.throttled == 0 {
@@ -294,12 +348,17 @@ func (b *breaker) startRamp(probe *tally, now time.Duration) {
 	}
 }
 
-// freeWindow frees n places in the window. If their call succeeded, the window doubles.
-func (b *breaker) freeWindow(n int, succeeded bool) {
-	b.inFlight = max(0, b.inFlight-n)
+// freeWindow frees a permit's places in the window. If their call succeeded, the window doubles,
+// or else grows by the share that the call had.
+func (b *breaker) freeWindow(p permit, succeeded bool) {
+	b.inFlight = max(0, b.inFlight-p.n)
 	if b.state == CircuitRamping && succeeded {
 		b.backoffs = 0
-		b.window *= 2
+		if p.shared {
+			b.window += p.n
+		} else {
+			b.window *= 2
+		}
 		if b.window > b.maxWindow {
 			b.err = ""
 			b.setState(CircuitClosed)

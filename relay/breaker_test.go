@@ -43,6 +43,9 @@ func TestBreakerStates(t *testing.T) {
 		take := func(want, n int) permit {
 			t.Helper()
 			tk, wait := b.acquire(w.mailbox.waker, want, w.relay.now())
+			if tk.early { // there is no untried event
+				tk.n = 0
+			}
 			if tk.n != n {
 				t.Fatalf("asked for %d, got %d and to wait %v, in state %v", want, tk.n, wait, b.state)
 			}
@@ -94,7 +97,7 @@ func TestProbesTakeTurns(t *testing.T) {
 			for probed := false; !probed; {
 				time.Sleep(100 * time.Millisecond)
 				for i, w := range ws { // the first one always asks first
-					if tk, _ := b.acquire(w.mailbox.waker, 10, w.relay.now()); tk.n > 0 {
+					if tk, _ := b.acquire(w.mailbox.waker, 10, w.relay.now()); tk.n > 0 && !tk.early {
 						turns[i]++
 						b.tell(w, tk, tally{unknown: 1})
 						probed = true
@@ -119,7 +122,7 @@ func TestRightsGivenBackWakeOthers(t *testing.T) {
 		giveBack := func(what string) {
 			t.Helper()
 			tk, _ := b.acquire(a.mailbox.waker, 2, a.relay.now())
-			if got, wait := b.acquire(o.mailbox.waker, 2, o.relay.now()); tk.n == 0 || got.n != 0 || wait != 0 {
+			if got, wait := b.acquire(o.mailbox.waker, 2, o.relay.now()); tk.n == 0 || got.n != 0 && !got.early || wait != 0 {
 				t.Fatalf("%s: one had %d, the other %d and to wait %v", what, tk.n, got.n, wait)
 			}
 			clearNews(a)

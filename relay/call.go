@@ -43,10 +43,10 @@ type call struct {
 	collected       int    // results
 	collectedFailed int64  // failed at the last collection
 	total           tally  // of the collected results
-	resend          bool   // its messages have failed before
-	overlaps        bool   // the sink had to finish other calls when it began
-	longestRun      int    // its most messages of one key, unless the sink has OrderInFlight
-	background      bool   // the next call does not wait for it
+	kind            sendKind
+	overlaps        bool // the sink had to finish other calls when it began
+	longestRun      int  // its most messages of one key, unless the sink has OrderInFlight
+	background      bool // the next call does not wait for it
 }
 
 // callListener is what the calls of one worker report to. It is safe for concurrent use.
@@ -181,7 +181,7 @@ func (c *call) reset() {
 	c.failed.Store(0)
 	c.answeredAt.Store(0)
 	c.longestRun = 0
-	c.collected, c.collectedFailed, c.total, c.permit, c.background, c.resend = 0, 0, tally{}, permit{}, false, false
+	c.collected, c.collectedFailed, c.total, c.permit, c.background, c.kind = 0, 0, tally{}, permit{}, false, kindUntried
 }
 
 // callHandle implements the callbacks of sink.Batch for one generation of a call.

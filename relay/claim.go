@@ -76,8 +76,9 @@ type activeClaim struct {
 	delivered int           // records that the destination has confirmed
 	progress  claimProgress
 
-	stalled       bool // nothing of it could be sent; see claimQueue.retryStalled
-	probesAtFetch int  // probePolicy.count when it was fetched
+	stalled      bool // nothing of it could be sent; see claimQueue.retryStalled
+	fetchedAt    time.Duration
+	waitingSince [sendKinds]time.Duration // for room in the retryShare; 0: no record waits
 }
 
 func newActiveClaim() *activeClaim {
@@ -99,6 +100,7 @@ func (cl *activeClaim) load(c *store.Claim, seq int64, s share) {
 // reset empties it and keeps its buffers.
 func (cl *activeClaim) reset() {
 	clear(cl.cost)
+	clear(cl.waitingSince[:])
 	clear(cl.redelivery)
 	clear(cl.reoffers)
 	clear(cl.lateOutcomes)
@@ -115,6 +117,9 @@ func (cl *activeClaim) exclusive() bool { return cl.claim.Exclusive || cl.claim.
 
 // settleable reports whether the first settlement can be committed.
 func (cl *activeClaim) settleable() bool { return cl.stage == stageStarted && cl.unresolved == 0 }
+
+// waitsForRoom reports whether only the retryShare keeps some record from being sent.
+func (cl *activeClaim) waitsForRoom() bool { return cl.waitingSince != [sendKinds]time.Duration{} }
 
 // hasProgress reports whether a settlement would record more than that the claim was not delivered.
 func (cl *activeClaim) hasProgress() bool {

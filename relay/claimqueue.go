@@ -3,6 +3,7 @@ package relay
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -11,6 +12,7 @@ import (
 // and in which order they are started, sent and settled.
 type claimQueue struct {
 	limit int // Config.InFlightClaims
+	extra int // further small claims, early in an outage
 
 	fresh    []*activeClaim // in order, until their first settlement
 	due      *activeClaim
@@ -126,7 +128,7 @@ func (q *claimQueue) hasBacklog() bool {
 // settlement do not count. One claim is prefetched, but only under a backlog: otherwise it
 // would be read before the next events have arrived.
 func (q *claimQueue) hasFreshRoom() bool {
-	limit, open := q.limit, 0
+	limit, open := q.limit+q.extra, 0
 	for _, cl := range q.fresh {
 		if cl.stage < stageSettling && !cl.settleable() {
 			open++
@@ -138,14 +140,20 @@ func (q *claimQueue) hasFreshRoom() bool {
 	return open < limit && len(q.fresh) <= limit+1
 }
 
+// maxStarted returns how many Fresh claims may have started.
+func (q *claimQueue) maxStarted() int { return q.limit - 1 + q.extra }
+
+// lastFetchedAt returns when the latest Fresh claim was fetched. There must be one.
+func (q *claimQueue) lastFetchedAt() time.Duration { return q.fresh[len(q.fresh)-1].fetchedAt }
+
 func (q *claimQueue) hasDueRoom() bool { return q.due == nil }
 
 // canStartFresh reports whether a new Fresh claim could start before any claim is settled.
-func (q *claimQueue) canStartFresh() bool { return len(q.fresh) < q.limit-1 && !q.hasExclusive() }
+func (q *claimQueue) canStartFresh() bool { return len(q.fresh) < q.maxStarted() && !q.hasExclusive() }
 
 // canAdvance reports whether a commit could start a Fresh claim that has not been fetched yet.
 func (q *claimQueue) canAdvance(c *commit) bool {
-	return len(q.fresh)-len(c.first) < q.limit-1 && !slices.ContainsFunc(q.all(), func(cl *activeClaim) bool { return cl.stage < stageStarted })
+	return len(q.fresh)-len(c.first) < q.maxStarted() && !slices.ContainsFunc(q.all(), func(cl *activeClaim) bool { return cl.stage < stageStarted })
 }
 
 // compatible reports whether a claim may start concurrently with the claims that have
@@ -191,7 +199,7 @@ func (q *claimQueue) addStarts(c *commit, mayStart func(*activeClaim, *commit) b
 		if cl.stage != stageFetched {
 			continue
 		}
-		if open >= q.limit-1 || !mayStart(cl, c) {
+		if open >= q.maxStarted() || !mayStart(cl, c) {
 			break
 		}
 		c.addStart(cl)

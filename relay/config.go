@@ -63,7 +63,8 @@ type Config struct {
 
 	// InFlightClaims is how many claims of new events a lease holds at
 	// most, besides one that is only being settled: one read ahead, the
-	// others being sent. 0: 3; at least 2.
+	// others being sent. 0: 3; at least 2. Early in an outage, it can hold more
+	// while they have fewer than MaxRecords events together.
 	InFlightClaims int
 
 	// MaxBytesInFlight and MaxRecordsInFlight bound what the whole relay has

@@ -34,12 +34,14 @@ type dispatcher struct {
 	spare         []*call
 	knownFailures int64 // listener.failures that the worker has collected
 	keyRun        int   // messages of one key in a call; 0: no limit
+	share         retryShare
 
 	latency time.Duration // until the first delivery, in the latest call that had one
 }
 
 func newDispatcher(d *destination, w waker) *dispatcher {
 	out := &dispatcher{relay: d.relay, dest: d, listener: callListener{waker: w, now: d.relay.now, fault: d.sinkFault}}
+	out.share = newRetryShare(d)
 	switch {
 	case !d.ordered:
 		out.keyRun = 1
@@ -91,6 +93,16 @@ func (d *dispatcher) unansweredFor(now time.Duration) time.Duration {
 func (d *dispatcher) outstanding() (n int) {
 	for _, c := range d.open {
 		n += c.outstanding()
+	}
+	return n
+}
+
+// untriedWithoutDelivery counts the outstanding first attempts that began after the last delivery.
+func (d *dispatcher) untriedWithoutDelivery() (n int) {
+	for _, c := range d.open {
+		if c.kind == kindUntried && c.deliveredBefore == d.dest.availability.delivered() {
+			n += c.outstanding()
+		}
 	}
 	return n
 }
@@ -176,13 +188,15 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	}
 	c.overlaps = !dest.orderedInFlight && slices.ContainsFunc(d.open, func(o *call) bool { return !o.recalled.Load() })
 	d.open = append(d.open, c)
+	d.share.startedAt[c.kind] = now
 	dest.publishing.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	// Few calls last that long, so the goroutine that follows the renewals starts late.
 	expiry := time.AfterFunc(r.renewer.untilExpiry(), func() { r.renewer.cancelAtExpiry(ctx, cancel) })
 	maySend := func() bool { return !c.recalled.Load() && r.renewer.valid() }
+	batch := sink.Batch{Messages: msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: maySend, Probe: c.permit.isProbe()}
 	go func() {
-		dest.Sink.Publish(ctx, sink.Batch{Messages: msgs, Report: h.report, Accepted: h.accept, Stale: h.isStale, LeaseValid: maySend})
+		dest.Sink.Publish(ctx, batch)
 		expiry.Stop()
 		cancel()
 		// The status changes last, because Run can return as soon as the worker sees it.
@@ -218,10 +232,11 @@ const (
 // It returns when the next open call would count as hung.
 func (d *dispatcher) collect(now time.Duration, handle func(*call, callProgress)) (recheckAt time.Duration) {
 	failures := d.listener.failures.Load() // first: every failure counted here has its slot set
-	for _, c := range d.open {
+	for i, c := range d.open {
 		d.measureLatency(c)
 		if p := d.progress(c, now); p != progressNone {
 			handle(c, p)
+			d.share.observe(c, d.open[:i], now)
 		}
 	}
 	d.knownFailures = failures

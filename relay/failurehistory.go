@@ -1,6 +1,10 @@
 package relay
 
-import "github.com/outrider-dev/outrider/sink"
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/sink"
+)
 
 // failureHistory remembers, by row, the failures that count no attempt and that the store
 // therefore does not record. They distinguish a bad message or target from an outage.
@@ -8,6 +12,10 @@ type failureHistory struct {
 	breakerUnknowns int // Breaker.Unknowns
 	streaks         map[string]failureStreak
 	hangs           map[string]hangStreak
+	errors          map[string]lastError
+
+	failedProbe time.Time       // the creation time of the newest event that failed as a probe
+	doubtful    map[string]bool // rows that are no newer
 }
 
 // maxHistory limits the rows in each history. A full history is cleared.
@@ -18,6 +26,7 @@ const maxHistory = 20_000
 type failureStreak struct {
 	count      int
 	delivered  uint64 // the destination's deliveries at the last one
+	tried      bool   // one of them was sent, or was a probe
 	unanswered bool   // the last one got no response
 	bypassed   bool   // the one before got no response, and another message was delivered in between
 	isolated   bool   // another message was delivered since the first one began
@@ -30,8 +39,17 @@ type hangStreak struct {
 	alone     bool   // one of them had no other message
 }
 
+// lastError is the latest failure of a message, counted or not. It is stored again if the message is deferred unsent.
+type lastError struct {
+	class     sink.Class
+	err       error
+	counted   bool
+	deferrals int // since then, for lack of room in the retryShare
+}
+
 func newFailureHistory(breakerUnknowns int) *failureHistory {
-	return &failureHistory{breakerUnknowns: breakerUnknowns, streaks: map[string]failureStreak{}, hangs: map[string]hangStreak{}}
+	return &failureHistory{breakerUnknowns: breakerUnknowns, streaks: map[string]failureStreak{}, hangs: map[string]hangStreak{},
+		errors: map[string]lastError{}, doubtful: map[string]bool{}}
 }
 
 func (h *failureHistory) empty() bool { return len(h.streaks)+len(h.hangs) == 0 }
@@ -43,12 +61,66 @@ func (h *failureHistory) streak(row string) failureStreak { return h.streaks[row
 
 func (h *failureHistory) endStreak(row string) { delete(h.streaks, row) }
 
-func (h *failureHistory) endAllStreaks() { clear(h.streaks) }
+func (h *failureHistory) endAllStreaks() {
+	clear(h.streaks)
+	clear(h.doubtful)
+	h.failedProbe = time.Time{}
+}
+
+// markDoubtful marks the waiting records that probably fail like a newer probe. They would
+// otherwise open the breaker again after each success.
+func (h *failureHistory) markDoubtful(waiting []recordRef) {
+	for _, ref := range waiting {
+		if rec := ref.record(); !rec.CreatedAt.IsZero() && !rec.CreatedAt.After(h.failedProbe) && len(h.doubtful) < maxHistory {
+			h.doubtful[rec.Row] = true
+		}
+	}
+}
+
+// finish forgets a row that is delivered or has failed for good.
+func (h *failureHistory) finish(row string) {
+	delete(h.errors, row)
+	delete(h.doubtful, row)
+}
+
+func (h *failureHistory) setError(row string, e lastError) {
+	if len(h.errors) >= maxHistory {
+		clear(h.errors)
+	}
+	h.errors[row] = e
+}
+
+// kind returns what has happened to a record before.
+func (h *failureHistory) kind(cl *activeClaim, i int) sendKind {
+	switch streak := h.streaks[cl.record(i).Row]; {
+	case streak.tried || cl.attempts(i) > 0:
+		return kindRetry
+	case streak.count > 0 || h.doubtful[cl.record(i).Row]:
+		return kindDoubtful
+	}
+	return kindUntried
+}
+
+// hasUntried reports whether the first unsent record of some key is untried.
+func (h *failureHistory) hasUntried(cl *activeClaim) bool {
+	failed := map[string]bool{}
+	for i, s := range cl.state {
+		if key := cl.record(i).Key; s == recUnsent && !failed[key] {
+			if h.kind(cl, i) == kindUntried {
+				return true
+			}
+			failed[key] = key != ""
+		}
+	}
+	return false
+}
 
 // attempt is a result with its context.
 type attempt struct {
 	row             string
 	result          *sink.Result
+	created         time.Time
+	probe           bool
 	counted         bool   // the message has counted attempts
 	deliveredBefore uint64 // the destination's deliveries when the call began
 	delivered       uint64 // and now
@@ -83,10 +155,14 @@ func (h *failureHistory) record(a attempt, t *tally) {
 	}
 	next := failureStreak{
 		count: prev.count + 1, delivered: a.delivered, unanswered: r.Status == sink.Unknown,
+		tried:    prev.tried || a.probe || r.Status != sink.NotSent,
 		bypassed: bypassed && prev.unanswered,
 		isolated: prev.isolated || bypassed || a.delivered > a.deliveredBefore || a.counted,
 	}
 	h.streaks[a.row] = next
+	if a.probe && a.created.After(h.failedProbe) {
+		h.failedProbe = a.created
+	}
 	if next.unanswered && next.isolated && !r.Part && len(h.streaks) < h.breakerUnknowns {
 		t.isolated++
 	}

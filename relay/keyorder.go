@@ -137,6 +137,27 @@ func (o *keyOrder) unblockedUnsent(cl *activeClaim) iter.Seq[int] {
 	}
 }
 
+// idleHeads is unblockedUnsent without the keys that have a message in flight, and without the
+// successors of the records that the loop body leaves unsent.
+func (o *keyOrder) idleHeads(cl *activeClaim, inFlight iter.Seq[string]) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		busy := map[string]bool{}
+		for key := range inFlight {
+			busy[key] = key != ""
+		}
+		for i := range o.unblockedUnsent(cl) {
+			key := cl.record(i).Key
+			if busy[key] {
+				continue
+			}
+			if !yield(i) {
+				return
+			}
+			busy[key] = key != "" && cl.state[i] == recUnsent
+		}
+	}
+}
+
 // returnBlocked applies new blocks to all claims. A settlement must have every record
 // behind a key's first unfinished record as Pending. That includes records that were
 // resolved without being sent while an earlier message was in flight.

@@ -61,8 +61,10 @@ func (p *partialOutage) detected() bool {
 	return p.retries.failed >= partialOutageEvidence && p.streak < completeOutageStreak
 }
 
-// throttled reports whether only a part is throttled: first attempts succeed more than four
-// times as often as retries.
-func (p *partialOutage) throttled() bool {
-	return p.detected() && 4*p.retries.delivered*p.first.total() < p.first.delivered*p.retries.total()
+// throttled reports whether only a part is throttled.
+func (p *partialOutage) throttled() bool { return p.detected() && p.retriesFailMore() }
+
+// retriesFailMore reports whether first attempts succeed more than four times as often as retries.
+func (p *partialOutage) retriesFailMore() bool {
+	return 4*p.retries.delivered*p.first.total() < p.first.delivered*p.retries.total()
 }

@@ -241,12 +241,9 @@ func TestPauseBesideAPartThatIsSilent(t *testing.T) {
 					}, nil)
 					time.AfterFunc(10*time.Second, func() { w.store.SetFaults(nil, nil) })
 				}
-				// They commit together, because a claim with only unanswered messages counts as an outage.
-				keys := []string{fmt.Sprint("part", i)}
+				w.add(fmt.Sprint("part", i))
 				for j := range 4 {
-					keys = append(keys, fmt.Sprint("rest", (4*i+j)%200))
-				}
-				for _, id := range w.add(keys...)[1:] {
+					id := w.add(fmt.Sprint("rest", (4*i+j)%200))[0]
 					if i > 600 { // a minute later
 						born[id] = time.Now()
 					}

@@ -242,36 +242,6 @@ func TestPartOfAlmostAllIsDown(t *testing.T) {
 	}
 }
 
-// What no probe has been of since something got through is not put off with the last of
-// its claim: its key would wait for all that is in hand of it, which may be a page of
-// messages that go nowhere.
-func TestUntriedIsNotPutOff(t *testing.T) {
-	inWorld(t, memsink.Config{}, func(w *world) {
-		r, err := New(w.config())
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.dests[0].availability.breaker.open(errDeferred, r.now())
-		part := outrider.Record{Event: outrider.Event{AggregateType: "part", Type: "Made"}}
-		rest := outrider.Record{Event: outrider.Event{AggregateType: "rest", Type: "Made", Key: "rest"}, Row: "1"}
-		for _, c := range []struct {
-			types map[eventType]int
-			left  int
-		}{
-			{map[eventType]int{typeOf(&part): 4}, 1},
-			{map[eventType]int{typeOf(&part): 3, typeOf(&rest): 1}, 0},
-		} {
-			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
-			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rest}, NextDue: 1}, 1, share{})
-			k.stage = stageStarted
-			wk.probes.count, wk.probes.byType = 4, c.types
-			if wk.deferDuringOutage(k, r.now()); k.unsent != c.left {
-				t.Errorf("%d are left to be sent after probes of %v", k.unsent, c.types)
-			}
-		}
-	})
-}
-
 // What waits for a probe beside nothing that could come in hand makes room: where the store
 // waits for what is in hand, or a claim does that bears no other.
 func TestRoomIsMadeWhereNothingComes(t *testing.T) {
@@ -280,7 +250,9 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Minute)
 		r.dests[0].availability.breaker.open(errDeferred, r.now())
+		time.Sleep(2 * deferDelay)
 		rec := outrider.Record{Event: outrider.Event{AggregateType: "part", Type: "Made", Key: "part"}, Row: "1"}
 		for _, c := range []struct {
 			what   string
@@ -297,10 +269,8 @@ func TestRoomIsMadeWhereNothingComes(t *testing.T) {
 			wk := (&membership{relay: r}).newWorker(r.dests[0], store.Lease{})
 			k := wk.claims.add(&store.Claim{Records: []outrider.Record{rec}}, 1, share{})
 			k.stage = stageStarted
-			wk.probes.count, wk.probes.byType = 4, map[eventType]int{typeOf(&rec): 4}
-			wk.probes.byTypeDelivered = r.dests[0].availability.delivered()
 			c.change(wk)
-			if wk.deferDuringOutage(k, r.now()); k.unsent != c.left {
+			if wk.makeRoom(); k.unsent != c.left {
 				t.Errorf("with %s %d are left to be sent", c.what, k.unsent)
 			}
 		}

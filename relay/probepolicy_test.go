@@ -6,7 +6,14 @@ import (
 )
 
 func testProbePolicy() *probePolicy {
-	return &probePolicy{keys: newKeyOrder(false), history: newFailureHistory(5)}
+	return &probePolicy{history: newFailureHistory(5)}
+}
+
+func refs(cl *activeClaim, indexes ...int) (out []recordRef) {
+	for _, i := range indexes {
+		out = append(out, recordRef{cl, i})
+	}
+	return out
 }
 
 func TestProbesRotateAmongTypesAndAvoidHangs(t *testing.T) {
@@ -16,7 +23,8 @@ func TestProbesRotateAmongTypesAndAvoidHangs(t *testing.T) {
 	check := func(want ...int) {
 		t.Helper()
 		var got []int
-		for _, ref := range p.candidates([]*activeClaim{cl}, 0) {
+		p.rotationNext = true
+		for _, ref := range p.candidates(refs(cl, 0, 2, 3, 4), false, 0) {
 			got = append(got, ref.index)
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
@@ -24,7 +32,7 @@ func TestProbesRotateAmongTypesAndAvoidHangs(t *testing.T) {
 		}
 	}
 	check(0, 2, 3)
-	p.chosen(cl.record(0))
+	p.chosen(cl.record(0), false)
 	check(3)
 }
 
@@ -33,24 +41,21 @@ func TestMessagesThatSharedAHungCallGetEverySecondProbe(t *testing.T) {
 	p.history.recordHang(cl.record(1).Row, false, 0)
 	p.history.recordHang(cl.record(2).Row, true, 0)
 	for probe, want := range []int{0, 1, 0, 1} {
-		got := p.candidates([]*activeClaim{cl}, 0)
+		got := p.candidates(refs(cl, 0, 1, 2), false, 0)
 		if len(got) != 1 || got[0].index != want {
 			t.Fatalf("probe %d: candidates %v, want only record %d", probe, got, want)
 		}
-		p.chosen(cl.record(want))
+		p.chosen(cl.record(want), false)
 	}
 }
 
-func TestLongOutageDefersMoreKeys(t *testing.T) {
-	p, cl := testProbePolicy(), startedClaim(1, many(100, 100)...)
-	p.candidates([]*activeClaim{cl}, 0)
-	for !p.shouldDefer(cl, false, 0) && p.count < 100 {
-		p.chosen(cl.record(0))
-	}
-	if want := deferPatience + 3; p.count != want { // the limit has doubled twice, to 128
-		t.Errorf("100 keys were deferred after %d probes, want %d", p.count, want)
-	}
-	if p.shouldDefer(startedClaim(2, "a"), true, 0) {
-		t.Error("deferred although other events can be claimed")
+func TestEverySecondProbeIsTheNewestEvent(t *testing.T) {
+	p, cl := testProbePolicy(), startedClaim(1, "rare", "older", "newest")
+	cl.record(0).Type = "rare"
+	for probe, want := range []int{2, 0, 2, 0} {
+		if got := p.candidates(refs(cl, 0, 1, 2), false, 0)[0].index; got != want {
+			t.Fatalf("probe %d is record %d, want %d", probe, got, want)
+		}
+		p.chosen(cl.record(want), false)
 	}
 }

@@ -40,6 +40,7 @@ func (r *resolver) applyAllDelivered(c *call, now time.Duration) {
 	if r.dest.causes.Active() {
 		for j := range c.msgs {
 			r.dest.causes.Finish(c.record(j).Row)
+			r.history.finish(c.record(j).Row)
 		}
 	}
 	r.dest.availability.observe(c, tally{delivered: len(c.msgs)}, now)
@@ -93,7 +94,7 @@ func (r *resolver) assess(c *call, indexes []int, rc resultContext) assessment {
 		for _, j := range indexes {
 			if rec := c.record(j); !avail.hasRule(rec) {
 				r.history.record(attempt{row: rec.Row, result: &c.results[j], counted: c.claim.attempts(int(c.indexes[j])) > 0,
-					deliveredBefore: c.deliveredBefore, delivered: delivered}, &t)
+					created: rec.CreatedAt, probe: c.permit.isProbe(), deliveredBefore: c.deliveredBefore, delivered: delivered}, &t)
 			}
 		}
 	}
@@ -108,6 +109,7 @@ func (r *resolver) applyResult(c *call, j int, a assessment, rc resultContext) {
 	cl, i, res := c.claim, int(c.indexes[j]), &c.results[j]
 	if res.Status == sink.Delivered {
 		r.dest.causes.Finish(cl.record(i).Row)
+		r.history.finish(cl.record(i).Row)
 	}
 	switch {
 	case cl.state[i] == recReturnedInFlight:
@@ -182,6 +184,9 @@ func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 	if v >= verdictRetryNow {
 		cl.countAttempt(i, max(0, rc.now-c.began))
 	}
+	if res.Class != sink.ClassHeld && res.Class != sink.ClassStopped {
+		r.history.setError(cl.record(i).Row, lastError{class: res.Class, err: res.Err, counted: v >= verdictRetryNow})
+	}
 	switch v {
 	case verdictResend, verdictRetryNow:
 		r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, InMemory: true, Counted: v == verdictRetryNow, Due: res.RetryAfter}, recordedClass(res), res.Err)
@@ -251,6 +256,7 @@ func (r *resolver) giveBack(cl *activeClaim, i int) {
 // fail marks a record as failed.
 func (r *resolver) fail(cl *activeClaim, i int, class sink.Class, err error) {
 	r.history.endStreak(cl.record(i).Row)
+	r.history.finish(cl.record(i).Row)
 	r.dest.causes.Finish(cl.record(i).Row)
 	o := store.Outcome{State: store.Failed, Attempts: cl.attempts(i), Waited: cl.waited(i), Class: string(class), Message: errorText(err)}
 	o.Free = r.dest.Order == Skip && !r.dest.needsDeadLetter(&o) // otherwise deadLetterPublisher sets it
@@ -269,12 +275,23 @@ func (r *resolver) resolve(cl *activeClaim, i int, o store.Outcome) {
 	cl.setOutcome(i, o)
 }
 
-// deferUnsent returns the unsent records of a claim to the store during an outage.
-func (r *resolver) deferUnsent(cl *activeClaim, now time.Duration) {
-	class, err := r.dest.outageError()
-	for i := range r.keys.unblockedUnsent(cl) {
-		r.deferRecord(cl, i, r.backoff(cl, i, 0, now), class, err)
+// deferUnsent has a record wait in the store without an attempt. It keeps its own error if it has one.
+func (r *resolver) deferUnsent(cl *activeClaim, i int, delay time.Duration) {
+	e := r.history.errors[cl.record(i).Row]
+	if e.err == nil {
+		e.class, e.err = r.dest.outageError()
 	}
+	r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, Counted: e.counted, Due: delay}, e.class, e.err)
+	r.resolve(cl, i, cl.waiting(i, delay, e.class, e.err))
+}
+
+// backoffWithoutAttempt returns the delay of a record for which the retryShare has no room. It grows with each call.
+func (r *resolver) backoffWithoutAttempt(cl *activeClaim, i int, now time.Duration) time.Duration {
+	rec := cl.record(i)
+	e := r.history.errors[rec.Row]
+	e.deferrals++
+	r.history.setError(rec.Row, e)
+	return r.dest.availability.backoff(rec, min(time.Second, r.dest.retryOf(rec).Base), 0, r.history.streak(rec.Row).count+e.deferrals, now)
 }
 
 // applyLateAcks resolves the unsent records that have been acknowledged late.

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -29,15 +30,13 @@ type selector struct {
 // fill adds up to limit unsent records of the call's claim, in order, and at most keyRun of
 // one key (0: no limit). It reports whether it resolved a record instead of adding it.
 //
-// A message that was in a hung call gets a call of its own. If the next call waits for this
-// one, messages that have failed before are not mixed with others, so nothing waits for them twice.
-func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved bool) {
+// The first message decides the kind of the call, so nothing waits for a failing message twice.
+// room limits each kind. A message that was in a hung call gets a call of its own.
+func (s *selector) fill(c *call, limit, keyRun int, room [sendKinds]int, now time.Duration) (resolved bool) {
 	cl := c.claim
-	var perKey map[string]int
-	if keyRun > 0 {
-		perKey = map[string]int{}
-	}
-	for i := cl.firstUnsent; i < len(cl.state) && len(c.msgs) < limit; i++ {
+	perKey, skipped := map[string]int{}, map[string]bool{}
+	var waitingSince [sendKinds]time.Duration
+	for i := cl.firstUnsent; i < len(cl.state) && len(c.msgs) < min(limit, room[c.kind]); i++ {
 		if (resolved || len(c.msgs) > 0) && s.sliceEnded(now) {
 			break
 		}
@@ -45,16 +44,14 @@ func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved
 			continue
 		}
 		rec := cl.record(i)
-		if keyRun > 0 && rec.Key != "" && perKey[rec.Key] >= keyRun {
+		if skipped[rec.Key] || keyRun > 0 && perKey[rec.Key] >= keyRun {
 			continue
 		}
-		if keyRun > 0 && s.history.hasStreaks() {
-			if resend := s.history.streak(rec.Row).count > 0; len(c.msgs) == 0 {
-				c.resend = resend
-			} else if resend != c.resend {
-				perKey[rec.Key] = keyRun // skip its successors too
-				continue
-			}
+		kind := s.history.kind(cl, i)
+		if room[kind] <= 0 || len(c.msgs) > 0 && kind != c.kind {
+			waitingSince[kind] = cmp.Or(cl.waitingSince[kind], now)
+			skipped[rec.Key] = rec.Key != ""
+			continue
 		}
 		alone := s.history.hasHung(rec.Row)
 		if alone && len(c.msgs) > 0 {
@@ -64,15 +61,17 @@ func (s *selector) fill(c *call, limit, keyRun int, now time.Duration) (resolved
 			resolved = true
 			continue
 		}
+		c.kind = kind
 		if alone {
 			break
 		}
-		if keyRun > 0 {
+		if keyRun > 0 && rec.Key != "" {
 			perKey[rec.Key]++
-			if rec.Key != "" {
-				c.longestRun = max(c.longestRun, perKey[rec.Key])
-			}
+			c.longestRun = max(c.longestRun, perKey[rec.Key])
 		}
+	}
+	if len(c.msgs) == 0 || cl.unsent == 0 {
+		cl.waitingSince = waitingSince
 	}
 	cl.advance()
 	return resolved
@@ -85,11 +84,14 @@ func (s *selector) sliceEnded(start time.Duration) bool {
 
 // fillProbe adds one record of any claim, and makes that the call's claim. It reports
 // whether it resolved a record instead of adding it.
-func (s *selector) fillProbe(c *call, claims []*activeClaim, now time.Duration) (resolved bool) {
-	for _, ref := range s.probes.candidates(claims, s.dest.availability.delivered()) {
-		s.probes.chosen(ref.claim.record(ref.index))
+func (s *selector) fillProbe(c *call, claims []*activeClaim, early bool, now time.Duration) (resolved bool) {
+	heads := s.heads(claims)
+	s.history.markDoubtful(heads)
+	for _, ref := range s.probes.candidates(heads, early, s.dest.availability.delivered()) {
 		c.claim = ref.claim
 		if s.add(c, ref.index, now) {
+			c.kind = s.history.kind(ref.claim, ref.index)
+			s.probes.chosen(ref.record(), early)
 			break
 		}
 		resolved = true
@@ -97,10 +99,31 @@ func (s *selector) fillProbe(c *call, claims []*activeClaim, now time.Duration) 
 	return resolved
 }
 
+// heads returns the first unsent record of each key that has no message in flight. It resolves
+// the excluded records before them.
+func (s *selector) heads(claims []*activeClaim) (heads []recordRef) {
+	seen := map[string]bool{}
+	for _, cl := range claims {
+		if cl.stage != stageStarted {
+			continue
+		}
+		for i, state := range cl.state {
+			switch key := cl.record(i).Key; {
+			case state == recInFlight:
+				seen[key] = key != ""
+			case state == recUnsent && !seen[key] && s.keys.admit(cl, i) && s.screen(cl, i):
+				seen[key] = key != ""
+				heads = append(heads, recordRef{cl, i})
+			}
+		}
+	}
+	return heads
+}
+
 // add appends record i of the call's claim, or resolves it and returns false.
 func (s *selector) add(c *call, i int, now time.Duration) bool {
 	cl := c.claim
-	if s.late.apply(cl, i) || !s.screen(cl, i) {
+	if !s.screen(cl, i) {
 		return false
 	}
 	m, ok := s.route(cl, i)
@@ -121,10 +144,11 @@ func (s *selector) add(c *call, i int, now time.Duration) bool {
 	return true
 }
 
-// screen resolves a record that is unsafe to send and returns false.
+// screen resolves a record that is acknowledged, unsafe to send or excluded, and returns false.
 func (s *selector) screen(cl *activeClaim, i int) bool {
 	rec := cl.record(i)
 	switch problem := rec.Headers[header.Error]; {
+	case s.late.apply(cl, i):
 	case rec.Starts >= s.dest.relay.cfg.MaxStarts:
 		s.resolver.fail(cl, i, sink.ClassWorkerDied, errWorkerDied)
 	case s.history.hasHungAlone(rec.Row) && s.dest.availability.nearHungLimit():
@@ -133,6 +157,9 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 		s.resolver.deferRecord(cl, i, s.dest.PublishTimeout, sink.ClassTimeout, errCallHung)
 	case problem != "": // before Match, which could skip it unnoticed
 		s.resolver.fail(cl, i, sink.ClassInvalid, errors.New(cause.NotMapped+problem))
+	case s.dest.Match != nil && !s.dest.Match(header.Original(rec)):
+		cl.markFiltered(i)
+		s.dest.reportEvent(header.Original(rec), EventOutcome{Outcome: Skipped})
 	default:
 		return true
 	}
@@ -142,11 +169,6 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 // route builds the message for a record, or resolves the record and returns false.
 func (s *selector) route(cl *activeClaim, i int) (m sink.Message, ok bool) {
 	d, rec := s.dest, header.Original(cl.record(i))
-	if d.Match != nil && !d.Match(rec) {
-		cl.markFiltered(i)
-		d.reportEvent(rec, EventOutcome{Outcome: Skipped})
-		return m, false
-	}
 	var err error
 	to := rec.Target
 	if d.To != nil && to == "" {

@@ -18,7 +18,7 @@ func testSelector(t *testing.T, change func(*Destination)) *selector {
 func (s *selector) mustFill(t *testing.T, cl *activeClaim, limit, keyRun int, want ...int32) {
 	t.Helper()
 	c := &call{claim: cl}
-	if s.fill(c, limit, keyRun, 1); !slices.Equal(c.indexes, want) {
+	if s.fill(c, limit, keyRun, [sendKinds]int{limit, limit, limit}, 1); !slices.Equal(c.indexes, want) {
 		t.Errorf("the call has records %v, want %v", c.indexes, want)
 	}
 }

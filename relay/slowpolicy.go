@@ -38,9 +38,9 @@ func (p *slowPolicy) moveCallsToBackground(now time.Duration) (recheckAt time.Du
 		case c.background || c.outstanding() == 0:
 		case c.claim.claim.Kind == store.Fresh && p.pace.dueBacklog() && p.calls.outstanding() < p.dest.Limits.Concurrency:
 			p.moveToBackground(c, now) // a few new events would leave the receiver idle
-		case !c.resend && now < p.calls.slowAt(c):
+		case c.kind == kindUntried && now < p.calls.slowAt(c):
 			recheck.set(p.calls.slowAt(c))
-		case !c.resend && !p.few(c, c.outstanding(), len(c.msgs), now):
+		case c.kind == kindUntried && !p.few(c, c.outstanding(), len(c.msgs), now):
 			recheck.set(now + p.dest.SlowAfter/4)
 		default:
 			p.moveToBackground(c, now)
@@ -86,13 +86,13 @@ func (p *slowPolicy) few(c *call, slow, total int, now time.Duration) bool {
 		return false
 	}
 	inLease := slow + p.claims.detachedRecords()
-	if c.claim.claim.Kind == store.Due { // these have delivery state rows already
+	if c.claim.claim.Kind == store.Due || c.kind != kindUntried { // these have delivery state rows, or will get them
 		return inLease <= maxDetached
 	}
 	limit := max(detachPerClaim, total/10)
 	if p.dest.availability.delivered() > c.deliveredBefore {
 		limit *= max(1, int((now-c.began)/p.dest.SlowAfter))
-	} else if inLease > detachWithoutDelivery {
+	} else if p.calls.untriedWithoutDelivery() > detachWithoutDelivery {
 		return false
 	}
 	return slow <= limit && inLease <= maxDetached

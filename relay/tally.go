@@ -25,6 +25,8 @@ type tally struct {
 	retryAfter  time.Duration // the longest among the throttled results
 	err         error         // the latest
 
+	disconnected int // failures of the connection, which are also unreachable, unknown or partial
+
 	// Set by failureHistory.
 	isolated  int // unknown results that are specific to their message
 	recovered int // deliveries of messages that had failed before
@@ -60,6 +62,9 @@ func (t *tally) count(r *sink.Result) {
 	default:
 		t.unknown++
 	}
+	if r.Class == sink.ClassUnreachable {
+		t.disconnected++
+	}
 	if r.Err != nil {
 		t.err = r.Err
 	}
@@ -74,6 +79,7 @@ func (t *tally) add(o tally) {
 	t.unreachable += o.unreachable
 	t.throttled += o.throttled
 	t.partial += o.partial
+	t.disconnected += o.disconnected
 	t.retryAfter = max(t.retryAfter, o.retryAfter)
 	t.isolated += o.isolated
 	t.recovered += o.recovered

@@ -1,7 +1,5 @@
 package relay
 
-import "time"
-
 // collect turns the results of sink calls into outcomes.
 func (w *worker) collect() {
 	w.alarm.set(w.calls.collect(w.relay.now(), w.collectCall))
@@ -21,7 +19,7 @@ func (w *worker) collectCall(c *call, p callProgress) {
 	}
 }
 
-// bypassStalls keeps slow messages and unavailable targets from delaying other keys.
+// bypassStalls keeps slow messages from delaying other keys.
 func (w *worker) bypassStalls() {
 	if w.drain.canceled || w.late.reconciling() {
 		return
@@ -32,20 +30,7 @@ func (w *worker) bypassStalls() {
 	w.alarm.set(w.pace.check(now))
 	for _, cl := range w.claims.heads() {
 		if cl != nil {
-			w.deferDuringOutage(cl, now)
 			w.alarm.set(w.slow.detachSlow(cl, now))
 		}
-	}
-}
-
-// deferDuringOutage returns a claim's unsent records to the store if the probe policy needs other candidates.
-func (w *worker) deferDuringOutage(cl *activeClaim, now time.Duration) {
-	avail := w.dest.availability
-	if cl.stage != stageStarted || cl.unsent == 0 || cl.unresolved != cl.unsent || !avail.onlyProbing() {
-		return
-	}
-	canClaimMore := !w.drain.draining && !w.fetches.freshNeedsSettlement() && w.claims.canStartFresh()
-	if w.probes.shouldDefer(cl, canClaimMore, avail.delivered()) {
-		w.resolver.deferUnsent(cl, now)
 	}
 }

@@ -40,21 +40,22 @@ func (w *worker) send(cl *activeClaim) bool {
 	}
 	avail, now := w.dest.availability, w.relay.now()
 	p, retryAt := avail.acquire(w.mailbox.waker, cl.unsent, now)
+	w.alarm.set(retryAt)
 	if p.n == 0 {
-		w.alarm.set(retryAt)
 		w.calls.recycle(c)
 		return false
 	}
 	var resolved bool
 	if p.isProbe() {
-		resolved = w.selector.fillProbe(c, w.claims.all(), now)
+		resolved = w.selector.fillProbe(c, w.claims.all(), p.early, now)
 	} else {
-		resolved = w.selector.fill(c, p.n, w.calls.keyRun, now)
+		resolved = w.selector.fill(c, p.n, w.calls.keyRun, w.calls.share.room(w.calls.open, p.window), now)
 	}
-	avail.assign(w.mailbox.waker, p, c)
+	avail.assign(w.mailbox.waker, p, c, now)
 	if len(c.msgs) > 0 {
 		w.claims.sent(c.claim)
 		w.calls.start(w.sendCtx, c, w.relay.now())
+		w.alarm.set(w.slow.moveCallsToBackground(now))
 		return true
 	}
 	w.calls.recycle(c)
@@ -62,8 +63,12 @@ func (w *worker) send(cl *activeClaim) bool {
 	case resolved: // the successors of those records may be sendable
 		w.claims.retryStalled()
 		return true
+	case p.early:
+		return false
 	case p.isProbe():
 		w.claims.stallAll()
+		return false
+	case cl.waitsForRoom(): // a later claim would overtake those keys
 		return false
 	}
 	w.claims.stall(cl)

@@ -102,7 +102,7 @@ func (w *worker) finishFetch(f *fetch) {
 	}
 	w.dest.claimed.Add(int64(used.records))
 	cl := w.claims.add(c, f.seq, used)
-	cl.probesAtFetch = w.probes.count
+	cl.fetchedAt = r.now()
 	if f.started {
 		f.commit.addStart(cl)
 		w.commits.freshStarted(c, r.now())

@@ -100,6 +100,9 @@ func (w *worker) finishFirstSettlement(cl *activeClaim, outcomes []store.Outcome
 	// Most of its share is freed for other claims, but not all: its records stay in memory
 	// until the last detached one is settled.
 	keep := min(cl.share.records, max(cl.detached, cl.share.records/8))
+	if w.dest.availability.outage().onlyProbing { // each probe would leave a whole claim behind
+		keep = cl.share.records
+	}
 	w.dest.budget.release(share{records: cl.share.records - keep})
 	cl.share.records = keep
 	w.claims.keepDetached(cl)

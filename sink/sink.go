@@ -97,6 +97,10 @@ type Batch struct {
 	// it holds the lease on these messages, and has not recalled them. It may be
 	// called from any goroutine and does not block. Sinks use it through MaySend.
 	LeaseValid func() bool
+
+	// Probe reports that the batch is a single message with which the relay tests the
+	// destination. The relay paces probes, so a sink's own circuit breaker lets them pass.
+	Probe bool
 }
 
 // MaySend reports whether a new request may start. A sink calls it immediately
