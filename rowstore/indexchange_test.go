@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -67,4 +70,23 @@ func TestWorkerContinuesAfterAnIndexChange(t *testing.T) {
 			return task.Row, q.End(t.Context(), task, store.Outcome{State: store.Published})
 		}
 	})
+}
+
+func TestPrioritiesApplyAfterTheReadyIndexChanges(t *testing.T) {
+	t.Parallel()
+	for _, change := range []string{`alter index %s invisible`, `rename index %s to other`, `drop index %s`} {
+		t.Run(change, func(t *testing.T) {
+			t.Parallel()
+			db := connectTo(t, testdb.EnvMySQL, testdb.MySQL(t))
+			_, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Tasks})
+			noError(t, err)
+			q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
+			expectRows(t, claimAll(t, q, 1, 0), "")
+			db.exec(t, `alter table outbox_tasks `+fmt.Sprintf(change, `outbox_tasks_ready_idx`))
+			_, _, _ = q.Take(t.Context(), store.TakeParams{}) // one call may fail
+			db.addGrouped(t, 0, "a")
+			db.addGrouped(t, 5, "b")
+			expectRows(t, claimAll(t, q, 1, 0), "2 1")
+		})
+	}
 }

@@ -84,7 +84,7 @@ func (d *DB) Stateless() bool { return d.stateless }
 // Bind replaces {table} names and ? placeholders in a query. It leaves quoted text and each
 // Fragment unchanged.
 func (d *DB) Bind(query string) string {
-	query = d.hints.apply(d.rewrite(query))
+	query = d.rewrite(query)
 	var b strings.Builder
 	b.Grow(len(query) + 32)
 	kind, args := d.Kind(), 0
@@ -115,7 +115,7 @@ func (d *DB) Bind(query string) string {
 			b.WriteByte(c)
 		}
 	}
-	return b.String()
+	return d.CurrentHints(b.String())
 }
 
 // Row runs a query that returns one row.
@@ -134,7 +134,7 @@ func (d *DB) Rows(ctx context.Context, scan func(*sql.Rows) error, query string,
 				return scan(r)
 			}, query, args...)
 		})
-		if scanned || attempt == writeAttempts || !IsRecovered(err) {
+		if scanned || attempt == writeAttempts || !isRepeatable(err) {
 			return err
 		}
 	}
@@ -201,7 +201,7 @@ const writeAttempts = 10
 func (d *DB) Write(ctx context.Context, f func(*Tx) error) error {
 	for attempt := 1; ; attempt++ {
 		err := d.WriteOnce(ctx, f)
-		if attempt == writeAttempts || !d.IsLockConflict(err) && !IsRecovered(err) {
+		if attempt == writeAttempts || !d.IsLockConflict(err) && !isRepeatable(err) {
 			return d.Explain(err)
 		}
 		if !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*5*time.Millisecond)) {

@@ -53,7 +53,7 @@ func (d *DB) rewritten(query string, run func(query string) error) error {
 
 // recover lets the index hints and the Rewriter examine the error of a transaction that has ended. err may be nil.
 func (d *DB) recover(ctx context.Context, err error) error {
-	d.hints.observe(ctx, err)
+	d.ObserveHints(ctx, err)
 	e, ok := errors.AsType[*fragmentError](err)
 	if !ok || e.examined {
 		return err
@@ -71,11 +71,13 @@ func IsRecovered(err error) bool {
 	return ok && e.recovered
 }
 
-// Repeat calls read again while it fails for a cause that the Rewriter has removed. read must
+func isRepeatable(err error) bool { return IsRecovered(err) || IsMySQLError(err, mysqlNoSuchIndex) }
+
+// Repeat calls read again while it fails for a cause that the Rewriter or ObserveHints removes. read must
 // discard the rows of an earlier call.
 func Repeat(read func() error) error {
 	for attempt := 1; ; attempt++ {
-		if err := read(); attempt == writeAttempts || !IsRecovered(err) {
+		if err := read(); attempt == writeAttempts || !isRepeatable(err) {
 			return err
 		}
 	}

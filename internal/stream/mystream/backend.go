@@ -23,8 +23,12 @@ type backend struct {
 	opened    time.Time
 }
 
-func (b *backend) Reader() logstore.Reader  { return reader{read: b.db.Read} }
+func (b *backend) Reader() logstore.Reader  { return reader{read: b.read} }
 func (b *backend) Control() logstore.Reader { return b.Reader() } // renewals read through namedLock
+
+func (b *backend) read(ctx context.Context, f func(*sqldb.Tx) error) error {
+	return sqldb.Repeat(func() error { return b.db.Read(ctx, f) }) // MySQL refuses a hint before it returns rows
+}
 
 func (b *backend) WriteControl(ctx context.Context, f func(logstore.Tx) error) error {
 	return b.Write(connpool.As(ctx, connpool.Renewal), f)
@@ -36,7 +40,7 @@ const retryPeriod = 5 * time.Second
 func (b *backend) Write(ctx context.Context, f func(logstore.Tx) error) error {
 	began := time.Now()
 	for backoff := 5 * time.Millisecond; ; backoff += 5 * time.Millisecond {
-		err := b.writeOnce(ctx, f)
+		err := sqldb.Repeat(func() error { return b.writeOnce(ctx, f) })
 		if !b.db.IsLockConflict(err) || time.Since(began) > ctxtime.Limit(retryPeriod) || !ctxtime.Sleep(ctx, rand.N(backoff)) {
 			return b.db.Explain(err)
 		}
@@ -50,7 +54,9 @@ func (b *backend) writeOnce(ctx context.Context, f func(logstore.Tx) error) erro
 	}
 	defer conn.Close() //nolint:errcheck // the commit reports the result
 	t := &tx{ctx: ctx, db: b.db, conn: conn, send: b.cfg.Send}
-	return t.run(f)
+	err = t.run(f)
+	b.db.ObserveHints(ctx, err)
+	return err
 }
 
 func (b *backend) Now(ctx context.Context) (now int64, err error) {
@@ -85,7 +91,7 @@ type reader struct {
 
 func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), query string, args ...any) error {
 	return r.read(ctx, func(t *sqldb.Tx) error {
-		rows, err := t.Conn.QueryContext(t.Ctx, query, args...)
+		rows, err := t.Conn.QueryContext(t.Ctx, t.DB.CurrentHints(query), args...)
 		if err != nil {
 			return err
 		}
@@ -100,5 +106,7 @@ func (r reader) Query(ctx context.Context, scan func(*sql.Rows) (bool, error), q
 }
 
 func (r reader) Row(ctx context.Context, dest []any, query string, args ...any) error {
-	return r.read(ctx, func(t *sqldb.Tx) error { return t.Conn.QueryRowContext(t.Ctx, query, args...).Scan(dest...) })
+	return r.read(ctx, func(t *sqldb.Tx) error {
+		return t.Conn.QueryRowContext(t.Ctx, t.DB.CurrentHints(query), args...).Scan(dest...)
+	})
 }

@@ -114,7 +114,7 @@ func (t *tx) Queue(query string, args ...any) error {
 			return err
 		}
 	}
-	t.statements, t.args, t.size = append(t.statements, query), append(t.args, args...), t.size+size
+	t.statements, t.args, t.size = append(t.statements, t.db.CurrentHints(query)), append(t.args, args...), t.size+size
 	return t.err
 }
 
@@ -135,14 +135,14 @@ func (t *tx) Row(dest []any, query string, args ...any) error {
 	if _, err := t.flush(); err != nil {
 		return err
 	}
-	return t.conn.QueryRowContext(t.ctx, query, args...).Scan(dest...)
+	return t.conn.QueryRowContext(t.ctx, t.db.CurrentHints(query), args...).Scan(dest...)
 }
 
 func (t *tx) Rows(scan func(*sql.Rows) error, query string, args ...any) error {
 	if _, err := t.flush(); err != nil {
 		return err
 	}
-	return sqldb.Query(t.ctx, t.conn, scan, query, args...)
+	return sqldb.Query(t.ctx, t.conn, scan, t.db.CurrentHints(query), args...)
 }
 
 func (t *tx) Now() (now int64, err error) {

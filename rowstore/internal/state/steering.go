@@ -43,7 +43,15 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 		return false, fmt.Errorf("read the indexes of %s: %w", s.m.Name, s.db.Explain(err))
 	}
 	// On MySQL, the migration is not atomic, and this index is its last change.
-	present = slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == ReadyIndex })
+	indexed := slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == ReadyIndex || slices.Contains(x.Columns, waitUntil) })
+	if present && !indexed { // groups and schedules must continue if only the index was dropped
+		columns, err := s.db.Columns(ctx, s.m.Name)
+		if err != nil {
+			return false, fmt.Errorf("read the columns of %s: %w", s.m.Name, err)
+		}
+		present = slices.ContainsFunc(columns, func(c sqldb.Column) bool { return c.Name == waitUntil })
+	}
+	present = present || indexed
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.present, s.checked = present, time.Now()
@@ -56,6 +64,9 @@ func (s *Steering) Detected() bool {
 	defer s.mu.Unlock()
 	return s.present
 }
+
+// waitUntil is a column of ReadyIndex that only MySQL has.
+const waitUntil = "wait_until"
 
 // ReadyIndex is the index of the pending tasks that are due.
 const ReadyIndex = "outbox_tasks_ready_idx"
