@@ -14,7 +14,7 @@ import (
 // for the codes that are not listed.
 var reasonOrder = []string{
 	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing",
-	"privileges-missing", "old-transaction", "renewals-slow", "database-failing", "", "gap-limit", "rows-missed",
+	"privileges-missing", "old-transaction", "updates-slow", "renewals-slow", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"outcome-unrecorded", "handler-overdue", "key-busy", "limit-reached", "receiver-slow",
@@ -31,6 +31,7 @@ var unfounded = map[string][]string{
 	"table-locked": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown", "database-failing"},
 	"position-invalid": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown",
 		"sla-exceeded", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed", "database-failing"},
+	"updates-slow":  {"cause-unknown"},
 	"renewals-slow": {"destination-unserved", "cause-unknown"},
 }
 

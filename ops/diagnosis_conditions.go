@@ -33,7 +33,7 @@ func guarded[T any](ctx context.Context, c ServiceConfig, read func(context.Cont
 func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding) {
 	var failures error
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
-		q.checkLocks, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
+		q.checkLocks, q.checkSlowUpdates, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
 		q.checkRecent, q.checkCleanup, q.checkDiscards, q.checkReports, q.checkTasks,
 		q.checkOtherPublisher, q.checkCaptureSettings,
 	} {
@@ -69,6 +69,14 @@ func (q *Queries) checkLocks(ctx context.Context, s store.Status) ([]Finding, er
 	if len(found) == 0 { // otherwise it would name the same session
 		found = q.cfg.server().CheckUnseenWrites(ctx, q.cfg.Table, q.cfg.Doctor.Schemas)
 	}
+	return storeFindings(found), err
+}
+
+func (q *Queries) checkSlowUpdates(ctx context.Context, s store.Status) ([]Finding, error) {
+	if !q.cfg.mapped() || !mayBeLate(s) {
+		return nil, nil
+	}
+	found, err := q.cfg.server().CheckSlowUpdates(ctx, q.cfg.Table)
 	return storeFindings(found), err
 }
 
@@ -115,7 +123,7 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 		if failure := sample.Database; failure.Error != "" {
 			action := "correct this error, which a trigger, policy or changed column can cause"
 			if statementTimeout.MatchString(failure.Error) {
-				action = "end the transaction that holds a row lock, or check the database's load"
+				action = "updates of the table are slow, or wait for a row lock: " + dbcheck.SlowUpdatesFix
 			}
 			subject := strings.TrimSpace("process "+sample.Relay) + " makes no progress, because its statements fail: "
 			return []Finding{Finding{Code: "database-failing", Relay: sample.Relay, Since: jsonTime(sample.End.Add(-failure.Age)),

@@ -31,12 +31,15 @@ func (q *Queries) checkOtherPublisher(ctx context.Context, s store.Status) ([]Fi
 // checkRowLocks reports locks on pending rows. checked is false if they can exist although none is reported.
 func (q *Queries) checkRowLocks(ctx context.Context, s store.Status) (found []store.Finding, checked bool) {
 	checker := q.cfg.optional.interference
-	mayBeLate := func(d store.DestinationStatus) bool {
-		return isLate(d) || s.Workers && d.Stuck.N > 0 || d.Pending.N > 0 && d.OldestPending == 0 // created_at is optional
-	}
-	if checker == nil || !slices.ContainsFunc(s.Destinations, mayBeLate) {
+	if checker == nil || !mayBeLate(s) {
 		return nil, false
 	}
 	found, err := checker.CheckRowLocks(ctx) // a viewer on MySQL lacks the privilege
 	return found, err == nil
+}
+
+func mayBeLate(s store.Status) bool {
+	return slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool {
+		return isLate(d) || s.Workers && d.Stuck.N > 0 || d.Pending.N > 0 && d.OldestPending == 0 // created_at is optional
+	})
 }

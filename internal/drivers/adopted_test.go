@@ -102,6 +102,35 @@ func TestLockedRowsNameTheirSession(t *testing.T) {
 	})
 }
 
+func TestSlowUpdatesAreNotBlamedOnTheirSession(t *testing.T) {
+	onAdopted(t, []string{"postgres", "mysql"}, servers, func(a *adopted) {
+		a.open(orderedMapping, oneDestination)
+		a.add("a", "PENDING", "PENDING")
+		if a.isPostgres() { // an update lasts until this function returns
+			a.exec(`create table slow as select 1`)
+			defer a.exec(`delete from slow`)
+			a.exec(`create function delay() returns trigger language plpgsql as
+				'begin while exists (select from slow) loop perform pg_sleep(0.1); end loop; return new; end'`)
+			a.exec(`create trigger delay after update on outbox_events for each row execute function delay()`)
+		} else {
+			a.exec(`create trigger delay after update on outbox_events for each row while is_used_lock(database()) do do sleep(0.1); end while`)
+			tx, err := a.db.BeginTx(a.Context(), nil)
+			a.check(err)
+			_, err = tx.Exec(`do get_lock(database(), 0)`)
+			a.check(err)
+			defer func() { _, _ = tx.Exec(`do release_lock(database())`) }()
+		}
+		a.relay(memsink.New(memsink.Config{}), 2)
+		for _, diagnose := range []func() []ops.Finding{a.reasons, a.diagnose} {
+			testkit.Until(a.T, "slow updates are reported", func() bool {
+				found := diagnose()
+				a.want("a lock is reported", strings.Contains(fmt.Sprint(found), "has locked"), false)
+				return strings.Contains(withCode(found, "updates-slow").Message, "updates of table outbox_events are slow")
+			})
+		}
+	})
+}
+
 func TestLockedTaskIsNotBlamedOnItsWorker(t *testing.T) {
 	onAdopted(t, []string{"postgres"}, servers, func(a *adopted) {
 		a.open(adoptedMapping, oneWorker)

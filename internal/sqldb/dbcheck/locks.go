@@ -65,7 +65,8 @@ func (s Server) postgresLock(ctx context.Context, table string) (l lock, err err
 		      left join pg_stat_activity a on a.pid = case when l.granted and l.locktype = 'relation' then l.pid else (pg_blocking_pids(l.pid))[1] end
 		      where l.database = (select oid from pg_database where datname = current_database())
 		        and (c.oid = to_regclass($1) or to_regclass($1) is null and c.relname = $2 or c.relname like 'outbox\_%' and pg_table_is_visible(c.oid))
-		        and (l.locktype = 'tuple' or l.mode in ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'))) x
+		        and (l.locktype = 'tuple' and l.granted and not `+PostgresUpdating+`
+		             or l.locktype <> 'tuple' and l.mode in ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'))) x
 		where seconds >= case when abandoned then 0 when blocks_reads then 1 else 3 end order by blocks_reads desc, seconds desc limit 1`,
 		sqldb.For(s.Dialect).QuoteTable(table), name).Scan(&l.subject, &l.blocksReads, &l.seconds, &l.session, &l.client)
 	return l, err
