@@ -65,7 +65,7 @@ func New(cfg Config) (*Sink, error) {
 	}
 	s := &Sink{
 		cfg: cfg, tls: tc,
-		topics: &topics{cfg: cfg, known: map[string]*topicInfo{}, busy: map[string]bool{}},
+		topics: &topics{cfg: cfg, known: map[string]*topicInfo{}, busy: map[string]bool{}, partitions: map[string]int{}},
 		turn:   make(chan struct{}, 1),
 		active: map[*call]struct{}{},
 		stops:  map[string]stop{},

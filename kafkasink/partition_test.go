@@ -5,11 +5,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider/sink"
@@ -113,4 +115,22 @@ func TestKeysLandWhereJavaPutsThem(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestChangedNumberOfPartitionsIsLoggedOnce(t *testing.T) {
+	_, brokers := fake(t)
+	topic := newTopic(t, brokers, 2, nil)
+	var log strings.Builder
+	s := open(t, Config{Brokers: brokers, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	wantDelivered(t, publish(s, message(topic, "1", "k")))
+	admin := kadm.NewClient(plainClient(t, brokers))
+	defer admin.Close()
+	if _, err := admin.CreatePartitions(t.Context(), 4, topic); err != nil {
+		t.Fatal(err)
+	}
+	s.refresh(s.client, topic)
+	s.refresh(s.client, topic)
+	if err := s.Close(t.Context()); err != nil || strings.Count(log.String(), "number of partitions") != 1 || !strings.Contains(log.String(), "before=2 now=6") {
+		t.Errorf("%v; want one warning in:\n%s", err, log.String())
+	}
 }

@@ -57,6 +57,8 @@ type topics struct {
 	mu    sync.Mutex
 	known map[string]*topicInfo
 	busy  map[string]bool // being refreshed
+
+	partitions map[string]int // the last number of each topic; forget keeps it
 }
 
 // limit is the largest batch of a topic, for the client library.
@@ -105,6 +107,14 @@ func (t *topics) put(found map[string]*topicInfo) {
 	defer t.mu.Unlock()
 	for name, ti := range found {
 		t.known[name] = ti
+		if ti.refuse != nil {
+			continue
+		}
+		if before := t.partitions[name]; before != 0 && before != ti.partitions {
+			t.cfg.Logger.Warn("the number of partitions of a Kafka topic has changed; keys move, and consumers can read them out of order",
+				"topic", name, "before", before, "now", ti.partitions, "hint", "restart all relays, so that they use the same number; see docs/destinations/kafka.md")
+		}
+		t.partitions[name] = ti.partitions
 	}
 }
 
