@@ -21,7 +21,7 @@ var reasonOrder = []string{
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "stuck-publishing", "keys-blocked", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
 	"tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
-	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-filtered", "rows-discarded",
+	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
 }
 
 // unfounded has the findings for which a cause leaves no evidence. For example, a relay that cannot
@@ -36,7 +36,8 @@ var unfounded = map[string][]string{
 }
 
 // symptoms has, for some codes, the causes from which they follow if the destination is the same.
-var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events", "key-busy", "limit-reached"}}
+var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events", "key-busy", "limit-reached"},
+	"events-filtered": {"events-missed"}}
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
 // either, cause before symptom. A report that cannot be read is itself a reason.

@@ -44,7 +44,8 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events), heldByMinAge(d.Name, page))
 		}
 	}
-	return findings, nil
+	missed, err := q.checkMatchPeriods(ctx, s, settings)
+	return append(findings, missed...), err
 }
 
 func withDelivery(events []store.Scanned, d store.Delivery) []store.Scanned {

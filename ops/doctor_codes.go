@@ -45,7 +45,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
 		"aws-refresh-failing", "outcome-unrecorded", "handler-overdue", "task-suspected",
 		"other-publisher", "key-busy", "limit-reached", "receiver-slow",
-		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid",
+		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid", "events-missed",
 	},
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",
@@ -53,7 +53,7 @@ var findingCodes = map[Severity][]string{
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
 		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping", "response-html",
 		"published-elsewhere", "ids-repeated", "events-young", "adopted-partial-index", "schedule-undeclared", "tasks-interrupted",
-		"cleanup-keeps-rows",
+		"cleanup-keeps-rows", "matches-differed",
 	},
 }
 

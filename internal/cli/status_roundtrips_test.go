@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
@@ -78,6 +79,12 @@ func (r randomIDTable) add(events, keys int, prefix string) {
 // fail adds events on separate keys, and runs a relay until all are FAILED.
 func (r randomIDTable) fail(events int, prefix string) {
 	r.Helper()
+	r.settle(events, prefix, nil, "last_error")
+}
+
+// settle is fail for a relay with a match. It waits until a column is set in each row.
+func (r randomIDTable) settle(events int, prefix string, match func(*outrider.Record) bool, column string) {
+	r.Helper()
 	r.add(events, events, prefix)
 	log := slog.New(slog.DiscardHandler)
 	c, err := config.Load(r.file)
@@ -89,16 +96,16 @@ func (r randomIDTable) fail(events int, prefix string) {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New("invalid order")}
 	}})
 	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
-		{Name: "events", Sink: to, FromEarliest: true}}}))
+		{Name: "events", Sink: to, Match: match, FromEarliest: true}}}))
 	r.check(err)
 	ctx, cancel := context.WithCancel(r.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { _ = engine.Run(ctx) })
-	testkit.Until(r.T, "each event has an error", func() bool {
+	testkit.Until(r.T, "each event has "+column, func() bool {
 		var n int
-		r.check(r.db.QueryRow(`select count(last_error) from outbox_events where starts_with(event_key, $1)`, prefix).Scan(&n))
+		r.check(r.db.QueryRow(`select count(`+column+`) from outbox_events where starts_with(event_key, $1)`, prefix).Scan(&n))
 		return n == events
 	})
 }
@@ -127,4 +134,16 @@ func TestRoundTripsOfReportsWithRandomIDs(t *testing.T) {
 	_, err := r.db.Exec(`update outbox_events set status = 'PUBLISHING' where event_key = 'early0'`)
 	r.check(err)
 	r.wantQuick("status", "fix: unless another process is working on it", 250)
+}
+
+func TestRoundTripsOfStatusWhileMatchesDiffer(t *testing.T) {
+	t.Parallel()
+	r := newRandomIDTable(t)
+	r.settle(1500, "excluded", func(*outrider.Record) bool { return false }, "published_at")
+	r.wantQuick("status", "nothing is late", 250)
+	_, err := r.db.Exec(`insert into outbox_samples values ('outbox_events', 3, extract(epoch from now()) * 1e6, 1,
+		json_build_object('destination', 'events', 'matches', array['', 'type:Paid'], 'since', now() - interval '1 hour'))`)
+	r.check(err)
+	r.wantQuick("status", "at least 200 events for events were excluded", 250)
+	r.wantQuick("status", "--where 'state:excluded since:", 250)
 }

@@ -14,7 +14,14 @@ import (
 // runRelay runs r, pausing the destinations that an operator has paused.
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
 	refresh := func(report *pauses.Report) { report.RenewalLimit = r.Health().RenewalLimit }
-	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name, Refresh: refresh}, r.SetPaused, r.Run)
+	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name, Refresh: refresh}, r.SetPaused, func(service *drivers.Service) error {
+		stop := service.RecordMatches(connpool.As(ctx, connpool.Background), s.settings, r.Health)
+		defer stop()
+		if ctx.Err() != nil {
+			return nil // it was stopped before it could start
+		}
+		return r.Run(ctx)
+	})
 }
 
 // runPool is runRelay for task workers.
@@ -26,7 +33,7 @@ func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 		self.Serves = append(self.Serves, e.Name)
 		limits = append(limits, limitsOf(e)...)
 	}
-	return s.withPauses(pauses.WithLimits(ctx, limits), self, pool.SetPaused, func(ctx context.Context) error {
+	return s.withPauses(pauses.WithLimits(ctx, limits), self, pool.SetPaused, func(*drivers.Service) error {
 		pool.Run(ctx)
 		return nil
 	})
@@ -46,7 +53,7 @@ func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
 }
 
 // withPauses calls run once the pauses are known, and meanwhile passes the paused names to setPaused.
-func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused func([]string), run func(context.Context) error) error {
+func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused func([]string), run func(*drivers.Service) error) error {
 	service, err := drivers.NewService(nil, s.conf, s.store, s.log)
 	if err != nil {
 		s.store = nil // NewService has closed it
@@ -63,5 +70,5 @@ func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused f
 	if ctx.Err() != nil {
 		return nil // it was stopped before it could start
 	}
-	return run(ctx)
+	return run(service)
 }

@@ -87,7 +87,11 @@ func schemaCode(err error) string {
 // configureDiagnosis gives cfg what only the configuration knows. It performs no I/O.
 // cfg.DB and cfg.Store are nil if they are unavailable.
 func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Source) {
+	cfg.Doctor.DeletesDelivered = src.Table != nil && src.Table.Delivered == "delete"
 	if c == nil {
+		if src.Retention != nil { // for ops.Service.RecordMatches
+			cfg.Retention = &ops.Policy{Published: src.Retention.Published}
+		}
 		return
 	}
 	checks := sourceChecks{config: c, source: src, db: cfg.DB}
@@ -108,7 +112,6 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 		describeRetention(cfg, c, src)
 	}
 	cfg.Doctor.ApplicationPublishes = src.Table != nil && src.Table.MinAge > 0
-	cfg.Doctor.DeletesDelivered = src.Table != nil && src.Table.Delivered == "delete"
 	if cfg.Tasks {
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, workerChecks(c.WorkersOf(src.Name), cfg.Store)...)
 		cfg.Doctor.Checks = append(cfg.Doctor.Checks, checks.scheduleChecks(cfg.Store)...)
