@@ -68,7 +68,7 @@ func (q *Queries) checkMatchPeriod(ctx context.Context, p matchPeriod, matches [
 	}
 	switch {
 	case deleted > 0:
-		f := p.missed(deleted, ", and later deleted")
+		f := p.missed(deleted, ", and later deleted or erased")
 		f.Fix = "enqueue them again, or use outrider replay --from-archive; they will arrive after newer events of their keys"
 		findings = append(findings, f)
 	case p.Missed.Deleted:

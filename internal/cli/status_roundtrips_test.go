@@ -71,7 +71,7 @@ func (r randomIDTable) check(err error) {
 func (r randomIDTable) add(events, keys int, prefix string) {
 	r.Helper()
 	_, err := r.db.Exec(`insert into outbox_events (aggregate_type, aggregate_id, event_key, event_type, payload, created_at)
-		select 'order', i, $3::text || i % $2::int, 'Placed', '{}', (clock_timestamp() at time zone 'UTC') - interval '10 minutes'
+		select 'order', i, $3::text || i % $2::int, 'Placed', '[1]', (clock_timestamp() at time zone 'UTC') - interval '10 minutes'
 		from generate_series(1, $1::int) i`, events, keys, prefix)
 	r.check(err)
 }
@@ -140,7 +140,7 @@ func TestRoundTripsOfStatusWhileMatchesDiffer(t *testing.T) {
 	t.Parallel()
 	r := newRandomIDTable(t)
 	r.settle(1500, "excluded", func(*outrider.Record) bool { return false }, "published_at")
-	r.wantQuick("status", "nothing is late", 250)
+	r.wantQuick("status", "no relay is running", 250)
 	_, err := r.db.Exec(`insert into outbox_samples values ('outbox_events', 3, extract(epoch from now()) * 1e6, 1,
 		json_build_object('destination', 'events', 'matches', array['', 'type:Paid'], 'since', now() - interval '1 hour'))`)
 	r.check(err)
