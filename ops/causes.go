@@ -64,6 +64,13 @@ type Cause struct {
 	// Events counts the events that failed last with this error. During an Outage, it
 	// includes those that were not tried.
 	Events store.Count `json:"events"`
+	// Unsent counts those of the Events that were deferred or not tried, because others had this error. It is 0 for tasks.
+	Unsent int64 `json:"unsent,omitempty"`
+	// Scope names up to three types of the failing events, and counts the Unsent ones. It is empty for tasks.
+	Scope string `json:"scope,omitempty"`
+	// OthersAccepted reports that the destination has accepted an event since the error began, and
+	// within about a minute. It needs samples, and is false for tasks.
+	OthersAccepted bool `json:"others_accepted,omitempty"`
 	// Waiting counts those whose next attempt is not due yet. Service.RetryWaiting makes them due.
 	Waiting int64 `json:"waiting"`
 	// Backoff reports that some of them use attempts, or wait for more than 30 seconds.
@@ -92,8 +99,9 @@ type Cause struct {
 	Where string `json:"where"`
 
 	id, hint string
+	mixed    bool      // some unsent events have another class
 	key      string    // what its stored errors have in common
-	types    *[]string // of the stored rows; a pointer keeps Cause comparable
+	types    *[]string // of the stored and example rows that were sent; a pointer keeps Cause comparable
 }
 
 func (c Cause) shownError() string { return cmp.Or(c.Detail, c.Error) }
@@ -225,6 +233,7 @@ type causeCollector struct {
 
 	causes  []*Cause
 	stored  map[[2]string]*Cause // by class and key
+	unsent  []store.Entry        // the events that have the error of another
 	partial bool                 // the search ended early
 
 	settings  settingsInUse
@@ -270,6 +279,11 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 		}
 		c.partial = c.partial || search.wanted
 	}
+	for _, e := range c.unsent { // their class can differ from that of the events that were sent
+		group := c.causeFor(e.Class, e.Message, "")
+		group.Unsent++
+		group.add(&e, c.now)
+	}
 	return nil
 }
 
@@ -307,25 +321,33 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	if !hasError(e) {
 		return
 	}
+	if !c.tasks && cause.IsUnsent(e.Message) {
+		c.unsent = append(c.unsent, *e)
+		return
+	}
 	common, detail := c.queries.cfg.causeKey(e, c.hidesResponses)
 	key := [2]string{e.Class, common}
 	group := c.stored[key]
 	if group == nil {
-		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Detail: detail, Row: e.Row, id: cause.ID(e.Message), key: common, types: new([]string)}
+		group = &Cause{Class: e.Class, Error: cause.Summary(e.Message), Detail: detail, id: cause.ID(e.Message), key: common}
 		c.stored[key], c.causes = group, append(c.causes, group)
 	}
-	group.Events.N++
-	if !slices.Contains(*group.types, e.Type) {
-		*group.types = append(*group.types, e.Type)
-	}
+	group.addType(e.Type)
+	group.add(e, c.now)
+}
+
+func (c *Cause) add(e *store.Entry, now time.Time) {
+	c.Events.N++
+	c.Row = cmp.Or(c.Row, e.Row)
+	c.mixed = c.mixed || e.Class != c.Class
 	if e.State == store.Waiting && e.DueIn > 0 {
-		group.Waiting++
-		if due := jsonTime(c.now.Add(e.DueIn)); due.After(group.Until) {
-			group.Until = due
+		c.Waiting++
+		if due := jsonTime(now.Add(e.DueIn)); due.After(c.Until) {
+			c.Until = due
 		}
-		group.Backoff = group.Backoff || e.Attempts > 0 || e.DueIn > shortWait
+		c.Backoff = c.Backoff || e.Attempts > 0 || e.DueIn > shortWait
 	}
-	group.occurred(e.LastFailure, e.LastFailure)
+	c.occurred(e.LastFailure, e.LastFailure)
 }
 
 // occurred extends the period of a cause. A zero time is unknown.
@@ -346,6 +368,11 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 		if !out.Since.IsZero() {
 			out.Seconds = max(0, c.now.Sub(out.Since)).Seconds()
 		}
+		if !c.tasks {
+			out.Unsent = max(0, out.Events.N-group.Failing().N)
+			out.Scope = out.scope()
+			out.OthersAccepted = processes.acceptsOthers(out, c.reporters[group])
+		}
 		out.Error = c.queries.cfg.Redact(out.Error)
 		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.shownError())
 		if c.tasks && out.onlyType() != "" {
@@ -360,7 +387,7 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Advice.Text += " The last of them is due again " + words.Relative(out.Until) + "."
 		}
 		out.Where = "state:pending,waiting,publishing " + filter.Term("destination", out.Destination)
-		if out.InFlight == 0 && !out.Outage {
+		if out.InFlight == 0 && !out.Outage && !out.mixed {
 			out.Where += " " + filter.Term("class", out.Class)
 		}
 		return out
@@ -385,14 +412,25 @@ func (c *causeCollector) unservedFindings() (findings []Finding) {
 	return findings[:min(len(findings), maxCauses)]
 }
 
-// subject returns a text such as "3 events for billing have been failing for 2m05s".
+// subject returns a text such as "3 events for billing (InvoicePaid) have been failing for 2m05s".
 func (c Cause) subject(tasks bool) string {
-	if c.Seconds < 1 {
-		return rowsText(c.Events, c.Destination, tasks, "is failing", "are failing")
+	singular, plural, rest := "is failing", "are failing", ""
+	if c.Seconds >= 1 {
+		singular, plural, rest = "has been failing", "have been failing", " for "
+		if !c.SinceExact {
+			rest += "at least "
+		}
+		rest += words.Age(secondsToDuration(c.Seconds))
 	}
-	period := " for "
-	if !c.SinceExact {
-		period += "at least "
+	if c.OthersAccepted {
+		rest += ", while others are accepted"
 	}
-	return rowsText(c.Events, c.Destination, tasks, "has been failing", "have been failing") + period + words.Age(secondsToDuration(c.Seconds))
+	destination := c.Destination
+	if c.Scope != "" {
+		destination += " (" + c.Scope + ")"
+	}
+	if c.Failing().N == 0 {
+		return "delivery to " + destination + " " + singular + rest
+	}
+	return rowsText(c.Failing(), destination, tasks, singular, plural) + rest
 }

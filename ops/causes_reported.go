@@ -78,8 +78,15 @@ func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s
 	if example >= 0 {
 		group := c.causeFor(f.Class, f.Error, f.ID)
 		group.InFlight += int64(f.InMemory)
+		sent := group.Failing().N + int64(f.InMemory-f.Unsent)
 		group.Events.N = min(group.Events.N+int64(f.InMemory), c.backlog.Publishing.N+c.backlog.Waiting.N)
 		group.Events.N, group.Row = max(1, group.Events.N), f.Rows[example]
+		group.Unsent = max(0, group.Events.N-sent)
+		for _, e := range entries {
+			if f.Unsent < f.InMemory && e.Destination == c.backlog.Name && awaitsDelivery(e.State) {
+				group.addType(e.Type)
+			}
+		}
 		ids = append(ids, group.id)
 	}
 	for _, group := range c.causes {
@@ -109,6 +116,9 @@ func (c *causeCollector) addOutage(b timeseries.Breaker, s timeseries.Sample) {
 	}
 	group.Events.N = max(1, group.Events.N+max(0, others))
 	group.Events.Estimate = c.backlog.Pending.Estimate
+	if !c.tasks {
+		group.Unsent += max(0, others)
+	}
 	group.Outage, group.SinceExact = true, true
 	group.occurred(s.End.Add(-b.Down), s.End)
 	c.reporters[group] = append(c.reporters[group], s.Relay)

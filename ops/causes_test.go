@@ -213,3 +213,30 @@ func TestUnansweredEventsDoNotCallForMoreRelays(t *testing.T) {
 		return late.Because == "receiver-slow"
 	})
 }
+
+func TestUnsentEventsAreCountedSeparately(t *testing.T) {
+	t.Parallel()
+	const status = "the endpoint returned 502 Bad Gateway"
+	f := open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db"))
+	o := newOutage(f, "outbox_events", false)
+	const insert = "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values "
+	o.answer(sink.Retry, sink.ClassNoTarget, "backing off; last error: "+status)
+	f.exec(insert + "('order', 'a', 'Sound', '1'), ('order', 'b', 'Sound', '2')")
+	o.await(store.Waiting, 2)
+	o.wantText(o.causes().Causes[0].Text, "delivery to main (2 unsent) ", status)
+	o.answer(sink.Retry, sink.ClassRefused, status+responseBody+"; last error: quoted")
+	f.exec(insert + "('order', 'c', 'Broken', '3')")
+	o.await(store.Waiting, 3)
+
+	for _, mask := range []ops.Mask{{}, {All: true}, {Fields: []string{"email"}}} {
+		report, err := o.service.Causes(ops.WithMask(f.Context(), mask), ops.CausesRequest{})
+		f.check(err)
+		equal(f, "causes", len(report.Causes), 1)
+		c := report.Causes[0]
+		o.wantText(c.Text, "1 event for main (Broken; 2 more unsent) ", "refused: the endpoint returned 502")
+		equal(f, "all events", c.Events.N, 3)
+		listed, err := o.service.Events(f.Context(), ops.EventsRequest{Where: c.Where})
+		f.check(err)
+		equal(f, "events that the filter selects", len(listed.Events), 3)
+	}
+}

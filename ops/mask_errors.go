@@ -100,6 +100,9 @@ func (m *maskedStore) maskEntries(ctx context.Context, entries []*store.Entry) e
 			if *field = errtext.Summary(text); *field != text && !foreign {
 				hidden[key], rows = append(hidden[key], hiddenText{field, text}), append(rows, e.Row)
 			}
+			if awaitsDelivery(e.State) && e.Task == nil && cause.IsUnsent(text) {
+				*field = "not sent" + cause.LastError + *field
+			}
 		}
 	}
 	if m.stored.scanner == nil || !maskOf(ctx).readsPayloads() {

@@ -177,11 +177,19 @@ func causeAdvice(c Cause, task *store.TaskDetails) Advice {
 		e.Class = string(sink.ClassUnreachable)
 	}
 	a := adviceFor(&e)
+	const partial = "The destination accepts other events. Check what only these need, such as a handler, host, queue or partition."
+	switch {
+	case !c.OthersAccepted, a.Code == adviceProxy:
+	case a.Code == adviceTimeout:
+		a.Text, a.Remedy = partial+" Raise the timeout if that is only slow.", "check these events' handler or target, or raise the timeout"
+	case refinedClass(&e) == sink.ClassUnreachable && a.Category == "transient":
+		a.Text, a.Remedy = partial, "check these events' handler or target"
+	}
 	if c.hint != "" {
 		a.Text += " Hint: " + c.hint + "."
 		switch {
 		case isRedirect(c.Error): // the remedy is shorter
-		case sink.Class(e.Class) == sink.ClassUnreachable: // the hint is for a mistake in the configuration
+		case sink.Class(e.Class) == sink.ClassUnreachable && !c.OthersAccepted: // the hint is for a mistake in the configuration
 			a.Remedy = "restore the destination, or "
 			if task != nil {
 				a.Remedy = taskTerms.Replace(a.Remedy)

@@ -58,7 +58,7 @@ func deferredBecause(message string) error {
 func (d *destination) failureHealth(now time.Duration) (failures []FailureHealth) {
 	for _, s := range d.causes.Series(now) {
 		failures = append(failures, FailureHealth{ID: s.ID, Class: s.Class, Error: s.Error, Hint: s.Hint,
-			Events: s.Rows, InMemory: s.InMemory, Rows: s.Examples, Age: now - s.First, Last: now - s.Last})
+			Events: s.Rows, InMemory: s.InMemory, Unsent: s.Unsent, Rows: s.Examples, Age: now - s.First, Last: now - s.Last})
 	}
 	return failures
 }

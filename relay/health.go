@@ -67,6 +67,8 @@ type FailureHealth struct {
 	Events   int      `json:"events"`
 	InMemory int      `json:"in_memory"`
 	Rows     []string `json:"rows,omitempty"`
+	// Unsent counts the InMemory events that the sink did not send, because others had this error.
+	Unsent int `json:"unsent,omitempty"`
 	// Age is the time since the first of these failures, and Last since the latest.
 	Age  time.Duration `json:"age_ns"`
 	Last time.Duration `json:"last_ns"`

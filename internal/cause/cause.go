@@ -14,6 +14,13 @@ import (
 // message that led to that decision.
 const LastError = "; last error: "
 
+// IsUnsent reports whether an error is that of a message that was not sent, because of another's
+// error. It is false if LastError is only quoted, as in a response body.
+func IsUnsent(message string) bool {
+	reason, _, found := strings.Cut(message, LastError)
+	return found && !strings.Contains(reason, ": ")
+}
+
 // These begin the errors that diagnosis recognizes. They are stored with events, so they must not change.
 const (
 	HTTPStatus      = "the endpoint returned "

@@ -51,3 +51,13 @@ func TestTrackerFollowsRows(t *testing.T) {
 		t.Error("a series outlives its rows")
 	}
 }
+
+func TestExamplesPreferRowsThatWereSent(t *testing.T) {
+	var tracker Tracker
+	for i, message := range []string{"backing off" + LastError + "reset", "reset"} {
+		tracker.Fail(Failure{Row: message, Message: message, InMemory: true}, 0)
+		if s := tracker.Series(0)[0]; s.InMemory != i+1 || s.Unsent != 1 || len(s.Examples) != 1 || s.Examples[0] != message {
+			t.Errorf("after %q: got %+v", message, s)
+		}
+	}
+}

@@ -42,7 +42,9 @@ type Series struct {
 	// First and Last are the times of the first and the latest failure.
 	First, Last    time.Duration
 	Rows, InMemory int
-	// Examples are some of the rows that are retried in memory.
+	// Unsent counts the InMemory rows whose latest error satisfies IsUnsent.
+	Unsent int
+	// Examples are some of the rows that are retried in memory. They were sent, unless all are Unsent.
 	Examples []string
 }
 
@@ -59,6 +61,7 @@ type Tracker struct {
 type trackedRow struct {
 	series   *Series
 	inMemory bool
+	unsent   bool
 	failedAt time.Duration
 	due      time.Duration
 }
@@ -86,7 +89,7 @@ func (t *Tracker) Fail(f Failure, now time.Duration) {
 	s.Class, s.Error, s.Hint, s.Counted, s.Last = f.Class, summary, cmp.Or(f.Hint, s.Hint), f.Counted, now
 	s.Rows++ // before the removal, so that the series of a single row continues
 	t.remove(f.Row)
-	t.rows[f.Row] = trackedRow{series: s, inMemory: f.InMemory, failedAt: now, due: f.Due}
+	t.rows[f.Row] = trackedRow{series: s, inMemory: f.InMemory, unsent: IsUnsent(f.Message), failedAt: now, due: f.Due}
 	t.active.Store(true)
 }
 
@@ -120,8 +123,9 @@ func (t *Tracker) Series(now time.Duration) []Series {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, s := range t.series {
-		s.InMemory, s.Examples = 0, nil
+		s.InMemory, s.Unsent, s.Examples = 0, 0, nil
 	}
+	unsentExample := map[*Series]string{}
 	for row, r := range t.rows {
 		if r.inMemory { // during an outage, only one of these rows is sent at a time
 			r.failedAt = r.series.Last
@@ -129,6 +133,10 @@ func (t *Tracker) Series(now time.Duration) []Series {
 		switch {
 		case now-r.failedAt-overdue > r.due:
 			t.remove(row)
+		case r.inMemory && r.unsent:
+			r.series.InMemory++
+			r.series.Unsent++
+			unsentExample[r.series] = row
 		case r.inMemory:
 			if r.series.InMemory++; len(r.series.Examples) < ExampleRows {
 				r.series.Examples = append(r.series.Examples, row)
@@ -137,6 +145,9 @@ func (t *Tracker) Series(now time.Duration) []Series {
 	}
 	all := make([]Series, 0, len(t.series))
 	for _, s := range t.series {
+		if s.Examples == nil && s.Unsent > 0 {
+			s.Examples = []string{unsentExample[s]}
+		}
 		all = append(all, *s)
 	}
 	slices.SortFunc(all, func(a, b Series) int { return cmp.Or(cmp.Compare(b.Rows, a.Rows), cmp.Compare(a.ID, b.ID)) })

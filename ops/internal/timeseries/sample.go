@@ -70,6 +70,7 @@ type Failure struct {
 	Error    string        `json:"error,omitempty"`
 	Hint     string        `json:"hint,omitempty"`
 	InMemory int           `json:"in_memory,omitempty"`
+	Unsent   int           `json:"unsent,omitempty"`
 	Rows     []string      `json:"rows,omitempty"`
 	Age      time.Duration `json:"age"`
 	Last     time.Duration `json:"last,omitempty"`
