@@ -25,7 +25,9 @@ const (
 func (s *Service) RecordMatches(ctx context.Context, settings []DeliverySettings, health func() relay.Health) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &matchRecorder{q: s.Queries, settings: settings}
-	again := r.check(ctx, false) // a reload stops the previous relay as soon as this one runs
+	first, done := context.WithTimeout(ctx, matchPoll) // a locked table must not keep the relay from starting
+	defer done()
+	again := r.check(first, false) // a reload stops the previous relay as soon as this one runs
 	var running sync.WaitGroup
 	running.Go(func() {
 		var lanes []int

@@ -69,7 +69,7 @@ func leadingCauses(h relay.Health, minAge time.Duration) (ids []string) {
 // sampledFailures omits the text of errors that the store has recorded with the events.
 func sampledFailures(failures []relay.FailureHealth) (sampled []timeseries.Failure) {
 	for _, f := range failures[:min(len(failures), maxSampledFailures)] {
-		s := timeseries.Failure{ID: f.ID, Class: f.Class, Hint: f.Hint, InMemory: f.InMemory, Rows: f.Rows, Age: f.Age, Last: f.Last}
+		s := timeseries.Failure{ID: f.ID, Class: f.Class, Hint: f.Hint, InMemory: f.InMemory, Unsent: f.Unsent, Rows: f.Rows, Age: f.Age, Last: f.Last}
 		if f.InMemory > 0 {
 			s.Error = f.Error
 		}
