@@ -166,7 +166,7 @@ func TestCompleteOutageWithABacklog(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%s", to, f), func(t *testing.T) {
 				simulate(t, to, f, false, func(s *simulation) {
 					s.keys = keys
-					s.add(failing, 20_000)
+					s.add(failing, 11_000) // more than two claims
 					s.sleep(59 * time.Second)
 					if n := s.waitingRows(); f == refused && n > 0 {
 						s.t.Errorf("%d delivery state rows in the first minute without a connection", n)

@@ -274,6 +274,7 @@ func (b *breaker) down(now time.Duration) bool {
 type outage struct {
 	onlyProbing  bool // only single messages are sent, without success
 	disconnected bool // the destination seems to accept no connection at all
+	someEvents   bool // some events keep failing while others are delivered
 	since        time.Duration
 	retryAt      time.Duration // the end of the latest backoff
 	earlyAt      time.Duration // see earlyProbes.next
@@ -285,6 +286,7 @@ func (b *breaker) outage() outage {
 	return outage{
 		onlyProbing:  b.state == CircuitOpen || b.state == CircuitRamping && b.backoffs > 1,
 		disconnected: b.disconnected && b.partial.retries.failed == 0,
+		someEvents:   b.partial.retriesFailMore(),
 		since:        cmp.Or(b.failingSince, b.retryAt), retryAt: b.retryAt, earlyAt: b.early.next(),
 	}
 }

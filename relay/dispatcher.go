@@ -62,6 +62,13 @@ func (d *dispatcher) hasBackgroundCall() bool {
 	return slices.ContainsFunc(d.open, func(c *call) bool { return c.background })
 }
 
+// awaitsRetry reports whether a slow call with events that probably fail has delivered none.
+func (d *dispatcher) awaitsRetry() bool {
+	return slices.ContainsFunc(d.open, func(c *call) bool {
+		return c.kind != kindUntried && c.answeredAt.Load() == 0 && d.relay.now() >= d.slowAt(c)
+	})
+}
+
 // oldestCall returns a claim's oldest call with outstanding results, or nil.
 func (d *dispatcher) oldestCall(cl *activeClaim) *call {
 	for _, c := range d.open {

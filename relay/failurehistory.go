@@ -13,9 +13,7 @@ type failureHistory struct {
 	streaks         map[string]failureStreak
 	hangs           map[string]hangStreak
 	errors          map[string]lastError
-
-	failedProbe time.Time       // the creation time of the newest event that failed as a probe
-	doubtful    map[string]bool // rows that are no newer
+	doubts          doubts
 }
 
 // maxHistory limits the rows in each history. A full history is cleared.
@@ -49,7 +47,7 @@ type lastError struct {
 
 func newFailureHistory(breakerUnknowns int) *failureHistory {
 	return &failureHistory{breakerUnknowns: breakerUnknowns, streaks: map[string]failureStreak{}, hangs: map[string]hangStreak{},
-		errors: map[string]lastError{}, doubtful: map[string]bool{}}
+		errors: map[string]lastError{}}
 }
 
 func (h *failureHistory) empty() bool { return len(h.streaks)+len(h.hangs) == 0 }
@@ -63,24 +61,13 @@ func (h *failureHistory) endStreak(row string) { delete(h.streaks, row) }
 
 func (h *failureHistory) endAllStreaks() {
 	clear(h.streaks)
-	clear(h.doubtful)
-	h.failedProbe = time.Time{}
-}
-
-// markDoubtful marks the waiting records that probably fail like a newer probe. They would
-// otherwise open the breaker again after each success.
-func (h *failureHistory) markDoubtful(waiting []recordRef) {
-	for _, ref := range waiting {
-		if rec := ref.record(); !rec.CreatedAt.IsZero() && !rec.CreatedAt.After(h.failedProbe) && len(h.doubtful) < maxHistory {
-			h.doubtful[rec.Row] = true
-		}
-	}
+	h.doubts = doubts{}
 }
 
 // finish forgets a row that is delivered or has failed for good.
 func (h *failureHistory) finish(row string) {
 	delete(h.errors, row)
-	delete(h.doubtful, row)
+	delete(h.doubts.rows, row)
 }
 
 func (h *failureHistory) setError(row string, e lastError) {
@@ -95,7 +82,7 @@ func (h *failureHistory) kind(cl *activeClaim, i int) sendKind {
 	switch streak := h.streaks[cl.record(i).Row]; {
 	case streak.tried || cl.attempts(i) > 0:
 		return kindRetry
-	case streak.count > 0 || h.doubtful[cl.record(i).Row]:
+	case streak.count > 0 || h.doubts.rows[cl.record(i).Row]:
 		return kindDoubtful
 	}
 	return kindUntried
@@ -141,6 +128,9 @@ func (h *failureHistory) record(a attempt, t *tally) {
 		if known && r.Status == sink.Delivered {
 			t.recovered++
 		}
+		if a.probe && r.Status == sink.Delivered {
+			h.doubts.probeDelivered(a.created)
+		}
 		h.endStreak(a.row)
 		return
 	}
@@ -160,8 +150,8 @@ func (h *failureHistory) record(a attempt, t *tally) {
 		isolated: prev.isolated || bypassed || a.delivered > a.deliveredBefore || a.counted,
 	}
 	h.streaks[a.row] = next
-	if a.probe && a.created.After(h.failedProbe) {
-		h.failedProbe = a.created
+	if a.probe || !known {
+		h.doubts.failed(a.created, a.probe)
 	}
 	if next.unanswered && next.isolated && !r.Part && len(h.streaks) < h.breakerUnknowns {
 		t.isolated++

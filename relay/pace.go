@@ -72,7 +72,11 @@ func (p *pace) target() time.Duration {
 // fitting returns the claim that takes the intended time, if n records were delivered in elapsed.
 func (p *pace) fitting(n int, elapsed time.Duration) claimLimit {
 	within := func(each time.Duration) int { return max(1, int(p.target()/max(each, time.Microsecond))) }
-	return claimLimit{records: within(max(elapsed, p.calls.latency) / time.Duration(n)), keyShare: within(p.calls.latency)}
+	fits := claimLimit{records: within(max(elapsed, p.calls.latency) / time.Duration(n)), keyShare: within(p.calls.latency)}
+	if p.calls.awaitsRetry() || p.dest.availability.outage().someEvents { // the time was spent on events that fail
+		fits.records = max(fits.records, lowerLimit(fits.keyShare, p.dest.Limits.PerSecond*int(claimDuration/time.Second)))
+	}
+	return fits
 }
 
 // dueBacklog reports whether small Due claims are working through a backlog.

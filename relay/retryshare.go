@@ -11,7 +11,7 @@ type sendKind uint8
 
 const (
 	kindUntried  sendKind = iota
-	kindDoubtful          // not sent yet, but the sink has returned it, or a newer event has failed as a probe
+	kindDoubtful          // not sent yet, but the sink has returned it, or there are doubts about it
 	kindRetry             // it was sent, and failed
 	sendKinds
 )

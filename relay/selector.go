@@ -86,7 +86,7 @@ func (s *selector) sliceEnded(start time.Duration) bool {
 // whether it resolved a record instead of adding it.
 func (s *selector) fillProbe(c *call, claims []*activeClaim, early bool, now time.Duration) (resolved bool) {
 	heads := s.heads(claims)
-	s.history.markDoubtful(heads)
+	s.history.doubts.mark(heads)
 	for _, ref := range s.probes.candidates(heads, early, s.dest.availability.delivered()) {
 		c.claim = ref.claim
 		if s.add(c, ref.index, now) {
