@@ -45,7 +45,7 @@ const (
 	unanswered  fault = "unanswered"
 	badGateway  fault = "502"
 	serverError fault = "slow500"
-	retryAfter  fault = "retry-after"
+	askedToWait fault = "retry-after"
 )
 
 var tableFaults = []fault{refused, throttled, reset, unanswered}
@@ -67,6 +67,7 @@ type simulation struct {
 	match bool
 	keys  int // of each prefix; 0: each event has its own
 
+	latency      atomic.Int64 // in addition to the usual
 	repaired     atomic.Bool
 	usedAttempts atomic.Bool
 	failures     atomic.Int64 // requests
@@ -141,7 +142,7 @@ func (s *simulation) destination(to target) relay.Destination {
 func (s *simulation) RoundTrip(req *http.Request) (*http.Response, error) {
 	key, id, _ := strings.Cut(req.URL.Path[1:], "/")
 	resp := &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Header: http.Header{}}
-	time.Sleep(10 * time.Millisecond)
+	time.Sleep(10*time.Millisecond + time.Duration(s.latency.Load()))
 	if strings.HasPrefix(key, elsewhere) {
 		return resp, nil
 	}
@@ -161,7 +162,7 @@ func (s *simulation) RoundTrip(req *http.Request) (*http.Response, error) {
 	case unanswered:
 		<-req.Context().Done()
 		return nil, req.Context().Err()
-	case retryAfter:
+	case askedToWait:
 		resp.Header.Set("Retry-After", "10")
 		resp.StatusCode = http.StatusTooManyRequests
 	case throttled:

@@ -144,6 +144,31 @@ func TestSoundEventsAmongNewFailures(t *testing.T) {
 	}
 }
 
+// The first unsent event of a busy key is old, and its successors arrive through Due claims.
+func TestBusyKeysAtASlowDestination(t *testing.T) {
+	for f, n := range map[fault]struct{ burst, perSecond int }{
+		askedToWait: {0, 1}, throttled: {200, 1}, badGateway: {200, 0}, serverError: {200, 0}, unanswered: {40, 1},
+	} {
+		t.Run(string(f), func(t *testing.T) {
+			simulate(t, oneHost, f, false, func(s *simulation) {
+				s.latency.Store(int64(300 * time.Millisecond))
+				s.add(failing, n.burst)
+				for range 360 {
+					s.keys = 3
+					s.add(sound, 3)
+					s.keys = 0
+					s.add(failing, n.perSecond)
+					s.sleep(time.Second)
+				}
+				// Each key first has to catch up, one event at a time.
+				if first, longest := s.soundDelays(4*time.Minute, false); first > firstArrival || longest > 2*laterArrival {
+					s.t.Errorf("the first sound event waited for %v, and a late one for %v", first, longest)
+				}
+			})
+		})
+	}
+}
+
 func TestHiddenSoundEventArrives(t *testing.T) {
 	for _, f := range testkit.Form(tableFaults[3:], tableFaults) {
 		t.Run(string(f), func(t *testing.T) {
@@ -221,7 +246,7 @@ func TestOneDeadHostAmongThree(t *testing.T) {
 
 // New events must not pass a destination that has asked everyone to wait.
 func TestRetryAfterHoldsUntriedEvents(t *testing.T) {
-	simulate(t, oneHost, retryAfter, false, func(s *simulation) {
+	simulate(t, oneHost, askedToWait, false, func(s *simulation) {
 		for range 100 {
 			s.add(failing, 1)
 			s.sleep(time.Second)

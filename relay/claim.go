@@ -74,6 +74,7 @@ type activeClaim struct {
 	sent      bool          // a call has begun for it
 	firstSent time.Duration // when the first one did
 	delivered int           // records that the destination has confirmed
+	postponed int           // records that wait in the store because they have failed
 	progress  claimProgress
 
 	stalled      bool // nothing of it could be sent; see claimQueue.retryStalled
@@ -99,6 +100,7 @@ func (cl *activeClaim) load(c *store.Claim, seq int64, s share) {
 
 // reset empties it and keeps its buffers.
 func (cl *activeClaim) reset() {
+	cl.postponed = 0
 	clear(cl.cost)
 	clear(cl.waitingSince[:])
 	clear(cl.redelivery)

@@ -30,14 +30,16 @@ func (d *doubts) failed(created time.Time, probe bool) {
 	}
 }
 
-// mark takes the records that wait for a probe.
+// mark takes the records that wait for a probe. It omits busy keys, for which a mistake would delay many events.
 func (d *doubts) mark(waiting []recordRef) {
 	if d.rows == nil {
 		d.rows = map[string]bool{}
 	}
 	for _, ref := range waiting {
-		if rec := ref.record(); !rec.CreatedAt.IsZero() && !rec.CreatedAt.After(d.until) && len(d.rows) < maxHistory {
-			d.rows[rec.Row] = true
+		if ref.successors > 0 || ref.newest.IsZero() || ref.newest.After(d.until) {
+			delete(d.rows, ref.record().Row)
+		} else if len(d.rows) < maxHistory {
+			d.rows[ref.record().Row] = true
 		}
 	}
 }

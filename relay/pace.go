@@ -47,9 +47,12 @@ type pace struct {
 
 // start applies the destination's rate limit, which is known before the first claim.
 func (p *pace) start() {
-	records := p.dest.Limits.PerSecond * int(claimDuration/time.Second)
+	records := p.rateLimit()
 	p.limits = [2]claimLimit{{records: records}, {records: records}}
 }
+
+// rateLimit returns the size of a claim that the destination's rate allows, or 0.
+func (p *pace) rateLimit() int { return p.dest.Limits.PerSecond * int(claimDuration/time.Second) }
 
 // next returns the size of a claim, and its share for one key.
 func (p *pace) next(kind store.Kind) (size share, keyShare int) {
@@ -74,7 +77,7 @@ func (p *pace) fitting(n int, elapsed time.Duration) claimLimit {
 	within := func(each time.Duration) int { return max(1, int(p.target()/max(each, time.Microsecond))) }
 	fits := claimLimit{records: within(max(elapsed, p.calls.latency) / time.Duration(n)), keyShare: within(p.calls.latency)}
 	if p.calls.awaitsRetry() || p.dest.availability.outage().someEvents { // the time was spent on events that fail
-		fits.records = max(fits.records, lowerLimit(fits.keyShare, p.dest.Limits.PerSecond*int(claimDuration/time.Second)))
+		fits.records = max(fits.records, lowerLimit(fits.keyShare, p.rateLimit()))
 	}
 	return fits
 }
@@ -172,6 +175,11 @@ func (p *pace) shrink(cl *activeClaim, fits claimLimit) {
 // settled raises the limits to what the destination has just achieved.
 func (p *pace) settled(cl *activeClaim, now time.Duration) {
 	limit := &p.limits[cl.claim.Kind]
+	if cl.claim.Kind == store.Due && cl.postponed > cl.delivered {
+		// In small claims, unblocked keys would queue behind all the retries.
+		*limit = claimLimit{records: p.rateLimit()}
+		return
+	}
 	if *limit == (claimLimit{}) || !cl.sent || cl.delivered == 0 {
 		return
 	}

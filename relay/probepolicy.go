@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -30,10 +31,13 @@ func typeOf(r *outrider.Record) eventType { return eventType{r.AggregateType, r.
 
 const maxProbeTypes = 1000
 
-// recordRef identifies a claimed record.
+// recordRef identifies the first unsent record of a key.
 type recordRef struct {
 	claim *activeClaim
 	index int
+
+	successors int       // that are claimed too
+	newest     time.Time // the creation time of the last of them, or its own
 }
 
 func (r recordRef) record() *outrider.Record { return r.claim.record(r.index) }
@@ -44,17 +48,18 @@ func (p *probePolicy) candidates(heads []recordRef, early bool, delivered uint64
 		p.byType, p.byTypeDelivered = map[eventType]int{}, delivered
 	}
 	if early {
-		return p.newest(heads, kindUntried)
+		heads = p.upTo(kindUntried, heads)
 	}
 	if !p.rotationNext {
-		if newest := p.newest(heads, kindDoubtful); len(newest) > 0 {
+		if newest := p.upTo(kindDoubtful, heads); len(newest) > 0 {
+			slices.SortFunc(newest, newestFirst)
 			return newest
 		}
 	}
 	var best []recordRef
-	bestRank := [2]int{math.MaxInt}
+	bestRank := [3]int{math.MaxInt}
 	for _, ref := range heads {
-		rank := p.rank(ref.record(), delivered)
+		rank := p.rank(ref, delivered)
 		order := slices.Compare(rank[:], bestRank[:])
 		if order < 0 {
 			bestRank, best = rank, best[:0]
@@ -67,43 +72,46 @@ func (p *probePolicy) candidates(heads []recordRef, early bool, delivered uint64
 	return best
 }
 
-// newest returns the records up to a kind, newest first. Not every table has creation times.
-func (p *probePolicy) newest(heads []recordRef, upTo sendKind) []recordRef {
-	refs := slices.DeleteFunc(slices.Clone(heads), func(r recordRef) bool {
-		return p.history.kind(r.claim, r.index) > upTo || p.history.hasHung(r.record().Row)
+// upTo returns the records up to a kind, without those that were in a hung call.
+func (p *probePolicy) upTo(kind sendKind, heads []recordRef) []recordRef {
+	return slices.DeleteFunc(slices.Clone(heads), func(r recordRef) bool {
+		return p.history.kind(r.claim, r.index) > kind || p.history.hasHung(r.record().Row)
 	})
-	slices.SortFunc(refs, func(a, b recordRef) int {
-		return cmp.Or(b.record().CreatedAt.Compare(a.record().CreatedAt), cmp.Compare(a.claim.claim.Kind, b.claim.claim.Kind),
-			cmp.Compare(b.claim.seq, a.claim.seq), cmp.Compare(b.index, a.index))
-	})
-	return refs
 }
 
-// rank orders the candidates, lowest first. Types take turns, and so do the records of a type.
-func (p *probePolicy) rank(rec *outrider.Record, delivered uint64) [2]int {
+// newestFirst orders keys by their newest event. Not every table has creation times.
+func newestFirst(a, b recordRef) int {
+	return cmp.Or(b.newest.Compare(a.newest), cmp.Compare(a.claim.claim.Kind, b.claim.claim.Kind),
+		cmp.Compare(b.claim.seq, a.claim.seq), cmp.Compare(b.index, a.index))
+}
+
+// rank orders the candidates, lowest first. Types take turns, and so do the records of a type,
+// beginning with the busiest key.
+func (p *probePolicy) rank(ref recordRef, delivered uint64) [3]int {
+	rec := ref.record()
 	streak := p.history.streak(rec.Row)
 	switch {
 	case p.history.hasHungAlone(rec.Row): // every hung call leaks
-		return [2]int{math.MaxInt - 1}
+		return [3]int{math.MaxInt - 1}
 	case p.history.hasHung(rec.Row):
 		// Most messages that shared a hung call did not cause it, and they may block all other keys.
 		// They get every second probe, so that new bad messages cannot exhaust the limit on hung calls.
 		if p.sharedHangsNext {
-			return [2]int{-1}
+			return [3]int{-1}
 		}
-		return [2]int{math.MaxInt - 2}
+		return [3]int{math.MaxInt - 2}
 	case streak.count > 0 && delivered > streak.delivered && p.rotations%2 == 0:
-		return [2]int{-1} // if it fails again after others were delivered, the outage is partial
+		return [3]int{-1} // if it fails again after others were delivered, the outage is partial
 	}
-	return [2]int{p.byType[typeOf(rec)], streak.count}
+	return [3]int{p.byType[typeOf(rec)], streak.count, -ref.successors}
 }
 
 // chosen counts a candidate as a probe.
-func (p *probePolicy) chosen(rec *outrider.Record, early bool) {
-	if p.rotationNext && !early {
+func (p *probePolicy) chosen(rec *outrider.Record) {
+	if p.rotationNext {
 		p.rotations++
 	}
-	p.rotationNext = early || !p.rotationNext
+	p.rotationNext = !p.rotationNext
 	p.sharedHangsNext = !p.history.hasHung(rec.Row) || p.history.hasHungAlone(rec.Row)
 	p.byType[typeOf(rec)]++
 }

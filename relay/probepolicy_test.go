@@ -11,7 +11,7 @@ func testProbePolicy() *probePolicy {
 
 func refs(cl *activeClaim, indexes ...int) (out []recordRef) {
 	for _, i := range indexes {
-		out = append(out, recordRef{cl, i})
+		out = append(out, recordRef{claim: cl, index: i})
 	}
 	return out
 }
@@ -32,7 +32,7 @@ func TestProbesRotateAmongTypesAndAvoidHangs(t *testing.T) {
 		}
 	}
 	check(0, 2, 3)
-	p.chosen(cl.record(0), false)
+	p.chosen(cl.record(0))
 	check(3)
 }
 
@@ -45,7 +45,7 @@ func TestMessagesThatSharedAHungCallGetEverySecondProbe(t *testing.T) {
 		if len(got) != 1 || got[0].index != want {
 			t.Fatalf("probe %d: candidates %v, want only record %d", probe, got, want)
 		}
-		p.chosen(cl.record(want), false)
+		p.chosen(cl.record(want))
 	}
 }
 
@@ -56,6 +56,6 @@ func TestEverySecondProbeIsTheNewestEvent(t *testing.T) {
 		if got := p.candidates(refs(cl, 0, 1, 2), false, 0)[0].index; got != want {
 			t.Fatalf("probe %d is record %d, want %d", probe, got, want)
 		}
-		p.chosen(cl.record(want), false)
+		p.chosen(cl.record(want))
 	}
 }

@@ -272,6 +272,9 @@ func (r *resolver) resolve(cl *activeClaim, i int, o store.Outcome) {
 	case o.State != store.Failed || !o.Free:
 		r.keys.block(cl, i)
 	}
+	if o.State == store.Waiting && o.Message != "" {
+		cl.postponed++
+	}
 	cl.setOutcome(i, o)
 }
 

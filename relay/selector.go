@@ -91,7 +91,7 @@ func (s *selector) fillProbe(c *call, claims []*activeClaim, early bool, now tim
 		c.claim = ref.claim
 		if s.add(c, ref.index, now) {
 			c.kind = s.history.kind(ref.claim, ref.index)
-			s.probes.chosen(ref.record(), early)
+			s.probes.chosen(ref.record())
 			break
 		}
 		resolved = true
@@ -102,18 +102,23 @@ func (s *selector) fillProbe(c *call, claims []*activeClaim, early bool, now tim
 // heads returns the first unsent record of each key that has no message in flight. It resolves
 // the excluded records before them.
 func (s *selector) heads(claims []*activeClaim) (heads []recordRef) {
-	seen := map[string]bool{}
+	inFlight, headOf := map[string]bool{}, map[string]int{}
 	for _, cl := range claims {
 		if cl.stage != stageStarted {
 			continue
 		}
 		for i, state := range cl.state {
-			switch key := cl.record(i).Key; {
+			rec := cl.record(i)
+			switch j, follows := headOf[rec.Key]; {
 			case state == recInFlight:
-				seen[key] = key != ""
-			case state == recUnsent && !seen[key] && s.keys.admit(cl, i) && s.screen(cl, i):
-				seen[key] = key != ""
-				heads = append(heads, recordRef{cl, i})
+				inFlight[rec.Key] = rec.Key != ""
+			case state != recUnsent || inFlight[rec.Key] || !s.keys.admit(cl, i):
+			case follows && rec.Key != "":
+				heads[j].successors++
+				heads[j].newest = rec.CreatedAt
+			case s.screen(cl, i):
+				headOf[rec.Key] = len(heads)
+				heads = append(heads, recordRef{claim: cl, index: i, newest: rec.CreatedAt})
 			}
 		}
 	}
