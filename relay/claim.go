@@ -78,6 +78,7 @@ type activeClaim struct {
 	progress  claimProgress
 
 	stalled      bool // nothing of it could be sent; see claimQueue.retryStalled
+	keys         int  // see keyCount
 	fetchedAt    time.Duration
 	waitingSince [sendKinds]time.Duration // for room in the retryShare; 0: no record waits
 }
@@ -100,7 +101,7 @@ func (cl *activeClaim) load(c *store.Claim, seq int64, s share) {
 
 // reset empties it and keeps its buffers.
 func (cl *activeClaim) reset() {
-	cl.postponed = 0
+	cl.postponed, cl.keys = 0, 0
 	clear(cl.cost)
 	clear(cl.waitingSince[:])
 	clear(cl.redelivery)
@@ -119,6 +120,15 @@ func (cl *activeClaim) exclusive() bool { return cl.claim.Exclusive || cl.claim.
 
 // settleable reports whether the first settlement can be committed.
 func (cl *activeClaim) settleable() bool { return cl.stage == stageStarted && cl.unresolved == 0 }
+
+// keyCount counts the keys and the unordered records that were unresolved at its first call.
+func (cl *activeClaim) keyCount() int {
+	if cl.keys == 0 {
+		keys, unordered := cl.keysOver(0)
+		cl.keys = keys + unordered
+	}
+	return cl.keys
+}
 
 // waitsForRoom reports whether only the retryShare keeps some record from being sent.
 func (cl *activeClaim) waitsForRoom() bool { return cl.waitingSince != [sendKinds]time.Duration{} }

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -16,6 +17,8 @@ const (
 	deferDelay             = time.Second
 	deferDelayBacklog      = 10 * time.Second
 	deferDelayDisconnected = time.Minute
+	deferDelayPerDoubling  = 40 * time.Second
+	cheapKeys              = 16
 )
 
 // makeRoom returns unsent records to the store if their claims keep the worker from reading
@@ -56,14 +59,8 @@ func (w *worker) readFurther(head *activeClaim, o outage, readAt, now time.Durat
 	if !mustSettle && w.claims.canStartFresh() {
 		return
 	}
-	backlog := w.claims.hasBacklog()
-	outdated := backlog || head.exclusive() || w.claims.lastFetchedAt() < readAt
-	deferAt := o.since + deferDelay
-	if o.disconnected {
-		deferAt = o.since + deferDelayDisconnected
-	} else if backlog {
-		deferAt = o.since + deferDelayBacklog
-	}
+	outdated := w.claims.hasBacklog() || head.exclusive() || w.claims.lastFetchedAt() < readAt
+	deferAt := o.since + w.deferralDelay(head, o)
 	switch {
 	case now < deferAt:
 		w.alarm.set(deferAt)
@@ -74,6 +71,22 @@ func (w *worker) readFurther(head *activeClaim, o outage, readAt, now time.Durat
 		w.claims.extra = 0
 		w.deferForProbe(head, now)
 	}
+}
+
+// deferralDelay returns how long an outage must have lasted before a Fresh claim is deferred. Deferred
+// keys also drain more slowly afterward, so behind a large backlog it grows with their number.
+func (w *worker) deferralDelay(head *activeClaim, o outage) time.Duration {
+	delay := deferDelay
+	if o.disconnected {
+		delay = deferDelayDisconnected
+	}
+	switch {
+	case !w.claims.hasBacklog():
+		return delay
+	case w.claims.events() >= max(w.relay.cfg.MaxExceptions, w.relay.cfg.MaxRecords):
+		delay = max(delay, time.Duration(bits.Len(uint(head.keyCount()/cheapKeys)))*deferDelayPerDoubling)
+	}
+	return max(delay, deferDelayBacklog)
 }
 
 // deferForProbe defers a claim's unsent records. They are due at once, so they remain candidates
