@@ -1,9 +1,10 @@
 import { unescape } from "node:querystring";
 import { invalidOption } from "./config.js";
 import { messageOf, SignatureError } from "./errors.js";
+import { type Incoming, type IncomingHeaders, type Reply, type Serve, toResponse } from "./exchange.js";
 import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
-import { completion, Fail, failure, isOutcome, textResponse } from "./outcome.js";
+import { completion, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
 import { RunningTasks } from "./running.js";
 import { describeSchedules, type Schedule } from "./schedule.js";
@@ -73,12 +74,21 @@ export interface EndpointOptions {
 export function taskEndpoint<Tasks = AnyTasks>(
   options: EndpointOptions & { handlers: TaskHandlers<Tasks>; schedules?: Partial<Record<keyof Tasks, Schedule>> | undefined },
 ): FetchHandler {
+  return toFetch(serveTasks(options));
+}
+
+function toFetch(serve: Serve): FetchHandler {
+  return async (request) => toResponse(await serve(request));
+}
+
+/** `taskEndpoint` without the Fetch API. */
+export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>>[0]): Serve {
   const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
   for (const [type, handler] of handlers) {
     if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
     checkHandler(`handlers.${type}`, handler);
   }
-  const schedules = describeSchedules(options.schedules ?? {}, handlers);
+  const schedules = JSON.stringify({ schedules: describeSchedules(options.schedules ?? {}, handlers) });
   const running = new RunningTasks();
   const serveTask = endpoint(TASK, options, async (request, body) => {
     const { headers } = request;
@@ -121,7 +131,7 @@ export function taskEndpoint<Tasks = AnyTasks>(
 const RECOGNIZED = { "outrider-probe": "1" };
 
 /** Returns the refusal of an OPTIONS request that is not correctly signed. */
-function unauthorized(verifier: Verifier, headers: Headers, responseHeaders: Record<string, string>): Response | undefined {
+function unauthorized(verifier: Verifier, headers: IncomingHeaders, responseHeaders: Record<string, string>): Reply | undefined {
   try {
     verifier.checkHeaders(headers);
     verifier.checkSignature(headers, new Uint8Array());
@@ -131,21 +141,21 @@ function unauthorized(verifier: Verifier, headers: Headers, responseHeaders: Rec
   }
 }
 
-function answerProbe(headers: Headers, types: string[], schedules: string): Response {
-  if (headers.get("outrider-probe") === "schedules") return new Response(schedules, { headers: { ...RECOGNIZED, "content-type": "application/json" } });
+function answerProbe(headers: IncomingHeaders, types: string[], schedules: string): Reply {
+  if (headers.get("outrider-probe") === "schedules") return textResponse(200, schedules, { ...RECOGNIZED, "content-type": "application/json" });
   return textResponse(200, types.map((type) => `${type}\n`).join(""), RECOGNIZED);
 }
 
-function cancel(task: AbortController | undefined): Response {
+function cancel(task: AbortController | undefined): Reply {
   if (!task) return textResponse(404, "this task is not running in this process");
   task.abort(new DOMException("the task was canceled", "AbortError"));
-  return new Response(null, { status: 204 });
+  return { status: 204, headers: {} };
 }
 
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
 export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Received<Payload>>, Delivery<Payload>> }): FetchHandler {
   checkHandler("handler", options.handler);
-  return endpoint(WEBHOOK, options, (request, body) => run(options.handler as Handler<Delivery>, request, body, {}));
+  return toFetch(endpoint(WEBHOOK, options, (request, body) => run(options.handler as Handler<Delivery>, request, body, {})));
 }
 
 function checkHandler(name: string, handler: unknown): void {
@@ -155,7 +165,7 @@ function checkHandler(name: string, handler: unknown): void {
   }
 }
 
-function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: Request, body: Buffer) => Promise<Response>): FetchHandler {
+function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: Incoming, body: Buffer) => Promise<Reply>): Serve {
   const { maxBodyBytes = 1 << 20, onError = console.error } = options;
   if (!(maxBodyBytes > 0)) throw invalidOption("maxBodyBytes", "must be positive");
   const verifier = new Verifier(scheme, options.secrets);
@@ -174,6 +184,7 @@ function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: 
     try {
       return await dispatch(request, body);
     } catch (error) {
+      if (isInterrupted(error, request.signal)) return INTERRUPTED;
       if (!isOutcome(error)) onError(error);
       return failure(error);
     }
@@ -181,11 +192,11 @@ function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: 
 }
 
 /** Returns undefined, and stops reading, as soon as the body is known to exceed the limit. */
-async function readBody(request: Request, limit: number): Promise<Buffer | undefined> {
+async function readBody(request: Incoming, limit: number): Promise<Buffer | undefined> {
   if (Number(request.headers.get("content-length")) > limit) return undefined;
   const chunks: Uint8Array[] = [];
   let size = 0;
-  for await (const chunk of (request.body ?? []) as AsyncIterable<Uint8Array>) {
+  for await (const chunk of request.body ?? []) {
     size += chunk.length;
     if (size > limit) return undefined;
     chunks.push(chunk);
@@ -193,7 +204,7 @@ async function readBody(request: Request, limit: number): Promise<Buffer | undef
   return Buffer.concat(chunks);
 }
 
-async function run<Message extends Delivery>(handler: Handler<Message>, request: Pick<Request, "headers" | "signal">, body: Buffer, details: Omit<Message, keyof Delivery>): Promise<Response> {
+async function run<Message extends Delivery>(handler: Handler<Message>, request: Pick<Incoming, "headers" | "signal">, body: Buffer, details: Omit<Message, keyof Delivery>): Promise<Reply> {
   const { headers, signal } = request;
   let payload: unknown;
   try {

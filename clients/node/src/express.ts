@@ -1,5 +1,6 @@
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { FetchHandler } from "./endpoint.js";
+import { toResponse } from "./exchange.js";
 import { failure, textResponse } from "./outcome.js";
 
 /** `express.raw` keeps the bytes in `body`. NestJS and a parser's `verify` option conventionally use `rawBody`. */
@@ -24,12 +25,14 @@ async function respond(handler: FetchHandler, request: ParsedRequest, response: 
   response.once("close", () => {
     if (!response.writableFinished) abandoned.abort();
   });
-  const result = await call(handler, request, abandoned.signal).catch(failure);
+  const result = await call(handler, request, abandoned.signal).catch((error: unknown) => toResponse(failure(error)));
   const body = Buffer.from(await result.arrayBuffer());
   response.statusCode = result.status;
   for (const [name, value] of result.headers) response.setHeader(name, value);
   // Otherwise Node.js would read the rest of a refused body, to reuse the connection.
   if (!request.complete) response.setHeader("connection", "close");
+  // server.close() leaves busy connections open, and the worker would send its next task on this one.
+  if ((response.socket as { server?: Server } | null)?.server?.listening === false) response.setHeader("connection", "close");
   response.end(body);
 }
 
@@ -41,7 +44,7 @@ async function call(handler: FetchHandler, request: ParsedRequest, signal: Abort
   if (request.method !== "POST") return handler(new Request("http://localhost/", { method: request.method === "OPTIONS" ? "OPTIONS" : "GET", headers }));
   const kept = [request.rawBody, request.body].find((value) => Buffer.isBuffer(value));
   // With status 503, tasks wait for the fix and use no attempts.
-  if (!kept && request.readableDidRead) return textResponse(503, CONSUMED);
+  if (!kept && request.readableDidRead) return toResponse(textResponse(503, CONSUMED));
   return handler(new Request("http://localhost/", { method: "POST", headers, body: kept ?? bodyOf(request), duplex: "half", signal }));
 }
 

@@ -13,7 +13,7 @@ export function isHeaderValue(value: string): boolean {
 /** Header values as text. The class Headers cannot hold them, because it represents each byte as one character. */
 export class TextHeaders extends Map<string, string> {
   /** Decodes values as UTF-8. A value that is not valid UTF-8 is read as Latin-1. */
-  constructor(headers: Headers) {
+  constructor(headers: Iterable<[string, string]>) {
     super();
     for (const [name, value] of headers) {
       const bytes = Buffer.from(value, "latin1");

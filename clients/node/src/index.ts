@@ -1,6 +1,9 @@
-/** The Node.js client of Outrider. Start with `Outbox` to enqueue, and with `taskEndpoint` and `Inbox` to consume. */
+/** The Node.js client of Outrider. Start with `Outbox` to enqueue, and with `start` and `Inbox` to consume. */
 export type { Limits, OutboxOptions, TableOptions } from "./config.js";
 export type { Queryable, Transaction } from "./drivers/index.js";
+export type { Logger, StartOptions } from "./embedded/settings.js";
+export { start } from "./embedded/start.js";
+export type { Worker } from "./embedded/start.js";
 export { taskEndpoint, webhookEndpoint } from "./endpoint.js";
 export type { Delivery, EndpointOptions, FetchHandler, Handler, Task, TaskHandlers } from "./endpoint.js";
 export { DatabaseError, OutriderError, SignatureError, TransactionRequiredError, ValidationError } from "./errors.js";

@@ -1,4 +1,5 @@
 import { causes, messageOf } from "./errors.js";
+import type { Reply } from "./exchange.js";
 
 const MAX_DELAY_MS = 30 * 24 * 60 * 60 * 1000;
 const HEADER_VALUE = /^[!-~]([ -~]{0,62}[!-~])?$/;
@@ -82,13 +83,13 @@ export class Fail extends Error {
 const MAX_RESULT_BYTES = 1 << 20; // the worker refuses a longer response
 
 /** Returns a response whose body Outrider stores as the error message or the result. */
-export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Response {
-  return new Response(message, { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers } });
+export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Reply {
+  return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body: message };
 }
 
 /** Returns the response for a handler's return value. A string is the task's result. */
-export function completion(result: unknown): Response {
-  if (typeof result !== "string" || result === "") return new Response(null, { status: 204 });
+export function completion(result: unknown): Reply {
+  if (typeof result !== "string" || result === "") return { status: 204, headers: {} };
   const { read } = new TextEncoder().encodeInto(result, new Uint8Array(Math.min(3 * result.length, MAX_RESULT_BYTES)));
   return textResponse(200, result.slice(0, read), { "outrider-result-in": "body" });
 }
@@ -97,8 +98,21 @@ export function isOutcome(error: unknown): error is Retry | Defer | Fail {
   return error instanceof Retry || error instanceof Defer || error instanceof Fail;
 }
 
+/** The reason of a handler's signal at the end of the shutdown wait. */
+export class Interruption extends Error {
+  override name = "AbortError";
+  override message = "the application is shutting down";
+}
+
+export const INTERRUPTED = textResponse(503, "the application's shutdown interrupted the task", { "outrider-refusal": "interrupted" });
+
+/** Any exception can result from an interruption, because libraries translate it. An outcome must have it as a cause. */
+export function isInterrupted(error: unknown, signal: AbortSignal): boolean {
+  return signal.reason instanceof Interruption && (!isOutcome(error) || causes(error).includes(signal.reason));
+}
+
 /** Returns the response for a handler's exception. */
-export function failure(error: unknown): Response {
+export function failure(error: unknown): Reply {
   // Messages such as "fetch failed" are of little use without their causes.
   const message = causes(error)
     .map(messageOf)

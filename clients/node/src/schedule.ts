@@ -1,22 +1,20 @@
 import { invalidOption } from "./config.js";
 
 /**
- * Makes a task recur, with an empty payload, if the worker has `endpoint_schedules: true`.
+ * Makes a task recur, with an empty payload. A separate worker needs `endpoint_schedules: true`.
  * `cron` has five fields, or six with seconds first; `zone` is its IANA time zone, by default UTC.
  * A `cron` of "-" turns the schedule off. `everyMs` is an interval of whole seconds.
  */
 export type Schedule = { cron: string; zone?: string | undefined; everyMs?: undefined } | { everyMs: number; cron?: undefined; zone?: undefined };
 
-/** Returns the answer to a probe for schedules. The worker parses the cron expressions and the time zones. */
-export function describeSchedules(schedules: Partial<Record<string, Schedule>>, handlers: ReadonlyMap<string, unknown>): string {
+/** Returns the schedules in the worker's format. The worker parses the cron expressions and the time zones. */
+export function describeSchedules(schedules: Partial<Record<string, Schedule>>, handlers: ReadonlyMap<string, unknown>): { type: string }[] {
   const types = Object.keys(schedules).sort((a, b) => Buffer.from(a).compare(Buffer.from(b)));
-  return JSON.stringify({
-    schedules: types.flatMap((type) => {
-      const schedule = schedules[type];
-      if (schedule === undefined) return [];
-      if (!handlers.has(type)) throw invalidOption(`schedules.${type}`, "has no handler");
-      return [{ type, ...members(`schedules.${type}`, schedule) }];
-    }),
+  return types.flatMap((type) => {
+    const schedule = schedules[type];
+    if (schedule === undefined) return [];
+    if (!handlers.has(type)) throw invalidOption(`schedules.${type}`, "has no handler");
+    return [{ type, ...members(`schedules.${type}`, schedule) }];
   });
 }
 

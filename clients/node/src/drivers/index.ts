@@ -23,7 +23,7 @@ export type Queryable = Transaction | { query: unknown; totalCount: number } | {
 /** Returns the session for an object of a supported library, which need not be a transaction. */
 export function sessionOf(db: unknown): Session {
   const session = typeof db === "object" && db !== null ? detect(db) : undefined;
-  if (!session) throw notATransaction("not an object of a supported library", "pass a transaction of pg, mysql2, Drizzle, Kysely or Prisma 7, or for TypeORM, await manager.queryRunner.connect()");
+  if (!session) throw notATransaction("not an object of a supported library", "pass a transaction of pg, mysql2, Drizzle, Kysely or Prisma 7, or for TypeORM, await manager.queryRunner.connect(), or for Knex, await trx.client.acquireConnection()");
   return session;
 }
 

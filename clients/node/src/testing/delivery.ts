@@ -1,13 +1,9 @@
 import { AssertionError } from "node:assert";
-import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { invalidOption, type OutboxOptions } from "../config.js";
-import { type EndpointOptions, taskEndpoint, type TaskHandlers } from "../endpoint.js";
-import { toExpress } from "../express.js";
+import { Child } from "../embedded/child.js";
+import { Listener } from "../embedded/listener.js";
+import type { EndpointOptions, TaskHandlers } from "../endpoint.js";
 import type { AnyTasks } from "../message.js";
-import { Child } from "./child.js";
 import { assertOne, type Expected, storedEvent, type StoredEvent } from "./stored.js";
 
 /** How long the rows of earlier tests can delay the start. */
@@ -38,31 +34,38 @@ export interface TestDelivery {
  * Run one at a time on a database, and call `stop` after the test.
  */
 export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<Tasks> = {}): Promise<TestDelivery> {
-  const { db = process.env.OUTRIDER_DB, handlers = {} as TaskHandlers<Tasks>, schema, payloadColumn, onError } = options;
+  const { db = process.env.OUTRIDER_DB, handlers = {}, schema, payloadColumn, onError } = options as DeliveryOptions;
   if (!db) throw invalidOption("db", "is required, unless OUTRIDER_DB is set");
-  const secret = `whsec_${randomBytes(32).toString("base64")}`;
-  const server = createServer(toExpress(taskEndpoint({ secrets: secret, handlers, onError, maxBodyBytes: Infinity })));
+  const listener = new Listener(handlers, { onError, maxBodyBytes: Infinity });
   const events: StoredEvent[] = [];
-  const child = new Child((json) => events.push(sentEvent(json)));
+  const reported: string[] = [];
+  const child = new Child((kind, text) => {
+    if (kind === "sent") events.push(sentEvent(text));
+    else if (kind === "remaining" || kind === "failure") reported.push(text);
+    else return false;
+    return true;
+  });
+  let stopMs = 0;
   const stop = async (): Promise<void> => {
-    server.close().closeAllConnections();
-    await child.stop();
+    listener.close();
+    await child.stop(stopMs);
   };
   try {
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const tasks = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, secret };
+    const tasks = await listener.listen();
     const properties = { "destinations.test.from": "earliest" };
-    await child.request({ mode: "test", dsn: db, schema, create_tables: true, json_payload: payloadColumn === "json", tasks, properties });
+    stopMs = await child.start({ mode: "test", dsn: db, schema, create_tables: true, json_payload: payloadColumn === "json", tasks, properties });
     await child.request({ await_ms: EARLIER_ROWS_MS, begin: true });
   } catch (error) {
     await stop();
     throw error;
   }
   events.length = 0;
+  reported.length = 0;
   return {
     events,
     async settle({ timeoutMs = 30_000 } = {}) {
-      const problems = await child.request({ await_ms: Math.ceil(timeoutMs) });
+      await child.request({ await_ms: Math.ceil(timeoutMs) });
+      const problems = reported.splice(0);
       if (problems.length > 0) throw new AssertionError({ message: ["outrider: delivery is incomplete", ...problems].join("\n") });
     },
     assertEvent: (expected) => assertOne("event", events, expected),

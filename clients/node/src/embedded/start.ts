@@ -1,0 +1,102 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
+import { invalidOption } from "../config.js";
+import { messageOf } from "../errors.js";
+import type { AnyTasks } from "../message.js";
+import { describeSchedules } from "../schedule.js";
+import { Child } from "./child.js";
+import { Listener } from "./listener.js";
+import { type Logger, runSettings, type StartOptions } from "./settings.js";
+
+const LEVELS = ["debug", "info", "warn", "error"] as const;
+const FIRST_RESTART_MS = 1000;
+const MAX_RESTART_MS = 30_000;
+
+/** A running Outrider. It keeps the process alive until it is stopped. */
+export interface Worker {
+  /**
+   * Begins no more tasks, and waits for the running ones. After `shutdownWaitMs`, it aborts their signals, and waits
+   * three more seconds. A task that has not completed by then runs again, without using an attempt. It can be called repeatedly.
+   */
+  stop: () => Promise<void>;
+}
+
+/**
+ * Runs Outrider as a child process that calls the handlers and delivers events, and restarts it if it ends.
+ * The binary is the one that OUTRIDER_BIN names, or else the installed one.
+ *
+ * @throws OutriderError with the cause if a setting is wrong, or if Outrider is not ready within a minute
+ */
+export async function start<Tasks = AnyTasks>(options: StartOptions<Tasks>): Promise<Worker> {
+  const { handlers = {}, schedules = {}, logger = console, maxBodyBytes, ...rest } = options as StartOptions;
+  if (LEVELS.some((level) => typeof logger[level] !== "function")) throw invalidOption("logger", `needs the methods ${LEVELS.join(", ")}`);
+  const settings = runSettings(rest);
+  const recurring = describeSchedules(schedules, new Map(Object.entries(handlers)));
+  const types = Object.keys(handlers).map((type) => recurring.find((schedule) => schedule.type === type) ?? { type });
+  const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) });
+  // With an empty list, the child would claim tasks of all types.
+  const tasks = types.length > 0 ? { ...(await listener.listen()), handlers: types } : undefined;
+  const supervisor = new Supervisor({ ...settings, tasks }, listener, logger);
+  await supervisor.start();
+  return { stop: () => supervisor.stop() };
+}
+
+/** Keeps one child running. All children use one listener, which knows the handlers that a dead child has left running. */
+class Supervisor {
+  private readonly stopping = new AbortController();
+  private child: Child | undefined;
+  private stopMs = 0;
+
+  constructor(
+    private readonly settings: object,
+    private readonly listener: Listener,
+    private readonly logger: Logger,
+  ) {}
+
+  async start(): Promise<void> {
+    try {
+      void this.supervise(await this.launch());
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.stopping.abort();
+    this.listener.accepting = false;
+    if ((await this.child?.stop(this.stopMs)) === false) this.logger.warn("outrider: the process did not stop in time, and was killed; unconfirmed work is repeated");
+    this.listener.close();
+  }
+
+  private async launch(): Promise<Child> {
+    this.stopping.signal.throwIfAborted();
+    this.listener.accepting = true;
+    this.child = new Child((kind, text) => {
+      const level = LEVELS.find((name) => name === kind);
+      if (level) this.logger[level](`outrider: ${text}`);
+      if (kind === "interrupt") this.listener.interrupt();
+      return level !== undefined || kind === "interrupt";
+    });
+    this.stopMs = await this.child.start(this.settings);
+    return this.child;
+  }
+
+  private async supervise(first: Child): Promise<void> {
+    const { signal } = this.stopping;
+    let reason: unknown = await first.ended;
+    let delay = FIRST_RESTART_MS;
+    while (!signal.aborted) {
+      this.logger.error(`${messageOf(reason)}\nrestarting it in ${delay / 1000} s`);
+      try {
+        await sleep(delay, undefined, { signal });
+        const child = await this.launch();
+        delay = FIRST_RESTART_MS;
+        reason = await child.ended;
+      } catch (error) {
+        delay = Math.min(2 * delay, MAX_RESTART_MS);
+        reason = error;
+      }
+    }
+  }
+}
