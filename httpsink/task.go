@@ -351,6 +351,7 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,
 			Err: fmt.Errorf(cause.HandlerDeferred+"%s", s.webhook.evidence(resp))}
 	}
+	response := taskfail.Response{Status: resp.StatusCode, Page: isPage(resp)}
 	r := s.webhook.verdict(resp)
 	r.RetryAfter = retryAfter
 	switch code := resp.StatusCode; {
@@ -363,6 +364,8 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 		r.Status = sink.NotSent
 	case code == http.StatusConflict, code == http.StatusServiceUnavailable:
 		r.Status, r.Class = sink.Retry, sink.ClassRefused
+	case r.Status == sink.Reject:
+		r.Err = taskfail.ResponseError{Response: response, Err: r.Err}
 	}
 	if delay > 0 && r.Status == sink.Retry { // NotSent means that no handler ran
 		r.RetryAfter = delay

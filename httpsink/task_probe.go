@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 )
 
 const (
@@ -56,7 +57,8 @@ func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject str
 		return nil, fmt.Errorf("the probe failed: %.1000s", s.webhook.mask(err.Error()))
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
-	switch code, recognized := resp.StatusCode, resp.Header.Get("Outrider-Probe") == "1"; {
+	recognized := resp.Header.Get("Outrider-Probe") == "1"
+	switch code := resp.StatusCode; {
 	case recognized && code == http.StatusOK:
 		body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, maxTaskResponse))
 		if err != nil {
@@ -65,12 +67,22 @@ func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject str
 		return body, nil
 	case recognized && code == http.StatusUnauthorized:
 		return nil, fmt.Errorf("%w%s", ErrProbeRejected, s.webhook.evidence(resp))
-	case code == http.StatusNotFound, code/100 == 3:
-		return nil, fmt.Errorf("%w: status %d", ErrProbeNotFound, code)
-	case code/100 == 2 && !strings.EqualFold(s.webhook.cfg.AnswerType, "text/html") && isPage(resp):
-		return nil, fmt.Errorf("%w: status %d"+cause.HTMLPage, ErrProbeNotFound, code)
 	}
-	return nil, fmt.Errorf("the endpoint does not recognize the probe: status %d", resp.StatusCode)
+	response := taskfail.Response{Status: resp.StatusCode, Page: isPage(resp)}
+	if err = s.probeError(response); !recognized {
+		err = taskfail.ResponseError{Response: response, Err: err}
+	}
+	return nil, err
+}
+
+func (s *TaskSink) probeError(r taskfail.Response) error {
+	switch {
+	case r.Status == http.StatusNotFound, r.Status/100 == 3:
+		return fmt.Errorf("%w: status %d", ErrProbeNotFound, r.Status)
+	case r.MayRefuseHost(), r.Succeeded() && r.Page && !strings.EqualFold(s.webhook.cfg.AnswerType, "text/html"):
+		return fmt.Errorf("%w: status %d"+cause.HTMLPage, ErrProbeNotFound, r.Status)
+	}
+	return fmt.Errorf("the endpoint does not recognize the probe: status %d", r.Status)
 }
 
 func (s *TaskSink) probeRequest(ctx context.Context, task *outrider.Record) (*http.Request, error) {

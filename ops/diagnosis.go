@@ -19,7 +19,7 @@ var reasonOrder = []string{
 	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"outcome-unrecorded", "handler-overdue", "key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "stuck-publishing", "keys-blocked", "task-running-long",
-	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "schedule-failing", "schedule-overdue",
+	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
 	"tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
 }

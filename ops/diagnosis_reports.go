@@ -6,10 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// checkReports returns what each process reports about itself: slow renewals, refused connections and HTML pages.
+// checkReports returns what each process reports about itself: slow renewals, refused connections, unread schedules and HTML pages.
 func (q *Queries) checkReports(ctx context.Context, status store.Status) (findings []Finding, _ error) {
 	processes, _ := q.service.processes(ctx, status.Relays) // without the ops tables there are no reports
 	for _, p := range processes {
@@ -18,6 +19,12 @@ func (q *Queries) checkReports(ctx context.Context, status store.Status) (findin
 		}
 		if p.report.Pages.Tasks > 0 {
 			findings = append(findings, pageFinding(p.Name, p.report.Pages))
+		}
+		for _, worker := range p.report.SchedulesUnread {
+			message := cause.SchedulesUnread(worker)
+			if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Message == message }) {
+				findings = append(findings, Finding{Code: "endpoint-schedules-unread", Destination: worker, Message: message, Fix: cause.SchedulesUnreadFix})
+			}
 		}
 		if limit := p.report.RenewalLimit; limit != "" {
 			key, _, _ := strings.Cut(limit, ":")

@@ -45,7 +45,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
 		"aws-refresh-failing", "outcome-unrecorded", "handler-overdue", "task-suspected",
 		"other-publisher", "key-busy", "limit-reached", "receiver-slow",
-		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid", "events-missed",
+		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid", "endpoint-schedules-unread", "events-missed",
 	},
 	SeverityInfo: {
 		"isolation-level", "partition-default", "partitions-unmanaged", "sla-unset", "age-unmonitored", "destination-unverified",

@@ -35,6 +35,8 @@ func refinedClass(e *store.Entry) sink.Class {
 	case strings.HasPrefix(e.Message, cause.HandlerThrew): // a summary
 		return sink.ClassUnreachable
 	case !isHTTP, sink.Class(e.Class) == sink.ClassExpired:
+	case refusesRoute(e.Message):
+		return sink.ClassNoTarget
 	case code == "400", code == "415", code == "422":
 		return sink.ClassInvalid
 	case code == "401", code == "403", code == "407":
@@ -47,6 +49,10 @@ func refinedClass(e *store.Entry) sink.Class {
 		return sink.ClassUnreachable
 	}
 	return sink.Class(e.Class)
+}
+
+func refusesRoute(message string) bool {
+	return strings.HasSuffix(cause.Summary(message), cause.AlsoToProbe)
 }
 
 // Values of Advice.Code.
@@ -124,6 +130,9 @@ func adviceFor(e *store.Entry) Advice {
 			"A proxy stopped waiting for the receiver, which may have done the work. Check that first. Raise the proxy's timeout or make the receiver faster"+then).withCode(adviceProxy)
 	case class == sink.ClassAuth:
 		return advise("environment", "repair the credentials or permissions", "Access was denied. Repair the credentials or permissions"+then)
+	case refusesRoute(e.Message):
+		return advise("environment", "make the application accept the route and host of the worker's URL",
+			"The request did not reach the endpoint. Route POST requests to it, and allow the URL's host, as in Django's ALLOWED_HOSTS"+then)
 	case isRedirect(e.Message):
 		return advise("environment", "follow the redirect in the event's error by changing the URL", "The URL redirects, and redirects are not followed. Configure the new address, which the event's error includes"+then)
 	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.MissingField):

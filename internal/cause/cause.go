@@ -43,6 +43,9 @@ const NotAllowed = "address is not public and not in the allow list"
 // HTMLPage follows the status in the receipt of a successful response whose body is an HTML page.
 const HTMLPage = " with an HTML page"
 
+// AlsoToProbe follows the status in the error of a task that has not reached its endpoint.
+const AlsoToProbe = " to both the task and the probe"
+
 // HandlerThrew begins the body with which the Spring starter reports an exception.
 const HandlerThrew = "the handler threw an exception"
 

@@ -27,7 +27,10 @@ func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
 // runPool is runRelay for task workers.
 func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 	self := pauses.Report{Name: s.engine.Name, Worker: true, Serves: []string{pool.Health().Destinations[0].Name}}
-	self.Refresh = func(report *pauses.Report) { report.Pages = s.workers.pages.Total() }
+	self.Refresh = func(report *pauses.Report) {
+		report.Pages = s.workers.pages.Total()
+		report.SchedulesUnread = pool.InterceptedWorkers()
+	}
 	var limits []pauses.Limits
 	for _, e := range s.workers.config.Endpoints {
 		self.Serves = append(self.Serves, e.Name)

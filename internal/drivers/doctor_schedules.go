@@ -10,11 +10,13 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/recurrence"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -67,6 +69,9 @@ func checkEndpointSchedules(ctx context.Context, w config.Worker, client *httpsi
 	schedules, err := worker.Endpoint{Worker: w, DeclaredSchedules: client.Schedules}.AskSchedules(ctx)
 	if errors.Is(err, httpsink.ErrInvalidSchedules) {
 		return []ops.Finding{{Code: "endpoint-schedule-invalid", Message: err.Error(), Fix: fix}}
+	}
+	if w.EndpointSchedules && taskfail.ResponseOf(err).Succeeded() {
+		return []ops.Finding{{Code: "endpoint-schedules-unread", Message: cause.SchedulesUnread(w.Name), Fix: cause.SchedulesUnreadFix}}
 	}
 	for _, s := range schedules {
 		if slices.ContainsFunc(w.Schedules, func(own config.Schedule) bool { return own.Declaration().Name == s.Name }) {

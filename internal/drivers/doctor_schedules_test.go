@@ -36,7 +36,9 @@ func TestDoctorChecksSchedules(t *testing.T) {
 		"/by/B":    `{"schedules":[]}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Outrider-Probe", "1")
+		if !strings.HasPrefix(r.URL.Path, "/cors") {
+			w.Header().Set("Outrider-Probe", "1")
+		}
 		fmt.Fprint(w, bodies[r.URL.Path])
 	}))
 	defer server.Close()
@@ -51,6 +53,9 @@ func TestDoctorChecksSchedules(t *testing.T) {
 		{0, "/valid", "endpoint_schedules: true", nil},
 		{0, "/valid", "", []string{"endpoint-schedule-ignored A"}},
 		{0, "/valid", "types: [B]", nil},
+		{0, "/cors", "", nil},
+		{0, "/cors", "endpoint_schedules: true", []string{"endpoint-schedules-unread "}},
+		{0, "/cors/{type}", "endpoint_schedules: true, types: [A]", []string{"endpoint-schedules-unread "}},
 		{0, "/off", "", nil},
 		{0, "/by/{type}", "types: [A, B]", []string{"endpoint-schedule-ignored A"}},
 		{0, "/invalid", "endpoint_schedules: true", []string{"endpoint-schedule-invalid A"}},

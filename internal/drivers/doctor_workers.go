@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -56,14 +57,14 @@ func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (find
 	if err != nil {
 		return []ops.Finding{ops.ErrorFinding("destination-unavailable", err)}
 	}
+	findings = checkEndpointSchedules(ctx, w, client)
 	var handled []string
 	_, oneURL := w.URL.Constant()
 	if oneURL {
 		if handled, err = client.HandledTypes(ctx, &outrider.Record{}); err != nil {
-			return []ops.Finding{probeFinding(err)}
+			return append(findings, probeFinding(err))
 		}
 	}
-	findings = checkEndpointSchedules(ctx, w, client)
 	for _, name := range pending {
 		if !oneURL {
 			if handled, err = client.HandledTypes(ctx, &outrider.Record{Event: outrider.Event{Type: name}}); err != nil {
@@ -84,6 +85,9 @@ func probeFinding(err error) ops.Finding {
 	case errors.Is(err, httpsink.ErrProbeRejected):
 		return ops.Finding{Code: "destination-unavailable", Message: err.Error(),
 			Fix: "give the worker's http.secrets and the application the same secret, and check both clocks"}
+	case taskfail.ResponseOf(err).MayRefuseHost():
+		return ops.Finding{Code: "endpoint-not-found", Message: err.Error(),
+			Fix: "check the worker's url, and make the application accept its host, as in Django's ALLOWED_HOSTS"}
 	case errors.Is(err, httpsink.ErrProbeNotFound):
 		return ops.Finding{Code: "endpoint-not-found", Message: err.Error(),
 			Fix: "correct the worker's url, including any context path; if it is correct, route OPTIONS requests to the endpoint"}

@@ -54,6 +54,8 @@ type Report struct {
 	RenewalLimit string `json:"renewal_limit,omitempty"`
 	// Pages is zero unless HTML pages have completed tasks of this process.
 	Pages Pages `json:"pages,omitzero"`
+	// SchedulesUnread names the workers whose probe for schedules is answered by middleware.
+	SchedulesUnread []string `json:"schedules_unread,omitempty"`
 
 	Age time.Duration `json:"-"`
 	// Refresh, if set, is called by Follow at each poll to update the fields that change.

@@ -37,13 +37,13 @@ func TestResponseVectors(t *testing.T) {
 		t.Run(v.Name, func(t *testing.T) {
 			t.Parallel()
 			q, body := newQueue(t, "Tested"), cmp.Or(v.Response.Body, v.Response.BodyContains)
-			q.start(q.serve(func(w http.ResponseWriter, _ *http.Request) {
+			q.start(q.serve(answerProbe(200, "Tested\n", func(w http.ResponseWriter, _ *http.Request) {
 				for name, value := range v.Response.Headers {
 					w.Header().Set(name, value)
 				}
 				w.WriteHeader(v.Response.Status)
 				fmt.Fprint(w, cmp.Or(v.Response.Body, v.Response.BodyContains))
-			}), "retry_delay: 30s, every: 1h")
+			})), "retry_delay: 30s, every: 1h")
 			q.await(1, `status <> 'RUNNING' and claimed_at is not null`)
 			if v.Response.Headers["outrider-wait"] == "task" { // a snooze stores no error
 				body = ""

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -27,6 +28,7 @@ type declarations struct {
 	answer   atomic.Pointer[[]store.Schedule] // nil until the endpoint has answered
 	// unavailable has the schedules of the last call, if it has failed.
 	unavailable atomic.Pointer[[]store.Schedule]
+	intercepted atomic.Bool // see InterceptedWorkers
 }
 
 // RunSchedules implements store.ScheduleRunner.
@@ -51,6 +53,16 @@ func (p *Pool) UnavailableSchedules() (names []string) {
 					names = append(names, s.Name)
 				}
 			}
+		}
+	}
+	return names
+}
+
+// InterceptedWorkers returns the workers whose last probe for schedules got a 2xx response without Outrider-Probe.
+func (p *Pool) InterceptedWorkers() (names []string) {
+	for _, w := range p.workers {
+		if w.claims.schedules.intercepted.Load() {
+			names = append(names, w.Name)
 		}
 	}
 	return names
@@ -81,6 +93,7 @@ func (d *declarations) followEndpoint(ctx context.Context, log *slog.Logger) {
 	var lastErr error
 	for wait, running := retrySchedulesAfter, true; running; running = ctxtime.Sleep(ctx, wait) {
 		schedules, err := d.endpoint.AskSchedules(ctx)
+		d.intercepted.Store(taskfail.ResponseOf(err).Succeeded())
 		invalid := errors.Is(err, httpsink.ErrInvalidSchedules)
 		if err == nil {
 			d.answer.Store(&schedules)

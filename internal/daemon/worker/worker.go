@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -82,7 +84,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	if t.Canceled {
 		return w.cancelInterrupted(ctx, t)
 	}
-	r := w.sendDetectingCrashes(ctx, t)
+	r := w.checkRoute(ctx, t, w.sendDetectingCrashes(ctx, t))
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
 		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t)}
 	}
@@ -104,6 +106,21 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 		f.Kind = taskfail.ErrorResponse
 	}
 	return f
+}
+
+// checkRoute gives a 405, or a 400 with an HTML page, the result of a 404 if the probe gets the same response.
+// The framework then refuses the route or host, whatever the task.
+func (w *worker) checkRoute(ctx context.Context, t *store.Task, r sink.Result) sink.Result {
+	response := taskfail.ResponseOf(r.Err)
+	if response.Status != http.StatusMethodNotAllowed && !response.MayRefuseHost() {
+		return r
+	}
+	if _, err := w.probe(ctx, t); taskfail.ResponseOf(err) != response {
+		return r
+	}
+	r.Status, r.Class = sink.Retry, sink.ClassNoTarget
+	r.Err = fmt.Errorf(cause.HTTPStatus+"%d"+cause.AlsoToProbe+": %s", response.Status, strings.TrimPrefix(r.Err.Error(), cause.HTTPStatus))
+	return r
 }
 
 // hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
