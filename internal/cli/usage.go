@@ -33,7 +33,7 @@ func usage(a *command.Invocation, args []string, err error) int {
 			}
 		}
 		if needsFileBesideLauncher(err) {
-			hint = "this command does not run through the application; " + embedded.PrintFile + ", and add -c outrider.yaml"
+			hint = "this command does not run through the application; " + embedded.CurrentLauncher().FileAdvice() + ", and add -c outrider.yaml"
 		}
 		if m := noValue.FindStringSubmatch(err.Error()); m != nil {
 			err = fmt.Errorf("%s requires a value", m[1])

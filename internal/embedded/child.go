@@ -158,7 +158,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 		continueRowIDs(ctx, c.config.Sources[0])
 	}
 	if !c.config.InboxOnly() && !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
-		hint := "if the application has any, set outrider.destinations.NAME.to"
+		hint := "if the application has any, set " + s.advice("outrider.destinations.NAME.to", s.option("to"))
 		if first := c.config.Sources[0]; drivers.TableSet(first) == migrate.Rows {
 			hint = "that call does not write the adopted table " + first.Table.Name
 		}
@@ -231,6 +231,6 @@ func (c *child) describeGrants(err error) string {
 			statements = append(statements, d.Statements(grants.Relay)...)
 		}
 	}
-	return "\nGrant these privileges, or set outrider.embedded.username and outrider.embedded.password to a login that has them:\n" +
+	return "\nGrant these privileges, or " + c.settings.otherLogin() + " a login that has them:\n" +
 		strings.Join(statements, ";\n") + ";"
 }

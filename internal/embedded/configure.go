@@ -80,7 +80,9 @@ func configure(s Settings, files *certificateFiles, l *login, notice func(string
 		return nil, err
 	}
 	c := &configurer{Settings: s, draft: draft, files: files, login: l, notice: notice}
-	for _, step := range []func() error{c.source, c.destinationProperties, c.workers, c.otherProperties, c.destinations, c.inboxes} {
+	for _, step := range []func() error{
+		c.checkOptions, c.source, c.destinationOption, c.destinationProperties, c.workers, c.otherProperties, c.retentionOption, c.destinations, c.inboxes,
+	} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -132,7 +134,7 @@ func (c *configurer) source() error {
 // connect points a source at the application's database.
 func (c *configurer) connect(source config.Block) {
 	dsn, key := *c.login.dsn.Load(), "mysql"
-	if strings.HasPrefix(dsn, "postgres") {
+	if strings.HasPrefix(dsn, "postgres") || dburl.IsPostgresKeywords(dsn) {
 		key = "postgres"
 	}
 	purpose := "the database address, with its password"
@@ -141,7 +143,7 @@ func (c *configurer) connect(source config.Block) {
 	}
 	source.Map(key).SetSecret("dsn", dsnVariable, purpose, dsn)
 	if key == "postgres" && c.Schema != "" {
-		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
+		source.From(c.advice("outrider.schema", c.option("schema"))).Map(key).Default("schema", c.Schema)
 	}
 	c.setIdlePoll(source, key)
 }

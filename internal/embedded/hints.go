@@ -13,12 +13,25 @@ import (
 type Hints struct {
 	// Command replaces the program's name.
 	Command string `json:"command"`
-	// Properties has the Spring property for each way in which messages name a key.
+	// Properties has the Spring property, or the client's option, for each way in which messages name a key.
 	Properties map[string]string `json:"properties"`
+	// Client is Settings.Client.
+	Client string `json:"client,omitempty"`
 }
 
-// PrintFile says how to get the configuration file for a command that does not accept --server.
-const PrintFile = "write the application's configuration with java -jar APP.jar --outrider.print-config > outrider.yaml, set the variables that it names"
+// fileAdvice says how to get the configuration file for a command that does not accept --server.
+func (h Hints) fileAdvice() string {
+	if h.Client != "" {
+		return "write outrider.yaml with this program's init command, add the application's settings to it"
+	}
+	return "write the application's configuration with java -jar APP.jar --outrider.print-config > outrider.yaml, set the variables that it names"
+}
+
+// These are how messages ask for a retention.
+const (
+	eventRetentionAdvice = "`retention: {published: 7d, discarded: 30d}` to the source"
+	taskRetentionAdvice  = "`retention: {tasks: {done: 7d, discarded: 30d}}` to the source"
+)
 
 // mention matches a command or what can be a key. Its first alternative skips filters, which quote users' text.
 var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
@@ -30,6 +43,9 @@ var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
 // adaptMessages must be called before the daemon starts.
 func (c *child) adaptMessages(s Settings) {
 	c.out.hints = hintsFor(c.config)
+	if s.Client != "" {
+		c.out.hints = clientHints(s, c.config)
+	}
 	for i, w := range c.config.Workers {
 		if s.Tasks != nil && w.URL.String() == s.Tasks.URL { // each instance has another port, which is no misconfiguration
 			c.config.Workers[i].ReportedTarget = "the application"
@@ -47,8 +63,8 @@ func hintsFor(c *config.Config) Hints {
 	}
 	if len(c.Sources) == 1 {
 		properties["retention.archive"] = "outrider.retention.archive"
-		properties["`retention: {published: 7d, discarded: 30d}` to the source"] = "outrider.retention.published=7d and outrider.retention.discarded=30d"
-		properties["`retention: {tasks: {done: 7d, discarded: 30d}}` to the source"] = "outrider.retention.tasks.done=7d and outrider.retention.tasks.discarded=30d"
+		properties[eventRetentionAdvice] = "outrider.retention.published=7d and outrider.retention.discarded=30d"
+		properties[taskRetentionAdvice] = "outrider.retention.tasks.done=7d and outrider.retention.tasks.discarded=30d"
 	}
 	if len(c.Workers) == 1 {
 		timeout := "outrider.worker.timeout"
@@ -60,13 +76,25 @@ func hintsFor(c *config.Config) Hints {
 	return Hints{Properties: properties}
 }
 
+// clientHints is hintsFor for Python and Node.js. Keys without an option keep their names, for the file.
+func clientHints(s Settings, c *config.Config) Hints {
+	options := map[string]string{}
+	if len(c.Sources) == 1 {
+		options[eventRetentionAdvice], options[taskRetentionAdvice] = s.option("retention"), s.option("retention")
+	}
+	if len(c.Workers) == 1 {
+		options["the worker's timeout"] = s.option("timeout")
+	}
+	return Hints{Properties: options, Client: s.Client}
+}
+
 // Apply returns text with commands that can be run as printed, and with properties instead of keys.
 func (h Hints) Apply(text string) string {
 	if h.Command == "" && h.Properties == nil {
 		return text
 	}
 	if h.Command != "" { // a cleanup does not run through the child
-		text = strings.ReplaceAll(text, "outrider cleanup run --dry-run;", PrintFile+", and run: outrider cleanup run --dry-run -c outrider.yaml;")
+		text = strings.ReplaceAll(text, "outrider cleanup run --dry-run;", h.fileAdvice()+", and run: outrider cleanup run --dry-run -c outrider.yaml;")
 	}
 	return mention.ReplaceAllStringFunc(text, func(match string) string {
 		group := mention.FindStringSubmatch(match)

@@ -38,6 +38,8 @@ func refuse(setting, instead string) error {
 // connectKafka completes a kafka block. The keys that it already has replace the application's settings.
 func (c *configurer) connectKafka(k config.Block) error {
 	switch {
+	case c.Client != "":
+		return outrider.WithHint(errors.New("it has no broker or URL"), "set its kafka.brokers or another sink, or name it "+optionDestination+" and set "+c.option("to"))
 	case c.Kafka == nil:
 		return outrider.WithHint(errors.New("the application has no Kafka ProducerFactory"),
 			"add Spring for Apache Kafka, or set the destination's kafka.brokers or another sink")

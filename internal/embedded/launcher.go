@@ -76,6 +76,14 @@ func (l Launcher) instances() (all []Instance, _ error) {
 	return all, err
 }
 
+// FileAdvice says how to get the application's configuration file. It needs no connection.
+func (l Launcher) FileAdvice() string {
+	if all, _ := l.instances(); len(all) > 0 { // without one, the client is unknown
+		return all[0].Hints.fileAdvice()
+	}
+	return "write the application's settings to outrider.yaml"
+}
+
 // Connect returns the newest instance that is ready.
 func (l Launcher) Connect(ctx context.Context) (Instance, error) {
 	all, err := l.instances()
@@ -88,7 +96,7 @@ func (l Launcher) Connect(ctx context.Context) (Instance, error) {
 		}
 	}
 	return Instance{}, outrider.WithHint(fmt.Errorf("no instance of the application answers for %s", l),
-		"check that the application has started and has logged this path; it logs none with outrider.embedded.launcher=false, "+
+		"check that the application has started and has logged this path; it logs none if its launcher is disabled, "+
 			"or if it has nothing to deliver; or use --db DSN or --config FILE")
 }
 

@@ -22,6 +22,7 @@ import (
 // LauncherSettings say where the child installs its launcher.
 type LauncherSettings struct {
 	// Directory must exist, and the parent must have checked that other users have no access to it.
+	// If it is empty, the child creates one.
 	Directory string `json:"directory"`
 	// Name is the application's.
 	Name string `json:"name"`
@@ -36,6 +37,9 @@ func (c *child) openLauncher(ctx context.Context, s Settings, server *launcherSe
 	}
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx)) // requests can finish during the shutdown
 	i, err := server.listen(serving)
+	if err == nil && s.Launcher.Directory == "" {
+		s.Launcher.Directory, err = privateDirectory()
+	}
 	var launcher Launcher
 	if err == nil {
 		c.describe(&i)
@@ -44,7 +48,7 @@ func (c *child) openLauncher(ctx context.Context, s Settings, server *launcherSe
 	if err != nil {
 		stop()
 		c.log.Warn("cannot install the launcher; delivery is not affected", "error", err,
-			"hint", "set outrider.embedded.directory to a writable directory, or outrider.embedded.launcher=false")
+			"hint", s.advice("set outrider.embedded.directory to a writable directory, or outrider.embedded.launcher=false", "set TMPDIR to a writable directory"))
 		return stop
 	}
 	c.out.hints = i.Hints
@@ -56,6 +60,18 @@ func (c *child) openLauncher(ctx context.Context, s Settings, server *launcherSe
 		_ = os.Remove(i.file) // new commands go to an instance that is not stopping
 	}()
 	return func() { stop(); _ = os.Remove(i.file) } // the next child removes a file that remains
+}
+
+// privateDirectory returns the same directory at each start, so that the launcher keeps its path.
+func privateDirectory() (string, error) {
+	dir := filepath.Join(os.TempDir(), fmt.Sprint("outrider-", os.Geteuid()))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() || !isPrivate(info) {
+		return "", errors.Join(fmt.Errorf("%s is not a directory that only this user can access", dir), err)
+	}
+	return dir, nil
 }
 
 // describe adds what the launcher and other children must know about this one.

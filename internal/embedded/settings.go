@@ -2,7 +2,7 @@
 // what it has, such as its data source and handlers, and this package derives the configuration.
 // README.md specifies the protocol.
 //
-// settings.go has the parent's messages, and output.go the child's. configure.go, workers.go and kafka.go
+// settings.go has the parent's messages, and output.go the child's. configure.go, options.go, workers.go and kafka.go
 // derive the configuration. child.go runs the daemon, signals.go wakes it, shutdown.go has the wait of its stop, and await.go serves a test.
 // The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded
@@ -25,6 +25,9 @@ const (
 // Settings is the first message of the parent.
 type Settings struct {
 	Mode string `json:"mode"`
+	// Client is "python" or "node", and empty for Spring. Only those two have Options.
+	Client  string  `json:"client"`
+	Options Options `json:"options"`
 	// Database is required, except that DSN can replace it with a native URL.
 	Database Database `json:"database"`
 	DSN      string   `json:"dsn"`

@@ -16,11 +16,14 @@ const (
 
 func (c *configurer) setShutdownWait() {
 	wait, ok := c.Properties[shutdownWaitProperty]
+	if c.Options.ShutdownWait != "" {
+		wait, ok = c.Options.ShutdownWait, true
+	}
 	if d, err := time.ParseDuration(wait); err == nil && d == 0 {
 		wait = "none"
 	}
 	if ok {
-		c.draft.From("outrider.tasks.shutdown-wait").Map("relay").Set("soft_timeout", wait)
+		c.draft.From(c.advice("outrider.tasks.shutdown-wait", c.option("shutdown_wait"))).Map("relay").Set("soft_timeout", wait)
 	}
 }
 
@@ -52,7 +55,7 @@ func (c *child) hasStoppedTasks() bool {
 // a task whose handler the parent still lets run. The parent then refuses tasks until its next child starts,
 // so a worker that is replaced within this child, before a stop, must not ask.
 func (c *child) interrupt(ctx context.Context) (asked bool) {
-	asked = c.parentInterrupts() && (ctx.Err() != nil || c.hasStoppedTasks())
+	asked = c.parentInterrupts() && !orphaned() && (ctx.Err() != nil || c.hasStoppedTasks())
 	if asked {
 		c.out.send("interrupt", "")
 	}

@@ -42,8 +42,8 @@ func (c *child) createTables(ctx context.Context) error {
 		return err
 	}
 	needed := c.neededSets()
-	hint := "run outrider migrate up as the owner of the schema, or set outrider.embedded.username and outrider.embedded.password to that login"
-	if slices.ContainsFunc(needed, func(set migrate.Set) bool {
+	hint := "run outrider migrate up as the owner of the schema, or " + s.otherLogin() + " that login"
+	if s.Client == "" && slices.ContainsFunc(needed, func(set migrate.Set) bool {
 		return !slices.Contains(existing, set) && !slices.Contains(s.MigrationSets, set)
 	}) {
 		hint = "so that Flyway's user creates them, set " + setsProperty(s.MigrationSets, needed)
@@ -78,7 +78,7 @@ func (c *child) adviseMigration(ctx context.Context, err error, text string) err
 	file, fileErr := c.writeMigrationFile(text)
 	program, programErr := os.Executable()
 	if cmp.Or(fileErr, programErr) != nil {
-		c.log.Warn("cannot write the file for migrate up", "error", cmp.Or(fileErr, programErr), "hint", PrintFile)
+		c.log.Warn("cannot write the file for migrate up", "error", cmp.Or(fileErr, programErr), "hint", c.out.hints.fileAdvice())
 		file, program = "outrider.yaml", "outrider"
 	}
 	destinations := slices.Concat(c.config.DestinationsOf(first.Name), c.config.DestinationsOf(first.Name+config.CopiesSuffix))
@@ -126,7 +126,7 @@ func (c *child) writeMigrationFile(text string) (path string, _ error) {
 		d.Set("to", "none")
 	}
 	content := "# Only for outrider migrate up. Its destinations are placeholders, so a relay cannot use it.\n" + draft.YAML()
-	if l := c.settings.Launcher; l != nil { // its directory is private, so each start can replace the file
+	if l := c.settings.Launcher; l != nil && l.Directory != "" { // its directory is private, so each start can replace the file
 		path = filepath.Join(l.Directory, "migrate-"+notInFileName.ReplaceAllString(l.Name, "_")+".yaml")
 		return path, os.WriteFile(path, []byte(content), 0o600)
 	}
@@ -155,6 +155,9 @@ func (c *child) describeMigrations(err error) string {
 	s := c.settings
 	if s.CreateTables || errors.Is(err, errDestinationsUnprepared) || !errors.Is(err, migrate.ErrMissing) && !isDenied(err) {
 		return ""
+	}
+	if s.Client != "" {
+		return "\nIf the tables do not exist, enable " + s.option("create_tables") + ", or create the sets " + joinSets(c.neededSets()) + " with outrider migrate."
 	}
 	text, needed := "\nIf the tables do not exist, set outrider.migrations.enabled=true", c.neededSets()
 	if slices.ContainsFunc(needed, func(set migrate.Set) bool { return !slices.Contains(s.MigrationSets, set) }) {

@@ -30,7 +30,7 @@ func (c *configurer) workers() error {
 	}
 	for _, h := range unserved {
 		if h.Type == "" {
-			return errors.New("a task handler has no type; name one, or set outrider.embedded.file to the mapping of a table without types")
+			return errors.New("a task handler has no type; name one, or set " + c.advice("outrider.embedded.file", c.option("config")) + " to the mapping of a table without types")
 		}
 		c.nativeWorker().Item("types", h.Type)
 	}
@@ -133,6 +133,7 @@ func (c *configurer) addSchedules() {
 // workerProperties applies to the first worker.
 func (c *configurer) workerProperties() error {
 	w := c.draft.Items("workers")[0]
+	c.workerOptions(w)
 	return c.setProperties("worker.", func(property, key, value string) error {
 		types := len(w.Items("types"))
 		err := config.SetProperty[config.Worker](w, property, strings.TrimPrefix(key, "worker."), value)

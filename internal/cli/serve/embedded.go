@@ -32,7 +32,7 @@ func (*Embedded) Run(a *command.Invocation) (*output.Result, error) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(embeddedGCPercent)
 	}
-	if !embedded.Run(ctx, a.In, a.Out, buildinfo.Version()) {
+	if !embedded.Run(ctx, embedded.UntilOrphaned(a.Ctx, a.In), a.Out, buildinfo.Version()) {
 		return nil, &command.ExitError{Code: command.ExitFailed}
 	}
 	return nil, nil

@@ -1,0 +1,95 @@
+package embedded
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/config"
+)
+
+func nodeApplication(o Options) Settings {
+	return Settings{Mode: modePrint, Client: "node", DSN: "postgresql+asyncpg://app:p%40ss@db/shop", Tasks: application().Tasks, Options: o}
+}
+
+func TestOptionsOverrideAndCompleteTheFile(t *testing.T) {
+	s := nodeApplication(Options{To: "kafka://a:9092/{type}", Concurrency: "7", Rate: "120/m", Timeout: "90000ms", ShutdownWait: "1500ms", Retention: "86400000ms"})
+	s.FileText = "workers: [{name: mail, concurrency: 2}]\ndestinations: [{name: events, kafka: {linger: 7ms}}]"
+	c := separateRelay(t, s)
+	if w := c.Workers[0]; len(c.Workers) != 1 || w.Concurrency != 7 || w.Rate != 2 || w.Timeout != 90*time.Second {
+		t.Errorf("workers: %+v", c.Workers)
+	}
+	if d := c.Destinations[0]; d.To.String() != "{type}" || d.Kafka.Brokers[0] != "a:9092" || d.Kafka.Linger != 7*time.Millisecond || d.From != "earliest" {
+		t.Errorf("destination: %+v", d)
+	}
+	if r := c.Sources[0].Retention; r.Published != 24*time.Hour || r.Tasks.Done != 24*time.Hour || c.Relay.SoftTimeout != 1500*time.Millisecond {
+		t.Errorf("retention %+v, shutdown wait %v", r, c.Relay.SoftTimeout)
+	}
+}
+
+func TestDestinationOptionTakesEveryKindOfURL(t *testing.T) {
+	for to, want := range map[string]string{
+		"log:": "log:", "http://localhost:8080/hook": "127.0.0.1/32", "amqp://app:p%40ss@mq:5672/orders": "OUTRIDER_BROKER_PASSWORD",
+		"https://example.com/hook?token=p%40ss": "OUTRIDER_WEBHOOK_URL", "nats://n:4222/orders": "nats:",
+	} {
+		if text, all := printed(t, nodeApplication(Options{To: to}), "config"); !strings.Contains(text, want) {
+			t.Errorf("%s: want %q in:\n%s", to, want, all)
+		}
+	}
+}
+
+var springTerm = regexp.MustCompile(`outrider\.(embedded|worker|tasks|retention|destinations|migrations|print)|Spring|java `)
+
+func TestWrongOptionIsNamedAsInItsClient(t *testing.T) {
+	for want, change := range map[string]func(*Settings){
+		"the option concurrency":     func(s *Settings) { s.Options.Concurrency = "0" },
+		"the option rate":            func(s *Settings) { s.Options.Rate = "fast" },
+		"the option timeoutMs":       func(s *Settings) { s.Options.Timeout = "-1ms" },
+		"the option retentionMs":     func(s *Settings) { s.Options.Retention = "NaNms" },
+		"the option shutdown_wait":   func(s *Settings) { s.Client, s.Options.ShutdownWait = "python", "soon" },
+		"the option to":              func(s *Settings) { s.Options.To = "kafka://only-a-host" },
+		"unsupported scheme":         func(s *Settings) { s.DSN = "" },
+		"needs PostgreSQL":           func(s *Settings) { s.DSN = "sqlite:///shop.db" },
+		"there is nothing to run":    func(s *Settings) { s.Mode, s.Tasks.Handlers = modeRun, nil },
+		"destination orders: it has": func(s *Settings) { s.FileText = "destinations: [{name: orders, to: t}]" },
+	} {
+		s := nodeApplication(Options{})
+		change(&s)
+		if text, all := printed(t, s, "failed"); !strings.Contains(text, want) || springTerm.MatchString(all) {
+			t.Errorf("want %q, and nothing about Spring, in:\n%s", want, all)
+		}
+	}
+}
+
+func TestHintsNameTheClientsOptions(t *testing.T) {
+	hints := clientHints(nodeApplication(Options{}), &config.Config{Sources: make([]config.Source, 1), Workers: make([]config.Worker, 1)})
+	hints.Command = "ctl"
+	text := hints.Apply("raise the worker's timeout or max_conns; see outrider cleanup run --dry-run; add `retention: {published: 7d, discarded: 30d}` to the source")
+	if !strings.Contains(text, "raise the option timeoutMs or max_conns") || !strings.Contains(text, "add the option retentionMs") || springTerm.MatchString(text) {
+		t.Error(text)
+	}
+}
+
+func TestLauncherDirectoryMustBePrivate(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	dir, err := privateDirectory()
+	if err != nil {
+		t.Fatal(err)
+	}
+	moved := filepath.Join(os.TempDir(), "moved")
+	for _, change := range []func() error{
+		func() error { return os.Chmod(dir, 0o755) },
+		func() error { return errors.Join(os.Chmod(dir, 0o700), os.Rename(dir, moved), os.Symlink(moved, dir)) },
+	} {
+		if err := change(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := privateDirectory(); err == nil {
+			t.Error("accepted a directory that another user could read or replace")
+		}
+	}
+}
