@@ -2,15 +2,31 @@
 
 import asyncio
 from collections.abc import Iterator
+from contextlib import asynccontextmanager, nullcontext
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 from django.db import connection
+from fastapi import FastAPI
+from fastapi.testclient import TestClient
+from sqlalchemy.ext.asyncio import create_async_engine
 
 from conftest import empty_database
-from outrider import ConfigurationError, Event, Fail, Outbox, OutriderError, Retry, Task, TaskRequest, Tasks
+from outrider import (
+    AsyncOutbox,
+    ConfigurationError,
+    Event,
+    Fail,
+    Outbox,
+    OutriderError,
+    Retry,
+    Task,
+    TaskRequest,
+    Tasks,
+    run,
+)
 from outrider.testing import Delivery, FakeOutbox
 from servers import Database, new_database
 from test_outbox import TRACE
@@ -98,6 +114,39 @@ async def test_async_handler_runs_on_the_loop_of_the_test(postgres: Database) ->
         commit(postgres, Task("T"), schema="app")
         await delivery.wait_async()
     assert loops == [asyncio.get_running_loop()]
+
+
+@pytest.mark.parametrize("loop_user", ["run", "AsyncOutbox", None])
+def test_async_handler_shares_the_pool_of_a_test_client(postgres: Database, loop_user: str | None) -> None:
+    tasks, engine, calls = Tasks(), create_async_engine(postgres.sqlalchemy_url("asyncpg")), []
+
+    @tasks.handler("T")
+    async def handle() -> None:
+        calls.append(1)
+        async with engine.begin() as conn:
+            await conn.exec_driver_sql("select 1")
+
+    @asynccontextmanager
+    async def lifespan(app: FastAPI):
+        async with run("unused", tasks) if loop_user == "run" else nullcontext():
+            yield
+        await engine.dispose()
+
+    app = FastAPI(lifespan=lifespan)
+
+    @app.post("/")
+    async def enqueue() -> None:
+        async with engine.begin() as conn:
+            if loop_user == "AsyncOutbox":
+                await AsyncOutbox().add_task(conn, Task("T"))
+            else:
+                await conn.exec_driver_sql("insert into outbox_tasks (task_type) values ('T')")
+
+    with Delivery(postgres.url, tasks) as delivery, TestClient(app) as client:
+        client.post("/")
+        with nullcontext() if loop_user else pytest.raises(AssertionError, match="use async with Delivery"):
+            delivery.wait()
+    assert calls == [1]
 
 
 def test_django_connection_of_a_handler_is_closed(postgres: Database) -> None:

@@ -346,6 +346,25 @@ def test_synchronous_handler_does_not_block_the_event_loop():
     assert call_fastapi(tasks, "POST", signed("T", b""), b"")[2] == "False"
 
 
+async def test_synchronous_handlers_do_not_use_the_default_executor():
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+    tasks, all_running = Tasks(SECRET), threading.Barrier(41, timeout=60)
+    tasks.handler("T")(lambda: all_running.wait())
+    responses = asyncio.gather(*(serve(tasks, "T", str(n), {}) for n in range(40)))
+    await asyncio.to_thread(all_running.wait)
+    assert {response.status for response in await responses} == {204}
+
+
+async def test_mounted_endpoint_without_a_secret_refuses_tasks():
+    response = await serve(Tasks(), "T", "1", {})
+    assert (response.status, b"needs a secret" in response.body) == (401, True)
+
+
+def test_header_as_a_delay_names_the_right_argument():
+    with pytest.raises(TypeError, match="as retry_after"):
+        Defer(after="7")
+
+
 def test_django_handler_controls_its_transaction(postgres):
     tasks = Tasks(SECRET)
 
@@ -387,12 +406,13 @@ def test_handler_that_would_not_run_is_refused():
     def unsupported(payload: complex):
         pass
 
-    tasks = Tasks(SECRET)
+    tasks, dependency = Tasks(SECRET), fastapi.Depends(list)
     tasks.handler("Taken")(lambda: None)
     for task_type, function in (
         ("T", generator),
         ("T", extra),
         ("T", unsupported),
+        ("T", lambda payload, session=dependency: None),
         ("Taken", extra),
         (" T", print),
         ("a\n", print),

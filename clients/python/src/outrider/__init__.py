@@ -6,6 +6,7 @@ with session.begin():
     outbox.add(session, Event("order", order.id, "OrderPlaced", {"total": order.total}))
 """
 
+from ._embedded import run, run_forever
 from ._errors import (
     ConfigurationError,
     MissingTableError,
@@ -52,4 +53,6 @@ __all__ = [
     "Webhook",
     "WebhookVerifier",
     "new_id",
+    "run",
+    "run_forever",
 ]

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from importlib import metadata
 from queue import Empty, SimpleQueue
-from typing import IO, Any, cast
+from typing import IO, cast
 
 from ._errors import ConfigurationError, OutriderError
 
@@ -30,14 +30,17 @@ def _program() -> str:
 
 
 class Child:
-    def __init__(self, on_event: Callable[[dict[str, Any]], None]) -> None:
-        self._on_event = on_event
+    def __init__(self, callbacks: Mapping[str, Callable[[str], None]]) -> None:
+        """callbacks receive the text of the messages of their kind."""
+        self._callbacks = callbacks
+        self._stop_seconds = 0.0
         self._process = subprocess.Popen(
             [_program(), "embedded"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
         self._input = cast(IO[bytes], self._process.stdin)
         self._replies: SimpleQueue[tuple[str, str] | None] = SimpleQueue()  # None is the end of the output
-        threading.Thread(target=self._read, daemon=True).start()
+        self._reader = threading.Thread(target=self._read, name="outrider-output", daemon=True)
+        self._reader.start()
 
     def _read(self) -> None:
         with cast(IO[bytes], self._process.stdout) as output:
@@ -45,36 +48,49 @@ class Child:
                 kind, _, text = line.decode(errors="replace").rstrip("\r\n").partition(" ")
                 if kind in _LEVELS:
                     _log.log(_LEVELS[kind], "%s", text)
-                elif kind == "sent":
-                    self._on_event(json.loads(text))
+                elif kind in self._callbacks:
+                    self._callbacks[kind](text)
                 else:
                     self._replies.put((kind, text))
         self._replies.put(None)
 
+    def start(self, settings: Mapping[str, object]) -> None:
+        *_, (_, millis) = self.ask({**settings, "client": "python"}, "ready")
+        self._stop_seconds = int(millis) / 1000
+
     def ask(self, message: Mapping[str, object], last: str, seconds: float = 0) -> list[tuple[str, str]]:
-        """Send a message, and return the replies before the kind last. seconds is how long the request can take."""
-        with suppress(OSError):  # the output shows why the child has ended
-            self._input.write(json.dumps(message).encode() + b"\n")
+        """Send a message, and return the replies through the kind last. seconds is how long the request can take."""
+        line = json.dumps(message).encode() + b"\n"
+        with suppress(OSError, ValueError):  # the input is closed, and the output shows why the child has ended
+            self._input.write(line)
             self._input.flush()
         replies: list[tuple[str, str]] = []
         problem = "has ended"
         try:
             while reply := self._replies.get(timeout=seconds + _PATIENCE):
+                replies.append(reply)
                 if reply[0] == last:
                     return replies
-                replies.append(reply)
         except Empty:
             self._process.kill()
             problem = "did not respond, and was killed"
         self._replies.put(None)
+        raise OutriderError(self._describe_end(problem, replies))
+
+    def await_end(self) -> str:
+        """Wait until the child has ended, and return the reason."""
+        return self._describe_end("has ended", list(iter(self._replies.get, None)))
+
+    def _describe_end(self, problem: str, replies: list[tuple[str, str]]) -> str:
         output = "".join(f"\n{kind} {text}".replace("\nfailed ", "\n") for kind, text in replies)
-        raise OutriderError(f"outrider embedded {problem} (exit status {self._process.wait()}){output}")
+        return f"outrider embedded {problem} (exit status {self._process.wait()}){output}"
 
     def stop(self) -> None:
+        if os.name == "posix":  # a forked process can keep the input open
+            self._process.terminate()
         with suppress(OSError):
             self._input.close()
-        try:
-            self._process.wait(_PATIENCE)
-        except subprocess.TimeoutExpired:
+        self._reader.join(self._stop_seconds + _PATIENCE)
+        if self._reader.is_alive():
             self._process.kill()
-            self._process.wait()
+        self._process.wait()

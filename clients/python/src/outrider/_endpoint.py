@@ -29,6 +29,9 @@ def _text(status: int, message: str, *headers: tuple[str, str], media: str = "te
     return Response(status, [*standard, ("x-content-type-options", "nosniff"), *headers], body)
 
 
+INTERRUPTED = _text(503, "the application's shutdown interrupted the task", ("outrider-refusal", "interrupted"))
+
+
 def _respond(outcome: Outcome) -> Response:
     if outcome.kind == "complete":
         result = outcome.message[:_MAX_RESULT].encode(errors="replace")[:_MAX_RESULT].decode(errors="ignore")

@@ -6,6 +6,7 @@ import math
 import re
 import typing
 from collections.abc import Awaitable, Callable, Mapping
+from contextvars import copy_context
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any, Literal
@@ -15,6 +16,9 @@ from ._errors import ConfigurationError
 from ._rows import DEFAULT_CONTENT_TYPE
 from ._schedules import Schedule
 from ._tracing import continued_trace
+
+if typing.TYPE_CHECKING:
+    import asyncio
 
 _log = logging.getLogger("outrider")
 
@@ -49,6 +53,8 @@ class TaskRequest:
 
 
 def _seconds(after: timedelta | float) -> int:
+    if isinstance(after, str):
+        raise TypeError("after takes seconds or a timedelta; pass a Retry-After header as retry_after")
     seconds = after.total_seconds() if isinstance(after, timedelta) else after
     if seconds > _MAX_DELAY:
         raise ValueError("the delay exceeds the limit of 30 days")
@@ -161,6 +167,8 @@ class Handler:
             for position, parameter in enumerate(inspect.signature(function).parameters.values()):
                 if parameter.kind is parameter.POSITIONAL_ONLY:
                     raise TypeError(f"{parameter.name} is positional-only")
+                if type(parameter.default).__module__ == "fastapi.params":
+                    raise TypeError(f"FastAPI does not provide {parameter.name} to a task; create it in the handler")
                 if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
                     continue
                 has_payload = any(self._arguments.values())
@@ -200,7 +208,6 @@ class Handler:
 
     async def run_async(self, request: TaskRequest) -> Outcome:
         """Run an async handler on this event loop, or another handler in a thread."""
-        import asyncio  # slow to import, and not needed by synchronous applications
 
         def call() -> object:
             try:
@@ -210,7 +217,7 @@ class Handler:
 
         with continued_trace(request.headers):
             try:
-                result = call() if self.is_async else await asyncio.to_thread(call)
+                result = call() if self.is_async else await in_new_thread(call)
                 while inspect.isawaitable(result):
                     result = await result
             except Exception as error:
@@ -225,6 +232,17 @@ def _annotation(function: Callable[..., object], parameter: inspect.Parameter) -
     holder = type("Holder", (), {"__annotations__": {"value": parameter.annotation}})
     target = inspect.unwrap(getattr(function, "func", function))  # func: a functools.partial
     return typing.get_type_hints(holder, getattr(target, "__globals__", {}), {})["value"]
+
+
+def in_new_thread(function: Callable[[], object]) -> "asyncio.Future[object]":
+    """Unlike asyncio.to_thread, leave the loop's few threads to the application, whose name lookups need them."""
+    import asyncio  # slow to import, and not needed by synchronous applications
+    from concurrent.futures import ThreadPoolExecutor
+
+    executor = ThreadPoolExecutor(1, "outrider")
+    result = executor.submit(copy_context().run, function)
+    executor.shutdown(wait=False)
+    return asyncio.wrap_future(result)
 
 
 async def await_value(awaitable: Awaitable[object]) -> object:

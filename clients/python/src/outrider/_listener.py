@@ -1,54 +1,96 @@
-"""A private endpoint for a test's tasks, on a loopback port and with a generated secret."""
+"""The private endpoint of a child process, on a loopback port and with a generated secret."""
 
 import base64
 import secrets
-import sys
+import socket
 import threading
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler
-from socketserver import ThreadingTCPServer
+from collections.abc import Awaitable
+from contextlib import suppress
+from io import BufferedIOBase, BytesIO
+from socketserver import StreamRequestHandler, ThreadingTCPServer
 
-from ._endpoint import Endpoint
-from ._signatures import Keys, wire_headers
+from . import _django_connections
+from ._endpoint import INTERRUPTED, Endpoint, Response, content_length
+from ._loops import Interrupter, Wait
+from ._signatures import Keys
 from ._tasks import Tasks
 
-
-class _Server(ThreadingTCPServer):
-    daemon_threads = True
-    request_queue_size = 128
+_MAX_HEAD = 1 << 20  # bytes
 
 
-def _close_django_connections() -> None:
-    """A connection that this thread leaves open would keep Django from dropping its test database."""
-    if "django.db" in sys.modules and sys.modules["django.conf"].settings.configured:
-        sys.modules["django.db"].connections.close_all()
+def _read_request(stream: BufferedIOBase, max_body: int) -> tuple[str, dict[str, bytes], bytes]:
+    """Read the HTTP that the child sends, whose bodies have a length. http.server would refuse over 100 headers."""
+    method = stream.readline(_MAX_HEAD).partition(b" ")[0].decode("latin-1")
+    headers, allowed = {}, _MAX_HEAD
+    while (line := stream.readline(allowed)) != b"\r\n":
+        if not line:
+            raise EOFError
+        allowed -= len(line)
+        name, _, value = line.partition(b":")
+        headers[name.decode("latin-1").lower()] = value.strip()
+    body, unread = b"", content_length(headers) or 0
+    while unread:  # more than once only to skip a body that the endpoint refuses
+        body = stream.read(min(unread, max_body))
+        if not body:
+            raise EOFError
+        unread -= len(body)
+    return method, headers, body
 
 
-@contextmanager
-def listen(tasks: Tasks, wait: Callable[[Awaitable[object]], object]) -> Iterator[dict[str, object]]:
-    """Serve each request in a thread, and yield the child's settings for the endpoint. wait runs an async handler."""
-    secret = "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
-    endpoint = Endpoint(Keys(secret), tasks._handlers, tasks._endpoint.max_body)
+def _encode(response: Response) -> bytes:
+    headers = "".join(f"{name}: {value}\r\n" for name, value in response.headers)
+    return f"HTTP/1.1 {response.status} \r\n{headers}\r\n".encode() + response.body
 
-    class Request(BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            try:
-                response = endpoint.serve(self.command, wire_headers(self.headers.items()), self.rfile.read, wait)
-            finally:
-                _close_django_connections()
-            self.send_response_only(response.status)
-            for name, value in response.headers:
-                self.send_header(name, value)
-            self.end_headers()
-            self.wfile.write(response.body)
 
-        do_OPTIONS = do_POST
+class _Connection(StreamRequestHandler):
+    disable_nagle_algorithm = True
+    server: "Listener"
 
-    with _Server(("127.0.0.1", 0), Request) as server:
-        threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
+    def handle(self) -> None:
         try:
-            handlers = [{"type": name} for name in tasks._handlers]
-            yield {"url": f"http://127.0.0.1:{server.server_address[1]}/", "secret": secret, "handlers": handlers}
+            with suppress(EOFError, ConnectionError):
+                while True:
+                    self.wfile.write(_encode(self.server.answer(self.rfile)))
         finally:
-            server.shutdown()
+            _django_connections.close()
+
+
+class Listener(ThreadingTCPServer):
+    """Serves each connection in a thread, which runs the synchronous handlers. wait runs the async ones."""
+
+    daemon_threads = True
+    request_queue_size = socket.SOMAXCONN
+
+    def __init__(self, tasks: Tasks, wait: Wait) -> None:
+        super().__init__(("127.0.0.1", 0), _Connection)
+        secret = "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
+        handlers = [{"type": name, **handler.schedule} for name, handler in tasks._handlers.items()]
+        self.settings = {"url": f"http://127.0.0.1:{self.server_address[1]}/", "secret": secret, "handlers": handlers}
+        self.interrupter = Interrupter()
+        self._endpoint = Endpoint(Keys(secret), tasks._handlers, tasks._endpoint.max_body)
+        self._wait = wait
+        self._closed = False
+        threading.Thread(target=self._accept, name="outrider-listener", daemon=True).start()
+
+    def _accept(self) -> None:
+        with self:
+            while not self._closed:
+                self.handle_request()  # serve_forever would poll
+
+    def close(self) -> None:
+        self.interrupter.interrupt()
+        address = self.socket.getsockname()
+        self._closed = True
+        with suppress(OSError):
+            socket.create_connection(address, timeout=1).close()  # wakes _accept
+
+    def answer(self, stream: BufferedIOBase) -> Response:
+        method, headers, body = _read_request(stream, self._endpoint.max_body)
+        if self.interrupter.interrupted:
+            return INTERRUPTED
+        with _django_connections.as_request():
+            response = self._endpoint.serve(method, headers, BytesIO(body).read, self._run_async)
+        return INTERRUPTED if self.interrupter.interrupted and response.status == 500 else response
+
+    def _run_async(self, handler: Awaitable[object]) -> object:
+        return self._wait(_django_connections.as_async_request(self.interrupter.run(handler)))

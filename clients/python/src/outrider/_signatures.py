@@ -117,6 +117,16 @@ class Keys:
             raise SignatureError("the signature does not match; compare the secret with Outrider's http.secrets")
 
 
+class NoKeys(Keys):
+    """Refuses every request."""
+
+    def __init__(self) -> None:
+        pass
+
+    def _verify(self, headers: Mapping[str, bytes], signature_header: str, message: bytes) -> None:
+        raise SignatureError("a mounted endpoint needs a secret; pass the one in Outrider's http.secrets to Tasks")
+
+
 @dataclass(frozen=True, slots=True)
 class Webhook:
     """The signed parts of an event request. The signature does not cover other headers, such as Outrider-Type."""

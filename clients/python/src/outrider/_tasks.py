@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from datetime import timedelta
+from types import EllipsisType
 from typing import TypeVar
 
 from ._asgi import AsgiApplication
@@ -10,7 +11,7 @@ from ._errors import ConfigurationError
 from ._handlers import Handler
 from ._rows import NOT_A_HEADER_VALUE
 from ._schedules import schedule
-from ._signatures import Keys
+from ._signatures import Keys, NoKeys
 from ._wsgi import WsgiApplication
 
 _Function = TypeVar("_Function", bound=Callable[..., object])
@@ -19,14 +20,15 @@ _Function = TypeVar("_Function", bound=Callable[..., object])
 class Tasks:
     """Verifies a worker's requests, and calls the handler for each task's type.
 
-    secrets are the worker's http.secrets; give several while you rotate them. max_body is in bytes.
+    secrets are the worker's http.secrets; give several while you rotate them. Only a mounted endpoint needs them.
+    max_body is in bytes.
     """
 
-    def __init__(self, secrets: str | Iterable[str], *, max_body: int = 1 << 20) -> None:
+    def __init__(self, secrets: str | Iterable[str] | EllipsisType = ..., *, max_body: int = 1 << 20) -> None:
         if max_body < 1:
             raise ConfigurationError("max_body must be positive")
         self._handlers: dict[str, Handler] = {}
-        self._endpoint = Endpoint(Keys(secrets), self._handlers, max_body)
+        self._endpoint = Endpoint(NoKeys() if secrets is ... else Keys(secrets), self._handlers, max_body)
         self.asgi = AsgiApplication(self._endpoint)
         """The endpoint for FastAPI or Starlette. It runs synchronous handlers in threads."""
         self.wsgi = WsgiApplication(self._endpoint)
@@ -42,7 +44,7 @@ class Tasks:
         Returning completes the task, and a returned string is stored as its result. Raise Retry, Snooze, Defer,
         HoldType or Fail for the other outcomes. Any other exception is a retry.
 
-        cron or every makes the task recur, with an empty payload, if the worker has endpoint_schedules: true.
+        cron or every makes the task recur, with an empty payload. A separate worker needs endpoint_schedules: true.
         cron has five fields, or six with seconds first. zone is its IANA time zone, by default UTC.
         A cron of "-" turns the schedule off.
         """

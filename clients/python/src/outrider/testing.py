@@ -2,28 +2,30 @@
 
 import asyncio
 import base64
-import sys
+import json
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, fields, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar
 from uuid import UUID
 
-from . import _payloads
+from . import _fixtures, _payloads
 from ._changes import Change
 from ._child import Child
 from ._drivers import async_driver, driver
-from ._handlers import Handler, Outcome, TaskRequest, await_value, wait_in_new_loop
+from ._handlers import Handler, Outcome, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
-from ._listener import listen
+from ._listener import Listener
 from ._lookup import Lookup, TaskStatus
+from ._loops import Wait, wait_on
 from ._messages import Limits, Task
 from ._outbox import AsyncOutbox, BaseOutbox, Outbox
 from ._rows import Row
 from ._sql import EPOCH, InsertBuilder, Syntax, Table
 from ._tasks import Tasks
+from ._test_loop import ApplicationLoop, wait_in_thread
 
 __all__ = [
     "Delivery",
@@ -347,16 +349,7 @@ def _attempt(
 def run_task(tasks: Tasks, task: Task | EnqueuedTask, *, attempt: int = 1, max_attempts: int | None = None) -> Outcome:
     """Call the task's handler once, with the payload encoded and decoded as in production."""
     handler, request = _attempt(tasks, task, attempt, max_attempts)
-    return handler.run(request, _wait_in_thread)
-
-
-def _wait_in_thread(awaitable: Awaitable[object]) -> object:
-    if "django.db" not in sys.modules:
-        return wait_in_new_loop(awaitable)
-    # As in the view, the handler's queries then run in this thread, and thus in the test's transaction.
-    from .django import _wait
-
-    return _wait(awaitable)
+    return handler.run(request, wait_in_thread)
 
 
 async def run_task_async(
@@ -372,7 +365,8 @@ class Delivery:
 
     Committed tasks reach their handlers, and committed events are recorded in the list events.
     The binary is OUTRIDER_BIN, or else that of the package outrider-bin. It creates missing event and task tables.
-    With async with, async handlers run on the test's event loop.
+    With async with, async handlers run on the test's event loop. Otherwise, they run on the loop of another thread
+    that uses outrider.run or AsyncOutbox inside the block, as under FastAPI's TestClient, or else on a new loop.
     """
 
     def __init__(
@@ -390,6 +384,7 @@ class Delivery:
         """
         self.events: list[EnqueuedEvent] = []
         self._tasks = tasks
+        self._loop = ApplicationLoop()
         self._settings: dict[str, object] = {
             "mode": "test",
             "dsn": dsn,
@@ -405,7 +400,10 @@ class Delivery:
         Raise AssertionError, which names the rows, if any has failed or remains after the timeout.
         """
         __tracebackhide__ = True
-        if rows := self._child.ask({"await_ms": round(timeout * 1000)}, "settled", timeout):
+        self._loop.test_waits.set()
+        *rows, _ = self._child.ask({"await_ms": round(timeout * 1000)}, "settled", timeout)
+        self._loop.test_waits.clear()
+        if rows:
             problem = f"did not finish in {timeout} s" if "remaining" in dict(rows) else "failed"
             raise AssertionError(f"delivery {problem}:" + "".join(f"\n  {text}" for _, text in rows))
 
@@ -414,32 +412,32 @@ class Delivery:
         await asyncio.to_thread(self.wait, timeout)
 
     def __enter__(self) -> "Delivery":
-        return self._start(_wait_in_thread)
+        return self._start(self._loop.wait)
 
     def __exit__(self, *error: object) -> None:
         self._running.close()
 
     async def __aenter__(self) -> "Delivery":
-        loop = asyncio.get_running_loop()
-        return await asyncio.to_thread(
-            self._start, lambda awaitable: asyncio.run_coroutine_threadsafe(await_value(awaitable), loop).result()
-        )
+        return await asyncio.to_thread(self._start, wait_on(asyncio.get_running_loop()))
 
     async def __aexit__(self, *error: object) -> None:
         await asyncio.to_thread(self._running.close)
 
-    def _start(self, wait: Callable[[Awaitable[object]], object]) -> "Delivery":
+    def _start(self, wait: Wait) -> "Delivery":
         with ExitStack() as stack:
-            endpoint = stack.enter_context(listen(self._tasks, wait)) if self._tasks else None
-            self._child = Child(self._record)
+            endpoint = stack.enter_context(closing(Listener(self._tasks, wait))).settings if self._tasks else None
+            self._child = Child({"sent": self._record})
             stack.callback(self._child.stop)
-            self._child.ask(self._settings | {"tasks": endpoint}, "ready")
+            self._child.start(self._settings | {"tasks": endpoint})
             self._child.ask({"await_ms": 2000, "begin": True}, "settled")  # for the rows of earlier tests
             self.events.clear()
+            _fixtures.active.append(self._loop.adopt)
+            stack.callback(_fixtures.active.remove, self._loop.adopt)
             self._running = stack.pop_all()
         return self
 
-    def _record(self, sent: dict[str, Any]) -> None:
+    def _record(self, text: str) -> None:
+        sent = json.loads(text)
         headers = sent.get("headers", {}) | ({"traceparent": sent["traceparent"]} if "traceparent" in sent else {})
         body = base64.b64decode(sent["payload_base64"]) or None
         common = sent["id"], sent["type"], body, sent["content_type"], _payloads.to_json(headers), None

@@ -1,0 +1,138 @@
+"""Embedded mode. asyncio and the listener are imported late, because enqueueing needs neither."""
+
+import os
+import signal
+import time
+from contextlib import ExitStack, suppress
+from datetime import timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from . import _fixtures
+from ._errors import ConfigurationError
+from ._handlers import in_new_thread
+from ._tasks import Tasks
+
+if TYPE_CHECKING:
+    from ._loops import Wait
+
+
+def run(
+    database: str,
+    tasks: Tasks | None = None,
+    *,
+    to: str | None = None,
+    concurrency: int | None = None,
+    rate: str | float | None = None,
+    timeout: timedelta | float | None = None,
+    shutdown_wait: timedelta | float | None = None,
+    retention: timedelta | float | None = None,
+    create_tables: bool = False,
+    config: str | os.PathLike[str] | None = None,
+) -> "Embedded":
+    """Run the tasks and deliver the events during an async with or with block, through a child process.
+
+    database and to are the URLs of the database and of the events' destination. rate is in tasks per second, or as
+    in "100/m". Durations are in seconds. config is the path of a configuration file, which the options override.
+
+    Async handlers run on the loop of an async with block, or else share a private one. Other handlers run in threads.
+    Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
+    shutdown_wait to finish, and then cancels the async ones. Inside a testing.Delivery, the block starts nothing.
+    """
+    options = {
+        "to": to,
+        "concurrency": concurrency,
+        "rate": rate,
+        "timeout": _duration(timeout),
+        "shutdown_wait": _duration(shutdown_wait),
+        "retention": _duration(retention),
+    }
+    settings: dict[str, object] = {
+        "mode": "run",
+        "dsn": database,
+        "create_tables": bool(create_tables),
+        "options": {name: str(value) for name, value in options.items() if value is not None},
+        "launcher": {"name": Path.cwd().name or "app"},
+        "properties": {"embedded.interrupts": "true"},
+    }
+    if config is not None:
+        try:
+            settings |= {"file_name": os.fspath(config), "file_text": Path(config).read_text(encoding="utf-8")}
+        except (OSError, UnicodeError) as error:
+            raise ConfigurationError(f"cannot read config: {error}") from error
+    return Embedded(settings, tasks)
+
+
+def run_forever(database: str, tasks: Tasks | None = None, **options: Any) -> None:
+    """Like run, but block until SIGTERM or SIGINT, and return after a graceful stop. Call it in the main thread."""
+    owner, stopping = os.getpid(), False
+
+    def stop(number: int, _: object) -> None:
+        nonlocal stopping
+        if os.getpid() != owner:  # a handler has forked
+            signal.signal(number, signal.SIG_DFL)
+            signal.raise_signal(number)
+        elif not stopping:  # a wrapper can forward a signal that the process group has also received
+            stopping = True
+            raise KeyboardInterrupt
+
+    with suppress(KeyboardInterrupt), ExitStack() as stack:
+        for number in signal.SIGTERM, signal.SIGINT:
+            previous = signal.signal(number, stop)
+            stack.callback(signal.signal, number, previous)
+        with run(database, tasks, **options):
+            while True:
+                time.sleep(1)
+
+
+def _duration(value: timedelta | float | None) -> str | None:
+    seconds = value.total_seconds() if isinstance(value, timedelta) else value
+    return f"{seconds * 1000:.0f}ms" if isinstance(seconds, int | float) else seconds
+
+
+class Embedded:
+    """The context manager that run returns."""
+
+    def __init__(self, settings: dict[str, object], tasks: Tasks | None) -> None:
+        self._settings = settings
+        self._tasks = tasks
+        self._running = ExitStack()
+
+    def _start(self, wait: "Wait | None") -> None:
+        from ._supervisor import supervise
+
+        self._owner = os.getpid()
+        if not _fixtures.active:
+            self._running = supervise(self._settings, self._tasks, wait)
+
+    def __enter__(self) -> None:
+        import asyncio
+
+        with suppress(RuntimeError):  # no loop is running
+            asyncio.get_running_loop()
+            raise ConfigurationError("on an event loop, use async with outrider.run(...)")
+        self._start(None)
+
+    def __exit__(self, *error: object) -> None:
+        if os.getpid() == self._owner:  # a forked process must not stop its parent's child
+            self._running.close()
+
+    async def __aenter__(self) -> None:
+        import asyncio
+
+        from ._loops import wait_on
+
+        _fixtures.announce_loop()
+        wait = wait_on(asyncio.get_running_loop())
+        starting = in_new_thread(lambda: self._start(wait))
+        try:
+            await asyncio.shield(starting)
+        except asyncio.CancelledError:
+            await asyncio.wait([starting])
+            await self.__aexit__()
+            raise
+
+    async def __aexit__(self, *error: object) -> None:
+        import asyncio
+
+        await asyncio.shield(in_new_thread(self.__exit__))

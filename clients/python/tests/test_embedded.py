@@ -1,0 +1,169 @@
+"""Embedded mode, with the outrider binary."""
+
+import asyncio
+import logging
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+from datetime import timedelta
+from pathlib import Path
+from queue import SimpleQueue
+
+import pytest
+from asgiref.sync import sync_to_async
+from django.db import connection
+
+import outrider
+from conftest import empty_database
+from outrider import ConfigurationError, OutriderError, Task, Tasks
+from servers import new_database
+from test_delivery import commit
+
+PATIENCE = 60
+
+
+@pytest.fixture(scope="module")
+def migrated(databases):
+    with new_database(empty_database(databases, "postgres").server) as database:
+        database.migrate("--set", "stream,tasks,ops")
+        yield database
+
+
+@pytest.fixture
+def database(migrated, monkeypatch, tmp_path):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))  # for the launcher
+    migrated.run("delete from outbox_tasks")
+    return migrated
+
+
+@pytest.fixture
+def children(database, monkeypatch):
+    started, popen = [], subprocess.Popen
+
+    def record(*args, **options):
+        started.append(popen(*args, **options))
+        return started[-1]
+
+    monkeypatch.setattr(subprocess, "Popen", record)
+    return started
+
+
+async def test_stop_cancels_handlers_after_the_wait_and_begins_no_task(database):
+    tasks, started = Tasks(), asyncio.Queue()
+
+    @tasks.handler("T")
+    async def handle(name: str):
+        started.put_nowait(asyncio.get_running_loop())
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            if name == "raises":
+                raise
+
+    async with outrider.run(database.sqlalchemy_url("asyncpg"), tasks, concurrency=2, shutdown_wait=0.05):
+        commit(database, Task("T", "returns"), Task("T", "raises"), Task("T", "waits"))
+        for _ in range(2):
+            assert await asyncio.wait_for(started.get(), PATIENCE) is asyncio.get_running_loop()
+    assert started.empty()
+    rows = database.run("select status, attempts from outbox_tasks order by id")
+    assert (rows[0][0], rows[1:]) == ("DONE", [("PENDING", 0)] * 2)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_each_handler_has_a_thread_and_a_django_connection(database, is_async):
+    tasks, all_running, opened = Tasks(), threading.Barrier(4, timeout=PATIENCE), []
+
+    def handle():
+        opened.append(connection.cursor().connection)
+        all_running.wait()
+
+    tasks.handler("T")(sync_to_async(handle) if is_async else handle)
+    with outrider.run(database.url, tasks, concurrency=3):
+        commit(database, *[Task("T")] * 3)
+        all_running.wait()
+    assert [conn.closed for conn in set(opened)] == [True] * 3
+    assert database.run("select distinct status from outbox_tasks") == [("DONE",)]
+
+
+def test_dead_child_is_replaced(database, children, caplog):
+    tasks, ran = Tasks(), threading.Event()
+    tasks.handler("T")(ran.set)
+    with outrider.run(database.url, tasks):
+        children[0].kill()
+        commit(database, Task("T"))
+        assert ran.wait(PATIENCE)
+    assert [child.returncode for child in children] == [-signal.SIGKILL, 0]
+    assert "starting Outrider again: outrider embedded has ended (exit status -9)" in caplog.text
+
+
+async def test_canceled_start_leaves_no_child(database, children):
+    starting = asyncio.ensure_future(outrider.run(database.url, to="log:").__aenter__())
+    await asyncio.sleep(0)
+    starting.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await starting
+    assert [child.returncode for child in children] == [0]
+
+
+def test_schedule_and_launcher(database, caplog):
+    caplog.set_level(logging.INFO, "outrider")
+    tasks, ran = Tasks(), threading.Event()
+    tasks.handler("Tick", every=timedelta(seconds=1))(ran.set)
+    tasks.handler("Off", cron="-")(ran.clear)
+    with outrider.run(database.url, tasks, rate="600/m", timeout=5, retention=timedelta(days=7)):
+        assert ran.wait(PATIENCE)
+        launcher = re.search(r"/\S+/outriderctl-[\w-]+", caplog.text)[0]
+        assert "tasks" in subprocess.run([launcher, "status"], capture_output=True, text=True).stdout
+
+
+def test_oversized_task_fails_only_itself(database):
+    tasks, seen = Tasks(max_body=100), SimpleQueue()
+    tasks.handler("T")(lambda payload: seen.put(payload))
+    with outrider.run(database.url, tasks, concurrency=1):
+        commit(database, Task("T", "x" * 500_000), Task("T", "small"))
+        assert seen.get(timeout=PATIENCE) == "small"
+    assert database.run("select status from outbox_tasks order by id") == [("FAILED",), ("DONE",)]
+
+
+@pytest.mark.parametrize("option", [{"concurrency": -1}, {"rate": "fast"}, {"timeout": "soon"}, {"config": "absent"}])
+def test_wrong_option_fails_the_start(database, option):
+    tasks = Tasks()
+    tasks.handler("T")(lambda: None)
+    with pytest.raises(OutriderError, match=next(iter(option))), outrider.run(database.url, tasks, **option):
+        pass
+
+
+async def test_plain_block_is_refused_on_a_loop():
+    with pytest.raises(ConfigurationError, match="async with"), outrider.run("unused"):
+        pass
+
+
+WORKER = """
+import os, sys, outrider
+tasks = outrider.Tasks()
+
+@tasks.handler("T")
+def handle():
+    if os.fork() == 0:  # keeps the child's input open
+        os.read(0, 1)
+        os._exit(0)
+    print("forked", flush=True)
+
+outrider.run_forever(sys.argv[1], tasks, shutdown_wait=1)
+"""
+
+
+@pytest.mark.parametrize(("number", "status"), [(signal.SIGTERM, 0), (signal.SIGINT, 0), (signal.SIGKILL, -9)])
+def test_child_ends_with_a_worker_that_has_forked(database, number, status):
+    commit(database, Task("T"))
+    command = [sys.executable, "-c", WORKER, database.url]
+    env = os.environ | {"PYTHONPATH": str(Path(outrider.__file__).parents[1])}
+    others = "select 1 from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()"
+    with subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as worker:
+        assert worker.stdout.readline() == b"forked\n"
+        worker.send_signal(number)
+        assert worker.wait(PATIENCE) == status
+        assert any(not database.run("select pg_sleep(0.05)", others) for _ in range(20 * PATIENCE))
