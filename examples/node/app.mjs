@@ -5,7 +5,7 @@ import { handlers, placeOrder, writeDocument } from "./shop.mjs";
 const secrets = process.env.WEBHOOK_SECRET;
 const app = express();
 
-// Signatures cover the raw body, so these routes precede the body parser.
+// Signatures cover the raw body, so these routes precede the body parser. They must also precede cors(), which answers OPTIONS.
 app.all("/tasks", toExpress(taskEndpoint({ secrets, handlers })));
 app.post("/events", toExpress(webhookEndpoint({ secrets, handler: writeDocument.bind(null, "invoice") })));
 app.use(express.text({ type: () => true }));

@@ -1,16 +1,29 @@
-import { createServer } from "node:http";
-import { Outbox, taskEndpoint, toExpress } from "@outrider-dev/client";
+import { once } from "node:events";
+import { Outbox, start } from "@outrider-dev/client";
+import express from "express";
 import pg from "pg";
 
-const endpoint = taskEndpoint({
-  secrets: process.env.WEBHOOK_SECRET,
-  handlers: { Greet: ({ payload }) => console.log("Hello,", payload) },
-});
-createServer(toExpress(endpoint)).listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
+const database = process.env.DATABASE_URL;
+const pool = new pg.Pool({ connectionString: database }).on("error", console.error);
+const outbox = new Outbox();
 
-const client = new pg.Client(process.env.OUTRIDER_DB);
-await client.connect();
-await client.query("begin");
-await new Outbox().enqueueTask(client, { type: "Greet", payload: { name: "Ada" } });
-await client.query("commit");
-await client.end();
+const app = express().post("/sites/:name", async (request, response) => {
+  const tx = await pool.connect();
+  try {
+    await tx.query("begin");
+    await outbox.enqueueTask(tx, { type: "Classify", payload: { name: request.params.name } });
+    await tx.query("commit");
+    response.sendStatus(204);
+  } finally {
+    tx.release(!response.headersSent); // rolls back after an error
+  }
+});
+
+/** @type {import("@outrider-dev/client").TaskHandlers<{ Classify: { name: string } }>} */
+const handlers = { Classify: ({ payload }) => console.log("classified", payload.name) };
+const worker = await start({ database, handlers, concurrency: 10, createTables: true });
+const server = app.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
+
+await Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]);
+await Promise.all([worker.stop(), once(server.close(), "close")]);
+process.exit();

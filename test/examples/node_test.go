@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"net/http"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -15,14 +16,15 @@ func TestNode(t *testing.T) {
 	deploy(t, installNode(t), testdb.Postgres).checkShop("/tasks", "node", "app.mjs")
 }
 
-// TestNodeCommand follows the first section of the guide with the packaged command.
+// TestNodeCommand runs a task of the shop with the packaged command.
 func TestNodeCommand(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, installNode(t), testdb.Postgres)
 	command := filepath.Join(d.dir, "node_modules/.bin/outrider")
 	d.expectExit(2, d.start(command, "--no-such-flag"))
 	d.expectExit(0, d.start("npx", "--offline", "outrider", "migrate", "up", "--set", "all"))
-	d.startApplication("node", "hello.mjs")
+	d.startApplication("node", "app.mjs")
+	d.post(http.StatusNoContent, "/orders", "acme")
 	relay := d.start(command, "dev", "--task-url", "http://"+d.address+"/tasks")
 	defer func() { // SIGKILL would not reach the binary
 		d.must(relay.Process.Signal(syscall.SIGTERM))

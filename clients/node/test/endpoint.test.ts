@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { createServer, type IncomingMessage, request as httpRequest, type RequestListener } from "node:http";
+import { createServer, type IncomingMessage, request as httpRequest, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import express from "express";
@@ -96,6 +96,17 @@ test("a handler keeps its ID and unique key after the worker has disconnected", 
   steps.emit("end");
   await once(steps, "answered");
   assert.deepEqual([await send("first"), await send("replacement")], [204, 204]);
+});
+
+test("a closing server completes its task, and does not keep the connection for another", async (t) => {
+  const server: Server = express().all("/", toExpress(endpoint({ Open: () => undefined, Close: () => void server.close() }))).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+  for (const [type, connection] of [["Open", "keep-alive"], ["Close", "close"]] as const) {
+    const response = await fetch(taskRequest({ url, type }));
+    assert.deepEqual([response.status, response.headers.get("connection")], [204, connection]);
+  }
 });
 
 test("inherited properties are not handlers", async () => {

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { HoldType, type TaskHandlers } from "../src/index.js";
+import { drizzle } from "drizzle-orm/node-postgres";
+import { HoldType, Inbox, type TaskHandlers } from "../src/index.js";
 import { runTask } from "../src/testing/index.js";
+import { Database, missing } from "./database.js";
 
 const read = (path: string) => readFileSync(join(__dirname, "../../../..", path), "utf8").replace(/^ +/gm, "");
 
@@ -33,4 +35,23 @@ test("the guide's handler passes on a 429", async (t) => {
     t.mock.method(globalThis, "fetch", () => Promise.resolve(new Response("x", init)));
     assert.deepEqual(await runTask(handlers, { type: "Classify" }), expected);
   }
+});
+
+test("the guide's consumer applies a duplicate once", { skip: missing("postgres") }, async (t) => {
+  const database = new Database("postgres");
+  await database.create();
+  const db = drizzle(database.url);
+  t.after(() => db.$client.end().then(() => database.drop()));
+  const invoices: unknown[] = [];
+  const writeInvoice = (_tx: unknown, order: unknown) => invoices.push(order);
+  const record = { message: { headers: { id: Buffer.from("17") }, value: Buffer.from('{"total":7}') } };
+  const consumer = { run: ({ eachMessage }: { eachMessage(next: typeof record): Promise<void> }) => eachMessage(record).then(() => eachMessage(record)) };
+  await consumer.run({
+    async eachMessage({ message }) {
+      const id = message.headers.id.toString();
+      const order = JSON.parse(message.value.toString());
+      await db.transaction((tx) => new Inbox().once(tx, "billing", id, () => writeInvoice(tx, order)));
+    },
+  });
+  assert.deepEqual(invoices, [{ total: 7 }]);
 });

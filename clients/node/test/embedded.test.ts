@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { type ChildProcess, execFile, fork } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { EventEmitter, once } from "node:events";
+import { join } from "node:path";
+import { after, before, describe, test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { Fail, Retry, start, type StartOptions, type Task } from "../src/index.js";
+import { Database, missing } from "./database.js";
+
+describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () => {
+  const db = new Database("postgres");
+  before(() => db.createEmpty());
+  after(() => db.drop());
+  const enqueue = (...types: string[]) => db.query(`insert into outbox_tasks (task_type) select unnest('{${types.join()}}'::text[])`);
+  const states = async (prefix: string) => (await db.query(`select status from outbox_tasks where task_type like '${prefix}%' order by id`)).map((row) => row.status);
+
+  async function until(t: TestContext, condition: () => unknown): Promise<void> {
+    while (!(await condition())) await sleep(10, undefined, { signal: t.signal });
+  }
+
+  async function run(t: TestContext, options: Partial<StartOptions>) {
+    const children: ChildProcess[] = [];
+    const spawned = (message: unknown) => children.push((message as { process: ChildProcess }).process);
+    subscribe("child_process", spawned);
+    t.after(() => unsubscribe("child_process", spawned));
+    const log: string[] = [];
+    const keep = (line: string) => log.push(line);
+    const { stop } = await start({ database: db.url, createTables: true, logger: { debug: keep, info: keep, warn: keep, error: keep }, ...options });
+    t.after(stop);
+    return { stop, children, log };
+  }
+
+  test("a stop finishes the running task, and begins no other", async (t) => {
+    const steps = new EventEmitter();
+    const { stop } = await run(t, { concurrency: 1, handlers: { Drain: () => (steps.emit("started"), once(steps, "end")) } });
+    await Promise.all([once(steps, "started"), enqueue("Drain", "Drain")]);
+    const stopped = stop();
+    steps.emit("end");
+    await stopped;
+    assert.deepEqual(await states("Drain"), ["DONE", "PENDING"]);
+  });
+
+  test("an interruption uses no attempt, and keeps an outcome that the handler chose", async (t) => {
+    const attempts: number[] = [];
+    const onAbort = (result: (cause: unknown) => unknown) => async ({ signal, attempt }: Task) => {
+      attempts.push(attempt);
+      await once(signal, "abort");
+      return result(signal.reason);
+    };
+    const handlers = {
+      CutThrows: onAbort(() => new Error("aborted")),
+      CutWraps: onAbort((cause) => new Retry("aborted", { cause, afterMs: 3600_000 })),
+      CutFails: onAbort(() => new Fail("no")),
+      CutReturns: onAbort(() => undefined),
+    };
+    const options = { handlers, concurrency: 4, shutdownWaitMs: 0 };
+    const { stop } = await run(t, options);
+    await enqueue(...Object.keys(handlers));
+    await until(t, () => attempts.length === 4);
+    await stop();
+    assert.deepEqual(await states("Cut"), ["PENDING", "PENDING", "FAILED", "DONE"]);
+    await run(t, options);
+    await until(t, () => attempts.length === 6);
+    assert.deepEqual(attempts.slice(4), [1, 1]);
+  });
+
+  test("a dead child is restarted, unless a stop has begun", async (t) => {
+    const { stop, children, log } = await run(t, { handlers: { Again: () => undefined } });
+    const deaths = () => log.filter((line) => /has ended \(SIGKILL\).*restarting/s.test(line)).length;
+    children[0]?.kill("SIGKILL");
+    await until(t, () => deaths() === 1);
+    await enqueue("Again");
+    await until(t, async () => (await states("Again")).includes("DONE"));
+    children[1]?.kill("SIGKILL");
+    await until(t, () => deaths() === 2);
+    await stop();
+    assert.equal(children.length, 2);
+  });
+
+  test("a schedule runs, and the log has the handler's exception and a working launcher", async (t) => {
+    const { log } = await run(t, { handlers: { Tick: () => new Error("no disk") }, schedules: { Tick: { everyMs: 1000 } } });
+    await until(t, () => log.some((line) => line.includes("a task has failed: Error: no disk")));
+    const [launcher] = /\/[^\s"]*outriderctl-[\w-]+/.exec(log.join("\n")) ?? assert.fail(log.join("\n"));
+    assert.match((await promisify(execFile)(launcher, ["list"])).stdout, /Tick/);
+  });
+
+  test("each worker of a cluster runs its own tasks, and its child ends after SIGKILL", async (t) => {
+    const application = fork(join(__dirname, "cluster.js"), [db.url], { stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    t.after(() => application.kill());
+    await once(application, "message");
+    await enqueue("Cluster1", "Cluster2");
+    await until(t, async () => (await states("Cluster")).join() === "DONE,DONE");
+    application.send("kill");
+    await until(t, async () => (await db.query("select from pg_stat_activity where datname = current_database()")).length === 1);
+  });
+
+  test("a wrong setting fails the start with its cause", async (t) => {
+    for (const [options, cause] of [
+      [{ database: undefined }, /database must be a URL/],
+      [{ database: db.url.replace(db.name, "absent") }, /absent/],
+      [{ timeout: 5 }, /timeout is unknown/],
+      [{ timeoutMs: NaN }, /option timeoutMs/],
+      [{ concurrency: -1 }, /option concurrency/],
+      [{ config: "absent.yaml" }, /config cannot be read: ENOENT/],
+      [{ schedules: { T: { cron: "often" } } }, /handler for T/],
+      [{ handlers: {} }, /nothing to run/],
+    ] as const) {
+      await assert.rejects(run(t, { handlers: { T: () => undefined }, ...options }), cause);
+    }
+  });
+});
