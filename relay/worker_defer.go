@@ -10,6 +10,8 @@ import (
 const (
 	// readLead is how long before a probe the worker claims the newest events.
 	readLead = time.Second
+	// maxExtraClaims is enough for the probes of a minute.
+	maxExtraClaims = 16
 	// minDueAge keeps the first, quick probes from each rewriting the rows of a Due claim.
 	minDueAge = 4 * time.Second
 
@@ -65,7 +67,7 @@ func (w *worker) readFurther(head *activeClaim, o outage, readAt, now time.Durat
 	case now < deferAt:
 		w.alarm.set(deferAt)
 		if outdated && !mustSettle && w.claims.events() < w.relay.cfg.MaxRecords {
-			w.claims.extra++
+			w.claims.extra = min(w.claims.extra+1, maxExtraClaims)
 		}
 	case outdated || o.earlyAt != 0 && !w.resolver.history.hasUntried(head):
 		w.claims.extra = 0
