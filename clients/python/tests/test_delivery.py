@@ -116,8 +116,8 @@ async def test_async_handler_runs_on_the_loop_of_the_test(postgres: Database) ->
     assert loops == [asyncio.get_running_loop()]
 
 
-@pytest.mark.parametrize("loop_user", ["run", "AsyncOutbox", None])
-def test_async_handler_shares_the_pool_of_a_test_client(postgres: Database, loop_user: str | None) -> None:
+@pytest.mark.parametrize("is_open", [True, False])
+def test_async_handler_shares_the_pool_of_a_test_client(postgres: Database, is_open: bool) -> None:
     tasks, engine, calls = Tasks(), create_async_engine(postgres.sqlalchemy_url("asyncpg")), []
 
     @tasks.handler("T")
@@ -128,7 +128,7 @@ def test_async_handler_shares_the_pool_of_a_test_client(postgres: Database, loop
 
     @asynccontextmanager
     async def lifespan(app: FastAPI):
-        async with run("unused", tasks) if loop_user == "run" else nullcontext():
+        async with run("unused", tasks):
             yield
         await engine.dispose()
 
@@ -137,14 +137,12 @@ def test_async_handler_shares_the_pool_of_a_test_client(postgres: Database, loop
     @app.post("/")
     async def enqueue() -> None:
         async with engine.begin() as conn:
-            if loop_user == "AsyncOutbox":
-                await AsyncOutbox().add_task(conn, Task("T"))
-            else:
-                await conn.exec_driver_sql("insert into outbox_tasks (task_type) values ('T')")
+            await AsyncOutbox().add_task(conn, Task("T"))
 
-    with Delivery(postgres.url, tasks) as delivery, TestClient(app) as client:
+    client = TestClient(app)
+    with Delivery(postgres.url, tasks) as delivery, client if is_open else nullcontext():
         client.post("/")
-        with nullcontext() if loop_user else pytest.raises(AssertionError, match="use async with Delivery"):
+        with nullcontext() if is_open else pytest.raises(AssertionError, match="use async with Delivery"):
             delivery.wait()
     assert calls == [1]
 

@@ -8,13 +8,14 @@ from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from . import _fixtures
 from ._errors import ConfigurationError
 from ._handlers import in_new_thread
 from ._tasks import Tasks
 
 if TYPE_CHECKING:
     from ._loops import Wait
+
+test_deliveries: list[object] = []  # those that are running
 
 
 def run(
@@ -102,7 +103,7 @@ class Embedded:
         from ._supervisor import supervise
 
         self._owner = os.getpid()
-        if not _fixtures.active:
+        if not test_deliveries:
             self._running = supervise(self._settings, self._tasks, wait)
 
     def __enter__(self) -> None:
@@ -122,7 +123,6 @@ class Embedded:
 
         from ._loops import wait_on
 
-        _fixtures.announce_loop()
         wait = wait_on(asyncio.get_running_loop())
         starting = in_new_thread(lambda: self._start(wait))
         try:

@@ -5,12 +5,11 @@ import re
 import sys
 import threading
 from collections.abc import Awaitable
-from contextvars import ContextVar
+from contextlib import nullcontext
+from traceback import walk_stack
 
 from ._handlers import Fail, wait_in_new_loop
 from ._loops import wait_on
-
-_in_handler = ContextVar("in_handler", default=False)
 
 
 def wait_in_thread(awaitable: Awaitable[object]) -> object:
@@ -22,26 +21,39 @@ def wait_in_thread(awaitable: Awaitable[object]) -> object:
     return _wait(awaitable)
 
 
+def _server_loop(test_thread: int) -> asyncio.AbstractEventLoop | None:
+    """Find the loop of a TestClient or of uvicorn in their thread's stack, because asyncio does not list loops."""
+    for thread, top in sys._current_frames().items():
+        runners = [frame for frame, _ in walk_stack(top) if frame.f_code.co_name == "run"]
+        packages = {frame.f_globals.get("__name__", "").partition(".")[0] for frame in runners}
+        if thread != test_thread and packages & {"anyio", "uvicorn"}:
+            for frame in runners:
+                task = frame.f_locals.get("task")
+                loop = task.get_loop() if isinstance(task, asyncio.Task) else frame.f_locals.get("loop")
+                if isinstance(loop, asyncio.AbstractEventLoop) and loop.is_running():
+                    return loop
+    return None
+
+
 class ApplicationLoop:
-    """Prefers the application's loop, because asyncpg can crash Python if another thread uses its connections."""
+    """Prefers the application's loop, because asyncpg can crash Python if two threads use a connection."""
 
     def __init__(self) -> None:
         self.test_waits = threading.Event()
-        self._test_thread = threading.current_thread()  # Delivery.wait blocks its loop
-        self._loop: asyncio.AbstractEventLoop | None = None
-
-    def adopt(self) -> None:
-        if threading.current_thread() is not self._test_thread and not _in_handler.get():
-            self._loop = asyncio.get_running_loop()
+        self._test_thread = threading.get_ident()  # Delivery.wait blocks its loop
+        self._one_loop = threading.Lock()
 
     def wait(self, handler: Awaitable[object]) -> object:
-        _in_handler.set(True)
-        if self._loop and self._loop.is_running():
-            self.test_waits.wait(1)  # a loop that serves only one request ends meanwhile
-        wait = wait_on(self._loop) if self._loop and self._loop.is_running() else wait_in_thread
+        can_crash = "asyncpg" in sys.modules
+        if can_crash or _server_loop(self._test_thread):
+            self.test_waits.wait(1)  # outside a with block, a TestClient has a new loop during each request
         try:
-            return wait(handler)
+            if loop := _server_loop(self._test_thread):
+                return wait_on(loop)(handler)
+            with self._one_loop if can_crash else nullcontext():
+                return wait_in_thread(handler)
         except RuntimeError as error:
             if re.search("different (event )?loop|loop is closed", str(error)):
-                raise Fail("the handler needs the application's event loop; use async with Delivery") from error
+                advice = "use async with Delivery, or open the TestClient in a with block"
+                raise Fail(f"the handler needs the application's event loop; {advice}") from error
             raise

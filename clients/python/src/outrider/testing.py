@@ -10,10 +10,11 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar
 from uuid import UUID
 
-from . import _fixtures, _payloads
+from . import _payloads
 from ._changes import Change
 from ._child import Child
 from ._drivers import async_driver, driver
+from ._embedded import test_deliveries
 from ._handlers import Handler, Outcome, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
@@ -365,8 +366,8 @@ class Delivery:
 
     Committed tasks reach their handlers, and committed events are recorded in the list events.
     The binary is OUTRIDER_BIN, or else that of the package outrider-bin. It creates missing event and task tables.
-    With async with, async handlers run on the test's event loop. Otherwise, they run on the loop of another thread
-    that uses outrider.run or AsyncOutbox inside the block, as under FastAPI's TestClient, or else on a new loop.
+    With async with, async handlers run on the test's event loop. Otherwise, they run on that of an open TestClient
+    or of uvicorn, or else on a new loop. Inside the block, outrider.run starts nothing.
     """
 
     def __init__(
@@ -400,10 +401,7 @@ class Delivery:
         Raise AssertionError, which names the rows, if any has failed or remains after the timeout.
         """
         __tracebackhide__ = True
-        self._loop.test_waits.set()
-        *rows, _ = self._child.ask({"await_ms": round(timeout * 1000)}, "settled", timeout)
-        self._loop.test_waits.clear()
-        if rows:
+        if rows := self._settle(timeout):
             problem = f"did not finish in {timeout} s" if "remaining" in dict(rows) else "failed"
             raise AssertionError(f"delivery {problem}:" + "".join(f"\n  {text}" for _, text in rows))
 
@@ -429,12 +427,18 @@ class Delivery:
             self._child = Child({"sent": self._record})
             stack.callback(self._child.stop)
             self._child.start(self._settings | {"tasks": endpoint})
-            self._child.ask({"await_ms": 2000, "begin": True}, "settled")  # for the rows of earlier tests
+            self._settle(2, begin=True)  # for the rows of earlier tests
             self.events.clear()
-            _fixtures.active.append(self._loop.adopt)
-            stack.callback(_fixtures.active.remove, self._loop.adopt)
+            test_deliveries.append(self)
+            stack.callback(test_deliveries.remove, self)
             self._running = stack.pop_all()
         return self
+
+    def _settle(self, seconds: float, *, begin: bool = False) -> list[tuple[str, str]]:
+        self._loop.test_waits.set()
+        *rows, _ = self._child.ask({"await_ms": round(seconds * 1000), "begin": begin}, "settled", seconds)
+        self._loop.test_waits.clear()
+        return rows
 
     def _record(self, text: str) -> None:
         sent = json.loads(text)

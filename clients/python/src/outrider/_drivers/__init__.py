@@ -5,7 +5,6 @@ from functools import lru_cache
 from importlib import import_module
 from typing import Any, TypeVar
 
-from .._fixtures import announce_loop
 from .base import AsyncDriver, Driver
 
 _T = TypeVar("_T")
@@ -67,7 +66,6 @@ def guarded(tx: object, operation: Callable[[AsyncDriver], Awaitable[_T]]) -> Co
 
     async def outrider_call() -> _T:  # Python's "never awaited" warning shows this name
         release()
-        announce_loop()
         await db.open()
         db.require_transaction()
         return await operation(db)
