@@ -406,13 +406,12 @@ def test_handler_that_would_not_run_is_refused():
     def unsupported(payload: complex):
         pass
 
-    tasks, dependency = Tasks(SECRET), fastapi.Depends(list)
+    tasks = Tasks(SECRET)
     tasks.handler("Taken")(lambda: None)
     for task_type, function in (
         ("T", generator),
         ("T", extra),
         ("T", unsupported),
-        ("T", lambda payload, session=dependency: None),
         ("Taken", extra),
         (" T", print),
         ("a\n", print),
@@ -473,3 +472,9 @@ def test_only_a_string_is_stored_as_the_result():
     tasks.handler("T")(lambda: Receipt(1))
     outcome = run_task(tasks, Task("T"))
     assert (outcome.kind, outcome.message) == ("complete", "")
+
+
+def test_depends_is_reported(caplog: pytest.LogCaptureFixture) -> None:
+    dependency = fastapi.Depends(list)
+    Tasks(SECRET).handler("T")(lambda payload, session=dependency: None)
+    assert "FastAPI does not provide session" in caplog.text

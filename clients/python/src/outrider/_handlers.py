@@ -168,7 +168,7 @@ class Handler:
                 if parameter.kind is parameter.POSITIONAL_ONLY:
                     raise TypeError(f"{parameter.name} is positional-only")
                 if type(parameter.default).__module__ == "fastapi.params":
-                    raise TypeError(f"FastAPI does not provide {parameter.name} to a task; create it in the handler")
+                    _log.warning("FastAPI does not provide %s to a task; create it in the handler", parameter.name)
                 if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
                     continue
                 has_payload = any(self._arguments.values())
