@@ -57,7 +57,11 @@ func (c *child) describeError(err error) string {
 		text += "\nhint: " + hint
 	}
 	if c.config != nil {
-		text = c.config.Redact(c.out.hints.Apply(text+c.describeMigrations(err)) + c.describeGrants(err))
+		hints := c.out.hints
+		if c.settings.Client != "" { // these clients install the command, and the launcher needs a running child
+			hints.Command = ""
+		}
+		text = c.config.Redact(hints.Apply(text+c.describeMigrations(err)) + c.describeGrants(err))
 	}
 	return text
 }
@@ -162,7 +166,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 		if first := c.config.Sources[0]; drivers.TableSet(first) == migrate.Rows {
 			hint = "that call does not write the adopted table " + first.Table.Name
 		}
-		c.log.Info("no destination delivers the events of Outbox.publish", "hint", hint)
+		c.log.Info("no destination delivers "+s.advice("the events of Outbox.publish", "the enqueued events"), "hint", hint)
 	}
 	if s.Launcher != nil {
 		options.AuthenticatePrivate = commands.authenticate

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 )
 
 func nodeApplication(o Options) Settings {
@@ -28,6 +29,14 @@ func TestOptionsOverrideAndCompleteTheFile(t *testing.T) {
 	}
 	if r := c.Sources[0].Retention; r.Published != 24*time.Hour || r.Tasks.Done != 24*time.Hour || c.Relay.SoftTimeout != 1500*time.Millisecond {
 		t.Errorf("retention %+v, shutdown wait %v", r, c.Relay.SoftTimeout)
+	}
+}
+
+func TestFileOfTheClientReference(t *testing.T) {
+	s := nodeApplication(Options{To: "kafka://a:9092/orders"})
+	s.FileText = doctest.Read(t, "docs/reference/clients.md").Blocks("yaml")[0].Code
+	if c := separateRelay(t, s); c.Sources[0].Postgres.Schema != "outrider" || c.Workers[0].MaxAttempts != 10 || c.Destinations[0].Kafka.TLS == nil {
+		t.Errorf("the file's settings are missing: %+v", c)
 	}
 }
 
