@@ -290,7 +290,7 @@ test-spring: example-tools
 	@MAVEN_OPTS="$$MAVEN_OPTS -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn --batch-mode --quiet --file test/publishers checkstyle:check
 
 .PHONY: test-slow-api
-test-slow-api: servers spring-tools ## run the guides' Go and Spring code against a slow, limited API, with real durations
+test-slow-api: example-tools ## run Go, Spring, Node.js and Python applications against a slow, limited API, with real durations
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 OUTRIDER_TEST_REAL_DURATIONS=1 test/examples/run -v -p 2 -parallel 2 -run SlowAPI $(ARGS) ./test/goguide
 
 .PHONY: test-publishers
@@ -300,11 +300,15 @@ test-publishers: servers ## verify and replace a Spring Modulith publisher and a
 
 .PHONY: bench-workers
 bench-workers: example-tools ## measure the shared rate of HTTP workers, and embedded mode
-	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -skip DBScheduler -benchtime $(or $(PAIRS),5)x
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -skip 'DBScheduler|Peers' -benchtime $(or $(PAIRS),5)x
 
 .PHONY: bench-scheduler
 bench-scheduler: example-tools ## compare embedded mode with db-scheduler: make bench-scheduler BENCH=Slow DELAY=2ms
 	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'DBScheduler/($(BENCH))' -benchtime $(or $(PAIRS),5)x
+
+.PHONY: bench-peers
+bench-peers: servers node_modules python-tools ## compare embedded mode with Procrastinate and pg-boss (needs Node.js 22): make bench-peers BENCH=Python DELAY=2ms
+	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'Peers/($(BENCH))' -benchtime $(or $(PAIRS),3)x
 
 .PHONY: example-tools
 example-tools: servers node_modules jdk-and-python

@@ -92,6 +92,7 @@ func (d *deployment) must(err error) {
 type process struct {
 	*exec.Cmd
 	exited chan struct{}
+	output *strings.Builder // read it only after the exit
 }
 
 func (p process) kill() {
@@ -102,7 +103,7 @@ func (p process) kill() {
 func (d *deployment) start(program string, args ...string) process {
 	d.Helper()
 	var output strings.Builder
-	p := process{exec.Command(program, args...), make(chan struct{})}
+	p := process{exec.Command(program, args...), make(chan struct{}), &output}
 	p.Dir, p.Env, p.Stdout, p.Stderr = d.dir, append(os.Environ(), d.env...), &output, &output
 	d.must(p.Start())
 	go func() {

@@ -17,13 +17,18 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-// slowClassifier is the ledger of the handlers. It takes 1 to 15 seconds for a call, until hurry is closed.
+// slowClassifier is the ledger of the handlers. It takes 1 to 15 units for a call, until hurry is closed.
 type slowClassifier struct {
+	unit  time.Duration
 	hurry chan struct{}
 
 	mu      sync.Mutex
 	calls   map[string]int // by task ID
 	running map[string]int // by instance, which the path names
+}
+
+func newSlowClassifier(unit time.Duration) *slowClassifier {
+	return &slowClassifier{unit: unit, hurry: make(chan struct{}), calls: map[string]int{}, running: map[string]int{}}
 }
 
 func (c *slowClassifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -34,7 +39,7 @@ func (c *slowClassifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.running[instance]++
 	c.mu.Unlock()
 	select {
-	case <-time.After(time.Second + rand.N(14*time.Second)):
+	case <-time.After(c.unit + rand.N(14*c.unit)):
 	case <-c.hurry:
 	}
 	c.mu.Lock()
@@ -70,7 +75,7 @@ func TestSpringRollingRestartsRepeatNoTask(t *testing.T) {
 	testkit.Timed(t, "handlers that end within the default shutdown wait")
 	t.Parallel()
 	const restarts, backlog = 20, 150
-	api := &slowClassifier{hurry: make(chan struct{}), calls: map[string]int{}, running: map[string]int{}}
+	api := newSlowClassifier(time.Second)
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
 	d := deploySpring(t, "websites", testdb.MySQL)
@@ -100,12 +105,17 @@ func TestSpringRollingRestartsRepeatNoTask(t *testing.T) {
 	d.expect(tasks, "outbox_tasks where attempts = 1")
 	api.mu.Lock()
 	defer api.mu.Unlock()
-	if len(api.calls) != tasks {
-		t.Errorf("handlers ran for %d of %d tasks", len(api.calls), tasks)
+	d.expectOneRunEach(tasks, api.calls)
+}
+
+func (d *deployment) expectOneRunEach(tasks int, runs map[string]int) {
+	d.Helper()
+	if len(runs) != tasks {
+		d.Errorf("handlers ran for %d of %d tasks", len(runs), tasks)
 	}
-	for id, calls := range api.calls {
+	for id, calls := range runs {
 		if calls != 1 {
-			t.Errorf("task %s ran %d times", id, calls)
+			d.Errorf("task %s ran %d times", id, calls)
 		}
 	}
 }
