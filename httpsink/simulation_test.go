@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/relay"
@@ -85,6 +86,7 @@ type addedEvent struct {
 
 func simulate(t *testing.T, to target, f fault, match bool, run func(*simulation)) {
 	t.Helper()
+	testkit.Timed(t, "the delays with default settings")
 	synctest.Test(t, func(t *testing.T) {
 		s := &simulation{t: t, store: memstore.New(memstore.Config{}), to: to, fault: f, match: match, arrived: map[string]time.Time{}}
 		s.store.SetFaults(func(context.Context, memstore.Op) error {
