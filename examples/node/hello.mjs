@@ -24,6 +24,6 @@ const handlers = { Classify: ({ payload }) => console.log("classified", payload.
 const worker = await start({ database, handlers, concurrency: 10, createTables: true });
 const server = app.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
 
-await Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]);
+await new Promise((resolve) => process.on("SIGTERM", resolve).on("SIGINT", resolve));
 await Promise.all([worker.stop(), once(server.close(), "close")]);
 process.exit();

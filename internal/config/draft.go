@@ -224,5 +224,5 @@ func (d *Draft) Parse() (*Config, error) {
 			all = append(all, fmt.Errorf("%s: %s", cmp.Or(d.origins[p.Line-firstOriginLine], p.Path), p.Message))
 		}
 	}
-	return nil, errors.Join(all...)
+	return nil, errors.Join(slices.CompactFunc(all, func(a, b error) bool { return a.Error() == b.Error() })...)
 }

@@ -31,7 +31,7 @@ func (e *Error) Error() string {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		if b.WriteString(e.File); p.Line > 0 {
+		if b.WriteString(e.File); p.Line > 0 && p.Line < firstOriginLine { // a Draft's keys have no line
 			fmt.Fprintf(&b, ":%d", p.Line)
 		}
 		b.WriteString(": ")

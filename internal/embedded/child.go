@@ -151,7 +151,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 	if s.Mode == modeTest {
 		options.Stdout = writerFunc(events.record)
 	}
-	prepare := c.checkCopies
+	prepare := c.checkTables
 	if s.CreateTables {
 		prepare = c.createTables
 	}

@@ -143,7 +143,7 @@ func (c *configurer) connect(source config.Block) {
 	}
 	source.Map(key).SetSecret("dsn", dsnVariable, purpose, dsn)
 	if key == "postgres" && c.Schema != "" {
-		source.From(c.advice("outrider.schema", c.option("schema"))).Map(key).Default("schema", c.Schema)
+		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
 	}
 	c.setIdlePoll(source, key)
 }

@@ -59,10 +59,10 @@ func (c *configurer) checkOptions() error {
 		return err
 	case parsed.Sources[0].SQLite != nil:
 		return errors.New("embedded mode needs PostgreSQL, MySQL or MariaDB")
-	case c.Mode == modeRun && c.Tasks != nil && len(c.Tasks.Handlers) == 0: // the worker would claim every type
+	case c.Tasks != nil && len(c.Tasks.Handlers) == 0: // the worker would claim every type
 		c.Tasks = nil
 	}
-	if c.Mode == modeRun && c.Tasks == nil && c.Options.To == "" && c.FileText == "" {
+	if c.Tasks == nil && c.Options.To == "" && c.FileText == "" {
 		return fmt.Errorf("there is nothing to run; register a task handler before the start, or set %s", c.option("to"))
 	}
 	return nil

@@ -25,7 +25,7 @@ const (
 // Settings is the first message of the parent.
 type Settings struct {
 	Mode string `json:"mode"`
-	// Client is "python" or "node", and empty for Spring. Only those two have Options.
+	// Client is "python" or "node", and empty for Spring and for test fixtures. Only those two have Options.
 	Client  string  `json:"client"`
 	Options Options `json:"options"`
 	// Database is required, except that DSN can replace it with a native URL.

@@ -51,10 +51,15 @@ func (c *child) createTables(ctx context.Context) error {
 	return outrider.WithHint(fmt.Errorf("%w: %w", errCannotCreate, err), hint)
 }
 
-// checkCopies fails if the tables for the first source's further destinations are missing or not accessible.
+// checkTables fails if the tables for the first source's destinations are missing, or those of further ones are not accessible.
 // The daemon would start without them, and never become ready. It reports any other error itself.
-func (c *child) checkCopies(ctx context.Context) error {
+func (c *child) checkTables(ctx context.Context) error {
 	drivers.SplitDestinations(ctx, c.config)
+	if first := c.config.Sources[0]; first.Table == nil && len(c.config.DestinationsOf(first.Name)) > 0 && len(c.config.Workers) > 0 {
+		if err := drivers.CheckTables(ctx, first); errors.Is(err, migrate.ErrMissing) {
+			return err
+		}
+	}
 	if copies, ok := c.config.CopiesOf(c.config.Sources[0]); ok && drivers.CheckTables(ctx, c.config.Sources[0]) == nil {
 		if err := drivers.CheckTables(ctx, copies); errors.Is(err, drivers.ErrCopiesMissing) || errors.Is(err, migrate.ErrMissing) || isDenied(err) {
 			return err

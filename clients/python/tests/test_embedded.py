@@ -19,7 +19,7 @@ from django.db import connection
 import outrider
 from conftest import empty_database
 from outrider import ConfigurationError, OutriderError, Task, Tasks
-from servers import new_database
+from servers import Database, new_database
 from test_delivery import commit
 
 PATIENCE = 60
@@ -86,6 +86,31 @@ def test_each_handler_has_a_thread_and_a_django_connection(database, is_async):
         all_running.wait()
     assert [conn.closed for conn in set(opened)] == [True] * 3
     assert database.run("select distinct status from outbox_tasks") == [("DONE",)]
+
+
+async def test_timeout_cancels_an_async_handler(database: Database) -> None:
+    tasks, canceled = Tasks(), asyncio.Event()
+
+    @tasks.handler("T")
+    async def handle() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            canceled.set()
+
+    async with outrider.run(database.url, tasks, timeout=1):
+        commit(database, Task("T"))
+        await asyncio.wait_for(canceled.wait(), PATIENCE)
+    assert database.run("select status, attempts from outbox_tasks") == [("PENDING", 1)]
+
+
+def test_destination_without_its_table_fails_the_start(database: Database) -> None:
+    tasks = Tasks()
+    tasks.handler("T")(lambda: None)
+    with new_database(database.server) as only_tasks:
+        only_tasks.migrate("--set", "tasks,ops")
+        with pytest.raises(OutriderError, match="create_tables"), outrider.run(only_tasks.url, tasks, to="log:"):
+            pass
 
 
 def test_dead_child_is_replaced(database, children, caplog):

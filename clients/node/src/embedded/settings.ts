@@ -45,6 +45,7 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
   if (typeof createTables !== "boolean") throw invalidOption("createTables", "must be true or false");
   return {
     mode: "run",
+    client: "node",
     dsn: database,
     create_tables: createTables,
     options: {

@@ -55,7 +55,7 @@ class Child:
         self._replies.put(None)
 
     def start(self, settings: Mapping[str, object]) -> None:
-        *_, (_, millis) = self.ask({**settings, "client": "python"}, "ready")
+        *_, (_, millis) = self.ask(settings, "ready")
         self._stop_seconds = int(millis) / 1000
 
     def ask(self, message: Mapping[str, object], last: str, seconds: float = 0) -> list[tuple[str, str]]:

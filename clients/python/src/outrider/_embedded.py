@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ._errors import ConfigurationError
-from ._handlers import in_new_thread
+from ._handlers import in_thread
 from ._tasks import Tasks
 
 if TYPE_CHECKING:
@@ -40,6 +40,8 @@ def run(
     Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
     shutdown_wait to finish, and then cancels the async ones. Inside a testing.Delivery, the block starts nothing.
     """
+    if not isinstance(tasks, Tasks | None):
+        raise ConfigurationError("tasks must be an outrider.Tasks, on which the handlers are registered")
     options = {
         "to": to,
         "concurrency": concurrency,
@@ -50,6 +52,7 @@ def run(
     }
     settings: dict[str, object] = {
         "mode": "run",
+        "client": "python",
         "dsn": database,
         "create_tables": bool(create_tables),
         "options": {name: str(value) for name, value in options.items() if value is not None},
@@ -124,7 +127,7 @@ class Embedded:
         from ._loops import wait_on
 
         wait = wait_on(asyncio.get_running_loop())
-        starting = in_new_thread(lambda: self._start(wait))
+        starting = in_thread(lambda: self._start(wait))
         try:
             await asyncio.shield(starting)
         except asyncio.CancelledError:
@@ -135,4 +138,4 @@ class Embedded:
     async def __aexit__(self, *error: object) -> None:
         import asyncio
 
-        await asyncio.shield(in_new_thread(self.__exit__))
+        await asyncio.shield(in_thread(self.__exit__))

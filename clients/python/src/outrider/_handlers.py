@@ -3,12 +3,14 @@
 import inspect
 import logging
 import math
+import os
 import re
 import typing
 from collections.abc import Awaitable, Callable, Mapping
 from contextvars import copy_context
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from functools import cache
 from typing import Any, Literal
 
 from . import _payloads
@@ -19,6 +21,9 @@ from ._tracing import continued_trace
 
 if typing.TYPE_CHECKING:
     import asyncio
+    from concurrent.futures import Executor
+
+_MAX_CONCURRENCY = 10_000  # of a worker
 
 _log = logging.getLogger("outrider")
 
@@ -217,7 +222,7 @@ class Handler:
 
         with continued_trace(request.headers):
             try:
-                result = call() if self.is_async else await in_new_thread(call)
+                result = call() if self.is_async else await in_thread(call)
                 while inspect.isawaitable(result):
                     result = await result
             except Exception as error:
@@ -234,15 +239,19 @@ def _annotation(function: Callable[..., object], parameter: inspect.Parameter) -
     return typing.get_type_hints(holder, getattr(target, "__globals__", {}), {})["value"]
 
 
-def in_new_thread(function: Callable[[], object]) -> "asyncio.Future[object]":
-    """Unlike asyncio.to_thread, leave the loop's few threads to the application, whose name lookups need them."""
-    import asyncio  # slow to import, and not needed by synchronous applications
+@cache
+def _threads(process: int) -> "Executor":
+    """It starts a thread only if none is idle. A forked process needs its own."""
     from concurrent.futures import ThreadPoolExecutor
 
-    executor = ThreadPoolExecutor(1, "outrider")
-    result = executor.submit(copy_context().run, function)
-    executor.shutdown(wait=False)
-    return asyncio.wrap_future(result)
+    return ThreadPoolExecutor(_MAX_CONCURRENCY, f"outrider-{process}")
+
+
+def in_thread(function: Callable[[], object]) -> "asyncio.Future[object]":
+    """Unlike asyncio.to_thread, leave the loop's few threads to the application, whose name lookups need them."""
+    import asyncio  # slow to import, and not needed by synchronous applications
+
+    return asyncio.wrap_future(_threads(os.getpid()).submit(copy_context().run, function))
 
 
 async def await_value(awaitable: Awaitable[object]) -> object:

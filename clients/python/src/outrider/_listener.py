@@ -6,6 +6,8 @@ import socket
 import threading
 from collections.abc import Awaitable
 from contextlib import suppress
+from functools import partial
+from http import HTTPStatus
 from io import BufferedIOBase, BytesIO
 from socketserver import StreamRequestHandler, ThreadingTCPServer
 
@@ -39,7 +41,7 @@ def _read_request(stream: BufferedIOBase, max_body: int) -> tuple[str, dict[str,
 
 def _encode(response: Response) -> bytes:
     headers = "".join(f"{name}: {value}\r\n" for name, value in response.headers)
-    return f"HTTP/1.1 {response.status} \r\n{headers}\r\n".encode() + response.body
+    return f"HTTP/1.1 {response.status} {HTTPStatus(response.status).phrase}\r\n{headers}\r\n".encode() + response.body
 
 
 class _Connection(StreamRequestHandler):
@@ -89,8 +91,9 @@ class Listener(ThreadingTCPServer):
         if self.interrupter.interrupted:
             return INTERRUPTED
         with _django_connections.as_request():
-            response = self._endpoint.serve(method, headers, BytesIO(body).read, self._run_async)
+            response = self._endpoint.serve(method, headers, BytesIO(body).read, partial(self._run_async, headers))
         return INTERRUPTED if self.interrupter.interrupted and response.status == 500 else response
 
-    def _run_async(self, handler: Awaitable[object]) -> object:
-        return self._wait(_django_connections.as_async_request(self.interrupter.run(handler)))
+    def _run_async(self, headers: dict[str, bytes], handler: Awaitable[object]) -> object:
+        deadline = int(headers["outrider-deadline"]) / 1000
+        return self._wait(_django_connections.as_async_request(self.interrupter.run(handler, deadline)))

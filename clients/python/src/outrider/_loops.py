@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from contextlib import ExitStack, suppress
@@ -10,6 +11,8 @@ from typing import Any, cast
 from ._handlers import Retry, await_value
 
 Wait = Callable[[Awaitable[object]], object]
+
+_AFTER_DEADLINE = 0.1  # seconds, so that the worker records a timeout, not the cancellation
 
 
 def wait_on(loop: asyncio.AbstractEventLoop) -> Wait:
@@ -31,14 +34,15 @@ def private_loop(stack: ExitStack) -> Wait:
 
 
 class Interrupter:
-    """Cancels the async handlers at the end of the shutdown wait. Python cannot interrupt a thread."""
+    """Cancels the async handlers at their deadline or after the shutdown wait. Python cannot interrupt a thread."""
 
     def __init__(self) -> None:
         self.interrupted = False
         self._running: set[asyncio.Task[Any]] = set()
 
-    async def run(self, handler: Awaitable[object]) -> object:
+    async def run(self, handler: Awaitable[object], deadline: float) -> object:
         task = cast("asyncio.Task[Any]", asyncio.current_task())
+        timer = task.get_loop().call_later(deadline - time.time() + _AFTER_DEADLINE, task.cancel)
         self._running.add(task)
         if self.interrupted:
             task.cancel()
@@ -47,6 +51,7 @@ class Interrupter:
         except (asyncio.CancelledError, SystemExit) as error:  # SystemExit would end the loop
             raise Retry(f"the handler ended with {type(error).__name__}") from error
         finally:
+            timer.cancel()
             self._running.remove(task)
 
     def interrupt(self) -> None:
