@@ -103,7 +103,7 @@ func simulate(t *testing.T, to target, f fault, match bool, run func(*simulation
 		go func() { done <- r.Run(ctx) }()
 		defer func() {
 			stop()
-			<-done
+			t.Log("the relay has stopped:", <-done) // an error if events were still in flight
 			time.Sleep(time.Minute) // for the calls that the relay has abandoned
 		}()
 		time.Sleep(time.Second)

@@ -26,7 +26,7 @@ func UntilOrphaned(ctx context.Context, in io.Reader) io.Reader {
 		w.CloseWithError(err)
 	}()
 	go func() {
-		defer w.Close()
+		defer w.CloseWithError(io.EOF)
 		for ctxtime.Sleep(ctx, parentPoll) {
 			if orphaned() {
 				return
