@@ -80,7 +80,7 @@ func (w *worker) readFurther(head *activeClaim, o outage, readAt, now time.Durat
 func (w *worker) deferralDelay(head *activeClaim, o outage) time.Duration {
 	delay := deferDelay
 	if o.disconnected {
-		delay = deferDelayDisconnected
+		delay += deferDelayDisconnected
 	}
 	switch {
 	case !w.claims.hasBacklog():
