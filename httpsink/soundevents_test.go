@@ -153,7 +153,7 @@ func TestBusyKeysAtASlowDestination(t *testing.T) {
 			simulate(t, oneHost, f, false, func(s *simulation) {
 				s.latency.Store(int64(300 * time.Millisecond))
 				s.add(failing, n.burst)
-				for range 360 {
+				for range 480 {
 					s.keys = 3
 					s.add(sound, 3)
 					s.keys = 0
@@ -161,7 +161,7 @@ func TestBusyKeysAtASlowDestination(t *testing.T) {
 					s.sleep(time.Second)
 				}
 				// Each key first has to catch up, one event at a time.
-				if first, longest := s.soundDelays(4*time.Minute, false); first > firstArrival || longest > 2*laterArrival {
+				if first, longest := s.soundDelays(7*time.Minute, false); first > firstArrival || longest > 2*laterArrival {
 					s.t.Errorf("the first sound event waited for %v, and a late one for %v", first, longest)
 				}
 			})
