@@ -104,7 +104,7 @@ func simulate(t *testing.T, to target, f fault, match bool, run func(*simulation
 		defer func() {
 			stop()
 			t.Log("the relay has stopped:", <-done) // an error if events were still in flight
-			time.Sleep(time.Minute) // for the calls that the relay has abandoned
+			time.Sleep(time.Minute)                 // for the calls that the relay has abandoned
 		}()
 		time.Sleep(time.Second)
 		run(s)
