@@ -43,15 +43,6 @@ func (i ArchiveInventory) Missing() []ArchiveInfo {
 	return slices.DeleteFunc(slices.Clone(i.Archives), func(a ArchiveInfo) bool { return a.Record != ArchiveMissing })
 }
 
-// recordArchive precedes the deletion of the archive's events. The table of records is optional.
-func (e *execution) recordArchive(ctx context.Context, name string, events int64) error {
-	access, err := e.db.Archives.Access(ctx)
-	if err != nil || !access.Insert {
-		return err
-	}
-	return e.db.Archives.Add(ctx, e.cfg.Job, name, events)
-}
-
 // ArchiveInventory compares the storage with the archives that cleanup has recorded. It
 // reads no manifest. Without ServiceConfig.ArchiveCatalog, it is empty.
 func (r *Retention) ArchiveInventory(ctx context.Context) (ArchiveInventory, error) {
@@ -234,16 +225,4 @@ func (d *Doctor) checkArchives(ctx context.Context) []Finding {
 			Message: "table outbox_archive_records is missing, or this role cannot read and write it, so a lost archive would not be noticed"})
 	}
 	return findings
-}
-
-// countMissingArchives shows in a preview that a replay cannot select the events of missing archives.
-func (s *selector) countMissingArchives(ctx context.Context) error {
-	if len(s.request.Archives) > 0 {
-		return nil
-	}
-	inventory, err := archiveInventory(ctx, s.ops.cfg, s.ops.db)
-	for _, a := range inventory.Missing() {
-		s.summary.ineligible.addCount("its archive is missing, so the filter could not be applied", a.Events)
-	}
-	return err
 }
