@@ -137,6 +137,11 @@ func (c *Client) OperationPayload(ctx context.Context, r ops.OperationRequest) (
 	return api.OperationPayload.Call(ctx, c.remote, r)
 }
 
+// SearchProgress calls [ops.Operations.SearchProgress].
+func (c *Client) SearchProgress(ctx context.Context, _ ops.Actor) (ops.SearchProgress, error) {
+	return api.SearchProgress.Call(ctx, c.remote, api.None{})
+}
+
 // Preview calls [ops.Operations.Preview].
 func (c *Client) Preview(ctx context.Context, _ ops.Actor, r ops.PreviewRequest) (ops.Preview, error) {
 	return api.Preview.Call(ctx, c.remote, r)

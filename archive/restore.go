@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"regexp"
 	"slices"
 
@@ -30,7 +31,7 @@ func (a *Archive) Restore(ctx context.Context, names []string, yield func(store.
 	if err != nil {
 		return Restored{}, err
 	}
-	return a.readDistinct(ctx, manifests, yield)
+	return a.readDistinct(ctx, a.streamed(manifests), manifests, yield)
 }
 
 // verifyAll returns the manifests, newest first.
@@ -46,24 +47,22 @@ func (a *Archive) verifyAll(ctx context.Context, names []string) ([]Manifest, er
 	return manifests, nil
 }
 
-func (a *Archive) readDistinct(ctx context.Context, manifests []Manifest, yield func(store.Retained) error) (Restored, error) {
+// readDistinct reads the archives of manifests, which sources yields in the same order.
+func (a *Archive) readDistinct(ctx context.Context, sources iter.Seq2[int, download], manifests []Manifest, yield func(store.Retained) error) (Restored, error) {
 	var result Restored
 	seen := map[[16]byte]bool{} // only events that can be in an unread archive
-	for i, m := range manifests {
-		var overlapping []*Summary
-		for j := i + 1; j < len(manifests); j++ {
-			if s := &manifests[j].Summary; s.Rows.overlaps(m.Rows) {
-				overlapping = append(overlapping, s)
-			}
+	for i, m := range sources {
+		if m.err != nil {
+			return result, fmt.Errorf("verify archive %s: %w", m.Name, m.err)
 		}
-		err := a.read(ctx, m, func(e store.Retained) error {
+		mayBeCopy := copyTest(m.Manifest, manifests[i+1:])
+		err := m.from.read(ctx, m.Manifest, func(e store.Retained) error {
 			key := identity(a.source, e)
 			if seen[key] {
 				result.Duplicates++
 				return nil
 			}
-			row, created := escape(e.Record.Row), formatTime(e.Record.CreatedAt)
-			if slices.ContainsFunc(overlapping, func(s *Summary) bool { return s.Created.mayContain(created) && s.Rows.mayContain(row) }) {
+			if mayBeCopy(e) {
 				seen[key] = true
 			}
 			result.Events++
@@ -75,6 +74,30 @@ func (a *Archive) readDistinct(ctx context.Context, manifests []Manifest, yield 
 		result.Archives++
 	}
 	return result, nil
+}
+
+// copyTest returns a test for whether an event of m can also be in one of the other archives.
+func copyTest(m Manifest, others []Manifest) func(store.Retained) bool {
+	var byRow, byTime []*Summary // random row IDs overlap in all archives
+	for i := range others {
+		if s := &others[i].Summary; s.Rows.overlaps(m.Rows) {
+			byRow = append(byRow, s)
+			if s.Created.overlaps(m.Created) {
+				byTime = append(byTime, s)
+			}
+		}
+	}
+	return func(e store.Retained) bool {
+		candidates := byTime
+		if e.Record.CreatedAt.IsZero() {
+			candidates = byRow
+		}
+		if len(candidates) == 0 {
+			return false
+		}
+		row, created := escape(e.Record.Row), formatTime(e.Record.CreatedAt)
+		return slices.ContainsFunc(candidates, func(s *Summary) bool { return s.Created.mayContain(created) && s.Rows.mayContain(row) })
+	}
 }
 
 var validTable = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)
@@ -99,7 +122,7 @@ func (a *Archive) RestoreTable(ctx context.Context, names []string, db *sql.DB, 
 	if err != nil {
 		return Restored{}, err
 	}
-	result, err := a.readDistinct(ctx, manifests, func(e store.Retained) error {
+	result, err := a.readDistinct(ctx, a.streamed(manifests), manifests, func(e store.Retained) error {
 		key, payload := identity(a.source, e), e.Record.Payload
 		e.Record.Payload = nil
 		j, err := newJSONEvent(e)

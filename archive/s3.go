@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -199,14 +200,16 @@ func (s s3Storage) open(ctx context.Context, name string) (io.ReadCloser, error)
 	if err != nil {
 		return nil, s.explain(err)
 	}
-	if _, err := object.Stat(); err != nil {
+	body := bufio.NewReader(object)
+	// Unlike Stat, the first read needs no request of its own.
+	if _, err := body.Peek(1); err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a broken connection
 		_ = object.Close() // nothing was read
 		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 			return nil, fs.ErrNotExist
 		}
 		return nil, s.explain(err)
 	}
-	return object, nil
+	return dataFile{body, object, object}, nil
 }
 
 func (s s3Storage) openData(ctx context.Context, m Manifest) (io.ReadCloser, error) {

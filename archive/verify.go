@@ -32,13 +32,13 @@ func (a *Archive) verify(ctx context.Context, name string) (Manifest, error) {
 
 func (a *Archive) check(ctx context.Context, m Manifest) error {
 	// The checksum comes first: a damaged length field could make a decoder exhaust memory.
-	if err := a.checkData(ctx, m); err != nil {
+	if err := a.checkData(ctx, m, io.Discard); err != nil {
 		return err
 	}
 	return a.checkEvents(ctx, m)
 }
 
-func (a *Archive) checkData(ctx context.Context, m Manifest) error {
+func (a *Archive) checkData(ctx context.Context, m Manifest, copyTo io.Writer) error {
 	r, err := a.storage.openData(ctx, m)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s is missing", ErrCorrupt, m.file())
@@ -49,7 +49,7 @@ func (a *Archive) checkData(ctx context.Context, m Manifest) error {
 	file := newChecksum()
 	for err == nil {
 		if err = ctx.Err(); err == nil {
-			_, err = io.CopyN(file, r, 4<<20)
+			_, err = io.CopyN(io.MultiWriter(file, copyTo), r, 4<<20)
 		}
 	}
 	switch {

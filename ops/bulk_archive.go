@@ -34,8 +34,22 @@ func (s *selector) readArchives(ctx context.Context) error {
 	if err != nil {
 		return wrap("read the database's time", err)
 	}
-	bounds := s.filter.Params(now)
-	destination, err := s.ops.replayDestination(ctx, bounds.Destination)
+	destination, err := s.ops.replayDestination(ctx, s.filter.Params(now).Destination)
+	if err != nil {
+		return err
+	}
+	match := func(r store.Retained) (store.Scanned, bool) {
+		e := archivedEntry(r, destination)
+		if e.Task = s.ops.queries.emptyTask(); e.Task != nil && e.AggregateType == "task" {
+			e.Task.UniqueKey = e.AggregateID
+		}
+		interpretArchived(&e.Entry, r.Deliveries[destination])
+		return e, s.filter.Match(&e.Entry, r.Record.Headers, now)
+	}
+	events, err := s.searchArchives(ctx, now, func(r store.Retained) bool {
+		e, ok := match(r)
+		return ok && s.isListed(e.Entry)
+	})
 	if err != nil {
 		return err
 	}
@@ -43,13 +57,9 @@ func (s *selector) readArchives(ctx context.Context) error {
 	// an attempt are therefore read last, so that such a copy does not hide an earlier delivery.
 	selected, postponed := map[[16]byte]bool{}, false
 	read := func(unattempted bool) error {
-		return s.ops.cfg.Archive.ReadEvents(ctx, s.request.Archives, bounds.Since, bounds.Until, func(r store.Retained) error {
-			e := archivedEntry(r, destination)
-			if e.Task = s.ops.queries.emptyTask(); e.Task != nil && e.AggregateType == "task" {
-				e.Task.UniqueKey = e.AggregateID
-			}
-			interpretArchived(&e.Entry, r.Deliveries[destination])
-			if !s.filter.Match(&e.Entry, r.Record.Headers, now) || !s.markListed(e.Entry) {
+		return events(func(r store.Retained) error {
+			e, ok := match(r)
+			if !ok || !s.markListed(e.Entry) {
 				return nil
 			}
 			if unattempted != (e.State == store.Excluded && e.Delivery == store.DeliveryNone) {
@@ -70,9 +80,6 @@ func (s *selector) readArchives(ctx context.Context) error {
 	}
 	if err = read(false); err == nil && postponed {
 		err = read(true)
-	}
-	if err == nil {
-		err = s.countMissingArchives(ctx)
 	}
 	if err != nil {
 		return err

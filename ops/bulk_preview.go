@@ -53,6 +53,7 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	o.trimOperations(ctx) // in case no Runner does
 
 	s := newSelector(o, newOperationID(), r, f, policy)
+	s.actor = actor.Name
 	if s.validation, err = o.newPreviewValidation(r); err != nil {
 		return Preview{}, err
 	}
@@ -71,7 +72,7 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 		defer cancel()
 		_ = o.db.Retention.TrimOperation(ctx, s.id) // otherwise it is trimmed after draftLifetime
 	}
-	return p, err
+	return p, s.explainTimeout(ctx, err)
 }
 
 func newOperationID() string { return "op-" + strings.ToLower(rand.Text()[:16]) }

@@ -20,6 +20,7 @@ import (
 type selector struct {
 	ops     *Operations
 	id      string
+	actor   string
 	request PreviewRequest
 	filter  filter.Filter
 	policy  OperationPolicy
@@ -32,6 +33,7 @@ type selector struct {
 	batchBytes int
 	summary    selectionSummary
 	order      orderCheck
+	search     runningSearch
 	validation *previewValidation // nil unless requested
 }
 
@@ -76,7 +78,14 @@ func (s *selector) readTable(ctx context.Context) error {
 	return s.countUnmatchedIDs(ctx)
 }
 
-// markListed reports whether the request lists an event, or has no list.
+// isListed reports whether the request lists an event, or has no list.
+func (s *selector) isListed(e store.Entry) bool {
+	_, row := s.listed[fold(e.Row)]
+	_, id := s.listed[fold(e.EventID)]
+	return row || id || len(s.listed) == 0
+}
+
+// markListed is isListed, and records that the event's IDs have a match.
 func (s *selector) markListed(e store.Entry) bool {
 	found := len(s.listed) == 0
 	for _, id := range []string{fold(e.Row), fold(e.EventID)} {

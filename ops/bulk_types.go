@@ -102,6 +102,8 @@ type Selection struct {
 	Target      string   `json:"target,omitempty"`
 	FromArchive bool     `json:"from_archive,omitempty"`
 	Archives    []string `json:"archives,omitempty"`
+	// MatchingArchives names the archives with a matching event, eligible or not, oldest first.
+	MatchingArchives []string `json:"matching_archives,omitempty"`
 	// PayloadSHA256 identifies the new payload of an edit.
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.

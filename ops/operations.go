@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
@@ -19,6 +20,8 @@ type Operations struct {
 	db      *opsdb.DB
 	queries *Queries
 	audit   *AuditLog
+
+	searches sync.Map // the latest *runningSearch of each actor
 }
 
 // GetOperation returns an operation or a preview, or ErrNotFound.

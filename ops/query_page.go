@@ -187,5 +187,16 @@ func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
 		list, convert = q.verbatim(inspector).List, newVerbatimEvent
 	}
 	page, err := list(ctx, p)
-	return EventPage{Events: convertAll(page.Entries, convert), Next: page.Next}, err
+	found := EventPage{Events: convertAll(page.Entries, convert), Next: page.Next}
+	if q.cfg.Archive != nil && r.Key != "" && len(found.Events) == 0 && found.Next == "" && (r.State == "" || state == store.Published) {
+		where := FilterTerm("key", r.Key)
+		if r.Type != "" {
+			where += " " + FilterTerm("type", r.Type)
+		}
+		if r.Destination != "" {
+			where += " " + FilterTerm("destination", r.Destination)
+		}
+		found.ArchiveCommand = previewCommand("replay --from-archive", where)
+	}
+	return found, err
 }

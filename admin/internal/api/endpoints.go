@@ -56,6 +56,7 @@ var (
 	OperationItems   = get("listOperationItems", "/operations/{id}/items", "List the events of an operation", service.OperationItems)
 	OperationPayload = get("getOperationPayload", "/operations/{id}/payload", "Get the new payload of an edit", service.OperationPayload)
 	Preview          = post(access.Operator, "preview", "/previews", "Select the events of an operation", service.Preview).withUpload()
+	SearchProgress   = get("getSearchProgress", "/previews/progress", "Get the progress of the caller's search of archives", searchProgress)
 	StartOperation   = post(access.Operator, "startOperation", "/operations", "Start a previewed operation", service.StartOperation)
 	ApproveOperation = post(access.Approver, "approveOperation", "/operations/{id}/approve", "Approve an operation", service.ApproveOperation)
 	PauseOperation   = post(access.Operator, "pauseOperation", "/operations/{id}/pause", "Pause an operation", service.PauseOperation)
@@ -87,7 +88,7 @@ func Routes(site *web.Site) []web.Route {
 		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,
 		PauseSchedule, ResumeSchedule, StartSchedule,
 		OperationPolicy, ListOperations, GetOperation, OperationItems, OperationPayload,
-		Preview, StartOperation, ApproveOperation, PauseOperation, ResumeOperation, CancelOperation,
+		Preview, SearchProgress, StartOperation, ApproveOperation, PauseOperation, ResumeOperation, CancelOperation,
 		RetentionStatus, CleanupHistory, Archives, PauseCleanup, ResumeCleanup, ListAudit, VerifyAudit,
 	} {
 		routes = append(routes, e.route(site, doc))

@@ -76,3 +76,7 @@ type ReloadResult struct {
 func reload(ctx context.Context, site *web.Site, _ Table, _ None) (ReloadResult, error) {
 	return ReloadResult{Reloaded: true}, site.Reload(ctx)
 }
+
+func searchProgress(s *web.Service, ctx context.Context, _ None) (ops.SearchProgress, error) { //nolint:revive // it has the form of a method expression
+	return s.SearchProgress(ctx, web.CallerOf(ctx).Actor())
+}

@@ -60,6 +60,9 @@ func (c *List) Run(t *selection.Table) (*output.Result, error) {
 			if note, err = c.nothing(ctx, t, svc); err != nil {
 				return nil, err
 			}
+			if page.ArchiveCommand != "" {
+				note = archivedNote(t)
+			}
 		}
 		view := ListView{Entries: []entryView{}, After: page.Next, Note: note}
 		for _, e := range page.Events {
@@ -92,6 +95,9 @@ func (c *List) find(ctx context.Context, svc selection.Service) (out ops.EventPa
 			return out, false, err
 		}
 		out.Next = page.Next
+		if len(out.Events) == 0 && c.After == "" {
+			out.ArchiveCommand = page.ArchiveCommand
+		}
 		for _, e := range page.Events {
 			if n := len(out.Events); n == 0 || out.Events[n-1].Row != e.Row {
 				if rows == c.Limit { // the rest is for the next list

@@ -29,11 +29,15 @@ func (c *List) search(t *selection.Table) (*output.Result, error) {
 	case found.Partial:
 		view.Note = fmt.Sprintf("search limit reached; the remaining rows may contain matching %ss", t.Noun())
 	case found.ArchiveCommand != "":
-		view.Note = "no matching " + t.Noun() + "s in the table; retention may have moved them to the archive, which the next command searches"
+		view.Note = archivedNote(t)
 	case len(found.Events) == 0:
 		view.Note = "no matching " + t.Noun() + "s"
 	}
 	return t.Result(view, func(w io.Writer) { c.write(t, w, found, view.Note) }, c.next(t, found)), nil
+}
+
+func archivedNote(t *selection.Table) string {
+	return "no matching " + t.Noun() + "s in the table; retention may have moved them to the archive, which the next command searches"
 }
 
 // request adds the other flags to the filter.

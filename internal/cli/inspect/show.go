@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/ops"
@@ -33,7 +34,7 @@ func (c *Show) Run(t *selection.Table) (*output.Result, error) {
 			return nil, err
 		}
 		if len(events) == 0 {
-			return nil, selection.NoEvent(c.ID, t)
+			return nil, c.notFound(ctx, t, svc)
 		}
 		var view showView
 		for _, d := range events {
@@ -45,6 +46,15 @@ func (c *Show) Run(t *selection.Table) (*output.Result, error) {
 			}
 		}, c.next(t, events)), nil
 	})
+}
+
+// notFound adds the command that searches the archive, if there is one.
+func (c *Show) notFound(ctx context.Context, t *selection.Table, svc selection.Service) error {
+	absent := selection.NoEvent(c.ID, t)
+	if page, err := svc.Events(ctx, ops.EventsRequest{Where: ops.FilterTerm("id", c.ID)}); err == nil && page.ArchiveCommand != "" {
+		return outrider.WithHint(absent, "retention may have moved it to the archive; to search there, run: "+t.Complete(page.ArchiveCommand))
+	}
+	return absent
 }
 
 // maxPayload is how much of a payload is shown without --full.

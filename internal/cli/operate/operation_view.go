@@ -24,6 +24,13 @@ func addTallies(f *output.FieldList, name string, tallies []ops.Tally) {
 func addSelection(f *output.FieldList, s ops.Selection) {
 	f.Add("filter", s.Where)
 	f.Add("archives", strings.Join(s.Archives, ", "))
+	shown := min(len(s.MatchingArchives), 20)
+	for _, name := range s.MatchingArchives[:shown] {
+		f.Add("found in", name)
+	}
+	if more := len(s.MatchingArchives) - shown; more > 0 {
+		f.Add("found in", fmt.Sprintf("%d more, which -o json lists", more))
+	}
 	f.Add("new target", s.Target)
 	f.Add("effect", s.Effect)
 	f.Add("effect", s.Writes)

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -123,7 +124,7 @@ func (c *operationFlags) preview(t *selection.Table, r ops.PreviewRequest) (_ *o
 		r.IDs = listed.IDs
 	}
 	return withOperations(t, func(s selection.Service) (*output.Result, error) {
-		stop := whileWaiting(func() { t.Say("selecting %ss for the preview", t.Noun()) })
+		stop := whileWaiting(func() { sayPreviewProgress(t, s, r) })
 		p, err := s.Preview(t.Ctx, t.Actor(), r)
 		stop()
 		if err != nil {
@@ -132,6 +133,18 @@ func (c *operationFlags) preview(t *selection.Table, r ops.PreviewRequest) (_ *o
 		addLineNumbers(p.Unmatched, listed)
 		return t.Result(p, func(w io.Writer) { writeOperationPreview(w, p) }, c.afterPreview(t, p)), nil
 	})
+}
+
+func sayPreviewProgress(t *selection.Table, s selection.Service, r ops.PreviewRequest) {
+	if r.FromArchive || len(r.Archives) > 0 {
+		ctx, cancel := context.WithTimeout(t.Ctx, operationProgressEvery)
+		defer cancel()
+		if p, err := s.SearchProgress(ctx, t.Actor()); err == nil && p.Archives > 0 { // an older server has no progress
+			t.Say("searched %d of %s", p.Searched, output.Plural(p.Archives, "archive", "archives"))
+			return
+		}
+	}
+	t.Say("selecting %ss for the preview", t.Noun())
 }
 
 // afterPreview returns the next command, with the start options that were already given.

@@ -37,6 +37,7 @@ type Service interface {
 	StartSchedule(context.Context, ops.Actor, ops.ScheduleRequest) (ops.ScheduleStartResult, error)
 	SetFailureNote(context.Context, ops.Actor, ops.NoteRequest) (ops.FailureNote, error)
 
+	SearchProgress(context.Context, ops.Actor) (ops.SearchProgress, error)
 	Preview(context.Context, ops.Actor, ops.PreviewRequest) (ops.Preview, error)
 	StartOperation(context.Context, ops.Actor, ops.StartRequest) (ops.Operation, error)
 	GetOperation(context.Context, ops.OperationRequest) (ops.Operation, error)

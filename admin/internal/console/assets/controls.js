@@ -85,8 +85,22 @@ document.addEventListener("submit", (event) => {
   const form = event.target;
   if (!(form instanceof HTMLFormElement) || form.method !== "post") return;
   if (form.ariaBusy) event.preventDefault();
+  else void showSearchProgress(form);
   form.ariaBusy = "true";
 });
+
+/** @param {HTMLFormElement} form */
+async function showSearchProgress(form) {
+  const status = find("[data-progress]", form);
+  while (status?.dataset.progress) {
+    await new Promise((resolve) => setTimeout(resolve, 2000));
+    if (!form.ariaBusy) return;
+    const progress = await fetch(status.dataset.progress)
+      .then((response) => response.json())
+      .catch(() => ({}));
+    if (progress.archives) status.textContent = `Searched ${progress.searched} of ${progress.archives} archives.`;
+  }
+}
 
 // The Back button can restore a page with a submitted form.
 addEventListener("pageshow", () => {
