@@ -110,8 +110,7 @@ func (t tableStorage) remove(ctx context.Context, m Manifest) error {
 	if _, err := t.db.ExecContext(ctx, t.db.bind("delete from outbox_archives where name = ?"), m.Name); err != nil {
 		return err
 	}
-	_, err := t.db.ExecContext(ctx, t.db.bind("delete from outbox_archive_events where archive = ?"), m.Name)
-	return err
+	return t.removeEvents(ctx, m.Name)
 }
 
 // tableReader reads the rows of an archive as lines, one page at a time.
