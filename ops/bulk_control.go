@@ -61,9 +61,10 @@ func (o *Operations) ResumeOperation(ctx context.Context, actor Actor, r Operati
 }
 
 // CancelOperation ends an operation, or rejects one that awaits approval. Queued
-// events keep their state. Relays still deliver those already released.
+// events keep their state. Relays still deliver those already released. A replay's copies
+// of archived events are erased; if that fails, a Runner or Cleaner completes it.
 func (o *Operations) CancelOperation(ctx context.Context, actor Actor, r OperationRequest) (Operation, error) {
-	return o.control(ctx, actor, r, "cancel", func(op *storedOperation) error {
+	canceled, err := o.control(ctx, actor, r, "cancel", func(op *storedOperation) error {
 		if op.StartedAt.IsZero() || op.state() == OperationDone {
 			return op.cannot("cancel")
 		}
@@ -72,6 +73,13 @@ func (o *Operations) CancelOperation(ctx context.Context, actor Actor, r Operati
 		}
 		return nil
 	})
+	if err != nil || !canceled.FromArchive {
+		return canceled, err
+	}
+	if err := o.db.Retention.EraseArchived(ctx, canceled.ID); err != nil {
+		o.cfg.Logger.Warn("cannot erase the payloads of a canceled replay; the next cleanup tries again", "operation", canceled.ID, "error", err)
+	}
+	return canceled, nil
 }
 
 func (o *Operations) control(ctx context.Context, actor Actor, r OperationRequest, step string, change func(*storedOperation) error) (Operation, error) {

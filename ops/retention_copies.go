@@ -24,7 +24,21 @@ type copySweep struct {
 	step func(context.Context, func() error) error
 }
 
-// removeCopies is the last phase of a cleanup run.
+// trimOperations removes expired previews and the payloads of canceled replays, in case no Runner does.
+func (e *execution) trimOperations(ctx context.Context) error {
+	if e.DryRun || e.noOperations {
+		return nil
+	}
+	return e.step(ctx, func() error {
+		err := e.db.Retention.TrimOperations(ctx, e.cfg.Job)
+		if err != nil && !e.db.Operations.Missing(ctx) {
+			return wrap("trim old bulk operations", err)
+		}
+		return nil
+	})
+}
+
+// removeCopies follows the erasure and deletion of a cleanup run.
 func (e *execution) removeCopies(ctx context.Context) error {
 	scanner, ok := e.store.(store.Scanner)
 	if !ok || e.DryRun || e.noOperations {

@@ -68,7 +68,11 @@ func writeOperationPreview(w io.Writer, p ops.Preview) {
 	}
 	fmt.Fprintln(w)
 	output.Table(w, samples...)
-	fmt.Fprintf(w, "\ndry run: nothing was changed\ntoken: %s\n", p.Token)
+	effect := "nothing was sent or changed, but the selection is stored until the preview expires"
+	if p.FromArchive {
+		effect = "nothing was sent, but the selected payloads are stored in the database until the preview expires"
+	}
+	fmt.Fprintf(w, "\ndry run: %s\ntoken: %s\n", effect, p.Token)
 }
 
 func operationProgress(op ops.Operation) string {

@@ -151,7 +151,11 @@ func (d Items) MaxPerKey(ctx context.Context, id string) (int64, error) {
 func (d Items) ArchivedEvents(ctx context.Context, items []Item) ([][]byte, error) {
 	var args []any
 	query := `select archived from outbox_operation_items where ` + matchItems(&args, items) + ` order by sort_key`
-	return selectRows(ctx, d.database, sqldb.OneColumn[[]byte], query, args...)
+	events, err := selectRows(ctx, d.database, sqldb.OneColumn[[]byte], query, args...)
+	if slices.ContainsFunc(events, func(e []byte) bool { return e == nil }) { // a cancellation or another runner has erased it
+		return nil, ErrFenced
+	}
+	return events, err
 }
 
 // matchItems returns a condition for one or more items of an operation. The range

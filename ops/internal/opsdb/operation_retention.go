@@ -57,7 +57,7 @@ func (d Retention) EraseEdit(ctx context.Context, tx outrider.Execer, e StoredEd
 }
 
 // TrimOperations deletes expired previews, and the items and payloads of operations
-// whose history period has passed.
+// whose history period has passed. It also erases the archived events of canceled replays.
 func (d Retention) TrimOperations(ctx context.Context, source string) error {
 	ids, err := selectRows(ctx, d.database, sqldb.OneColumn[string], `select id from outbox_operations where source = ? and trim_at between 1 and {now}`, source)
 	if err != nil {
@@ -76,28 +76,35 @@ func (d Retention) TrimOperations(ctx context.Context, source string) error {
 			return err
 		}
 	}
-	return nil
+	return d.eraseCanceledReplays(ctx, source)
 }
 
 // TrimOperation deletes the items and payload of an operation in small batches, and
 // the operation itself if it never started.
 func (d Retention) TrimOperation(ctx context.Context, id string) error {
-	for after := ""; ; {
-		keys, err := selectRows(ctx, d.database, sqldb.OneColumn[string],
-			`select sort_key from outbox_operation_items where operation = ? and sort_key > ? order by sort_key limit 1000`, id, after)
-		if err != nil {
-			return err
-		}
-		if len(keys) == 0 {
-			break
-		}
-		after = keys[len(keys)-1]
-		if err := d.execAlone(ctx, `delete from outbox_operation_items where operation = ? and sort_key between ? and ?`, id, keys[0], after); err != nil {
-			return err
-		}
+	if err := d.execOnItems(ctx, id, `delete from outbox_operation_items where `); err != nil {
+		return err
 	}
 	if err := d.execAlone(ctx, `delete from outbox_operations where id = ? and started_at = 0`, id); err != nil {
 		return err
 	}
 	return d.execAlone(ctx, `update outbox_operations set payload = null, trim_at = 0 where id = ?`, id)
+}
+
+// execOnItems appends a condition to statement, and runs it for each batch of an operation's items, in order.
+func (d Retention) execOnItems(ctx context.Context, id, statement string) error {
+	for after := ""; ; {
+		keys, err := selectPage(ctx, d.database, sqldb.OneColumn[string],
+			`select sort_key from outbox_operation_items where operation = ? and sort_key > ? order by sort_key limit 1000`, id, after)
+		if err != nil {
+			return err
+		}
+		if len(keys) == 0 {
+			return nil
+		}
+		after = keys[len(keys)-1]
+		if err := d.execAlone(ctx, statement+`operation = ? and sort_key between ? and ?`, id, keys[0], after); err != nil {
+			return err
+		}
+	}
 }
