@@ -26,19 +26,27 @@ const (
 	ArchiveNotRecorded ArchiveRecordState = "not_recorded"
 	// ArchiveMissing is a recorded archive that the storage does not list.
 	ArchiveMissing ArchiveRecordState = "missing"
+	// ArchiveExpired replaces ArchiveMissing for an archive that is older than Policy.ArchiveKeep.
+	// The next cleanup deletes its record.
+	ArchiveExpired ArchiveRecordState = "expired"
 )
+
+// Absent reports whether the storage does not list the archive.
+func (s ArchiveRecordState) Absent() bool { return s == ArchiveMissing || s == ArchiveExpired }
 
 // ArchiveInventory has the archives that are stored, recorded, or both.
 type ArchiveInventory struct {
-	// Archives are in the order of their names. Only Name and Record are set, and for a
-	// missing archive also Events, ArchivedAt and Error.
+	// Archives are in the order of their names. Only Name and Record are set, and for an
+	// absent archive also Events and ArchivedAt. A missing one has an Error.
 	Archives []ArchiveInfo
 	// Checked is false if the table of records does not exist or cannot be read. Missing
 	// archives are then not detected.
 	Checked bool
+	// ExpiredBefore is the time before which written archives have expired. It is zero without Policy.ArchiveKeep.
+	ExpiredBefore time.Time
 }
 
-// Missing returns the archives that are recorded but not stored.
+// Missing returns the archives that are recorded, and neither stored nor expired.
 func (i ArchiveInventory) Missing() []ArchiveInfo {
 	return slices.DeleteFunc(slices.Clone(i.Archives), func(a ArchiveInfo) bool { return a.Record != ArchiveMissing })
 }
@@ -66,6 +74,10 @@ func archiveInventory(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (inv
 	if err != nil {
 		return inventory, err
 	}
+	// The time is read last, so that an archive that cleanup has just removed is not missing.
+	if inventory.ExpiredBefore, err = archiveHorizon(ctx, cfg, db); err != nil {
+		return inventory, err
+	}
 	stored := make(map[string]int, len(names))
 	for i, name := range names {
 		stored[name], inventory.Archives = i, append(inventory.Archives, ArchiveInfo{Name: name, Record: ArchiveNotRecorded})
@@ -73,6 +85,10 @@ func archiveInventory(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (inv
 	for _, record := range records {
 		if i, ok := stored[record.Name]; ok {
 			inventory.Archives[i].Record = ArchiveRecorded
+			continue
+		}
+		if record.ArchivedAt.Before(inventory.ExpiredBefore) {
+			inventory.Archives = append(inventory.Archives, ArchiveInfo{Name: record.Name, Record: ArchiveExpired, Events: record.Events, ArchivedAt: record.ArchivedAt})
 			continue
 		}
 		inventory.Archives = append(inventory.Archives, ArchiveInfo{
@@ -84,7 +100,7 @@ func archiveInventory(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (inv
 	return inventory, nil
 }
 
-// ForgetArchivesRequest selects missing archives by exactly one of Names, OlderThan and All.
+// ForgetArchivesRequest selects missing and expired archives by exactly one of Names, OlderThan and All.
 type ForgetArchivesRequest struct {
 	Names []string
 	// OlderThan selects those that were written more than this long ago.
@@ -106,7 +122,7 @@ func (r *Retention) ForgetArchives(ctx context.Context, actor Actor, req ForgetA
 		return nil, err
 	}
 	if !inventory.Checked {
-		return nil, outrider.WithHint(errorf(ErrNoOpsTables, "table outbox_archive_records is missing or cannot be read"), archiveRecordsFix)
+		return nil, errNoArchiveRecords
 	}
 	chosen, err := req.choose(inventory)
 	if err != nil || len(chosen) == 0 {
@@ -137,12 +153,12 @@ func (req ForgetArchivesRequest) choose(inventory ArchiveInventory) ([]ArchiveIn
 		switch i := slices.IndexFunc(inventory.Archives, func(a ArchiveInfo) bool { return a.Name == name }); {
 		case i < 0:
 			return nil, errorf(ErrNotFound, "no archive named %.128q is recorded", name)
-		case inventory.Archives[i].Record != ArchiveMissing:
+		case !inventory.Archives[i].Record.Absent():
 			return nil, outrider.WithHint(errorf(ErrConflict, "archive %s is still stored", name), "remove its manifest and data first")
 		}
 	}
-	return slices.DeleteFunc(inventory.Missing(), func(a ArchiveInfo) bool {
-		return !req.All && !slices.Contains(req.Names, a.Name) && (req.OlderThan == 0 || time.Since(a.ArchivedAt) <= req.OlderThan)
+	return slices.DeleteFunc(inventory.Archives, func(a ArchiveInfo) bool {
+		return !a.Record.Absent() || !req.All && !slices.Contains(req.Names, a.Name) && (req.OlderThan == 0 || time.Since(a.ArchivedAt) <= req.OlderThan)
 	}), nil
 }
 
@@ -159,6 +175,11 @@ func describeArchives(archives []ArchiveInfo) string {
 }
 
 const archiveRecordsFix = "run outrider migrate up --set ops, and grant SELECT, INSERT and DELETE on outbox_archive_records to the role that runs cleanup"
+
+const missingArchivesFix = "check retention.archive and restore the files from a backup. " +
+	"If they were removed on purpose, name them or use --older-than: outrider archive forget NAME"
+
+var errNoArchiveRecords = outrider.WithHint(errorf(ErrNoOpsTables, "table outbox_archive_records is missing or cannot be read"), archiveRecordsFix)
 
 // ArchiveWriteChecker is an optional interface of an ArchiveCatalog, which Doctor uses.
 type ArchiveWriteChecker interface {
@@ -184,7 +205,7 @@ type ArchiveDataChecker interface {
 	ListWithoutData(ctx context.Context) ([]string, error)
 }
 
-func (d *Doctor) checkArchiveData(ctx context.Context) []Finding {
+func (d *Doctor) checkArchiveData(ctx context.Context, expiredBefore time.Time) []Finding {
 	checker, ok := d.cfg.ArchiveCatalog.(ArchiveDataChecker)
 	if !ok {
 		return nil
@@ -195,7 +216,7 @@ func (d *Doctor) checkArchiveData(ctx context.Context) []Finding {
 	}
 	var lost []ArchiveInfo
 	for _, name := range names {
-		if info, err := d.cfg.ArchiveCatalog.Describe(ctx, name); err == nil && info.Events > 0 { // otherwise it is being removed, or is empty
+		if info, err := d.cfg.ArchiveCatalog.Describe(ctx, name); err == nil && info.Events > 0 && !info.ArchivedAt.Before(expiredBefore) { // otherwise it is being removed, empty or expired
 			lost = append(lost, info)
 		}
 	}
@@ -203,7 +224,7 @@ func (d *Doctor) checkArchiveData(ctx context.Context) []Finding {
 		return nil
 	}
 	return []Finding{{Code: "archive-missing", Message: "the storage has the manifest but not the data of " + describeArchives(lost),
-		Fix: "restore the data from a backup. If it was removed on purpose, remove the manifest too, and run: outrider archive forget --all"}}
+		Fix: "restore the data from a backup. If it was removed on purpose, remove the manifest too, and run: outrider archive forget NAME"}}
 }
 
 func (d *Doctor) checkArchives(ctx context.Context) []Finding {
@@ -212,11 +233,10 @@ func (d *Doctor) checkArchives(ctx context.Context) []Finding {
 		return []Finding{{Code: "archive-unavailable", Message: err.Error(),
 			Fix: "check retention.archive and access to its storage; nothing is deleted until archiving works"}}
 	}
-	findings := append(d.checkArchiveWrite(ctx), d.checkArchiveData(ctx)...)
+	findings := slices.Concat(d.checkArchiveWrite(ctx), d.checkArchiveData(ctx, inventory.ExpiredBefore), d.checkUnrecordedExpiry(ctx, inventory))
 	switch missing := inventory.Missing(); {
 	case len(missing) > 0:
-		return append(findings, Finding{Code: "archive-missing", Message: "missing from the storage: " + describeArchives(missing),
-			Fix: "check retention.archive and restore the files from a backup. If they were removed on purpose: outrider archive forget --all"})
+		return append(findings, Finding{Code: "archive-missing", Message: "missing from the storage: " + describeArchives(missing), Fix: missingArchivesFix})
 	case d.cfg.ArchiveCatalog == nil:
 		return nil
 	}

@@ -123,7 +123,8 @@ func (c *Cleaner) RunOnce(ctx context.Context, o RunOptions) (Run, error) {
 }
 
 // Pause stops the job in all processes until Resume is called. After it returns,
-// no further event is deleted or erased. Status reports by and reason.
+// no further event is deleted or erased, except in an expired archive whose removal has begun.
+// Status reports by and reason.
 func (c *Cleaner) Pause(ctx context.Context, by, reason string) error {
 	return c.PauseAs(ctx, Actor{Name: cmp.Or(by, c.cfg.Owner)}, reason)
 }

@@ -30,6 +30,10 @@ type Policy struct {
 	// ArchiveEvents is the number of events at which an archive is closed. A
 	// segment is never split, and the last archive of a run can be smaller. 0: 50,000.
 	ArchiveEvents int
+	// ArchiveKeep is how long an archive is kept after it was written, by the database's clock. Only
+	// archives that are recorded for Config.Job are removed. Archive must be an ArchiveRemover.
+	// 0: forever. Minimum: 24 hours.
+	ArchiveKeep time.Duration
 
 	// Interval is the time from a completed or failed run to the next. 0: 1 hour.
 	Interval time.Duration
@@ -58,11 +62,16 @@ func (p Policy) Validate() error {
 			return fmt.Errorf("%w: %s is %v; the minimum is 1s", ErrPolicy, period.name, period.value)
 		}
 	}
+	_, removes := p.Archive.(ArchiveRemover)
 	switch {
 	case p.Published > 0 && p.Payloads >= p.Published, p.Discarded > 0 && p.Payloads >= p.Discarded:
 		return fmt.Errorf("%w: payloads is %v; it must be shorter than published and discarded", ErrPolicy, p.Payloads)
 	case p.ArchiveEvents < 0:
 		return fmt.Errorf("%w: the number of events per archive is %d; it must be positive", ErrPolicy, p.ArchiveEvents)
+	case p.ArchiveKeep != 0 && p.ArchiveKeep < minArchiveKeep:
+		return fmt.Errorf("%w: the period for archives is %v; the minimum is 24h", ErrPolicy, p.ArchiveKeep)
+	case p.ArchiveKeep != 0 && !removes:
+		return fmt.Errorf("%w: a period for archives requires an Archive that is an ArchiveRemover", ErrPolicy)
 	case p.Interval < 0:
 		return fmt.Errorf("%w: interval is %v; it must be positive", ErrPolicy, p.Interval)
 	case p.Batch < 0 || p.Batch > store.MaxRows:
@@ -75,7 +84,9 @@ func (p Policy) Validate() error {
 	return nil
 }
 
-func (p Policy) hasPeriod() bool { return max(p.Published, p.Discarded, p.Payloads, p.Journal) > 0 }
+func (p Policy) hasPeriod() bool {
+	return max(p.Published, p.Discarded, p.Payloads, p.Journal, p.ArchiveKeep) > 0
+}
 
 func (p Policy) withDefaults() Policy {
 	if p.hasPeriod() {

@@ -87,5 +87,8 @@ func (c *Cleaner) describePeriods() string {
 	if p.Archive == nil {
 		return text + ", without an archive"
 	}
+	if p.ArchiveKeep > 0 {
+		return text + ", with an archive that is kept for " + period(p.ArchiveKeep)
+	}
 	return text + ", with an archive"
 }

@@ -88,7 +88,8 @@ func (r *Retention) CleanupHistory(ctx context.Context, req CleanupHistoryReques
 	return history, err
 }
 
-// PauseCleanup stops a job in all processes. After it returns, nothing more is deleted.
+// PauseCleanup stops a job in all processes. After it returns, nothing more is deleted,
+// except an expired archive whose removal has begun.
 func (r *Retention) PauseCleanup(ctx context.Context, actor Actor, req CleanupRequest) (CleanupJob, error) {
 	return r.changeCleanup(ctx, req, func(c *Cleaner) error { return c.PauseAs(ctx, actor, req.Reason) })
 }
@@ -168,7 +169,7 @@ func (r *Retention) Archives(ctx context.Context, req ArchivesRequest) (ArchiveP
 		all, page.Next = all[older:], all[older].Name
 	}
 	for _, info := range slices.Backward(all) {
-		if name, record := info.Name, info.Record; record != ArchiveMissing {
+		if name, record := info.Name, info.Record; !record.Absent() {
 			if info, err = catalog.Describe(ctx, name); err != nil {
 				info = ArchiveInfo{Name: name, Error: r.cfg.Redact(err.Error())}
 			}
@@ -186,6 +187,7 @@ func (r Run) Report(source string) CleanupRun {
 		StartedAt: r.StartedAt.UTC(), FinishedAt: r.FinishedAt.UTC(), Outcome: r.Outcome, Error: r.Error,
 		Deleted: r.Deleted, Partitions: r.Partitions, Archived: r.Archived, Erased: r.Erased,
 		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive, Kept: r.Kept,
+		ArchivesRemoved: r.ArchivesRemoved, ArchivesAbsent: r.ArchivesAbsent,
 	}
 	if r.ID != 0 {
 		run.ID = strconv.FormatInt(r.ID, 10)
@@ -202,6 +204,7 @@ func describePolicy(policy *Policy) *RetentionPolicy {
 		PublishedSeconds: p.Published.Seconds(), DiscardedSeconds: p.Discarded.Seconds(), PayloadsSeconds: p.Payloads.Seconds(),
 		IntervalSeconds: p.Interval.Seconds(), BatchSize: p.Batch, BusyPercent: int(math.Round(100 * p.Share)),
 		Blackouts: []string{}, InBlackout: checkBlackouts(p.Blackouts, time.Now()) != nil, Archived: p.Archive != nil,
+		ArchiveKeepSeconds: p.ArchiveKeep.Seconds(),
 	}
 	for _, w := range p.Blackouts {
 		described.Blackouts = append(described.Blackouts, w.String())

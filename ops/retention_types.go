@@ -64,6 +64,10 @@ type CleanupRun struct {
 	Skipped     int64     `json:"skipped"`
 	LastArchive string    `json:"last_archive,omitempty"`
 	Kept        string    `json:"kept,omitempty"`
+	// ArchivesRemoved counts the expired archives that the run removed.
+	ArchivesRemoved int64 `json:"archives_removed,omitempty"`
+	// ArchivesAbsent counts further expired archives, which the storage no longer listed.
+	ArchivesAbsent int64 `json:"archives_absent,omitempty"`
 }
 
 // RetentionRequest is the request of Retention.RetentionStatus. It has no options.
@@ -93,6 +97,8 @@ type RetentionPolicy struct {
 	InBlackout bool     `json:"in_blackout"`
 	// Archived reports whether events are archived before they are deleted.
 	Archived bool `json:"archived"`
+	// ArchiveKeepSeconds is how long archives are kept.
+	ArchiveKeepSeconds float64 `json:"archive_keep_seconds,omitempty"`
 }
 
 // ArchivesRequest selects a page of archives.
@@ -109,7 +115,7 @@ type ArchivePage struct {
 	Configured bool          `json:"configured"`
 	Archives   []ArchiveInfo `json:"archives"`
 	Total      int           `json:"total"`
-	// Missing is how many of Total are recorded but not stored.
+	// Missing is how many of Total are recorded, and neither stored nor expired.
 	Missing int    `json:"missing,omitempty"`
 	Next    string `json:"next,omitempty"`
 }
@@ -128,7 +134,7 @@ type ArchiveInfo struct {
 	Rows         ArchiveRange `json:"row_ids,omitzero"`
 	IDs          ArchiveRange `json:"ids,omitzero"`
 	Created      ArchiveRange `json:"created_at,omitzero"`
-	// Record is recorded, not_recorded or missing.
+	// Record is recorded, not_recorded, missing or expired.
 	Record ArchiveRecordState `json:"record,omitempty"`
 	Error  string             `json:"error,omitempty"`
 }

@@ -60,9 +60,10 @@ func (s *scheduler) poll(ctx context.Context) error {
 		return nil
 	}
 	r, err := s.execute(ctx, RunOptions{}, s.cfg.Policy.Interval)
-	if r.Deleted+r.Erased+r.Archived+r.Skipped > 0 {
+	if r.Deleted+r.Erased+r.Archived+r.Skipped+r.ArchivesRemoved+r.ArchivesAbsent > 0 {
 		s.cfg.Logger.Info("cleanup ended", "outcome", string(r.Outcome), "deleted", r.Deleted, "erased", r.Erased,
-			"archived", r.Archived, "needed", r.Needed, "skipped", r.Skipped, "kept", r.Kept)
+			"archived", r.Archived, "needed", r.Needed, "skipped", r.Skipped, "kept", r.Kept,
+			"archives_removed", r.ArchivesRemoved, "archives_absent", r.ArchivesAbsent)
 	}
 	if errors.Is(err, ErrBusy) || errors.Is(err, ErrPaused) || errors.Is(err, ErrBlackout) {
 		return nil

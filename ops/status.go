@@ -47,6 +47,9 @@ type Run struct {
 	LastArchive string
 	// Kept describes how many expired events a completed run has kept, and why. It is empty if there are none.
 	Kept string
+
+	ArchivesRemoved int64 // archives older than Policy.ArchiveKeep
+	ArchivesAbsent  int64 // further expired archives, which the storage no longer listed
 }
 
 func (c *Cleaner) describe(r opsdb.Run) Run {
@@ -55,6 +58,7 @@ func (c *Cleaner) describe(r opsdb.Run) Run {
 		StartedAt: r.StartedAt, FinishedAt: r.FinishedAt, Outcome: Outcome(r.Outcome), Error: r.Error,
 		Deleted: r.Deleted, Partitions: r.Partitions, Erased: r.Erased, Archived: r.Archived,
 		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive, Kept: r.Kept,
+		ArchivesRemoved: r.ArchivesRemoved, ArchivesAbsent: r.ArchivesAbsent,
 	}
 }
 

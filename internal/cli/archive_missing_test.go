@@ -55,7 +55,7 @@ func testMissingArchives(t *testing.T, r *retentionDB, setting string) {
 		t.Fatal(err)
 	}
 	wantFailure(t, exitFailed, "archive "+lost+" is missing", "archive", "verify", "-c", file)
-	if said := call(t, nil, "doctor", "-c", file); !strings.Contains(said, "archive-missing") || !strings.Contains(said, "archive forget --all -c") {
+	if said := call(t, nil, "doctor", "-c", file); !strings.Contains(said, "archive-missing") || !strings.Contains(said, "archive forget NAME -c") {
 		t.Fatalf("doctor does not report the archive:\n%s", said)
 	}
 	wantFailure(t, exitUsage, "exactly one", "archive", "forget", "-c", file)

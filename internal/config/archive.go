@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // Archive stores expired events before they are deleted. Set exactly one of `dir`, `s3` and
@@ -21,6 +22,9 @@ type Archive struct {
 	// File format of new archives: JSON lines compressed with Zstandard, or Parquet. A table
 	// always holds uncompressed JSON.
 	Format string `yaml:"format" default:"jsonl" enum:"jsonl|parquet"`
+
+	// How long to keep an archive after it was written. Cleanup then deletes it permanently.
+	Keep time.Duration `yaml:"keep" means:"forever" min:"1d"`
 }
 
 // S3 configures an S3-compatible bucket. It requires either `aws` or both access keys.

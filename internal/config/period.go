@@ -54,6 +54,9 @@ func (s *Source) Periods() (periods []Period) {
 		add("tasks.discarded", t.Discarded, "discarded tasks"+deleted)
 		add("tasks.payloads", t.Payloads, "payloads of finished tasks are erased after %s")
 	}
+	if r.Archive != nil {
+		add("archive.keep", r.Archive.Keep, "archives are permanently deleted %s after they were written")
+	}
 	add("inbox", r.Inbox, "inbox entries are deleted after %s, and later duplicates are processed again")
 	return periods
 }
@@ -70,7 +73,7 @@ func (s *Source) InboxPeriod() time.Duration {
 }
 
 // inboxAdvice reports an inbox that forgets events which can still be replayed from the table.
-// Archives are kept forever, so only a preview can tell whether an archived event is too old.
+// Archives can be kept forever, so only a preview can tell whether an archived event is too old.
 func (a *advisor) inboxAdvice(path string, s Source) {
 	inbox, replayable := s.Retention.Inbox, cmp.Or(s.Retention.Payloads, s.Retention.Published)
 	keepsEvents := len(a.DestinationsOf(s.Name)) > 0 && (s.Table == nil || s.Table.Delivered != "delete")

@@ -135,7 +135,7 @@ func (j CleanupJob) policy(db *sql.DB) (ops.Policy, error) {
 		if err != nil {
 			return p, fmt.Errorf("open the archive: %w", err)
 		}
-		p.Archive = a
+		p.Archive, p.ArchiveKeep = a, r.Archive.Keep
 	}
 	return p, nil
 }
@@ -148,7 +148,8 @@ func WithRetention(c *config.Config, src config.Source, use func(*ops.Retention)
 		return err
 	}
 	defer db.Close()
-	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact, ArchiveCatalog: newArchiveCatalog(src, db)}
+	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact}
+	describeRetention(&cfg, c, src)
 	retention, err := ops.NewRetention(cfg)
 	if err != nil {
 		return err

@@ -101,6 +101,10 @@ func (s archiveSelection) report(t *selection.Table, verify bool) (*output.Resul
 			views, failures = append(views, ArchiveView{ArchiveInfo: listed}), append(failures, missingArchive(t, name))
 			continue
 		}
+		if listed.Record == ops.ArchiveExpired {
+			views = append(views, ArchiveView{ArchiveInfo: listed})
+			continue
+		}
 		info, err := drivers.DescribeArchive(t.Ctx, s.Archive, name)
 		info.Record = listed.Record
 		v := ArchiveView{ArchiveInfo: info}
@@ -154,6 +158,8 @@ func printArchives(w io.Writer, views []ArchiveView) {
 			status = "verified"
 		} else if v.Error != "" {
 			status = output.Line(v.Error, 200)
+		} else if v.Record == ops.ArchiveExpired {
+			status = "expired"
 		}
 		if v.Record == ops.ArchiveNotRecorded && v.Error == "" {
 			status = strings.TrimPrefix(status+", not recorded", "-, ")

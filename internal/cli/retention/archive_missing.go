@@ -39,7 +39,7 @@ func (s archiveSelection) inventory(t *selection.Table) (found ops.ArchiveInvent
 
 func missingArchive(t *selection.Table, name string) error {
 	return outrider.WithHint(fmt.Errorf("archive %s is missing", output.Line(name, 128)),
-		"check retention.archive and restore the files from a backup; if they were removed on purpose: outrider archive forget --all"+t.HintFlags)
+		"check retention.archive and restore the files from a backup; if it was removed on purpose: outrider archive forget "+output.Quote(output.Line(name, 128))+t.HintFlags)
 }
 
 type archiveForgetCmd struct {

@@ -105,6 +105,9 @@ func cleanupProgress(t *selection.Table, job drivers.CleanupJob) func(ops.Run) {
 		if r.DryRun {
 			text = fmt.Sprintf("%d to delete, %d to erase", r.Deleted, r.Erased)
 		}
+		if r.ArchivesRemoved > 0 {
+			text += ", " + expiredArchives(r.ArchivesRemoved) + " removed"
+		}
 		if r.Waiting != "" {
 			text += "; waiting because max_" + r.Waiting + " is exceeded"
 		}

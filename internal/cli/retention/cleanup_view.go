@@ -25,6 +25,7 @@ func (v *CleanupView) writePreview(w io.Writer) {
 		output.Table(w, rows...)
 	}
 	v.writeKept(w)
+	v.writeExpiredArchives(w)
 	fmt.Fprintln(w, "dry run: nothing was changed")
 }
 
@@ -36,6 +37,28 @@ func (v *CleanupView) writeRuns(w io.Writer) {
 	}
 	output.Table(w, rows...)
 	v.writeKept(w)
+	v.writeExpiredArchives(w)
+}
+
+func expiredArchives(n int64) string {
+	return output.Plural(int(n), "expired archive", "expired archives")
+}
+
+func (v *CleanupView) writeExpiredArchives(w io.Writer) {
+	for _, r := range v.Runs {
+		run := fmt.Sprintf("source %s, table %s", r.Source, output.Printable(r.Table))
+		remove, forget := "would permanently remove", "would forget"
+		if !r.DryRun {
+			run += ", run " + r.ID
+			remove, forget = "removed", "forgot"
+		}
+		if r.ArchivesRemoved > 0 {
+			fmt.Fprintf(w, "%s: %s %s\n", run, remove, expiredArchives(r.ArchivesRemoved))
+		}
+		if r.ArchivesAbsent > 0 {
+			fmt.Fprintf(w, "%s: %s %s that the storage no longer lists; any copy in another location remains\n", run, forget, expiredArchives(r.ArchivesAbsent))
+		}
+	}
 }
 
 // writeKept explains the expired rows that the latest completed run of each table keeps.

@@ -3,6 +3,8 @@ package opsdb
 import (
 	"context"
 	"database/sql"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -26,6 +28,26 @@ type Totals struct {
 	Deleted, Partitions, Erased, Archived, Trimmed, Needed, Skipped int64
 
 	LastArchive string
+
+	ArchivesRemoved, ArchivesAbsent int64
+}
+
+// expiredArchives is an optional second line in the column last_archive, because these counts have no columns.
+const expiredArchives = "%d removed, %d absent"
+
+func (t *Totals) encodeArchives() string {
+	name := storable(t.LastArchive, maxText)
+	if t.ArchivesRemoved+t.ArchivesAbsent == 0 {
+		return name
+	}
+	return name + "\n" + fmt.Sprintf(expiredArchives, t.ArchivesRemoved, t.ArchivesAbsent)
+}
+
+func (t *Totals) decodeArchives() {
+	name, counts, _ := strings.Cut(t.LastArchive, "\n")
+	if _, err := fmt.Sscanf(counts, expiredArchives, &t.ArchivesRemoved, &t.ArchivesAbsent); err == nil {
+		t.LastArchive = name
+	}
 }
 
 // Run is an entry in a job's history.
@@ -65,7 +87,7 @@ func (l *Lease) saveTotals(ctx context.Context, tx outrider.Execer, t Totals) er
 		set deleted = {greatest}(deleted, ?), partitions = {greatest}(partitions, ?), erased = {greatest}(erased, ?),
 			archived = ?, trimmed = ?, needed = ?, skipped = ?, last_archive = ?
 		where job = ? and epoch = ?`,
-		t.Deleted, t.Partitions, t.Erased, t.Archived, t.Trimmed, t.Needed, t.Skipped, storable(t.LastArchive, maxText), l.job, l.Epoch)
+		t.Deleted, t.Partitions, t.Erased, t.Archived, t.Trimmed, t.Needed, t.Skipped, t.encodeArchives(), l.job, l.Epoch)
 	return err
 }
 
@@ -85,6 +107,7 @@ func (d Jobs) History(ctx context.Context, job string, limit int) ([]Run, error)
 		var expired bool
 		err := rows.Scan(&r.Epoch, &r.Owner, &r.Manual, &r.Resumed, micros{&r.StartedAt}, micros{&r.FinishedAt}, &r.Outcome, &r.Error,
 			&r.Deleted, &r.Partitions, &r.Erased, &r.Archived, &r.Trimmed, &r.Needed, &r.Skipped, &r.LastArchive, &expired)
+		r.decodeArchives()
 		if expired && r.Outcome == Running {
 			r.Outcome = Interrupted
 		}
