@@ -27,6 +27,7 @@ var scenarios = map[string]func(*bench, context.Context) error{
 	"unblock":  (*bench).unblock,
 	"consoles": (*bench).consoles,
 	"archive":  (*bench).archive,
+	"search":   (*bench).search,
 	"cleanup":  (*bench).cleanup,
 	"redrive":  (*bench).redrive,
 
@@ -41,7 +42,7 @@ var scenarios = map[string]func(*bench, context.Context) error{
 }
 
 var (
-	ownScenarios     = []string{"queries", "pages", "unblock", "queries", "pages", "consoles", "archive", "cleanup", "redrive"}
+	ownScenarios     = []string{"queries", "pages", "unblock", "queries", "pages", "consoles", "archive", "search", "cleanup", "redrive"}
 	adoptedScenarios = []string{"a-commands", "b-commands", "b-blocked", "b-drain", "c-scans", "c-commands", "c-cleanup", "c-drain"}
 )
 
@@ -51,6 +52,7 @@ type options struct {
 	program, examples  string
 	finished, backlog  int
 	events, pairs      int
+	archives           int
 	rate               float64
 	window, limit      time.Duration
 	keep               bool
@@ -74,6 +76,7 @@ func parseOptions(args []string) (o options, err error) {
 	flags.IntVar(&o.backlog, "backlog", 300_000, "pending rows in an adopted table; a blocked key has a third as many")
 	flags.StringVar(&o.program, "program", "outrider", "binary that serves the adopted tables")
 	flags.StringVar(&o.examples, "examples", "examples/adopted", "directory with their schemas and configurations")
+	flags.IntVar(&o.archives, "archives", 7000, "hourly archives to search")
 	flags.IntVar(&o.pairs, "pairs", 5, "repetitions of each query, page and archive")
 	flags.Float64Var(&o.rate, "rate", 1000, "events per second of the redrive")
 	flags.DurationVar(&o.window, "window", 3*time.Second, "length of one measurement of live traffic")
@@ -84,8 +87,8 @@ func parseOptions(args []string) (o options, err error) {
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	if o.events < blockEvery || o.events%blockEvery != 0 || min(o.pairs, o.finished, o.backlog) < 1 || o.rate <= 0 || o.window <= 0 {
-		return o, fmt.Errorf("-events must be a multiple of %d, and -pairs, -finished, -backlog, -rate and -window must be positive", blockEvery)
+	if o.events < blockEvery || o.events%blockEvery != 0 || min(o.archives, o.pairs, o.finished, o.backlog) < 1 || o.rate <= 0 || o.window <= 0 {
+		return o, fmt.Errorf("-events must be a multiple of %d, and -archives, -pairs, -finished, -backlog, -rate and -window must be positive", blockEvery)
 	}
 	if o.engines, o.scenarios = strings.Split(*names, ","), flags.Args(); len(o.scenarios) == 0 {
 		o.scenarios = slices.Concat(ownScenarios, adoptedScenarios)

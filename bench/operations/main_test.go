@@ -20,11 +20,11 @@ func TestScenarios(t *testing.T) {
 			}
 			requireServer(t)
 			var out strings.Builder
-			args := "-events 2000 -pairs 1 -window 50ms -limit 5s -db " + name + " -prefix t_bench_" + strings.ToLower(rand.Text())
+			args := "-events 2000 -archives 3 -pairs 1 -window 50ms -limit 5s -db " + name + " -prefix t_bench_" + strings.ToLower(rand.Text())
 			if err := run(t.Context(), append(strings.Fields(args), ownScenarios...), &out); err != nil {
 				t.Fatalf("%v\n%s", err, &out)
 			}
-			for _, figure := range []string{"failures (ms)", "first load", "50 consoles", "archive vs. export", "commit p99", "live p99"} {
+			for _, figure := range []string{"failures (ms)", "first load", "50 consoles", "archive vs. export", "search vs. downloads", "commit p99", "live p99"} {
 				if !strings.Contains(out.String(), figure) {
 					t.Errorf("%q is missing:\n%s", figure, &out)
 				}

@@ -73,7 +73,7 @@ func (b *Bucket) apply(r *http.Request, key string, body []byte) (response, code
 	query := r.URL.Query()
 	switch id := query.Get("uploadId"); {
 	case query.Has("list-type"):
-		return b.list(query.Get("prefix")), ""
+		return b.list(query.Get("prefix"), query.Get("continuation-token")), ""
 	case query.Has("uploads"):
 		b.started++
 		b.uploads[strconv.Itoa(b.started)] = nil
@@ -117,10 +117,16 @@ func (b *Bucket) refusal(r *http.Request, body []byte) string {
 	return b.Policy(r)
 }
 
-func (b *Bucket) list(prefix string) string {
+// list returns up to 1,000 keys, as S3 does.
+func (b *Bucket) list(prefix, from string) string {
 	var out strings.Builder
+	listed := 0
 	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
-		if name, ok := strings.CutPrefix(key, prefix); ok && !strings.Contains(name, "/") {
+		if name, ok := strings.CutPrefix(key, prefix); ok && key >= from && !strings.Contains(name, "/") {
+			if listed++; listed > 1000 {
+				fmt.Fprintf(&out, "<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>", key)
+				break
+			}
 			fmt.Fprintf(&out, "<Contents><Key>%s</Key></Contents>", key)
 		}
 	}
