@@ -23,15 +23,18 @@ func replayFromTable(d *drill) {
 }
 
 func replayFromArchive(d *drill) {
-	d.enqueue(placed, "a", "a", "a", "b")
 	d.startDelivery()
-	d.wantDelivered("1 2 3", "4")
+	for i, key := range []string{"a", "a", "a", "b"} { // waiting gives each event its own creation time
+		d.enqueue(placed, key)
+		d.awaitState("published", i+1)
+	}
+	d.run("outrider list --where row:2 -o json").captures("SINCE", `"created_at": "(.+)"`)
+	d.run("outrider list --where row:4 -o json").captures("UNTIL", `"created_at": "(.+)"`)
 	expire(d, archivingRetention, 4)
 	d.run("outrider cleanup run")
 	d.wantRows("true", 0)
 
 	d.step().prints(`\b1(\.\.| to |-)4\b`)
-	d.values["FIRST"], d.values["LAST"] = "2", "3"
 	d.stepsWithToken().prints("2 of 2 succeeded")
 	wantReplayed(d, "2", "3")
 }
