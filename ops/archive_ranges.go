@@ -124,3 +124,14 @@ func (r *Retention) ArchiveInventoryBetween(ctx context.Context, since, until ti
 func (a ArchiveInfo) Overlaps(since, until time.Time) bool {
 	return filter.TimeSpan(a.Created.Min, a.Created.Max).OverlapsPeriod(since, until)
 }
+
+// Period parses Since and Until. An empty one gives the zero time. The error is ErrInvalid.
+func (req ArchivesRequest) Period(now time.Time) (since, until time.Time, err error) {
+	since, sinceOK := filter.ParseTime(req.Since, now)
+	until, untilOK := filter.ParseTime(req.Until, now)
+	if !sinceOK || !untilOK || !until.IsZero() && !since.Before(until) {
+		err = outrider.WithHint(errorf(ErrInvalid, "since %.40q and until %.40q are not a period", req.Since, req.Until),
+			"use an age (7d), a date (2026-01-31) or a time (2026-01-31T09:00:00Z), with since before until")
+	}
+	return since, until, err
+}

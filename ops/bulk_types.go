@@ -104,6 +104,8 @@ type Selection struct {
 	Archives    []string `json:"archives,omitempty"`
 	// MatchingArchives names the archives with a matching event, eligible or not, oldest first.
 	MatchingArchives []string `json:"matching_archives,omitempty"`
+	// ArchivesExpiredBefore is set if the filter could match events of expired archives, which were written before this time.
+	ArchivesExpiredBefore time.Time `json:"archives_expired_before,omitzero"`
 	// PayloadSHA256 identifies the new payload of an edit.
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.

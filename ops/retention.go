@@ -22,7 +22,7 @@ func (e *execution) clean(ctx context.Context) error {
 		return e.cleanInbox(ctx)
 	}
 	var failures error
-	for _, phase := range []func(context.Context) error{e.trim, e.erasePayloads, e.deleteEvents, e.trimOperations, e.removeCopies, e.trimDeliveryRecords, e.expireArchives} {
+	for _, phase := range []func(context.Context) error{e.trim, e.erasePayloads, e.deleteEvents, e.trimOperations, e.removeCopies, e.trimDeliveryRecords, e.expireArchives, e.recordBounds} {
 		err := phase(ctx)
 		if errors.Is(err, opsdb.ErrRefused) || errors.Is(err, ErrBlackout) {
 			if failures != nil {

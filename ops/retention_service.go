@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/readahead"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
@@ -152,10 +153,11 @@ func (r *Retention) Archives(ctx context.Context, req ArchivesRequest) (ArchiveP
 	if req.Limit < 0 || req.Limit > store.MaxRows {
 		return page, errorf(ErrInvalid, "limit is %d; it must be between 1 and %d", req.Limit, store.MaxRows)
 	}
-	if catalog == nil {
-		return page, nil
+	since, until, err := req.Period(time.Now())
+	if err != nil || catalog == nil {
+		return page, err
 	}
-	inventory, err := r.ArchiveInventory(ctx)
+	inventory, err := r.ArchiveInventoryBetween(ctx, since, until)
 	if err != nil {
 		return page, err
 	}
@@ -168,14 +170,20 @@ func (r *Retention) Archives(ctx context.Context, req ArchivesRequest) (ArchiveP
 	if older := len(all) - cmp.Or(req.Limit, 20); older > 0 {
 		all, page.Next = all[older:], all[older].Name
 	}
-	for _, info := range slices.Backward(all) {
-		if name, record := info.Name, info.Record; !record.Absent() {
-			if info, err = catalog.Describe(ctx, name); err != nil {
-				info = ArchiveInfo{Name: name, Error: r.cfg.Redact(err.Error())}
-			}
-			info.Record = record
+	infos, errs := readahead.All(all, func(listed ArchiveInfo) (ArchiveInfo, error) {
+		if listed.Record.Absent() {
+			return listed, nil
 		}
-		page.Archives = append(page.Archives, info)
+		return catalog.Describe(ctx, listed.Name)
+	})
+	for i, info := range slices.Backward(infos) {
+		if errs[i] != nil {
+			info = ArchiveInfo{Name: all[i].Name, Error: r.cfg.Redact(errs[i].Error())}
+		}
+		info.Record = all[i].Record
+		if info.Overlaps(since, until) {
+			page.Archives = append(page.Archives, info)
+		}
 	}
 	return page, ctx.Err()
 }

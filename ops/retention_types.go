@@ -103,6 +103,10 @@ type RetentionPolicy struct {
 
 // ArchivesRequest selects a page of archives.
 type ArchivesRequest struct {
+	// Since (inclusive) and Until (exclusive) select by the creation times of the events. They are times,
+	// dates or ages such as "2h". Until an archive's range is recorded, it counts toward Total and Limit.
+	Since string `json:"since,omitempty"`
+	Until string `json:"until,omitempty"`
 	// Before is ArchivePage.Next of the previous page.
 	Before string `json:"before,omitempty"`
 	// Limit is the page size. Default: 20. Maximum: 1,000.

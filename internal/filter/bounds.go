@@ -16,6 +16,11 @@ func unknownSpan() Span { return Span{math.MinInt64, math.MaxInt64} }
 // and those of their row IDs and event IDs that are integers.
 type Bounds struct{ Created, Rows, IDs Span }
 
+// CreatedBefore encloses all events that are older than t.
+func CreatedBefore(t time.Time) Bounds {
+	return Bounds{Span{math.MinInt64, t.UnixMicro()}, unknownSpan(), unknownSpan()}
+}
+
 // TimeSpan encloses two times in RFC 3339, or all times if one of them is invalid.
 func TimeSpan(oldest, newest string) Span {
 	first, errFirst := time.Parse(time.RFC3339, oldest)

@@ -28,7 +28,7 @@ func formatters() template.FuncMap {
 	return template.FuncMap{
 		"ago": ago, "clip": clip, "count": count, "duration": duration, "label": label, "payload": payloadText,
 		"plural": plural, "receipts": receipts, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
-		"error": cause.Display, "interruption": cause.Interruption,
+		"error": cause.Display, "interruption": cause.Interruption, "span": timeSpan,
 		"bytes":     func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
 		"int64":     func(n int) int64 { return int64(n) },
 		"list":      func(items ...string) []string { return items },
@@ -41,6 +41,16 @@ func formatters() template.FuncMap {
 		"after":     after,
 		"utc":       func(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") },
 	}
+}
+
+// timeSpan is empty if the times are unknown.
+func timeSpan(r ops.ArchiveRange) string {
+	oldest, errOldest := time.Parse(time.RFC3339, r.Min)
+	newest, errNewest := time.Parse(time.RFC3339, r.Max)
+	if errOldest != nil || errNewest != nil {
+		return ""
+	}
+	return oldest.UTC().Format(time.DateTime) + " to " + newest.UTC().Format(time.DateTime+" MST")
 }
 
 func measured(value *float64, format func(float64) string) string {

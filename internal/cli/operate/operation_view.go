@@ -31,6 +31,9 @@ func addSelection(f *output.FieldList, s ops.Selection) {
 	if more := len(s.MatchingArchives) - shown; more > 0 {
 		f.Add("found in", fmt.Sprintf("%d more, which -o json lists", more))
 	}
+	if before := s.ArchivesExpiredBefore; !before.IsZero() {
+		f.Add("warning", "archives written before "+output.When(before)+" have expired (retention.archive.keep), so older events may be absent")
+	}
 	f.Add("new target", s.Target)
 	f.Add("effect", s.Effect)
 	f.Add("effect", s.Writes)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
@@ -17,6 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/readahead"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -50,6 +52,8 @@ type archiveSelection struct {
 	names   []string
 	db      *sql.DB
 	dialect outrider.Dialect
+
+	since, until time.Time // of the events; zero is no bound
 }
 
 // withArchives calls run with the named archives, or with all if names is empty.
@@ -95,6 +99,12 @@ func (s archiveSelection) report(t *selection.Table, verify bool) (*output.Resul
 	}
 	views := []ArchiveView{}
 	var failures []error
+	infos, errs := readahead.All(inventory.Archives, func(listed ops.ArchiveInfo) (ops.ArchiveInfo, error) {
+		if listed.Record.Absent() {
+			return listed, nil
+		}
+		return drivers.DescribeArchive(t.Ctx, s.Archive, listed.Name)
+	})
 	for i, listed := range inventory.Archives {
 		name := listed.Name
 		if listed.Record == ops.ArchiveMissing {
@@ -105,7 +115,10 @@ func (s archiveSelection) report(t *selection.Table, verify bool) (*output.Resul
 			views = append(views, ArchiveView{ArchiveInfo: listed})
 			continue
 		}
-		info, err := drivers.DescribeArchive(t.Ctx, s.Archive, name)
+		info, err := infos[i], errs[i]
+		if !info.Overlaps(s.since, s.until) {
+			continue
+		}
 		info.Record = listed.Record
 		v := ArchiveView{ArchiveInfo: info}
 		if err == nil && verify {

@@ -3,6 +3,7 @@ package retention
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/command"
@@ -11,7 +12,11 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-type archiveListCmd struct{ selection.Flags }
+type archiveListCmd struct {
+	selection.Flags
+	Since string `placeholder:"TIME" help:"Only archives with events created since this time, date or age."`
+	Until string `placeholder:"TIME" help:"Only archives with events created before this time, date or age."`
+}
 
 func (*archiveListCmd) Scope() selection.Scope { return selection.Scope{Reads: true, Stored: true} }
 
@@ -20,20 +25,28 @@ func (*archiveListCmd) Help() string {
 }
 
 func (c *archiveListCmd) Run(t *selection.Table) (*output.Result, error) {
+	req := ops.ArchivesRequest{Since: c.Since, Until: c.Until, Limit: 100}
+	since, until, err := req.Period(time.Now())
+	if err != nil {
+		return nil, &command.UsageError{Err: err}
+	}
 	if t.Remote() {
-		return selection.WithService(t, selection.CanInspect, func(s selection.Service) (*output.Result, error) { return listRemoteArchives(t, s) })
+		return selection.WithService(t, selection.CanInspect, func(s selection.Service) (*output.Result, error) { return listRemoteArchives(t, s, req) })
 	}
 	if t.File == "" || t.Given["db"] {
 		return nil, command.Usagef("archive list requires --config or --server")
 	}
 	t.DB = "" // that of the environment
-	return withArchives(t, nil, func(s archiveSelection) (*output.Result, error) { return s.report(t, false) })
+	return withArchives(t, nil, func(s archiveSelection) (*output.Result, error) {
+		s.since, s.until = since, until
+		return s.report(t, false)
+	})
 }
 
-func listRemoteArchives(t *selection.Table, s selection.Service) (*output.Result, error) {
+func listRemoteArchives(t *selection.Table, s selection.Service, req ops.ArchivesRequest) (*output.Result, error) {
 	views := []ArchiveView{}
 	var failures []error
-	for req := (ops.ArchivesRequest{Limit: 100}); ; {
+	for {
 		page, err := s.Archives(t.Ctx, req)
 		if err != nil {
 			return nil, err

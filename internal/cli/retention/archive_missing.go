@@ -18,7 +18,7 @@ import (
 func (s archiveSelection) inventory(t *selection.Table) (found ops.ArchiveInventory) {
 	if s.all {
 		err := drivers.WithRetention(t.Config, s.source, func(r *ops.Retention) (err error) {
-			found, err = r.ArchiveInventory(t.Ctx)
+			found, err = r.ArchiveInventoryBetween(t.Ctx, s.since, s.until)
 			return err
 		})
 		switch {
