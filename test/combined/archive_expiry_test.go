@@ -37,6 +37,7 @@ func TestArchivesExpire(t *testing.T) {
 			c.db.exec(superuser, "update outbox_archive_records set archived_at = 1 where name <> '%s'", names[2])
 			c.db.exec(superuser, "delete from outbox_archives where name = '%s'", names[0])
 			wantText(t, c.run(grants.Operator, "archive", "verify"), "expired")
+			wantText(t, c.run(grants.Operator, "replay", "--from-archive", "--all", "--dry-run"), "expired")
 			if report := c.local(grants.Relay, "doctor").stdout; strings.Contains(report, "archive-missing") {
 				t.Errorf("doctor reports an expired archive:\n%s", report)
 			}
