@@ -155,7 +155,7 @@ func (d *database) writeArchives(ctx context.Context, a *archive.Archive, archiv
 				event := outrider.Event{ID: id, Key: fmt.Sprint(hour, "-", i), Type: "OrderPlaced", Payload: fmt.Appendf(nil, `{"order":"%x"}`, random[16:])}
 				err = yield(store.Retained{
 					Record: outrider.Record{Event: event, Row: id, CreatedAt: archivedHour(hour).Add(time.Duration(i) * time.Millisecond)},
-					States: map[string]store.State{"bench": store.Published},
+					States: map[string]store.State{"main": store.Published},
 				})
 			}
 			return err
