@@ -38,8 +38,11 @@ func (s *selector) readArchives(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	table, ok := s.ops.cfg.Store.(interface{ HasPayloads() bool })
+	needsPayload := !ok || table.HasPayloads()
 	match := func(r store.Retained) (store.Scanned, bool) {
 		e := archivedEntry(r, destination)
+		e.Erased = e.Erased && needsPayload
 		if e.Task = s.ops.queries.emptyTask(); e.Task != nil && e.AggregateType == "task" {
 			e.Task.UniqueKey = e.AggregateID
 		}

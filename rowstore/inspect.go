@@ -119,6 +119,9 @@ func (s *Store) DiscardWrites() string { return s.query.DiscardWrites() }
 // DeletesDelivered reports whether rows are deleted on delivery, which leaves no delivery record.
 func (s *Store) DeletesDelivered() bool { return s.outbox.Delivered == mapping.ByDelete }
 
+// HasPayloads reports whether the mapping has a payload.
+func (s *Store) HasPayloads() bool { return s.outbox.Payload != "" }
+
 // DeliveryRecords implements store.DeliveryRecorder.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	ctx, cancel := context.WithTimeout(ctx, query.Timeout)

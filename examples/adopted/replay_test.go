@@ -38,6 +38,12 @@ func TestRunbookSelectsAnArchivedPeriod(t *testing.T) {
 			if len(listed) != 1 || strings.Join(name.FindAllString(preview, -1), " ") != listed[0] {
 				t.Errorf("listed %v, and previewed:\n%s", listed, preview)
 			}
+			if s == websiteTasks { // its table has no payload
+				stop = h.run()
+				h.command("replay", "--token", regexp.MustCompile(`op-\w+`).FindString(preview), "--reason", "test", "--canary", "0", "--detach")
+				h.awaitRows(1, s.table+" where website_id = unhex(md5(11))")
+				stop()
+			}
 			const absent = "0198c0de-0000-7000-8000-000000000007"
 			h.output("replay --from-archive", "list", "--key", absent)
 			h.output("replay --from-archive", "show", absent)
