@@ -111,7 +111,7 @@ func (b *bench) searchBucket(ctx context.Context, d *database) error {
 	if err := d.writeArchives(ctx, a, b.archives, hourlyEvents, 16); err != nil {
 		return err
 	}
-	cleaner, err := ops.NewCleaner(d.store, ops.Config{DB: d.db, Dialect: d.engine.dialect, Logger: silent, Policy: ops.Policy{Published: retention, Archive: a}})
+	cleaner, err := ops.NewCleaner(d.store, ops.Config{DB: d.db, Dialect: d.engine.dialect, Job: "outbox_events", Logger: silent, Policy: ops.Policy{Published: retention, Archive: a}})
 	if err != nil {
 		return err
 	}
