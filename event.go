@@ -109,6 +109,18 @@ type Record struct {
 	// Target is the topic, subject or URL to which an operator has rerouted the
 	// event. If it is empty, the destination's routes apply.
 	Target string
+
+	// ReplayedAt is when a replay last released the event, by the database's clock, or zero.
+	ReplayedAt time.Time `json:"-"`
+}
+
+// WaitingSince returns the time from which the event's age and latency count: its creation,
+// or a later replay. It is zero if the creation time is unknown.
+func (r *Record) WaitingSince() time.Time {
+	if r.ReplayedAt.After(r.CreatedAt) && !r.CreatedAt.IsZero() {
+		return r.ReplayedAt
+	}
+	return r.CreatedAt
 }
 
 // SmallTexts is what a record's texts and headers may take up without counting

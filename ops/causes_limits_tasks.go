@@ -83,7 +83,7 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	if w.Kind == "" {
 		return nil
 	}
-	f := Finding{Code: "limit-reached", Destination: e.Destination, Type: e.Type, Limit: settingOf(w), Since: jsonTime(e.CreatedAt)}
+	f := Finding{Code: "limit-reached", Destination: e.Destination, Type: e.Type, Limit: settingOf(w), Since: jsonTime(e.WaitingSince())}
 	verb, owner, scope, more := "raise", "worker "+w.Worker, "per process", ", or add workers"
 	limit := f.Limit
 	if w.OfType {

@@ -112,10 +112,10 @@ func runningSince(e store.Entry) (since time.Time, known bool) {
 		return t.StartedAt, true
 	case t.ClaimedBy == "" && !t.ClaimedAt.IsZero(): // a claim without an owner is not renewed
 		return t.ClaimedAt, true
-	case t.DueAt.After(e.CreatedAt):
+	case t.DueAt.After(e.WaitingSince()):
 		return t.DueAt, false
 	}
-	return e.CreatedAt, false
+	return e.WaitingSince(), false
 }
 
 func (t longTask) finding(now time.Time) Finding {

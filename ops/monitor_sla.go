@@ -130,6 +130,7 @@ func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, l
 	}
 	oldest, unexamined = map[string]time.Duration{}, d.OldestPending
 	p := store.ScanParams{Destination: d.Name, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: store.MaxRows}
+	found := map[string]bool{} // the keys for which no later row is older
 	for range maxBacklogPages {
 		page, err := scanner.Scan(ctx, p)
 		if err != nil {
@@ -139,14 +140,20 @@ func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, l
 			if limits[e.Type] == 0 {
 				e.Type = ""
 			}
-			if !e.CreatedAt.IsZero() {
-				unexamined = max(0, page.Now.Sub(e.CreatedAt))
-				oldest[e.Type] = max(oldest[e.Type], unexamined)
+			if e.CreatedAt.IsZero() {
+				continue
+			}
+			age := max(0, page.Now.Sub(e.WaitingSince()))
+			oldest[e.Type] = max(oldest[e.Type], age)
+			if e.ReplayedAt.IsZero() {
+				unexamined = age
+				found[e.Type] = true
 			}
 		}
-		if p.After = page.Next; p.After == "" || len(oldest) == len(limits) {
+		if p.After = page.Next; p.After == "" || len(found) == len(limits) {
 			return oldest, 0, nil
 		}
 	}
+	maps.DeleteFunc(oldest, func(key string, age time.Duration) bool { return !found[key] && age < unexamined })
 	return oldest, unexamined, nil
 }

@@ -16,7 +16,7 @@ type Vitals struct {
 	// PartitionsEndAt is the time from which new events need a partition that does
 	// not exist. It is zero unless the table is partitioned by creation time.
 	PartitionsEndAt time.Time `json:"partitions_end_at,omitzero"`
-	// OldestPublishing has the creation time of the first PUBLISHING event of each
+	// OldestPublishing has the creation or replay time of the first PUBLISHING event of each
 	// destination that has one.
 	OldestPublishing map[string]time.Time `json:"oldest_publishing"`
 }
@@ -62,7 +62,7 @@ func (m *Monitor) oldestPublishing(ctx context.Context, d store.DestinationStatu
 			return time.Time{}, err
 		}
 		if len(page.Events) > 0 {
-			return page.Events[0].CreatedAt, nil
+			return page.Events[0].WaitingSince(), nil
 		}
 		if p.After = page.Next; p.After == "" {
 			break

@@ -13,7 +13,8 @@ const (
 	lookahead = 10_000
 	// A destination has at most inFlightSeconds of its rate in flight, within these
 	// bounds. A slow destination thus slows the operation instead of live traffic.
-	inFlightSeconds, minInFlight, maxInFlight = 3, 100, 20_000
+	// A store's status examines 10,000 events, and must reach the live ones behind a replay.
+	inFlightSeconds, minInFlight, maxInFlight = 3, 100, 9_000
 	// maxArchivedBatch ends a batch of archived events, in bytes.
 	maxArchivedBatch = 2 << 20
 	// maxArchivedItems ends it too. Each takes up to three round trips, and all must fit into stepTimeout.

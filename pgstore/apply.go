@@ -33,6 +33,9 @@ const (
 			created_at = excluded.created_at, attempts = 0, starts = 0, waited = 0
 		where x.state = 'PUBLISHED'
 		returning x.id`
+
+	// replayedAt is when replaySQL wrote the delivery state row x of the event e, or null.
+	replayedAt = `case when x.event_key = '' and x.created_at > e.created_at then x.created_at end`
 )
 
 // Apply implements store.Applier.

@@ -93,6 +93,9 @@ func (b *dueBuilder) scanHeads(result pgx.Rows) error {
 		x.rec.Attempts, x.rec.Starts, x.batchSize = int(number(v[0])), int(number(v[1])), int(number(v[2]))
 		x.rec.Waited, x.id, x.redelivery = time.Duration(number(v[3]))*time.Microsecond, number(v[4]), v[5][0] == 1
 		x.rec.Sequence.Pos = x.id
+		if at := number(v[6]); at != 0 {
+			x.rec.ReplayedAt = time.UnixMicro(at).UTC()
+		}
 		if x.batchSize > 0 {
 			limit = min(limit, x.batchSize)
 		}

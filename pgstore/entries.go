@@ -22,6 +22,7 @@ const entriesSQL = `
 			coalesce(e.aggregate_type, '') as aggregate_type, coalesce(e.aggregate_id, '') as aggregate_id,
 			coalesce(e.event_key, e.aggregate_id, x.event_key) as event_key, x.attempts, x.class, x.message,
 			coalesce(e.created_at, x.created_at) as created_at, x.last_failed, coalesce(x.due_at, e.available_at) as due_at,
+			` + replayedAt + ` as replayed_at,
 			e.content_type, x.state, x.together, h.*, pg_visible_in_snapshot(e.tx_id, h.target) as in_target,
 			coalesce(` + pendingOf + `, false) as unread,
 			exists (select from json_array_elements(l.open->'open') p where ` + inPage + `) as claimed,
@@ -41,7 +42,7 @@ const entriesSQL = `
 			case when suspects > 0 then ` + successorsStart + `h.suspects` + successorsEnd + ` end as suspects_to
 		from (select distinct on (destination, event_key) * from r where in_hand + suspects > 0) h)
 	select destination, n, event_id, event_type, aggregate_type, aggregate_id, event_key,
-		coalesce(attempts, 0), coalesce(class, ''), coalesce(message, ''), created_at, last_failed,
+		coalesce(attempts, 0), coalesce(class, ''), coalesce(message, ''), created_at, last_failed, replayed_at,
 		greatest(extract(epoch from due_at - clock_timestamp())::float8, 0),
 		content_type, coalesce(state, ''), head, unread, claimed, coalesce(in_target and n <= claimed_to, false), before_start,
 		coalesce(together > 0, requeued or in_target and n <= suspects_to, false)
@@ -109,13 +110,14 @@ func (v view) eachEntry(ctx context.Context, ids []int64, destination string, yi
 		return err
 	}
 	var r entryRow
-	var failed sql.NullTime
+	var failed, replayed sql.NullTime
 	var due float64
 	_, err = pgx.ForEachRow(rows, []any{
 		&r.Destination, &r.id, &r.EventID, &r.Type, &r.AggregateType, &r.AggregateID, &r.Key, &r.Attempts, &r.Class, &r.Message,
-		&r.CreatedAt, &failed, &due, &r.contentType, &r.stored, &r.head, &r.unread, &r.claimed, &r.claimedInKey, &r.beforeStart, &r.Interrupted,
+		&r.CreatedAt, &failed, &replayed, &due, &r.contentType, &r.stored, &r.head, &r.unread, &r.claimed, &r.claimedInKey, &r.beforeStart, &r.Interrupted,
 	}, func() error {
 		r.Row, r.Unordered, r.LastFailure = itoa(r.id), r.Key == "", failed.Time
+		r.ReplayedAt = replayed.Time
 		r.DueIn = time.Duration(min(due, maxDueSeconds) * float64(time.Second))
 		r.State, r.Reason = r.state()
 		if r.contentType != nil && (r.stored == "" || r.stored == "PUBLISHED") {

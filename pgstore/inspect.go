@@ -125,18 +125,21 @@ func (v view) leaseStatus(ctx context.Context) (map[string][]store.LeaseStatus, 
 	return out, err
 }
 
+// unreadSince omits the creation time of a reinserted event, whose delivery state row has its age.
+const unreadSince = `case when ` + expiry.UnmarkedSQL + ` then e.created_at end as created_at`
+
 // unreadStatusSQL counts the events that the leases have not settled. With an equality on
 // tx_id, the planner can choose a join that reads all events.
 const unreadStatusSQL = `
 	with fresh as (
 		select p.created_at from outbox_leases l cross join lateral (
-			(select e.id, e.created_at from outbox_events e
+			(select e.id, ` + unreadSince + ` from outbox_events e
 			 where e.tx_id >= pg_snapshot_xmax(l.base) and ` + openLease + ` and ` + pendingOf + `
 			   and (e.available_at is null or e.available_at <= clock_timestamp())
 			 order by e.tx_id, e.id limit $2)
 			union all
 			(select e.id, e.created_at from pg_snapshot_xip(l.base) x(t) cross join lateral
-				(select e.id, e.created_at from outbox_events e
+				(select e.id, ` + unreadSince + ` from outbox_events e
 				 where e.tx_id >= x.t and e.tx_id <= x.t and ` + openLease + ` and ` + pendingOf + `
 				 order by e.tx_id, e.id limit $2) e
 			 limit $2)) p
@@ -166,17 +169,19 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 		return d, err
 	}
 	err = v.q.QueryRow(ctx, `
-		with heads as materialized (select `+blockingHead+` as head from outbox_held_keys h where destination = $1 and head is not null limit $2)
+		with heads as materialized (select `+blockingHead+` as head from outbox_held_keys h where destination = $1 and head is not null limit $2),
+		waiting as materialized (select created_at from `+inState("WAITING")+` limit $2),
+		publishing as materialized (select id, event_key, created_at, last_failed from `+inState("PUBLISHING")+` limit $2)
 		select
-			(select count(*) from (select from `+inState("WAITING")+` limit $2) x),
+			(select count(*) from waiting),
 			(select count(*) from (select from `+inState("SCHEDULED")+` limit $2) x),
-			(select count(*) from (select from `+inState("PUBLISHING")+` limit $2) x),
+			(select count(*) from publishing),
 			(select count(*) from (select from outbox_exceptions where destination = $1 and state = 'PUBLISHING' and (($3::bigint >> lane::int) & 1) = 1 limit $2) x),
 			(select coalesce(json_object_agg(event_type, n), '{}') from (select event_type, count(*) as n from
 				(select event_type from `+inState("FAILED")+` limit $2) x group by event_type) t),
 			(select count(head) from heads),
 			(select count(*) from (select from outbox_held_keys where destination = $1 limit $2) x),
-			(select extract(epoch from clock_timestamp() - created_at)::float8 from `+inState("WAITING")+` limit 1),
+			extract(epoch from clock_timestamp() - least((select min(created_at) from waiting), (select min(`+resentSince+`) from publishing x)))::float8,
 			(select extract(epoch from clock_timestamp() - created_at)::float8 from `+inState("FAILED")+` limit 1),
 			(select extract(epoch from clock_timestamp() - min(x.created_at))::float8
 				from (select head from heads order by head limit 100) h
@@ -211,6 +216,11 @@ func (v view) destinationStatus(ctx context.Context, name string, unheld store.L
 	d.Excluded, err = v.countExcluded(ctx, name)
 	return d, err
 }
+
+// resentSince is the start of the age of a claimed delivery state row x that is retried or replayed.
+// It is null for others, such as a delayed event on its first attempt.
+const resentSince = `case when x.last_failed is not null then x.created_at
+	when x.event_key = '' then (select ` + replayedAt + ` from outbox_events e where e.id = x.id limit 1) end`
 
 // inState returns the part of a query after FROM for the state rows of destination $1 in one state, by ID.
 // With an equality, the planner can choose the primary key, and read the rows of all other states.

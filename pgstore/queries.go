@@ -137,7 +137,8 @@ func newStatements(payload string) statements {
 			order by coalesce(e.event_key, e.aggregate_id), e.id limit $7`,
 
 		due: `select ` + cols + `, x.attempts, x.starts, x.together,
-				x.waited, x.id as xid, x.state <> 'SCHEDULED' as again
+				x.waited, x.id as xid, x.state <> 'SCHEDULED' as again,
+				coalesce((extract(epoch from ` + replayedAt + `) * 1000000)::bigint, 0) as replayed_at
 			from outbox_exceptions x left join outbox_events e on e.id = x.id
 			where x.destination = $3 and (($1::bigint >> x.lane::int) & 1) = 1
 			  and x.state in ('WAITING', 'SCHEDULED', 'PUBLISHING') and x.due_at <= clock_timestamp()

@@ -92,7 +92,7 @@ func (d *destination) reportDelivered(c *call, indexes []int) {
 		}
 		rec, o := c.record(j), EventOutcome{Outcome: Published}
 		if !rec.CreatedAt.IsZero() {
-			o.Latency = now.Sub(rec.CreatedAt)
+			o.Latency = now.Sub(rec.WaitingSince())
 		}
 		hook(d.Name, rec, o)
 	}

@@ -74,7 +74,7 @@ const (
 type EventOutcome struct {
 	Outcome Outcome
 	Class   sink.Class // for Retried and Failed
-	// Latency is from the row's creation to the destination's answer. It
+	// Latency is from the row's creation or replay to the destination's answer. It
 	// compares the database's clock with this host's, so it is for display.
 	// It is 0 if the creation time is unknown.
 	Latency time.Duration

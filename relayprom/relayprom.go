@@ -126,7 +126,7 @@ func New(cfg Config) *Metrics {
 		found:       counter("sweep_found_total", "Missed events found by consistency checks. This should always be 0."),
 		wakeups:     counter("wakeups_total", "Times the relay woke up to check for events, by cause.", "wakeup"),
 
-		latency: histogram("delivery_latency_seconds", "Time from the creation of an event to its acknowledgment by the destination.", cfg.LatencyBuckets),
+		latency: histogram("delivery_latency_seconds", "Time from an event's creation or replay to its acknowledgment by the destination.", cfg.LatencyBuckets),
 		publish: histogram("publish_duration_seconds", "Time taken to send one batch to the destination.", cfg.LatencyBuckets),
 		batch:   histogram("batch_size", "Messages per batch sent to the destination.", sizes),
 		claim:   histogram("claim_duration_seconds", "Time taken to claim one batch of events from the database.", cfg.LatencyBuckets),

@@ -165,7 +165,7 @@ type BacklogAges struct {
 	ByType map[string]time.Duration
 	// Unexamined is the age of the first event that was not examined, or 0.
 	Unexamined time.Duration
-	// FirstPublishing is the creation time of the oldest event that is being sent, or zero.
+	// FirstPublishing is the Entry.WaitingSince of the oldest event that is being sent, or zero.
 	FirstPublishing time.Time
 }
 
@@ -284,6 +284,14 @@ type Entry struct {
 	ClaimedBy string
 	// Task is nil for an event.
 	Task *TaskDetails
+	// ReplayedAt is when a replay last released the event, or zero. It need only be set while the event awaits delivery.
+	ReplayedAt time.Time `json:"-"`
+}
+
+// WaitingSince is outrider.Record.WaitingSince for an entry.
+func (e Entry) WaitingSince() time.Time {
+	r := outrider.Record{CreatedAt: e.CreatedAt, ReplayedAt: e.ReplayedAt}
+	return r.WaitingSince()
 }
 
 // BlockedBy returns the row ID in the Reason "held behind ROW", or "" for any

@@ -45,7 +45,7 @@ func newServiceGauges(base *databaseGauges) *serviceGauges {
 		base:              base,
 		slaMaxAge:         gauge("sla_max_age_seconds", "Longest time that an event should wait for delivery.", "destination", "event_type"),
 		slaAge:            gauge("sla_age_seconds", "Age of the oldest undelivered event that the SLA covered at the last collection, or 0 if there was none.", "destination", "event_type"),
-		oldestPublishing:  gauge("oldest_publishing_timestamp_seconds", "Creation time of the oldest PUBLISHING event, or 0 if there is none.", "destination"),
+		oldestPublishing:  gauge("oldest_publishing_timestamp_seconds", "Creation or replay time of the oldest PUBLISHING event, or 0 without one.", "destination"),
 		partitionsEnd:     gauge("next_partition_timestamp_seconds", "Time from which new events need a partition that does not exist. Only for adopted tables that are partitioned by creation time."),
 		clockSkew:         gauge("clock_skew_seconds", "How far the database's clock is ahead of this relay's. Negative if it is behind."),
 		paused:            gauge("destination_paused", "1 if an operator has paused the destination, otherwise 0.", "destination"),

@@ -92,7 +92,7 @@ func eventOutcome(t *store.Task, o store.Outcome) relay.EventOutcome {
 		out.Class = sink.ClassThrottled
 	}
 	if !t.CreatedAt.IsZero() {
-		out.Latency = time.Since(t.CreatedAt)
+		out.Latency = time.Since(t.WaitingSince())
 	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
@@ -107,4 +108,16 @@ func insertReplays(t *tx, destination string, rows []row) error {
 		}
 	}
 	return nil
+}
+
+// unorderedSince selects the creation time of a delivery state row without a key, and otherwise 0.
+const unorderedSince = `case when event_key = '' then created_at else 0 end`
+
+// replayedAt returns the time of an event's replay, or zero. since is the value of unorderedSince,
+// which only insertReplays makes later than the event.
+func (r *row) replayedAt(since int64) time.Time {
+	if since == 0 || since <= r.rec.CreatedAt.UnixMicro() {
+		return time.Time{}
+	}
+	return time.UnixMicro(since).UTC()
 }

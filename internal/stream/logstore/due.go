@@ -64,6 +64,7 @@ func (d *dueClaim) forget() {
 type dueRow struct {
 	eventRef
 	due, page, waited           int64
+	unorderedSince              int64
 	lane                        int
 	key, state                  string
 	attempts, starts, batchSize int
@@ -139,7 +140,7 @@ const (
 	duePollSQL = `select ?3, exists (select 1` + skippedHeads + `), (select {active_due_at}` + activeRows + `
 		and {active_due_at} is not null order by {active_due_at} limit 1)`
 	nextDueSQL = `select {active_due_at}` + activeRows + ` and {active_due_at} > ?3 order by {active_due_at} limit 1`
-	dueSQL     = `select id, {position}, due_at, page, waited, lane, event_key, state, attempts, starts, together, {overridden}` + activeRows + `
+	dueSQL     = `select id, {position}, due_at, page, waited, lane, event_key, state, attempts, starts, together, {overridden}, ` + unorderedSince + activeRows + `
 		and {active_due_at} <= ?3 order by {active_due_at} limit ?4`
 )
 
@@ -185,7 +186,7 @@ func (l *lease) dueRows(ctx context.Context, now int64, limit int) (found []*due
 	l.mu.Unlock()
 	err = l.db.query(ctx, func(r *sql.Rows) (bool, error) {
 		x := &dueRow{}
-		err := r.Scan(&x.id, &x.pos, &x.due, &x.page, &x.waited, &x.lane, &x.key, &x.state, &x.attempts, &x.starts, &x.batchSize, &x.overridden)
+		err := r.Scan(&x.id, &x.pos, &x.due, &x.page, &x.waited, &x.lane, &x.key, &x.state, &x.attempts, &x.starts, &x.batchSize, &x.overridden, &x.unorderedSince)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if !l.claimed[x.id] {

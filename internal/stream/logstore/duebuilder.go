@@ -241,6 +241,7 @@ func (b *dueBuilder) takeHead(q *dueQueue, dr *drain) {
 	x, r := q.head, q.event
 	r.pos = x.pos
 	r.rec.Attempts, r.rec.Starts, r.rec.Waited = x.attempts, x.starts, time.Duration(x.waited)*time.Microsecond
+	r.rec.ReplayedAt = r.replayedAt(x.unorderedSince)
 	replayed := x.key != r.rec.Key
 	if !replayed && (x.page != 0 || q.k == nil || !b.hasOlderSequences(q.k)) {
 		r.rec.Sequence = outrider.Sequence{Page: x.page, Pos: x.pos}

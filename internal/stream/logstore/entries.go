@@ -20,6 +20,7 @@ type storedState struct {
 	attempts       int
 	class, message string
 	lastFailed     int64
+	unorderedSince int64
 	recoveryBatch  int // not 0 if it was in flight at a crash
 }
 
@@ -76,10 +77,10 @@ func (v *view) readStates(ctx context.Context, destination string, ids []int64) 
 	err = v.db.queryForIDs(ctx, func(r *sql.Rows) error {
 		var id int64
 		var x storedState
-		err := r.Scan(&id, &x.state, &x.due, &x.attempts, &x.class, &x.message, &x.lastFailed, &x.recoveryBatch)
+		err := r.Scan(&id, &x.state, &x.due, &x.attempts, &x.class, &x.message, &x.lastFailed, &x.recoveryBatch, &x.unorderedSince)
 		out.stored[id] = &x
 		return err
-	}, `select id, state, due_at, attempts, class, message, coalesce(last_failed, 0), together
+	}, `select id, state, due_at, attempts, class, message, coalesce(last_failed, 0), together, `+unorderedSince+`
 		from {exceptions}`+d.forceIndex(`primary`)+` where destination = ?2 and id in {list ?1}`, ids, destination)
 	return out, err
 }
@@ -125,6 +126,7 @@ func (d *destinationView) entry(r *row, states eventStates, now int64) store.Ent
 
 func (x *storedState) describe(e *store.Entry, r *row, k *keyProgress, now int64) {
 	e.Attempts, e.Class, e.Message = x.attempts, x.class, x.message
+	e.ReplayedAt = r.replayedAt(x.unorderedSince)
 	if x.lastFailed != 0 {
 		e.LastFailure = time.UnixMicro(x.lastFailed).UTC()
 	}

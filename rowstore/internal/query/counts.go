@@ -167,7 +167,7 @@ func (c *counter) age(e *store.Entry) time.Duration {
 	if e.CreatedAt.IsZero() {
 		return 0
 	}
-	return max(0, time.Duration(c.snap.now-e.CreatedAt.UnixMicro())*time.Microsecond)
+	return max(0, time.Duration(c.snap.now-e.WaitingSince().UnixMicro())*time.Microsecond)
 }
 
 // indexLimit returns the LIMIT clause for rows in the order of an index. It hides the number from
@@ -192,7 +192,7 @@ func firstFailed(o *state.Outbox) string {
 func (c *counter) add(r *entryRow) {
 	e, d := &r.entry, &c.total
 	age := c.age(e)
-	if e.State == store.Pending || e.State == store.InHand || e.State == store.Waiting {
+	if isUndelivered(e.State) {
 		d.OldestPending = max(d.OldestPending, age)
 		d.Ages.ByType[e.Type] = max(d.Ages.ByType[e.Type], age)
 	}
@@ -205,8 +205,8 @@ func (c *counter) add(r *entryRow) {
 		}
 	case store.InHand:
 		d.Publishing.N++
-		if first := d.Ages.FirstPublishing; age > 0 && (first.IsZero() || e.CreatedAt.Before(first)) {
-			d.Ages.FirstPublishing = e.CreatedAt
+		if first := d.Ages.FirstPublishing; age > 0 && (first.IsZero() || e.WaitingSince().Before(first)) {
+			d.Ages.FirstPublishing = e.WaitingSince()
 		}
 		if c.stuck(r) {
 			d.Stuck.N++

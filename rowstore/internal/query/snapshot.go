@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -134,7 +135,8 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	var rows []entryRow
 	var statuses []rowStatus
 	var status rowStatus
-	reader := o.Records.Reader(s.number, &status.state, &status.lastError, &status.result, &status.claimedBy, &status.claimedAt)
+	var lastFlag []byte
+	reader := o.Records.Reader(s.number, &lastFlag, &status.state, &status.lastError, &status.result, &status.claimedBy, &status.claimedAt)
 	taskList, taskDest := s.taskColumns.selectInto(o.Mapping, &status.task)
 	reader.Also(taskDest...)
 	scan := func(r *sql.Rows) error {
@@ -148,7 +150,7 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	}
 	err := sqldb.Repeat(func() error {
 		rows, statuses = nil, nil
-		return o.DB.Rows(ctx, scan, `select `+columns+`, `+statusColumns(o.Mapping)+taskList+` from `+from, args...)
+		return o.DB.Rows(ctx, scan, `select `+columns+`, `+o.Flags.Last()+`, `+statusColumns(o.Mapping)+taskList+` from `+from, args...)
 	})
 	if err != nil {
 		o.Steering.Forget()
@@ -186,7 +188,33 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i])
 		}
 	}
-	return rows, nil
+	return rows, s.setReplayTimes(ctx, rows, mapping.SortKey(lastFlag))
+}
+
+// setReplayTimes sets Entry.ReplayedAt of the undelivered rows. Rows after lastFlag need no query.
+func (s *snapshot) setReplayTimes(ctx context.Context, rows []entryRow, lastFlag mapping.SortKey) error {
+	var keys []mapping.SortKey
+	for i := range rows {
+		if rows[i].Key <= lastFlag && isUndelivered(rows[i].entry.State) {
+			keys = append(keys, rows[i].Key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return s.o.DB.Read(ctx, func(t *state.Tx) error {
+		flags, err := s.o.Flags.Read(t, keys)
+		for i := range rows {
+			if at := flags[rows[i].Key].ReplayedAt; at != 0 {
+				rows[i].entry.ReplayedAt = time.UnixMicro(at).UTC()
+			}
+		}
+		return err
+	})
+}
+
+func isUndelivered(s store.State) bool {
+	return s == store.Pending || s == store.InHand || s == store.Waiting
 }
 
 func keysOf(rows []entryRow) []mapping.SortKey {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -42,9 +43,9 @@ func newFlags(m *mapping.Mapping, states *DeliveryStates) *Flags {
 		overrides: override.Table{Dialect: m.Kind(), Source: m.Source}}
 }
 
-// last is the expression for the highest flagged sort key. A claim selects it with its rows, so it
+// Last is the expression for the highest flagged sort key. A claim selects it with its rows, so it
 // sees the same snapshot and needs no further query for newer rows.
-func (f *Flags) last() string {
+func (f *Flags) Last() string {
 	from := ` from {exceptions} flags where flags.source = ` + f.m.Literal(f.flags.source)
 	if f.m.Kind() == outrider.Postgres { // no max(bytea) before version 18
 		return `(select flags.row_id` + from + ` order by 1 desc limit 1)`
@@ -55,7 +56,7 @@ func (f *Flags) last() string {
 // QueueLast reads the highest flagged sort key with the next round trip of the transaction. A query that locks
 // rows cannot select it, because it can return rows that are newer than the snapshot of its subqueries.
 func (f *Flags) QueueLast(t *Tx, key *[]byte) error {
-	return t.Queue(func(r *sql.Rows) error { return r.Scan(key) }, `select `+f.last())
+	return t.Queue(func(r *sql.Rows) error { return r.Scan(key) }, `select `+f.Last())
 }
 
 // Put flags rows.
@@ -74,9 +75,9 @@ func flagsOf(rows []*Row, reason string, replayedAt int64) (flags []*flagRecord)
 }
 
 // PutReplays records that an operator made rows pending, so that their confirmations still apply
-// and they are not mistaken for new rows with reused IDs.
+// and they are not mistaken for new rows with reused IDs. Their age counts from this time.
 func (f *Flags) PutReplays(t *Tx, rows []*Row) error {
-	if len(rows) == 0 || !f.m.Fingerprint.Tracked {
+	if len(rows) == 0 {
 		return nil
 	}
 	var now int64
@@ -151,6 +152,9 @@ func (f *Flags) Apply(t *Tx, rows ...*Row) error {
 		}
 		r.revise(flag.revision)
 		r.Confirmed = flag.confirmed
+		if flag.replayedAt != 0 {
+			r.Record.ReplayedAt = time.UnixMicro(flag.replayedAt).UTC()
+		}
 		return flag.reason != flagOverridden
 	})
 	if err != nil || len(rows) == 0 {

@@ -119,7 +119,7 @@ type SendReader struct {
 // NewSendReader returns a SendReader for one or more queries.
 func (o *Outbox) NewSendReader() *SendReader {
 	number := `coalesce((select outrider_source.number from {sources} outrider_source where outrider_source.source = ` + o.Literal(o.Source) + `), 0)`
-	s := &SendReader{Columns: o.Records.Full + `, ` + o.Flags.last() + `, ` + number + `, ` + o.Fingerprint.Joined}
+	s := &SendReader{Columns: o.Records.Full + `, ` + o.Flags.Last() + `, ` + number + `, ` + o.Fingerprint.Joined}
 	s.reader = o.Records.Reader(0, &s.lastFlag)
 	s.reader.Also(&s.reader.Number, o.Fingerprint.Dest(&s.reader.Fingerprint))
 	return s
