@@ -32,7 +32,7 @@ type CausesRequest struct {
 
 // CauseReport has the current errors of the events that will be sent again.
 type CauseReport struct {
-	// Causes has up to ten for each destination. The one with the most events is first.
+	// Causes has up to ten for each destination. The one with the most events is first, and those that have Ended are last.
 	Causes []Cause `json:"causes"`
 	// TaskTypes has, for each type of failing tasks, the indexes of its errors in Causes.
 	TaskTypes map[string][]int `json:"task_types,omitempty"`
@@ -71,6 +71,9 @@ type Cause struct {
 	// OthersAccepted reports that the destination has accepted an event since the error began, and
 	// within about a minute. It needs samples, and is false for tasks.
 	OthersAccepted bool `json:"others_accepted,omitempty"`
+	// Ended reports a failure to connect that is older than the endpoint's latest success, and so
+	// needs no repair. It needs samples.
+	Ended bool `json:"ended,omitempty"`
 	// Waiting counts those whose next attempt is not due yet. Service.RetryWaiting makes them due.
 	Waiting int64 `json:"waiting"`
 	// Backoff reports that some of them use attempts, or wait for more than 30 seconds.
@@ -220,7 +223,15 @@ func (r CauseReport) ofType(taskType string) int {
 	return -1
 }
 
-func largerCause(a, b Cause) int { return cmp.Compare(b.Events.N, a.Events.N) }
+func largerCause(a, b Cause) int {
+	switch {
+	case a.Ended == b.Ended:
+		return cmp.Compare(b.Events.N, a.Events.N)
+	case a.Ended:
+		return 1
+	}
+	return -1
+}
 
 // causeCollector finds the causes of one destination.
 type causeCollector struct {
@@ -373,6 +384,7 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 			out.Scope = out.scope()
 			out.OthersAccepted = processes.acceptsOthers(out, c.reporters[group])
 		}
+		out.Ended = c.settings.hasOneEndpoint(out.Destination) && processes.hasReconnected(out, c.reporters[group])
 		out.Error = c.queries.cfg.Redact(out.Error)
 		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.shownError())
 		if c.tasks && out.onlyType() != "" {
@@ -401,7 +413,7 @@ func (c *causeCollector) unservedFindings() (findings []Finding) {
 	counts := map[string]int64{}
 	for _, e := range c.unserved {
 		if counts[e.Type]++; counts[e.Type] == 1 {
-			findings = append(findings, Finding{Code: "type-unserved", Destination: c.backlog.Name, Type: e.Type, Since: jsonTime(e.CreatedAt)})
+			findings = append(findings, Finding{Code: "type-unserved", Destination: c.backlog.Name, Type: e.Type, Since: jsonTime(e.WaitingSince())})
 		}
 	}
 	for i, f := range findings {
@@ -414,6 +426,9 @@ func (c *causeCollector) unservedFindings() (findings []Finding) {
 
 // subject returns a text such as "3 events for billing (InvoicePaid) have been failing for 2m05s".
 func (c Cause) subject(tasks bool) string {
+	if c.Ended {
+		return rowsText(c.Events, c.Destination, tasks, "waits", "wait") + " for a retry after an outage that has ended"
+	}
 	singular, plural, rest := "is failing", "are failing", ""
 	if c.Seconds >= 1 {
 		singular, plural, rest = "has been failing", "have been failing", " for "

@@ -2,12 +2,15 @@ package ops
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -57,13 +60,29 @@ func (c Cause) scope() string {
 }
 
 // acceptsOthers reports whether a relay has delivered an event recently, and after a cause began.
-// If only some relays report the cause, the deliveries of the others prove nothing about their connection.
 func (r *processReports) acceptsOthers(c Cause, reporters []string) bool {
+	return !c.Since.IsZero() && r.showsDelivery(c, reporters, func(s timeseries.Sample) bool {
+		return s.Destinations[c.Destination].Published > 0 && s.Start().Sub(c.Since) >= commitLag && r.now.Sub(s.End) <= recentDelivery
+	})
+}
+
+// connectError matches the errors that occur before a request is sent, and so cannot depend on its content.
+var connectError = regexp.MustCompile(`^(dial |connection refused|no such host|no route to host|tls: |net/http: TLS handshake)`)
+
+// hasReconnected reports whether a cause is a failure to connect, and a delivery has succeeded since it last occurred.
+func (r *processReports) hasReconnected(c Cause, reporters []string) bool {
+	unconnected := (sink.Class(c.Class) == sink.ClassUnreachable || c.Class == cause.Deferred) && connectError.MatchString(c.Error)
+	return unconnected && c.InFlight == 0 && !c.LastSeen.IsZero() && r.showsDelivery(c, reporters, func(s timeseries.Sample) bool {
+		return s.Destinations[c.Destination].LastDelivery.After(c.LastSeen)
+	})
+}
+
+// showsDelivery reports whether a sample satisfies delivered, while no circuit breaker is open.
+// If only some relays report the cause, the deliveries of the others prove nothing about their connection.
+func (r *processReports) showsDelivery(c Cause, reporters []string, delivered func(timeseries.Sample) bool) bool {
 	affected := func(s timeseries.Sample) bool { return len(reporters) == 0 || slices.Contains(reporters, s.Relay) }
 	down := slices.ContainsFunc(r.samples, func(s timeseries.Sample) bool {
 		return affected(s) && s.Destinations[c.Destination].Breaker.State == relay.CircuitOpen.String()
 	})
-	return !down && !c.Since.IsZero() && slices.ContainsFunc(r.history, func(s timeseries.Sample) bool {
-		return affected(s) && s.Destinations[c.Destination].Published > 0 && s.Start().Sub(c.Since) >= commitLag && r.now.Sub(s.End) <= recentDelivery
-	})
+	return !down && slices.ContainsFunc(r.history, func(s timeseries.Sample) bool { return affected(s) && delivered(s) })
 }

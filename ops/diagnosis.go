@@ -22,6 +22,7 @@ var reasonOrder = []string{
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
 	"tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
+	"replay-running",
 }
 
 // unfounded has the findings for which a cause leaves no evidence. For example, a relay that cannot

@@ -169,6 +169,15 @@ func (c Cause) finding(tasks bool) Finding {
 			f.Next = rowCommand("show", c.Row)
 		}
 	}
+	if c.Ended {
+		f.Severity = SeverityInfo
+		f.Next = ""
+		f.Remedy = "nothing"
+		if c.Backoff {
+			f.Remedy += "; to end the wait of " + words.Age(time.Until(c.Until)) + ": " + c.NextCommand()
+		}
+		f.Fix = f.Remedy
+	}
 	if c.Outage {
 		f.Severity = SeverityCritical
 	}
@@ -176,12 +185,16 @@ func (c Cause) finding(tasks bool) Finding {
 }
 
 // operationReasons reports the unfinished operations that no process runs. They prevent another
-// redrive of their events.
+// redrive of their events. It also names the running replays.
 func (o Overview) operationReasons() (reasons []Finding) {
 	for _, op := range o.Operations {
 		problem := "is unfinished, and no process is running it"
 		switch {
 		case op.State.Runnable() && op.Runner != "":
+			if op.Verb == VerbReplay {
+				reasons = append(reasons, Finding{Code: "replay-running", Fix: "nothing; to follow it: outrider ops show " + op.ID,
+					Message: fmt.Sprintf("replay %s is running, with %d of %d remaining", op.ID, op.Progress.Remaining(), op.Events)})
+			}
 			continue
 		case op.State == OperationPaused:
 			problem = "is paused (" + cmp.Or(op.StopReason, "no reason was given") + ")"

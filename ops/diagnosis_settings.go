@@ -31,8 +31,9 @@ type DeliverySettings struct {
 
 // settingsInUse are the settings that running processes have reported, or else the configured ones.
 type settingsInUse struct {
-	tasks bool
-	all   []processSettings
+	tasks      bool
+	all        []processSettings
+	configured []DeliverySettings
 	// complete reports that no process is known to run with other settings.
 	complete bool
 }
@@ -44,7 +45,7 @@ type processSettings struct {
 
 // settings needs no ops tables. Without them, or the privilege to read them, it uses the configuration.
 func (q *Queries) settings(ctx context.Context, status store.Status) settingsInUse {
-	s := settingsInUse{tasks: q.cfg.Tasks || status.Workers, complete: true}
+	s := settingsInUse{tasks: q.cfg.Tasks || status.Workers, complete: true, configured: q.cfg.Settings}
 	processes, _ := q.service.processes(ctx, status.Relays)
 	for _, p := range processes {
 		if p.report == nil || len(p.report.Settings) == 0 {
@@ -102,7 +103,7 @@ func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
 		a.Limit = ""
 	}
 	if a.Target = alternatives(targets); a.Target != "" && a.Category != "data" && a.Category != "mixed" {
-		a.Text += " The configured target is now " + a.Target + "."
+		a.Text += cmp.Or(s.otherTargetSentence(destination, rowType), " The configured target is now "+a.Target+".")
 		if !strings.Contains(a.Target, " ") { // of several, the one that fails is unknown
 			a.Remedy += " (now " + a.Target + ")"
 		}
@@ -115,15 +116,23 @@ func alternatives(values []string) string {
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(values))), " or ")
 }
 
-// checkSettings reports each destination or worker whose processes would treat a row differently.
+// checkSettings reports each destination or worker whose processes would treat a row differently,
+// or have another target than this configuration.
 func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findings []Finding, _ error) {
-	all := q.settings(ctx, status).all
+	settings := q.settings(ctx, status)
+	all := settings.all
 	for i, p := range all {
 		other := slices.IndexFunc(all[i:], func(o processSettings) bool {
 			return p.Destination != "" && o.Destination == p.Destination && o.Type == p.Type && o.DeliverySettings != p.DeliverySettings
 		})
 		if other >= 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination }) {
 			findings = append(findings, q.differingSettings(ctx, p, all[i+other]))
+		}
+	}
+	for _, p := range all {
+		f, differs := settings.otherTarget(p)
+		if differs && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination && f.Relay != "" }) {
+			findings = append(findings, f)
 		}
 	}
 	return findings, nil

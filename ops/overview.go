@@ -65,6 +65,7 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	if !withReports {
 		return o, nil
 	}
+	s.setLastDeliveries(ctx, o.Status.Destinations)
 	var slaErr, breakersErr, pausesErr, captureErr error
 	o.SLA, slaErr = s.SLAOf(ctx, status)
 	o.Breakers, breakersErr = s.Breakers(ctx)

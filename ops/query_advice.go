@@ -181,6 +181,9 @@ func (e Event) Advice() Advice { return adviceFor(new(e.Entry())) }
 
 // causeAdvice is adviceFor for a current error.
 func causeAdvice(c Cause, task *store.TaskDetails) Advice {
+	if c.Ended {
+		return Advice{Category: "transient", Remedy: "wait for the next attempt", Text: "The outage has ended: a later request has succeeded."}
+	}
 	e := store.Entry{State: store.Waiting, Class: c.Class, Message: c.Error, Task: task}
 	if c.Outage && c.Class == cause.Deferred {
 		e.Class = string(sink.ClassUnreachable)

@@ -139,11 +139,14 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 func (x *explainer) currentSettings(ctx context.Context, e store.Entry) string {
 	leases, _ := x.queries.leaseStatus(ctx) // without them, the configuration applies
 	settings := x.queries.settings(ctx, leases)
+	other := settings.otherTargetSentence(e.Destination, e.Type)
 	switch match, target := settings.match(e.Destination), settings.locate(Advice{}, e.Destination, e.Type).Target; {
 	case e.State != store.Published && match != "" && isAboutTypes(match):
 		return " The match is now " + match + "."
 	case e.State != store.Published || target == "":
 		return ""
+	case other != "":
+		return other
 	case strings.Contains(target, ", "):
 		return " The routes now lead to " + target + "; outrider route test shows which of them it matches."
 	default:

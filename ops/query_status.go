@@ -10,7 +10,7 @@ import (
 
 // StatusRequest has the options of Queries.Status.
 type StatusRequest struct {
-	// Brief saves the queries for Processes, Capture, Conditions and the pauses of schedules. It is not sent to a server.
+	// Brief saves the queries for Processes, Capture, Conditions, last deliveries and the pauses of schedules. It is not sent to a server.
 	Brief bool `json:"-"`
 }
 
@@ -52,6 +52,9 @@ type DestinationStatus struct {
 	Expired              store.Count      `json:"expired,omitzero"`
 	IncludeSQL           string           `json:"include_sql,omitempty"`
 	Leases               []LeaseStatus    `json:"leases"`
+	// LastDeliverySeconds is the age of the last delivery or completed task in the samples of
+	// relays and workers. It is nil if that is unknown.
+	LastDeliverySeconds *float64 `json:"last_delivery_seconds,omitempty"`
 	// FailedUnique counts the FAILED tasks that hold a unique key.
 	FailedUnique int64 `json:"failed_unique,omitempty"`
 	// HeldTypes has the end of the hold of each task type that no worker claims because its handler has asked for a delay.
@@ -100,6 +103,7 @@ func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, er
 	if r.Brief {
 		return status, nil
 	}
+	q.setLastDeliveries(ctx, status.Destinations)
 	if status.Capture, err = q.Capture(ctx); err != nil {
 		status.Warnings = append(status.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
 	}

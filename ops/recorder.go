@@ -68,7 +68,9 @@ func (r *Recorder) Run(ctx context.Context, health func() relay.Health) {
 		if sleep(ctx, idleIntervals*r.interval) != nil {
 			return
 		}
-		r.counters.Clear() // these events belong to the gap
+		for name := range r.counters.Range {
+			r.of(fmt.Sprint(name)).take() // these events belong to the gap
+		}
 	}
 }
 
@@ -80,6 +82,8 @@ type RelayCounters struct {
 type destinationCounters struct {
 	failed, retried atomic.Int64
 	published       [timeseries.Buckets]atomic.Int64 // by latency
+	created         time.Time
+	lastPublished   atomic.Int64 // in nanoseconds since created, or 0
 }
 
 // Hooks returns hooks for relay.Config that count events and also call next.
@@ -88,7 +92,7 @@ func (c *RelayCounters) Hooks(next relay.Hooks) relay.Hooks {
 	hooks.Event = func(destination string, rec *outrider.Record, o relay.EventOutcome) {
 		switch o.Outcome {
 		case relay.Published:
-			c.of(destination).published[timeseries.Bucket(o.Latency)].Add(1)
+			c.of(destination).addPublished(o.Latency)
 		case relay.Failed:
 			c.of(destination).failed.Add(1)
 		case relay.Retried:
@@ -104,9 +108,23 @@ func (c *RelayCounters) Hooks(next relay.Hooks) relay.Hooks {
 func (c *RelayCounters) of(destination string) *destinationCounters {
 	v, ok := c.counters.Load(destination)
 	if !ok {
-		v, _ = c.counters.LoadOrStore(destination, &destinationCounters{})
+		v, _ = c.counters.LoadOrStore(destination, &destinationCounters{created: time.Now()})
 	}
 	return v.(*destinationCounters) //nolint:errcheck // no other type is stored
+}
+
+func (c *destinationCounters) addPublished(latency time.Duration) {
+	c.lastPublished.Store(max(1, int64(time.Since(c.created))))
+	c.published[timeseries.Bucket(latency)].Add(1)
+}
+
+// lastDelivery returns the time of the last delivery by the clock that shows now, or zero.
+func (c *destinationCounters) lastDelivery(now time.Time) time.Time {
+	at := time.Duration(c.lastPublished.Load())
+	if at == 0 {
+		return time.Time{}
+	}
+	return now.Add(at - time.Since(c.created))
 }
 
 // take returns the counts and resets them.

@@ -119,7 +119,8 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 		now = s.end.Add(time.Microsecond)
 	}
 	health := s.health()
-	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health), TracksFailures: true, TracksWaits: true, Relay: health.Name}
+	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health, now),
+		TracksFailures: true, TracksWaits: true, TracksDeliveries: true, Relay: health.Name}
 	if health.StoreError != "" {
 		next.Database = timeseries.Failure{Error: s.monitor.cfg.Redact(cause.Summary(health.StoreError)), Age: health.StoreFailing}
 	}
@@ -137,7 +138,7 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 	return s.trim(ctx)
 }
 
-func (s *sampler) measure(destinations []store.DestinationStatus, health relay.Health) map[string]timeseries.Measurement {
+func (s *sampler) measure(destinations []store.DestinationStatus, health relay.Health, now time.Time) map[string]timeseries.Measurement {
 	previous := s.backlogs
 	s.backlogs = exactBacklogs(destinations)
 	backlogs, failed := map[string]*timeseries.Backlog{}, map[string]*int64{}
@@ -149,6 +150,7 @@ func (s *sampler) measure(destinations []store.DestinationStatus, health relay.H
 	s.sampledCauses, s.sampledWaits = leadingCauses(health, 0), hasWaits(health)
 	for _, d := range health.Destinations {
 		m := s.of(d.Name).take()
+		m.LastDelivery = s.of(d.Name).lastDelivery(now)
 		m.Backlog, m.FailedRows, m.SLAs = backlogs[d.Name], failed[d.Name], s.monitor.slas[d.Name]
 		before, wasExact := previous[d.Name]
 		if after, isExact := s.backlogs[d.Name]; wasExact && isExact {

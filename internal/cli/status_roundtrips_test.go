@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/url"
 	"os"
@@ -30,6 +32,7 @@ type randomIDTable struct {
 	db    *sql.DB
 	proxy *faults.Proxy
 	file  string
+	host  string // of the database
 }
 
 func newRandomIDTable(t *testing.T) randomIDTable {
@@ -44,6 +47,7 @@ func newRandomIDTable(t *testing.T) randomIDTable {
 	r.check(err)
 	_, err = r.db.Exec(string(definition))
 	r.check(err)
+	r.host = dsn.Host
 	r.proxy = faults.NewProxy(t, dsn.Host)
 	dsn.Host = r.proxy.Addr()
 	r.file = writeConfig(t, fmt.Sprintf(`listen: off
@@ -146,4 +150,32 @@ func TestRoundTripsOfStatusWhileMatchesDiffer(t *testing.T) {
 	r.check(err)
 	r.wantQuick("status", "at least 200 events for events were excluded", 250)
 	r.wantQuick("status", "--where 'state:excluded since:", 250)
+}
+
+func TestRoundTripsOfStatusDuringAReplay(t *testing.T) {
+	t.Parallel()
+	r := newRandomIDTable(t)
+	r.settle(100, "replayed", func(*outrider.Record) bool { return false }, "published_at")
+	var preview struct{ Token string }
+	r.check(json.Unmarshal([]byte(mustRun(t, "replay", "--all", "--dry-run", "-o", "json", "-c", r.file)), &preview))
+	r.fail(3020, "failed")
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	text, err := os.ReadFile(r.file)
+	r.check(err)
+	direct := writeConfig(t, strings.Replace(string(text), r.proxy.Addr(), r.host, 1))
+	running.Go(func() {
+		Run(t.Context(), []string{"replay", "--token", preview.Token, "--reason", "test", "--canary", "100", "-c", direct}, strings.NewReader(""), io.Discard, t.Output())
+	})
+	testkit.Until(t, "all events are released", func() bool {
+		var n int
+		r.check(r.db.QueryRow(`select count(*) from outbox_events where status = 'PENDING'`).Scan(&n))
+		return n == 100
+	})
+	if out := mustRun(t, "status", "-c", r.file); strings.Contains(out, "BREACHED") {
+		t.Errorf("the replay is late:\n%s", out)
+	}
+	r.add(9020, 3020, "failed")
+	r.wantQuick("status", "replay "+preview.Token+" is running", 250)
+	r.wantQuick("status", "BREACHED", 250)
 }

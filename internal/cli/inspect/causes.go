@@ -53,10 +53,14 @@ func (v causesView) writeDetails(w io.Writer, flags string) {
 	for _, c := range v.Causes {
 		fmt.Fprintln(w, output.Line(c.Text, 500))
 		rows := [][]string{{"  advice", output.Line(c.Advice.Text, 500)}, {"  list", "outrider list" + output.Option("where", c.Where) + flags}}
+		label := "  after the repair"
+		if c.Ended {
+			label = "  now"
+		}
 		if c.Backoff {
-			rows = append(rows, []string{"  after the repair", c.NextCommand() + flags})
+			rows = append(rows, []string{label, c.NextCommand() + flags})
 		} else {
-			rows = append(rows, []string{"  after the repair", "delivery resumes automatically"})
+			rows = append(rows, []string{label, "delivery resumes automatically"})
 		}
 		output.Table(w, rows...)
 		fmt.Fprintln(w)
@@ -70,7 +74,7 @@ func (v causesView) next(t *selection.Table) string {
 		return ""
 	}
 	c := v.Causes[0]
-	if c.Backoff && c.Detail != "" { // before the repair, a retry would only use up the attempts of tasks
+	if c.Backoff && c.Detail != "" && !c.Ended { // before the repair, a retry would only use up the attempts of tasks
 		return t.RowCommand("show", c.Row)
 	}
 	return output.Printable(c.NextCommand()) + t.Args()

@@ -103,7 +103,9 @@ func newStatusOfTable(t *selection.Table, src config.Source, o ops.Overview) sta
 
 // mayHaveProblems is also true without SLAs, because no age was checked then.
 func (t statusOfTable) mayHaveProblems() bool {
-	return len(t.reasons)+len(t.status.Warnings) > 0 || len(t.monitor.SLA) == 0 || slices.ContainsFunc(t.status.Destinations, t.exceedsEverySLA)
+	isProblem := func(f ops.Finding) bool { return f.Code != "replay-running" }
+	return slices.ContainsFunc(t.reasons, isProblem) || len(t.status.Warnings) > 0 ||
+		len(t.monitor.SLA) == 0 || slices.ContainsFunc(t.status.Destinations, t.exceedsEverySLA)
 }
 
 // exceedsEverySLA can be true without a reported breach, because the ages of the SLAs are read after the backlog.
@@ -127,7 +129,7 @@ func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
 // inOwnField lists the reasons that are not also warnings in JSON, because other fields report them.
 var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded", "rows-discarded", "events-filtered",
 	"key-busy", "limit-reached", "receiver-slow", "response-html", "published-elsewhere", "ids-repeated", "events-young", "table-unserved", "rows-uncommitted",
-	"schedule-undeclared", "tasks-interrupted", "matches-differed"}
+	"schedule-undeclared", "tasks-interrupted", "matches-differed", "replay-running"}
 
 func (t statusOfTable) view(label string) sourceView {
 	v := viewStatus(label, t.status)

@@ -19,6 +19,7 @@ func WriteStatus(w io.Writer, s ops.SourceStatus, slas ...ops.SLAAge) {
 	switch {
 	case len(s.Destinations) > 0:
 		output.Table(w, backlogRows(s, slas)...)
+		output.Table(w, lastDeliveryRows(s)...)
 	case s.Tasks:
 		fmt.Fprintln(w, "no worker has polled for tasks yet; to list the tasks: outrider list --tasks")
 	default:
@@ -70,6 +71,20 @@ func backlogRows(s ops.SourceStatus, slas []ops.SLAAge) [][]string {
 		if len(slas) > 0 && len(rows[own]) == columns {
 			rows[own] = append(rows[own], "-")
 		}
+	}
+	return rows
+}
+
+func lastDeliveryRows(s ops.SourceStatus) (rows [][]string) {
+	for _, d := range s.Destinations {
+		what, when := "last delivery to "+output.Line(d.Name, 200), "unknown"
+		if s.Tasks {
+			what = "last completed task"
+		}
+		if age := d.LastDeliverySeconds; age != nil {
+			when = words.Age(output.Duration(*age)) + " ago"
+		}
+		rows = append(rows, []string{what + ":", when})
 	}
 	return rows
 }

@@ -41,6 +41,7 @@ type destinationView struct {
 	Expired       store.Count       `json:"expired,omitzero"`
 	Leases        []ops.LeaseStatus `json:"leases"`
 
+	LastDelivery      *float64             `json:"last_delivery_seconds,omitempty"`
 	FailedUnique      int64                `json:"failed_unique,omitempty"`
 	HeldTypes         map[string]time.Time `json:"held_types,omitempty"`
 	HeldGroups        []ops.HeldGroup      `json:"held_groups,omitempty"`
@@ -116,6 +117,9 @@ func viewStatus(source string, s ops.SourceStatus) sourceView {
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
 			Excluded: d.Excluded, Expired: d.Expired, FailedUnique: d.FailedUnique, Leases: []ops.LeaseStatus{},
 			HeldTypes: d.HeldTypes, HeldGroups: d.HeldGroups, OmittedHeldGroups: d.OmittedHeldGroups, Schedules: d.Schedules,
+		}
+		if age := d.LastDeliverySeconds; age != nil {
+			dv.LastDelivery = new(output.Seconds(output.Duration(*age)))
 		}
 		for _, l := range d.Leases {
 			l.ExpiresSeconds = output.Seconds(output.Duration(l.ExpiresSeconds))

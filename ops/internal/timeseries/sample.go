@@ -22,6 +22,8 @@ type Sample struct {
 	TracksFailures bool `json:"tracks_failures,omitempty"`
 	// TracksWaits is the same for Measurement.Waits.
 	TracksWaits bool `json:"tracks_waits,omitempty"`
+	// TracksDeliveries is the same for Measurement.LastDelivery.
+	TracksDeliveries bool `json:"tracks_deliveries,omitempty"`
 	// Relay is the relay's name, or empty.
 	Relay string `json:"relay,omitempty"`
 	// Database is the current error of the relay's own statements. Summaries omit it.
@@ -34,6 +36,8 @@ type Measurement struct {
 	Failed    int64     `json:"failed,omitempty"`
 	Retried   int64     `json:"retried,omitempty"`
 	Latency   Histogram `json:"latency,omitempty"`
+	// LastDelivery can precede the interval. It is zero if the process has delivered nothing since its start.
+	LastDelivery time.Time `json:"last_delivery,omitzero"`
 
 	// Backlog is nil if the database did not report it.
 	Backlog *Backlog `json:"backlog,omitempty"`
@@ -96,10 +100,12 @@ func (s *Sample) Append(next Sample) {
 	}
 	s.Recorder, s.End, s.TTL, s.TracksFailures, s.Relay = next.Recorder, next.End, next.TTL, next.TracksFailures, next.Relay
 	s.Span, s.TracksWaits = s.Span+next.Span, next.TracksWaits
+	s.TracksDeliveries = next.TracksDeliveries
 	for name, n := range next.Destinations {
 		m, known := s.Destinations[name]
 		m.addCounts(n)
 		m.Latency.Add(n.Latency)
+		m.LastDelivery = n.LastDelivery
 		m.Backlog, m.FailedRows = peak(m.Backlog, n.Backlog), n.FailedRows
 		m.Breaker, m.SLAs = Breaker{State: n.Breaker.State, Down: n.Breaker.Down}, n.SLAs
 		if !known || n.Growth == nil {
