@@ -14,7 +14,7 @@ type EventsRequest struct {
 	Cursor string `json:"cursor,omitempty"`
 	// Descending lists the highest row ID first.
 	Descending bool `json:"descending,omitempty"`
-	// ByTime orders by creation time instead of row ID, if the IDs are not integers and an index allows it.
+	// ByTime orders by creation time instead of row ID, if the IDs are not integers and an index or the table's size allows it.
 	ByTime bool `json:"by_time,omitempty"`
 	// Limit is the most rows in the page. Default: 50. Maximum: 1000.
 	Limit int `json:"limit,omitempty"`

@@ -37,7 +37,7 @@ type ScanParams struct {
 	// row order. FromRow and ToRow then refer to that order, and their rows and that of After must exist.
 	InKeyOrder bool
 	// ByTime returns the events in the order of their creation, if the row IDs are not integers and
-	// the store need not sort its finished rows for it; see ScanPage.NotByTime. InKeyOrder takes precedence.
+	// the store need not sort many finished rows for it; see ScanPage.NotByTime. InKeyOrder takes precedence.
 	ByTime bool
 	// Fresh makes a store that caches which rows are failed or claimed refresh that list for the first page.
 	Fresh bool

@@ -98,6 +98,69 @@ func TestRowsReadDoNotGrowWithHistory(t *testing.T) {
 	}
 }
 
+// addOperations inserts replays in a state, with the numbers from first to last.
+func (h *history) addOperations(first, last int, state string) {
+	h.t.Helper()
+	h.exec(fmt.Sprintf(`insert into outbox_operations (id, source, verb, state, details, owner, expires_at, created_at, started_at)
+		with recursive n (i) as (select 0 union all select i + 1 from n where i < 99)
+		select concat('op', i), '%s', 'replay', '%s', '{}', 'test', 4e15, i, i from (select %d + 100 * a.i + b.i as i from n a, n b) x where i <= %d`, h.table, state, first, last))
+	h.exec(map[bool]string{false: "analyze", true: "analyze table"}[h.mysql] + " outbox_operations")
+}
+
+// replay releases up to store.MaxRows finished rows that follow a cursor, and returns the next cursor.
+func (h *history) replay(after string, n int) (next string) {
+	h.withStore(func(s rowStore) {
+		page, err := s.Scan(h.t.Context(), store.ScanParams{After: after, Limit: n})
+		h.check(err)
+		p := store.ApplyParams{Action: store.Replay, Destination: page.Events[0].Destination}
+		for _, e := range page.Events {
+			p.Rows = append(p.Rows, e.Row)
+		}
+		changed, err := s.(store.Applier).Apply(h.t.Context(), p, nil)
+		if err != nil || len(changed) != n {
+			h.t.Fatalf("replayed %d of %d rows: %v", len(changed), n, err)
+		}
+		next = page.Next
+	})
+	return next
+}
+
+func TestRowsReadDoNotGrowWithEarlierReplays(t *testing.T) {
+	t.Parallel()
+	for _, s := range []system{postgresOrders, mysqlOrders} {
+		t.Run(s.kind, func(t *testing.T) {
+			t.Parallel()
+			const earlier = 5000
+			h := newHistory(t, s)
+			h.add(1, earlier+100, "'PENDING'", "86400")
+			h.withStore(func(s rowStore) { h.deliver(s, 100) })
+			finish := func() {
+				h.exec("update order_outbox set status = 'PUBLISHED', published_at = now() where id > 100")
+				h.exec(map[bool]string{false: "vacuum analyze", true: "optimize table order_outbox"}[h.mysql])
+			}
+			status := func() {
+				if out := h.output("replay op9999 is running", "status"); strings.Contains(out, "BREACHED") {
+					t.Errorf("the replay is late:\n%s", out)
+				}
+			}
+			next := h.replay("", 100)
+			h.addOperations(9999, 9999, "running")
+			finish()
+			before := h.rowsRead(status)
+			for range earlier / store.MaxRows {
+				next = h.replay(next, store.MaxRows)
+			}
+			h.addOperations(1, earlier, "done")
+			finish()
+			after := h.rowsRead(status)
+			t.Logf("%d rows, then %d", before, after)
+			if after-before > earlier/2 {
+				t.Errorf("status reads %d more rows after %d replays", after-before, earlier)
+			}
+		})
+	}
+}
+
 func TestHistoryWithoutTheIndex(t *testing.T) {
 	t.Parallel()
 	const rows = 200_000
@@ -239,6 +302,24 @@ func TestOrderByTime(t *testing.T) {
 				h.checkOrder(s, store.ScanParams{Since: now.Add(-150 * time.Minute), Until: now.Add(-30 * time.Minute)}, 20)
 			})
 		})
+	}
+}
+
+func TestTaskPagesOfWebsites(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, websiteTasks)
+	h.add(1, 20, "'COMPLETED'", "60 * i")
+	h.exec("update " + h.table + " set website_id = unhex(repeat('ab', 16)), status = 'PENDING', last_error_message = 'unreachable: connection refused' where id = unhex(md5(1))")
+	page := h.page("/tasks")
+	for text, want := range map[string]bool{"<code>abababab-abab-": true, ">Newest<": true, "<th>Unique key": false, "<th>Group": false} {
+		if strings.Contains(page, text) != want {
+			t.Errorf("the list has %q: %v", text, !want)
+		}
+	}
+	h.withStore(func(s rowStore) { h.checkOrder(s, store.ScanParams{ByTime: true, Descending: true}, 20) })
+	page = h.page("/event?id=c4ca4238-a0b9-2382-0dcc-509a6f75849b")
+	if !strings.Contains(page, "See what to do") || strings.Contains(page, "outrider show") || strings.Count(page, "connection refused") != 1 {
+		t.Errorf("the task's page has advice for the command line, or repeats the error:\n%s", page)
 	}
 }
 

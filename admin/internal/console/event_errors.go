@@ -30,6 +30,11 @@ func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
 	}
 	d := delivery{Explanation: x, Verbs: verbsFor(x.Event.State)}
 	for _, r := range x.Reasons {
+		if r.Code == "failing" {
+			d.HasCause = true
+			d.Why = append(d.Why, briefCause(r.Text, failing.Message))
+			continue
+		}
 		text, quotes := strings.CutSuffix(r.Text, ": "+cause.Describe(failing.Class, failing.Message))
 		if i := strings.LastIndex(text, " Last error"); quotes && i >= 0 {
 			text = text[:i]
@@ -48,6 +53,16 @@ func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
 		}
 	}
 	return d
+}
+
+// briefCause omits the advice for the command line from the sentence of a current error, and
+// the error itself if it is the event's own.
+func briefCause(text, ownError string) string {
+	if subject, rest, _ := strings.Cut(text, ": "); ownError != "" && strings.Contains(rest, cause.Summary(ownError)) {
+		return subject + "."
+	}
+	text, _ = ops.Finding{Message: text}.Brief()
+	return text + "."
 }
 
 // withoutError removes an error from a sentence that quotes it after a colon.

@@ -67,6 +67,7 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 	found, err := web.Cached(ctx, v.service, v.service.Events, request)
 	v.Live = !found.Partial // do not repeat an expensive search
 	if err == nil && v.Tasks {
+		v.TaskColumns = taskColumnsOf(found.Events)
 		err = v.loadPayloads(ctx, found.Events)
 	}
 	var verbs []ops.Verb
@@ -86,6 +87,27 @@ func loadEvents(ctx context.Context, v *view) (eventList, error) {
 		}
 	}
 	return list, err
+}
+
+// taskColumns are the optional columns of a list of tasks. Each is shown if a task has a value for it.
+type taskColumns struct {
+	Key   string // the heading of the aggregate IDs, which are the unique keys in outbox_tasks
+	Group bool
+	Type  bool // otherwise that column has only payloads and errors
+}
+
+func taskColumnsOf(tasks []ops.Event) (c taskColumns) {
+	for _, e := range tasks {
+		switch {
+		case e.Task != nil && e.Task.UniqueKey != "":
+			c.Key = "Unique key"
+		case e.AggregateID != "":
+			c.Key = cmp.Or(c.Key, "Aggregate ID")
+		}
+		c.Type = c.Type || e.Type != ""
+		c.Group = c.Group || e.Task != nil && e.Task.Group != ""
+	}
+	return c
 }
 
 // maxLivePayloads is the size of the payloads that a list may read for each update.
@@ -122,6 +144,8 @@ type delivery struct {
 	// Why has the reasons without LastError, which is that of the event or of the one that blocks it.
 	Why       []string
 	LastError *ops.TraceStep
+	// HasCause reports that the Failures page has the advice for its current error.
+	HasCause bool
 }
 
 func loadEvent(ctx context.Context, v *view) ([]event, error) {

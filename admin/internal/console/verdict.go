@@ -47,7 +47,7 @@ func newVerdict(o ops.Overview) verdict {
 		if first, v.Text = late, "Delivery is late. "; o.Status.Tasks {
 			v.Text = "Tasks are late. "
 		}
-		causes := slices.DeleteFunc(slices.Clone(reasons), func(f ops.Finding) bool {
+		causes := slices.DeleteFunc(o.Reasons(), func(f ops.Finding) bool {
 			return f.Code != late.Because || f.Destination != "" && f.Destination != late.Destination && !o.Status.Tasks
 		})
 		if len(causes) > 0 {

@@ -35,8 +35,9 @@ type view struct {
 	Totals     totals
 	Unfinished []ops.Operation
 
-	Shown    shownErrors
-	Payloads map[string]ops.Payload // the beginnings for a list of tasks, by row
+	Shown       shownErrors
+	Payloads    map[string]ops.Payload // the beginnings for a list of tasks, by row
+	TaskColumns taskColumns
 
 	outcome string // of an action, if it has a notice of its own
 

@@ -57,7 +57,11 @@ func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *sear
 
 // choosePlan builds the plan for the order of time if that is possible, and otherwise for that of chooseOrder.
 func (q *search) choosePlan(ctx context.Context) error {
-	if q.inTimeOrder || q.canOrderByTime() {
+	byTime, err := q.canOrderByTime(ctx)
+	if err != nil {
+		return err
+	}
+	if q.inTimeOrder || byTime {
 		q.sorted = q.o.CreatedAt
 		if err := q.build(ctx); err != nil || q.inTimeOrder {
 			return err

@@ -52,11 +52,16 @@ func (q *search) cursor(id any, created time.Time) string {
 	return fmt.Sprintf("%s%d/%s", timeCursorPrefix, created.UnixMicro(), rowid.Format(id))
 }
 
-// canOrderByTime reports whether a first page should be in the order of time, and need not sort the finished rows for it.
-func (q *search) canOrderByTime() bool {
+// canOrderByTime reports whether a first page should be in the order of time, and need not sort many finished rows for it.
+func (q *search) canOrderByTime(ctx context.Context) (bool, error) {
 	m, p := q.o.Mapping, &q.params
 	wanted := p.ByTime && hasRandomIDs(m) && m.HasFixedCreationTime() && !q.inKeyOrder && p.After+p.FromRow+p.ToRow == ""
-	return wanted && (sortsByTime(m) || !q.includesHistory() || p.Rows != nil || p.Key != "" || m.Delivered == mapping.ByDelete)
+	if !wanted || sortsByTime(m) || !q.includesHistory() || p.Rows != nil || p.Key != "" || m.Delivered == mapping.ByDelete {
+		return wanted, nil
+	}
+	var rows int
+	err := q.o.DB.Row(ctx, []any{&rows}, `select count(*) from (select 1 as one from `+m.Quoted+` limit ?) x`, countCap+1)
+	return rows <= countCap, err
 }
 
 // lacksTimes reports whether a row of the plan has no creation time, which no cursor could select.
