@@ -53,7 +53,7 @@ func addWaiting(t *testing.T, r *retentionDB) {
 	testkit.Until(t, "three events wait", func() bool { return threeFailing.MatchString(mustRun(t, "status", "--db", r.owner)) })
 }
 
-var threeFailing = regexp.MustCompile(`3 events for orders (are|have been) failing.*: no_target: `)
+var threeFailing = regexp.MustCompile(`3 events for orders \(Paid\) (are|have been) failing.*: no_target: `)
 
 // followFailures runs the command that failures suggests, twice.
 func followFailures(t *testing.T, on ...string) {
