@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/http/httptrace"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -77,6 +79,30 @@ type simulation struct {
 	count   int
 	added   []addedEvent // the sound and the failing ones
 	arrived map[string]time.Time
+	quota   quota
+}
+
+// quota accepts a number of requests per quotaPeriod, whatever their keys. The zero value accepts all.
+type quota struct {
+	requests, used int
+	resetAt        time.Time
+}
+
+const quotaPeriod = 10 * time.Second
+
+// overQuota counts a request, and returns its Retry-After in seconds, or 0.
+func (s *simulation) overQuota() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q := &s.quota
+	if time.Until(q.resetAt) <= 0 {
+		q.used, q.resetAt = 0, time.Now().Add(quotaPeriod)
+	}
+	q.used++
+	if q.requests == 0 || q.used <= q.requests {
+		return 0
+	}
+	return int(math.Ceil(time.Until(q.resetAt).Seconds()))
 }
 
 type addedEvent struct {
@@ -144,6 +170,12 @@ func (s *simulation) destination(to target) relay.Destination {
 func (s *simulation) RoundTrip(req *http.Request) (*http.Response, error) {
 	key, id, _ := strings.Cut(req.URL.Path[1:], "/")
 	resp := &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Header: http.Header{}}
+	if seconds := s.overQuota(); seconds > 0 {
+		s.failures.Add(1)
+		resp.Header.Set("Retry-After", strconv.Itoa(seconds))
+		resp.StatusCode = http.StatusTooManyRequests
+		return resp, nil
+	}
 	time.Sleep(10*time.Millisecond + time.Duration(s.latency.Load()))
 	if strings.HasPrefix(key, elsewhere) {
 		return resp, nil

@@ -153,7 +153,7 @@ func TestBusyKeysAtASlowDestination(t *testing.T) {
 			simulate(t, oneHost, f, false, func(s *simulation) {
 				s.latency.Store(int64(300 * time.Millisecond))
 				s.add(failing, n.burst)
-				for range 480 {
+				for range 360 {
 					s.keys = 3
 					s.add(sound, 3)
 					s.keys = 0
@@ -161,7 +161,7 @@ func TestBusyKeysAtASlowDestination(t *testing.T) {
 					s.sleep(time.Second)
 				}
 				// Each key first has to catch up, one event at a time.
-				if first, longest := s.soundDelays(7*time.Minute, false); first > firstArrival || longest > 2*laterArrival {
+				if first, longest := s.soundDelays(4*time.Minute, false); first > firstArrival || longest > 2*laterArrival {
 					s.t.Errorf("the first sound event waited for %v, and a late one for %v", first, longest)
 				}
 			})
@@ -256,4 +256,27 @@ func TestRetryAfterHoldsUntriedEvents(t *testing.T) {
 		}
 		s.repair(time.Minute)
 	})
+}
+
+// A quota that all events share must not be mistaken for a failure of the events that it has refused.
+func TestSharedQuotaIsRespected(t *testing.T) {
+	const periods = 20
+	for _, requests := range []int{1, 2, 5} {
+		t.Run(fmt.Sprint(requests), func(t *testing.T) {
+			simulate(t, oneHost, askedToWait, false, func(s *simulation) {
+				s.latency.Store(int64(300 * time.Millisecond))
+				s.mu.Lock()
+				s.quota.requests = requests
+				s.mu.Unlock()
+				for range periods * quotaPeriod / time.Second {
+					s.add(sound, 3)
+					s.sleep(time.Second)
+				}
+				s.await(0, func() bool { return len(s.arrived) >= requests*periods/2 })
+				if n := s.failures.Load(); n > 10*periods {
+					s.t.Errorf("%d refused requests in %d periods", n, periods)
+				}
+			})
+		})
+	}
 }

@@ -40,6 +40,7 @@ type breaker struct {
 	inFlight   int // of the window
 	partial    partialOutage
 	early      earlyProbes
+	retryNext  bool // see permit.retry
 
 	failingSince time.Duration // the first failure after the last response
 	disconnected bool          // the latest failure was of the connection
@@ -61,6 +62,9 @@ type permit struct {
 	window int          // the breaker's, while ramping
 	early  bool         // only for an untried event; see earlyProbes
 	shared bool         // the call has only its retryShare of the window
+	// retry prefers a refused event as the probe after a Retry-After. New events would otherwise use
+	// up a small quota, and all retries would fail as in a partial outage.
+	retry bool
 }
 
 // isProbe reports whether the call tests the destination with a single message.
@@ -93,7 +97,9 @@ func (b *breaker) acquire(w waker, want int, now time.Duration) (p permit, retry
 		return permit{}, 0
 	}
 	b.inFlight += n
-	return permit{n: n, state: CircuitRamping, window: b.window}, 0
+	p = permit{n: n, state: CircuitRamping, window: b.window, retry: b.retryNext && b.partial.first.delivered > 0}
+	b.retryNext = false
+	return p, 0
 }
 
 // probedUntried records that an untried event is sent as a probe.
@@ -191,12 +197,13 @@ func (b *breaker) observe(p permit, t, total tally, othersDelivered bool, now ti
 		b.open(t.err, now)
 	case t.throttled > 0 && !b.partial.throttled() && total.throttled >= total.delivered &&
 		t.retryAfter <= b.cfg.Cap && b.state != CircuitOpen:
-		b.throttle(total, now)
-		// If only some events are throttled, they serve their delay in the store, and untried ones pass.
-		a.keepClaimed = t.repeated < t.throttled || !b.partial.retriesFailMore()
+		// If only some events are throttled, they serve their Retry-After in the store, and the others need not.
+		a.keepClaimed = !b.partial.retriesFailMore() || t.repeated < t.throttled && b.early.exhausted()
 		if a.keepClaimed {
-			b.early.hold(now + total.retryAfter)
+			b.early.hold(now + jitter(total.retryAfter))
+			b.retryNext = !p.retry || t.repeated == 0
 		}
+		b.throttle(total, now)
 	}
 	a.down, a.partial = b.state == CircuitOpen, b.partial.detected()
 	a.keepClaimed = a.keepClaimed || a.down
@@ -275,6 +282,7 @@ type outage struct {
 	onlyProbing  bool // only single messages are sent, without success
 	disconnected bool // the destination seems to accept no connection at all
 	someEvents   bool // some events keep failing while others are delivered
+	ramping      bool
 	since        time.Duration
 	retryAt      time.Duration // the end of the latest backoff
 	earlyAt      time.Duration // see earlyProbes.next
@@ -287,6 +295,7 @@ func (b *breaker) outage() outage {
 		onlyProbing:  b.state == CircuitOpen || b.state == CircuitRamping && b.backoffs > 1,
 		disconnected: b.disconnected && b.partial.retries.failed == 0,
 		someEvents:   b.partial.retriesFailMore(),
+		ramping:      b.state == CircuitRamping,
 		since:        cmp.Or(b.failingSince, b.retryAt), retryAt: b.retryAt, earlyAt: b.early.next(),
 	}
 }
@@ -316,18 +325,18 @@ func (b *breaker) open(err error, now time.Duration) {
 	b.setState(CircuitOpen)
 }
 
-// throttle shrinks the window and backs off for at least the delay that the destination requested.
+// throttle shrinks the window and backs off, at least until the time that the destination has requested.
 func (b *breaker) throttle(total tally, now time.Duration) {
-	delay := total.retryAfter
+	var delay time.Duration
 	if b.state == CircuitClosed || now >= b.retryAt {
 		if total.delivered > 0 {
 			b.backoffs = 0
 		}
-		delay = max(delay, doubled(b.cfg.Base, b.cfg.Cap, b.backoffs))
+		delay = doubled(b.cfg.Base, b.cfg.Cap, b.backoffs)
 		b.backoffs++
 		b.window = max(1, total.delivered)
 	}
-	b.retryAt = max(b.retryAt, now+jitter(delay))
+	b.retryAt = max(b.retryAt, b.early.heldUntil, now+jitter(delay))
 	b.early.pause(&b.cfg, now)
 	if b.state == CircuitClosed {
 		b.inFlight = 0

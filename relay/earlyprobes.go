@@ -12,9 +12,11 @@ type earlyProbes struct {
 	heldUntil time.Duration // the destination has asked for this delay
 }
 
+func (e *earlyProbes) exhausted() bool { return e.used >= maxEarlyProbes }
+
 // next returns the time of the next early probe, or 0 if none is left.
 func (e *earlyProbes) next() time.Duration {
-	if e.used >= maxEarlyProbes {
+	if e.exhausted() {
 		return 0
 	}
 	return max(e.notBefore, e.heldUntil)

@@ -148,6 +148,9 @@ func (p *pace) shrink(cl *activeClaim, fits claimLimit) {
 	if cl.unresolved <= fits.records {
 		return
 	}
+	if o := p.dest.availability.outage(); o.ramping && o.someEvents { // small claims would hide the other events from probes
+		return
+	}
 	busy, others := cl.keysOver(fits.keyShare)
 	tooMany := others > 2*fits.records
 	if busy == 0 && !tooMany || min(busy, fits.records/fits.keyShare/2) > maxBusyKeys { // Due claims would halve its concurrency

@@ -43,15 +43,21 @@ type recordRef struct {
 func (r recordRef) record() *outrider.Record { return r.claim.record(r.index) }
 
 // candidates returns the records for the next probe, best first. heads are those that may be sent.
-func (p *probePolicy) candidates(heads []recordRef, early bool, delivered uint64) []recordRef {
+func (p *probePolicy) candidates(heads []recordRef, granted permit, delivered uint64) []recordRef {
 	if p.byType == nil || delivered != p.byTypeDelivered || len(p.byType) > maxProbeTypes {
 		p.byType, p.byTypeDelivered = map[eventType]int{}, delivered
 	}
-	if early {
-		heads = p.upTo(kindUntried, heads)
+	if granted.early {
+		heads = p.ofKinds(heads, kindUntried)
+	}
+	if granted.retry {
+		if retries := p.ofKinds(heads, kindRetry); len(retries) > 0 {
+			p.rotationNext = !p.rotationNext // it takes no turn, so this undoes chosen
+			return retries
+		}
 	}
 	if !p.rotationNext {
-		if newest := p.upTo(kindDoubtful, heads); len(newest) > 0 {
+		if newest := p.ofKinds(heads, kindUntried, kindDoubtful); len(newest) > 0 {
 			slices.SortFunc(newest, newestFirst)
 			return newest
 		}
@@ -72,10 +78,10 @@ func (p *probePolicy) candidates(heads []recordRef, early bool, delivered uint64
 	return best
 }
 
-// upTo returns the records up to a kind, without those that were in a hung call.
-func (p *probePolicy) upTo(kind sendKind, heads []recordRef) []recordRef {
+// ofKinds returns the records of some kinds, without those that were in a hung call.
+func (p *probePolicy) ofKinds(heads []recordRef, kinds ...sendKind) []recordRef {
 	return slices.DeleteFunc(slices.Clone(heads), func(r recordRef) bool {
-		return p.history.kind(r.claim, r.index) > kind || p.history.hasHung(r.record().Row)
+		return !slices.Contains(kinds, p.history.kind(r.claim, r.index)) || p.history.hasHung(r.record().Row)
 	})
 }
 

@@ -24,7 +24,7 @@ func TestProbesRotateAmongTypesAndAvoidHangs(t *testing.T) {
 		t.Helper()
 		var got []int
 		p.rotationNext = true
-		for _, ref := range p.candidates(refs(cl, 0, 2, 3, 4), false, 0) {
+		for _, ref := range p.candidates(refs(cl, 0, 2, 3, 4), permit{}, 0) {
 			got = append(got, ref.index)
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
@@ -41,7 +41,7 @@ func TestMessagesThatSharedAHungCallGetEverySecondProbe(t *testing.T) {
 	p.history.recordHang(cl.record(1).Row, false, 0)
 	p.history.recordHang(cl.record(2).Row, true, 0)
 	for probe, want := range []int{0, 1, 0, 1} {
-		got := p.candidates(refs(cl, 0, 1, 2), false, 0)
+		got := p.candidates(refs(cl, 0, 1, 2), permit{}, 0)
 		if len(got) != 1 || got[0].index != want {
 			t.Fatalf("probe %d: candidates %v, want only record %d", probe, got, want)
 		}
@@ -53,7 +53,7 @@ func TestEverySecondProbeIsTheNewestEvent(t *testing.T) {
 	p, cl := testProbePolicy(), startedClaim(1, "rare", "older", "newest")
 	cl.record(0).Type = "rare"
 	for probe, want := range []int{2, 0, 2, 0} {
-		if got := p.candidates(refs(cl, 0, 1, 2), false, 0)[0].index; got != want {
+		if got := p.candidates(refs(cl, 0, 1, 2), permit{}, 0)[0].index; got != want {
 			t.Fatalf("probe %d is record %d, want %d", probe, got, want)
 		}
 		p.chosen(cl.record(want))

@@ -84,10 +84,10 @@ func (s *selector) sliceEnded(start time.Duration) bool {
 
 // fillProbe adds one record of any claim, and makes that the call's claim. It reports
 // whether it resolved a record instead of adding it.
-func (s *selector) fillProbe(c *call, claims []*activeClaim, early bool, now time.Duration) (resolved bool) {
+func (s *selector) fillProbe(c *call, claims []*activeClaim, p permit, now time.Duration) (resolved bool) {
 	heads := s.heads(claims)
 	s.history.doubts.mark(heads)
-	for _, ref := range s.probes.candidates(heads, early, s.dest.availability.delivered()) {
+	for _, ref := range s.probes.candidates(heads, p, s.dest.availability.delivered()) {
 		c.claim = ref.claim
 		if s.add(c, ref.index, now) {
 			c.kind = s.history.kind(ref.claim, ref.index)

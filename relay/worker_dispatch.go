@@ -47,7 +47,7 @@ func (w *worker) send(cl *activeClaim) bool {
 	}
 	var resolved bool
 	if p.isProbe() {
-		resolved = w.selector.fillProbe(c, w.claims.all(), p.early, now)
+		resolved = w.selector.fillProbe(c, w.claims.all(), p, now)
 	} else {
 		resolved = w.selector.fill(c, p.n, w.calls.keyRun, w.calls.share.room(w.calls.open, p.window), now)
 	}
