@@ -54,7 +54,7 @@ type matchRecorder struct {
 // check reports whether another check is needed.
 func (r *matchRecorder) check(ctx context.Context, mayClose bool) bool {
 	open, err := r.update(ctx, mayClose)
-	if periodsUnavailable(err) || ctx.Err() != nil {
+	if periodsUnavailable(err) || errors.Is(ctx.Err(), context.Canceled) {
 		return false
 	}
 	if err != nil && !r.warned {
