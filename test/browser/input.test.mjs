@@ -1,7 +1,7 @@
 // Unusual data, invalid requests and a database outage.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { base, control, enqueue, follow, newPage, see, signIn, visit } from "./fixture.mjs";
+import { base, button, control, enqueue, follow, newPage, see, signIn, visit } from "./fixture.mjs";
 
 const markup = "'></pre><img src=x onerror=alert()><script>alert()</script>";
 const keys = ["a/../b", "100% %2F", 'two "words" & #more;', "주문-1"];
@@ -67,6 +67,21 @@ test("oversized requests are refused", async () => {
   await page.getByLabel("Reason").fill("x".repeat(66_000));
   await follow(page, "Pause delivery");
   await see(page, "the request body is too large");
+});
+
+test("a slow preview of a replay shows its progress", async () => {
+  const slow = await signIn(await newPage(), "operator");
+  const progress = /\/api\/v1\/previews\/progress/;
+  await visit(slow, "/operations/new?verb=replay");
+  await slow.route(progress, (route) => route.fulfill({ json: { searched: 3, archives: 7 } }));
+  const polled = slow.waitForRequest(progress);
+  // The page stays after a response without content.
+  await slow.route(/\/operations\/preview/, (route) => polled.then(() => route.fulfill({ status: 204 })));
+  await button(slow, "Preview").click();
+  await see(slow, "Searched 3 of 7 archives.");
+  const actual = await slow.request.get((await polled).url());
+  assert.deepEqual(await actual.json(), { searched: 0, archives: 0 });
+  await slow.close();
 });
 
 test("a database outage shows no figures, and the page recovers", async () => {
