@@ -40,13 +40,16 @@ func (s *selector) readArchives(ctx context.Context) error {
 	}
 	table, ok := s.ops.cfg.Store.(interface{ HasPayloads() bool })
 	needsPayload := !ok || table.HasPayloads()
+	fanOut := s.ops.cfg.Store.Capabilities().FanOut
 	match := func(r store.Retained) (store.Scanned, bool) {
-		e := archivedEntry(r, destination)
+		name := archivedDestination(r, destination, fanOut)
+		e := archivedEntry(r, name)
+		e.Destination = destination
 		e.Erased = e.Erased && needsPayload
 		if e.Task = s.ops.queries.emptyTask(); e.Task != nil && e.AggregateType == "task" {
 			e.Task.UniqueKey = e.AggregateID
 		}
-		interpretArchived(&e.Entry, r.Deliveries[destination])
+		interpretArchived(&e.Entry, r.Deliveries[name])
 		return e, s.filter.Match(&e.Entry, r.Record.Headers, now)
 	}
 	events, err := s.searchArchives(ctx, now, func(r store.Retained) bool {
@@ -114,6 +117,17 @@ func (o *Operations) replayDestination(ctx context.Context, name string) (string
 		return "", outrider.WithHint(errorf(ErrInvalid, "a replay from the archive needs one of the destinations %q", names), "name one (--destination)")
 	}
 	return name, nil
+}
+
+// archivedDestination returns a destination's name in an archive. The only destination of a
+// table can have been renamed since, and has no name until a relay has run.
+func archivedDestination(r store.Retained, destination string, fanOut bool) string {
+	if !fanOut && len(r.States) == 1 {
+		for name := range r.States {
+			return name
+		}
+	}
+	return destination
 }
 
 // archivedEntry treats an event as excluded for a destination that was added later.

@@ -54,3 +54,15 @@ func TestRunbookSelectsAnArchivedPeriod(t *testing.T) {
 		})
 	}
 }
+
+// The archive then has no name for the destination.
+func TestReplayOfRowsArchivedBeforeTheFirstRelay(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, shopEvents)
+	h.add(1, 10, "'"+shopEvents.finished+"'", fmt.Sprint(60*86400))
+	h.command("cleanup", "run")
+	stop := h.run()
+	h.awaitRows(1, "outbox_row_leases where owner is not null")
+	stop()
+	h.output("may_duplicate", "replay", "--from-archive", "--where", "state:published", "--dry-run")
+}
