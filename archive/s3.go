@@ -202,7 +202,7 @@ func (s s3Storage) open(ctx context.Context, name string) (io.ReadCloser, error)
 	}
 	body := bufio.NewReader(object)
 	// Unlike Stat, the first read needs no request of its own.
-	if _, err := body.Peek(1); err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a broken connection
+	if _, err := body.Peek(1); err != nil && err != io.EOF { // a wrapped EOF is a broken connection
 		_ = object.Close() // nothing was read
 		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 			return nil, fs.ErrNotExist

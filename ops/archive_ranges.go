@@ -130,8 +130,8 @@ func (req ArchivesRequest) Period(now time.Time) (since, until time.Time, err er
 	since, sinceOK := filter.ParseTime(req.Since, now)
 	until, untilOK := filter.ParseTime(req.Until, now)
 	if !sinceOK || !untilOK || !until.IsZero() && !since.Before(until) {
-		err = outrider.WithHint(errorf(ErrInvalid, "since %.40q and until %.40q are not a period", req.Since, req.Until),
-			"use an age (7d), a date (2026-01-31) or a time (2026-01-31T09:00:00Z), with since before until")
+		err = errorf(ErrInvalid, "since %.40q and until %.40q are not a period; "+
+			"use an age (7d), a date (2026-01-31) or a time (2026-01-31T09:00:00Z), with since before until", req.Since, req.Until)
 	}
 	return since, until, err
 }

@@ -41,9 +41,9 @@ func TestArchivesExpire(t *testing.T) {
 			if report := c.local(grants.Relay, "doctor").stdout; strings.Contains(report, "archive-missing") {
 				t.Errorf("doctor reports an expired archive:\n%s", report)
 			}
-			wantText(t, c.run(grants.Operator, "cleanup", "run", "--dry-run"), "would permanently remove 1 expired archive", "would forget 1")
+			wantText(t, c.run(grants.Operator, "cleanup", "run", "--dry-run"), "would permanently remove 1 expired archive", "would remove what is left of 1")
 			for _, command := range []string{"run", "history"} {
-				wantText(t, c.run(grants.Operator, "cleanup", command), "removed 1 expired archive", "forgot 1")
+				wantText(t, c.run(grants.Operator, "cleanup", command), "removed 1 expired archive", "removed what was left of 1")
 			}
 			c.wantRows("outbox_archive_events", 1)
 

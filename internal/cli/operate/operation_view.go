@@ -32,7 +32,7 @@ func addSelection(f *output.FieldList, s ops.Selection) {
 		f.Add("found in", fmt.Sprintf("%d more, which -o json lists", more))
 	}
 	if before := s.ArchivesExpiredBefore; !before.IsZero() {
-		f.Add("warning", "archives written before "+output.When(before)+" have expired (retention.archive.keep), so older events may be absent")
+		f.Add("warning", "archives written more than "+output.When(before)+" have expired (retention.archive.keep), so older events may be absent")
 	}
 	f.Add("new target", s.Target)
 	f.Add("effect", s.Effect)

@@ -152,7 +152,7 @@ func reportArchives(t *selection.Table, views []ArchiveView, failures []error) (
 
 func printArchives(w io.Writer, views []ArchiveView) {
 	if len(views) == 0 {
-		fmt.Fprintln(w, "no archives")
+		fmt.Fprintln(w, "no archives found")
 		return
 	}
 	seconds := func(timestamp string) string {

@@ -47,10 +47,10 @@ func expiredArchives(n int64) string {
 func (v *CleanupView) writeExpiredArchives(w io.Writer) {
 	for _, r := range v.Runs {
 		run := fmt.Sprintf("source %s, table %s", r.Source, output.Printable(r.Table))
-		remove, forget := "would permanently remove", "would forget"
+		remove, forget := "would permanently remove", "would remove what is left of"
 		if !r.DryRun {
 			run += ", run " + r.ID
-			remove, forget = "removed", "forgot"
+			remove, forget = "removed", "removed what was left of"
 		}
 		if r.ArchivesRemoved > 0 {
 			fmt.Fprintf(w, "%s: %s %s\n", run, remove, expiredArchives(r.ArchivesRemoved))
