@@ -64,5 +64,5 @@ func TestReplayOfRowsArchivedBeforeTheFirstRelay(t *testing.T) {
 	stop := h.run()
 	h.awaitRows(1, "outbox_row_leases where owner is not null")
 	stop()
-	h.output("may_duplicate", "replay", "--from-archive", "--where", "state:published", "--dry-run")
+	h.output("may_duplicate", "replay", "--from-archive", "--all", "--dry-run")
 }
