@@ -110,8 +110,8 @@ func TestSamplesSetEveryField(t *testing.T) {
 	e := withDeliveries(samples())[0]
 	for _, v := range []reflect.Value{reflect.ValueOf(e), reflect.ValueOf(e.Record), reflect.ValueOf(e.Record.Event)} {
 		for field, value := range v.Fields() {
-			// Another sample sets Unordered, and a Record has no Delay. Target belongs to one rerouted delivery.
-			if value.IsZero() && field.Name != "Unordered" && field.Name != "Delay" && field.Name != "Target" {
+			// Another sample sets Unordered, and a Record has no Delay. Target and ReplayedAt belong to one delivery.
+			if value.IsZero() && field.Name != "Unordered" && field.Name != "Delay" && field.Name != "Target" && field.Name != "ReplayedAt" {
 				t.Errorf("%s is not archived", field.Name)
 			}
 		}
