@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -120,7 +121,9 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				t.Errorf("want all archives verified:\n%s", out)
 			}
 			check(t, os.RemoveAll(c.path("archives/shop.copies")))
-			wantText(t, run("archive verify"+local), "is missing", "archive forget --all"+local+" --source shop.copies", "exit status 1")
+			missing := run("archive verify" + local)
+			name := regexp.MustCompile(`\d{8}T\S+`).FindString(missing)
+			wantText(t, missing, name+" is missing", "archive forget "+name+local+" --source shop.copies", "exit status 1")
 		})
 	}
 }
