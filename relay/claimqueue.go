@@ -126,11 +126,12 @@ func (q *claimQueue) hasBacklog() bool {
 
 // hasFreshRoom reports whether another Fresh claim may be fetched. Claims that only await
 // settlement do not count. One claim is prefetched, but only under a backlog: otherwise it
-// would be read before the next events have arrived.
+// would be read before the next events have arrived. For that reason, a finished claim behind
+// an unfinished one counts then, because it keeps the next from starting.
 func (q *claimQueue) hasFreshRoom() bool {
 	limit, open := q.limit+q.extra, 0
 	for _, cl := range q.fresh {
-		if cl.stage < stageSettling && !cl.settleable() {
+		if cl.stage < stageSettling && !cl.settleable() || open > 0 && !q.hasBacklog() {
 			open++
 		}
 	}

@@ -45,6 +45,20 @@ func TestClaimIsPrefetchedOnlyUnderABacklog(t *testing.T) {
 	}
 }
 
+// In an outage, a prefetched claim would hide newer events from the next probe.
+func TestFinishedClaimMakesNoRoomUntilItCanBeSettled(t *testing.T) {
+	q := &claimQueue{limit: 3}
+	first, second := q.addAt(stageStarted, store.Fresh, 1), q.addAt(stageStarted, store.Fresh, 2)
+	second.markFiltered(0)
+	if q.hasFreshRoom() {
+		t.Error("fetches a claim that cannot start")
+	}
+	first.markPublished(0, "")
+	if !q.hasFreshRoom() {
+		t.Error("waits for the settlement")
+	}
+}
+
 func TestClaimKindsTakeTurnsAndSkipStalledClaims(t *testing.T) {
 	q := &claimQueue{limit: 3}
 	fresh, due := q.addAt(stageStarted, store.Fresh, 1), q.addAt(stageStarted, store.Due, 2)
