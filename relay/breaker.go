@@ -203,6 +203,9 @@ func (b *breaker) observe(p permit, t, total tally, othersDelivered bool, now ti
 			b.early.hold(now + jitter(total.retryAfter))
 			b.retryNext = !p.retry || t.repeated == 0
 		}
+		if t.repeated < t.throttled && b.partial.retriesRecover() { // a limit that all events share
+			b.early.exhaust()
+		}
 		b.throttle(total, now)
 	}
 	a.down, a.partial = b.state == CircuitOpen, b.partial.detected()
@@ -359,16 +362,16 @@ func (b *breaker) startRamp(probe *tally, now time.Duration) {
 	}
 }
 
-// freeWindow frees a permit's places in the window. If their call succeeded, the window doubles,
-// or else grows by the share that the call had.
+// freeWindow frees a permit's places in the window. If their call succeeded, the window grows by
+// their number, so it doubles once however many calls have shared it. It also doubles if there was
+// too little to send, so that light traffic closes the breaker too.
 func (b *breaker) freeWindow(p permit, succeeded bool) {
 	b.inFlight = max(0, b.inFlight-p.n)
 	if b.state == CircuitRamping && succeeded {
 		b.backoffs = 0
-		if p.shared {
-			b.window += p.n
-		} else {
-			b.window *= 2
+		b.window += p.n
+		if !p.shared && b.inFlight == 0 {
+			b.window = max(b.window, 2*p.window)
 		}
 		if b.window > b.maxWindow {
 			b.err = ""

@@ -86,6 +86,49 @@ func TestBreakerStates(t *testing.T) {
 	})
 }
 
+func TestWindowDoublesOncePerRound(t *testing.T) {
+	for _, calls := range [][]int{{100}, {2}, {50, 50}, {1, 2, 97}, {97, 2, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ws := testBreaker(t, 1)
+			w := ws[0]
+			b.tell(w, permit{n: 200}, tally{delivered: 100, throttled: 100})
+			time.Sleep(time.Second)
+			var permits []permit
+			for _, n := range calls {
+				p, _ := b.acquire(w.mailbox.waker, n, w.relay.now())
+				permits = append(permits, p)
+			}
+			for _, p := range permits {
+				b.tell(w, p, tally{delivered: p.n})
+			}
+			if b.window != 200 {
+				t.Errorf("calls of %v messages raised a window of 100 to %d", calls, b.window)
+			}
+		})
+	}
+}
+
+func TestSharedLimitEndsEarlyProbes(t *testing.T) {
+	for name, c := range map[string]struct {
+		recovered, repeated int
+		want                bool
+	}{
+		"no retry was accepted":       {0, 0, true},
+		"only a retry is refused":     {1, 1, true},
+		"an untried event is refused": {1, 0, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ws := testBreaker(t, 1)
+			b.tell(ws[0], permit{n: 1}, tally{throttled: 1})
+			b.tell(ws[0], permit{n: 1}, tally{delivered: 1, recovered: c.recovered})
+			b.tell(ws[0], permit{n: 1}, tally{throttled: 1, repeated: c.repeated})
+			if got := b.outage().earlyAt != 0; got != c.want {
+				t.Errorf("%s: early probes: %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
 // Workers take turns in probing, so that one which holds nothing but the cause
 // cannot keep the others from finding out.
 func TestProbesTakeTurns(t *testing.T) {

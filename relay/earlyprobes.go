@@ -14,6 +14,9 @@ type earlyProbes struct {
 
 func (e *earlyProbes) exhausted() bool { return e.used >= maxEarlyProbes }
 
+// exhaust allows no early probe until the next delivery.
+func (e *earlyProbes) exhaust() { e.used = maxEarlyProbes }
+
 // next returns the time of the next early probe, or 0 if none is left.
 func (e *earlyProbes) next() time.Duration {
 	if e.exhausted() {

@@ -68,3 +68,6 @@ func (p *partialOutage) throttled() bool { return p.detected() && p.retriesFailM
 func (p *partialOutage) retriesFailMore() bool {
 	return 4*p.retries.delivered*p.first.total() < p.first.delivered*p.retries.total()
 }
+
+// retriesRecover reports whether events that have failed are accepted about as often as others.
+func (p *partialOutage) retriesRecover() bool { return p.retries.delivered > 0 && !p.retriesFailMore() }
