@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
@@ -97,6 +98,9 @@ func (l *fence) write(ctx context.Context, w *storekit.Write, b *pgx.Batch) erro
 		owned = tag.RowsAffected() == 1
 		return nil
 	})
+	if sqldb.OutlastsStatementTimeout(ctx) {
+		b.QueuedQueries = slices.Insert(b.QueuedQueries, 0, &pgx.QueuedQuery{SQL: sqldb.LiftStatementTimeout})
+	}
 	if b.Len() > 1 {
 		b.QueuedQueries = slices.Insert(b.QueuedQueries, 0, &pgx.QueuedQuery{SQL: `begin isolation level read committed`})
 		b.Queue(`commit`)

@@ -108,6 +108,9 @@ func (l *lease) writeBatch(ctx context.Context, w *storekit.Write, steps ...func
 // fenced returns a transaction that runs steps after the fence.
 func (l *lease) fenced(steps []func(*state.Tx) error) func(*state.Tx) error {
 	return func(t *state.Tx) error {
+		if err := t.RunUntilDeadline(); err != nil {
+			return err
+		}
 		err := l.fence(t)
 		for i := 0; i < len(steps) && err == nil; i++ {
 			err = steps[i](t)
@@ -136,6 +139,9 @@ func (l *lease) writeOverlapping(ctx context.Context, w *storekit.Write, first, 
 		lock()
 	}
 	steps := func(t *state.Tx) error {
+		if err := t.RunUntilDeadline(); err != nil {
+			return err
+		}
 		if err := first(t); err != nil {
 			return err
 		}
