@@ -201,8 +201,9 @@ func (b *breaker) observe(p permit, t, total tally, othersDelivered bool, now ti
 		a.keepClaimed = !b.partial.retriesFailMore() || t.repeated < t.throttled && b.early.exhausted()
 		if a.keepClaimed {
 			b.early.hold(now + jitter(total.retryAfter))
-			b.retryNext = !p.retry || t.repeated == 0
 		}
+		// Long after the last delivery, retries would only take the turns of the other probes.
+		b.retryNext = b.backoffs < partialOutageEvidence && (!p.retry || t.repeated == 0)
 		if t.repeated < t.throttled && b.partial.retriesRecover() { // a limit that all events share
 			b.early.exhaust()
 		}

@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,6 +128,26 @@ func TestSharedLimitEndsEarlyProbes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRetriesGoFirstOnlySoonAfterADelivery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ws := testBreaker(t, 1)
+		w := ws[0]
+		b.tell(w, permit{n: 1}, tally{throttled: 1})
+		b.tell(w, permit{n: 1}, tally{delivered: 1})
+		b.tell(w, permit{n: 1}, tally{throttled: 1, repeated: 1, bypassed: 1})
+		var retries []bool
+		for range 6 {
+			time.Sleep(b.retryAt - w.relay.now())
+			p, _ := b.acquire(w.mailbox.waker, 1, w.relay.now())
+			retries = append(retries, p.retry)
+			b.tell(w, p, tally{throttled: 1})
+		}
+		if want := []bool{true, true, true, false, false, false}; !slices.Equal(retries, want) {
+			t.Errorf("probes that prefer a retry: %v, want %v", retries, want)
+		}
+	})
 }
 
 // Workers take turns in probing, so that one which holds nothing but the cause
