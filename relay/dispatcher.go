@@ -53,6 +53,9 @@ func newDispatcher(d *destination, w waker) *dispatcher {
 
 func (d *dispatcher) idle() bool { return len(d.open) == 0 }
 
+// lastStartedAt returns when the latest call began.
+func (d *dispatcher) lastStartedAt() time.Duration { return slices.Max(d.share.startedAt[:]) }
+
 // uses reports whether an open call refers to a claim.
 func (d *dispatcher) uses(cl *activeClaim) bool {
 	return slices.ContainsFunc(d.open, func(c *call) bool { return c.claim == cl })

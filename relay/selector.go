@@ -72,6 +72,8 @@ func (s *selector) fill(c *call, limit, keyRun int, room [sendKinds]int, now tim
 	}
 	if len(c.msgs) == 0 || cl.unsent == 0 {
 		cl.waitingSince = waitingSince
+	} else if len(c.msgs) >= room[c.kind] { // a small window may allow no further call, which would notice that
+		cl.waitingSince[c.kind] = cmp.Or(cl.waitingSince[c.kind], now)
 	}
 	cl.advance()
 	return resolved

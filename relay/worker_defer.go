@@ -36,7 +36,8 @@ func (w *worker) makeRoom() {
 		w.deferStuck(w.claims.due, o, now)
 		return
 	}
-	var readAt time.Duration // older claims are outdated
+	// Older claims are outdated. In a partial outage, probes follow each other without a new backoff.
+	readAt := max(0, w.calls.lastStartedAt()-readLead)
 	for _, probeAt := range [...]time.Duration{o.retryAt, o.earlyAt} {
 		if at := probeAt - readLead; now < at {
 			w.alarm.set(at)
