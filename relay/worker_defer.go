@@ -38,7 +38,12 @@ func (w *worker) makeRoom() {
 	}
 	// Older claims are outdated. In a partial outage, probes follow each other without a new backoff.
 	readAt := max(0, w.calls.lastStartedAt()-readLead)
-	for _, probeAt := range [...]time.Duration{o.retryAt, o.earlyAt} {
+	probes := []time.Duration{o.earlyAt, o.retryAt}
+	if now < o.earlyAt && o.earlyAt < o.retryAt { // the early probe needs the events that are claimed now
+		w.alarm.set(o.earlyAt)
+		probes = probes[:1]
+	}
+	for _, probeAt := range probes {
 		if at := probeAt - readLead; now < at {
 			w.alarm.set(at)
 		} else {

@@ -47,3 +47,23 @@ func TestRetriesThatFillTheWindowAreDeferred(t *testing.T) {
 		}
 	})
 }
+
+// A deferred event would be no candidate until the next Due claim.
+func TestUntriedEventStaysClaimedForAnEarlyProbe(t *testing.T) {
+	for earlyIn, wantUnsent := range map[time.Duration]int{readLead / 4: 1, -readLead / 4: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ws := testBreaker(t, 1)
+			w, head, next := ws[0], startedClaim(1, "a"), startedClaim(2, "b")
+			time.Sleep(time.Minute)
+			now := w.relay.now()
+			head.fetchedAt, next.fetchedAt = now-readLead/2, now-readLead/2
+			w.claims.fresh = []*activeClaim{head, next}
+			b.state, b.window, b.backoffs, b.failingSince = CircuitRamping, 1, 2, 1
+			b.early.notBefore, b.retryAt = now+earlyIn, now+readLead
+			w.makeRoom()
+			if head.unsent != wantUnsent {
+				t.Errorf("early probe in %v: %d records stay claimed, want %d", earlyIn, head.unsent, wantUnsent)
+			}
+		})
+	}
+}
