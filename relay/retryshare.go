@@ -37,12 +37,13 @@ func newRetryShare(d *destination) retryShare {
 }
 
 // room returns how many more messages of each kind may be sent. window is the breaker's, or 0.
-func (s *retryShare) room(open []*call, window int) [sendKinds]int {
+// The shares do not grow while some messages hang, because more of those would occupy the whole sink.
+func (s *retryShare) room(open []*call, window int, hanging bool) [sendKinds]int {
 	total := lowerLimit(s.concurrency, window)
-	room := [sendKinds]int{
-		kindUntried:  math.MaxInt,
-		kindDoubtful: max(1, total/4) + s.recovered[kindDoubtful],
-		kindRetry:    max(1, total/2) + s.recovered[kindRetry],
+	room := [sendKinds]int{kindUntried: math.MaxInt, kindDoubtful: max(1, total/4), kindRetry: max(1, total/2)}
+	if !hanging {
+		room[kindDoubtful] += s.recovered[kindDoubtful]
+		room[kindRetry] += s.recovered[kindRetry]
 	}
 	for _, c := range open {
 		room[c.kind] -= c.outstanding()

@@ -39,7 +39,7 @@ func TestRetriesThatFillTheWindowAreDeferred(t *testing.T) {
 			w.resolver.history.streaks[cl.record(i).Row] = failureStreak{count: 1, tried: true}
 		}
 		time.Sleep(time.Minute)
-		w.selector.fill(&call{claim: cl}, 1, 0, w.calls.share.room(nil, 2), w.relay.now())
+		w.selector.fill(&call{claim: cl}, 1, 0, w.calls.room(2, w.relay.now()), w.relay.now())
 		time.Sleep(w.dest.SlowAfter)
 		w.makeRoom()
 		if cl.unsent != 0 {

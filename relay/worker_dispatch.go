@@ -49,7 +49,7 @@ func (w *worker) send(cl *activeClaim) bool {
 	if p.isProbe() {
 		resolved = w.selector.fillProbe(c, w.claims.all(), p, now)
 	} else {
-		resolved = w.selector.fill(c, p.n, w.calls.keyRun, w.calls.share.room(w.calls.open, p.window), now)
+		resolved = w.selector.fill(c, p.n, w.calls.keyRun, w.calls.room(p.window, now), now)
 	}
 	avail.assign(w.mailbox.waker, p, c, now)
 	if len(c.msgs) > 0 {
