@@ -217,6 +217,19 @@ func TestCompleteOutageWithABacklog(t *testing.T) {
 	}
 }
 
+// The window must also grow if each response takes longer than Destination.SlowAfter.
+func TestSlowDestinationRecoversItsConcurrency(t *testing.T) {
+	const events, connections = 1000, 64
+	for _, latency := range []time.Duration{2 * time.Second, 5 * time.Second} {
+		simulate(t, oneHost, badGateway, false, func(s *simulation) {
+			s.latency.Store(int64(latency))
+			s.add(failing, events)
+			s.sleep(time.Minute)
+			s.repair(firstArrival + 3*latency*events/connections)
+		})
+	}
+}
+
 func TestOneDeadHostAmongThree(t *testing.T) {
 	const duration = 2 * time.Minute
 	for _, f := range slices.DeleteFunc(slices.Clone(tableFaults), func(f fault) bool { return f == throttled }) {

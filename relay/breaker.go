@@ -62,6 +62,7 @@ type permit struct {
 	window int          // the breaker's, while ramping
 	early  bool         // only for an untried event; see earlyProbes
 	shared bool         // the call has only its retryShare of the window
+	freed  bool         // the call is slow, and no longer occupies the window
 	// retry prefers a refused event as the probe after a Retry-After. New events would otherwise use
 	// up a small quota, and all retries would fail as in a partial outage.
 	retry bool
@@ -249,14 +250,18 @@ func (b *breaker) release(w waker, p permit, total *tally, now time.Duration) {
 }
 
 // releaseSlow frees the part of the window that a slow call occupies. It returns the permit
-// that the call keeps.
+// that the call keeps, with which a later success still enlarges the window.
 func (b *breaker) releaseSlow(p permit, total *tally) permit {
-	if p.state != CircuitRamping {
+	if p.state != CircuitRamping || p.freed {
 		return p
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.freeWindow(p, total.throttled == 0 && total.delivered > 0)
+	if total.delivered == 0 {
+		p.freed = true
+		return p
+	}
 	return permit{n: p.n, window: p.window}
 }
 
@@ -367,7 +372,9 @@ func (b *breaker) startRamp(probe *tally, now time.Duration) {
 // their number, so it doubles once however many calls have shared it. It also doubles if there was
 // too little to send, so that light traffic closes the breaker too.
 func (b *breaker) freeWindow(p permit, succeeded bool) {
-	b.inFlight = max(0, b.inFlight-p.n)
+	if !p.freed {
+		b.inFlight = max(0, b.inFlight-p.n)
+	}
 	if b.state == CircuitRamping && succeeded {
 		b.backoffs = 0
 		b.window += p.n
