@@ -15,7 +15,7 @@ func TestShareDoesNotGrowWhileARetryHangs(t *testing.T) {
 	retry := &call{kind: kindRetry, msgs: make([]sink.Message, 1)}
 	retry.unreported.Store(1)
 	d.open = []*call{retry}
-	for age, want := range map[time.Duration]int{0: d.share.concurrency/4 + 500, d.dest.SlowAfter: assumedConcurrency / 4} {
+	for age, want := range map[time.Duration]int{0: d.share.concurrency/4 + 500, d.dest.SlowAfter: d.share.concurrency / 4} {
 		if got := d.room(0, age)[kindDoubtful]; got != want {
 			t.Errorf("with a retry that is unanswered for %v, there is room for %d, want %d", age, got, want)
 		}
