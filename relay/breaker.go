@@ -63,7 +63,7 @@ type permit struct {
 	early  bool         // only for an untried event; see earlyProbes
 	shared bool         // the call has only its retryShare of the window
 	freed  bool         // the call is slow, and no longer occupies the window
-	// retry prefers a refused event as the probe after a Retry-After. New events would otherwise use
+	// retry prefers a refused event as the probe after throttling. New events would otherwise use
 	// up a small quota, and all retries would fail as in a partial outage.
 	retry bool
 }

@@ -74,11 +74,11 @@ func (d *dispatcher) awaitsRetry() bool {
 
 // room returns how many more messages of each kind may be sent; see retryShare.room.
 func (d *dispatcher) room(window int, now time.Duration) [sendKinds]int {
-	hanging := slices.ContainsFunc(d.open, func(c *call) bool {
-		lastResult := max(c.began, time.Duration(c.latestAt.Load()))
-		return c.kind != kindUntried && c.unreported.Load() > 0 && now >= lastResult+d.dest.SlowAfter+2*d.latency
+	unanswered := slices.ContainsFunc(d.open, func(c *call) bool {
+		progressAt := max(c.began, time.Duration(c.latestAt.Load()))
+		return c.kind != kindUntried && c.unreported.Load() > 0 && now >= progressAt+d.dest.SlowAfter+2*d.latency
 	})
-	return d.share.room(d.open, window, hanging)
+	return d.share.room(d.open, window, unanswered)
 }
 
 // oldestCall returns a claim's oldest call with outstanding results, or nil.

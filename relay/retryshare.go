@@ -37,11 +37,12 @@ func newRetryShare(d *destination) retryShare {
 }
 
 // room returns how many more messages of each kind may be sent. window is the breaker's, or 0.
-// The shares do not grow while some messages hang, because more of those would occupy the whole sink.
-func (s *retryShare) room(open []*call, window int, hanging bool) [sendKinds]int {
+// While a retry or doubtful message is unanswered, the shares keep their initial size, so that such
+// messages cannot occupy the whole sink.
+func (s *retryShare) room(open []*call, window int, unanswered bool) [sendKinds]int {
 	total := lowerLimit(s.concurrency, window)
 	room := [sendKinds]int{kindUntried: math.MaxInt, kindDoubtful: max(1, total/4), kindRetry: max(1, total/2)}
-	if !hanging {
+	if !unanswered {
 		room[kindDoubtful] += s.recovered[kindDoubtful]
 		room[kindRetry] += s.recovered[kindRetry]
 	}

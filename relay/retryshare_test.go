@@ -9,7 +9,7 @@ import (
 )
 
 // Sound events among the doubtful ones raise their share. The others must not then fill the sink.
-func TestShareDoesNotGrowWhileARetryHangs(t *testing.T) {
+func TestShareDoesNotGrowWhileARetryIsUnanswered(t *testing.T) {
 	d := newDispatcher(testDestination(t, memsink.Config{}, nil), nil)
 	d.share.recovered[kindDoubtful] = 500
 	retry := &call{kind: kindRetry, msgs: make([]sink.Message, 1)}

@@ -72,7 +72,7 @@ func (s *selector) fill(c *call, limit, keyRun int, room [sendKinds]int, now tim
 	}
 	if len(c.msgs) == 0 || cl.unsent == 0 {
 		cl.waitingSince = waitingSince
-	} else if len(c.msgs) >= room[c.kind] { // a small window may allow no further call, which would notice that
+	} else if len(c.msgs) >= room[c.kind] { // the rest waits, and a small window may allow no further call to record that
 		cl.waitingSince[c.kind] = cmp.Or(cl.waitingSince[c.kind], now)
 	}
 	cl.advance()

@@ -29,7 +29,7 @@ func TestDueClaimIsRenewedWhileProbesContinue(t *testing.T) {
 	}
 }
 
-// Retries that fill a small window leave no room for a call that would find their share used up.
+// Retries that fill a small window must not keep later claims waiting.
 func TestRetriesThatFillTheWindowAreDeferred(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ws := testBreaker(t, 1)
