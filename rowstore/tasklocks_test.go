@@ -142,13 +142,17 @@ func TestTaskGetsItsTurnAmongShortLocks(t *testing.T) {
 		tasks, done := takeBatch(t, q, 41), store.Outcome{State: store.Published, Attempts: 1}
 		tx, busy := p.lockTasks(t, 40), tasks[40]
 		results, wait := endAll(t, q, tasks[1:40])
-		brief, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		if err := q.End(brief, tasks[0], done); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "locked") {
-			t.Errorf("the error does not name the lock: %v", err)
-		}
+		testkit.Until(t, "an error that names the lock", func() bool {
+			brief, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			err := q.End(brief, tasks[0], done)
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatalf("the outcome of a locked row: %v", err)
+			}
+			return strings.Contains(err.Error(), "locked")
+		})
 		stop := p.keepLocking(t, busy.Row)
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		began := time.Now()
 		var until time.Time

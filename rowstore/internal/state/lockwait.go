@@ -6,28 +6,24 @@ import (
 	"time"
 )
 
-const (
-	// The time for which a LockWaiter may wait doubles between these values.
-	minLockWait = 250 * time.Millisecond
-	maxLockWait = time.Second
-	// longLocked is the number of failed waits that includes one of maxLockWait.
-	longLocked = 3
-)
+// LockTurn is how long a LockWaiter may wait for its row before the next one has a turn.
+const LockTurn = time.Second
 
 // LockWaiters lets one connection at a time wait for the lock of a row. SKIP LOCKED alone never gets
 // a row that the server passes from one waiting transaction to the next. The zero value is ready for use.
 type LockWaiters struct {
-	mu      sync.Mutex
-	queue   []*LockWaiter // the first has the next turn
-	waiting bool
+	mu       sync.Mutex
+	queue    []*LockWaiter // the first has the next turn
+	waiting  bool
+	failures uint64 // of all turns
 }
 
 // LockWaiter is the history of the waits for one row. LockWaiters.mu guards it.
 type LockWaiter struct {
-	failures int // consecutive, up to longLocked
+	failedAt uint64 // LockWaiters.failures after its last turn, if that has failed
 }
 
-// Join adds a waiter to the queue.
+// Join adds a waiter to the queue. One that has left after a failed turn gets its place back.
 func (q *LockWaiters) Join(w *LockWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -51,7 +47,7 @@ func (q *LockWaiters) BeginTurn(w *LockWaiter) time.Duration {
 	}
 	q.waiting = true
 	q.queue = q.queue[1:]
-	return min(minLockWait<<w.failures, maxLockWait)
+	return LockTurn
 }
 
 // EndTurn lets the next waiter begin.
@@ -59,19 +55,19 @@ func (q *LockWaiters) EndTurn(w *LockWaiter, failed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = false
+	w.failedAt = 0
 	if failed {
-		w.failures = min(w.failures+1, longLocked)
-	} else {
-		w.failures = 0
+		q.failures++
+		w.failedAt = q.failures
 	}
 	q.insert(w)
 }
 
-// insert puts the waiters with the fewest failures first, and among them the newest, because the other
-// rows are more likely to stay locked. Those that have reached longLocked take turns at the end.
+// insert puts the waiters without a failed turn first, and among them the newest, because the other
+// rows are more likely to stay locked. The others follow in the order of their last turns.
 func (q *LockWaiters) insert(w *LockWaiter) {
-	i := slices.IndexFunc(q.queue, func(other *LockWaiter) bool { return other.failures >= w.failures })
-	if i < 0 || w.failures == longLocked {
+	i := slices.IndexFunc(q.queue, func(other *LockWaiter) bool { return other.failedAt >= w.failedAt })
+	if i < 0 {
 		i = len(q.queue)
 	}
 	q.queue = slices.Insert(q.queue, i, w)

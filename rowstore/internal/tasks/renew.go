@@ -15,8 +15,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// renewalPatience is how long Renew keeps trying to lock a row. The worker calls it again later.
-const renewalPatience = time.Second
+// renewalPatience is how long Renew keeps trying to lock a row, which is longer than the turn
+// of another row. The worker calls it again later.
+const renewalPatience = 2 * state.LockTurn
 
 // renewer extends the claims of running tasks.
 type renewer struct {
