@@ -105,6 +105,7 @@ func (h *failureHistory) hasUntried(cl *activeClaim) bool {
 // attempt is a result with its context.
 type attempt struct {
 	row             string
+	eventType       eventType
 	result          *sink.Result
 	created         time.Time
 	probe           bool
@@ -151,7 +152,7 @@ func (h *failureHistory) record(a attempt, t *tally) {
 	}
 	h.streaks[a.row] = next
 	if a.probe || !known {
-		h.doubts.failed(a.created, a.probe)
+		h.doubts.failed(a.eventType, a.created, a.probe)
 	}
 	if next.unanswered && next.isolated && !r.Part && len(h.streaks) < h.breakerUnknowns {
 		t.isolated++

@@ -190,6 +190,7 @@ func TestPartIsSilent(t *testing.T) {
 // longer than it takes to try one of each type a few times.
 func TestPartOfAlmostAllIsDown(t *testing.T) {
 	long(t)
+	const middle = 30 // of each transaction, so the sound event is never the newest
 	for _, a := range []sink.Result{answer(sink.NotSent, sink.ClassUnreachable), answer(sink.Retry, sink.ClassThrottled)} {
 		t.Run(string(a.Class), func(t *testing.T) {
 			p := &patchy{answer: a, at: map[string]time.Time{}}
@@ -203,14 +204,14 @@ func TestPartOfAlmostAllIsDown(t *testing.T) {
 					tx := w.store.Begin()
 					for j := range 61 {
 						e := outrider.Event{AggregateType: "part", AggregateID: fmt.Sprint("part", (60*i+j)%900), Type: "Made"}
-						if j == 60 {
+						if j == middle {
 							e = outrider.Event{AggregateType: "rest", AggregateID: "rest", Type: "Made"}
 						}
 						recs, err := tx.Add(e)
 						if err != nil {
 							t.Fatal(err)
 						}
-						if j == 60 {
+						if j == middle {
 							born[recs[0].ID] = time.Now()
 						}
 					}

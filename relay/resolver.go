@@ -93,7 +93,7 @@ func (r *resolver) assess(c *call, indexes []int, rc resultContext) assessment {
 		delivered := avail.delivered() + uint64(t.delivered)
 		for _, j := range indexes {
 			if rec := c.record(j); !avail.hasRule(rec) {
-				r.history.record(attempt{row: rec.Row, result: &c.results[j], counted: c.claim.attempts(int(c.indexes[j])) > 0,
+				r.history.record(attempt{row: rec.Row, eventType: typeOf(rec), result: &c.results[j], counted: c.claim.attempts(int(c.indexes[j])) > 0,
 					created: rec.CreatedAt, probe: c.permit.isProbe(), deliveredBefore: c.deliveredBefore, delivered: delivered}, &t)
 			}
 		}
