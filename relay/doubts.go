@@ -6,8 +6,8 @@ import "time"
 // those would otherwise open the breaker again after each success. The zero value has no marks.
 type doubts struct {
 	rows  map[string]bool
-	until time.Time          // events created by then are doubtful,
-	types map[eventType]bool // if an event of their type has failed
+	until time.Time          // events created by then can be doubtful
+	types map[eventType]bool // the types that have failed; no others are doubtful
 
 	delivered time.Time // the creation time of the latest successful probe
 	failures  int       // first attempts of older events that have failed since then

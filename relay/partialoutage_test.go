@@ -190,10 +190,13 @@ func TestPartIsSilent(t *testing.T) {
 // longer than it takes to try one of each type a few times.
 func TestPartOfAlmostAllIsDown(t *testing.T) {
 	long(t)
-	const middle = 30 // of each transaction, so the sound event is never the newest
-	for _, a := range []sink.Result{answer(sink.NotSent, sink.ClassUnreachable), answer(sink.Retry, sink.ClassThrottled)} {
-		t.Run(string(a.Class), func(t *testing.T) {
-			p := &patchy{answer: a, at: map[string]time.Time{}}
+	unreachable, throttled := answer(sink.NotSent, sink.ClassUnreachable), answer(sink.Retry, sink.ClassThrottled)
+	for _, c := range []struct {
+		answer   sink.Result
+		position int // of the sound event among the 61 of a transaction
+	}{{unreachable, 30}, {unreachable, 60}, {throttled, 30}, {throttled, 60}} {
+		t.Run(fmt.Sprintf("%s at %d", c.answer.Class, c.position), func(t *testing.T) {
+			p := &patchy{answer: c.answer, at: map[string]time.Time{}}
 			inWorld(t, memsink.Config{Decide: p.decide}, func(w *world) {
 				r := w.start()
 				born := map[string]time.Time{}
@@ -204,14 +207,14 @@ func TestPartOfAlmostAllIsDown(t *testing.T) {
 					tx := w.store.Begin()
 					for j := range 61 {
 						e := outrider.Event{AggregateType: "part", AggregateID: fmt.Sprint("part", (60*i+j)%900), Type: "Made"}
-						if j == middle {
+						if j == c.position {
 							e = outrider.Event{AggregateType: "rest", AggregateID: "rest", Type: "Made"}
 						}
 						recs, err := tx.Add(e)
 						if err != nil {
 							t.Fatal(err)
 						}
-						if j == middle {
+						if j == c.position {
 							born[recs[0].ID] = time.Now()
 						}
 					}
