@@ -30,7 +30,8 @@ var (
 	fifthRelease   = newRelease("f629343") // 0.5.0 adds paused schedules and recorded limits, without a migration
 	sixthRelease   = newRelease("6bf71e0") // 0.6.0 adds task lookup and more mapping keys for job tables, without a migration
 	seventhRelease = newRelease("6d95986") // 0.7.0 adds typed tasks and events, and reports of troubled tasks, without a migration
-	releases       = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease}
+	eighthRelease  = newRelease("ec85665") // 0.8.0 adds archive expiry, and embedded mode for Python and Node.js, without a migration
+	releases       = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, eighthRelease}
 	current        = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
 )
 
