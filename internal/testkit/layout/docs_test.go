@@ -235,9 +235,17 @@ var target = regexp.MustCompile("(?m)(?:^|`)make ([a-z-]+)")
 
 // Targets of make that the documents name exist.
 func TestNamedTargetsExist(t *testing.T) {
-	b, err := os.ReadFile(filepath.Join(root, "Makefile"))
+	included, err := filepath.Glob(filepath.Join(root, "*", "*.mk"))
 	if err != nil {
 		t.Fatal(err)
+	}
+	var b []byte
+	for _, path := range append(included, filepath.Join(root, "Makefile")) {
+		rules, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b = append(b, rules...)
 	}
 	for doc, text := range documents(t) {
 		for _, m := range target.FindAllStringSubmatch(text, -1) {
