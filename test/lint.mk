@@ -30,3 +30,7 @@ lint-js: node_modules
 .PHONY: fmt-check
 fmt-check:
 	@files=$$(gofmt -l $(GO_SOURCES)); if [ -n "$$files" ]; then echo "not formatted (make fmt):" $$files >&2; exit 1; fi
+
+.PHONY: lint-examples
+lint-examples: jdk-and-python ## lint the Python and Java programs outside the clients, and check the types of the Python example
+	@scripts/lint-examples

@@ -10,6 +10,15 @@ plan-all:
 .PHONY: test-full
 test-full: test-ci ## run every check of test-ci on every variant
 
+# The product's packages, in the order of PKG, and the suite for troubled tasks.
+MAIN_PKG = $(filter-out ./test/% ./bench/% ./examples/% ./...,$(PKG)) ./test/troubles \
+	$(shell $(GO) list ./... | grep -vE '^$(MODULE)/(test|bench|examples)(/|$$)')
+
+.PHONY: test-main
+test-main: test ## run make test, and then all linters and the main tests, as .ci/run does
+	+@$(if $(CORE),AFTER_CORE=1 $(SUBMAKE) test-all PKG='$(MAIN_PKG)' LINT=./... TOOLS=client-tools \
+		FURTHER='test-client-delivery lint-examples test-interfaces')
+
 .PHONY: test-core
 test-core: $(if $(WHOLE),plan-all)
 	@scripts/test-core servers "$(BUILD_DEMO)" -timeout=$(TIMEOUT) $(ARGS)
@@ -45,15 +54,18 @@ check-phases: timed-install-all
 test-phases:
 	@$(SUBMAKE) -j2 timed-install-all timed-compile
 	@$(SUBMAKE) timed-lint
-	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-concurrent test-race $(if $(EVERYTHING),$(EXTERNAL))); concurrent=$$?; \
+	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-concurrent test-race $(FURTHER)); concurrent=$$?; \
 		$(SUBMAKE) -k -j1 $(addprefix timed-,test-timed $(if $(EVERYTHING),test-spring-shutdown)) && exit $$concurrent
 
-EXTERNAL = test-clients test-spring test-alembic-drizzle test-browser test-plain-sql test-oidc
+EXTERNAL = test-clients test-spring test-alembic-drizzle test-browser test-plain-sql test-oidc lint-examples
+# The phases that run concurrently with the Go tests, and the tools that they need.
+FURTHER = $(if $(EVERYTHING),$(EXTERNAL))
+TOOLS = $(if $(EVERYTHING),chromium client-tools)
 
 # Two runs of apt-get must not overlap, so this installs all that the concurrent checks need.
 .PHONY: install-all
 install-all:
-	@$(IN_TURN) servers node_modules $(if $(EVERYTHING),chromium client-tools)
+	@$(IN_TURN) servers node_modules $(TOOLS)
 	@NEED_WITH=libc6-dev scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core shellcheck:shellcheck gcc:gcc strace:strace
 
 .PHONY: compile
@@ -83,6 +95,17 @@ test-spring-shutdown: servers spring-tools
 .PHONY: test-race
 test-race: servers ## run the tests of the relay, task workers and in-memory drivers with the race detector
 	@eval "$$(scripts/servers env)" && scripts/test race $(GO_TEST)
+
+# These compare the working tree with the recorded interfaces of each release, and build no release.
+INTERFACE_TESTS = GoAPI|GoAPICheckDetectsBreak|AdminAPI|ReferenceNames|CommandsAndFlags|ConfigurationKeysAndLibraryMetrics|JSONFields|Outputs|ReleasedMigrationsAreUnchanged
+
+.PHONY: test-interfaces
+test-interfaces: servers ## check that the released APIs, commands, keys, JSON fields, metrics and migrations are unchanged
+	@eval "$$(scripts/servers env)" && OUTRIDER_REPORT= AFTER_CORE= scripts/test go -timeout=$(TIMEOUT) -run '^Test($(INTERFACE_TESTS))$$' -- ./test/compat
+
+.PHONY: test-client-delivery
+test-client-delivery: servers client-tools ## lint and type-check each client, check its released API, and deliver a task with it
+	@OUTRIDER_REPORT= scripts/clients main $(CLIENTS)
 
 .PHONY: test-env
 test-env: ## run test-go and test-race on the servers named in the environment (scripts/compose.yaml)

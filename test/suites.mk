@@ -78,7 +78,6 @@ test-examples: example-tools ## lint the Spring, Node.js and Python examples, te
 .PHONY: test-spring
 test-spring: example-tools
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run $(if $(OUTRIDER_TEST_FULL),Spring,'SpringWebsites|SpringAndGo|SpringSlowAPI')
-	@MAVEN_OPTS="$$MAVEN_OPTS -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn --batch-mode --quiet --file test/publishers checkstyle:check
 
 .PHONY: test-slow-api
 test-slow-api: example-tools ## run Go, Spring, Node.js and Python applications against a slow, limited API, with real durations

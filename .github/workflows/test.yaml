@@ -4,12 +4,15 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
@@ -17,7 +20,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test test-ci, test-helm test-packages test-release]
+        # A change gets the main checks. The nightly run, and one that is started manually, get all.
+        target:
+          - ${{ contains(fromJSON('["push", "pull_request"]'), github.event_name) && 'test test-main' || 'test test-ci' }}
+          - test-helm test-packages test-release
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # The test servers are installed from Debian 12 packages.
