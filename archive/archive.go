@@ -54,6 +54,9 @@ type Config struct {
 	Format Format
 }
 
+// nameTime is the format of the time with which an archive's name begins.
+const nameTime = "20060102T150405.000000Z"
+
 // validName matches source and archive names, which become parts of paths.
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
 
@@ -76,6 +79,10 @@ type storage interface {
 type fileStorage interface {
 	// list returns the names in dir, which is empty or ends with a slash, and need not exist.
 	list(ctx context.Context, dir string) ([]string, error)
+	// open returns fs.ErrNotExist for a missing file.
+	open(ctx context.Context, path string) (io.ReadCloser, error)
+	// addFile durably writes a small file. It does not create the source's directory.
+	addFile(ctx context.Context, path string, data []byte) error
 	// removeFile deletes a file, if it exists.
 	removeFile(ctx context.Context, path string) error
 }
@@ -140,7 +147,7 @@ func newArchive(s storage, c Config) (*Archive, error) {
 func (a *Archive) Write(ctx context.Context, events Events) (string, error) {
 	now := time.Now().UTC()
 	m := Manifest{
-		Version: version1, Name: now.Format("20060102T150405.000000Z-") + rand.Text()[:10],
+		Version: version1, Name: now.Format(nameTime) + "-" + rand.Text()[:10],
 		Source: a.source, Format: a.format, ArchivedAt: now,
 	}
 	if m.Format == Parquet {

@@ -29,8 +29,15 @@ func (d dirStorage) writeData(_ context.Context, m Manifest, write func(io.Write
 	return d.writeFile(m.file(), write)
 }
 
-func (d dirStorage) writeManifest(_ context.Context, name string, data []byte) error {
-	return d.writeFile(name+manifestSuffix, func(w io.Writer) error {
+func (d dirStorage) writeManifest(ctx context.Context, name string, data []byte) error {
+	return d.addFile(ctx, name+manifestSuffix, data)
+}
+
+func (d dirStorage) addFile(_ context.Context, path string, data []byte) error {
+	if _, err := os.Stat(d.path); err != nil {
+		return err
+	}
+	return d.writeFile(path, func(w io.Writer) error {
 		_, err := w.Write(data)
 		return err
 	})
@@ -100,12 +107,16 @@ func syncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-func (d dirStorage) openData(_ context.Context, m Manifest) (io.ReadCloser, error) {
-	return os.Open(filepath.Join(d.path, m.file()))
+func (d dirStorage) open(_ context.Context, path string) (io.ReadCloser, error) {
+	return os.Open(filepath.Join(d.path, path))
 }
 
-func (d dirStorage) openManifest(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(filepath.Join(d.path, name+manifestSuffix))
+func (d dirStorage) openData(ctx context.Context, m Manifest) (io.ReadCloser, error) {
+	return d.open(ctx, m.file())
+}
+
+func (d dirStorage) openManifest(ctx context.Context, name string) (io.ReadCloser, error) {
+	return d.open(ctx, name+manifestSuffix)
 }
 
 func (d dirStorage) names(ctx context.Context) ([]string, error) { return manifestNames(ctx, d) }

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -52,4 +54,41 @@ func TestRemoveRefusesAPathAndAnAbsentDirectory(t *testing.T) {
 			t.Errorf("%q: got %v, want %v", name, err, want)
 		}
 	}
+}
+
+func TestRemovalNoticesVersioning(t *testing.T) {
+	t.Parallel()
+	for _, versioned := range []bool{false, true} {
+		c := newBucket(t)
+		a := newS3(t, c, JSONL)
+		if versioned {
+			check(t, a.storage.(s3Storage).client.EnableVersioning(t.Context(), c.Bucket))
+		}
+		check(t, a.Remove(t.Context(), write(t, a, incompressible(1, 1)).Name))
+		if a.KeepsVersions() != versioned {
+			t.Errorf("with versioning %t, KeepsVersions is %t", versioned, !versioned)
+		}
+	}
+}
+
+func TestLeftovers(t *testing.T) {
+	onStorages(t, func(t *testing.T, a *Archive) {
+		ctx := t.Context()
+		complete := write(t, a, incompressible(1, 1))
+		interrupted := complete
+		interrupted.Name = "20200102T000000.000000Z-ABCDEFGHIJ"
+		_, err := a.writeData(ctx, interrupted, incompressible(1, 1))
+		check(t, err)
+		if err := a.WriteNote(ctx, "note", []byte("{}")); !errors.Is(err, errors.ErrUnsupported) {
+			check(t, err)
+		}
+		begun := time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)
+		for before, want := range map[time.Time]int{{}: 1, begun: 0, begun.Add(time.Second): 1} {
+			paths, err := a.ListLeftovers(ctx, before)
+			check(t, err)
+			if len(paths) != want || want > 0 && !strings.Contains(paths[0], interrupted.Name) {
+				t.Errorf("before %v: got %q, want %d", before, paths, want)
+			}
+		}
+	})
 }

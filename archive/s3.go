@@ -94,15 +94,16 @@ func newS3Archive(s S3Config, c Config, transport http.RoundTripper) (*Archive, 
 	if err != nil {
 		return nil, err
 	}
+	markers := &markerDetector{transport: transport}
 	client, err := minio.New(u.Host, &minio.Options{
 		Creds:  credentials.New(s3Keys{s}),
-		Region: s.Region, Secure: u.Scheme == "https", Transport: transport, MaxRetries: 4,
+		Region: s.Region, Secure: u.Scheme == "https", Transport: markers, MaxRetries: 4,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	client.SetS3EnableDualstack(false) // it would replace the configured host on AWS
-	return newArchive(s3Storage{client, s.Bucket, path.Join("/", s.Prefix, c.Source)[1:] + "/", options}, c)
+	return newArchive(s3Storage{client, s.Bucket, path.Join("/", s.Prefix, c.Source)[1:] + "/", options, markers}, c)
 }
 
 func (s S3Config) timeout() time.Duration { return cmp.Or(s.Timeout, time.Minute) }
@@ -155,6 +156,7 @@ type s3Storage struct {
 	client         *minio.Client
 	bucket, prefix string
 	options        minio.PutObjectOptions
+	markers        *markerDetector
 }
 
 func (s s3Storage) explain(err error) error {
@@ -162,7 +164,10 @@ func (s s3Storage) explain(err error) error {
 		return nil
 	}
 	hint := "check that the S3 endpoint is reachable, the bucket exists in this region, and the credentials can list, read and write it"
-	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
+	switch minio.ToErrorResponse(err).Code {
+	case "InvalidObjectState":
+		hint = "the object is in a storage class that cannot be read directly, such as Glacier; restore it in the bucket, and repeat the command"
+	case minio.AccessDenied:
 		hint = "check the permissions on the bucket and its KMS key, and whether the bucket's policy requires server-side encryption; see docs/reference/archive-format.md#s3"
 	}
 	return outrider.WithHint(fmt.Errorf("bucket %s: %w", s.bucket, err), cmp.Or(outrider.Hint(err), hint))
@@ -192,7 +197,11 @@ func (s s3Storage) writeData(ctx context.Context, m Manifest, write func(io.Writ
 }
 
 func (s s3Storage) writeManifest(ctx context.Context, name string, data []byte) error {
-	return s.newUpload(name+manifestSuffix).finish(ctx, data)
+	return s.addFile(ctx, name+manifestSuffix, data)
+}
+
+func (s s3Storage) addFile(ctx context.Context, path string, data []byte) error {
+	return s.newUpload(path).finish(ctx, data)
 }
 
 func (s s3Storage) open(ctx context.Context, name string) (io.ReadCloser, error) {
