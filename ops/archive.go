@@ -77,6 +77,9 @@ func (e *execution) verify(ctx context.Context, name string, written int64) erro
 	if err := e.recordArchive(ctx, name, written); err != nil {
 		return wrap("record the archive", err)
 	}
+	if e.run.Archived == 0 { // a database has no note before its first archive
+		e.refreshNote(ctx)
+	}
 	e.run.Archived += written
 	e.run.LastArchive = name
 	return wrap("record the archive", e.lease.RecordVerification(ctx))

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -37,12 +38,15 @@ func archiveHorizon(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (time.
 	return now.Add(-cfg.Retention.ArchiveKeep), wrap("read the database's time", err)
 }
 
-// archiveExpiry removes the recorded archives that are older than Policy.ArchiveKeep. An archive's
-// record is deleted last, so that the next run completes an interrupted removal.
+// archiveExpiry removes the recorded archives that are older than Policy.ArchiveKeep, unless a note keeps
+// them. An archive's record is replaced last, so that the next run completes an interrupted removal.
 type archiveExpiry struct {
 	*execution
 	storage ArchiveRemover
 	stored  []string
+	bounds  recordedBounds
+	notes   *archiveNotes // nil if the storage has none
+	noted   *keptArchives
 }
 
 func (e *execution) expireArchives(ctx context.Context) error {
@@ -50,10 +54,10 @@ func (e *execution) expireArchives(ctx context.Context) error {
 	if !ok || e.cfg.Policy.ArchiveKeep == 0 {
 		return nil
 	}
-	x := archiveExpiry{execution: e, storage: storage}
+	x := archiveExpiry{execution: e, storage: storage, noted: &keptArchives{}}
 	expired, newer, err := x.readRecords(ctx)
 	if err == nil && len(expired) > 0 {
-		x.stored, err = storage.List(ctx)
+		err = x.prepare(ctx)
 	}
 	if err != nil {
 		return wrap("find expired archives", err)
@@ -64,7 +68,33 @@ func (e *execution) expireArchives(ctx context.Context) error {
 		misplaced = outrider.WithHint(fmt.Errorf("expired archives may remain in another location: the storage has neither them nor the newer archive %s", newer[0].Name),
 			missingArchivesFix)
 	}
-	return errors.Join(misplaced, x.removeAll(ctx, expired))
+	if x.notes != nil {
+		expired = x.notes.withoutKept(ctx, expired, x.noted)
+	}
+	err = x.removeAll(ctx, expired)
+	e.run.ArchivesKept = x.describeKept()
+	return errors.Join(misplaced, err)
+}
+
+// prepare reads what only a run with expired archives needs.
+func (x *archiveExpiry) prepare(ctx context.Context) (err error) {
+	if x.stored, err = x.storage.List(ctx); err != nil {
+		return err
+	}
+	if x.bounds, err = x.db.Archives.Bounds(ctx, x.cfg.Job); err != nil {
+		return err
+	}
+	x.notes, err = openNotes(ctx, x.db, x.cfg.Job, x.cfg.Policy)
+	return err
+}
+
+// describeKept says which data of expired archives remains.
+func (x archiveExpiry) describeKept() string {
+	text := x.noted.String()
+	if bucket, ok := x.storage.(interface{ KeepsVersions() bool }); ok && x.run.ArchivesRemoved > 0 && bucket.KeepsVersions() {
+		text += "; the bucket has versioning, so the removed archives remain readable until a lifecycle rule expires their noncurrent versions"
+	}
+	return strings.TrimPrefix(text, "; ")
 }
 
 // readRecords returns the table's records, oldest first.
@@ -80,14 +110,19 @@ func (x archiveExpiry) readRecords(ctx context.Context) (expired, newer []opsdb.
 		return nil, nil, err
 	}
 	records, err := x.db.Archives.List(ctx, x.cfg.Job)
+	expired, newer = splitExpired(records, now.Add(-x.cfg.Policy.ArchiveKeep))
+	return expired, newer, err
+}
+
+func splitExpired(records []opsdb.ArchiveRecord, horizon time.Time) (expired, newer []opsdb.ArchiveRecord) {
 	for _, r := range records {
-		if now.Sub(r.ArchivedAt) > x.cfg.Policy.ArchiveKeep {
+		if r.ArchivedAt.Before(horizon) {
 			expired = append(expired, r)
 		} else {
 			newer = append(newer, r)
 		}
 	}
-	return expired, newer, err
+	return expired, newer
 }
 
 func (x archiveExpiry) absent(r opsdb.ArchiveRecord) bool {
@@ -99,6 +134,7 @@ func (x archiveExpiry) absent(r opsdb.ArchiveRecord) bool {
 func (x archiveExpiry) removeAll(ctx context.Context, expired []opsdb.ArchiveRecord) error {
 	var firstRefusal error
 	var refusalTime time.Duration
+	keptBefore := x.noted.count
 	for i := 0; i < len(expired) && refusalTime < maxRefusalTime; i++ {
 		if firstRefusal != nil { // otherwise the same archives could use up the time of every run
 			j := i + rand.IntN(len(expired)-i)
@@ -109,6 +145,9 @@ func (x archiveExpiry) removeAll(ctx context.Context, expired []opsdb.ArchiveRec
 			continue
 		}
 		err := x.step(ctx, func() error {
+			if allowed, err := x.stillAllowed(ctx, expired[i]); !allowed {
+				return err
+			}
 			start := time.Now()
 			refusal := x.storage.Remove(ctx, expired[i].Name)
 			if refusal == nil {
@@ -125,9 +164,20 @@ func (x archiveExpiry) removeAll(ctx context.Context, expired []opsdb.ArchiveRec
 	if firstRefusal == nil {
 		return nil
 	}
-	left := int64(len(expired)) - x.run.ArchivesRemoved - x.run.ArchivesAbsent
+	left := int64(len(expired)-(x.noted.count-keptBefore)) - x.run.ArchivesRemoved - x.run.ArchivesAbsent
 	return outrider.WithHint(fmt.Errorf("%d of %d expired archives could not be removed: %w", left, len(expired), firstRefusal),
 		"check retention.archive, the permission to delete from its storage (s3:DeleteObject in a bucket), and any lock on the files; the next run tries again")
+}
+
+// stillAllowed lists the notes again, so that a pause of another database also stops a long run.
+func (x archiveExpiry) stillAllowed(ctx context.Context, r opsdb.ArchiveRecord) (bool, error) {
+	if x.notes == nil {
+		return true, nil
+	}
+	if err := x.notes.list(ctx); err != nil {
+		return false, err
+	}
+	return len(x.notes.withoutKept(ctx, []opsdb.ArchiveRecord{r}, x.noted)) > 0, nil
 }
 
 func (x archiveExpiry) count(r opsdb.ArchiveRecord) {
@@ -140,12 +190,12 @@ func (x archiveExpiry) count(r opsdb.ArchiveRecord) {
 
 // recordRemoval is not fenced by the lease, because the archive is gone even if the job was paused meanwhile.
 func (x archiveExpiry) recordRemoval(ctx context.Context, r opsdb.ArchiveRecord) error {
-	entry := AuditRecord{Action: "archive.expire", Outcome: auditDone, Reason: "retention", Detail: fmt.Sprintf("archive %s with %d rows", r.Name, r.Events)}
+	entry := AuditRecord{Action: archiveExpireAction, Outcome: auditDone, Reason: "retention", Detail: fmt.Sprintf("archive %s with %d rows", r.Name, r.Events)}
 	if x.absent(r) {
 		entry.Detail += "; the storage did not list it"
 	}
 	err := x.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		if err := x.db.Archives.Delete(ctx, tx, x.cfg.Job, []string{r.Name}); err != nil {
+		if err := replaceRecords(ctx, x.db, tx, x.cfg.Job, x.bounds, r); err != nil {
 			return err
 		}
 		return x.auditLog().Append(ctx, tx, Actor{Name: "cleanup", Origin: x.cfg.Owner}, entry)

@@ -76,7 +76,7 @@ func TestArchiveExpiryRemovesOnlyOldRecordedArchives(t *testing.T) {
 			equal(f, "last archive", r.LastArchive, "")
 		}
 		a.wantStored(recent, foreign)
-		equal(f, "records", f.count("outbox_archive_records where table_name not like 'bounds:%'"), 2)
+		equal(f, "records", f.count("outbox_archive_records where table_name not like '%:%'"), 2)
 		for _, detail := range []string{old, gone + "%did not list", "kept for 1 day"} {
 			equal(f, "audit entries with "+detail, f.count("outbox_audit where details like '%"+detail+"%'"), 1)
 		}
@@ -126,7 +126,7 @@ func TestArchiveExpiryKeepsTheRecordsOfAnotherStorage(t *testing.T) {
 		if _, err := moved.RunOnce(f.Context(), ops.RunOptions{}); err == nil || !strings.Contains(err.Error(), "another location") {
 			f.Fatalf("got error %v", err)
 		}
-		equal(f, "records", f.count("outbox_archive_records where table_name not like 'bounds:%'"), 3)
+		equal(f, "records", f.count("outbox_archive_records where table_name not like '%:%'"), 3)
 		f.run(c, nil)
 		a.wantStored(recent)
 	})

@@ -128,11 +128,15 @@ func (r *Retention) ForgetArchives(ctx context.Context, actor Actor, req ForgetA
 	if err != nil || len(chosen) == 0 {
 		return chosen, err
 	}
+	bounds, err := r.db.Archives.Bounds(ctx, r.cfg.Table)
+	if err != nil {
+		return nil, wrap("read the ranges of archives", err)
+	}
 	audit := &AuditLog{cfg: r.cfg, db: r.db}
 	record := AuditRecord{Action: "archive.forget", Outcome: auditDone, Reason: req.Reason, Detail: describeArchives(chosen)}
 	err = r.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		for names := range slices.Chunk(convertAll(chosen, func(a ArchiveInfo) string { return a.Name }), store.MaxRows) {
-			if err := r.db.Archives.Delete(ctx, tx, r.cfg.Table, names); err != nil {
+		for records := range slices.Chunk(convertAll(chosen, ArchiveInfo.record), store.MaxRows) {
+			if err := replaceRecords(ctx, r.db, tx, r.cfg.Table, bounds, records...); err != nil {
 				return err
 			}
 		}
@@ -142,6 +146,11 @@ func (r *Retention) ForgetArchives(ctx context.Context, actor Actor, req ForgetA
 		return nil, wrap("forget archives", err)
 	}
 	return chosen, nil
+}
+
+// record requires an absent archive.
+func (a ArchiveInfo) record() opsdb.ArchiveRecord {
+	return opsdb.ArchiveRecord{Name: a.Name, Events: a.Events, ArchivedAt: a.ArchivedAt}
 }
 
 func (req ForgetArchivesRequest) choose(inventory ArchiveInventory) ([]ArchiveInfo, error) {
@@ -233,7 +242,8 @@ func (d *Doctor) checkArchives(ctx context.Context) []Finding {
 		return []Finding{{Code: "archive-unavailable", Message: err.Error(),
 			Fix: "check retention.archive and access to its storage; nothing is deleted until archiving works"}}
 	}
-	findings := slices.Concat(d.checkArchiveWrite(ctx), d.checkArchiveData(ctx, inventory.ExpiredBefore), d.checkUnrecordedExpiry(ctx, inventory))
+	findings := slices.Concat(d.checkArchiveWrite(ctx), d.checkArchiveData(ctx, inventory.ExpiredBefore), d.checkUnrecordedExpiry(ctx, inventory),
+		d.checkArchiveNotes(ctx, inventory), d.checkArchiveLeftovers(ctx, inventory))
 	switch missing := inventory.Missing(); {
 	case len(missing) > 0:
 		return append(findings, Finding{Code: "archive-missing", Message: "missing from the storage: " + describeArchives(missing), Fix: missingArchivesFix})

@@ -47,7 +47,7 @@ func (o *Operations) SearchProgress(_ context.Context, actor Actor) (SearchProgr
 func (s *selector) searchArchives(ctx context.Context, now time.Time, match func(store.Retained) bool) (archivedEvents, error) {
 	mayBeListed := filter.MayHaveAny(s.request.IDs)
 	mayMatch := func(b filter.Bounds) bool { return s.filter.MayMatch(b, now) && mayBeListed(b) }
-	names, err := s.candidateArchives(ctx, now, mayMatch)
+	names, err := s.candidateArchives(ctx, mayMatch)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (s *selector) searchArchives(ctx context.Context, now time.Time, match func
 }
 
 // candidateArchives returns the archives to search, and reports the absent ones that could match.
-func (s *selector) candidateArchives(ctx context.Context, now time.Time, mayMatch func(filter.Bounds) bool) (names []string, _ error) {
+func (s *selector) candidateArchives(ctx context.Context, mayMatch func(filter.Bounds) bool) (names []string, _ error) {
 	cfg := s.ops.cfg
 	if len(s.request.Archives) > 0 {
 		return s.request.Archives, nil
@@ -81,12 +81,11 @@ func (s *selector) candidateArchives(ctx context.Context, now time.Time, mayMatc
 		return slices.DeleteFunc(names, func(name string) bool { return excluded[name] }), err
 	}
 	inventory, err := archiveInventory(ctx, cfg, s.ops.db)
-	if horizon := inventory.ExpiredBefore; !horizon.IsZero() && s.filter.MayMatch(filter.CreatedBefore(horizon), now) {
-		s.summary.ArchivesExpiredBefore = horizon
-	}
 	for _, a := range inventory.Archives {
 		switch {
-		case excluded[a.Name], a.Record == ArchiveExpired:
+		case excluded[a.Name]:
+		case a.Record == ArchiveExpired:
+			s.expiredArchives = append(s.expiredArchives, a.record())
 		case a.Record == ArchiveMissing:
 			s.summary.ineligible.addCount("its archive is missing, so the filter could not be applied", a.Events)
 		default:

@@ -104,7 +104,7 @@ func TestSearchOpensOnlyArchivesThatCanMatch(t *testing.T) {
 		s.clean(ops.RunOptions{})
 		var rows int
 		f.check(f.db.QueryRow("select count(*) from outbox_archive_records").Scan(&rows))
-		equal(f, "records and bounds", rows, 2*4)
+		equal(f, "records, bounds and the removal", rows, 2*4+1)
 	})
 }
 

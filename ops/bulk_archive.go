@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -210,6 +211,8 @@ func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrid
 	case err == nil:
 		r.committed(changes)
 		return nil
+	case sqldb.IsDenied(err): // the reason of a pause has no hint
+		return wrap("insert archived events, which requires the output of `outrider migrate grants --with insert`", err)
 	case !errors.Is(err, store.ErrRowRejected):
 		return wrap("insert archived events", err)
 	case len(batch) > 1:

@@ -166,10 +166,18 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if err := s.warnOfDuplicateWindows(ctx); err != nil {
 		return p, err
 	}
+	if err := s.describeCoverage(reading); err != nil {
+		return p, err
+	}
 	p = Preview{Verb: r.Verb, Selection: s.summary.result(), Unmatched: s.unmatched, Rate: cmp.Or(r.Rate, s.policy.Rate)}
 	p.Where, p.Target, p.FromArchive, p.Archives = s.filter.String(), r.Target, r.FromArchive, r.Archives
 	if p.Events == 0 {
 		return p, nil
+	}
+	if check := s.ops.cfg.MissingInsertPrivilege; check != nil && r.FromArchive {
+		if p.MissingPrivilege, err = check(ctx); err != nil {
+			return p, wrap("check the privileges for a replay", err)
+		}
 	}
 	if s.running { // a request for no rows reports whether the table can store one
 		probe := store.ApplyParams{Action: store.RequestCancel, Destination: p.ByDestination[0].Name}

@@ -35,6 +35,9 @@ type selector struct {
 	order      orderCheck
 	search     runningSearch
 	validation *previewValidation // nil unless requested
+
+	filterIDs       map[string]bool       // like listed, for the IDs in the filter
+	expiredArchives []opsdb.ArchiveRecord // that the storage has removed before cleanup
 }
 
 type selectedEvent struct {
@@ -49,6 +52,11 @@ func newSelector(o *Operations, id string, r PreviewRequest, f filter.Filter, p 
 	s.running = s.queued && slices.Contains(f.States(), store.InHand)
 	for _, id := range r.IDs {
 		s.listed[fold(id)] = false
+	}
+	s.filterIDs = map[string]bool{}
+	ids, _ := f.IDs()
+	for _, id := range ids {
+		s.filterIDs[fold(id)] = false
 	}
 	return s
 }
@@ -91,6 +99,9 @@ func (s *selector) markListed(e store.Entry) bool {
 	for _, id := range []string{fold(e.Row), fold(e.EventID)} {
 		if _, ok := s.listed[id]; ok {
 			s.listed[id], found = true, true
+		}
+		if _, ok := s.filterIDs[id]; ok {
+			s.filterIDs[id] = true
 		}
 	}
 	return found

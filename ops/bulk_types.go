@@ -104,8 +104,19 @@ type Selection struct {
 	Archives    []string `json:"archives,omitempty"`
 	// MatchingArchives names the archives with a matching event, eligible or not, oldest first.
 	MatchingArchives []string `json:"matching_archives,omitempty"`
+	// UnrecordedArchives are those of MatchingArchives that this database has not recorded. Another one may have written them.
+	UnrecordedArchives []string `json:"unrecorded_archives,omitempty"`
+	// InTable reports that the filter of a replay from the archive also matches events in the table.
+	InTable bool `json:"in_table,omitempty"`
+	// InArchives reports that the filter of a replay from the table could also match archived events.
+	InArchives bool `json:"in_archives,omitempty"`
+	// RemovedUntil is set if the filter of a replay could match events that cleanup has deleted without
+	// an archive, or whose archive has been removed. None of them was created after this time.
+	RemovedUntil time.Time `json:"removed_until,omitzero"`
 	// ArchivesExpiredBefore is set if the filter could match events of expired archives, which were written before this time.
 	ArchivesExpiredBefore time.Time `json:"archives_expired_before,omitzero"`
+	// MissingPrivilege describes a privilege that the operation needs, and that the role of the preview lacks.
+	MissingPrivilege string `json:"missing_privilege,omitempty"`
 	// PayloadSHA256 identifies the new payload of an edit.
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.

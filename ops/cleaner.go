@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
@@ -119,7 +120,25 @@ func (c *Cleaner) RunOnce(ctx context.Context, o RunOptions) (Run, error) {
 	if !c.hasPeriod() {
 		return Run{Job: c.cfg.Job}, fmt.Errorf("%w: no retention period is set", ErrPolicy)
 	}
-	return c.execute(ctx, o, 0)
+	r, err := c.execute(ctx, o, 0)
+	if r.Outcome == "" && !o.DryRun { // a paused job must keep its note current too
+		c.leaveNoteOrWarn(ctx)
+	}
+	return r, err
+}
+
+func (c *Cleaner) leaveNoteOrWarn(ctx context.Context) {
+	if err := c.leaveNote(ctx); err != nil && ctx.Err() == nil {
+		c.cfg.Logger.Warn("cannot write the note for the archives", "error", err, "hint", outrider.Hint(err))
+	}
+}
+
+// leaveNote accepts a missing directory, which has no archive to protect.
+func (c *Cleaner) leaveNote(ctx context.Context) error {
+	if err := leaveNote(ctx, c.db, c.cfg.Job, c.cfg.Policy); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // Pause stops the job in all processes until Resume is called. After it returns,
@@ -131,7 +150,7 @@ func (c *Cleaner) Pause(ctx context.Context, by, reason string) error {
 
 // PauseAs is Pause with the full identity for the audit log.
 func (c *Cleaner) PauseAs(ctx context.Context, by Actor, reason string) error {
-	return c.explain(ctx, "pause cleanup", c.auditLog().setCleanupPaused(ctx, c.cfg.Job, true, by, reason))
+	return c.explain(ctx, "pause cleanup", c.setPaused(ctx, true, by, reason))
 }
 
 // Resume ends a pause, if there is one. The audit log records Config.Owner as the actor.
@@ -141,7 +160,15 @@ func (c *Cleaner) Resume(ctx context.Context) error {
 
 // ResumeAs is Resume with an identity and a reason for the audit log.
 func (c *Cleaner) ResumeAs(ctx context.Context, by Actor, reason string) error {
-	return c.explain(ctx, "resume cleanup", c.auditLog().setCleanupPaused(ctx, c.cfg.Job, false, by, reason))
+	return c.explain(ctx, "resume cleanup", c.setPaused(ctx, false, by, reason))
+}
+
+func (c *Cleaner) setPaused(ctx context.Context, paused bool, by Actor, reason string) error {
+	if err := c.auditLog().setCleanupPaused(ctx, c.cfg.Job, paused, by, reason); err != nil {
+		return err
+	}
+	c.leaveNoteOrWarn(ctx)
+	return nil
 }
 
 func (c *Cleaner) auditLog() *AuditLog {

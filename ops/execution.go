@@ -29,6 +29,7 @@ type execution struct {
 	savedAt    time.Time
 	worked     time.Duration // database time since the last rest
 	backedOff  bool
+	noteErr    error // of the latest refreshNote
 
 	noOperations bool // the tables of bulk operations do not exist
 }

@@ -32,7 +32,8 @@ type Policy struct {
 	ArchiveEvents int
 	// ArchiveKeep is how long an archive is kept after it was written, by the database's clock. Only
 	// archives that are recorded for Config.Job are removed. Archive must be an ArchiveRemover.
-	// 0: forever. Minimum: 24 hours.
+	// With package archive, a directory or bucket also has notes, by which a copy of the database
+	// removes only what the original would. 0: forever. Minimum: 24 hours.
 	ArchiveKeep time.Duration
 
 	// Interval is the time from a completed or failed run to the next. 0: 1 hour.

@@ -21,6 +21,7 @@ func (e *execution) clean(ctx context.Context) error {
 	if e.store == nil {
 		return e.cleanInbox(ctx)
 	}
+	e.refreshNote(ctx)
 	var failures error
 	for _, phase := range []func(context.Context) error{e.trim, e.erasePayloads, e.deleteEvents, e.trimOperations, e.removeCopies, e.trimDeliveryRecords, e.expireArchives, e.recordBounds} {
 		err := phase(ctx)
@@ -32,7 +33,14 @@ func (e *execution) clean(ctx context.Context) error {
 		}
 		failures = errors.Join(failures, err)
 	}
-	return failures
+	return errors.Join(failures, e.noteErr)
+}
+
+// refreshNote keeps a failure for the end of the run, so that it does not stop archiving.
+func (e *execution) refreshNote(ctx context.Context) {
+	if !e.DryRun {
+		e.noteErr = e.leaveNote(ctx)
+	}
 }
 
 func (e *execution) trim(ctx context.Context) error {
@@ -227,6 +235,9 @@ func (e *execution) erase(ctx context.Context, segments []store.Segment) error {
 }
 
 func (e *execution) drop(ctx context.Context, segments []store.Segment) error {
+	if p := e.cfg.Policy; p.Archive == nil && p.Published > 0 && !e.DryRun && e.run.Deleted == 0 && countEvents(segments) > 0 {
+		e.recordUnarchivedDeletion(ctx)
+	}
 	for _, s := range segments {
 		totals := e.run.Totals
 		totals.Deleted += s.Events

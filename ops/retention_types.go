@@ -40,6 +40,8 @@ type CleanupJob struct {
 	LastCompletedAt time.Time `json:"last_completed_at,omitzero"`
 	LastVerifiedAt  time.Time `json:"last_verified_at,omitzero"`
 	ArchiveError    string    `json:"archive_error,omitempty"`
+	// Warning is set by PauseCleanup and ResumeCleanup if they could not write the note for the archives.
+	Warning string `json:"warning,omitempty"`
 }
 
 // CleanupRun is the JSON form of a Run.
@@ -68,6 +70,8 @@ type CleanupRun struct {
 	ArchivesRemoved int64 `json:"archives_removed,omitempty"`
 	// ArchivesAbsent counts further expired archives, which the storage no longer listed.
 	ArchivesAbsent int64 `json:"archives_absent,omitempty"`
+	// ArchivesKept says why data of expired archives remains.
+	ArchivesKept string `json:"archives_kept,omitempty"`
 }
 
 // RetentionRequest is the request of Retention.RetentionStatus. It has no options.

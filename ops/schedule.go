@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,8 @@ type scheduler struct {
 	partitionsAt time.Time
 	lastError    string
 	lastErrorAt  time.Time
+	noteDueAt    time.Time
+	notePausedAt time.Time // of the job, at the latest check of the note
 }
 
 // poll performs a run if one is due.
@@ -55,19 +58,36 @@ func (s *scheduler) poll(ctx context.Context) error {
 	case err != nil:
 		return s.explain(ctx, "read the cleanup status", err)
 	case job.Paused() || checkBlackouts(s.cfg.Policy.Blackouts, s.now()) != nil:
-		return s.createPartitions(ctx)
+		return errors.Join(s.checkNote(ctx, job.PausedAt), s.createPartitions(ctx))
 	case !job.Due(s.cfg.Policy.Interval):
-		return nil
+		return s.checkNote(ctx, job.PausedAt)
 	}
 	r, err := s.execute(ctx, RunOptions{}, s.cfg.Policy.Interval)
-	if r.Deleted+r.Erased+r.Archived+r.Skipped+r.ArchivesRemoved+r.ArchivesAbsent > 0 {
+	if r.Outcome == "" { // a run writes the note itself
+		err = cmp.Or(s.checkNote(ctx, job.PausedAt), err)
+	}
+	if r.Deleted+r.Erased+r.Archived+r.Skipped+r.ArchivesRemoved+r.ArchivesAbsent > 0 || r.ArchivesKept != "" {
 		s.cfg.Logger.Info("cleanup ended", "outcome", string(r.Outcome), "deleted", r.Deleted, "erased", r.Erased,
 			"archived", r.Archived, "needed", r.Needed, "skipped", r.Skipped, "kept", r.Kept,
-			"archives_removed", r.ArchivesRemoved, "archives_absent", r.ArchivesAbsent)
+			"archives_removed", r.ArchivesRemoved, "archives_absent", r.ArchivesAbsent, "archives_kept", r.ArchivesKept)
 	}
 	if errors.Is(err, ErrBusy) || errors.Is(err, ErrPaused) || errors.Is(err, ErrBlackout) {
 		return nil
 	}
+	return err
+}
+
+// checkNote keeps the note current between runs: at the start, when a pause begins or ends, and hourly.
+func (s *scheduler) checkNote(ctx context.Context, pausedAt time.Time) error {
+	if pausedAt.Equal(s.notePausedAt) && time.Now().Before(s.noteDueAt) {
+		return nil
+	}
+	err := s.leaveNote(ctx)
+	wait := time.Hour
+	if err != nil {
+		wait = time.Minute
+	}
+	s.notePausedAt, s.noteDueAt = pausedAt, time.Now().Add(wait)
 	return err
 }
 

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -75,6 +76,10 @@ type ServiceConfig struct {
 
 	// Archive, if set, permits the replay of archived events.
 	Archive ArchiveReader
+
+	// MissingInsertPrivilege, if set, describes the privilege that DB's role lacks to replay
+	// archived events, or returns "". A preview reports it.
+	MissingInsertPrivilege func(context.Context) (string, error)
 
 	// Logger receives the errors of background work. Default: slog.Default().
 	Logger *slog.Logger

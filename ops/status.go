@@ -50,6 +50,8 @@ type Run struct {
 
 	ArchivesRemoved int64 // archives older than Policy.ArchiveKeep
 	ArchivesAbsent  int64 // further expired archives, which the storage no longer listed
+	// ArchivesKept says why data of expired archives remains: another database's note, or a bucket's versioning.
+	ArchivesKept string
 }
 
 func (c *Cleaner) describe(r opsdb.Run) Run {
@@ -58,7 +60,7 @@ func (c *Cleaner) describe(r opsdb.Run) Run {
 		StartedAt: r.StartedAt, FinishedAt: r.FinishedAt, Outcome: Outcome(r.Outcome), Error: r.Error,
 		Deleted: r.Deleted, Partitions: r.Partitions, Erased: r.Erased, Archived: r.Archived,
 		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive, Kept: r.Kept,
-		ArchivesRemoved: r.ArchivesRemoved, ArchivesAbsent: r.ArchivesAbsent,
+		ArchivesRemoved: r.ArchivesRemoved, ArchivesAbsent: r.ArchivesAbsent, ArchivesKept: r.ArchivesKept,
 	}
 }
 

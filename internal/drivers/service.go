@@ -70,6 +70,7 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 		switch opened, err := OpenArchive(src, r.Archive, cfg.DB); {
 		case err == nil:
 			cfg.Archive = opened
+			cfg.MissingInsertPrivilege = func(ctx context.Context) (string, error) { return missingInsertPrivilege(ctx, src) }
 		case needsArchive:
 			return nil, err
 		default:

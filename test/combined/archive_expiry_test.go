@@ -1,8 +1,6 @@
 package combined
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,11 +20,16 @@ func newArchivedOrders(t *testing.T, server, storage string, keys ...string) (c 
 	c.run(superuser, "migrate", "up")
 	c.grant(grants.Relay, grants.Operator)
 	for _, key := range keys {
-		c.db.exec(superuser, insertOrder, key, key)
-		c.db.exec(superuser, "update shop_outbox set status = 'PUBLISHED', published_at = '2020-01-01'")
-		names = append(names, decode[ops.CleanupHistory](t, c.run(grants.Operator, "cleanup", "run", "-o", "json")).Runs[0].LastArchive)
+		names = append(names, c.archiveOrder(grants.Operator, key))
 	}
 	return c, names
+}
+
+// archiveOrder adds an event, lets cleanup archive it, and returns the archive's name.
+func (c *copiedTable) archiveOrder(role grants.Role, key string) string {
+	c.db.exec(superuser, insertOrder, key, key)
+	c.db.exec(superuser, "update shop_outbox set status = 'PUBLISHED', published_at = '2020-01-01'")
+	return decode[ops.CleanupHistory](c.t, c.run(role, "cleanup", "run", "-o", "json")).Runs[0].LastArchive
 }
 
 func TestArchivesExpire(t *testing.T) {
@@ -37,11 +40,11 @@ func TestArchivesExpire(t *testing.T) {
 			c.db.exec(superuser, "update outbox_archive_records set archived_at = 1 where name <> '%s'", names[2])
 			c.db.exec(superuser, "delete from outbox_archives where name = '%s'", names[0])
 			wantText(t, c.run(grants.Operator, "archive", "verify"), "expired")
-			wantText(t, c.run(grants.Operator, "replay", "--from-archive", "--all", "--dry-run"), "expired")
+			wantText(t, c.run(grants.Operator, "replay", "--from-archive", "--all", "--dry-run"), "may have been removed")
 			if report := c.local(grants.Relay, "doctor").stdout; strings.Contains(report, "archive-missing") {
 				t.Errorf("doctor reports an expired archive:\n%s", report)
 			}
-			wantText(t, c.run(grants.Operator, "cleanup", "run", "--dry-run"), "would permanently remove 1 expired archive", "would remove what is left of 1")
+			wantText(t, c.run(grants.Operator, "cleanup", "run", "--dry-run"), "would remove 1 expired archive", "would remove what is left of 1")
 			for _, command := range []string{"run", "history"} {
 				wantText(t, c.run(grants.Operator, "cleanup", command), "removed 1 expired archive", "removed what was left of 1")
 			}
@@ -86,11 +89,7 @@ func TestGuideErasesOneCustomer(t *testing.T) {
 		case words[0] == "outrider":
 			printed[words[2]] = c.run(grants.Operator, words[1:]...)
 		case strings.HasSuffix(step, ".*"):
-			files, err := filepath.Glob(c.path("archive/shop/" + step))
-			check(t, err)
-			for _, file := range files {
-				check(t, os.Remove(file))
-			}
+			removeFiles(t, c.path("archive/shop*/"+step))
 		}
 	}
 	wantText(t, printed["--from-archive"], names[0], "payloads are stored")

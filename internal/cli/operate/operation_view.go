@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,14 +27,15 @@ func addSelection(f *output.FieldList, s ops.Selection) {
 	f.Add("archives", strings.Join(s.Archives, ", "))
 	shown := min(len(s.MatchingArchives), 20)
 	for _, name := range s.MatchingArchives[:shown] {
+		if slices.Contains(s.UnrecordedArchives, name) {
+			name += " (not recorded)"
+		}
 		f.Add("found in", name)
 	}
 	if more := len(s.MatchingArchives) - shown; more > 0 {
 		f.Add("found in", fmt.Sprintf("%d more, which -o json lists", more))
 	}
-	if before := s.ArchivesExpiredBefore; !before.IsZero() {
-		f.Add("warning", "archives written more than "+output.When(before)+" have expired (retention.archive.keep), so older events may be absent")
-	}
+	addCoverage(f, s)
 	f.Add("new target", s.Target)
 	f.Add("effect", s.Effect)
 	f.Add("effect", s.Writes)
@@ -50,6 +52,20 @@ func addSelection(f *output.FieldList, s ops.Selection) {
 	f.Add("order", s.Order)
 	addTallies(f, "error classes", s.ByClass)
 	f.AddBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest, output.When)
+}
+
+// addCoverage adds what keeps a replay from covering its whole range.
+func addCoverage(f *output.FieldList, s ops.Selection) {
+	warn := func(applies bool, text string) {
+		if applies {
+			f.Rows = append(f.Rows, []string{"warning:", output.Line(text, 1000)})
+		}
+	}
+	warn(len(s.UnrecordedArchives) > 0, fmt.Sprintf("this database has not recorded %d of these archives, so another database may have written them", len(s.UnrecordedArchives)))
+	warn(s.InTable, "the table also has matching events; to select those, repeat the command without --from-archive")
+	warn(s.InArchives, "archives may also have matching events; to select those, repeat the command with --from-archive")
+	warn(!s.RemovedUntil.IsZero(), "matching events that were created until "+s.RemovedUntil.UTC().Format(time.RFC3339)+" may have been removed, and are in no archive")
+	warn(s.MissingPrivilege != "", s.MissingPrivilege)
 }
 
 func writeOperationPreview(w io.Writer, p ops.Preview) {

@@ -150,6 +150,8 @@ func sayPreviewProgress(t *selection.Table, s selection.Service, r ops.PreviewRe
 // afterPreview returns the next command, with the start options that were already given.
 func (c *operationFlags) afterPreview(t *selection.Table, p ops.Preview) string {
 	switch {
+	case p.Token == "" && (p.InTable || p.InArchives):
+		return c.previewOfRest(t, p)
 	case p.Token == "":
 		return "outrider status" + t.Args()
 	case len(p.Conflicts) > 0:
@@ -163,6 +165,19 @@ func (c *operationFlags) afterPreview(t *selection.Table, p ops.Preview) string 
 		next += fmt.Sprint(" --max-failure-percent ", c.MaxFailurePercent)
 	}
 	return next + output.OptionIfSet("ticket", c.Ticket) + output.OptionIfSet("reason", cmp.Or(c.Reason, "TEXT"))
+}
+
+// previewOfRest returns the command that selects from the archives instead of the table, or the reverse.
+func (c *operationFlags) previewOfRest(t *selection.Table, p ops.Preview) string {
+	next := "outrider replay --dry-run"
+	if p.InArchives {
+		next += " --from-archive"
+	}
+	if c.All {
+		next += " --all"
+	}
+	return next + output.OptionIfSet("where", strings.Join(c.Where, " ")) + output.OptionIfSet("destination", c.Destination) +
+		output.OptionIfSet("ids-file", c.IDsFile) + t.Args()
 }
 
 func (c *operationFlags) start(t *selection.Table, verb ops.Verb) (*output.Result, error) {

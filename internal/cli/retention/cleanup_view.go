@@ -45,9 +45,11 @@ func expiredArchives(n int64) string {
 }
 
 func (v *CleanupView) writeExpiredArchives(w io.Writer) {
+	explained := map[string]bool{} // the jobs whose latest reason for keeping archives is shown
 	for _, r := range v.Runs {
-		run := fmt.Sprintf("source %s, table %s", r.Source, output.Printable(r.Table))
-		remove, forget := "would permanently remove", "would remove what is left of"
+		job := fmt.Sprintf("source %s, table %s", r.Source, output.Printable(r.Table))
+		run := job
+		remove, forget := "would remove", "would remove what is left of"
 		if !r.DryRun {
 			run += ", run " + r.ID
 			remove, forget = "removed", "removed what was left of"
@@ -57,6 +59,10 @@ func (v *CleanupView) writeExpiredArchives(w io.Writer) {
 		}
 		if r.ArchivesAbsent > 0 {
 			fmt.Fprintf(w, "%s: %s %s that the storage no longer lists; any copy in another location remains\n", run, forget, expiredArchives(r.ArchivesAbsent))
+		}
+		if r.ArchivesKept != "" && !explained[job] {
+			explained[job] = true
+			fmt.Fprintf(w, "%s: %s\n", run, output.Line(r.ArchivesKept, 1500))
 		}
 	}
 }
@@ -82,6 +88,11 @@ func (v *CleanupView) writeJobs(w io.Writer) {
 		rows = append(rows, []string{j.Source, output.Printable(j.Table), output.When(j.LastCompletedAt), output.Line(cleanupState(j), 200)})
 	}
 	output.Table(w, rows...)
+	for _, j := range v.Jobs {
+		if j.Warning != "" {
+			fmt.Fprintf(w, "warning: source %s, table %s: %s\n", j.Source, output.Printable(j.Table), output.Line(j.Warning, 1000))
+		}
+	}
 }
 
 func cleanupState(j ops.CleanupJob) string {

@@ -17,9 +17,18 @@ const (
 	boundsFormat = "%s %d %d %d %d %d %d"
 )
 
+func formatBounds(name string, b filter.Bounds) string {
+	return fmt.Sprintf(boundsFormat, name, b.Created.Min, b.Created.Max, b.Rows.Min, b.Rows.Max, b.IDs.Min, b.IDs.Max)
+}
+
+func decodeBounds(row string) (name string, b filter.Bounds, ok bool) {
+	_, err := fmt.Sscanf(row, boundsFormat, &name, &b.Created.Min, &b.Created.Max, &b.Rows.Min, &b.Rows.Max, &b.IDs.Min, &b.IDs.Max)
+	return name, b, err == nil
+}
+
 func encodeBounds(bounds map[string]filter.Bounds) (rows []string) {
 	for name, b := range bounds {
-		rows = append(rows, fmt.Sprintf(boundsFormat, name, b.Created.Min, b.Created.Max, b.Rows.Min, b.Rows.Max, b.IDs.Min, b.IDs.Max))
+		rows = append(rows, formatBounds(name, b))
 	}
 	return rows
 }
@@ -29,9 +38,7 @@ func (d Archives) Bounds(ctx context.Context, table string) (map[string]filter.B
 	rows, err := d.List(ctx, boundsPrefix+table)
 	bounds := make(map[string]filter.Bounds, len(rows))
 	for _, row := range rows {
-		var name string
-		var b filter.Bounds
-		if _, err := fmt.Sscanf(row.Name, boundsFormat, &name, &b.Created.Min, &b.Created.Max, &b.Rows.Min, &b.Rows.Max, &b.IDs.Min, &b.IDs.Max); err == nil {
+		if name, b, ok := decodeBounds(row.Name); ok {
 			bounds[name] = b
 		}
 	}

@@ -30,23 +30,27 @@ type Totals struct {
 	LastArchive string
 
 	ArchivesRemoved, ArchivesAbsent int64
+	ArchivesKept                    string
 }
 
 // expiredArchives is an optional second line in the column last_archive, because these counts have no columns.
+// Totals.ArchivesKept follows it.
 const expiredArchives = "%d removed, %d absent"
 
 func (t *Totals) encodeArchives() string {
 	name := storable(t.LastArchive, maxText)
-	if t.ArchivesRemoved+t.ArchivesAbsent == 0 {
+	if t.ArchivesRemoved+t.ArchivesAbsent == 0 && t.ArchivesKept == "" {
 		return name
 	}
-	return name + "\n" + fmt.Sprintf(expiredArchives, t.ArchivesRemoved, t.ArchivesAbsent)
+	lines := name + "\n" + fmt.Sprintf(expiredArchives, t.ArchivesRemoved, t.ArchivesAbsent) + "\n" + storable(t.ArchivesKept, maxText)
+	return strings.TrimSuffix(lines, "\n")
 }
 
 func (t *Totals) decodeArchives() {
 	name, counts, _ := strings.Cut(t.LastArchive, "\n")
 	if _, err := fmt.Sscanf(counts, expiredArchives, &t.ArchivesRemoved, &t.ArchivesAbsent); err == nil {
 		t.LastArchive = name
+		_, t.ArchivesKept, _ = strings.Cut(counts, "\n")
 	}
 }
 
