@@ -229,7 +229,7 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 }
 
 // proxyErrors are the statuses with which a proxy reports that it has no response from the endpoint.
-var proxyErrors = []int{http.StatusBadGateway, http.StatusGatewayTimeout, 520, 521, 522, 523, 524, 530}
+var proxyErrors = []int{http.StatusBadGateway, http.StatusGatewayTimeout, 520, 521, 522, 523, 524, 525, 526, 530}
 
 // verdict sorts an answer.
 func (s *Sink) verdict(resp *http.Response) sink.Result {

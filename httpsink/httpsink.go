@@ -36,7 +36,7 @@
 //	413                                Reject  oversize
 //	429, 503                           Retry   throttled  not before Retry-After
 //	408, 425, and 5xx but for          Retry   refused
-//	502, 504, 520 to 524 and 530       Unknown timeout
+//	502, 504, 520 to 526 and 530       Unknown timeout
 //	any other 4xx                      Reject  refused
 //	a header that HTTP cannot carry    Reject  invalid
 //	an address that is not allowed     Retry   auth

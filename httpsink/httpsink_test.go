@@ -101,8 +101,10 @@ func TestAnswers(t *testing.T) {
 		{520, "", sink.Unknown, sink.ClassTimeout, 0, "520"},
 		{521, "", sink.Unknown, sink.ClassTimeout, 0, "521"},
 		{524, "", sink.Unknown, sink.ClassTimeout, 0, "524"},
+		{525, "", sink.Unknown, sink.ClassTimeout, 0, "525"},
+		{526, "", sink.Unknown, sink.ClassTimeout, 0, "526"},
 		{530, "", sink.Unknown, sink.ClassTimeout, 0, "530"},
-		{525, "", sink.Retry, sink.ClassRefused, 0, "525"},
+		{527, "", sink.Retry, sink.ClassRefused, 0, "527"},
 	} {
 		answer = func(w http.ResponseWriter, _ *http.Request) {
 			if test.wish != "" {

@@ -56,7 +56,7 @@ type TaskConfig struct {
 	Timeouts map[string]time.Duration
 
 	// Unavailable lists the statuses which mean that the application is down. Default if nil:
-	// 502, 503, 521 to 523 and 530. After 504, 520 and 524 the application may have run the task.
+	// 502, 503, 521 to 523, 525, 526 and 530. After 504, 520 and 524 the application may have run the task.
 	Unavailable []int
 
 	// SendIDs replaces an empty JSON payload with an object that identifies the task. Its members are
@@ -116,7 +116,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	}
 	webhook.transport.IdleConnTimeout = taskIdleTimeout
 	if c.Unavailable == nil {
-		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 530}
+		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 525, 526, 530}
 	}
 	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.RejectPages, c.OnPage}, nil
 }

@@ -156,7 +156,7 @@ type WorkerHTTP struct {
 
 	// Status codes which mean that the application is down. They use no attempt, unless the endpoint
 	// keeps refusing one task while it completes others.
-	Unavailable []int `yaml:"unavailable" means:"502, 503, 521 to 523 and 530"`
+	Unavailable []int `yaml:"unavailable" means:"502, 503, 521 to 523, 525, 526 and 530"`
 
 	// Content type required of a successful response, such as `application/json`. Status 204 is exempt.
 	AnswerType string `yaml:"answer_type" means:"any"`

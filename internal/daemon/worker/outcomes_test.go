@@ -93,6 +93,8 @@ func TestStoredOutcomes(t *testing.T) {
 		{"521", respond(521), "", "PENDING 0 10m [] deferred: the endpoint returned 521"},
 		{"523", respond(523), "", "PENDING 0 10m [] deferred: the endpoint returned 523"},
 		{"524", respond(524), "", "PENDING 1 10m [] timeout: the endpoint returned 524"},
+		{"525", respond(525), "", "PENDING 0 10m [] deferred: the endpoint returned 525"},
+		{"526", respond(526), "", "PENDING 0 10m [] deferred: the endpoint returned 526"},
 		{"530", respond(530), "", "PENDING 0 10m [] deferred: the endpoint returned 530"},
 		{"503 after a crash", respond(503), crashed, "PENDING 2 10m [] unreachable: connection lost"},
 		{"no response", http.HandlerFunc(die), "", "PENDING 1 10m [] unreachable: connection lost"},
