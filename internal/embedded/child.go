@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,6 +119,9 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 	c.announceStoppable()
 	events := &recorder{out: c.out, log: c.log}
 	supervisor, err := c.start(ctx, text, events, commands)
+	if errors.Is(err, migrate.ErrMissing) && !s.CreateTables { // its hint would advise creating the tables
+		err = cmp.Or(c.checkOtherSchemas(ctx), err)
+	}
 	if err != nil && c.config.InboxOnly() {
 		c.skipCleanup(err, ctx.Done())
 		return nil

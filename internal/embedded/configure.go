@@ -111,7 +111,7 @@ func (c *configurer) source() error {
 	}
 	c.first = c.draft.Items("sources")[0]
 	if c.DSN != "" {
-		c.login.dsn.Store(new(dburl.Translate(c.DSN, dburl.Options{})))
+		c.login.dsn.Store(new(withMySQLDatabase(dburl.Translate(c.DSN, dburl.Options{}), c.Schema)))
 	} else {
 		if !isAdopted(c.first) {
 			c.login.schema = c.Schema
@@ -143,7 +143,7 @@ func (c *configurer) connect(source config.Block) {
 	}
 	source.Map(key).SetSecret("dsn", dsnVariable, purpose, dsn)
 	if key == "postgres" && c.Schema != "" {
-		source.From("outrider.schema").Map(key).Default("schema", c.Schema)
+		c.setSchema(source)
 	}
 	c.setIdlePoll(source, key)
 }

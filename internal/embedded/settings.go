@@ -2,7 +2,7 @@
 // what it has, such as its data source and handlers, and this package derives the configuration.
 // README.md specifies the protocol.
 //
-// settings.go has the parent's messages, and output.go the child's. configure.go, options.go, workers.go and kafka.go
+// settings.go has the parent's messages, and output.go the child's. configure.go, options.go, schema.go, workers.go and kafka.go
 // derive the configuration. child.go runs the daemon, signals.go wakes it, shutdown.go has the wait of its stop, and await.go serves a test.
 // The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded

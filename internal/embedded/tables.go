@@ -33,6 +33,9 @@ func (c *child) createTables(ctx context.Context) error {
 	if s.JSONPayload {
 		payload = outrider.PayloadJSON
 	}
+	if other := c.checkOtherSchemas(ctx); other != nil {
+		c.log.Warn("creating a second set of tables: "+other.Error(), "hint", outrider.Hint(other))
+	}
 	err := drivers.MigrateAll(ctx, c.config, payload, c.log)
 	if !sqldb.IsTableDenied(err) {
 		return err

@@ -96,6 +96,22 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
     await until(t, async () => (await db.query("select from pg_stat_activity where datname = current_database()")).length === 1);
   });
 
+  test("the tasks of a separate schema run, and a start without the option names that schema", async (t) => {
+    const separate = new Database("postgres");
+    await separate.create("--schema", "jobs");
+    const options = { database: separate.url, handlers: { T: () => undefined } };
+    try {
+      await assert.rejects(run(t, { ...options, createTables: false }), /schema public lacks.* in jobs\nhint: set the option schema/);
+      const { stop } = await run(t, { ...options, schema: "jobs" });
+      await separate.query("insert into jobs.outbox_tasks (task_type) values ('T')");
+      await until(t, async () => (await separate.query("select from jobs.outbox_tasks where status = 'DONE'")).length === 1);
+      await stop();
+      assert.deepEqual(await separate.query("select from pg_tables where schemaname = 'public'"), []);
+    } finally {
+      await separate.drop();
+    }
+  });
+
   test("a wrong setting fails the start with its cause", async (t) => {
     for (const [options, cause] of [
       [{ database: undefined }, /database must be a URL/],
@@ -103,6 +119,8 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
       [{ timeout: 5 }, /timeout is unknown/],
       [{ timeoutMs: NaN }, /option timeoutMs/],
       [{ concurrency: -1 }, /option concurrency/],
+      [{ schema: "" }, /option schema/],
+      [{ schema: "x".repeat(64) }, /option schema/],
       [{ config: "absent.yaml" }, /config cannot be read: ENOENT/],
       [{ schedules: { T: { cron: "often" } } }, /handler for T/],
       [{ handlers: {} }, /nothing to run/],

@@ -161,6 +161,20 @@ def test_wrong_option_fails_the_start(database, option):
         pass
 
 
+def test_tasks_of_a_separate_schema_run(database: Database) -> None:
+    tasks, ran = Tasks(), threading.Event()
+    tasks.handler("T")(lambda: ran.set())
+    with new_database(database.server) as separate:
+        separate.migrate("--set", "tasks", "--schema", "jobs")
+        with pytest.raises(OutriderError, match=r"schema public lacks.* in jobs"), outrider.run(separate.url, tasks):
+            pass
+        with outrider.run(separate.url, tasks, schema="jobs", create_tables=True):
+            with separate.connect() as db:
+                outrider.Outbox(schema="jobs").add_task(db, Task("T"))
+            assert ran.wait(PATIENCE)
+        assert separate.run("select tablename from pg_tables where schemaname = 'public'") == []
+
+
 async def test_plain_block_is_refused_on_a_loop():
     with pytest.raises(ConfigurationError, match="async with"), outrider.run("unused"):
         pass

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { invalidOption } from "../config.js";
+import { checkSchema, invalidOption } from "../config.js";
 import type { EndpointOptions, TaskHandlers } from "../endpoint.js";
 import { messageOf } from "../errors.js";
 import type { AnyTasks } from "../message.js";
@@ -12,6 +12,8 @@ export type Logger = Record<"debug" | "info" | "warn" | "error", (message: strin
 export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "maxBodyBytes"> {
   /** The database's URL. `undefined` is refused at run time; the type allows it so that a variable of `process.env` can be passed. */
   database: string | undefined;
+  /** The PostgreSQL schema or MySQL database of Outrider's tables, which must be that of the `Outbox`. Default: that of the connection. */
+  schema?: string | undefined;
   /** This process claims only the tasks of these types. */
   handlers?: TaskHandlers<Tasks> | undefined;
   /** Makes the tasks of some types recur. */
@@ -38,7 +40,7 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
 
 /** Returns the child's first message, without `tasks`. The child checks the values, and has their defaults. */
 export function runSettings(options: Omit<StartOptions, "handlers" | "schedules" | "logger" | "maxBodyBytes">): object {
-  const { database, to, concurrency, rate, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
+  const { database, schema, to, concurrency, rate, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
   const [unknown] = Object.keys(rest);
   if (unknown) throw invalidOption(unknown, "is unknown");
   if (!database || typeof database !== "string") throw invalidOption("database", "must be a URL, such as postgres://app@localhost/shop");
@@ -47,6 +49,7 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
     mode: "run",
     client: "node",
     dsn: database,
+    schema: checkSchema(schema),
     create_tables: createTables,
     options: {
       to,

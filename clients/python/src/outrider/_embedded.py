@@ -28,6 +28,7 @@ def run(
     timeout: timedelta | float | None = None,
     shutdown_wait: timedelta | float | None = None,
     retention: timedelta | float | None = None,
+    schema: str | None = None,
     create_tables: bool = False,
     config: str | os.PathLike[str] | None = None,
 ) -> "Embedded":
@@ -35,6 +36,7 @@ def run(
 
     database and to are the URLs of the database and of the events' destination. rate is in tasks per second, or as
     in "100/m". Durations are in seconds. config is the path of a configuration file, which the options override.
+    schema must be that of the application's Outbox: the PostgreSQL schema or MySQL database of Outrider's tables.
 
     Async handlers run on the loop of an async with block, or else share a private one. Other handlers run in threads.
     Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
@@ -54,6 +56,7 @@ def run(
         "mode": "run",
         "client": "python",
         "dsn": database,
+        "schema": schema,
         "create_tables": bool(create_tables),
         "options": {name: str(value) for name, value in options.items() if value is not None},
         "launcher": {"name": Path.cwd().name or "app"},

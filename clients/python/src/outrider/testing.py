@@ -379,7 +379,7 @@ class Delivery:
         payload_column: Literal["bytea", "json"] = "bytea",
         properties: Mapping[str, str] | None = None,
     ) -> None:
-        """dsn is the URL of a test database, and schema and payload_column are those of its Outbox on PostgreSQL.
+        """dsn is the URL of a test database, and schema and payload_column are those of its Outbox.
 
         properties configure the worker, as in {"worker.max-attempts": "3"}.
         """
