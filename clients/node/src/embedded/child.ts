@@ -1,21 +1,12 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { OutriderError } from "../errors.js";
+import { binary } from "./binary.js";
 
 const LOG_LINES = 50;
 const START_MS = 60_000;
 const STOP_MARGIN_MS = 5000;
 const MAX_TIMER_MS = 2 ** 31 - 1;
-
-function binary(): string {
-  if (process.env.OUTRIDER_BIN) return process.env.OUTRIDER_BIN;
-  const name = `@outrider-dev/cli-${process.platform}-${process.arch}`;
-  try {
-    return require.resolve(name);
-  } catch (cause) {
-    throw new OutriderError(`outrider: there is no binary for this platform; install the package ${name}, or set OUTRIDER_BIN`, { cause });
-  }
-}
 
 /** A run of `outrider embedded`, whose protocol is in internal/embedded/README.md. */
 export class Child {
