@@ -1,6 +1,7 @@
 package combined
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -67,7 +68,35 @@ func (c *copiedTable) wantRows(from string, want int) {
 	}
 }
 
-// The test runs the commands of the guide's numbered steps, in their order.
+// followErasure runs the commands in steps of the guide, in their order, and returns their output by their second argument.
+func (c *copiedTable) followErasure(steps, dir string, flags ...string) map[string]string {
+	printed := map[string]string{}
+	for _, step := range (doctest.Page{Text: steps}).Spans() {
+		switch words := strings.Fields(step); {
+		case words[0] == "delete":
+			c.db.exec(superuser, "%s", step)
+		case step == "outrider doctor": // it also reports that no relay is running
+			printed["doctor"] = c.local(grants.Operator, "doctor").stdout
+		case words[0] == "outrider":
+			printed[words[2]] = c.run(grants.Operator, append(words[1:], flags...)...)
+		case strings.HasSuffix(step, ".*"):
+			removeFiles(c.t, c.path(dir+"/"+step))
+		}
+	}
+	return printed
+}
+
+// erasureSteps returns the text of the guide from one marker to another.
+func erasureSteps(t *testing.T, from, to string) string {
+	t.Helper()
+	_, steps, _ := strings.Cut(doctest.Read(t, "docs/guides/cleanup.md").Text, from)
+	steps, _, found := strings.Cut(steps, to)
+	if !found {
+		t.Fatalf("the guide has no text from %q to %q", from, to)
+	}
+	return steps
+}
+
 func TestGuideErasesOneCustomer(t *testing.T) {
 	t.Parallel()
 	c, names := newArchivedOrders(t, "postgres", "dir: archive", "customer-42", "customer-7")
@@ -79,19 +108,12 @@ func TestGuideErasesOneCustomer(t *testing.T) {
 	token := decode[ops.Preview](t, c.run(grants.Operator, "replay", "--from-archive", "--all", "--dry-run", "-o", "json")).Token
 	c.run(grants.Operator, "replay", "--token", token, "--reason", "incident", "--detach")
 
-	_, steps, _ := strings.Cut(doctest.Read(t, "docs/guides/cleanup.md").Text, "### Erase one customer's events")
-	steps, _, _ = strings.Cut(steps, "\n## ")
-	printed := map[string]string{}
-	for _, step := range (doctest.Page{Text: strings.NewReplacer("NAME", names[0], " ID", " "+token).Replace(steps)}).Spans() {
-		switch words := strings.Fields(step); {
-		case words[0] == "delete":
-			c.db.exec(superuser, "%s", step)
-		case words[0] == "outrider":
-			printed[words[2]] = c.run(grants.Operator, words[1:]...)
-		case strings.HasSuffix(step, ".*"):
-			removeFiles(t, c.path("archive/shop*/"+step))
-		}
-	}
+	const leftover = "20200101T000000.000000Z-ABCDEFGHIJ.jsonl.zst.1.tmp"
+	c.writeFile("archive/shop/"+leftover, "customer-42")
+
+	steps := erasureSteps(t, "### Erase one customer's events", "\n#### ")
+	printed := c.followErasure(strings.NewReplacer("NAME", names[0], " ID", " "+token).Replace(steps), "archive/shop")
+	wantText(t, printed["doctor"], leftover)
 	wantText(t, printed["--from-archive"], names[0], "payloads are stored")
 	if left := printed["restore"]; strings.Contains(left, "customer-42") || !strings.Contains(left, "customer-7") {
 		t.Errorf("the archives have:\n%s", left)
@@ -102,4 +124,54 @@ func TestGuideErasesOneCustomer(t *testing.T) {
 	c.db.exec(superuser, "update outbox_operations set trim_at = trim_at - 3600000000")
 	c.run(grants.Operator, "cleanup", "run")
 	c.wantRows("outbox_operation_items where archived is not null", 0)
+}
+
+func TestGuideErasesTheCopiesOfOneCustomer(t *testing.T) {
+	t.Parallel()
+	c := newOrders(t, "postgres")
+	retention := "retention: {published: %s, busy_percent: 100, max_latency: 1m, archive: {dir: archive}}"
+	configure := func(period string) {
+		c.source = fmt.Sprintf(retention, period)
+		c.configure("first", "second")
+	}
+	deliver := func(events int, keys ...string) {
+		configure("14d")
+		kill := c.start(grants.Relay)
+		for _, key := range keys {
+			c.db.exec(superuser, insertOrder, key, key)
+		}
+		c.awaitPublished("second", events)
+		testkit.Until(t, "the relay's first cleanup", func() bool {
+			return strings.Count(c.run(grants.Operator, "cleanup", "history"), " completed") >= 2
+		})
+		kill()
+	}
+	configure("14d")
+	c.db.createUsers()
+	c.run(superuser, "migrate", "up")
+	c.grant(grants.Relay, grants.Operator)
+	deliver(1, "customer-42")
+	configure("1s")
+	var name string
+	testkit.Until(t, "the copy's archive", func() bool {
+		name = decode[ops.CleanupHistory](t, c.run(grants.Operator, "cleanup", "run", "--source", "shop.copies", "-o", "json")).Runs[0].LastArchive
+		return name != ""
+	})
+	deliver(2, "customer-42", "customer-7")
+
+	printed := c.followErasure(erasureSteps(t, "#### With further destinations", "\n3. "), "")
+	wantText(t, printed["--source"], "PUBLISHED")
+	steps := strings.ReplaceAll(erasureSteps(t, "\n3. Find their archives", "\n6. "), "NAME", name)
+	steps = strings.ReplaceAll(steps, "`outrider archive restore --all`", "") // no archive is left
+	wantText(t, c.followErasure(steps, "archive/shop.copies", "--source", "shop.copies")["--from-archive"], name)
+
+	configure("1s")
+	testkit.Until(t, "the other copy's deletion", func() bool {
+		c.run(grants.Operator, "cleanup", "run", "--source", "shop.copies")
+		return c.copyCount("true") == 0
+	})
+	left := c.run(grants.Operator, "archive", "restore", "--all", "--source", "shop.copies")
+	wantText(t, left, "customer-7")
+	wantNoText(t, left, "customer-42")
+	wantNoText(t, c.local(grants.Relay, "doctor").stdout, "rows-deleted", "rows-missed", "archive-")
 }
