@@ -29,7 +29,7 @@ func (e *evidence) judgeCompletion(r *Report) (resends bool) {
 		if t.Delivered == "note" {
 			return updated(h) && (h.sent || !h.searched)
 		}
-		return !h.closed() && (h.sent || updated(h) && !h.is(observed.Failed))
+		return !h.closed() && (h.sent || updated(h) && !h.is(observed.Failed) && !e.onlyAttempted(h))
 	})
 	if len(marked)+len(deleted) > 0 {
 		r.note("Not compared, because the row has a state that the mapping does not call delivered",
@@ -56,6 +56,7 @@ func (e *evidence) unmarkedFinding(h *history) Finding {
 		if f.Example = e.shown.assignment(h.last, column); e.table.Delivered == "delete" {
 			f.Advice = "also set delivered: mark"
 		}
+		f.advise(e.freeStatus(valueOf(h.last, column)))
 		return f
 	}
 	var written []string

@@ -86,7 +86,7 @@ func TestTimingIsNoDifference(t *testing.T) {
 		{"passed over for no visible reason", promptly, [][]string{{"0 status=NEW"}}, "passed-over?"},
 		{"inserted at the end", promptly, [][]string{{"44 status=NEW kind=audit"}}, ""},
 		{"retried", promptly, [][]string{{"0 status=NEW kind=audit", "20 tries=1"}}, ""},
-		{"long retry delay", promptly, [][]string{{"0 status=NEW tries=3"}}, `passed-over? "tries = '0'"`},
+		{"long retry delay", promptly, [][]string{{"0 status=NEW tries=3"}}, ""},
 		{"retry between two reads", promptly, [][]string{{"0 status=NEW", "1 status=SENT tries=1"}}, ""},
 		{"unordered backlog", func(at float64) float64 { return 45 - at/10 }, [][]string{{"0 status=NEW kind=audit"}}, `passed-over? "kind = 'order'"`},
 		{"slow poller", func(at float64) float64 { return float64(int(at/20)*20) + 20.5 }, nil, ""},

@@ -52,8 +52,12 @@ func (e *evidence) judgeExcluded(r *Report) {
 		case "table.status.pending":
 			f.Value = "[" + strings.Join(e.shown.yamlValues(reason.column, append(e.pendingValues(), reason.text)...), ", ") + "]"
 			f.Advice = "if the publisher sets this status while it sends, map it as status.publishing instead"
+			f.advise(e.freeStatus(reason.text))
 		case "table.status.failed":
 			f.Advice = "if the publisher retries these rows, move the value to the status.pending list"
+			if e.table.Workers {
+				f.advise("also set status.failed to another value, because workers need one")
+			}
 		default:
 			f.Advice = e.misreadAdvice(reason.column)
 		}
@@ -78,6 +82,22 @@ func (h *history) before() *observed.Row {
 
 func (e *evidence) pendingValues() []string {
 	return append([]string{e.table.Status.Pending}, e.table.AlsoPending...)
+}
+
+// freeStatus returns the change that lets a status value take another meaning, or "" if it has none yet.
+func (e *evidence) freeStatus(value string) string {
+	s, is := e.table.Status, func(mapped string) bool { return mapped != "" && sameValue(mapped, value) }
+	switch {
+	case slices.ContainsFunc(e.table.IgnoreStatus, is):
+		return "also remove the value from ignore_status"
+	case is(s.Publishing):
+		return "also set status.publishing to another value"
+	case is(s.Failed):
+		return "also set status.failed to another value"
+	case is(s.Discarded) && !is(s.Published):
+		return "also remove status.discarded"
+	}
+	return ""
 }
 
 // exclusionOf returns the reason why a relay would not have sent a finished row, or the zero value.

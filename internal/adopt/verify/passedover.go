@@ -18,7 +18,8 @@ func (e *evidence) judgePassedOver(r *Report) {
 		}
 	}
 	limit, blocked := e.longestExpectedWait(), map[string]bool{}
-	var passed, doubtful []*history
+	var passed, doubtful, retrying []*history
+	attempted := e.attempted()
 	for _, h := range e.rows {
 		if h.closed() || h.sent && e.table.Delivered == "note" {
 			continue
@@ -26,19 +27,22 @@ func (e *evidence) judgePassedOver(r *Report) {
 		key, overtaken := h.content.Record.Key, latest.After(h.changed)
 		switch {
 		case !h.is(observed.Due):
+		case attempted(h): // the publisher's retry delay is unknown
+			retrying = append(retrying, h)
 		case overtaken && e.idle(h) >= limit && !h.retried && !blocked[key]:
 			passed = append(passed, h)
 		case e.idle(h) >= e.patience, overtaken && e.idle(h) >= time.Second && !h.retried:
 			doubtful = append(doubtful, h)
 		}
-		if key != "" && (h.retried || h.is(observed.Later) || h.is(observed.Claimed)) {
+		if key != "" && (h.retried || attempted(h) || h.is(observed.Later) || h.is(observed.Claimed)) {
 			blocked[key] = true
 		}
 	}
+	r.note("Not compared, because the row was attempted before, and may be waiting for a retry. Outrider would send it, even if the publisher has given up", len(retrying))
 	separators := e.separators(filter(e.all, e.closedByPublisher))
 	for {
 		best, rows := bestSeparator(separators, passed)
-		established := len(rows) > 0 && !best.retries
+		established := len(rows) > 0
 		if len(rows) == 0 {
 			best, rows = bestSeparator(separators, doubtful)
 		}
@@ -49,8 +53,9 @@ func (e *evidence) judgePassedOver(r *Report) {
 			Example: e.shown.assignment(rows[0].last, best.column), Key: best.key, Value: best.value}
 		if !established {
 			f.What, f.Advice = "the mapping would send rows that the publisher may be passing over", "if it sends these rows later, increase --patience"
-		} else if best.key == "table.where" && e.table.Where != "" {
-			f.Advice = "add it to the present condition"
+		}
+		if best.key == "table.where" && e.table.Where != "" {
+			f.advise("add it to the present condition")
 		}
 		r.add(established, rows, f)
 		passed = filter(passed, func(h *history) bool { return !best.excludes(h.last) })
@@ -101,6 +106,10 @@ func (e *evidence) judgeDelay(r *Report) {
 		r.Notes = append(r.Notes, fmt.Sprintf("The publisher finished no row within %s. If it ignores young rows, set table.min_age.", delay.Round(100*time.Millisecond)))
 		return
 	}
-	r.add(false, rows, Finding{Name: "delayed", What: "the publisher finishes only rows of a minimum age, or has a constant backlog",
-		Example: "finished " + rows[0].waited.Round(100*time.Millisecond).String() + " after it was due", Key: "table.min_age", Value: age.String()})
+	f := Finding{Name: "delayed", What: "the publisher finishes only rows of a minimum age, or has a constant backlog",
+		Example: "finished " + rows[0].waited.Round(100*time.Millisecond).String() + " after it was due", Key: "table.min_age", Value: age.String()}
+	if e.table.CreatedAt == "" {
+		f.advise("also map table.created_at")
+	}
+	r.add(false, rows, f)
 }

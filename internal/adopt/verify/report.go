@@ -1,6 +1,9 @@
 package verify
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Verdict is the result of a verification.
 type Verdict string
@@ -56,6 +59,11 @@ type Finding struct {
 	Key    string `json:"key,omitempty"`
 	Value  string `json:"value,omitempty"`
 	Advice string `json:"advice,omitempty"`
+}
+
+// advise adds to the advice of a finding. text can be empty.
+func (f *Finding) advise(text string) {
+	f.Advice = strings.Trim(f.Advice+"; "+text, "; ")
 }
 
 // add records a finding about some rows, of which the first is the example.

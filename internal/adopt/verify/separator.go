@@ -19,8 +19,6 @@ type separator struct {
 	column     string
 	key, value string
 	excludes   func(*observed.Row) bool
-	// retries means that the column records failures, so the publisher may only be waiting to retry.
-	retries bool
 }
 
 // bestSeparator returns the first of the separators that exclude the most rows, and those rows.
@@ -34,11 +32,12 @@ func bestSeparator(separators []separator, rows []*history) (best separator, exc
 }
 
 // separators returns the settings that some finished rows satisfied, the most specific kinds first.
+// It omits the columns that record attempts, because a setting on them would end all retries.
 func (e *evidence) separators(finished []*history) []separator {
-	var times, others, retries []separator
+	var times, others []separator
 	t := e.table
 	for _, c := range e.columns {
-		if slices.Contains([]string{t.ID, t.CreatedAt, t.Key, t.AggregateID, t.Payload}, c.Name) || c.Touched || e.shown.hides(c.Name) {
+		if slices.Contains([]string{t.ID, t.CreatedAt, t.Key, t.AggregateID, t.Payload}, c.Name) || c.Touched || e.recordsAttempts(c.Name) || e.shown.hides(c.Name) {
 			continue
 		}
 		var samples []*observed.Row
@@ -51,11 +50,6 @@ func (e *evidence) separators(finished []*history) []separator {
 		}
 		switch {
 		case len(samples) < enough:
-		case c.Name == t.Attempts || c.Name == t.Error || c.Name == t.Version:
-			for _, s := range e.valueSeparators(c, samples) {
-				s.retries = true
-				retries = append(retries, s)
-			}
 		case c.Is("time"):
 			times = append(times, timeSeparators(c.Name, samples)...)
 			fallthrough
@@ -63,7 +57,7 @@ func (e *evidence) separators(finished []*history) []separator {
 			others = append(others, e.valueSeparators(c, samples)...)
 		}
 	}
-	return slices.Concat(times, others, retries)
+	return slices.Concat(times, others)
 }
 
 // timeSeparators treats a column as a deadline, or as the earliest time of delivery.

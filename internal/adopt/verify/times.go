@@ -39,8 +39,12 @@ func (e *evidence) judgePublishedAt(r *Report, marked []*history) {
 	shifted := filter(marked, func(h *history) bool { offset, ok := clockOffset(h, column); return ok && offset != 0 })
 	switch {
 	case 2*len(unset) > len(marked):
+		advice := "remove the key, or map another column"
+		if e.table.CreatedAt == "" && e.table.ClaimedAt == "" { // retention needs one of the three
+			advice = "map another column, or remove the key and map table.created_at"
+		}
 		r.add(true, unset, Finding{Name: "column", What: "the relay would write " + column + ", but the publisher does not",
-			Example: column + " = NULL", Key: "table.published_at", Advice: "remove the key, or map another column"})
+			Example: column + " = NULL", Key: "table.published_at", Advice: advice})
 	case len(e.shifted(column)) > 0: // judgeClock reports it
 	case 2*len(shifted) > len(marked):
 		r.add(true, shifted, Finding{Name: "zone", What: "the publisher writes another time to " + column, Key: "table.published_at", Example: e.showTime(shifted[0].last, column)})
@@ -82,7 +86,11 @@ func (h *history) readClock(before, o *observed.Row) {
 
 // shifted returns the rows in which a column has the most common offset other than 0, if they suffice to show it.
 func (e *evidence) shifted(column string) (rows []*history) {
-	measured := filter(e.all, func(h *history) bool { return h.readings[column].row != nil })
+	delays := e.table.Workers && column == e.table.ClaimedAt // a worker stores the delay of a pending task there
+	measured := filter(e.all, func(h *history) bool {
+		o := h.readings[column].row
+		return o != nil && (!delays || !isPending(o))
+	})
 	offsets, byOffset := groups(measured, func(h *history) time.Duration { return h.readings[column].offset })
 	for _, offset := range offsets {
 		if len(byOffset[offset]) > len(rows) {
