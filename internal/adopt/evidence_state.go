@@ -11,7 +11,6 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/rowstore"
-	"github.com/outrider-dev/outrider/sink"
 )
 
 // usualAttempts is the lowest limit on attempts that publishers commonly have.
@@ -158,7 +157,6 @@ func (e *evidence) largeObjectColumn() (column string, allRows bool) {
 
 // applicationData returns evidence that a column holds application data, or "".
 func (e *evidence) applicationData(role string, c rowstore.Column) string {
-	name := plain(c.Name)
 	switch role {
 	case "version":
 		if reason := e.numbersEvents(c.Name); reason != "" {
@@ -169,19 +167,7 @@ func (e *evidence) applicationData(role string, c rowstore.Column) string {
 			return "it starts at " + value + " instead of 0"
 		}
 	case "published_at", "claimed_by", "claimed_at", "error":
-		// A publisher may leave its lock or its last error in a row that it has requeued.
-		if strings.HasPrefix(name, "locked") || strings.HasPrefix(name, "last") {
-			break
-		}
-		// The relay itself leaves an error without an attempt, after a retry or during an outage.
-		if e.configured && role == "error" && strings.Contains(name, "err") {
-			break
-		}
-		rows := e.unattempted(e.pendingRows())
-		if e.configured && e.mapping.Workers && role != "published_at" {
-			rows = rows.Where(e.wasNotDeferred)
-		}
-		if rows.CountSet(c.Name) > 0 {
+		if e.presetByApplication(role, c) {
 			return "it is already set in pending rows with no recorded attempt"
 		}
 	}
@@ -191,13 +177,6 @@ func (e *evidence) applicationData(role string, c rowstore.Column) string {
 		}
 	}
 	return ""
-}
-
-// wasNotDeferred excludes the tasks that a worker may have deferred or interrupted. It leaves its claim in
-// such a row, but no attempt. Only the error column shows that.
-func (e *evidence) wasNotDeferred(r sample.Row) bool {
-	class, _, _ := strings.Cut(r[e.mapping.Error], ": ")
-	return e.mapping.Error != "" && class != rowstore.ClassDeferred && class != string(sink.ClassStopped)
 }
 
 // recordsClaim reports whether a column holds the owner or the time of a publisher's claim.

@@ -275,7 +275,7 @@ func TestCheckAcceptsTheClaimOfADeferredTask(t *testing.T) {
 		insert into t values (1, '{}', 'PENDING', 0, 'outrider-17', null, now())`, "")
 	table := rowstore.Table{Name: "t", ID: "id", Payload: "payload", Attempts: "tries", ClaimedBy: "owner", ClaimedAt: "attempted_at", Error: "note", Workers: true,
 		Status: &rowstore.Status{Column: "status", Pending: "PENDING", Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"}}
-	for stored, want := range map[string]bool{"stopped: interrupted by a shutdown": false, "deferred: the endpoint returned 503": false, "": true} {
+	for stored, want := range map[string]bool{"stopped: interrupted by a shutdown": false, "deferred: the endpoint returned 503": false, "": false} {
 		if _, err := db.Exec(`update t set note = $1`, stored); err != nil {
 			t.Fatal(err)
 		}

@@ -65,7 +65,7 @@ func (e *evidence) zone(names []string) (zone, why string, support zoneSupport) 
 		if name == e.mapping.NextAttempt || name == e.mapping.AvailableAt || name == e.mapping.ExpiresAt {
 			continue // these can be in the future
 		}
-		n, ok := e.db.Scalar(`select ` + e.db.SecondsAhead("max(t)") + ` from ` + e.table.Subquery(e.db.Quote(name)+" as t"))
+		n, ok := e.db.Scalar(`select ` + e.db.SecondsAhead("max(t)") + ` from ` + e.table.Subquery(e.unlessDelay(name, e.db.Quote(name))+" as t"))
 		if ok && n <= farthest+slack && (newest == "" || n > ahead) { // no zone is further east
 			newest, ahead = name, n
 		}
@@ -196,7 +196,7 @@ const minShifted = 3
 // follows it by the offset of a zone in all of them. It attributes it to the less trusted column.
 func (e *evidence) compareWithCreation(later string) []shift {
 	created := e.mapping.CreatedAt
-	texts, _ := e.db.Strings(`select gap from ` + e.table.Subquery(e.age(created)+" as age, ("+e.age(created)+") - ("+e.age(later)+") as gap") +
+	texts, _ := e.db.Strings(`select gap from ` + e.table.Subquery(e.age(created)+" as age, ("+e.age(created)+") - ("+e.unlessDelay(later, e.age(later))+") as gap") +
 		` where gap is not null order by age limit 20`) // DB counts the failure
 	gaps := make([]int64, len(texts))
 	for i, text := range texts {

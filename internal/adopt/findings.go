@@ -59,7 +59,7 @@ func (rv *review) run() error {
 	if err := rv.findRowSecurity(); err != nil {
 		return err
 	}
-	rv.findApplicationData()
+	rv.findWrittenColumns()
 	rv.report.Finding = append(rv.report.Finding, rv.report.capacity().findings(t)...)
 	rv.findLargeObjects()
 	if err := rv.findLibraryRisks(); err != nil {
@@ -304,21 +304,4 @@ func (rv *review) findTasks() {
 		fix += "; the mapping must include status.failed and claimed_at"
 	}
 	rv.add("tasks", "the rows are tasks, not messages; "+what, "no payload or event type among the columns "+rv.table.ColumnList(), fix)
-}
-
-// findApplicationData checks the written columns of a configured mapping.
-func (rv *review) findApplicationData() {
-	t := rv.mapping
-	for _, x := range []struct{ role, column string }{
-		{"published_at", t.PublishedAt}, {"attempts", t.Attempts}, {"error", t.Error}, {"next_attempt", t.NextAttempt},
-		{"claimed_by", t.ClaimedBy}, {"claimed_at", t.ClaimedAt}, {"version", t.Version},
-	} {
-		if !rv.evidence.configured || x.column == "" {
-			continue
-		}
-		if reason := rv.evidence.applicationData(x.role, rv.table.Column(x.column)); reason != "" {
-			rv.add("application-data", "the relay overwrites column "+x.column+", which appears to hold application data", reason,
-				"remove "+x.role+" from the mapping, unless the column only tracks delivery")
-		}
-	}
 }

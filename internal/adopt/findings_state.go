@@ -133,8 +133,12 @@ func (rv *review) findStuck() {
 	back := "stop all publishers, then run: update " + rv.table.Quoted + " set " + status + rv.db.Literal(cmp.Or(t.Status.Pending, "...")) + " where " + status + rv.db.Literal(t.Status.Publishing)
 	if t.ClaimedAt == "" {
 		if !rv.report.Tasks {
+			fix := "map the time of the claim as claimed_at"
+			if t.ClaimedBy == "" && t.AttemptsCount != "claims" { // these require status.publishing
+				fix += ", or move " + t.Status.Publishing + " from status.publishing to the status.pending list"
+			}
 			rv.add("no-claim-time", "the relay never sends a row that your publisher leaves in status "+t.Status.Publishing+", and later events overtake it",
-				"status.publishing is mapped without claimed_at", "map the time of the claim as claimed_at, or move "+t.Status.Publishing+" from status.publishing to the status.pending list")
+				"status.publishing is mapped without claimed_at", fix)
 		}
 		tell(rv.evidence.age(t.CreatedAt), 3600, "in status "+t.Status.Publishing+", created more than an hour ago", "the relay cannot recover these rows without claimed_at; "+back)
 		return
@@ -178,6 +182,9 @@ func (rv *review) findAmbiguousFailed() {
 	column := rv.evidence.retryTimeColumn()
 	current := rv.evidence.storedNow(column)
 	waiting := rv.table.RowsWith(s.Column, s.Failed).Where(func(r sample.Row) bool {
+		if limit := int64(rv.report.facts.MaxAttempts); rv.evidence.configured && limit > 0 && r.Integer(rv.mapping.Attempts) >= limit {
+			return false // a publisher can schedule the retry before it tests the limit
+		}
 		at, _ := r.Seconds(column)
 		// With a configured mapping, a past time may be that of the relay's own last attempt.
 		return at > current+1 || !rv.evidence.configured && rv.evidence.retryScheduled(sample.Rows{r})
@@ -251,10 +258,13 @@ func (rv *review) findHeldBack() {
 		later := func(r sample.Row) bool { return position(r) > first }
 		held += len(rows.Where(later)) - len(waiting.Where(later))
 	}
+	fix := "none needed if the events of a key must stay in order; otherwise set key: " + None + ", which also removes the message key"
+	if rv.evidence.configured { // any retry causes this, so it says nothing about the chosen key
+		fix = "none needed: this keeps the events of each key in order"
+	}
 	if held > 0 {
 		rv.add(HeldBack, "the relay holds back due rows while an earlier row of their key waits for a retry; your publisher may send them at once",
-			countRows(int64(held))+" behind a row with the same "+key+" and a future "+t.NextAttempt+rv.table.Scope(),
-			"none needed if the events of a key must stay in order; otherwise set key: "+None+", which also removes the message key")
+			countRows(int64(held))+" behind a row with the same "+key+" and a future "+t.NextAttempt+rv.table.Scope(), fix)
 	}
 }
 
