@@ -60,6 +60,7 @@ func (rv *review) run() error {
 		return err
 	}
 	rv.findWrittenColumns()
+	rv.findExcludedRetries()
 	rv.report.Finding = append(rv.report.Finding, rv.report.capacity().findings(t)...)
 	rv.findLargeObjects()
 	if err := rv.findLibraryRisks(); err != nil {

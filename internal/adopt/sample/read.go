@@ -166,6 +166,18 @@ func (t *Table) Count(conditions []string) []int64 {
 	return counts
 }
 
+// AnyMeets reports whether a condition on some columns holds for a sampled row, or for a row of NULLs
+// if there is none. It reports false if the query fails. The transaction is read-only, as in Count.
+func (t *Table) AnyMeets(condition string, columns []rowstore.Column) bool {
+	list := []string{"1 as outrider_row"}
+	for _, c := range columns {
+		list = append(list, t.DB.Quote(c.Name))
+	}
+	var n int64
+	query := `select count(*) from (select 1 as outrider_one) one left join ` + t.Subquery(strings.Join(list, ", ")) + ` on 1 = 1 where ` + condition
+	return t.DB.readOnlyRow(t.DB.Context, query, []any{&n}) == nil && n > 0
+}
+
 // ValueSQL quotes a column, and converts MySQL's BIT(1) from a byte to a number.
 func (t *Table) ValueSQL(column string) string {
 	if c := t.Column(column); c.Is("truth") && t.DB.Dialect == outrider.MySQL {
