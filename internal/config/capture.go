@@ -29,6 +29,9 @@ var slotForm = regexp.MustCompile(`^[a-z0-9_]{0,63}$`)
 var pollingKeys = []string{"published_at", "except", "status", "ignore_status", "attempts", "attempts_count", "error", "result",
 	"next_attempt", "claimed_by", "claimed_at", "stuck_after", "version", "delivered", "where", "expires_at", "min_age", "on_delivery", "on_update_zone"}
 
+// RequiresPolling reports whether a captured source refuses a key of a mapping, such as where.
+func RequiresPolling(key string) bool { return slices.Contains(pollingKeys, key) }
+
 // captures checks the captured sources, and then presents each as the native outbox that it fills.
 func (k *checker) captures() {
 	for i := range k.Sources {

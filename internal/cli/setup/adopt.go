@@ -99,6 +99,11 @@ func (c *Adopt) Run(t *selection.Table) (*output.Result, error) {
 	if r.Configured() { // doctor reports them, because it also knows the destinations
 		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.NullPayloads })
 	}
+	for i, f := range r.Finding {
+		if src.Captured != nil && r.Configured() && (f.Name == "not-except" || f.Name == "library-rows") {
+			r.Finding[i].Fix += "; " + withoutCapture
+		}
+	}
 	if src.MySQL != nil {
 		if err := r.ConsiderClientZone(dburl.LocalZone(t.DB)); err != nil {
 			return nil, drivers.Explain(err)

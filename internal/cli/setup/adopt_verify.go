@@ -103,6 +103,10 @@ func (c *Adopt) verify(t *selection.Table) (*output.Result, error) {
 	if view.Report, err = verify.Run(ctx, settings); err != nil {
 		return nil, drivers.Explain(err)
 	}
+	if src.Captured != nil {
+		advisePolling(view.Differences)
+		advisePolling(view.Undecided)
+	}
 	for i, note := range view.Notes { // they can quote the broker's errors
 		view.Notes[i] = t.Redact(note)
 	}
@@ -110,6 +114,18 @@ func (c *Adopt) verify(t *selection.Table) (*output.Result, error) {
 		err = &command.ExitError{Code: command.ExitFailed}
 	}
 	return t.Result(view, view.write, view.next()), err
+}
+
+// withoutCapture completes a fix whose key a captured source refuses.
+const withoutCapture = "this key requires polling, so also remove capture from the source"
+
+// advisePolling completes the fixes of a captured source.
+func advisePolling(findings []verify.Finding) {
+	for i, f := range findings {
+		if config.RequiresPolling(strings.TrimPrefix(f.Key, "table.")) {
+			findings[i].Advice = strings.TrimPrefix(f.Advice+"; "+withoutCapture, "; ")
+		}
+	}
 }
 
 // openMessages connects to the source's destination, or returns the reason why it has no messages to read.
