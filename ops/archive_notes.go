@@ -244,13 +244,19 @@ func (n *archiveNotes) refresh(ctx context.Context) error {
 	if err := n.storage.WriteNote(ctx, note.name(), append(data, '\n')); err != nil {
 		return err
 	}
-	for _, name := range lapsed {
-		// Only a database that removes archives needs the permission to delete. A lapsed note has no effect.
-		if note.KeepSeconds == 0 || n.storage.RemoveNote(ctx, name) != nil {
-			break
-		}
+	if note.KeepSeconds > 0 { // only a database that removes archives needs the permission to delete
+		n.remove(ctx, lapsed)
 	}
 	return nil
+}
+
+// remove stops at a refusal without reporting it, because a lapsed note has no effect.
+func (n *archiveNotes) remove(ctx context.Context, lapsed []string) {
+	for _, name := range lapsed {
+		if n.storage.RemoveNote(ctx, name) != nil {
+			return
+		}
+	}
 }
 
 // leaveNote tells the copies of a database how long it keeps a table's archives. The error
