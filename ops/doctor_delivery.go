@@ -19,6 +19,11 @@ func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
 	findings := slices.DeleteFunc(d.cfg.tableFindings(ctx, diagnosis), func(f Finding) bool {
 		return f.Code == "privileges-missing" && (readOnly || !d.cfg.Doctor.RelayRole) || f.Code == "deliveries-unrecorded" && readOnly
 	})
+	for i, f := range findings {
+		if f.Code == "failed-rows-deleted" && d.cfg.mapped() { // it blocks no key, and can be an intended erasure
+			findings[i].Severity = SeverityWarning
+		}
+	}
 	destinations := d.cfg.Doctor.Destinations
 	if len(destinations) == 0 && !d.cfg.Tasks {
 		destinations = []DoctorDestination{{MaxBytes: usualMessageLimit}}

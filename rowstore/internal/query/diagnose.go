@@ -69,6 +69,7 @@ func checkRows(ctx context.Context, s *snapshot, status *store.Status) (orphans 
 		return nil, err
 	}
 	addWarnings(status, "stuck-publishing", orphanWarning(s.o, orphans))
+	addWarnings(status, "failed-rows-deleted", deletionWarning(s.o.Name, s.deletions))
 	future, err := tablecheck.FutureWarning(ctx, s.o)
 	addWarnings(status, "times-in-future", future)
 	return orphans, err

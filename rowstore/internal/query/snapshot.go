@@ -26,6 +26,7 @@ type snapshot struct {
 	destination string
 	known       bool // the destination is registered or expected
 	excludesAll bool // the first relay will exclude the existing rows
+	deletions   state.DeletionCount
 	inFlight    map[mapping.SortKey]bool
 	live        *state.StateSet      // only the rows that loadLive has read
 	unmapped    *tablecheck.Unmapped // nil before loadUnmapped
@@ -42,8 +43,8 @@ type entryRow struct {
 func (in *Inspector) snapshot(ctx context.Context) (*snapshot, error) {
 	o := in.o
 	s := &snapshot{o: o, survey: in.survey, live: state.NewStateSet(o.Keys)}
-	err := o.DB.Row(ctx, []any{&s.now, &s.number, &s.destination}, `
-		select `+o.Now()+`, coalesce(max(number), 0), coalesce(max(destination), '') from {sources} where source = ?`, o.Source)
+	err := o.DB.Row(ctx, []any{&s.now, &s.number, &s.destination, &s.deletions.Rows, &s.deletions.First, &s.deletions.Last}, `
+		select `+o.Now()+`, coalesce(max(number), 0), coalesce(max(destination), ''), `+o.Deletions.Columns()+` from {sources} where source = ?`, o.Source)
 	if err != nil {
 		return nil, err
 	}

@@ -245,3 +245,21 @@ func isolationWarning(m *mapping.Mapping, live *state.StateSet) (warning, databa
 	}
 	return fmt.Sprintf("table %s, %s: isolated as FAILED after a read or write error (first: %s); %s", m.Name, m.Keys.Describe(keys), cause, fix), first.Message
 }
+
+// deletionWarning reports the FAILED rows that were deleted from a table, or is empty.
+func deletionWarning(table string, count state.DeletionCount) string {
+	if count.Rows == 0 {
+		return ""
+	}
+	const layout = "2006-01-02 15:04 MST"
+	first, last := time.UnixMicro(count.First).UTC().Format(layout), time.UnixMicro(count.Last).UTC().Format(layout)
+	rows, when := "rows", "at "+last
+	if count.Rows == 1 {
+		rows = "row"
+	}
+	if first != last {
+		when = "between " + first + " and " + last
+	}
+	return fmt.Sprintf("something other than Outrider has deleted %d FAILED %s from table %s, noticed %s; "+
+		"unless that was intended, restrict the job that deletes them to delivered rows, and restore them from a backup", count.Rows, rows, table, when)
+}

@@ -30,6 +30,7 @@ type Outbox struct {
 	States     *DeliveryStates // {exceptions}
 	Flags      *Flags          // {exceptions} under another source, and outbox_overrides
 	Troubles   Troubles        // {exceptions} under a third source
+	Deletions  Deletions       // {exceptions} under a fourth source
 	Done       *DoneTable      // {done}
 	Claims     *Claims         // {claims}
 	Sources    *Sources        // {sources}
@@ -53,12 +54,13 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.Flags = newFlags(m, o.States)
 	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}
+	o.Deletions = Deletions{&recordTable[DeletionCount]{m: m, source: "deletions of " + m.Source}}
 	o.Sources = &Sources{m: m, done: o.Done}
 	o.Relays = newRelays(m, o.Background, presence)
 	o.Revisions = &Revisions{m: m, rows: o.Rows, flags: o.Flags, log: log}
 	o.Finisher = &Finisher{m, o.Rows, o.States, o.Flags, o.Done, o.Revisions}
 	o.Isolation = &Isolation{m, o.Rows, o.States, o.Flags, o.Finisher, o.Sources, log}
-	o.Reconciler = &Reconciler{m: m, states: o.States, sources: o.Sources, log: log}
+	o.Reconciler = &Reconciler{m: m, states: o.States, sources: o.Sources, deletions: o.Deletions, log: log}
 	return o
 }
 

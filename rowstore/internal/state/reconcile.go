@@ -21,13 +21,15 @@ const reconciledRows = 10 * MaintenanceBatch
 // Reconciler brings the delivery state in line with changes that others have made to event rows. It
 // deletes the state of rows that were deleted, finished or given another status, so that no key
 // waits for them, and it copies a changed next_attempt. A row that has expired or no longer matches
-// stops blocking its key: it is not retried, and if it has failed, it stays FAILED.
+// stops blocking its key: it is not retried, and if it has failed, it stays FAILED. It counts the FAILED
+// rows that were deleted from an adopted table.
 type Reconciler struct {
-	m       *mapping.Mapping
-	states  *DeliveryStates
-	sources *Sources
-	log     *slog.Logger
-	resume  atomic.Value // the mapping.SortKey after which All continues
+	m         *mapping.Mapping
+	states    *DeliveryStates
+	sources   *Sources
+	deletions Deletions
+	log       *slog.Logger
+	resume    atomic.Value // the mapping.SortKey after which All continues
 }
 
 // corrections are the changes to one batch of delivery state rows.
@@ -36,6 +38,7 @@ type corrections struct {
 	abandoned   []mapping.SortKey // retries of unselected rows
 	unblocked   []*DeliveryState  // FAILED states of unselected rows
 	rescheduled []*DeliveryState
+	deleted     int // FAILED rows whose states are among the obsolete ones
 }
 
 // All reconciles the delivery state rows. If there are many, it reconciles the live ones, which
@@ -82,6 +85,9 @@ func (r *Reconciler) Rows(ctx context.Context, db *DB, keys []mapping.SortKey) e
 		r.log.Warn("event is not retried, because its row has expired or no longer meets the condition in where",
 			"table", r.m.Name, "rows", r.m.Keys.Describe(c.abandoned))
 	}
+	if err == nil && c.deleted > 0 {
+		r.log.Warn("something other than Outrider has deleted FAILED rows", "table", r.m.Name, "count", c.deleted)
+	}
 	return err
 }
 
@@ -92,13 +98,16 @@ func (r *Reconciler) write(t *Tx, c *corrections) error {
 	if err := r.states.Delete(t, c.obsolete); err != nil || len(c.obsolete)+len(c.rescheduled)+len(c.unblocked) == 0 {
 		return err
 	}
-	return r.sources.wakeRelays(t) // polling does not show that a key is free, or that a retry has moved
+	if err := r.sources.wakeRelays(t); err != nil { // polling does not show that a key is free, or that a retry has moved
+		return err
+	}
+	return r.deletions.add(t, c.deleted)
 }
 
 // compare finds the states that their event rows contradict.
 func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c *corrections) error {
 	m, keys := r.m, slices.Sorted(maps.Keys(states))
-	current := map[mapping.SortKey]bool{}
+	current, missing := map[mapping.SortKey]bool{}, r.failedIDs(states)
 	var status string
 	var due sql.NullInt64
 	var selected, owned bool
@@ -110,6 +119,7 @@ func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c
 			return err
 		}
 		key := scanner.Key()
+		delete(missing, m.Keys.IDKey(key))
 		x := states[key]
 		if x == nil { // an order column has changed
 			return nil
@@ -140,7 +150,24 @@ func (r *Reconciler) compare(t *Tx, states map[mapping.SortKey]*DeliveryState, c
 		}
 	}
 	c.obsolete = slices.DeleteFunc(keys, func(key mapping.SortKey) bool { return current[key] })
+	c.deleted = len(missing)
 	return err
+}
+
+// failedIDs returns the IDKeys of the FAILED rows that count as deleted if they are missing. Unlike a sort
+// key, an IDKey still identifies a row after an order column has changed.
+func (r *Reconciler) failedIDs(states map[mapping.SortKey]*DeliveryState) map[mapping.SortKey]bool {
+	ids := map[mapping.SortKey]bool{}
+	for key, x := range states {
+		switch {
+		case r.m.Builtin, x.State != Failed:
+		case x.Class == ClassCompletionRejected: // it was delivered
+		case r.m.Delivered == mapping.ByDelete && !x.BlocksKey: // after a reset or a change of its order, a relay may have delivered it
+		default:
+			ids[r.m.Keys.IDKey(key)] = true
+		}
+	}
+	return ids
 }
 
 // unblock makes a state FAILED without blocking its key.

@@ -16,6 +16,7 @@ import (
 //	- refused success TABLE                result            a code
 //	flagRecord        flags of TABLE       stored event ID
 //	troubleRecord     troubles of TABLE    worker and type
+//	DeletionCount     deletions of TABLE                     number of rows
 type record struct {
 	rowID                            mapping.SortKey
 	eventKey, state, class, message  string
@@ -154,4 +155,14 @@ func (x *troubleRecord) encode() record {
 func decodeTrouble(r record) *troubleRecord {
 	worker, taskType, _ := strings.Cut(r.eventKey, "\n")
 	return &troubleRecord{key: r.rowID, kind: store.TroubleKind(r.class), worker: worker, taskType: taskType, message: r.message, since: r.lastFailed, expires: r.dueAt}
+}
+
+// deletionsKey is the row_id of a DeletionCount.
+const deletionsKey mapping.SortKey = "count"
+
+// The columns of a DeletionCount.
+const columnDeletions, columnFirstDeletion, columnLastDeletion = `waited`, `due_at`, `last_failed`
+
+func (c DeletionCount) encode() record {
+	return record{rowID: deletionsKey, waited: c.Rows, dueAt: c.First, lastFailed: c.Last}
 }
