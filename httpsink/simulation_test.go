@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
@@ -110,6 +111,14 @@ type addedEvent struct {
 	at      time.Time
 }
 
+// seededStore implements backoff.Seeded.
+type seededStore struct {
+	*memstore.Store
+	random *backoff.Source
+}
+
+func (s seededStore) JitterSource() *backoff.Source { return s.random }
+
 func simulate(t *testing.T, to target, f fault, match bool, run func(*simulation)) {
 	t.Helper()
 	testkit.Timed(t, "the delays with default settings")
@@ -119,7 +128,8 @@ func simulate(t *testing.T, to target, f fault, match bool, run func(*simulation
 			time.Sleep(25 * time.Millisecond)
 			return nil
 		}, nil)
-		r, err := relay.New(relay.Config{Store: s.store, Logger: slog.New(slog.DiscardHandler), Gate: relay.NewGate(),
+		seeded := seededStore{s.store, backoff.NewSource(testkit.JitterSeed(t))}
+		r, err := relay.New(relay.Config{Store: seeded, Logger: slog.New(slog.DiscardHandler), Gate: relay.NewGate(),
 			Destinations: []relay.Destination{s.destination(to)}})
 		if err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -15,6 +16,7 @@ type availability struct {
 	breaker *breaker
 	rules   []*ruleBreaker
 	hung    hungCalls
+	random  *backoff.Source
 
 	hungPause   time.Duration // see hungCalls.overLimit
 	hungRecheck time.Duration // how often a worker checks whether hung calls have returned
@@ -24,9 +26,9 @@ type availability struct {
 }
 
 func newAvailability(d *Destination, cfg *Config, log *logger) *availability {
-	a := &availability{breaker: newBreaker(d, cfg, log), hungPause: 10 * d.PublishTimeout, hungRecheck: d.SlowAfter}
+	a := &availability{breaker: newBreaker(d, cfg, log), random: cfg.random, hungPause: 10 * d.PublishTimeout, hungRecheck: d.SlowAfter}
 	for _, rule := range d.Breakers {
-		a.rules = append(a.rules, &ruleBreaker{BreakerRule: rule, destination: d.Name, log: log})
+		a.rules = append(a.rules, &ruleBreaker{BreakerRule: rule, destination: d.Name, log: log, random: cfg.random})
 	}
 	return a
 }
@@ -163,11 +165,11 @@ func (a *availability) assessRecord(s assessment, rec *outrider.Record, r *sink.
 func (a *availability) backoff(rec *outrider.Record, base, retryAfter time.Duration, failures int, now time.Duration) time.Duration {
 	rule := a.ruleFor(rec)
 	if rule == nil {
-		return jitter(max(retryAfter, doubled(base, max(base, a.breaker.cfg.Cap), failures-1)))
+		return a.random.Jitter(max(retryAfter, doubled(base, max(base, a.breaker.cfg.Cap), failures-1)))
 	}
 	f, delay := rule.failureOf(rec.Row), rule.delay(now)
 	if f.bypassed || delay == 0 {
-		delay = max(delay, jitter(doubled(base, max(base, rule.Breaker.Cap), f.count-1)))
+		delay = max(delay, a.random.Jitter(doubled(base, max(base, rule.Breaker.Cap), f.count-1)))
 	}
 	return max(retryAfter, delay)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -17,7 +19,7 @@ func testDestination(t *testing.T, caps memsink.Config, change func(*Destination
 	if change != nil {
 		change(&d)
 	}
-	r, err := New(Config{Store: newMemStore(), Gate: NewGate(), Logger: (&lineCounter{}).logger(), Destinations: []Destination{d}})
+	r, err := New(Config{Store: newMemStore(), random: backoff.NewSource(testkit.JitterSeed(t)), Gate: NewGate(), Logger: (&lineCounter{}).logger(), Destinations: []Destination{d}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
@@ -24,6 +25,7 @@ type breaker struct {
 	name      string // of the destination
 	maxWindow int    // a larger window closes the breaker
 	log       *logger
+	random    *backoff.Source
 	onChange  func(destination string, s CircuitState) // can be nil
 
 	recentFailures atomic.Bool // partial.tracking, readable without mu
@@ -51,7 +53,7 @@ type breaker struct {
 }
 
 func newBreaker(d *Destination, cfg *Config, log *logger) *breaker {
-	return &breaker{cfg: d.Breaker, name: d.Name, maxWindow: cfg.MaxRecords, log: log, onChange: cfg.Hooks.Circuit,
+	return &breaker{cfg: d.Breaker, name: d.Name, maxWindow: cfg.MaxRecords, log: log, random: cfg.random, onChange: cfg.Hooks.Circuit,
 		waiting: map[waker]bool{}}
 }
 
@@ -201,7 +203,7 @@ func (b *breaker) observe(p permit, t, total tally, othersDelivered bool, now ti
 		// If only some events are throttled, they serve their Retry-After in the store, and the others need not.
 		a.keepClaimed = !b.partial.retriesFailMore() || t.repeated < t.throttled && b.early.exhausted()
 		if a.keepClaimed {
-			b.early.hold(now + jitter(total.retryAfter))
+			b.early.hold(now + b.random.Jitter(total.retryAfter))
 		}
 		// Long after the last delivery, retries would only take the turns of the other probes.
 		b.retryNext = b.backoffs < partialOutageEvidence && (!p.retry || t.repeated == 0)
@@ -242,7 +244,7 @@ func (b *breaker) release(w waker, p permit, total *tally, now time.Duration) {
 	}
 	if !responded {
 		b.backoffs++
-		b.retryAt = now + jitter(doubled(b.cfg.Base, b.cfg.Cap, b.backoffs))
+		b.retryAt = now + b.random.Jitter(doubled(b.cfg.Base, b.cfg.Cap, b.backoffs))
 		b.signalWaiting()
 		return
 	}
@@ -329,7 +331,7 @@ func (b *breaker) open(err error, now time.Duration) {
 		return
 	}
 	b.backoffs, b.window, b.inFlight = 0, 0, 0
-	b.openedAt, b.retryAt = now, now+jitter(b.cfg.Base)
+	b.openedAt, b.retryAt = now, now+b.random.Jitter(b.cfg.Base)
 	b.early.pause(&b.cfg, now)
 	b.setState(CircuitOpen)
 }
@@ -345,7 +347,7 @@ func (b *breaker) throttle(total tally, now time.Duration) {
 		b.backoffs++
 		b.window = max(1, total.delivered)
 	}
-	b.retryAt = max(b.retryAt, b.early.heldUntil, now+jitter(delay))
+	b.retryAt = max(b.retryAt, b.early.heldUntil, now+b.random.Jitter(delay))
 	b.early.pause(&b.cfg, now)
 	if b.state == CircuitClosed {
 		b.inFlight = 0
@@ -359,7 +361,7 @@ func (b *breaker) startRamp(probe *tally, now time.Duration) {
 	b.retryAt = max(now, b.early.heldUntil)
 	b.window, b.inFlight = max(2, b.window), 0
 	if probe.throttled > 0 {
-		b.window, b.retryAt = 1, now+jitter(max(probe.retryAfter, b.cfg.Base))
+		b.window, b.retryAt = 1, now+b.random.Jitter(max(probe.retryAfter, b.cfg.Base))
 		b.early.hold(b.retryAt)
 	}
 	b.setState(CircuitRamping)

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/backoff"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -16,7 +18,7 @@ import (
 // testBreaker is a breaker with its destination, and workers that ask it.
 func testBreaker(t *testing.T, n int) (*breaker, []*worker) {
 	t.Helper()
-	r, err := New(Config{Store: newMemStore(), Logger: (&lineCounter{}).logger(),
+	r, err := New(Config{Store: newMemStore(), random: backoff.NewSource(testkit.JitterSeed(t)), Logger: (&lineCounter{}).logger(),
 		Destinations: []Destination{{Name: "out", Sink: memsink.New(memsink.Config{})}}})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -73,7 +74,7 @@ func (s slowStorm) run(t *testing.T, seed uint64) []string {
 		}
 		return memsink.Deliver
 	}
-	w := &world{t: t, store: memstore.New(memstore.Config{}), events: newEventLog(), sink: memsink.New(cfg)}
+	w := &world{t: t, store: memstore.New(memstore.Config{}), events: newEventLog(), random: backoff.NewSource(seed), sink: memsink.New(cfg)}
 	tune := func(c *Config) {
 		c.MaxRecords = s.MaxRecords
 		c.Destinations[0].PublishTimeout = s.Timeout

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -164,7 +165,7 @@ func TestChaos(t *testing.T) {
 
 func (s storm) run(t *testing.T) []string { //nolint:thelper // the body of a test: its own lines tell more
 	d := &dice{troubled: map[string]bool{}, r: rand.New(rand.NewPCG(s.Seed, 1))}
-	w := &world{t: t, store: memstore.New(memstore.Config{}), events: newEventLog(),
+	w := &world{t: t, store: memstore.New(memstore.Config{}), events: newEventLog(), random: backoff.NewSource(s.Seed),
 		sink: memsink.New(memsink.Config{Decide: s.decide(d), NoOrder: s.NoOrder, NoOrderInFlight: s.NoOrderInFlight})}
 	before, after := s.faults(d)
 	w.store.SetFaults(before, after)

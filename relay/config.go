@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -113,6 +114,8 @@ type Config struct {
 	// SweepEvery is how often the store is asked to look for events that were
 	// passed over. 0: a minute; negative: never.
 	SweepEvery time.Duration
+
+	random *backoff.Source // for jitter and the choice of probes; nil except in tests
 }
 
 // Order says what becomes of a key whose event is FAILED.
@@ -303,6 +306,9 @@ func (c Config) withDefaults() Config {
 	def(&c.DuePoll, 500*time.Millisecond)
 	def(&c.MaintainEvery, 30*time.Second)
 	def(&c.SweepEvery, time.Minute)
+	if seeded, ok := c.Store.(backoff.Seeded); ok {
+		c.random = seeded.JitterSource()
+	}
 	c.KeyShare = max(0, c.KeyShare)
 	c.MaxExceptions = max(0, c.MaxExceptions)
 	c.Destinations = slices.Clone(c.Destinations)

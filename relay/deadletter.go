@@ -264,5 +264,5 @@ func (p *deadLetterPublisher) recordFailure(m *deadLetter, pause time.Duration) 
 	if !errors.Is(r.Err, errDeadLettersPaused) {
 		r.RetryAfter = max(r.RetryAfter, pause)
 	}
-	o.State, o.Due = store.Waiting, policy.after(o.Attempts-policy.Immediate, r.RetryAfter)
+	o.State, o.Due = store.Waiting, policy.after(o.Attempts-policy.Immediate, r.RetryAfter, p.relay.cfg.random)
 }

@@ -173,7 +173,7 @@ func (s *fetchSchedule) begin(kind store.Kind, reserved share) *fetch {
 func (s *fetchSchedule) failed(f *fetch, now time.Duration) {
 	s.current = nil
 	k := &s.kinds[f.kind]
-	k.wanted, k.retryAt = true, now+jitter(doubled(50*time.Millisecond, 5*time.Second, k.failures))
+	k.wanted, k.retryAt = true, now+s.cfg.random.Jitter(doubled(50*time.Millisecond, 5*time.Second, k.failures))
 	k.failures++
 	s.caughtUp = false
 }

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
@@ -57,13 +58,15 @@ type world struct {
 	sink   *memsink.Sink
 	events *eventLog
 	relays []*running
+	random *backoff.Source // shared by its relays
 }
 
 // inWorld runs a test in one.
 func inWorld(t *testing.T, cfg memsink.Config, f func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, store: memstore.New(memstore.Config{}), sink: memsink.New(cfg), events: newEventLog()}
+		w := &world{t: t, store: memstore.New(memstore.Config{}), sink: memsink.New(cfg), events: newEventLog(),
+			random: backoff.NewSource(testkit.JitterSeed(t))}
 		defer func() { // those that a failed test has left
 			for _, r := range w.relays {
 				r.stop()
@@ -90,6 +93,7 @@ func (w *world) config(change ...func(*Config)) Config {
 		Destinations: []Destination{{
 			Name: "out", Sink: w.sink, FromEarliest: true,
 		}},
+		random: w.random,
 	}
 	for _, f := range change {
 		f(&c)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -267,7 +269,7 @@ func TestLSE17_SkewedClocksChangeNothing(t *testing.T) {
 	for _, skew := range []time.Duration{-time.Hour, 90 * time.Second, time.Hour} {
 		var tries *attempts
 		synctest.Test(t, func(t *testing.T) {
-			w := &world{t: t, events: newEventLog(), store: memstore.New(memstore.Config{
+			w := &world{t: t, events: newEventLog(), random: backoff.NewSource(testkit.JitterSeed(t)), store: memstore.New(memstore.Config{
 				Now: func() time.Time { return time.Now().Add(skew) }})}
 			w.sink = memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 				if tries.note(m.Key) == 1 {

@@ -385,7 +385,7 @@ func (m *membership) doMerge(ctx context.Context, h *leaseBalance, a, b *heldLea
 	// would hold lanes that it does not serve.
 	for try := range mergeTries {
 		if try > 0 {
-			sleep(rctx, jitter(doubled(20*time.Millisecond, time.Second, try-1)))
+			sleep(rctx, m.relay.cfg.random.Jitter(doubled(20*time.Millisecond, time.Second, try-1)))
 		}
 		joined, ok, err = m.sess.(store.Merger).Merge(rctx, a.lease, b.lease) //nolint:errcheck // merge has checked the interface
 		if ctx.Err() == nil {

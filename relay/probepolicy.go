@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/backoff"
 )
 
 // probePolicy chooses each probe among the claimed records. Probes alternate between the newest
@@ -15,6 +16,7 @@ import (
 // keep the breaker open.
 type probePolicy struct {
 	history *failureHistory
+	random  *backoff.Source
 
 	rotationNext    bool
 	rotations       int  // probes by rotation so far
@@ -74,7 +76,7 @@ func (p *probePolicy) candidates(heads []recordRef, granted permit, delivered ui
 			best = append(best, ref)
 		}
 	}
-	rand.Shuffle(len(best), func(i, j int) { best[i], best[j] = best[j], best[i] })
+	rand.New(p.random).Shuffle(len(best), func(i, j int) { best[i], best[j] = best[j], best[i] })
 	return best
 }
 

@@ -226,7 +226,7 @@ func (r *resolver) retryLater(cl *activeClaim, i int, res *sink.Result) {
 	case policy.MaxAge > 0 && cl.waited(i) >= policy.MaxAge:
 		r.fail(cl, i, sink.ClassExpired, fmt.Errorf("retried for longer than %v; last error: %s: %w", policy.MaxAge, res.Class, res.Err))
 	default:
-		o := cl.waiting(i, policy.after(n-policy.Immediate, res.RetryAfter), res.Class, res.Err)
+		o := cl.waiting(i, policy.after(n-policy.Immediate, res.RetryAfter, r.dest.relay.cfg.random), res.Class, res.Err)
 		o.Waited = longer(o.Waited, o.Due)
 		r.dest.relay.failureLog.retrying(r.dest, cl.record(i), res.Class, res.Err, n)
 		r.dest.trackFailure(cause.Failure{Row: cl.record(i).Row, Counted: true, Due: o.Due}, res.Class, res.Err)

@@ -24,7 +24,7 @@ func TestRTY01_DelayStaysInBounds(t *testing.T) {
 	check := func(r Retry, n int, fatal func(string, ...any)) {
 		top := max(r.Base, r.Cap)
 		for range 10 {
-			d := r.delay(n)
+			d := r.after(n, 0, nil)
 			if d < r.Base || float64(d) > 1.5*float64(top)+1 {
 				fatal("base %v cap %v: delay %d is %v", r.Base, r.Cap, n, d)
 			}
@@ -370,7 +370,7 @@ func TestRTY05_RecoveryIsSpread(t *testing.T) {
 func TestRetryAfterIsAFloor(t *testing.T) {
 	r := Retry{Base: time.Second, Cap: time.Minute}
 	for range 1000 {
-		if d := r.after(1, 10*time.Minute); d < 10*time.Minute || d > 15*time.Minute {
+		if d := r.after(1, 10*time.Minute, nil); d < 10*time.Minute || d > 15*time.Minute {
 			t.Fatalf("asked for 10 min, would come after %v", d)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -16,6 +17,7 @@ type ruleBreaker struct {
 	BreakerRule
 	destination string
 	log         *logger
+	random      *backoff.Source
 
 	mu           sync.Mutex
 	open         bool
@@ -47,7 +49,7 @@ func (b *ruleBreaker) admit(now time.Duration) (delay time.Duration, probe bool)
 	}
 	if now >= b.retryAt {
 		b.probes++
-		b.retryAt = now + jitter(b.probeInterval())
+		b.retryAt = now + b.random.Jitter(b.probeInterval())
 		return 0, true
 	}
 	return b.delayLocked(now), false
@@ -66,7 +68,7 @@ func (b *ruleBreaker) delay(now time.Duration) time.Duration {
 // delayLocked spreads events over 16 slots. The first slot provides the next probe. More
 // slots would cost the store a claim and a commit each.
 func (b *ruleBreaker) delayLocked(now time.Duration) time.Duration {
-	return max(0, b.retryAt-now) + time.Duration(1+rand.N(16))*b.probeInterval()/16
+	return max(0, b.retryAt-now) + time.Duration(1+rand.New(b.random).IntN(16))*b.probeInterval()/16
 }
 
 func (b *ruleBreaker) probeInterval() time.Duration {
@@ -101,7 +103,7 @@ func (b *ruleBreaker) observe(t *tally, callBegan, now time.Duration) {
 	if t.unreachable+t.throttled == 0 && b.unknowns < b.Breaker.Unknowns {
 		return
 	}
-	b.open, b.openedAt, b.retryAt = true, now, now+jitter(max(b.Breaker.Base, retryAfter))
+	b.open, b.openedAt, b.retryAt = true, now, now+b.random.Jitter(max(b.Breaker.Base, retryAfter))
 	b.logged = b.log.rateLimited("open "+b.destination+" "+b.Name, "circuit breaker opened; only matching events wait, without using retry attempts",
 		"destination", b.destination, "breaker", b.Name, "error", errtext.Logged(b.err))
 }

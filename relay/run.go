@@ -211,7 +211,7 @@ func (r *Relay) watch(ctx context.Context) {
 			try = 0
 		}
 		r.storeError("", "watch", err)
-		sleep(ctx, jitter(doubled(100*time.Millisecond, 10*time.Second, try)))
+		sleep(ctx, r.cfg.random.Jitter(doubled(100*time.Millisecond, 10*time.Second, try)))
 		r.storeError("", "watch", nil)
 	}
 }

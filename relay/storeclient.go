@@ -122,7 +122,7 @@ func (s *storeClient) commit(ctx context.Context, params store.CommitParams) err
 		}
 		s.commitFailing.Store(true)
 		s.relay.storeError(s.dest.Name, "settle", err)
-		sleep(ctx, jitter(doubled(20*time.Millisecond, 5*time.Second, attempt)))
+		sleep(ctx, s.relay.cfg.random.Jitter(doubled(20*time.Millisecond, 5*time.Second, attempt)))
 	}
 }
 

@@ -72,7 +72,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	history := newFailureHistory(d.Breaker.Unknowns)
 	w.store = &storeClient{relay: r, dest: d, session: m.sess, mailbox: w.mailbox}
 	w.calls = newDispatcher(d, w.mailbox.waker)
-	w.probes = &probePolicy{history: history}
+	w.probes = &probePolicy{history: history, random: r.cfg.random}
 	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: history}
 	w.selector = &selector{dest: d, keys: w.keys, late: w.late, history: history, probes: w.probes, resolver: w.resolver}
 	w.pace = &pace{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}

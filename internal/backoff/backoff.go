@@ -19,9 +19,12 @@ func Doubled(base, limit time.Duration, n int) time.Duration {
 	return d
 }
 
+// Jitter is Source.Jitter with the global generator.
+func Jitter(d time.Duration) time.Duration { return (*Source)(nil).Jitter(d) }
+
 // Jitter adds 10% to 50% to a delay, so that simultaneous failures are not retried together.
-func Jitter(d time.Duration) time.Duration {
-	extra := time.Duration(float64(d) * (0.1 + 0.4*rand.Float64()))
+func (s *Source) Jitter(d time.Duration) time.Duration {
+	extra := time.Duration(float64(d) * (0.1 + 0.4*rand.New(s).Float64()))
 	if extra < 0 || d > math.MaxInt64-extra {
 		return math.MaxInt64
 	}
