@@ -54,7 +54,26 @@ const (
 
 var tableFaults = []fault{refused, throttled, reset, unanswered}
 
-// The prefixes of keys. All events have the same type.
+// typing is how event types are assigned.
+type typing string
+
+const (
+	oneType       typing = ""
+	separateTypes typing = "separate" // each prefix has three types of its own
+	sharedTypes   typing = "shared"   // all prefixes share three types
+)
+
+func (ty typing) typeOf(prefix string, n int) string {
+	switch ty {
+	case separateTypes:
+		return fmt.Sprint(prefix, n%3)
+	case sharedTypes:
+		return fmt.Sprint("Order", n%3)
+	}
+	return "OrderPlaced"
+}
+
+// The prefixes of keys.
 const (
 	sound     = "sound"
 	failing   = "failing"
@@ -70,6 +89,7 @@ type simulation struct {
 	fault fault
 	match bool
 	keys  int // of each prefix; 0: each event has its own
+	types typing
 
 	latency      atomic.Int64 // in addition to the usual
 	repaired     atomic.Bool
@@ -226,7 +246,7 @@ func (s *simulation) add(prefix string, n int) {
 	for range n {
 		s.count++
 		key := fmt.Sprint(prefix, s.count%cmp.Or(s.keys, s.count+1))
-		recs, err := tx.Add(outrider.Event{AggregateType: "order", AggregateID: key, Type: "OrderPlaced"})
+		recs, err := tx.Add(outrider.Event{AggregateType: "order", AggregateID: key, Type: s.types.typeOf(prefix, s.count)})
 		if err != nil {
 			s.t.Fatal(err)
 		}

@@ -59,12 +59,31 @@ var shortRows = []row{
 
 func TestSoundEventsFlow(t *testing.T) {
 	for _, r := range testkit.Form(shortRows, allRows()) {
-		name := fmt.Sprintf("%s/%s/%d/trickle=%v/sound=%d/match=%v", r.to, r.fault, r.failing, r.trickle, r.perMinute, r.match)
-		t.Run(name, func(t *testing.T) {
+		t.Run(r.name(), func(t *testing.T) {
 			t.Parallel()
 			simulate(t, r.to, r.fault, r.match, r.run)
 		})
 	}
+}
+
+func TestSoundEventsFlowWithSeveralTypes(t *testing.T) {
+	for _, r := range shortRows {
+		t.Run(r.name(), func(t *testing.T) {
+			for _, types := range testkit.Variants(t, separateTypes, sharedTypes) {
+				t.Run(string(types), func(t *testing.T) {
+					t.Parallel()
+					simulate(t, r.to, r.fault, r.match, func(s *simulation) {
+						s.types = types
+						r.run(s)
+					})
+				})
+			}
+		})
+	}
+}
+
+func (r row) name() string {
+	return fmt.Sprintf("%s/%s/%d/trickle=%v/sound=%d/match=%v", r.to, r.fault, r.failing, r.trickle, r.perMinute, r.match)
 }
 
 func (r row) run(s *simulation) {

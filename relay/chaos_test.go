@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,8 @@ type storm struct {
 	LostCommits              float64 // share of commits whose answer is lost
 	Trouble                  float64 // share of deliveries that do not go well
 	Outage, Kill, Restart    bool
+	Types                    int  // of events; a key has events of all types
+	TypeOutage               bool // the target of one type is unreachable for a while
 	breakers                 int
 }
 
@@ -50,6 +53,7 @@ func drawStorm(t *rapid.T) storm {
 	share := rapid.SampledFrom([]float64{0, 0, 0.02, 0.2})
 	s.BadClaims, s.BadCommits = share.Draw(t, "bad claims"), share.Draw(t, "bad commits")
 	s.LostCommits, s.Trouble = share.Draw(t, "lost commits"), share.Draw(t, "trouble")
+	s.Types, s.TypeOutage = rapid.IntRange(1, 4).Draw(t, "types"), rapid.Bool().Draw(t, "type outage")
 	return s
 }
 
@@ -58,6 +62,7 @@ type dice struct {
 	mu       sync.Mutex
 	r        *rand.Rand
 	troubled map[string]bool // messages that have met with trouble
+	typeDown atomic.Bool     // see storm.TypeOutage
 }
 
 func (d *dice) chance(p float64) bool {
@@ -76,7 +81,7 @@ func (d *dice) upTo(t time.Duration) time.Duration { return time.Duration(d.intn
 
 // decide makes deliveries go wrong in every way that there is.
 func (s storm) decide(d *dice) func(context.Context, sink.Message) sink.Result {
-	if s.Trouble == 0 && s.Seed%2 == 0 {
+	if s.Trouble == 0 && !s.TypeOutage && s.Seed%2 == 0 {
 		return nil
 	}
 	pause := func(ctx context.Context, most time.Duration) {
@@ -84,6 +89,9 @@ func (s storm) decide(d *dice) func(context.Context, sink.Message) sink.Result {
 	}
 	return func(ctx context.Context, m sink.Message) sink.Result {
 		pause(ctx, 5*time.Millisecond)
+		if m.Type == "Type0" && d.typeDown.Load() {
+			return answer(sink.NotSent, sink.ClassUnreachable)
+		}
 		if !d.chance(s.Trouble) {
 			return memsink.Deliver
 		}
@@ -173,18 +181,21 @@ func (s storm) run(t *testing.T) []string { //nolint:thelper // the body of a te
 	for i := range relays {
 		relays[i] = w.start(s.tune, func(c *Config) { c.Name = fmt.Sprint("relay", i) })
 	}
+	d.typeDown.Store(s.TypeOutage)
+	nextType := func() string { return fmt.Sprint("Type", d.intn(s.Types)) }
 	var keys, ids []string
 	for len(ids) < s.Events {
 		var batch []string
 		for range 1 + d.intn(20) {
 			batch = append(batch, fmt.Sprintf("k%d", d.intn(s.Keys)))
 		}
-		keys, ids = append(keys, batch...), append(ids, w.add(batch...)...)
+		keys, ids = append(keys, batch...), append(ids, w.addTyped(nextType, batch...)...)
 		if d.chance(0.5) {
 			time.Sleep(d.upTo(50 * time.Millisecond))
 		}
 	}
 	relays = s.disturb(w, d, relays)
+	d.typeDown.Store(false)
 	w.sink.Mend()
 	w.store.SetFaults(nil, nil)
 	time.Sleep(3 * time.Minute)
@@ -208,6 +219,9 @@ func (s storm) run(t *testing.T) []string { //nolint:thelper // the body of a te
 
 // disturb does what befalls relays from outside.
 func (s storm) disturb(w *world, d *dice, relays []*running) []*running {
+	if s.TypeOutage {
+		time.Sleep(d.upTo(40 * time.Second))
+	}
 	if s.Outage {
 		w.sink.Break(nil)
 		time.Sleep(d.upTo(20 * time.Second))

@@ -150,10 +150,16 @@ func (r *running) end() {
 // add commits an event of each key; "" is unordered.
 func (w *world) add(keys ...string) []string {
 	w.t.Helper()
+	return w.addTyped(func() string { return "OrderPlaced" }, keys...)
+}
+
+// addTyped is add with a function that returns the type of each event.
+func (w *world) addTyped(nextType func() string, keys ...string) []string {
+	w.t.Helper()
 	tx := w.store.Begin()
 	var ids []string
 	for _, k := range keys {
-		e := outrider.Event{AggregateType: "order", AggregateID: "1", Type: "OrderPlaced", Key: k, Unordered: k == "",
+		e := outrider.Event{AggregateType: "order", AggregateID: "1", Type: nextType(), Key: k, Unordered: k == "",
 			Payload: []byte("{}")}
 		recs, err := tx.Add(e)
 		if err != nil {
