@@ -19,12 +19,12 @@ type Instance struct {
 	Now      time.Time
 }
 
-// instanceColumns select the name and the rest of the identity. On PostgreSQL, the table's OID distinguishes
-// a copy in another schema. The upper bits of uuid_short are the time at which MySQL started.
+// instanceColumns select the name and the identity. On PostgreSQL, the address depends on the client's route, and
+// the table's OID distinguishes a copy in another schema. The upper bits of uuid_short are the time at which MySQL started.
 var instanceColumns = map[outrider.Dialect]string{
 	outrider.Postgres: `concat(current_database(), ' at ', coalesce(host(inet_server_addr()), 'localhost'), ':', current_setting('port')),
-		concat_ws(' ', extract(epoch from pg_postmaster_start_time()), 'outbox_cleanup_jobs'::regclass::oid)`,
-	outrider.MySQL:  `concat(database(), ' at ', @@hostname, ':', @@port), concat_ws(' ', @@server_id, uuid_short() >> 24)`,
+		concat_ws(' ', current_database(), extract(epoch from pg_postmaster_start_time()), 'outbox_cleanup_jobs'::regclass::oid)`,
+	outrider.MySQL:  `concat(database(), ' at ', @@hostname, ':', @@port), concat_ws(' ', database(), @@hostname, @@port, @@server_id, uuid_short() >> 24)`,
 	outrider.SQLite: `(select file from pragma_database_list where name = 'main'), ''`,
 }
 
@@ -36,7 +36,7 @@ func (d Jobs) Instance(ctx context.Context, job string) (Instance, error) {
 		var host string
 		host, err = os.Hostname()
 		i.Name += " at " + host
+		i.Identity = i.Name
 	}
-	i.Identity = i.Name + " " + i.Identity
 	return i, err
 }
