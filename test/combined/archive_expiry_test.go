@@ -159,9 +159,9 @@ func TestGuideErasesTheCopiesOfOneCustomer(t *testing.T) {
 	})
 	deliver(2, "customer-42", "customer-7")
 
-	printed := c.followErasure(erasureSteps(t, "#### With further destinations", "\n3. "), "")
-	wantText(t, printed["--source"], "PUBLISHED")
-	steps := strings.ReplaceAll(erasureSteps(t, "\n3. Find their archives", "\n6. "), "NAME", name)
+	steps := strings.ReplaceAll(erasureSteps(t, "#### With further destinations", "\n3. "), "COPIES", "outrider_shop_outbox_copies")
+	wantText(t, c.followErasure(steps, "")["--source"], "PUBLISHED")
+	steps = strings.ReplaceAll(erasureSteps(t, "\n3. Find their archives", "\n6. "), "NAME", name)
 	steps = strings.ReplaceAll(steps, "`outrider archive restore --all`", "") // no archive is left
 	wantText(t, c.followErasure(steps, "archive/shop.copies", "--source", "shop.copies")["--from-archive"], name)
 
