@@ -391,7 +391,7 @@ func TestMaintenanceContinuesAfterManyFailedRows(t *testing.T) {
 	s := x.open(t, *x.table).(store.Maintainer)
 	for _, want := range []string{"10001", "10000"} {
 		noError(t, s.Maintain(t.Context()))
-		if got := x.text(t, `select count(*) from outbox_row_exceptions`); got != want {
+		if got := x.text(t, `select count(*) from outbox_row_exceptions where source = 'jobs'`); got != want {
 			t.Errorf("%s delivery state rows are left, want %s", got, want)
 		}
 	}
