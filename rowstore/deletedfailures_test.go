@@ -153,6 +153,33 @@ func TestResolvedFailuresAreNoDeletions(t *testing.T) {
 	})
 }
 
+// The stored sort keys have the columns of the earlier order.
+func TestAnotherOrderInTheMappingIsNoDeletion(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		db.createParcels(t)
+		orders := [][]string{nil, {"seq"}, {"customer", "seq"}}
+		for i, before := range orders {
+			for _, after := range slices.Delete(slices.Clone(orders), i, i+1) {
+				for _, emptied := range []string{"parcels", "outbox_row_leases", "outbox_row_relays", "outbox_row_exceptions"} {
+					db.exec(t, `delete from `+emptied)
+				}
+				table := rowstore.Table{Name: "parcels", Order: before, AggregateID: "customer", Status: &rowstore.Status{Failed: "FAILED"}}
+				o := db.failParcels(t, db.open(t, table), 2)
+				db.exec(t, `insert into parcels (id, customer) values (3, 'waiting')`)
+				noError(t, o.Commit(t.Context(), o.settlement(o.start(), store.Outcome{State: store.Waiting, Attempts: 1, Due: time.Hour})))
+				db.exec(t, `delete from parcels where id = 1`)
+				table.Order = after
+				s := db.open(t, table)
+				expectDeletions(t, s, `.* deleted 1 FAILED row .*`)
+				db.exec(t, `delete from outbox_row_leases`)
+				newLeaseOwner(t, s).expectDelivery("3")
+				db.expectColumn(t, `select status from parcels where id = 2`, "FAILED")
+			}
+		}
+	}, "Postgres", "MySQL", "SQLite")
+}
+
 // A row that blocks no key can be delivered, and therefore deleted, before maintenance has seen the change.
 func TestDeliveryThatDeletesIsNotCounted(t *testing.T) {
 	t.Parallel()

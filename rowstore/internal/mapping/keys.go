@@ -131,12 +131,18 @@ func (k *Keys) InIDs(ids []any) (string, []any) {
 }
 
 // IDKey returns the part of a sort key that identifies its row, even if a column of the order changes.
+// A stored key can also be from a mapping with another order. An ID of fixed width is then still found, at its end.
 func (k *Keys) IDKey(key SortKey) SortKey {
 	rest := string(key)
 	for _, c := range k.table.OrderColumns {
 		_, rest = cutKeyPart(c, rest)
 	}
-	return SortKey(rest)
+	id := k.table.IDColumn
+	width := keyWidth(id)
+	if width == 0 || len(key) < width || id.Class == sqldb.Integer && isUnsignedID(rest) {
+		return SortKey(rest)
+	}
+	return key[len(key)-width:]
 }
 
 // ID returns the ID in a sort key.

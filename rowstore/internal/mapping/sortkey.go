@@ -88,7 +88,26 @@ func cutKeyPart(c *sqldb.Column, key string) (part, rest string) {
 	if !numericKeyPart(c) {
 		n = strings.Index(key, textEnd) + len(textEnd)
 	}
+	n = min(n, len(key)) // a mapping with fewer order columns may have stored the key
 	return key[:n], key[n:]
+}
+
+// keyWidth returns the number of bytes of an ID in a sort key, or 0 if that varies. It does not apply if isUnsignedID.
+func keyWidth(id *sqldb.Column) int {
+	switch {
+	case id.Class == sqldb.Integer:
+		return 8
+	case id.Class == sqldb.UUID:
+		return 36
+	case id.Type == "binary(16)":
+		return 16
+	}
+	return 0
+}
+
+// isUnsignedID reports whether the end of a sort key encodes an integer that exceeds int64.
+func isUnsignedID(part string) bool {
+	return len(part) == 16 && binary.BigEndian.Uint64([]byte(part)) == math.MaxUint64
 }
 
 // KeyScanner scans the columns of Keys.Columns.
