@@ -33,7 +33,11 @@ func (e *evidence) writtenByDelivery(role string, c rowstore.Column) func(sample
 		return func(r sample.Row) bool { return possible && wasDelivered(r) }
 	case "claimed_at":
 		wasClaimed := e.duringLifetime(c.Name)
-		return func(r sample.Row) bool { return e.delaysTasks(c.Name) || wasClaimed(r) }
+		// A claim writes its owner too, if that is mapped. A column's name can outweigh a missing one.
+		needsOwner := e.mapping.ClaimedBy != "" && !e.mapping.Workers && !claimName.MatchString(name)
+		return func(r sample.Row) bool {
+			return e.delaysTasks(c.Name) || wasClaimed(r) && (!needsOwner || r[e.mapping.ClaimedBy] != "" || wasDelivered(r))
+		}
 	case "claimed_by":
 		return func(r sample.Row) bool {
 			return claimName.MatchString(name) || strings.HasPrefix(r[c.Name], "outrider-") || wasDelivered(r)

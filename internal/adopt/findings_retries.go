@@ -10,13 +10,28 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// findExcludedRetries reports the parts of where that a row stops meeting when Outrider has attempted
-// it once. The database evaluates them, so their wording does not matter.
+// findExcludedRetries reports the settings that exclude a row when Outrider has attempted it once.
 func (rv *review) findExcludedRetries() {
-	t := rv.mapping
-	if !rv.evidence.configured || t.Where == "" {
+	if !rv.evidence.configured {
 		return
 	}
+	written := slices.DeleteFunc(slices.Clone(rv.mapping.Except), func(name string) bool { return !slices.Contains(leftByFailure(rv.mapping), name) })
+	if names := strings.Join(written, ", "); names != "" {
+		rv.addExcludedRetries("except", "Outrider writes "+names, "remove "+names+" from except")
+	}
+	if rv.mapping.Where != "" {
+		rv.findConditionsAgainstRetries()
+	}
+}
+
+func (rv *review) addExcludedRetries(key, evidence, fix string) {
+	rv.add("retries-excluded", key+" excludes rows once Outrider has attempted them, so they stay pending and are neither retried nor reported as late",
+		evidence, fix+"; the rows that it has excluded are then retried")
+}
+
+// findConditionsAgainstRetries lets the database evaluate each part of where, so its wording does not matter.
+func (rv *review) findConditionsAgainstRetries() {
+	t := rv.mapping
 	var harmful, harmless []string
 	for _, term := range sqldb.Conjuncts(rv.db.Dialect, t.Where) {
 		if rv.excludesRetries(term) {
@@ -34,8 +49,7 @@ func (rv *review) findExcludedRetries() {
 	} else if len(harmless) > 0 {
 		fix = "set where: " + yamlValue(strings.Join(harmless, " and "))
 	}
-	rv.add("retries-excluded", "where excludes rows once Outrider has attempted them, so they stay pending and are neither retried nor reported as late",
-		"the condition is "+oneLine(condition), fix+"; the rows that it has excluded are then retried")
+	rv.addExcludedRetries("where", "the condition is "+oneLine(condition), fix)
 }
 
 // leftBySnooze returns the columns that stay changed in a pending row that was postponed without an attempt.

@@ -48,3 +48,22 @@ func TestConditionsThatExcludeRetries(t *testing.T) {
 		}
 	}
 }
+
+func TestExceptThatExcludesRetries(t *testing.T) {
+	t.Parallel()
+	relay := newConfigured(t, "sqlite")
+	worker := relay
+	worker.workers = true
+	for _, c := range []struct {
+		mapping configured
+		want    string
+	}{
+		{relay.with("except", "[kind, note]"), "remove note from except"},
+		{worker.with("except", "[taken_at, note]"), "remove taken_at, note from except"},
+		{relay.with("except", "[kind, taken_at]"), ""},
+	} {
+		if fix, _, _ := strings.Cut(c.mapping.judge(t)["retries-excluded"].Fix, ";"); fix != c.want {
+			t.Errorf("%s: got the fix %q, want %q", c.mapping.keys["except"], fix, c.want)
+		}
+	}
+}

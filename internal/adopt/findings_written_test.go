@@ -109,6 +109,8 @@ func TestValuesInPendingRows(t *testing.T) {
 			{"remark", relay, "note = 'call first'", "application-data"},
 			{"owner", relay, "owner = 'ann'", "application-data"},
 			{"appointment", relay, "taken_at = " + future, "application-data"},
+			{"past appointment", relay, "taken_at = " + later, "application-data"},
+			{"requeued with its claim", relay, "owner = 'outrider-1', taken_at = " + later, ""},
 			{"appointment of a task", worker.with("next_attempt", "retry_at"), "taken_at = " + future, "application-data"},
 			{"budget", relay.with("attempts", "budget"), "kind = null", "application-data"},
 			{"budget of a task", worker.with("attempts", "budget"), "kind = null", "application-data"},
