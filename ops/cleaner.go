@@ -35,6 +35,9 @@ type Config struct {
 	LeaseTTL time.Duration
 
 	Policy Policy
+	// KeptArchives has, by Job, the archives of the database's tables that no Policy covers. The
+	// Cleaner leaves the notes that keep copies of the database from removing them; see Policy.ArchiveKeep.
+	KeptArchives map[string]Archive
 	// Destinations must all be registered in the store before a run starts, because
 	// a new destination can need old events. Otherwise the error is ErrNotJoined.
 	// Leave it empty for tasks. The store must be a store.Inspector.
@@ -134,11 +137,17 @@ func (c *Cleaner) leaveNoteOrWarn(ctx context.Context) {
 }
 
 // leaveNote accepts a missing directory, which has no archive to protect.
-func (c *Cleaner) leaveNote(ctx context.Context) error {
-	if err := leaveNote(ctx, c.db, c.cfg.Job, c.cfg.Policy); !errors.Is(err, fs.ErrNotExist) {
-		return err
+func (c *Cleaner) leaveNote(ctx context.Context) (failures error) {
+	policies := map[string]Policy{c.cfg.Job: c.cfg.Policy}
+	for job, archive := range c.cfg.KeptArchives {
+		policies[job] = Policy{Archive: archive}
 	}
-	return nil
+	for job, policy := range policies {
+		if err := leaveNote(ctx, c.db, job, policy); !errors.Is(err, fs.ErrNotExist) {
+			failures = errors.Join(failures, err)
+		}
+	}
+	return failures
 }
 
 // Pause stops the job in all processes until Resume is called. After it returns,

@@ -40,9 +40,11 @@ func (d *Doctor) checkArchiveNotes(ctx context.Context, inventory ArchiveInvento
 	if kept.count == 0 {
 		return findings
 	}
-	return append(findings, Finding{Code: "archive-expiry-delayed", Message: kept.String(),
-		Fix: "give a copy of a database its own retention.archive location; a note lapses after 30 days. " +
-			"Only if its database no longer exists, or is this one before a restart or failover, delete notes/" + kept.notes[0].writer + "-*"})
+	fix := "give a copy of a database its own retention.archive location. A note that its database stops renewing, as after a restart or failover, lapses in 30 days"
+	if note := kept.notes[0]; notes.own.writtenAt.Sub(note.writtenAt) > 2*noteInterval { // its database may otherwise be the original, in use
+		fix += ". Only if you are sure that no other database needs these archives, delete notes/" + note.writer + "-*"
+	}
+	return append(findings, Finding{Code: "archive-expiry-delayed", Message: kept.String(), Fix: fix})
 }
 
 // leftoverLister is what package archive adds to Archive.

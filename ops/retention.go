@@ -18,10 +18,10 @@ const saveInterval = time.Second
 // clean performs the phases of a run. They are independent, so that a failing
 // archive, for example, does not delay the erasure of personal data.
 func (e *execution) clean(ctx context.Context) error {
-	if e.store == nil {
-		return e.cleanInbox(ctx)
-	}
 	e.refreshNote(ctx)
+	if e.store == nil {
+		return errors.Join(e.cleanInbox(ctx), e.noteErr)
+	}
 	var failures error
 	for _, phase := range []func(context.Context) error{e.trim, e.erasePayloads, e.deleteEvents, e.trimOperations, e.removeCopies, e.trimDeliveryRecords, e.expireArchives, e.recordBounds} {
 		err := phase(ctx)

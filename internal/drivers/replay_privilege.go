@@ -38,5 +38,5 @@ func missingInsertPrivilege(ctx context.Context, src config.Source) (string, err
 		return "", nil
 	}
 	return fmt.Sprintf("%s lacks INSERT on %s, which a replay from the archive needs in the process that runs it. "+
-		"Before you start it, apply the output of: outrider migrate grants --with insert", role, tableName(src)), err
+		"Before you start it, repeat `outrider migrate grants --with insert` with your configuration file and roles, and apply its output", role, tableName(src)), err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,7 @@ type CleanupJob struct {
 	inbox        time.Duration // set only for the inbox, which has no store
 	destinations []string
 	sameNamed    []config.Source // other sources that may map the table
+	uncleaned    []config.Source // the source's tables that have an archive setting, but no period
 }
 
 // CleanupJobs returns a job for each table of a source that has a retention period.
@@ -57,7 +59,28 @@ func CleanupJobs(c *config.Config, src config.Source) (jobs []CleanupJob) {
 	if r.Inbox > 0 {
 		jobs = append(jobs, CleanupJob{Source: src, Table: "inbox_events", inbox: r.Inbox})
 	}
+	for i := range jobs {
+		jobs[i].uncleaned = uncleanedTables(src, jobs)
+	}
 	return jobs
+}
+
+// uncleanedTables returns the tables of a source that no job serves. They keep the archives from a time when they had a period.
+func uncleanedTables(src config.Source, jobs []CleanupJob) []config.Source {
+	if src.Copies != nil && src.Retention.Archive == nil { // the copies have default periods, but then no archive
+		if r := src.Copies.Origin.Retention; r != nil && r.Archive != nil {
+			src.Retention = r
+			return []config.Source{src}
+		}
+	}
+	if src.Copies != nil || src.Retention.Archive == nil {
+		return nil
+	}
+	tasks := src
+	tasks.OfTasks()
+	return slices.DeleteFunc([]config.Source{src, tasks}, func(table config.Source) bool {
+		return slices.ContainsFunc(jobs, func(j CleanupJob) bool { return j.Table == tableName(table) })
+	})
 }
 
 // Cleaner is an ops.Cleaner that owns its connections.
@@ -94,6 +117,12 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		LeaseTTL: j.Source.Retention.LeaseTTL, Logger: log, Progress: progress, OnError: onError}
 	if cfg.Policy, err = j.policy(db); err != nil {
 		return nil, err
+	}
+	cfg.KeptArchives = map[string]ops.Archive{}
+	for _, table := range j.uncleaned {
+		if cfg.KeptArchives[tableName(table)], err = OpenArchive(table, table.Retention.Archive, db); err != nil {
+			return nil, fmt.Errorf("open the archive: %w", err)
+		}
 	}
 	if j.inbox > 0 {
 		if err := migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Schema: j.Source.PostgresSchema(), Set: migrate.Inbox}); err != nil {

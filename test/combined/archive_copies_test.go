@@ -97,7 +97,7 @@ func TestDumpRemovesNoArchiveThatTheOriginalKeeps(t *testing.T) {
 			wantKept := func(reason string) {
 				t.Helper()
 				for _, command := range []string{"doctor", "cleanup run --dry-run", "cleanup run", "cleanup history"} {
-					wantText(t, staging.local(superuser, strings.Fields(command)...).stdout, "2 of the expired archives", production.db.name(), reason)
+					wantText(t, staging.local(superuser, strings.Fields(command)...).stdout, "2 of the expired archives", production.db.name()+production.choose(".public at", " at"), reason)
 				}
 				wantArchives(t, dir, 2)
 			}
@@ -148,13 +148,51 @@ func TestPhysicalCopyAndFailover(t *testing.T) {
 	promoted.keepArchives(dir, "30d")
 	promoted.run(superuser, "cleanup", "run")
 	wantArchives(t, dir, 1)
-	advice := regexp.MustCompile(`delete\s+(notes/\S+)`).FindStringSubmatch(promoted.local(superuser, "doctor").stdout)
+	deletion := regexp.MustCompile(`delete\s+(notes/\S+)`)
+	if report := promoted.local(superuser, "doctor").stdout; deletion.MatchString(report) {
+		t.Errorf("doctor advises deleting a note that is current:\n%s", report)
+	}
+	ageNotes(t, dir, 3)
+	advice := deletion.FindStringSubmatch(promoted.local(superuser, "doctor").stdout)
 	if advice == nil {
 		t.Fatal("doctor names no note to delete")
 	}
 	removeFiles(t, filepath.Join(dir, "shop", advice[1]))
 	promoted.run(superuser, "cleanup", "run")
 	wantArchives(t, dir, 0)
+}
+
+// ageNotes makes all notes count as written some days earlier.
+func ageNotes(t *testing.T, dir string, days int) {
+	t.Helper()
+	const layout = "20060102T150405.000000Z.json"
+	files, err := filepath.Glob(filepath.Join(dir, "*/notes/*.json"))
+	check(t, err)
+	for _, file := range files {
+		i := strings.LastIndex(file, "-") + 1
+		written, err := time.Parse(layout, file[i:])
+		check(t, err)
+		check(t, os.Rename(file, file[:i]+written.AddDate(0, 0, -days).Format(layout)))
+	}
+}
+
+func TestTableWithoutAPeriodKeepsItsArchives(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	production, _ := newArchivedOrders(t, "postgres", fmt.Sprintf("dir: %q", dir), "a")
+	production.ageArchives(400)
+	staging := production.dump("postgres")
+	staging.keepArchives(dir, "365d")
+	for _, period := range []string{"tasks: {done: 7d}", "inbox: 7d"} {
+		production.source = fmt.Sprintf("retention: {%s, max_latency: 1m, archive: {dir: %q, keep: 365d}}", period, dir)
+		production.configure("first")
+		production.run(superuser, "migrate", "up", "--set", "tasks,inbox")
+		production.grant(grants.Operator)
+		ageNotes(t, dir, 31)
+		production.run(grants.Operator, "cleanup", "run")
+		wantText(t, staging.run(superuser, "cleanup", "run"), "forever")
+		wantArchives(t, dir, 1)
+	}
 }
 
 func removeFiles(t *testing.T, pattern string) {

@@ -22,7 +22,8 @@ type Instance struct {
 // instanceColumns select the name and the identity. On PostgreSQL, the address depends on the client's route, and
 // the table's OID distinguishes a copy in another schema. The upper bits of uuid_short are the time at which MySQL started.
 var instanceColumns = map[outrider.Dialect]string{
-	outrider.Postgres: `concat(current_database(), ' at ', coalesce(host(inet_server_addr()), 'localhost'), ':', current_setting('port')),
+	outrider.Postgres: `concat(current_database(), '.', (select relnamespace::regnamespace from pg_class where oid = 'outbox_cleanup_jobs'::regclass),
+			' at ', coalesce(host(inet_server_addr()), 'localhost'), ':', current_setting('port')),
 		concat_ws(' ', current_database(), extract(epoch from pg_postmaster_start_time()), 'outbox_cleanup_jobs'::regclass::oid)`,
 	outrider.MySQL:  `concat(database(), ' at ', @@hostname, ':', @@port), concat_ws(' ', database(), @@hostname, @@port, @@server_id, uuid_short() >> 24)`,
 	outrider.SQLite: `(select file from pragma_database_list where name = 'main'), ''`,
