@@ -80,10 +80,10 @@ func expectDeletions(t *testing.T, s store.Store, pattern string) {
 	}
 }
 
-func (db *database) ageDeletions(t *testing.T, days time.Duration) {
+func (db *database) ageDeletions(t *testing.T, days int) {
 	t.Helper()
 	db.exec(t, fmt.Sprintf(`update outbox_row_exceptions set due_at = due_at - %d, last_failed = last_failed - %[1]d where source like 'deletions of %%'`,
-		(days*24*time.Hour).Microseconds()))
+		(time.Duration(days)*24*time.Hour).Microseconds()))
 }
 
 func TestDeletedFailuresAreCounted(t *testing.T) {
