@@ -150,3 +150,31 @@ func TestRetriesDoNotCloseAHostToNewEvents(t *testing.T) {
 		s.await(0, func() bool { return len(s.arrived) == 20 })
 	})
 }
+
+// An unanswered probe would occupy the host's only trial, so the host breaker would refuse the next ones.
+func TestProbesPassTheHostBreaker(t *testing.T) {
+	simulate(t, oneHost, unanswered, false, func(s *simulation) {
+		s.add(elsewhere, 1) // with a second host, the host breaker outlasts a call
+		s.sleep(time.Minute)
+		s.add(failing, hostFailures)
+		s.sleep(requestTimeout + 5*time.Second)
+		s.each(time.Second, 2, failing, 1)
+		s.add(sound, 1)
+		s.expectSoundWithin(time.Second)
+	})
+}
+
+// Only the newest event is found by a probe. The one in the backlog is sent once the relay has
+// detected the partial outage, for which earlier failures must recur after that delivery.
+func TestOneDeliveryRevealsAPartialOutage(t *testing.T) {
+	simulate(t, broker, refused, false, func(s *simulation) {
+		s.add(failing, 20)
+		s.sleep(3 * time.Second)
+		s.add(failing, 40)
+		s.add(sound, 1)
+		s.add(failing, 40)
+		s.sleep(time.Second)
+		s.add(sound, 1)
+		s.await(firstArrival, func() bool { return len(s.arrived) == 2 })
+	})
+}

@@ -63,21 +63,22 @@ func TestCallProgress(t *testing.T) {
 	check("complete", 2, progressAllDelivered)
 }
 
-// A sink that sends a key's messages one by one cannot finish a long run within PublishTimeout
-// if the destination is slow. Each timeout causes a duplicate, so only the first call may have one.
+// A sink that sends a key's messages one by one can finish only one of them within PublishTimeout
+// at this destination. Each timeout causes a duplicate, so only the calls with four and two may have one.
 func TestKeyRunShrinksAtASlowDestination(t *testing.T) {
 	inWorld(t, memsink.Config{NoOrderInFlight: true, KeepUnknown: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
-		if sleep(ctx, 700*time.Millisecond); ctx.Err() != nil {
+		sleep(ctx, 18*time.Second)
+		if ctx.Err() != nil {
 			return answer(sink.Unknown, sink.ClassTimeout)
 		}
 		return memsink.Deliver
 	}}, func(w *world) {
-		keys := many(250, 1)
+		keys := many(20, 1)
 		ids := w.add(keys...)
 		r := w.start(unhurried)
-		time.Sleep(5 * time.Minute)
+		time.Sleep(30 * time.Minute)
 		w.mustBe(store.Published, ids...)
-		w.mustArriveInOrder(keys, ids, 1)
+		w.mustArriveInOrder(keys, ids, 2)
 		r.end()
 	})
 }

@@ -4,14 +4,17 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // Each of these tests shows what one mechanism in the table of README.md prevents.
@@ -117,6 +120,116 @@ func TestUnansweredDeadLettersDelayFewEvents(t *testing.T) {
 		}
 		if late > events/5 {
 			w.t.Errorf("%d of %d events took more than a second", late, events)
+		}
+	})
+}
+
+// roundTripSink delays each call, whatever its size.
+type roundTripSink struct {
+	sink.Sink
+	delay time.Duration
+}
+
+func (s roundTripSink) Publish(ctx context.Context, b sink.Batch) {
+	sleep(ctx, s.delay)
+	s.Sink.Publish(ctx, b)
+}
+
+func TestKeyRunGrowsAtAFastDestination(t *testing.T) {
+	const events, roundTrip = 500, 50 * time.Millisecond
+	inWorld(t, memsink.Config{NoOrderInFlight: true}, func(w *world) {
+		w.add(many(events, 1)...)
+		w.start(func(c *Config) { c.Destinations[0].Sink = roundTripSink{w.sink, roundTrip} })
+		w.wait(events, 20*roundTrip)
+	})
+}
+
+// Successful retries enlarge the share beyond the sink's connections. One retry then gets no
+// response, and more of its kind become due before it times out.
+func TestUnansweredRetriesLeaveConnectionsForNewEvents(t *testing.T) {
+	const concurrency = 8
+	retryAfter := map[string]time.Duration{"recovers": 2 * time.Second, "first": 10 * time.Second, "later": 20 * time.Second}
+	var connections chan struct{}
+	inWorld(t, memsink.Config{NoOrderInFlight: true, Decide: func(ctx context.Context, m sink.Message) sink.Result {
+		select {
+		case connections <- struct{}{}:
+			defer func() { <-connections }()
+		case <-ctx.Done():
+			return answer(sink.NotSent, sink.ClassStopped)
+		}
+		delay, fails := retryAfter[m.Type]
+		switch {
+		case fails && m.Attempts == 0:
+			refusal := answer(sink.Retry, sink.ClassNoTarget)
+			refusal.RetryAfter = delay
+			return refusal
+		case fails && m.Type != "recovers":
+			<-ctx.Done()
+			return answer(sink.Unknown, sink.ClassTimeout)
+		}
+		return memsink.Deliver
+	}}, func(w *world) {
+		connections = make(chan struct{}, concurrency) // created here, so that it blocks in virtual time
+		add := func(eventType string, n int) {
+			for i := range n {
+				w.addTyped(func() string { return eventType }, fmt.Sprint(eventType, i))
+			}
+		}
+		add("recovers", 2*concurrency)
+		add("first", 1)
+		add("later", 2*concurrency)
+		w.start(func(c *Config) { c.Destinations[0].Limits.Concurrency = concurrency })
+		w.wait(2*concurrency, 5*time.Second)
+		time.Sleep(27 * time.Second)
+		w.add("new")
+		w.wait(2*concurrency+1, time.Second)
+	})
+}
+
+// unmergedStore hides store.Merger, so a relay keeps a worker for each lease that it acquires.
+type unmergedStore struct{ store.Store }
+
+func (s unmergedStore) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
+	sess, err := s.Store.Join(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return struct{ store.Session }{sess}, nil
+}
+
+func TestProbesAlternateBetweenLeases(t *testing.T) {
+	var (
+		mu     sync.Mutex
+		leases []int // of each request; a lease has one half of the lanes
+	)
+	inWorld(t, memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
+		mu.Lock()
+		defer mu.Unlock()
+		leases = append(leases, m.Lane/(outrider.Lanes/2))
+		return answer(sink.NotSent, sink.ClassUnreachable)
+	}}, func(w *world) {
+		configure := func(c *Config) {
+			c.Store = unmergedStore{w.store}
+			c.Destinations[0].Breaker.Cap = time.Second
+		}
+		w.start(configure)
+		time.Sleep(time.Second)
+		second := w.start(configure)
+		time.Sleep(10 * time.Second)
+		second.end()
+		time.Sleep(10 * time.Second)
+
+		w.add(many(100, 100)...)
+		time.Sleep(10 * time.Second) // early probes take no turns
+		mu.Lock()
+		leases = nil
+		mu.Unlock()
+		time.Sleep(time.Minute)
+
+		mu.Lock()
+		defer mu.Unlock()
+		if len(leases) < 30 || len(slices.Compact(slices.Clone(leases))) < len(leases) {
+			w.t.Errorf("the probes came from the leases %v, want at least 30 that alternate", leases)
 		}
 	})
 }
