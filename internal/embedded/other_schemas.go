@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -72,22 +73,14 @@ func (c *child) findOtherSchemas(ctx context.Context, source config.Source) (own
 
 // schemasWithAny returns the schemas that have one of the tables, as far as the login has privileges on them.
 // It also requires outbox_migrations, because an application's own table can have such a name.
-func schemasWithAny(ctx context.Context, db *sql.DB, tables []string) (schemas []string, err error) {
+func schemasWithAny(ctx context.Context, db *sql.DB, tables []string) ([]string, error) {
 	rows, err := db.QueryContext(ctx, `select table_schema from information_schema.tables
 		where table_name in ('outbox_migrations', '`+strings.Join(tables, "', '")+`') group by table_schema
 		having count(*) > 1 and count(case when table_name = 'outbox_migrations' then 1 end) = 1 order by table_schema`)
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var schema string
-		if err := rows.Scan(&schema); err != nil {
-			return nil, err
-		}
-		schemas = append(schemas, schema)
-	}
-	return schemas, rows.Err()
+	return sqldb.Collect(rows, sqldb.OneColumn[string])
 }
 
 func (c *child) namesSchema(name string) bool {
