@@ -71,7 +71,7 @@ func TestRelayConfigIsWhole(t *testing.T) {
 		s := reflect.ValueOf(v)
 		for i := range s.NumField() {
 			name := s.Type().Field(i).Name
-			if s.Field(i).IsZero() && !slices.Contains(not, name) {
+			if s.Type().Field(i).IsExported() && s.Field(i).IsZero() && !slices.Contains(not, name) {
 				t.Errorf("%T.%s is not given", v, name)
 			}
 		}
