@@ -74,8 +74,9 @@ func (n archiveNote) reason() string {
 type archiveNotes struct {
 	storage noteStorage
 	own     archiveNote // as it would be written now
-	history []string    // the archives that this database has ever recorded, oldest first
-	names   []string    // of all notes
+	records []opsdb.ArchiveRecord
+	history []string // the archives that this database has ever recorded, oldest first
+	names   []string // of all notes
 	read    map[string]archiveNote
 }
 
@@ -85,11 +86,12 @@ func openNotes(ctx context.Context, db *opsdb.DB, table string, p Policy) (*arch
 	if !ok {
 		return nil, nil
 	}
-	history, err := archiveHistory(ctx, db, table)
+	ledger, err := readArchiveLedger(ctx, db, table)
+	history := ledger.history()
 	if err != nil || len(history) == 0 {
 		return nil, err
 	}
-	n := &archiveNotes{storage: storage, history: history, read: map[string]archiveNote{}}
+	n := &archiveNotes{storage: storage, records: ledger.records, history: history, read: map[string]archiveNote{}}
 	if err := n.list(ctx); errors.Is(err, errors.ErrUnsupported) {
 		return nil, nil
 	} else if err != nil {
@@ -108,16 +110,16 @@ func openNotes(ctx context.Context, db *opsdb.DB, table string, p Policy) (*arch
 	return n, nil
 }
 
-func archiveHistory(ctx context.Context, db *opsdb.DB, table string) ([]string, error) {
-	ledger, err := readArchiveLedger(ctx, db, table)
-	names := convertAll(ledger.records, func(r opsdb.ArchiveRecord) string { return r.Name })
-	for _, r := range ledger.removals {
+// history returns the names of the recorded and the removed archives, oldest first.
+func (l archiveLedger) history() []string {
+	names := convertAll(l.records, func(r opsdb.ArchiveRecord) string { return r.Name })
+	for _, r := range l.removals {
 		if !r.ArchivedAt.IsZero() {
 			names = append(names, r.Name)
 		}
 	}
 	slices.Sort(names)
-	return names, err
+	return names
 }
 
 // sampleHistory returns the oldest name, which every copy has, unless a release without records of

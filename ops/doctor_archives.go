@@ -15,8 +15,7 @@ func (d *Doctor) checkArchiveNotes(ctx context.Context, inventory ArchiveInvento
 	if !slices.ContainsFunc(inventory.Archives, func(a ArchiveInfo) bool { return a.Record == ArchiveRecorded }) {
 		return nil
 	}
-	db := d.service.Retention.db
-	notes, err := openNotes(ctx, db, d.cfg.Table, *d.cfg.Retention)
+	notes, err := openNotes(ctx, d.service.Retention.db, d.cfg.Table, *d.cfg.Retention)
 	if err != nil {
 		return []Finding{ErrorFinding("archive-unavailable", err)}
 	} else if notes == nil {
@@ -30,12 +29,8 @@ func (d *Doctor) checkArchiveNotes(ctx context.Context, inventory ArchiveInvento
 			Message: "no note at the archive's location states this database's period or pause, so a copy of the database could remove archives that this one keeps",
 			Fix:     "a relay with this configuration writes the note, and so does each `outrider cleanup run`, also during a pause; if they cannot, they report why"})
 	}
-	records, err := db.Archives.List(ctx, d.cfg.Table)
-	if err != nil {
-		return append(findings, ErrorFinding("archive-unavailable", err))
-	}
 	var kept keptArchives
-	expired, _ := splitExpired(records, inventory.ExpiredBefore)
+	expired, _ := splitExpired(notes.records, inventory.ExpiredBefore)
 	notes.withoutKept(ctx, expired, &kept)
 	if kept.count == 0 {
 		return findings
