@@ -22,11 +22,11 @@ func (d *Doctor) checkArchiveNotes(ctx context.Context, inventory ArchiveInvento
 		return nil
 	}
 	protects := func(n archiveNote) bool {
-		return n.KeepSeconds == 0 || notes.own.KeepSeconds > 0 && n.KeepSeconds >= notes.own.KeepSeconds
+		return n.err == nil && (n.KeepSeconds == 0 || notes.own.KeepSeconds > 0 && n.KeepSeconds >= notes.own.KeepSeconds)
 	}
 	if !slices.ContainsFunc(notes.related(ctx), protects) {
 		findings = append(findings, Finding{Code: "archives-unprotected",
-			Message: "no note at the archive's location states this database's period or pause, so a copy of the database could remove archives that this one keeps",
+			Message: "no readable note at the archive's location states this database's period or pause, so a copy of the database could remove archives that this one keeps",
 			Fix:     "a relay with this configuration writes the note, and so does each `outrider cleanup run`, also during a pause; if they cannot, they report why"})
 	}
 	var kept keptArchives
@@ -35,7 +35,8 @@ func (d *Doctor) checkArchiveNotes(ctx context.Context, inventory ArchiveInvento
 	if kept.count == 0 {
 		return findings
 	}
-	fix := "give a copy of a database its own retention.archive location. A note that its database stops renewing, as after a restart or failover, lapses in 30 days"
+	fix := "give a copy of a database its own retention.archive location, and run `outrider archive forget --all` on the copy. " +
+		"A note that its database stops renewing, as after a restart or failover, lapses in 30 days"
 	if note := kept.notes[0]; notes.own.writtenAt.Sub(note.writtenAt) > 2*noteInterval { // its database may otherwise be the original, in use
 		fix += ". Only if you are sure that no other database needs these archives, delete notes/" + note.writer + "-*"
 	}

@@ -239,3 +239,27 @@ func TestUnrelatedDatabasesShareADirectory(t *testing.T) {
 	wantText(t, first.run(grants.Operator, "replay", "--from-archive", "--all", "--dry-run"), names[0]+" (not recorded)")
 	wantNoText(t, second.run(grants.Operator, "replay", "--from-archive", "--all", "--dry-run"), "(not recorded)", "removed")
 }
+
+func TestCopyMovesToItsOwnLocation(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	production, _ := newArchivedOrders(t, "postgres", fmt.Sprintf("dir: %q", dir), "a")
+	production.ageArchives(100)
+	staging := production.dump("postgres")
+	staging.keepArchives(dir, "30d")
+	wantText(t, staging.local(superuser, "doctor").stdout, "archive-expiry-delayed", "archive forget --all")
+
+	staging.keepArchives(t.TempDir(), "30d")
+	staging.run(superuser, "archive", "forget", "--all")
+	staging.run(superuser, "cleanup", "run")
+	wantNoText(t, staging.local(superuser, "doctor").stdout, "archive-", "archives-")
+	wantArchives(t, dir, 1)
+
+	// A note that doctor cannot read is no evidence of protection.
+	notes, err := filepath.Glob(filepath.Join(dir, "shop/notes/*"))
+	check(t, err)
+	for _, note := range notes {
+		check(t, os.Truncate(note, 0))
+	}
+	wantText(t, production.local(grants.Relay, "doctor").stdout, "archives-unprotected")
+}
