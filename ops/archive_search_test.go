@@ -117,7 +117,7 @@ func TestSearchWithAnUnreadableArchive(t *testing.T) {
 	}))
 	_, err := s.service.Preview(t.Context(), bulkRequester, fromArchive("key:k3"))
 	_, term, found := strings.Cut(outrider.Hint(err), "--where '")
-	if !found || !strings.Contains(err.Error(), s.names[0]) {
+	if !found || !strings.Contains(err.Error(), s.names[0]) || !strings.Contains(outrider.Hint(err), "restore it in the bucket") {
 		t.Fatalf("%v; hint: %s", err, outrider.Hint(err))
 	}
 	s.want(fromArchive("key:k3 "+strings.TrimSuffix(term, "')")), 1, 1+5+4+1)
@@ -161,4 +161,15 @@ func TestSearchWithAnotherReaderAndExpiredArchives(t *testing.T) {
 		}
 		equal(s.fixture, "expiry in a recent period", s.preview(fromArchive("since:1d")).ArchivesExpiredBefore, time.Time{})
 	}
+}
+
+func TestPreviewConsidersAllUnmatchedIDs(t *testing.T) {
+	s := newSearchFixture(newSQLiteBulk(t), archive.JSONL)
+	s.clean(ops.RunOptions{})
+	var ids []string
+	for id := range store.MaxRows {
+		ids = append(ids, fmt.Sprint(1000+id))
+	}
+	equal(s.fixture, "only unknown IDs", s.preview(ops.PreviewRequest{Verb: ops.VerbReplay, IDs: ids}).InArchives, false)
+	equal(s.fixture, "then an archived ID", s.preview(ops.PreviewRequest{Verb: ops.VerbReplay, IDs: append(ids, "3")}).InArchives, true)
 }

@@ -53,8 +53,11 @@ func (l archiveLedger) unrecorded(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return recorded[name] })
 }
 
-// soughtIDs returns the requested IDs that no event has matched. limited is false if the request names no IDs.
+// soughtIDs returns at least the requested IDs that no event has matched. limited is false if the request names no IDs.
 func (s *selector) soughtIDs() (ids []string, limited bool) {
+	if len(s.unmatched) == store.MaxRows { // the list is truncated
+		return s.request.IDs, true
+	}
 	if len(s.request.IDs) > 0 {
 		return convertAll(s.unmatched, func(u UnmatchedID) string { return u.ID }), true
 	}

@@ -113,7 +113,7 @@ type Selection struct {
 	// RemovedUntil is set if the filter of a replay could match events that cleanup has deleted without
 	// an archive, or whose archive has been removed. None of them was created after this time.
 	RemovedUntil time.Time `json:"removed_until,omitzero"`
-	// ArchivesExpiredBefore is set if the filter could match events of expired archives, which were written before this time.
+	// ArchivesExpiredBefore is set if the filter could match events of expired or forgotten archives, which were written before this time.
 	ArchivesExpiredBefore time.Time `json:"archives_expired_before,omitzero"`
 	// MissingPrivilege describes a privilege that the operation needs, and that the role of the preview lacks.
 	MissingPrivilege string `json:"missing_privilege,omitempty"`
