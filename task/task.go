@@ -81,6 +81,12 @@ type Config struct {
 	// Concurrency is how many tasks are done at once. Default: 1.
 	Concurrency int
 
+	// Prefetch is how many claims the worker can hold beyond Concurrency: tasks that wait for a slot, and
+	// tasks whose outcomes are not yet recorded. It keeps slots busy during claims, which speeds up short
+	// handlers. A crash then affects up to Concurrency plus Prefetch tasks, and uses an attempt of each.
+	// It skips types with a rate or GroupConcurrency, and cannot be combined with Every. Default: 0.
+	Prefetch int
+
 	// Every is the pause between the end of one task and the beginning of the next in its
 	// place, however many wait. Nothing shortens it. Default: none.
 	Every time.Duration
@@ -170,10 +176,13 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Tasks == nil || (cfg.Do == nil) == (len(cfg.Types) == 0) {
 		return nil, errors.New("task: Config requires Tasks and exactly one of Types and Do")
 	}
-	for _, n := range []float64{float64(cfg.Every), float64(cfg.MaxAttempts), float64(cfg.Grace), float64(cfg.Concurrency), float64(cfg.Timeout), float64(cfg.Poll), float64(cfg.Keep), cfg.Rate, cfg.SharedRate} {
+	for _, n := range []float64{float64(cfg.Every), float64(cfg.MaxAttempts), float64(cfg.Grace), float64(cfg.Concurrency), float64(cfg.Prefetch), float64(cfg.Timeout), float64(cfg.Poll), float64(cfg.Keep), cfg.Rate, cfg.SharedRate} {
 		if n < 0 || math.IsNaN(n) {
 			return nil, errors.New("task: numbers and durations in Config must not be negative")
 		}
+	}
+	if cfg.Prefetch > 0 && cfg.Every > 0 {
+		return nil, errors.New("task: Config.Prefetch cannot be combined with Every")
 	}
 	if err := cfg.Backoff.validate(cfg.Tasks); err != nil {
 		return nil, err

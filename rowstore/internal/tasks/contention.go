@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -27,19 +26,29 @@ func (missingRateError) Error() string { return "the row for a limit does not ex
 
 func (e missingRateError) create(t *state.Tx) error { return state.LockRate(t, e.source, e.name) }
 
-// tryLockRate locks a row of {rates}, or returns errContended or a missingRateError.
-func tryLockRate(t *state.Tx, source, name string) error {
-	if t.Kind() == outrider.SQLite { // it has one writer
-		return state.LockRate(t, source, name)
-	}
-	const query = `select 1 from {rates} where source = ? and name = ?`
-	err := t.Row([]any{new(int)}, query+t.SkipLocked(), source, name)
-	if !errors.Is(err, sql.ErrNoRows) {
+// rateLock is an attempt to lock a row of {rates} without waiting.
+type rateLock struct {
+	source, name string
+	locked       bool
+	next, now    int64 // the row's time and the database's, if it is locked
+}
+
+// queue sends the attempt with the next round trip.
+func (l *rateLock) queue(t *state.Tx) error {
+	return t.Queue(func(r *sql.Rows) error {
+		l.locked = true
+		return r.Scan(&l.next, &l.now)
+	}, `select next_at, `+t.Now()+` from {rates} where source = ? and name = ?`+t.SkipLocked(), l.source, l.name)
+}
+
+// check follows queue. It returns nil if the row is locked, and otherwise errContended or a missingRateError.
+func (l *rateLock) check(t *state.Tx) error {
+	if err := t.Flush(); err != nil || l.locked {
 		return err
 	}
-	switch err := t.Row([]any{new(int)}, query, source, name); {
+	switch err := t.Row([]any{new(int)}, `select 1 from {rates} where source = ? and name = ?`, l.source, l.name); {
 	case errors.Is(err, sql.ErrNoRows):
-		return missingRateError{source, name}
+		return missingRateError{l.source, l.name}
 	case err != nil:
 		return err
 	}

@@ -37,7 +37,11 @@ func (g groupSlots) read(t *state.Tx, taskType string, allowed filter) (s freeSl
 	o := g.o
 	s = freeSlots{taskType: taskType, limit: allowed.groupLimit, running: map[string]int{}}
 	if s.limit > 0 {
-		if err := tryLockRate(t, "groups of "+o.Source, taskType); err != nil {
+		lock := rateLock{source: "groups of " + o.Source, name: taskType}
+		if err := lock.queue(t); err != nil {
+			return s, err
+		}
+		if err := lock.check(t); err != nil {
 			return s, err
 		}
 		where, args := allowed.where(o.Mapping)

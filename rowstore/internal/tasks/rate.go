@@ -53,7 +53,11 @@ func (s sharedRate) next(t *state.Tx, rates []store.Rate) (slot, error) {
 // rates until the transaction ends.
 func (s sharedRate) reserve(t *state.Tx, rates []store.Rate) (slot, error) {
 	for _, r := range rates {
-		if err := tryLockRate(t, s.source, r.Name); err != nil {
+		lock := rateLock{source: s.source, name: r.Name}
+		if err := lock.queue(t); err != nil {
+			return slot{}, err
+		}
+		if err := lock.check(t); err != nil {
 			return slot{}, err
 		}
 	}

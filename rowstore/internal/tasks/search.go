@@ -1,0 +1,125 @@
+package tasks
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
+)
+
+// selection is the tasks that a search has locked.
+type selection struct {
+	keys    []mapping.SortKey
+	claims  []*claim    // their content, or nil unless the search has read it
+	expired bool        // keys is one task whose claim has expired
+	stored  storedClaim // that claim, once findSelected has read it
+	again   bool        // another search can find more at once
+}
+
+// prefetch reads the holds, together with what the search will probably need.
+func (c *claimer) prefetch(t *claimTx, p store.TakeParams, n int) error {
+	if c.readsHolds {
+		if err := c.o.Holds.Queue(t.Tx, &t.held); err != nil {
+			return err
+		}
+	}
+	switch allowed, ok := c.allowedTypes(t, p); {
+	case !ok, !t.Pipelined(), !c.isolation.none.Load():
+	case c.o.Steering.Detected():
+		c.fair.index.due(nil).prefetch(t, maxBatch)
+		c.fair.prefetch(t, allowed, n)
+	case c.takesTurns(allowed):
+		c.finder.expired(allowed).prefetch(t, 1)
+		c.types.prefetch(t, c.pending(), allowed, n, func(allowed filter, n int) { c.finder.prefetch(t, allowed, n) })
+	default:
+		c.finder.prefetch(t, allowed, n)
+	}
+	return t.receive()
+}
+
+// allowedTypes is typeFilter without the types that are held.
+func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams) (allowed filter, ok bool) {
+	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(t.held))
+	allowed, ok = typeFilter(c.o.Spec, p)
+	if allowed.recoversCanceled = p.RecoversCanceled; p.Batch != nil {
+		allowed.singly = p.Batch.Singly
+		allowed.noRecovery = p.Batch.NoRecovery
+	}
+	return allowed, ok && (p.Type == "" || t.held[p.Type] == 0)
+}
+
+// findSelected is find, except that it ends an expired claim instead of returning it if the attempt
+// must not be repeated. The row can then match as a pending one.
+func (c *claimer) findSelected(t *claimTx, allowed filter, n int) (found selection, err error) {
+	for {
+		if found, err = c.find(t, allowed, n); err != nil || !found.expired {
+			return found, err
+		}
+		unchanged, err := t.Expect(0, func() (err error) {
+			found.stored, err = c.recovery.endObsolete(t.Tx, found.keys[0], !allowed.recoversCanceled)
+			return err
+		})
+		switch {
+		case len(t.Rejected.Rows) > 0:
+			return selection{}, state.ErrRestart
+		case err != nil, unchanged:
+			return found, err
+		}
+		t.forget()
+	}
+}
+
+// find is search without the isolated tasks, and without those whose outcome the worker has yet to record.
+func (c *claimer) find(t *claimTx, allowed filter, n int) (found selection, err error) {
+	if c.isolation.none.Load() && !t.Rejected.Searching {
+		if found, err = c.search(t, allowed, n); err != nil || !found.expired {
+			return found, err
+		}
+	}
+	if allowed.isolated, err = c.isolation.list(t.Tx); err != nil {
+		return selection{}, err
+	}
+	allowed.unrecorded = t.unrecordedKeys()
+	t.forget() // a prefetched claim can be that of a success
+	return c.search(t, allowed, n)
+}
+
+func (c *claimer) search(t *claimTx, allowed filter, n int) (selection, error) {
+	ordered := func(allowed filter, n int) (found selection, err error) {
+		found.keys, found.expired, err = c.finder.next(t, allowed, n)
+		return found, err
+	}
+	if !c.takesTurns(allowed) {
+		n = allowed.limit(allowed.onlyType, n)
+	}
+	switch {
+	case c.o.Steering.Detected():
+		return c.fair.next(t, allowed, n)
+	case !c.takesTurns(allowed):
+		return ordered(allowed, n)
+	}
+	if expired, err := c.finder.expired(allowed).first(t, 1); err != nil || len(expired) > 0 {
+		return selection{keys: keysOfRows(expired), expired: true}, err
+	}
+	return c.types.lock(t, c.pending(), allowed, n, ordered)
+}
+
+func (c *claimer) takesTurns(allowed filter) bool { return c.o.NativeTasks && allowed.onlyType == "" }
+
+// pending is the argument of typeTurns for a table without the index of ready tasks.
+func (c *claimer) pending() string { return c.o.ByStatus + ` where ` + c.o.Where.Pending }
+
+// stillAllowed returns those of some tasks that can be claimed. One may have been selected only
+// because SQL failed on it before the application corrected it.
+func (c *claimer) stillAllowed(t *state.Tx, claims []*claim, allowed filter) ([]*claim, error) {
+	m := c.o.Mapping
+	where, args := allowed.where(m)
+	if len(claims) == 0 || !mapping.IsExpression(m.Type) || where == `` {
+		return claims, nil
+	}
+	in, ids := m.Keys.In(keysOf(claims))
+	keys, err := m.Keys.Select(t, m.ByID+` where `+in+where, append(ids, args...)...)
+	return slices.DeleteFunc(claims, func(c *claim) bool { return !slices.Contains(keys, c.row.Key) }), err
+}
