@@ -13,9 +13,9 @@ import (
 // called from any goroutine, and by any number of processes.
 //
 // It promises no order of starts. A table with priorities prefers the higher ones within a type,
-// and lets groups take turns, as types do if the caller names none. Otherwise a table prefers
-// tasks that have never been attempted, and then those that have been due longest, unless its
-// mapping has a claim order. docs/internals/tasks.md has the invariants.
+// and lets groups take turns, as types do if the caller names none. Otherwise outbox_tasks prefers
+// the tasks that have been due longest. An adopted table puts those first that have never been
+// attempted, unless its mapping has a claim order. docs/internals/tasks.md has the invariants.
 type Tasks interface {
 	// Take hands out the next task that is due. nil: there is none, or it is not its turn
 	// for so long. A try whose worker dies counts like any other.
@@ -107,9 +107,13 @@ type TakeParams struct {
 	GroupLimit int
 
 	// YieldTo has the types with a higher priority that share the first of Rates, and that the caller
-	// could start now. Their Rates omit that one. If a task of theirs waits only for it, Take
-	// claims nothing, and returns a short wait. A store may ignore it.
+	// could start now. Their Rates omit that one. Take reserves no start that a task of theirs could
+	// use, and returns a short wait if that leaves none. A store may ignore it.
 	YieldTo []TakeParams
+
+	// Admit, if set, is called for the tasks that a claim has found, in order, before they are claimed. The claim ends
+	// before the first task for which it returns false. A store that is no TaskExchanger may ignore it.
+	Admit func(index int, t *Task) bool
 
 	// RecoversCanceled reports that the caller can ask a handler that it has not started to stop. A task
 	// whose claim has expired after a request to cancel is then returned, instead of being discarded.
@@ -130,7 +134,7 @@ type TaskBatcher interface {
 // TaskBatch has the tasks that one call of Take has claimed, and that the following calls return.
 // The caller must End those that remain as Pending.
 type TaskBatch struct {
-	// Size is the number of tasks that the caller can start now.
+	// Size is the most tasks that the caller can accept. Under TakeParams.Rates, each has its own Task.Start.
 	Size int
 	// Singly, if set, reports whether only one task of a type may be claimed, because its handler
 	// has an outage. The empty name stands for any type.

@@ -23,6 +23,9 @@ func (w *Worker) setPaused(paused bool) {
 	case w.paused.Swap(paused) == paused:
 	case paused:
 		w.cfg.Logger.Info("worker paused")
+		if queue := w.waiting.Load(); queue != nil {
+			queue.review()
+		}
 	default:
 		w.cfg.Logger.Info("worker resumed")
 		w.Wake()

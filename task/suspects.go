@@ -3,6 +3,8 @@ package task
 import (
 	"context"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 )
 
 // suspect reports whether the task has been involved in a crash, of its worker or of its endpoint.
-func (j *job) suspect() bool { return j.Again || j.LostConnection || j.BadGateway }
+func suspect(t *store.Task) bool { return t.Again || t.LostConnection || t.BadGateway }
 
 // runsAlone reports whether a crash during this attempt would be blamed on the task. Another task may have
 // caused the earlier crashes, and must not make this one fail.
@@ -45,7 +47,7 @@ type soloStart struct {
 
 // admit decides whether a claimed task is deferred, runs alone, or runs normally.
 func (s *suspects) admit(j *job) {
-	if !j.suspect() {
+	if !suspect(j.Task) {
 		return
 	}
 	// Only its expired claim shows that a task is a suspect after a worker's crash, so that task is not deferred

@@ -139,10 +139,13 @@ type kind struct {
 	Type
 	name   string
 	rates  []store.Rate
+	pacers []*pacer
 	busy   int       // how many of it are being done
 	later  time.Time // before when it is of no use to ask for one
 	idleAt time.Time // when its last claim found nothing; zero if it found a task
 	away   bool      // the store has given an error
+
+	lookahead lookahead
 
 	timedOut       error    // the cause with which Timeout ends a context
 	defaultTimeout bool     // neither the type nor Config has set Timeout
@@ -156,8 +159,9 @@ type Worker struct {
 	wake  chan struct{}
 
 	paused          atomic.Bool
-	refusals        refusal.Tracker // by task type
-	throttledGroups refusal.Tracker // by groupOf
+	waiting         atomic.Pointer[startQueue] // of the latest call of Run
+	refusals        refusal.Tracker            // by task type
+	throttledGroups refusal.Tracker            // by groupOf
 
 	running atomic.Int64 // see publishSlots
 	rate    deadline     // of Config.Rate

@@ -62,6 +62,20 @@ func (s *scheduler) publishSlots() {
 	}
 }
 
+// publishRates records the rates that delay a waiting task of a kind.
+func (s *scheduler) publishRates(k *kind) {
+	for _, p := range k.pacers {
+		s.reachedRate(k, p).delayedUntil(time.Now().Add(s.queue.backlog(p, k).needed - p.every))
+	}
+}
+
+func (s *scheduler) reachedRate(k *kind, p *pacer) *deadline {
+	if p.shared {
+		return &k.reached.sharedRate
+	}
+	return &s.rate
+}
+
 // Waits returns the limits that the worker has reached. For each type, the limit of a group comes
 // first. It can be called while Run is running.
 func (w *Worker) Waits() (waits []Wait) {

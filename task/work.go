@@ -87,32 +87,23 @@ func Result(ctx context.Context, text string) error {
 	return nil
 }
 
-// work does a task, and notes what became of it, unless exchange has recorded its success. It sets j.unstarted.
-func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) bool) {
+// work runs or releases a task, and passes its outcome to ended. It records the outcome unless ended has. It sets j.unstarted and j.took.
+func (w *Worker) work(ctx context.Context, j *job, ended func(store.Outcome) (recorded bool)) {
 	t := j.Task
 	h := &hand{worker: w, tasks: w.cfg.Tasks, Task: t, until: t.Until}
 	defer w.active.remove(t)
-	if j.deferred {
-		j.unstarted = true
-		w.end(ctx, h, store.Outcome{State: store.Waiting, Attempts: t.Attempts - 1, Due: suspectDelay, Unstarted: true})
-		return
-	}
-	if j.solo != nil {
+	if j.solo != nil && !j.unwanted {
 		w.awaitSolo(ctx, j)
 	}
-	if j.unwanted || !pause(ctx, time.Until(t.Start)) || w.paused.Load() || w.refusals.Throttled(t.Type) > 0 {
-		j.unstarted = true
-		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1, Unstarted: true})
+	if o, released := w.releaseOf(ctx, j); released {
+		j.unstarted = o.Unstarted
+		ended(o)
+		w.end(ctx, h, o)
 		return
 	}
 	began := time.Now()
-	if !h.until.IsZero() && !began.Before(h.until) { // another worker may have claimed it
-		w.cfg.Logger.Warn("task released because its claim expired before the handler could start", "id", t.ID, "row", t.Row)
-		w.end(ctx, h, store.Outcome{State: store.Pending, Attempts: t.Attempts - 1})
-		return
-	}
 	o, responded := w.try(ctx, h, j)
-	j.unstarted = o.Unstarted
+	j.unstarted, j.took = o.Unstarted, max(1, time.Since(began))
 	succeeded := o.State == store.Published || h.completed
 	if snoozed := o.Deferred && o.Class == ""; succeeded || snoozed {
 		w.refusals.Accepted(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: succeeded}, t.Deferred)
@@ -124,7 +115,7 @@ func (w *Worker) work(ctx context.Context, j *job, exchange func(store.Outcome) 
 	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
 		o.Hold = w.refusals.Share(t.Type)
 	}
-	if recorded := o.State == store.Published && exchange(o); !recorded && !w.end(ctx, h, o) {
+	if !ended(o) && !w.end(ctx, h, o) {
 		return
 	}
 	if h.completed {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// claims decides whether a worker may claim a task, given its pause and the state of its endpoint.
+// claims decides whether a worker may claim a task, given the state of its endpoint, and passes its pause to the scheduler.
 // The scheduler calls Take from one goroutine.
 type claims struct {
 	*rowstore.Tasks
@@ -25,6 +26,9 @@ type claims struct {
 
 	paused  atomic.Bool
 	failing atomic.Pointer[fault]
+
+	pausing    sync.Mutex
+	applyPause func(paused bool) // nil until the scheduler runs
 }
 
 // Take implements store.Tasks.
@@ -36,9 +40,6 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 			c.failing.Store(c.failing.Load().updated(err))
 		}
 	}()
-	if c.paused.Load() {
-		return nil, 0, nil
-	}
 	if wait = c.breaker.wait(ctx); wait > 0 {
 		return nil, wait, nil
 	}
@@ -47,6 +48,12 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 		p.Rates[0].Name = c.rateName
 	}
 	p.RecoversCanceled = c.signalsCancel
+	if admit := p.Admit; admit != nil {
+		p.Admit = func(index int, t *store.Task) bool {
+			t.BadGateway = c.gateway.suspects(t.ID)
+			return admit(index, t)
+		}
+	}
 	t, wait, err = c.Tasks.Take(ctx, p)
 	if t != nil {
 		t.BadGateway = c.gateway.suspects(t.ID)
@@ -69,6 +76,18 @@ func (c *claims) AcceptsBatch(store.Tasks) bool { return true }
 func (c *claims) AcceptsSuccesses(store.Tasks) bool { return true }
 
 // FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
-func (c *claims) FollowPause(context.Context, *slog.Logger, func(bool)) (stop func()) {
+func (c *claims) FollowPause(_ context.Context, _ *slog.Logger, apply func(bool)) (stop func()) {
+	c.pausing.Lock()
+	defer c.pausing.Unlock()
+	c.applyPause = apply
+	apply(c.paused.Load())
 	return func() {}
+}
+
+func (c *claims) setPaused(paused bool) {
+	c.pausing.Lock()
+	defer c.pausing.Unlock()
+	if c.paused.Store(paused); c.applyPause != nil {
+		c.applyPause(paused)
+	}
 }

@@ -114,7 +114,7 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 func (p *Pool) SetPaused(names []string) {
 	all := slices.Contains(names, p.queue) && !slices.ContainsFunc(p.workers, func(w *worker) bool { return w.Name == p.queue })
 	for _, w := range p.workers {
-		w.setPaused(all || slices.Contains(names, w.Name))
+		w.claims.setPaused(all || slices.Contains(names, w.Name))
 	}
 }
 
@@ -144,7 +144,7 @@ func (p *Pool) Health() relay.Health {
 		if f := w.outage(); f != nil {
 			d.Circuit, d.Down, d.Error = relay.CircuitOpen.String(), time.Since(f.since), "worker "+w.Name+": "+f.err.Error()
 		}
-		if f := w.claims.failing.Load(); f != nil {
+		if f := w.claims.failing.Load(); f != nil && !w.claims.paused.Load() {
 			h.StoreError, h.StoreHint, h.StoreFailing = f.err.Error(), outrider.Hint(f.err), time.Since(f.since)
 			h.Stuck = h.Stuck || h.StoreFailing > unreadyAfter
 		}

@@ -68,17 +68,6 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	return w, err
 }
 
-func (w *worker) setPaused(paused bool) {
-	switch {
-	case w.claims.paused.Swap(paused) == paused:
-	case paused:
-		w.log.Info("worker paused")
-	default:
-		w.log.Info("worker resumed")
-		w.scheduler.Wake()
-	}
-}
-
 // handle implements task.Handler.
 func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	if t.Canceled {

@@ -23,7 +23,7 @@ type claimer struct {
 	recovery   recovery
 	recorder   *recorder
 	attempts   attemptLog
-	rate       sharedRate
+	rates      *sharedRates
 	isolation  *isolation
 	owners     ownership
 	contents   contentGuard
@@ -33,7 +33,7 @@ type claimer struct {
 	contention contention
 }
 
-// Take implements store.Tasks. Under a rate, tasks start at different times, so it claims one.
+// Take implements store.Tasks.
 func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
 	if p.Batch == nil {
 		p.Batch = &store.TaskBatch{}
@@ -41,9 +41,6 @@ func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, ti
 	batch := p.Batch
 	if len(batch.Claimed) == 0 {
 		n := min(max(batch.Size, 1), maxBatch)
-		if len(p.Rates) > 0 {
-			n = 1
-		}
 		claimed, wait, err := c.claim(ctx, p, n)
 		if errors.Is(err, errContended) {
 			wait, err = c.contention.delay(p.Type), nil
@@ -79,11 +76,15 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		var tasks []*store.Task
 		var wait time.Duration
 		var isolated, contended bool
+		var rates *rateClaim
 		successes := exchange{recorder: c.recorder, successes: p.Batch.Successes}
-		err := c.isolation.write(ctx, func(tx *state.Tx) error {
+		err := c.isolation.write(ctx, func(tx *state.Tx) (err error) {
 			tasks, wait, contended = nil, 0, false
 			t := &claimTx{Tx: tx, unrecorded: p.Batch.Unrecorded, prefetched: map[string]any{}}
 			if err := successes.lock(tx); err != nil {
+				return err
+			}
+			if rates, err = c.rates.lock(tx, p); err != nil {
 				return err
 			}
 			if err := c.prefetch(t, p, n); err != nil {
@@ -94,7 +95,7 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 			if isolated = c.isolation.classifyRejected(tx); isolated || err != nil || free <= 0 {
 				return err
 			}
-			tasks, wait, err = c.claimNext(t, p, free)
+			tasks, wait, err = c.claimNext(t, p, rates, free)
 			if contended = errors.Is(err, errContended); contended {
 				return nil // the search may have promoted tasks of other types
 			}
@@ -110,6 +111,7 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 			c.o.Steering.Forget()
 			return nil, 0, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
 		}
+		rates.committed()
 		if contended {
 			return nil, 0, errContended
 		}
@@ -139,33 +141,32 @@ func (c *claimer) dropSkipped(ctx context.Context, tasks []*store.Task, wait tim
 	return kept, time.Millisecond, c.isolation.isolateSkipped(ctx, skipped)
 }
 
-func (c *claimer) claimNext(t *claimTx, p store.TakeParams, n int) (tasks []*store.Task, wait time.Duration, err error) {
+// claimNext claims up to n tasks: as many as the rates allow, the search finds, and the worker admits.
+func (c *claimer) claimNext(t *claimTx, p store.TakeParams, rates *rateClaim, n int) (tasks []*store.Task, wait time.Duration, err error) {
 	began := time.Now()
 	allowed, ok := c.allowedTypes(t, p)
 	if !ok {
 		return nil, 0, nil
 	}
-	start, err := c.rate.next(t.Tx, p.Rates)
-	if err != nil || start.wait() > 0 {
-		return nil, start.wait(), err
+	starts, wait, err := rates.plan(t.Tx, n)
+	if err != nil || len(starts) == 0 {
+		return nil, wait, err
 	}
-	found, err := c.findSelected(t, allowed, n)
+	found, err := c.findSelected(t, allowed, len(starts))
 	if found.again {
 		wait = time.Millisecond
 	}
 	if err != nil || len(found.keys) == 0 {
 		return nil, wait, err
 	}
-	if err := c.yield(t, p.YieldTo); err != nil {
+	if starts, err = c.yield(t, p.YieldTo, starts[:len(found.keys)]); err != nil {
 		return nil, 0, err
-	}
-	if start, err = c.rate.reserve(t.Tx, p.Rates); err != nil || start.wait() > 0 { // other workers can have reserved the slot
-		return nil, start.wait(), err
 	}
 	claims, err := c.read(t, found)
 	if err == nil {
 		claims, err = c.stillAllowed(t.Tx, claims, allowed)
 	}
+	claims = admitted(claims[:min(len(claims), len(starts))], found, p.Admit)
 	if err == nil && found.expired && len(claims) > 0 {
 		err = c.recovery.resume(t.Tx, claims[0], found.stored)
 	}
@@ -173,18 +174,39 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, n int) (tasks []*sto
 		err = c.mark(t.Tx, claims, found, p.MaxAttempts)
 	}
 	if len(t.Rejected.Rows) > 0 {
-		return nil, 0, state.ErrRestart // also undoes the reservation
+		return nil, 0, state.ErrRestart
+	}
+	if err == nil {
+		err = rates.reserve(t.Tx, claims, starts)
 	}
 	if err == nil {
 		err = c.contents.afterClaim(t.Tx, claims)
 	}
-	for _, claimed := range claims {
+	for i, claimed := range claims {
 		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
-		claimed.reserved = reservation{p.Rates, start.micros}
-		tasks = append(tasks, &store.Task{Record: &claimed.row.Record, Group: claimed.group, Again: found.expired, Canceled: found.stored.canceled, Deferred: claimed.deferred,
-			LostConnection: claimed.lostConnection, MaxAttempts: claimed.row.MaxAttempts, Start: start.at, Until: began.Add(c.o.StuckAfter), Driver: claimed})
+		task := claimed.task(found)
+		task.Start, task.Until = rates.local(starts[i]), began.Add(c.o.StuckAfter)
+		tasks = append(tasks, task)
 	}
 	return tasks, wait, err
+}
+
+func (c *claim) task(found selection) *store.Task {
+	return &store.Task{Record: &c.row.Record, Group: c.group, Again: found.expired, Canceled: found.stored.canceled, Deferred: c.deferred,
+		LostConnection: c.lostConnection, MaxAttempts: c.row.MaxAttempts, Driver: c}
+}
+
+// admitted returns the tasks before the first that the worker refuses; see store.TakeParams.Admit.
+func admitted(claims []*claim, found selection, admit func(int, *store.Task) bool) []*claim {
+	for i := 0; admit != nil && i < len(claims); i++ {
+		candidate := claims[i].task(found)
+		candidate.Record = new(*candidate.Record)
+		candidate.Attempts++
+		if !admit(i, candidate) {
+			return claims[:i]
+		}
+	}
+	return claims
 }
 
 // mark writes claims to their rows. If the attempts column counts failures, an expired claim is one.

@@ -30,13 +30,14 @@ func (e missingRateError) create(t *state.Tx) error { return state.LockRate(t, e
 type rateLock struct {
 	source, name string
 	locked       bool
-	next, now    int64 // the row's time and the database's, if it is locked
+	next, now    int64     // the row's time and the database's, if it is locked
+	readAt       time.Time // now, by the clock of this process
 }
 
 // queue sends the attempt with the next round trip.
 func (l *rateLock) queue(t *state.Tx) error {
 	return t.Queue(func(r *sql.Rows) error {
-		l.locked = true
+		l.locked, l.readAt = true, time.Now()
 		return r.Scan(&l.next, &l.now)
 	}, `select next_at, `+t.Now()+` from {rates} where source = ? and name = ?`+t.SkipLocked(), l.source, l.name)
 }

@@ -86,7 +86,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	outcomes.batches.run = outcomes.settle
 	outcomes.singles.run, outcomes.singles.limit = outcomes.settle, 1
 	return &Queue{
-		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, sharedRate{o.Source}, isolated, owners, contents, reuse,
+		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, &sharedRates{o: o}, isolated, owners, contents, reuse,
 			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
 		renewer:       newRenewer(o, owners),
 		recorder:      outcomes,

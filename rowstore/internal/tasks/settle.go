@@ -54,7 +54,7 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	}
 	err = c.retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToEnd(ctx, c, outcome, wait) })
 	if err == nil && outcome.Unstarted {
-		c.reserved.release(ctx, r.o)
+		c.reserved.release(ctx)
 	}
 	endedBefore := c.ambiguous.Load() || c.abandoned.Load() && c.settled.Load()
 	if err == nil || errors.Is(err, store.ErrFenced) && endedBefore {

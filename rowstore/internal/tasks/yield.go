@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -10,30 +11,38 @@ import (
 // maxContendedYield is how long a lock on the groups of a type can delay lower types. Its holder can be frozen.
 const maxContendedYield = time.Second
 
-// yield returns errContended if a task of a higher type waits only for the rate that a claim is about to
-// reserve. The order of a worker's claims cannot ensure that: the rate can become free between two of them.
-func (c *claimer) yield(t *claimTx, higher []store.TakeParams) error {
+// yield removes from a claim's starts those that a waiting task of a higher type could use. It returns errContended if
+// none remains. The order of a worker's claims cannot ensure that: the rate can become free between two of them.
+func (c *claimer) yield(t *claimTx, higher []store.TakeParams, starts []int64) ([]int64, error) {
 	for _, p := range higher {
-		switch waiting, err := c.couldClaim(t, p); {
+		switch usable, err := c.firstUsable(t, p, starts); {
 		case errors.Is(err, errContended) && c.contention.age(p.Type) > maxContendedYield:
 		case err != nil:
-			return err
-		case waiting:
-			return errContended
+			return nil, err
+		case usable == 0:
+			return nil, errContended
+		default:
+			starts = starts[:usable]
 		}
 	}
-	return nil
+	return starts, nil
 }
 
-func (c *claimer) couldClaim(t *claimTx, p store.TakeParams) (bool, error) {
+// firstUsable returns the index of the first start that a task of another type could use, or len(starts).
+func (c *claimer) firstUsable(t *claimTx, p store.TakeParams, starts []int64) (int, error) {
 	allowed, ok := c.allowedTypes(t, p)
 	if !ok {
-		return false, nil
+		return len(starts), nil
 	}
-	if start, err := c.rate.next(t.Tx, p.Rates); err != nil || start.wait() > 0 {
-		return false, err
+	earliest, err := c.rates.next(t.Tx, p.Rates)
+	first, _ := slices.BinarySearch(starts, earliest)
+	if err != nil || first == len(starts) {
+		return first, err
 	}
 	allowed.keepsTurn = true
 	found, err := c.find(t, allowed, 1)
-	return len(found.keys) > 0, err
+	if len(found.keys) == 0 {
+		first = len(starts)
+	}
+	return first, err
 }

@@ -1,0 +1,249 @@
+package task
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// Under a rate, a claim takes the tasks for one claim window, when those that wait need less than that.
+	minClaimWindow, maxClaimWindow = 200 * time.Millisecond, 500 * time.Millisecond
+	// claimAhead is how long before their starts a store lets tasks be claimed.
+	claimAhead = time.Second
+	// maxJitter varies the waits for a shared rate, so that it is not always the same worker that asks first.
+	maxJitter = 100 * time.Millisecond
+)
+
+// round asks the kinds for tasks in their order, until a claim finds some.
+type round struct {
+	*scheduler
+	held   map[string]time.Duration // see refusal.Tracker.Held
+	jitter time.Duration            // the same for all kinds, so that they keep their order
+	wait   time.Duration            // until the next round, if this one finds nothing
+}
+
+// claim returns the tasks of one claim, or when to try again.
+func (s *scheduler) claim(ctx context.Context) ([]*job, time.Duration) {
+	s.polls.beginRound()
+	r := round{scheduler: s, held: s.refusals.Held(), jitter: rand.N(maxJitter), wait: s.polls.interval} //nolint:gosec // it needs no secrecy
+	for _, d := range r.held {
+		r.retryIn(d)
+	}
+	for i := range s.kinds {
+		size, ends := r.size(i)
+		if ends || ctx.Err() != nil {
+			break
+		}
+		if size == 0 {
+			continue
+		}
+		if jobs, ends := r.ask(ctx, i, size); ends {
+			return jobs, 0
+		}
+	}
+	return nil, r.wait
+}
+
+func (r *round) retryIn(d time.Duration) { r.wait = min(r.wait, d) }
+
+// size returns how many tasks to claim of the kind at index i, and whether the round ends with it instead.
+func (r *round) size(i int) (size int, ends bool) {
+	k := r.kinds[i]
+	ahead := r.ahead(k)
+	if size = r.room(k, ahead); size == 0 {
+		return 0, false
+	}
+	if d := time.Until(k.later); d > 0 {
+		r.retryIn(d)
+		return 0, false
+	}
+	limit := r.cfg.Concurrency + ahead
+	if r.busy >= limit { // other kinds must not keep claiming ahead, or this one would never get a slot
+		idle := maxIdle - time.Since(k.idleAt)
+		if !k.idleAt.IsZero() && idle > 0 {
+			r.retryIn(idle)
+			return 0, false
+		}
+		return 0, true
+	}
+	if r.givesWay(k) {
+		r.retryIn(0)
+		return 0, false
+	}
+	if !r.batching {
+		return 1, false
+	}
+	sharing := 1 // each kind of the same priority whose turn follows is left a share of the slots
+	for i+sharing < len(r.kinds) && r.kinds[i+sharing].Priority == k.Priority {
+		sharing++
+	}
+	return min(size, limit-r.busy, max(1, limit/sharing)), false
+}
+
+// room returns how many tasks the hold, the concurrency and the rates of a kind allow to be claimed.
+func (r *round) room(k *kind, ahead int) int {
+	n := k.Concurrency + ahead - k.busy
+	if n <= 0 || k.name != "" && r.held[k.name] > 0 {
+		return 0
+	}
+	window := r.claimWindow()
+	for _, p := range k.pacers {
+		b := r.queue.backlog(p, k)
+		if excess := b.needed - r.lead(p, b, window); excess >= 0 {
+			r.reachedRate(k, p).delayedUntil(time.Now().Add(b.needed))
+			r.retryIn(max(b.first, excess, time.Millisecond))
+			return 0
+		}
+		n = min(n, max(1, int(window/max(1, p.every))))
+	}
+	return n
+}
+
+// lead returns how short a pacer's backlog must be for a claim.
+func (s *scheduler) lead(p *pacer, b backlog, window time.Duration) time.Duration {
+	switch {
+	case !p.ofType && b.tasks == 0: // no other task can use the slot meanwhile
+		return claimAhead
+	case p.ofType && s.cfg.SharedRate > 0: // the other types would otherwise reserve the starts that this one needs
+		return 2 * window
+	}
+	return window
+}
+
+// claimWindow is long enough for the next claim to end before the waiting tasks have started.
+func (s *scheduler) claimWindow() time.Duration {
+	return min(max(minClaimWindow, 4*s.claimTook), maxClaimWindow)
+}
+
+// ask claims tasks of the kind at index i, and reports whether that ends the round.
+func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
+	k := r.kinds[i]
+	r.batch.Size = size
+	r.batch.NoRecovery = r.suspects.exclusive()
+	r.batch.Forecast = r.polls.forecastFor(k)
+	p, admission := r.params(k), admission{kind: k}
+	if k.lookahead.allowed {
+		admission.freeSlots, p.Admit = r.queue.freeSlots(k), admission.admit
+	}
+	first, wait, err := r.take(p) //nolint:contextcheck // see scheduler.claiming
+	r.logAvailability(ctx, k, err)
+	recorded := r.answerOffers()
+	if admission.needsSlot {
+		k.lookahead.suspended = time.Now().Add(maxSlotWait)
+	}
+	switch {
+	case err != nil: // it may concern only this type
+		r.postpone(k, r.cfg.Poll)
+	case first != nil:
+		k.idleAt = time.Time{}
+		r.endTurn(i)
+		return r.collect(k, first, p), true //nolint:contextcheck // see scheduler.claiming
+	case admission.needsSlot:
+		k.idleAt = time.Time{}
+		return nil, true
+	case wait > 0 && len(k.rates) > 0:
+		k.reached.sharedRate.delayedUntil(time.Now().Add(wait))
+		r.postpone(k, r.varied(wait))
+	case wait > 0:
+		r.postpone(k, wait)
+	case recorded:
+		k.idleAt = time.Now()
+		r.retryIn(r.polls.foundNothing(k))
+	}
+	return nil, !recorded // fewer slots are free than were assumed
+}
+
+func (r *round) postpone(k *kind, d time.Duration) {
+	k.later = time.Now().Add(d)
+	r.retryIn(d)
+}
+
+// varied adds the jitter to a long wait. Other stores may not reserve starts ahead, so their waits are exact.
+func (r *round) varied(wait time.Duration) time.Duration {
+	if !r.batching || wait <= maxJitter {
+		return wait
+	}
+	return wait + r.jitter
+}
+
+func (r *round) params(k *kind) store.TakeParams {
+	p := store.TakeParams{Type: k.name, Rates: k.rates, Batch: &r.batch, GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts}
+	if len(r.held) > 0 {
+		p.Except = slices.Sorted(maps.Keys(r.held))
+	}
+	for _, higher := range r.kinds {
+		if r.cfg.SharedRate > 0 && higher.Priority > k.Priority && !higher.away && r.room(higher, 0) > 0 {
+			p.YieldTo = append(p.YieldTo, store.TakeParams{Type: higher.name, Rates: higher.rates[1:], GroupLimit: higher.GroupConcurrency})
+		}
+	}
+	return p
+}
+
+func (s *scheduler) take(p store.TakeParams) (*store.Task, time.Duration, error) {
+	ctx, cancel := context.WithTimeout(s.claiming, storeTimeout)
+	defer cancel()
+	began := time.Now()
+	t, wait, err := s.cfg.Tasks.Take(ctx, p)
+	if s.batch.Forecast == nil || len(s.batch.Successes) > 0 { // otherwise there may have been no claim
+		s.claimTook = time.Since(began)
+	}
+	return t, wait, err
+}
+
+// collect returns all tasks of the claim whose first task is t. Those that Take withholds are unwanted.
+func (r *round) collect(k *kind, t *store.Task, p store.TakeParams) (jobs []*job) {
+	for t != nil {
+		jobs, t = append(jobs, newJob(t, k)), nil
+		if len(r.batch.Claimed) > 0 {
+			t, _, _ = r.cfg.Tasks.Take(r.claiming, p) // it needs no database, and the next claim reports an error
+		}
+	}
+	jobs[0].probe = r.refusals.Paced(jobs[0].Task.Type)
+	r.refusals.Claimed(jobs[0].Task.Type)
+	if last := jobs[len(jobs)-1].Start; len(k.rates) > 0 {
+		k.reached.sharedRate.delayedUntil(last)
+		if r.batching { // the store would allow only a few further starts
+			k.later = last.Add(minClaimWindow + r.jitter - claimAhead)
+		}
+	}
+	for _, t := range r.batch.Claimed {
+		withheld := newJob(t, k)
+		withheld.unwanted = true
+		jobs = append(jobs, withheld)
+	}
+	r.batch.Claimed = nil
+	return jobs
+}
+
+func newJob(t *store.Task, k *kind) *job {
+	now := time.Now()
+	t.MaxAttempts = cmp.Or(t.MaxAttempts, k.MaxAttempts)
+	t.Start = later(t.Start, now)
+	return &job{Task: t, kind: k, claimed: now}
+}
+
+// endTurn moves the kind at index i behind the others of its priority.
+func (s *scheduler) endTurn(i int) {
+	for ; i+1 < len(s.kinds) && s.kinds[i+1].Priority == s.kinds[i].Priority; i++ {
+		s.kinds[i], s.kinds[i+1] = s.kinds[i+1], s.kinds[i]
+	}
+}
+
+// logAvailability logs when the claims of a kind begin to fail, and when they succeed again.
+func (s *scheduler) logAvailability(ctx context.Context, k *kind, err error) {
+	switch {
+	case ctx.Err() != nil:
+		return
+	case err != nil && !k.away:
+		s.cfg.Logger.Warn("cannot claim tasks; retrying", "type", k.name, "error", err)
+	case err == nil && k.away:
+		s.cfg.Logger.Info("task claiming resumed", "type", k.name)
+	}
+	k.away = err != nil
+}
