@@ -117,7 +117,7 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	case crowded && l.waits[l.waitIn(w.Worker, first.Type)].Priority > w.Priority, !crowded && !stalled && first.Task.Priority > e.Task.Priority:
 		f.Message += ", behind higher priorities" + ofType(first.Type)
 	case crowded:
-		f.Message += fmt.Sprintf("; type %s holds %d of %d slots", first.Type, sameType, len(holders))
+		f.Message += fmt.Sprintf("; type %s has %d of %d running tasks", first.Type, sameType, len(holders))
 	case stalled:
 		f.Message += fmt.Sprintf("; task %s has held a slot for %v", first.Row, l.now.Sub(start(first)).Truncate(time.Second))
 		if cancelable(first) {

@@ -81,7 +81,7 @@ func TestTypeThatHoldsAllSlotsIsNamedWithoutAnSLA(t *testing.T) {
 		f.sample("outbox_tasks", `"tracks_waits":true,"destinations":{"tasks":{"waits":[`+full+`"export"},`+full+`"mail"}]}}`)
 
 		limit := f.reason(b.service, "limit-reached")
-		equal(f, "the message", limit.Message, "1 task of type mail waits on concurrency: 2 per process; type export holds 2 of 2 slots")
+		equal(f, "the message", limit.Message, "1 task of type mail waits on concurrency: 2 per process; type export has 2 of 2 running tasks")
 		equal(f, "the fix", limit.Fix, "limit the concurrency of type export, raise that of worker app, or add workers: outrider list --state running")
 	})
 }

@@ -28,6 +28,7 @@ type TaskLimits struct {
 	WorkerRate        float64 // across all processes
 	InstanceRate      float64 // in each process
 	Every             time.Duration
+	Prefetch          int // in each process
 }
 
 // Workers lists the workers that have reported in the last few minutes, by name. Without the ops

@@ -100,6 +100,10 @@ type Worker struct {
 	// Concurrency is the number of tasks that this process runs at once. Default: 1.
 	Concurrency int
 
+	// Prefetch is the number of claims that this process can hold beyond Concurrency. A crash also
+	// uses an attempt of each; see task.Config. It cannot be combined with Every. Default: 0.
+	Prefetch int
+
 	// Every is a fixed delay after each task, in each concurrency slot. Default: none.
 	Every time.Duration
 
@@ -207,7 +211,7 @@ func (c Config) access() *access.Config {
 func (c Config) worker() (*config.Worker, error) {
 	limits := c.Worker
 	w := &config.Worker{
-		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Every: limits.Every,
+		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Prefetch: limits.Prefetch, Every: limits.Every,
 		InstanceRate: config.Rate(limits.Rate), Rate: config.Rate(limits.SharedRate), Timeout: limits.Timeout,
 		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll,
 	}

@@ -298,6 +298,7 @@ func TestInvalidConfigurationCreatesNothing(t *testing.T) {
 		"Do is nil":                    {Tasks: map[string]task.Type{"Mail": {}}},
 		"the only entry":               {Tasks: map[string]task.Type{"Mail": {Do: ignoreTask}, service.AnyTask: {Do: ignoreTask}}},
 		"workers[0].concurrency":       {Tasks: anyTasks, Worker: service.Worker{Concurrency: -1}},
+		"workers[0].prefetch":          {Tasks: anyTasks, Worker: service.Worker{Prefetch: 1, Every: time.Second}},
 		"workers[0].instance_rate":     {Tasks: anyTasks, Worker: service.Worker{Rate: -1}},
 		"at least 1s":                  {Tasks: anyTasks, Retention: 7},
 		"InboxRetention is":            {InboxRetention: 7},

@@ -13,7 +13,7 @@ func (w *Worker) withSettings(ctx context.Context) context.Context {
 	for _, k := range w.kinds {
 		settings = append(settings, pauses.Settings{Type: k.name, Timeout: "Timeout: " + k.Timeout.String()})
 		limits = append(limits, pauses.Limits{Type: k.name, Concurrency: min(k.Concurrency, w.cfg.Concurrency), GroupConcurrency: k.GroupConcurrency, Rate: k.SharedRate,
-			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every})
+			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every, Prefetch: w.cfg.Prefetch})
 	}
 	return pauses.WithSettings(pauses.WithLimits(ctx, limits), settings)
 }

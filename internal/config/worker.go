@@ -37,6 +37,11 @@ type Worker struct {
 	// Maximum number of tasks that each instance runs at once.
 	Concurrency int `yaml:"concurrency" default:"1" min:"1" max:"10000"`
 
+	// Number of claims that each instance can hold beyond `concurrency`, which speeds up short tasks. **A crash
+	// also uses an attempt of each.** It has no effect on types with `rate` or `group_concurrency`, or if the
+	// worker has `rate` or `instance_rate`. It cannot be combined with `every`.
+	Prefetch int `yaml:"prefetch" default:"0" min:"0" max:"10000"`
+
 	// Fixed delay between the end of a task and the start of the next, in each concurrency slot.
 	// A backlog does not shorten it.
 	Every time.Duration `yaml:"every" means:"no delay" max:"24h"`

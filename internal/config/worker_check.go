@@ -37,6 +37,9 @@ func (k *checker) workers(names map[string]bool) {
 		target.HTTP.check(k, path+".http", &target)
 		k.statusCodes(path+".http.success", w.HTTP.Success, 200, 299)
 		k.statusCodes(path+".http.unavailable", w.HTTP.Unavailable, 300, 599)
+		if w.Prefetch > 0 && w.Every > 0 && k.sound(path+".prefetch", path+".every") {
+			k.bad(path+".prefetch", "cannot be combined with every, which leaves each slot idle after a task; remove one of them")
+		}
 		if w.Backoff != nil && k.sound(path+".retry_delay") {
 			k.delays(path+".backoff", w.FirstRetryDelay(), w.Backoff.Cap)
 		}

@@ -32,11 +32,11 @@ func TestWorkerSelectsItsTable(t *testing.T) {
 }
 
 func TestWorkerTypesAndRates(t *testing.T) {
-	c, err := parseWorker("", workerURL+", rate: 120/m, instance_rate: 0.5, types: [A, {name: B, rate: 3600 / hour}]", "")
+	c, err := parseWorker("", workerURL+", rate: 120/m, instance_rate: 0.5, prefetch: 3, types: [A, {name: B, rate: 3600 / hour}]", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := c.Workers[0]; w.Rate != 2 || w.InstanceRate != 0.5 || w.Types[0] != (TaskType{Name: "A"}) || w.Types[1] != (TaskType{Name: "B", Rate: 1}) {
+	if w := c.Workers[0]; w.Rate != 2 || w.InstanceRate != 0.5 || w.Prefetch != 3 || w.Types[0] != (TaskType{Name: "A"}) || w.Types[1] != (TaskType{Name: "B", Rate: 1}) {
 		t.Errorf("got %+v", w)
 	}
 }
@@ -50,6 +50,8 @@ func TestWorkerProblems(t *testing.T) {
 		{"", workerURL + ", rate: NaN", "", "expected a rate"},
 		{"", workerURL + ", rate: 0", "", "expected a rate"},
 		{"", workerURL + ", rate: 5/week", "", "expected a rate"},
+		{"", workerURL + ", prefetch: 1, every: 1s", "", "prefetch: cannot be combined with every"},
+		{"", workerURL + ", prefetch: 10001", "", "10000"},
 		{"", workerURL + ", http: {success: [500]}", "", "from 200 to 299"},
 		{"", workerURL + ", source: shoq", "", `did you mean "shop"`},
 		{"", workerURL + ", types: [{name: A, concurrency: 2}]", "", "must not exceed"},

@@ -43,7 +43,7 @@ func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 }
 
 func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
-	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: float64(e.Rate), InstanceRate: float64(e.InstanceRate), Every: e.Every}
+	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: float64(e.Rate), InstanceRate: float64(e.InstanceRate), Every: e.Every, Prefetch: e.Prefetch}
 	if len(e.Types) == 0 {
 		return []pauses.Limits{all}
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 func TestReportedLimits(t *testing.T) {
-	e := worker.Endpoint{Worker: config.Worker{Concurrency: 8, Rate: 50, InstanceRate: 10, Every: time.Second}}
-	all := pauses.Limits{Concurrency: 8, WorkerConcurrency: 8, WorkerRate: 50, InstanceRate: 10, Every: time.Second}
+	e := worker.Endpoint{Worker: config.Worker{Concurrency: 8, Rate: 50, InstanceRate: 10, Every: time.Second, Prefetch: 3}}
+	all := pauses.Limits{Concurrency: 8, WorkerConcurrency: 8, WorkerRate: 50, InstanceRate: 10, Every: time.Second, Prefetch: 3}
 	if got := limitsOf(e); !slices.Equal(got, []pauses.Limits{all}) {
 		t.Errorf("without types: %+v", got)
 	}

@@ -16,6 +16,7 @@ const optionDestination = "events"
 type Options struct {
 	To           string `json:"to"`
 	Concurrency  string `json:"concurrency"`
+	Prefetch     string `json:"prefetch"`
 	Rate         string `json:"rate"`
 	Timeout      string `json:"timeout"`
 	ShutdownWait string `json:"shutdown_wait"`
@@ -80,7 +81,7 @@ func (c *configurer) destinationOption() error {
 
 // workerOptions applies to the first worker.
 func (c *configurer) workerOptions(w config.Block) {
-	for _, o := range [][2]string{{"concurrency", c.Options.Concurrency}, {"rate", c.Options.Rate}, {"timeout", c.Options.Timeout}} {
+	for _, o := range [][2]string{{"concurrency", c.Options.Concurrency}, {"prefetch", c.Options.Prefetch}, {"rate", c.Options.Rate}, {"timeout", c.Options.Timeout}} {
 		if key, value := o[0], o[1]; value != "" {
 			w.From(c.option(key)).Set(key, value)
 		}

@@ -15,6 +15,7 @@ type Limits struct {
 	WorkerRate        float64       `json:"worker_rate,omitempty"`
 	InstanceRate      float64       `json:"instance_rate,omitempty"`
 	Every             time.Duration `json:"every_ns,omitempty"`
+	Prefetch          int           `json:"prefetch,omitempty"`
 }
 
 type limitsKey struct{}

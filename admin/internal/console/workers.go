@@ -91,6 +91,7 @@ func limitsText(l ops.TaskLimits) string {
 		}
 	}
 	add(l.Type != "" && l.WorkerConcurrency > l.Concurrency, "%d of all types", l.WorkerConcurrency)
+	add(l.Prefetch > 0 && l.GroupConcurrency == 0 && max(l.Rate, l.WorkerRate, l.InstanceRate) == 0, "prefetch %d", l.Prefetch)
 	add(l.GroupConcurrency > 0, "%d per group", l.GroupConcurrency)
 	add(l.Rate > 0, "rate %s", rateLimit(l.Rate))
 	add(l.WorkerRate > 0, "rate of all types %s", rateLimit(l.WorkerRate))

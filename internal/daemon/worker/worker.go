@@ -48,7 +48,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 		margin = 0
 	}
 	c := task.Config{
-		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Every: e.Every, Poll: e.Poll,
+		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
 		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: w.ended, Logger: w.log,
 	}
