@@ -53,7 +53,8 @@ type database struct {
 	concurrency int
 	backlog     int // tasks of a drain
 	handlerTime time.Duration
-	idleTypes   int // that have a Go handler, but no tasks
+	idleTypes   int            // that have a Go handler, but no tasks
+	worker      service.Worker // further settings for Go handlers
 }
 
 func newDatabase(b *testing.B, dialect outrider.Dialect) *database {
@@ -118,12 +119,17 @@ func (d *database) nativeQueue(name string, start func(handle func()) (stop func
 			if kept == 0 {
 				d.exec(`truncate outbox_tasks`)
 			}
-			if d.exec(insert + ` from ` + d.series(n)); d.dialect == outrider.Postgres {
-				d.exec(`vacuum analyze outbox_tasks`, `checkpoint`)
-			} else {
-				d.exec(`analyze table outbox_tasks`)
-			}
+			d.exec(insert + ` from ` + d.series(n))
+			d.analyze("outbox_tasks")
 		}}
+}
+
+func (d *database) analyze(table string) {
+	if d.dialect == outrider.Postgres {
+		d.exec(`vacuum analyze `+table, `checkpoint`)
+	} else {
+		d.exec(`analyze table ` + table)
+	}
 }
 
 func background(ctx context.Context, run func(context.Context)) (stop func()) {
@@ -145,21 +151,25 @@ func (d *database) holdFirstGroup() {
 	d.check(table.Close())
 }
 
+// runService runs one instance with Go handlers.
+func (d *database) runService(config service.Config) (stop func()) {
+	config.Database, config.Worker.Concurrency, config.Logger = d.dsn, d.concurrency, slog.New(slog.DiscardHandler)
+	svc, err := service.New(d.Context(), config)
+	d.check(err)
+	return background(d.Context(), func(ctx context.Context) {
+		if err := svc.Run(ctx); err != nil {
+			d.Error(err)
+		}
+	})
+}
+
 func (d *database) goHandlers(name string) queue {
 	return d.nativeQueue(name, func(handle func()) func() {
 		types := map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}
 		for i := range d.idleTypes {
 			types[fmt.Sprint("idle", i)] = types["job"]
 		}
-		svc, err := service.New(d.Context(), service.Config{
-			Database: d.dsn, Worker: service.Worker{Concurrency: d.concurrency}, Logger: slog.New(slog.DiscardHandler),
-			Tasks: types})
-		d.check(err)
-		return background(d.Context(), func(ctx context.Context) {
-			if err := svc.Run(ctx); err != nil {
-				d.Error(err)
-			}
-		})
+		return d.runService(service.Config{Worker: d.worker, Tasks: types})
 	})
 }
 

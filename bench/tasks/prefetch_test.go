@@ -1,0 +1,28 @@
+package tasks
+
+import (
+	"flag"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+)
+
+var prefetch = flag.Int("prefetch", -1, "the worker's prefetch in BenchmarkPrefetch; negative: its concurrency")
+
+// BenchmarkPrefetch repeats two cases of BenchmarkRiver with prefetch.
+func BenchmarkPrefetch(b *testing.B) {
+	run := func(d *database) {
+		if d.worker.Prefetch = *prefetch; *prefetch < 0 {
+			d.worker.Prefetch = d.concurrency
+		}
+		compareDrains(d.B, d.goHandlers("go"), d.river())
+		d.ReportMetric(float64(d.worker.Prefetch), "prefetch")
+	}
+	b.Run("Slow", func(b *testing.B) {
+		d := newDatabase(b, outrider.Postgres)
+		d.concurrency, d.backlog, d.handlerTime = 10, 1000, 20*time.Millisecond
+		run(d)
+	})
+	b.Run("Empty", func(b *testing.B) { run(newDatabase(b, outrider.Postgres)) })
+}
