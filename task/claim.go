@@ -13,7 +13,7 @@ import (
 
 const (
 	// Under a rate, a claim takes the tasks for one claim window, when those that wait need less than that.
-	minClaimWindow, maxClaimWindow = 200 * time.Millisecond, 500 * time.Millisecond
+	minClaimWindow, usualClaimWindow, maxClaimWindow = 50 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond
 	// claimAhead is how long before their starts a store lets tasks be claimed.
 	claimAhead = time.Second
 	// maxJitter varies the waits for a shared rate, so that it is not always the same worker that asks first.
@@ -92,15 +92,14 @@ func (r *round) room(k *kind, ahead int) int {
 	if n <= 0 || k.name != "" && r.held[k.name] > 0 {
 		return 0
 	}
-	window := r.claimWindow()
 	for _, p := range k.pacers {
-		b := r.queue.backlog(p, k)
+		b, window := r.queue.backlog(p, k), r.claimWindow(p)
 		if excess := b.needed - r.lead(p, b, window); excess >= 0 {
 			r.reachedRate(k, p).delayedUntil(time.Now().Add(b.needed))
 			r.retryIn(max(b.first, excess, time.Millisecond))
 			return 0
 		}
-		n = min(n, max(1, int(window/max(1, p.every))))
+		n = min(n, 1+int((window-1)/max(1, p.every)))
 	}
 	return n
 }
@@ -116,9 +115,15 @@ func (s *scheduler) lead(p *pacer, b backlog, window time.Duration) time.Duratio
 	return window
 }
 
-// claimWindow is long enough for the next claim to end before the waiting tasks have started.
-func (s *scheduler) claimWindow() time.Duration {
-	return min(max(minClaimWindow, 4*s.claimTook), maxClaimWindow)
+// claimWindow is long enough for the next claim to end before the waiting tasks have started. Under a type's rate, they
+// need up to three windows, and must not occupy the slots of other types.
+func (s *scheduler) claimWindow(p *pacer) time.Duration {
+	window := usualClaimWindow
+	if p.ofType {
+		share := max(1, s.cfg.Concurrency/len(s.kinds))
+		window = min(window, time.Duration(share)*min(p.every, window)/3)
+	}
+	return min(max(window, minClaimWindow, 4*s.claimTook), maxClaimWindow)
 }
 
 // ask claims tasks of the kind at index i, and reports whether that ends the round.
@@ -209,7 +214,7 @@ func (r *round) collect(k *kind, t *store.Task, p store.TakeParams) (jobs []*job
 	if last := jobs[len(jobs)-1].Start; len(k.rates) > 0 {
 		k.reached.sharedRate.delayedUntil(last)
 		if r.batching { // the store would allow only a few further starts
-			k.later = last.Add(minClaimWindow + r.jitter - claimAhead)
+			k.later = last.Add(usualClaimWindow + r.jitter - claimAhead)
 		}
 	}
 	for _, t := range r.batch.Claimed {

@@ -33,6 +33,18 @@ func (s *scheduler) pacersOf() func(*kind) []*pacer {
 	}
 }
 
+// delays reports whether a task that waits for some time counts toward the backlog of kind k. Kinds with a rate of
+// their own have separate backlogs under Config.SharedRate, because other tasks can start between theirs.
+func (p *pacer) delays(k *kind, j *job, wait time.Duration) bool {
+	switch {
+	case j.kind == k:
+		return true
+	case p.shared:
+		return !p.ofType && j.SharedRate == 0 && k.SharedRate == 0
+	}
+	return wait <= usualClaimWindow
+}
+
 // earliestStart returns when the rates allow a task to start.
 func (j *job) earliestStart() time.Time {
 	at := j.Start

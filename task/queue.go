@@ -174,16 +174,14 @@ type backlog struct {
 	first  time.Duration // until the first of them can start
 }
 
-// backlog returns what a task of kind k would wait for. Config.Rate is free for it while the tasks of other
-// kinds wait for distant starts.
+// backlog returns what a task of kind k would wait for.
 func (q *startQueue) backlog(p *pacer, k *kind) backlog {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
 	b := backlog{needed: max(0, p.next.Sub(now))}
 	for _, j := range slices.Backward(q.timed) {
-		until := max(0, j.Start.Sub(now))
-		if slices.Contains(j.pacers, p) && (p.shared || j.kind == k || until <= minClaimWindow) {
+		if until := max(0, j.Start.Sub(now)); p.delays(k, j, until) {
 			b = backlog{b.tasks + 1, b.needed + p.every, until}
 		}
 	}
