@@ -266,7 +266,7 @@ func TestInstancesAndTypesShareARate(t *testing.T) {
 
 func TestSlowTypeWastesNoInstanceRate(t *testing.T) {
 	t.Parallel()
-	for concurrency, slow := range map[int]float64{2: 1, 6: 20, 200: 1} {
+	for concurrency, slow := range map[int]float64{2: 1, 6: 20, 100: 20, 200: 1} {
 		q := backlogRun{Config: Config{Concurrency: concurrency, Rate: 50}, types: map[string]Type{"slow": {SharedRate: slow}, "b": {}}, handle: takes(time.Millisecond)}.run(t)
 		if wantRate(t, q.starts, 50); len(q.startsOf("slow")) < int(7*slow) {
 			t.Errorf("%d slots: the slow type started %d tasks", concurrency, len(q.startsOf("slow")))

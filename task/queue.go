@@ -134,18 +134,24 @@ func (q *startQueue) assignSlots() {
 	}
 }
 
-// startDue returns when the next task can start, or the zero time.
+// startDue returns when the next task can start, or the zero time. Types with their own rates go first, because
+// they cannot make up for a late start.
 func (q *startQueue) startDue(now time.Time) (next time.Time) {
 	var due []*job
-	q.timed = slices.DeleteFunc(q.timed, func(j *job) bool {
-		if at := j.earliestStart(); at.After(now) {
-			next = sooner(next, at)
-			return false
-		}
-		j.useRates(now)
-		due = append(due, j)
-		return true
-	})
+	for _, ownRate := range []bool{true, false} {
+		q.timed = slices.DeleteFunc(q.timed, func(j *job) bool {
+			if (j.SharedRate > 0) != ownRate {
+				return false
+			}
+			if at := j.earliestStart(); at.After(now) {
+				next = sooner(next, at)
+				return false
+			}
+			j.useRates(now)
+			due = append(due, j)
+			return true
+		})
+	}
 	if len(due) > 0 {
 		q.launch(due...)
 	}
