@@ -133,7 +133,7 @@ func TestQuotaFailsNoTask(t *testing.T) {
 			return nil
 		}}, func(q *heldQueue) { q.inTurn = i%2 == 0 })
 		for minute, n := range calls {
-			if n-perMinute > instances*slots {
+			if n-perMinute > instances*(slots+1) { // a task that is refused twice may not hold its type, so another starts
 				t.Errorf("a quota of %d: %d calls were refused at %v", perMinute, n-perMinute, minute)
 			}
 		}
