@@ -74,6 +74,14 @@ func separateRelay(t *testing.T, s Settings) *config.Config {
 	return c
 }
 
+func TestPrefetchProperty(t *testing.T) {
+	s := application()
+	s.Properties["worker.prefetch"] = "8"
+	if w := separateRelay(t, s).Workers[0]; w.Prefetch != 8 {
+		t.Errorf("got %+v", w)
+	}
+}
+
 func TestPrintedConfiguration(t *testing.T) {
 	t.Parallel()
 	s := application()

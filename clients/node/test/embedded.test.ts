@@ -42,6 +42,20 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
     assert.deepEqual(await states("Drain"), ["DONE", "PENDING"]);
   });
 
+  test("prefetch adds no handlers", async (t) => {
+    let running = 0;
+    const simultaneous: number[] = [];
+    const Ahead = async (): Promise<void> => {
+      simultaneous.push(++running);
+      await sleep(5);
+      running--;
+    };
+    await run(t, { concurrency: 1, prefetch: 4, handlers: { Ahead } });
+    await enqueue(...Array<string>(20).fill("Ahead"));
+    await until(t, async () => (await states("Ahead")).every((state) => state === "DONE"));
+    assert.deepEqual(simultaneous, Array<number>(20).fill(1));
+  });
+
   test("an interruption uses no attempt, and keeps an outcome that the handler chose", async (t) => {
     const attempts: number[] = [];
     const onAbort = (result: (cause: unknown) => unknown) => async ({ signal, attempt }: Task) => {
@@ -119,6 +133,7 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
       [{ timeout: 5 }, /timeout is unknown/],
       [{ timeoutMs: NaN }, /option timeoutMs/],
       [{ concurrency: -1 }, /option concurrency/],
+      [{ prefetch: -1 }, /option prefetch/],
       [{ schema: "" }, /option schema/],
       [{ schema: "x".repeat(64) }, /option schema/],
       [{ config: "absent.yaml" }, /config cannot be read: ENOENT/],

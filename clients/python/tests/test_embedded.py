@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from datetime import timedelta
 from pathlib import Path
 from queue import SimpleQueue
@@ -153,7 +154,25 @@ def test_oversized_task_fails_only_itself(database):
     assert database.run("select status from outbox_tasks order by id") == [("FAILED",), ("DONE",)]
 
 
-@pytest.mark.parametrize("option", [{"concurrency": -1}, {"rate": "fast"}, {"timeout": "soon"}, {"config": "absent"}])
+def test_prefetch_adds_no_handlers(database: Database) -> None:
+    tasks, only_slot, done = Tasks(), threading.Lock(), threading.Semaphore(0)
+
+    @tasks.handler("T")
+    def handle() -> None:
+        assert only_slot.acquire(blocking=False)
+        time.sleep(0.005)
+        only_slot.release()
+        done.release()
+
+    with outrider.run(database.url, tasks, concurrency=1, prefetch=4):
+        commit(database, *[Task("T")] * 20)
+        assert all(done.acquire(timeout=PATIENCE) for _ in range(20))
+    assert database.run("select distinct status, attempts from outbox_tasks") == [("DONE", 1)]
+
+
+@pytest.mark.parametrize(
+    "option", [{"concurrency": -1}, {"prefetch": -1}, {"rate": "fast"}, {"timeout": "soon"}, {"config": "absent"}]
+)
 def test_wrong_option_fails_the_start(database, option):
     tasks = Tasks()
     tasks.handler("T")(lambda: None)

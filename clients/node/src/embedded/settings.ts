@@ -22,6 +22,8 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   to?: string | undefined;
   /** How many tasks run at once in this process. Default: 1. */
   concurrency?: number | undefined;
+  /** How many tasks this process can claim beyond `concurrency`, which speeds up short tasks. A crash also uses an attempt of each. Default: 0. */
+  prefetch?: number | undefined;
   /** How many tasks all instances together begin: a number per second, or a rate such as `"100/m"`. Default: no limit. */
   rate?: number | string | undefined;
   /** The time limit of an attempt. Default: one hour. */
@@ -40,7 +42,7 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
 
 /** Returns the child's first message, without `tasks`. The child checks the values, and has their defaults. */
 export function runSettings(options: Omit<StartOptions, "handlers" | "schedules" | "logger" | "maxBodyBytes">): object {
-  const { database, schema, to, concurrency, rate, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
+  const { database, schema, to, concurrency, prefetch, rate, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
   const [unknown] = Object.keys(rest);
   if (unknown) throw invalidOption(unknown, "is unknown");
   if (!database || typeof database !== "string") throw invalidOption("database", "must be a URL, such as postgres://app@localhost/shop");
@@ -54,6 +56,7 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
     options: {
       to,
       concurrency: concurrency?.toString(),
+      prefetch: prefetch?.toString(),
       rate: rate?.toString(),
       timeout: duration(timeoutMs),
       shutdown_wait: duration(shutdownWaitMs),

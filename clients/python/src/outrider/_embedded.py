@@ -24,6 +24,7 @@ def run(
     *,
     to: str | None = None,
     concurrency: int | None = None,
+    prefetch: int | None = None,
     rate: str | float | None = None,
     timeout: timedelta | float | None = None,
     shutdown_wait: timedelta | float | None = None,
@@ -37,6 +38,7 @@ def run(
     database and to are the URLs of the database and of the events' destination. rate is in tasks per second, or as
     in "100/m". Durations are in seconds. config is the path of a configuration file, which the options override.
     schema must be that of the application's Outbox: the PostgreSQL schema or MySQL database of Outrider's tables.
+    prefetch is how many tasks the process can claim beyond concurrency. A crash also uses an attempt of each.
 
     Async handlers run on the loop of an async with block, or else share a private one. Other handlers run in threads.
     Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
@@ -47,6 +49,7 @@ def run(
     options = {
         "to": to,
         "concurrency": concurrency,
+        "prefetch": prefetch,
         "rate": rate,
         "timeout": _duration(timeout),
         "shutdown_wait": _duration(shutdown_wait),

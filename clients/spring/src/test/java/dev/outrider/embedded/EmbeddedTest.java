@@ -51,7 +51,7 @@ class EmbeddedTest extends Applications {
     try (var db = TestDatabase.empty(server)) {
       var jobs = new Jobs();
       Supplier<String> slow = () -> db.jdbc().queryForObject("select status from outbox_tasks where task_type = 'Slow'", String.class);
-      application(db.dataSource(), "outrider.worker.concurrency=4").withBean(Jobs.class, () -> jobs).run(context -> {
+      application(db.dataSource(), "outrider.worker.concurrency=4", "outrider.worker.prefetch=4").withBean(Jobs.class, () -> jobs).run(context -> {
         enqueue(db, context, Task.of("Quick", null).unique("사이트").group("g"));
         enqueue(db, context, Task.of("OfTheNextVersion", null));
         until(() -> jobs.done.containsAll(List.of("사이트", "tick")));
