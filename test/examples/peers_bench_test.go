@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,27 +13,55 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
-// taskQueue has the parts of the statements that load and time the tasks of one library.
-type taskQueue struct{ name, table, rows, completions string }
-
-var (
-	outriderQueue = taskQueue{"outrider", "outbox_tasks", "(task_type) select 'Job'",
-		"select done_at from outbox_tasks where status = 'DONE'"}
-	procrastinate = taskQueue{"procrastinate", "procrastinate_jobs", "(queue_name, task_name) select 'default', 'Job'",
-		"select at from procrastinate_events where type = 'succeeded'"}
-	pgBoss = taskQueue{"pgboss", "pgboss.job", "(name, policy) select 'Job', 'standard'",
-		"select completed_on from pgboss.job where state = 'completed'"}
-)
-
-// BenchmarkPeers compares embedded mode with a library of the same language, with 10 slots and handlers of 20 ms.
-func BenchmarkPeers(b *testing.B) {
-	b.Run("Python", func(b *testing.B) { benchmarkPeer(b, fastAPI, ".venv/bin/python", procrastinate) })
-	b.Run("Node", func(b *testing.B) { benchmarkPeer(b, express, "node", pgBoss) })
+// workload is a case of a comparison with another library.
+type workload struct {
+	slots, tasks, handlerMillis int
+	prefetch                    int // applies only to Outrider
 }
 
-func benchmarkPeer(b *testing.B, p project, interpreter string, peer taskQueue) {
+// withPrefetch takes the value from the variable PREFETCH. The default is the number of slots.
+func (w workload) withPrefetch(b *testing.B) workload {
+	b.Helper()
+	var err error
+	if w.prefetch, err = strconv.Atoi(cmp.Or(os.Getenv("PREFETCH"), strconv.Itoa(w.slots))); err != nil {
+		b.Fatalf("PREFETCH: %v", err)
+	}
+	return w
+}
+
+// taskQueue has the parts of the statements that load and count the tasks of one library.
+type taskQueue struct{ name, table, rows, unfinished string }
+
+var (
+	outriderQueue = taskQueue{"outrider", "outbox_tasks", "(task_type) select 'Job'", "status in ('PENDING', 'RUNNING')"}
+	procrastinate = taskQueue{"procrastinate", "procrastinate_jobs", "(queue_name, task_name) select 'default', 'Job'", "status in ('todo', 'doing')"}
+	// Graphile Worker deletes completed jobs.
+	graphile = taskQueue{"graphile", "graphile_worker._private_jobs", "(task_id) select (select id from graphile_worker._private_tasks)", "true"}
+)
+
+// BenchmarkPeers compares embedded mode with a library of the same language.
+func BenchmarkPeers(b *testing.B) {
+	slow, empty := workload{slots: 10, tasks: 1600, handlerMillis: 20}, workload{slots: 24, tasks: 30_000}
+	for _, c := range []struct {
+		name        string
+		project     project
+		interpreter string
+		peer        taskQueue
+		workload    workload
+	}{
+		{"Python", fastAPI, ".venv/bin/python", procrastinate, slow},
+		{"Node", express, "node", graphile, slow},
+		{"NodeEmpty", express, "node", graphile, empty},
+	} {
+		b.Run(c.name, func(b *testing.B) { benchmarkPeer(b, c.project, c.interpreter, c.peer, c.workload) })
+		b.Run(c.name+"Prefetch", func(b *testing.B) { benchmarkPeer(b, c.project, c.interpreter, c.peer, c.workload.withPrefetch(b)) })
+	}
+}
+
+func benchmarkPeer(b *testing.B, p project, interpreter string, peer taskQueue, w workload) {
 	b.Helper()
 	d, queues := p.deploy(b), []taskQueue{outriderQueue, peer}
+	d.env = append(d.env, fmt.Sprint("SLOTS=", w.slots), fmt.Sprint("HANDLER_MILLIS=", w.handlerMillis), fmt.Sprint("PREFETCH=", w.prefetch))
 	var workers []process
 	for _, q := range queues {
 		ready := filepath.Join(b.TempDir(), "ready") // the worker creates it after its tables
@@ -46,13 +75,14 @@ func benchmarkPeer(b *testing.B, p project, interpreter string, peer taskQueue) 
 	var ratios []float64
 	for pair := 0; b.Loop(); pair++ {
 		for _, side := range []int{pair % 2, 1 - pair%2} {
-			rates[side] = append(rates[side], queues[side].drain(d))
+			rates[side] = append(rates[side], queues[side].drain(d, w.tasks))
 			megabytes[side] = append(megabytes[side], d.memoryWithChildren(workers[side].Process.Pid))
 		}
 		ratios = append(ratios, rates[0][pair]/rates[1][pair])
 	}
 	b.Logf("ratios: %.2f", ratios)
 	b.ReportMetric(median(ratios), "ratio")
+	b.ReportMetric(float64(w.prefetch), "prefetch")
 	for side, q := range queues {
 		b.ReportMetric(median(rates[side]), q.name+"-tasks/s")
 		b.ReportMetric(median(megabytes[side]), q.name+"-MB")
@@ -60,15 +90,26 @@ func benchmarkPeer(b *testing.B, p project, interpreter string, peer taskQueue) 
 }
 
 // drain returns the tasks per second in the middle of a backlog, when every slot has polled and has work.
-func (q taskQueue) drain(d *deployment) float64 {
-	const tasks, first, last = 1600, 400, 1500 // multiples of the 100 jobs that pg-boss claims together
+func (q taskQueue) drain(d *deployment, tasks int) float64 {
 	d.exec(fmt.Sprintf("truncate %s cascade; insert into %[1]s %s from generate_series(1, %d); analyze %[1]s", q.table, q.rows, tasks))
-	d.await(tasks, "("+q.completions+") completions")
-	completion := func(n int) (at time.Time) {
-		d.must(d.db.QueryRow(q.completions+" order by 1 offset $1 limit 1", n-1).Scan(&at))
-		return at
+	type sample struct {
+		at         time.Time
+		unfinished int
 	}
-	return (last - first) / completion(last).Sub(completion(first)).Seconds()
+	var samples []sample
+	d.measureUntil("the tasks are done", func() bool {
+		var s sample
+		d.must(d.db.QueryRow("select now(), count(*) from "+q.table+" where "+q.unfinished).Scan(&s.at, &s.unfinished))
+		if s.unfinished <= tasks*3/4 && s.unfinished >= tasks/16 {
+			samples = append(samples, s)
+		}
+		return s.unfinished == 0
+	})
+	if len(samples) < 2 {
+		d.Fatalf("%s ran %d tasks too quickly for a measurement", q.name, tasks)
+	}
+	first, last := samples[0], samples[len(samples)-1]
+	return float64(first.unfinished-last.unfinished) / last.at.Sub(first.at).Seconds()
 }
 
 // memoryWithChildren returns the resident memory of a process and its descendants, in MB.

@@ -27,16 +27,17 @@ func BenchmarkDBScheduler(b *testing.B) {
 	if err := os.CopyFS(dir, os.DirFS("testdata/scheduler")); err != nil {
 		b.Fatal(err)
 	}
+	slow := workload{slots: 10, tasks: 3000, handlerMillis: 20}
 	for _, c := range []struct {
-		name                          string
-		threads, tasks, handlerMillis int
-	}{{"Empty50", 50, 40_000, 0}, {"Empty10", 10, 40_000, 0}, {"Slow10", 10, 3000, 20}} {
+		name string
+		workload
+	}{{"Empty50", workload{slots: 50, tasks: 40_000}}, {"Empty10", workload{slots: 10, tasks: 40_000}}, {"Slow10", slow}, {"Slow10Prefetch", slow.withPrefetch(b)}} {
 		b.Run(c.name, func(b *testing.B) {
 			d := deploySpring(b, "scheduler", testdb.Postgres)
 			d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
 			d.exec(schedulerTable)
-			defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", c.threads),
-				fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", c.threads), fmt.Sprint("--handler-millis=", c.handlerMillis)).kill()
+			defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", c.slots),
+				fmt.Sprint("--outrider.worker.prefetch=", c.prefetch), fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", c.slots), fmt.Sprint("--handler-millis=", c.handlerMillis)).kill()
 			drain := func(table, rows, unfinished string) float64 {
 				d.exec(fmt.Sprintf(`truncate %s; insert into %[1]s %s from generate_series(1, %d) n; analyze %[1]s`, table, rows, c.tasks))
 				began := time.Now()
@@ -66,6 +67,7 @@ func BenchmarkDBScheduler(b *testing.B) {
 			b.ReportMetric(median(rates[0]), "outrider-tasks/s")
 			b.ReportMetric(median(rates[1]), "db-scheduler-tasks/s")
 			b.ReportMetric(median(ratios), "ratio")
+			b.ReportMetric(float64(c.prefetch), "prefetch")
 		})
 	}
 	b.Run("Latency", benchmarkLatency)

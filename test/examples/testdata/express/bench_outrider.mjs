@@ -2,5 +2,12 @@ import { writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { start } from "@outrider-dev/client";
 
-await start({ database: process.env.DATABASE_URL ?? "", handlers: { Job: () => setTimeout(20) }, concurrency: 10, createTables: true });
+const handlerMillis = Number(process.env.HANDLER_MILLIS);
+await start({
+  database: process.env.DATABASE_URL ?? "",
+  handlers: { Job: () => (handlerMillis ? setTimeout(handlerMillis) : undefined) },
+  concurrency: Number(process.env.SLOTS),
+  prefetch: Number(process.env.PREFETCH),
+  createTables: true,
+});
 writeFileSync(process.argv[2], "");

@@ -5,16 +5,19 @@ from pathlib import Path
 
 import outrider
 
+DSN = os.environ["DATABASE_URL"]
+SLOTS, PREFETCH = int(os.environ["SLOTS"]), int(os.environ["PREFETCH"])
+HANDLER_SECONDS = int(os.environ["HANDLER_MILLIS"]) / 1000
 tasks = outrider.Tasks()
 
 
 @tasks.handler("Job")
 async def job() -> None:
-    await asyncio.sleep(0.02)
+    await asyncio.sleep(HANDLER_SECONDS)
 
 
 async def main() -> None:
-    async with outrider.run(os.environ["DATABASE_URL"], tasks, concurrency=10, create_tables=True):
+    async with outrider.run(DSN, tasks, concurrency=SLOTS, prefetch=PREFETCH, create_tables=True):
         Path(sys.argv[1]).touch()
         await asyncio.Event().wait()
 

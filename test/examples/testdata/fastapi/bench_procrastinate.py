@@ -7,12 +7,14 @@ from procrastinate import App, PsycopgConnector
 from psycopg_pool import AsyncConnectionPool
 
 DSN = os.environ["DATABASE_URL"]
+SLOTS = int(os.environ["SLOTS"])
+HANDLER_SECONDS = int(os.environ["HANDLER_MILLIS"]) / 1000
 app = App(connector=PsycopgConnector())
 
 
 @app.task(name="Job")
 async def job() -> None:
-    await asyncio.sleep(0.02)
+    await asyncio.sleep(HANDLER_SECONDS)
 
 
 async def work() -> None:
@@ -21,12 +23,12 @@ async def work() -> None:
 
 async def main() -> None:
     # The default pool adds a check, a BEGIN and a COMMIT to each statement.
-    pool = AsyncConnectionPool(DSN, min_size=12, kwargs={"autocommit": True}, open=False)
+    pool = AsyncConnectionPool(DSN, min_size=SLOTS + 2, kwargs={"autocommit": True}, open=False)
     async with pool, app.open_async(pool):
         await app.schema_manager.apply_schema_async()
         Path(sys.argv[1]).touch()
         # A worker fetches one job at a time, so each slot has its own.
-        await asyncio.gather(*(work() for _ in range(10)))
+        await asyncio.gather(*(work() for _ in range(SLOTS)))
 
 
 asyncio.run(main())
