@@ -73,7 +73,7 @@ func TestHigherPriorityRunsFirst(t *testing.T) {
 		db.exec(t, `update outbox_tasks set available_at = `+db.taskTime(-time.Minute)+` where id in (4, 6)`)
 		db.exec(t, `update outbox_tasks set available_at = `+db.taskTime(time.Hour)+` where id = 7`)
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
-		expectRows(t, claimAll(t, q, 1, 0)[:3], "6 5 4")
+		expectRows(t, claimAll(t, q, 1, 0)[:3], "6 4 5")
 		db.expectColumn(t, `select id from outbox_tasks where status = 'PENDING'`, "7")
 	})
 }

@@ -172,6 +172,7 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, rates *rateClaim, n 
 	}
 	if err == nil && len(claims) > 0 {
 		err = c.mark(t.Tx, claims, found, p.MaxAttempts)
+		c.fair.claimed(claims)
 	}
 	if len(t.Rejected.Rows) > 0 {
 		return nil, 0, state.ErrRestart

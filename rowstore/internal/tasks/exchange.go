@@ -43,6 +43,7 @@ func (x *exchange) write(t *claimTx) (left int, err error) {
 			continue
 		}
 		left--
+		t.recorded = append(t.recorded, s.claim)
 		if s.stored.replaced || s.outdated { // its row is pending again
 			t.forget()
 		}

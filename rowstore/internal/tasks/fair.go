@@ -1,12 +1,9 @@
 package tasks
 
 import (
-	"math"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -16,21 +13,20 @@ const (
 	// interruptedWait is how long ready tasks go before an interrupted one, whose handler is probably still running.
 	// Without a limit, a backlog would stop its group.
 	interruptedWait = 10 * time.Second
-	// groupPage is the number of index entries that one query for group names reads.
-	groupPage = 20
 )
 
-// fairFinder takes the place of finder in a table that has groups and priorities. Within a type, a
-// higher priority goes first, and the groups of one priority take turns.
+// fairFinder takes the place of finder in outbox_tasks. Within a type, a higher priority goes first, and
+// the groups of one priority take turns. The tasks of a group go in dueOrder.
 type fairFinder struct {
 	index  readyIndex
 	finder *finder
-	slots  groupSlots
 	types  *typeTurns
+	order  *dueOrder
+	basic  basicSearch
+	head   headSearch
+	groups groupTurns
 
-	lastGroup sharedMap[lane, string]      // the group whose turn it was
-	grouped   sharedMap[string, bool]      // whether the last search of a type met a group
-	drained   sharedMap[string, bool]      // whether it found no task
+	drained   sharedMap[string, bool]      // whether the last search of a type found no task
 	recovered sharedMap[string, time.Time] // when a type last had no expired claim
 }
 
@@ -45,17 +41,23 @@ func (s *sharedMap[K, V]) get(key K) V {
 
 func (s *sharedMap[K, V]) set(key K, value V) { s.m.Store(key, value) }
 
-// lane is the tasks of one type and priority.
-type lane struct {
-	taskType string
-	priority int
-}
-
 func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinder {
-	return &fairFinder{index: newReadyIndex(o), finder: finder, slots: groupSlots{o}, types: types}
+	order := &dueOrder{}
+	return &fairFinder{index: newReadyIndex(o), finder: finder, types: types, order: order,
+		basic: basicSearch{o, finder, order}, head: headSearch{order: order}, groups: groupTurns{slots: groupSlots{o}, order: order}}
 }
 
-// prefetch sends the queries that next needs after the promotion, unless tasks have groups.
+func (f *fairFinder) steering() bool { return f.index.o.Steering.Detected() }
+
+// candidates is the argument of typeTurns.
+func (f *fairFinder) candidates() string {
+	if f.steering() {
+		return f.index.ready
+	}
+	return f.basic.pending()
+}
+
+// prefetch sends the queries that next will probably need after the promotion.
 func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 	if f.recoversFirst(allowed) { // these queries read all running tasks
 		f.urgent(allowed).prefetch(t, 1)
@@ -64,24 +66,31 @@ func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 		f.finder.expired(allowed).prefetch(t, 1)
 	}
 	ofType := func(allowed filter, n int) {
-		if !f.grouped.get(allowed.onlyType) {
-			f.index.of(t, allowed.onlyType, allowed.isolated).head().prefetch(t, allowed.limit(allowed.onlyType, n))
+		switch n = allowed.limit(allowed.onlyType, n); {
+		case !f.steering():
+			f.basic.prefetch(t, allowed, n)
+		case f.groups.expected(allowed.onlyType):
+			f.groups.prefetch(f.index.of(t, allowed), allowed, n)
+		default:
+			f.head.prefetch(f.index.of(t, allowed), n)
 		}
 	}
 	if allowed.onlyType != "" {
 		ofType(allowed, n)
 	} else {
-		f.types.prefetch(t, f.index.ready, allowed, n, ofType)
+		f.types.prefetch(t, f.candidates(), allowed, n, ofType)
 	}
 }
 
-// next is like finder.next.
+// next is like finder.next. No turn ends until claimed is called.
 func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err error) {
-	again, err := f.index.promote(t, allowed.isolated)
-	if err != nil {
-		return s, err
+	var promoted int
+	if f.steering() {
+		if promoted, err = f.index.promote(t, allowed.isolated); err != nil {
+			return s, err
+		}
 	}
-	if t.Pipelined() && len(t.prefetched) == 0 {
+	if t.promoted = promoted > 0; t.Pipelined() && len(t.prefetched) == 0 {
 		f.prefetch(t, allowed, n)
 	}
 	recoversFirst := f.recoversFirst(allowed)
@@ -94,7 +103,7 @@ func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err e
 	if err == nil && len(s.keys) == 0 && (!recoversFirst || allowed.groupLimit > 0) {
 		s, err = f.lockExpired(t, allowed, f.finder.expired(allowed))
 	}
-	s.again = again
+	s.again = promoted == maxBatch
 	f.drained.set(allowed.onlyType, len(s.keys) == 0)
 	return s, err
 }
@@ -129,63 +138,40 @@ func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims lookup[locke
 // lockReady locks up to n tasks of one type. If the filter allows several, they take turns.
 func (f *fairFinder) lockReady(t *claimTx, allowed filter, n int) (selection, error) {
 	search := func(allowed filter, n int) (selection, error) {
-		return f.lockOfType(f.index.of(t, allowed.onlyType, allowed.isolated), allowed, n)
+		claims, err := f.lockOfType(t, allowed, n)
+		for _, c := range claims {
+			c.inTurn = true
+		}
+		return selection{keys: keysOf(claims), claims: claims}, err
 	}
 	if allowed.onlyType != "" {
 		return search(allowed, n)
 	}
-	return f.types.lock(t, f.index.ready, allowed, n, search)
+	return f.types.lock(t, f.candidates(), allowed, n, search)
 }
 
-// lockOfType needs one query unless the first tasks have groups.
-func (f *fairFinder) lockOfType(r readyTasks, allowed filter, n int) (selection, error) {
-	if !f.grouped.get(r.taskType) {
-		claims, err := r.head().first(r.t, n)
-		if err != nil || !slices.ContainsFunc(claims, func(c *claim) bool { return c.group != "" }) {
-			return selection{keys: keysOf(claims), claims: claims}, err
+func (f *fairFinder) lockOfType(t *claimTx, allowed filter, n int) ([]*claim, error) {
+	if !f.steering() {
+		return f.basic.lock(t, allowed, n)
+	}
+	r := f.index.of(t, allowed)
+	if !f.groups.expected(r.taskType) {
+		if claims, grouped, err := f.head.lock(r, n); err != nil || !grouped {
+			return claims, err
 		}
 	}
-	var keys []mapping.SortKey
-	free, err := f.slots.read(r.t.Tx, r.taskType, allowed)
-	f.grouped.set(r.taskType, err != nil)
-	for limit := math.MaxInt16; err == nil && len(keys) == 0 && limit >= math.MinInt16; limit-- {
-		var ok bool
-		if limit, ok, err = r.highestPriority(limit); !ok {
-			break
-		}
-		keys, err = f.lockInTurn(r, limit, free, n, allowed.keepsTurn)
-	}
-	return selection{keys: keys}, err
+	return f.groups.lock(r, allowed, n)
 }
 
-// lockInTurn visits each group of a priority at most once, from the one after the last turn, until it has n tasks.
-func (f *fairFinder) lockInTurn(r readyTasks, priority int, free freeSlots, n int, keepsTurn bool) (keys []mapping.SortKey, _ error) {
-	turn := lane{r.taskType, priority}
-	for after, seen := f.lastGroup.get(turn), map[string]bool{}; ; {
-		groups, err := r.groupsAfter(priority, after, groupPage)
-		if err != nil || len(groups) == 0 && after == "" {
-			return keys, err
-		}
-		after = ""
-		for _, group := range groups {
-			if seen[group] {
-				return keys, nil
-			}
-			if seen[group], after = true, group; group != "" {
-				f.grouped.set(r.taskType, true)
-			}
-			size := min(free.of(group), n-len(keys))
-			if size <= 0 {
-				continue
-			}
-			if !keepsTurn {
-				f.lastGroup.set(turn, group)
-			}
-			locked, err := r.lockInGroup(priority, group, size)
-			free.take(group, len(locked))
-			if keys = append(keys, locked...); err != nil || len(keys) == n {
-				return keys, err
-			}
-		}
+// claimed ends the turns that some tasks have used. They must be the first of those that a search has returned.
+func (f *fairFinder) claimed(claims []*claim) {
+	if len(claims) == 0 || !claims[0].inTurn {
+		return
 	}
+	for _, c := range claims {
+		f.order.forget(c)
+	}
+	last := claims[len(claims)-1]
+	f.types.claimed(last.storedType)
+	f.groups.last.set(lane{last.storedType, last.priority}, last.group)
 }

@@ -20,7 +20,6 @@ type filter struct {
 	groupLimit  int               // see store.TakeParams; where ignores it
 
 	singly           func(taskType string) bool // see store.TaskBatch; it can be nil
-	keepsTurn        bool                       // the search claims nothing, so no group loses its turn
 	recoversCanceled bool                       // see store.TakeParams
 }
 

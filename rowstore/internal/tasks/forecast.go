@@ -68,7 +68,7 @@ func (c *claimer) searches(f *finder, taskType string) (searches []string, args 
 	case c.o.Steering.Detected():
 		searches = []string{c.fair.index.ready + ` order by task_type, priority desc`, c.fair.index.dueWithin(f.ahead, ``)}
 	default: // no index has the due times of all types in order
-		searches = []string{c.pending() + ` order by task_type`}
+		searches = []string{c.fair.basic.pending() + ` order by task_type`}
 	}
 	for _, r := range append(ranges, f.expiredRange(allowed)) {
 		searches, args = append(searches, f.inOrder(r)), append(args, r.args...)

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"database/sql"
 	"math"
 	"time"
@@ -16,45 +17,87 @@ type freeSlots struct {
 	taskType string
 	limit    int // 0: none
 	running  map[string]int
+	taken    map[string]int           // within one priority
 	held     map[string]time.Duration // by state.GroupName
 }
 
-func (s freeSlots) of(group string) int {
+// take returns the free slots of a group, which are then no longer free for other spellings of its name.
+func (s freeSlots) take(group string) int {
 	switch group = state.GroupOf(group); {
 	case group != "" && s.held[state.GroupName(s.taskType, group)] > 0:
 		return 0
 	case group == "" || s.limit == 0:
 		return math.MaxInt
 	}
-	return s.limit - s.running[group]
+	free := max(0, s.limit-s.running[group]-s.taken[group])
+	s.taken[group] += free
+	return free
 }
 
-func (s freeSlots) take(group string, n int) { s.running[state.GroupOf(group)] += n }
+// blocked returns at least the number of groups that are held or full.
+func (s freeSlots) blocked() int {
+	n := len(s.held)
+	for _, running := range s.running {
+		if running >= s.limit {
+			n++
+		}
+	}
+	return n
+}
+
+// slotQuery has the free slots of a type once its round trip has ended.
+type slotQuery struct {
+	free     freeSlots
+	lock     rateLock
+	recorded int // the length of claimTx.recorded when it was queued
+	err      error
+}
+
+// prefetch sends the queries of read with the next round trip. Without a pipeline, it does nothing.
+func (g groupSlots) prefetch(t *claimTx, allowed filter) {
+	if t.slots == nil {
+		t.slots = map[string]*slotQuery{}
+	}
+	if t.Pipelined() && t.slots[allowed.onlyType] == nil {
+		t.slots[allowed.onlyType] = g.queue(t, allowed)
+	}
+}
+
+func (g groupSlots) queue(t *claimTx, allowed filter) *slotQuery {
+	o := g.o
+	q := &slotQuery{free: freeSlots{taskType: allowed.onlyType, limit: allowed.groupLimit, running: map[string]int{}},
+		lock: rateLock{source: "groups of " + o.Source, name: allowed.onlyType}, recorded: len(t.recorded)}
+	if q.err = o.GroupHolds.Queue(t.Tx, &q.free.held); q.err != nil || allowed.groupLimit == 0 {
+		return q
+	}
+	if q.err = q.lock.queue(t.Tx); q.err != nil {
+		return q
+	}
+	where, args := allowed.where(o.Mapping)
+	q.err = t.Queue(func(r *sql.Rows) error {
+		var group string
+		var n int
+		err := r.Scan(&group, &n)
+		q.free.running[state.GroupOf(group)] += n
+		return err
+	}, `select group_key, count(*) from `+o.ByStatus+` where `+o.Where.Claimed+where+` group by group_key`, args...)
+	return q
+}
 
 // read returns the free slots. With a limit, other workers cannot claim grouped tasks of the type until the
 // transaction ends. A task whose claim has expired keeps its slot, and passes it to the claim that recovers it.
-func (g groupSlots) read(t *state.Tx, taskType string, allowed filter) (s freeSlots, err error) {
-	o := g.o
-	s = freeSlots{taskType: taskType, limit: allowed.groupLimit, running: map[string]int{}}
-	if s.limit > 0 {
-		lock := rateLock{source: "groups of " + o.Source, name: taskType}
-		if err := lock.queue(t); err != nil {
-			return s, err
-		}
-		if err := lock.check(t); err != nil {
-			return s, err
-		}
-		where, args := allowed.where(o.Mapping)
-		err = t.Rows(func(r *sql.Rows) error {
-			var group string
-			var n int
-			err := r.Scan(&group, &n)
-			s.take(group, n)
-			return err
-		}, `select group_key, count(*) from `+o.ByStatus+` where `+o.Where.Claimed+where+` group by group_key`, args...)
+func (g groupSlots) read(t *claimTx, allowed filter) (freeSlots, error) {
+	q := t.slots[allowed.onlyType]
+	if delete(t.slots, allowed.onlyType); q == nil {
+		q = g.queue(t, allowed)
 	}
-	if err == nil {
-		s.held, err = o.GroupHolds.Read(t)
+	if err := cmp.Or(q.err, t.Flush()); err != nil || allowed.groupLimit == 0 {
+		return q.free, err
 	}
-	return s, err
+	for _, c := range t.recorded[q.recorded:] { // they were counted as running
+		if c.storedType == allowed.onlyType {
+			q.free.running[state.GroupOf(c.group)]--
+		}
+	}
+	return q.free, q.lock.check(t.Tx)
 }

@@ -20,6 +20,9 @@ type claimTx struct {
 	held       map[string]time.Duration // the holds of types
 	lastFlag   []byte                   // see state.Flags.QueueLast
 	prefetched map[string]any           // a *result for each lookup that the search has not yet used
+	slots      map[string]*slotQuery    // the same for the slots of groups, by type
+	recorded   []*claim                 // the successes that the transaction has written
+	promoted   bool                     // the search has made tasks ready
 	rounds     int                      // the calls of receive
 }
 
@@ -30,7 +33,10 @@ func (t *claimTx) receive() error {
 }
 
 // forget discards the prefetched results. Call it after a write that can make a task claimable.
-func (t *claimTx) forget() { clear(t.prefetched) }
+func (t *claimTx) forget() {
+	clear(t.prefetched)
+	clear(t.slots)
+}
 
 func (t *claimTx) unrecordedKeys() (keys []mapping.SortKey) {
 	if t.unrecorded == nil {
@@ -50,6 +56,13 @@ type lookup[T any] struct {
 	args  []any
 	scan  func(*sql.Rows) (T, error)
 	after func() error // queues a statement that must follow the query; it can be nil
+	// statements queues several statements in place of the query, which then only identifies the lookup. It can be nil.
+	statements func(scan func(*sql.Rows) error, limit int) error
+}
+
+func scanValue[T any](rows *sql.Rows) (value T, err error) {
+	err = rows.Scan(&value)
+	return value, err
 }
 
 // keyLookup selects sort keys. from is the part of the query that follows FROM.
@@ -69,15 +82,28 @@ type result[T any] struct {
 	err          error
 }
 
+// wait returns once the rows have arrived.
+func (r *result[T]) wait(t *claimTx) error {
+	if r.err == nil && r.round == t.rounds {
+		r.err = t.receive()
+	}
+	return r.err
+}
+
 func (l lookup[T]) key() string { return fmt.Sprintf("%s %#v", l.query, l.args) }
 
 func (l lookup[T]) queue(t *claimTx, limit int) *result[T] {
 	r := &result[T]{limit: limit, round: t.rounds}
-	r.err = t.Queue(func(rows *sql.Rows) error {
+	scan := func(rows *sql.Rows) error {
 		row, err := l.scan(rows)
 		r.rows = append(r.rows, row)
 		return err
-	}, l.query, append(slices.Clip(l.args), limit)...)
+	}
+	if l.statements != nil {
+		r.err = l.statements(scan, limit)
+	} else {
+		r.err = t.Queue(scan, l.query, append(slices.Clip(l.args), limit)...)
+	}
 	if r.err == nil && l.after != nil {
 		r.err = l.after()
 	}
@@ -102,8 +128,6 @@ func (l lookup[T]) first(t *claimTx, n int) ([]T, error) {
 	if !ok || r.limit < n {
 		r = l.queue(t, n)
 	}
-	if r.err == nil && r.round == t.rounds {
-		r.err = t.receive()
-	}
-	return r.rows[:min(n, len(r.rows))], r.err
+	err := r.wait(t)
+	return r.rows[:min(n, len(r.rows))], err
 }

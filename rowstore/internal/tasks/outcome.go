@@ -160,10 +160,12 @@ func (r *recorder) writeHolds(t *state.Tx, all []*settlement) error {
 
 // releaseReplacement ends the claim of a row that already holds the next run, whatever the outcome of this one.
 func releaseReplacement(o *state.Outbox) *state.Change {
+	// Without a time, a task that is replaced during each attempt would stay ahead of all younger rows.
+	change := o.Rows.Change().Set(o.NextAttempt, `coalesce(available_at, `+o.Times.NowPlus(o.NextAttempt, `0`)+`)`)
 	if !o.Steering.Detected() {
-		return o.Rows.Change().Release()
+		return change.Release()
 	}
-	return o.Rows.Change().Clear(o.ClaimedBy, o.ClaimedAt).
+	return change.Clear(o.ClaimedBy, o.ClaimedAt).
 		Set(o.Status.Column, `case when cancel_requested_at is null then 'PENDING' else 'DISCARDED' end`).
 		Set(o.PublishedAt, `case when cancel_requested_at is not null then `+o.Times.NowPlus(o.PublishedAt, `0`)+` end`)
 }

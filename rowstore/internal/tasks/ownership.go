@@ -21,6 +21,9 @@ import (
 type claim struct {
 	row        state.Row
 	group      string
+	storedType string // before an override
+	priority   int
+	inTurn     bool // it uses the turn of its type and group
 	slot       groupSlot
 	reserved   reservation
 	waiter     state.LockWaiter

@@ -21,6 +21,7 @@ type taskReader struct {
 	*state.SendReader
 	m         *mapping.Mapping
 	group     string
+	priority  int
 	lastError sql.NullString
 }
 
@@ -28,7 +29,7 @@ func newTaskReader(o *state.Outbox) *taskReader {
 	r := &taskReader{SendReader: o.NewSendReader(), m: o.Mapping}
 	r.Also(`, `+o.Text(o.Error), &r.lastError)
 	if o.Steering.Detected() {
-		r.Also(`, group_key`, &r.group)
+		r.Also(`, group_key, priority`, &r.group, &r.priority)
 	}
 	return r
 }
@@ -37,10 +38,34 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	c := &claim{}
 	err := r.Scan(rows, &c.row)
 	lastError := state.StoredText(r.m, r.m.Error, r.lastError.String)
-	c.group = r.group
+	c.storedType, c.group, c.priority = c.row.Record.Type, r.group, r.priority
 	c.lostConnection = strings.HasPrefix(lastError, lostConnectionError)
 	c.deferred = strings.HasPrefix(lastError, state.ClassDeferred+": ")
 	return c, err
+}
+
+// lockedColumns lists the columns of outbox_tasks that a subquery must provide for a taskReader.
+func lockedColumns(o *state.Outbox) string {
+	if o.Steering.Detected() {
+		return o.Records.Inputs + `, error, group_key, priority`
+	}
+	return o.Records.Inputs + `, error`
+}
+
+// lockingFirst locks and reads the first unlocked rows of outbox_tasks. from is the part of the query between FROM and LIMIT.
+func lockingFirst(t *claimTx, o *state.Outbox, from string, args []any) lookup[*claim] {
+	from += ` limit ?` + o.SkipLocked()
+	if o.Records.Join != `` { // the join must follow the lock, which can return a newer version of the row
+		from = `(select ` + lockedColumns(o) + ` from ` + from + `) locked` + o.Records.Join
+	}
+	return readingLocked(t, o, from, args)
+}
+
+// readingLocked reads the tasks that a query locks. from is the part that follows FROM.
+func readingLocked(t *claimTx, o *state.Outbox, from string, args []any) lookup[*claim] {
+	reader := newTaskReader(o)
+	return lookup[*claim]{query: `select ` + reader.Columns + ` from ` + from, args: append([]any{mapping.AnySize}, args...), scan: reader.scan,
+		after: func() error { return o.Flags.QueueLast(t.Tx, &t.lastFlag) }}
 }
 
 // read returns the selected tasks in order, and applies their overrides. It rejects those that are unreadable.

@@ -1,8 +1,6 @@
 package tasks
 
 import (
-	"database/sql"
-	"errors"
 	"slices"
 	"time"
 
@@ -21,6 +19,8 @@ type readyIndex struct {
 	ready   string // the part of a query from the table to the end of a condition
 	timed   string // the same for tasks that are not ready, up to the comparison of their time
 	inGroup string // ORDER BY terms
+
+	untimedRange, timedRange string // the end of a query for a range of dueOrder in one group
 }
 
 func newReadyIndex(o *state.Outbox) readyIndex {
@@ -28,17 +28,21 @@ func newReadyIndex(o *state.Outbox) readyIndex {
 		return readyIndex{}
 	}
 	x := readyIndex{o: o, inGroup: `available_at, ` + o.Keys.OrderBy()}
+	if o.Kind() == outrider.Postgres {
+		x.inGroup = `available_at nulls first, ` + o.Keys.OrderBy()
+	}
+	x.untimedRange, x.timedRange = ` and available_at is null order by `+x.inGroup, ` and available_at is not null order by `+x.inGroup
 	const waitUntil, pending = `nullif(available_at, reached_at)`, ` where status = 'PENDING' and `
 	ready, timed := o.Quoted, o.Quoted
 	switch o.Kind() {
 	case outrider.MySQL:
 		from := o.ForceIndex(o.Quoted, state.ReadyIndex) + pending
 		x.ready, x.timed = from+`wait_until is null`, from
+		x.untimedRange = ` and available_at is null order by ` + o.Keys.OrderBy() // a column that is NULL would cause a sort
 		return x
 	case outrider.SQLite:
 		ready, timed = ready+` indexed by `+state.ReadyIndex, timed+` indexed by outbox_tasks_timed_idx`
 	default:
-		x.inGroup = `available_at nulls first, ` + o.Keys.OrderBy()
 	}
 	x.ready = ready + pending + waitUntil + ` is null`
 	x.timed = timed + pending + waitUntil + ` is not null and `
@@ -59,25 +63,16 @@ func (x readyIndex) dueWithin(d time.Duration, where string) string {
 	return x.timed + x.o.Times.Compare(x.o.NextAttempt, `<=`, d) + where + ` order by available_at`
 }
 
-// promote makes up to maxBatch due tasks ready, and reports whether more may be due.
-func (x readyIndex) promote(t *claimTx, isolated []mapping.SortKey) (more bool, _ error) {
+// promote makes up to maxBatch due tasks ready, and returns their number.
+func (x readyIndex) promote(t *claimTx, isolated []mapping.SortKey) (int, error) {
 	o := x.o
 	keys, err := x.due(isolated).first(t, maxBatch)
-	if err == nil && len(keys) > 0 {
-		t.forget()
-		err = o.Rows.Update(t.Tx, keys, o.Rows.Change().Set("reached_at", `available_at`), `1 = 1`)
+	if err != nil || len(keys) == 0 {
+		return 0, err
 	}
-	if len(t.Rejected.Rows) > 0 {
-		return false, state.ErrRestart
-	}
-	return len(keys) == maxBatch, err
-}
-
-func found(err error) (bool, error) {
-	if errors.Is(err, sql.ErrNoRows) {
-		return false, nil
-	}
-	return err == nil, err
+	backdated, created := backdating(o)
+	due := `case when ` + backdated + ` then ` + created + ` else available_at end`
+	return len(keys), reposition(t, o, keys, o.Rows.Change().Set(o.NextAttempt, due).Set("reached_at", due))
 }
 
 // readyTasks selects the ready tasks of one type in a transaction.
@@ -89,50 +84,28 @@ type readyTasks struct {
 	args     []any
 }
 
-func (x readyIndex) of(t *claimTx, taskType string, isolated []mapping.SortKey) readyTasks {
-	where, args := filter{isolated: isolated}.where(x.o.Mapping)
-	return readyTasks{x, t, taskType, x.ready + where + ` and task_type = ?`, append(args, taskType)}
+func (x readyIndex) of(t *claimTx, allowed filter) readyTasks {
+	where, args := filter{isolated: allowed.isolated}.where(x.o.Mapping)
+	return readyTasks{x, t, allowed.onlyType, x.ready + where + ` and task_type = ?`, append(args, allowed.onlyType)}
 }
 
 func (r readyTasks) with(args ...any) []any { return slices.Concat(r.args, args) }
 
-// head locks and reads the first unlocked tasks. Within a priority, those with a group come first.
+// head locks and reads the first unlocked tasks. Within a priority, those with a group come first, and untimed tasks precede timed ones.
 func (r readyTasks) head() lookup[*claim] {
-	o, reader := r.o, newTaskReader(r.o)
-	from := r.from + ` order by priority desc, group_key desc, ` + r.inGroup + ` limit ?` + o.SkipLocked()
-	if o.Records.Join != `` { // the join must follow the lock, which can return a newer version of the row
-		from = `(select ` + o.Records.Inputs + `, error, group_key from ` + from + `) locked` + o.Records.Join
-	}
-	return lookup[*claim]{query: `select ` + reader.Columns + ` from ` + from, args: append([]any{mapping.AnySize}, r.args...), scan: reader.scan,
-		after: func() error { return o.Flags.QueueLast(r.t.Tx, &r.t.lastFlag) }}
+	return lockingFirst(r.t, r.o, r.from+` order by priority desc, group_key desc, `+r.inGroup, r.args)
 }
 
-// highestPriority returns the highest priority of a task that does not exceed a limit.
-func (r readyTasks) highestPriority(limit int) (priority int, ok bool, err error) {
-	ok, err = found(r.t.Row([]any{&priority}, `select priority from `+r.from+` and priority <= ? order by priority desc limit 1`, r.with(limit)...))
-	return priority, ok, err
+// timedHead locks and reads the first unlocked timed tasks of a priority that have no group.
+func (r readyTasks) timedHead(priority int) lookup[*claim] {
+	return lockingFirst(r.t, r.o, r.timedWithoutGroup(), r.with(priority))
 }
 
-// groupsAfter returns the groups of the first n tasks that follow a group, in descending order. The tasks
-// without a group are last, so the empty name starts from the beginning.
-func (r readyTasks) groupsAfter(priority int, after string, n int) (groups []string, err error) {
-	where, args := ``, r.with(priority, n)
-	if after != "" {
-		where, args = ` and group_key < ?`, r.with(priority, after, n)
-	}
-	err = r.t.Rows(func(rows *sql.Rows) error {
-		var group string
-		err := rows.Scan(&group)
-		if r.o.Kind() == outrider.MySQL { // lockInGroup would find the same rows for each spelling
-			group = state.GroupOf(group)
-		}
-		groups = append(groups, group)
-		return err
-	}, `select group_key from `+r.from+` and priority = ?`+where+` order by group_key desc limit ?`, args...)
-	return slices.Compact(groups), err
+// anyTimed has a row for each task of timedHead, and locks none.
+func (r readyTasks) anyTimed(priority int) lookup[int] {
+	return lookup[int]{query: `select 1 from ` + r.timedWithoutGroup() + ` limit ?`, args: r.with(priority), scan: scanValue[int]}
 }
 
-// lockInGroup locks the first n unlocked tasks of a group.
-func (r readyTasks) lockInGroup(priority int, group string, n int) ([]mapping.SortKey, error) {
-	return r.o.Keys.Select(r.t, r.from+` and priority = ? and group_key = ? order by `+r.inGroup+` limit ?`+r.o.SkipLocked(), r.with(priority, group, n)...)
+func (r readyTasks) timedWithoutGroup() string {
+	return r.from + ` and priority = ? and group_key = ''` + r.timedRange
 }

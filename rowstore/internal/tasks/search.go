@@ -30,9 +30,8 @@ func (c *claimer) prefetch(t *claimTx, p store.TakeParams, n int) error {
 	case c.o.Steering.Detected():
 		c.fair.index.due(nil).prefetch(t, maxBatch)
 		c.fair.prefetch(t, allowed, n)
-	case c.takesTurns(allowed):
-		c.finder.expired(allowed).prefetch(t, 1)
-		c.types.prefetch(t, c.pending(), allowed, n, func(allowed filter, n int) { c.finder.prefetch(t, allowed, n) })
+	case c.o.NativeTasks:
+		c.fair.prefetch(t, allowed, n)
 	default:
 		c.finder.prefetch(t, allowed, n)
 	}
@@ -86,30 +85,18 @@ func (c *claimer) find(t *claimTx, allowed filter, n int) (found selection, err 
 	return c.search(t, allowed, n)
 }
 
-func (c *claimer) search(t *claimTx, allowed filter, n int) (selection, error) {
-	ordered := func(allowed filter, n int) (found selection, err error) {
-		found.keys, found.expired, err = c.finder.next(t, allowed, n)
-		return found, err
-	}
+func (c *claimer) search(t *claimTx, allowed filter, n int) (found selection, err error) {
 	if !c.takesTurns(allowed) {
 		n = allowed.limit(allowed.onlyType, n)
 	}
-	switch {
-	case c.o.Steering.Detected():
+	if c.o.NativeTasks {
 		return c.fair.next(t, allowed, n)
-	case !c.takesTurns(allowed):
-		return ordered(allowed, n)
 	}
-	if expired, err := c.finder.expired(allowed).first(t, 1); err != nil || len(expired) > 0 {
-		return selection{keys: keysOfRows(expired), expired: true}, err
-	}
-	return c.types.lock(t, c.pending(), allowed, n, ordered)
+	found.keys, found.expired, err = c.finder.next(t, allowed, n)
+	return found, err
 }
 
 func (c *claimer) takesTurns(allowed filter) bool { return c.o.NativeTasks && allowed.onlyType == "" }
-
-// pending is the argument of typeTurns for a table without the index of ready tasks.
-func (c *claimer) pending() string { return c.o.ByStatus + ` where ` + c.o.Where.Pending }
 
 // stillAllowed returns those of some tasks that can be claimed. One may have been selected only
 // because SQL failed on it before the application corrected it.

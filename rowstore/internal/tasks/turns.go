@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"database/sql"
 	"errors"
 	"slices"
 	"sync"
@@ -62,19 +61,36 @@ func (r *typeTurns) lock(t *claimTx, from string, allowed filter, n int, search 
 			listed = true
 			continue
 		}
-		name, size := r.queue[0], share(n, len(r.queue))
-		if r.queue, r.last = r.queue[1:], &name; slices.Contains(allowed.exceptTypes, name) {
-			continue
+		if name := r.queue[0]; !slices.Contains(allowed.exceptTypes, name) {
+			switch found, err := search(allowed.only(name), allowed.limit(name, share(n, len(r.queue)))); {
+			case errors.Is(err, errContended):
+				contended = err
+			case err != nil:
+				r.pass()
+				return found, err
+			case len(found.keys) > 0:
+				return found, nil
+			}
 		}
-		switch found, err := search(allowed.only(name), allowed.limit(name, size)); {
-		case errors.Is(err, errContended):
-			contended = err
-		case err != nil, len(found.keys) > 0:
-			r.queue = append(r.queue, name)
-			return found, err
-		}
+		r.pass()
 	}
 	return selection{}, contended
+}
+
+// claimed ends the turn of the type that lock has found.
+func (r *typeTurns) claimed(name string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.queue) > 0 && r.queue[0] == name {
+		r.pass()
+		r.queue = append(r.queue, name)
+	}
+}
+
+// pass removes the first type from the queue.
+func (r *typeTurns) pass() {
+	name := r.queue[0]
+	r.queue, r.last = r.queue[1:], &name
 }
 
 // list reads one index entry per type. It begins after the last turn, and continues with the first name.
@@ -104,8 +120,5 @@ func typeAfter(from string, after *string) lookup[string] {
 	if after != nil {
 		from, args = from+` and task_type > ?`, []any{*after}
 	}
-	return lookup[string]{query: `select task_type from ` + from + ` order by task_type limit ?`, args: args, scan: func(rows *sql.Rows) (name string, err error) {
-		err = rows.Scan(&name)
-		return name, err
-	}}
+	return lookup[string]{query: `select task_type from ` + from + ` order by task_type limit ?`, args: args, scan: scanValue[string]}
 }

@@ -39,7 +39,6 @@ func (c *claimer) firstUsable(t *claimTx, p store.TakeParams, starts []int64) (i
 	if err != nil || first == len(starts) {
 		return first, err
 	}
-	allowed.keepsTurn = true
 	found, err := c.find(t, allowed, 1)
 	if len(found.keys) == 0 {
 		first = len(starts)
