@@ -214,3 +214,39 @@ func TestPlansOfTasks(t *testing.T) {
 		}
 	})
 }
+
+// A claim of outbox_tasks reads only the first tasks of each group, in both of its index ranges.
+func TestPlansOfOutboxTasks(t *testing.T) {
+	onEach(t, func(t *testing.T, db *testDB) {
+		if _, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: outrider.MySQL, Set: migrate.Tasks}); err != nil {
+			t.Fatal(err)
+		}
+		const many, claims = 2000, 10
+		for _, kind := range []string{`'plain', ''`, `'grouped', 'a'`, `'grouped', 'b'`} {
+			for _, due := range []string{`null, null`, `1, 1`} {
+				db.exec(t, `insert into outbox_tasks (task_type, group_key, available_at, reached_at) values `+strings.Repeat(`, (`+kind+`, `+due+`)`, many)[2:])
+			}
+		}
+		s, err := mystore.OpenTable(t.Context(), mystore.Config{DSN: db.dsn, MaxConns: 1}, rowstore.OutboxTasks)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		q, err := s.Tasks(t.Context(), "main", time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"plain", "grouped"} {
+			read := mystore.RowsRead(t, s, func() {
+				for range claims {
+					if x, _, err := q.Take(t.Context(), store.TakeParams{Type: name, Batch: &store.TaskBatch{Size: 2}}); err != nil || x == nil {
+						t.Fatalf("took %v, %v", x, err)
+					}
+				}
+			})
+			if read >= many {
+				t.Errorf("%s: %d claims read %d rows", name, claims, read)
+			}
+		}
+	})
+}

@@ -93,6 +93,35 @@ func TestGroupsTakeTurns(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
 		db.addGrouped(t, 0, strings.Repeat("busy ", 30)+"- - a z z")
 		expectRows(t, claimAll(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), 1, 0)[:9], "34 1 33 31 35 2 32 3 4")
+		db.exec(t, `update outbox_tasks set status = 'PENDING'`)
+		expectRows(t, claimAll(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), 10, 0)[:10], "34 1 33 31 35 2 32 3 4 5")
+	})
+}
+
+func TestClaimSkipsLockedGroups(t *testing.T) {
+	t.Parallel()
+	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
+		if db.dialect == outrider.SQLite {
+			t.Skip("SQLite has no row locks")
+		}
+		db.addGrouped(t, 0, "z y x w v u t s r r r a")
+		db.addGrouped(t, -1, "z")
+		db.lockTasks(t, 10)
+		expectRows(t, claimAll(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), 1, 0), "11 12 13")
+	}, "Postgres", "MySQL")
+}
+
+func TestWorkersClaimEachGroupedTaskOnce(t *testing.T) {
+	onAllTasks(t, func(t *testing.T, db *database) {
+		db.addGrouped(t, 0, strings.Repeat("a b c - ", 15))
+		db.exec(t, `update outbox_tasks set available_at = `+db.taskTime(0)+` where id % 3 = 0`)
+		var claiming sync.WaitGroup
+		for i := range 3 {
+			q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
+			claiming.Go(func() { claimAll(t, q, 2*i+1, 0) })
+		}
+		claiming.Wait()
+		db.expectColumn(t, `select count(*) from outbox_tasks where attempts = 1`, "60")
 	})
 }
 
@@ -183,7 +212,7 @@ func TestWorkerFollowsTheMigration(t *testing.T) {
 	})
 }
 
-// A claim reads neither the scheduled tasks nor the backlog of a group that is at its limit.
+// A claim reads neither the scheduled tasks nor a backlog, in either index range.
 func TestPlansOfGroups(t *testing.T) {
 	t.Parallel()
 	db := onNewPostgres(t)
@@ -193,7 +222,8 @@ func TestPlansOfGroups(t *testing.T) {
 	for _, analyzed := range []bool{false, true} {
 		db.exec(t, `truncate outbox_tasks; alter table outbox_tasks set (autovacuum_enabled = false)`)
 		db.exec(t, `insert into outbox_tasks (task_type, group_key, priority, available_at) select 'sync', 'g' || i, i % 7, now() + interval '1 day' from generate_series(1, 10000) i`)
-		db.exec(t, `insert into outbox_tasks (task_type, group_key) select 'sync', 'busy' from generate_series(1, 10000)`)
+		db.exec(t, `insert into outbox_tasks (task_type, group_key, available_at, reached_at) select name, busy, due, due
+			from (values ('sync', 'busy'), ('plain', '')) kinds (name, busy), (values (now()), (null)) ranges (due), generate_series(1, 5000)`)
 		db.addGrouped(t, 0, "a b c d e f - - - - - -")
 		if analyzed {
 			db.exec(t, `analyze outbox_tasks`)
@@ -205,6 +235,11 @@ func TestPlansOfGroups(t *testing.T) {
 		noError(t, err)
 		if n := len(claimAll(t, q, 1, 1)); n != 13 {
 			t.Errorf("claimed %d tasks", n)
+		}
+		for range 10 {
+			if take(t, q, "plain") == nil {
+				t.Error("claimed no task without a group")
+			}
 		}
 		noError(t, s.Close()) // sessions report their reads when they end
 		db.until(t, "they have ended", `select count(*) = 1 from pg_stat_activity where datname = current_database()`)

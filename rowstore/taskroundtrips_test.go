@@ -85,7 +85,7 @@ func TestRoundTripsPerClaim(t *testing.T) {
 		{"delayed", rowstore.OutboxTasks, past, typed, 3},
 		{"delayed, any type", rowstore.OutboxTasks, past, store.TakeParams{}, 3},
 		{"shared rate", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Name: "mail", Every: time.Microsecond}}}, 7},
-		{"one group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size}, 10},
+		{"one group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size}, 3},
 		{"adopted", jobTable(), plain, typed, 3},
 		{"adopted, delayed", jobTable(), past, typed, 4},
 		{"adopted, without claimed_by", jobTable(func(m *rowstore.Table) { m.ClaimedBy = "" }), plain, typed, 3},
@@ -123,6 +123,47 @@ func TestRoundTripsPerClaim(t *testing.T) {
 			}
 			p.expectColumn(t, `select count(*) from `+c.table.Name+` where status = 'DONE' and result = concat(id, '')`, fmt.Sprint(7*n))
 			p.exec(t, `delete from `+c.table.Name)
+		}
+	})
+}
+
+func TestRoundTripsPerClaimOfGroups(t *testing.T) {
+	t.Parallel()
+	type load struct{ groups, tasks, batch, limit int }
+	loads := []load{{10, 100, 5, 0}, {10, 100, 100, 0}, {500, 2, 5, 2}, {500, 2, 100, 2}}
+	loads = testkit.Form(loads, append(loads, load{1, 1000, 100, 0}, load{10, 100, 5, 2}, load{500, 1, 50, 0}, load{500, 20, 100, 0}))
+	servers := []string{"Postgres", "MySQL"}
+	onProxiedTasks(t, testkit.Form(servers, append(servers, "PgBouncer", "MariaDB")), func(t *testing.T, p *proxiedTasks) {
+		for _, l := range loads {
+			p.exec(t, `delete from outbox_tasks`)
+			q, params := p.distant.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "mail", GroupLimit: l.limit}
+			var values []string
+			for i := range l.groups * l.tasks {
+				values = append(values, fmt.Sprintf(`('mail', 'g%d', 0, 'PENDING')`, i%l.groups))
+			}
+			for i := range 20 * l.limit { // full groups, among the others and with a higher priority
+				values = append(values, fmt.Sprintf(`('mail', 'g%[1]d full', 0, 'RUNNING'), ('mail', 'g%[1]d full', %d, 'PENDING')`, i/2, i%2))
+			}
+			p.exec(t, `insert into outbox_tasks (task_type, group_key, priority, status) values `+strings.Join(values, ", "))
+			var counts []int
+			var successes []*store.TaskSuccess
+			for range 8 {
+				params.Batch = &store.TaskBatch{Size: l.batch, Successes: successes}
+				before := p.proxy.RoundTrips()
+				first, _, err := q.Take(t.Context(), params)
+				counts = append(counts, p.proxy.RoundTrips()-before)
+				if err != nil || first == nil || len(params.Batch.Claimed) != l.batch-1 {
+					t.Fatalf("%+v: claimed %v and %d more: %v", l, first, len(params.Batch.Claimed), err)
+				}
+				successes = nil
+				for _, x := range append(params.Batch.Claimed, first) {
+					successes = append(successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
+				}
+			}
+			// The first claims also prepare statements, and cannot predict their queries.
+			if t.Logf("%+v: %v", l, counts); slices.Min(counts) > 3 || counts[0] > 40 {
+				t.Errorf("%+v: the claims take %v round trips, want 3", l, counts)
+			}
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"cmp"
 	"database/sql"
 	"math"
 	"time"
@@ -47,10 +46,10 @@ func (s freeSlots) blocked() int {
 
 // slotQuery has the free slots of a type once its round trip has ended.
 type slotQuery struct {
+	queued
 	free     freeSlots
 	lock     rateLock
 	recorded int // the length of claimTx.recorded when it was queued
-	err      error
 }
 
 // prefetch sends the queries of read with the next round trip. Without a pipeline, it does nothing.
@@ -65,7 +64,7 @@ func (g groupSlots) prefetch(t *claimTx, allowed filter) {
 
 func (g groupSlots) queue(t *claimTx, allowed filter) *slotQuery {
 	o := g.o
-	q := &slotQuery{free: freeSlots{taskType: allowed.onlyType, limit: allowed.groupLimit, running: map[string]int{}},
+	q := &slotQuery{queued: queued{round: t.rounds}, free: freeSlots{taskType: allowed.onlyType, limit: allowed.groupLimit, running: map[string]int{}},
 		lock: rateLock{source: "groups of " + o.Source, name: allowed.onlyType}, recorded: len(t.recorded)}
 	if q.err = o.GroupHolds.Queue(t.Tx, &q.free.held); q.err != nil || allowed.groupLimit == 0 {
 		return q
@@ -91,13 +90,16 @@ func (g groupSlots) read(t *claimTx, allowed filter) (freeSlots, error) {
 	if delete(t.slots, allowed.onlyType); q == nil {
 		q = g.queue(t, allowed)
 	}
-	if err := cmp.Or(q.err, t.Flush()); err != nil || allowed.groupLimit == 0 {
+	if err := q.wait(t); err != nil || allowed.groupLimit == 0 {
 		return q.free, err
 	}
 	for _, c := range t.recorded[q.recorded:] { // they were counted as running
 		if c.storedType == allowed.onlyType {
 			q.free.running[state.GroupOf(c.group)]--
 		}
+	}
+	if q.lock.locked { // check would take a round trip for other queued statements
+		return q.free, nil
 	}
 	return q.free, q.lock.check(t.Tx)
 }

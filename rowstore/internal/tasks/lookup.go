@@ -75,25 +75,31 @@ func keyLookup(m *mapping.Mapping, from string, args []any) lookup[mapping.SortK
 	}}
 }
 
-// result has the rows of a lookup once its round has ended.
-type result[T any] struct {
-	rows         []T
-	limit, round int
-	err          error
+// queued is a query whose result arrives when its round ends.
+type queued struct {
+	round int
+	err   error
 }
 
-// wait returns once the rows have arrived.
-func (r *result[T]) wait(t *claimTx) error {
-	if r.err == nil && r.round == t.rounds {
-		r.err = t.receive()
+// wait takes a round trip unless the result has arrived.
+func (q *queued) wait(t *claimTx) error {
+	if q.err == nil && q.round == t.rounds {
+		q.err = t.receive()
 	}
-	return r.err
+	return q.err
+}
+
+// result has the rows of a lookup.
+type result[T any] struct {
+	queued
+	rows  []T
+	limit int
 }
 
 func (l lookup[T]) key() string { return fmt.Sprintf("%s %#v", l.query, l.args) }
 
 func (l lookup[T]) queue(t *claimTx, limit int) *result[T] {
-	r := &result[T]{limit: limit, round: t.rounds}
+	r := &result[T]{queued: queued{round: t.rounds}, limit: limit}
 	scan := func(rows *sql.Rows) error {
 		row, err := l.scan(rows)
 		r.rows = append(r.rows, row)
