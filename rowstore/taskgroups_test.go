@@ -98,6 +98,19 @@ func TestGroupsTakeTurns(t *testing.T) {
 	})
 }
 
+// A search for a higher type claims nothing; see store.TakeParams.YieldTo.
+func TestOnlyAClaimEndsAGroupsTurn(t *testing.T) {
+	t.Parallel()
+	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
+		db.addGrouped(t, 0, "c b a")
+		db.exec(t, `insert into outbox_tasks (task_type) values ('low')`)
+		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
+		_, _, err := q.Take(t.Context(), store.TakeParams{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []store.TakeParams{{Type: "sync"}}})
+		noError(t, err)
+		expectRows(t, claimAll(t, q, 1, 0), "1 2 3")
+	})
+}
+
 func TestClaimSkipsLockedGroups(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
@@ -116,12 +129,18 @@ func TestWorkersClaimEachGroupedTaskOnce(t *testing.T) {
 		db.addGrouped(t, 0, strings.Repeat("a b c - ", 15))
 		db.exec(t, `update outbox_tasks set available_at = `+db.taskTime(0)+` where id % 3 = 0`)
 		var claiming sync.WaitGroup
-		for i := range 3 {
-			q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
-			claiming.Go(func() { claimAll(t, q, 2*i+1, 0) })
+		queues, claimed := make([]*rowstore.Tasks, 3), make([][]*store.Task, 3)
+		for i := range queues {
+			queues[i] = db.tasks(t, rowstore.OutboxTasks, time.Hour)
+		}
+		for i, q := range queues {
+			claiming.Go(func() { claimed[i] = claimAll(t, q, 2*i+1, 0) })
 		}
 		claiming.Wait()
-		db.expectColumn(t, `select count(*) from outbox_tasks where attempts = 1`, "60")
+		if n := len(slices.Concat(claimed...)); n != 60 {
+			t.Errorf("60 tasks were claimed %d times", n)
+		}
+		db.expectColumn(t, `select distinct status from outbox_tasks`, "RUNNING")
 	})
 }
 
@@ -149,6 +168,19 @@ func TestGroupLimitHoldsAcrossWorkers(t *testing.T) {
 			t.Errorf("claimed %+v, want the next task of the group and the expired one", next)
 		}
 		db.expectColumn(t, running, "3 2 2 2")
+	})
+}
+
+func TestSuccessFreesItsGroupsSlotInTheSameClaim(t *testing.T) {
+	onAllTasks(t, func(t *testing.T, db *database) {
+		db.addGrouped(t, 0, "a a a a a")
+		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
+		for _, x := range claimAll(t, q, 5, 2) {
+			batch := &store.TaskBatch{Size: 5, Successes: []*store.TaskSuccess{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
+			_, _, err := q.Take(t.Context(), store.TakeParams{Type: "sync", GroupLimit: 2, Batch: batch})
+			noError(t, err)
+		}
+		db.expectColumn(t, `select status from outbox_tasks order by id`, "DONE DONE RUNNING RUNNING PENDING")
 	})
 }
 

@@ -140,7 +140,7 @@ func (f *fairFinder) lockReady(t *claimTx, allowed filter, n int) (selection, er
 	search := func(allowed filter, n int) (selection, error) {
 		claims, err := f.lockOfType(t, allowed, n)
 		for _, c := range claims {
-			c.inTurn = true
+			c.inTurn, c.storedType = true, allowed.onlyType // MySQL also matches a name with trailing spaces
 		}
 		return selection{keys: keysOf(claims), claims: claims}, err
 	}

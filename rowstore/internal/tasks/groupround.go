@@ -64,7 +64,7 @@ func (r *groupRound) list(n int) error {
 		if err != nil {
 			return err
 		}
-		r.complete = len(groups) < size
+		r.complete = len(groups) == 0
 		for _, group := range groups {
 			if r.byGroup[r.tasks.spelling(group)] != nil {
 				r.complete = true

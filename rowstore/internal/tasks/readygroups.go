@@ -6,11 +6,9 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
-
-// groupsPerQuery keeps a query within SQLite's limit of 500 terms in a union.
-const groupsPerQuery = 200
 
 // spelling returns the same value for the group names that the database considers equal.
 func (r readyTasks) spelling(group string) string {
@@ -25,73 +23,102 @@ func (r readyTasks) highestPriority(limit int) lookup[int] {
 	return lookup[int]{query: `select priority from ` + r.from + ` and priority <= ? order by priority desc limit ?`, args: r.with(limit), scan: scanValue[int]}
 }
 
+// firstGroup returns a subquery for the first group of a priority that satisfies a condition.
+func (r readyTasks) firstGroup(where string) string {
+	return `(select group_key from ` + r.from + ` and priority = ?` + where + ` order by group_key desc limit 1)`
+}
+
 // groupsAfter selects the groups that follow a group, in descending order, and reads one index entry
 // for each. It continues with the first group after the last, so the result can repeat itself.
 func (r readyTasks) groupsAfter(priority int, after string) lookup[string] {
-	groups, first := `(select group_key from `+r.from+` and priority = ?`, ` order by group_key desc limit 1)`
 	next := func(group string) string {
-		return `coalesce(` + groups + ` and group_key < ` + group + first + `, ` + groups + first + `)`
+		return `coalesce(` + r.firstGroup(` and group_key < `+group) + `, ` + r.firstGroup(``) + `)`
 	}
-	startArgs, nextArgs := slices.Concat(r.with(priority, after), r.with(priority)), slices.Concat(r.with(priority), r.with(priority))
-	l := lookup[string]{args: slices.Concat(startArgs, nextArgs), scan: scanValue[string],
+	l := lookup[string]{scan: scanValue[string], args: slices.Concat(r.with(priority, after), slices.Repeat(r.with(priority), 3)),
 		query: `with recursive turns (name, origin, n) as (select ` + next(`?`) + `, cast(null as text), 1 union all select ` + next(`turns.name`) +
 			`, coalesce(origin, name), n + 1 from turns where name is not null and (origin is null or name <> origin) and n < ?)
 			select name from turns where name is not null order by n`}
-	if r.o.Kind() != outrider.MySQL {
-		return l
-	}
-	// MySQL cannot begin an index range at a value from an outer query, but it can at a variable.
-	l.statements = func(scan func(*sql.Rows) error, limit int) (err error) {
-		for i, group, args := 0, `?`, startArgs; i < limit && err == nil; i, group, args = i+1, `@outrider_group`, nextArgs {
-			if _, err = r.t.Exec(`select `+next(group)+` into @outrider_group`, args...); err == nil {
-				err = r.t.Queue(scan, `select @outrider_group from dual where @outrider_group is not null`)
-			}
-		}
-		return err
+	if r.o.Kind() == outrider.MySQL {
+		l.statements = func(scan func(*sql.Rows) error, limit int) error { return r.queueGroups(scan, priority, after, limit) }
 	}
 	return l
 }
 
-// lockShares locks and reads the first unlocked tasks of some groups: each one's share in each range of dueOrder.
-func (r readyTasks) lockShares(priority int, turns []*turn) (claims []*claim, _ error) {
-	var all []*result[*claim]
-	for chunk := range slices.Chunk(turns, groupsPerQuery) {
-		rows, args := r.shares(priority, chunk)
-		all = append(all, readingLocked(r.t, r.o, `(`+rows+`) locked`+r.o.Records.Join+` limit ?`, args).queue(r.t, 2*maxBatch))
-	}
-	for _, result := range all {
-		if err := result.wait(r.t); err != nil {
-			return nil, err
+// queueGroups is groupsAfter for MySQL, which can begin an index range at a variable, but not at a value from an
+// outer query. After the last group, the variable is NULL for one step.
+func (r readyTasks) queueGroups(scan func(*sql.Rows) error, priority int, after string, limit int) error {
+	where, args := ` and group_key < ?`, r.with(priority, after)
+	for range limit + 1 {
+		if _, err := r.t.Exec(`select `+r.firstGroup(where)+` into @outrider_group`, args...); err != nil {
+			return err
 		}
-		claims = append(claims, result.rows...)
+		if err := r.t.Queue(scan, `select @outrider_group from dual where @outrider_group is not null`); err != nil {
+			return err
+		}
+		where, args = ` and (@outrider_group is null or group_key < @outrider_group)`, r.with(priority)
 	}
-	return claims, nil
+	return nil
 }
 
-// shares returns the query of lockShares, for lockedColumns.
-func (r readyTasks) shares(priority int, turns []*turn) (query string, args []any) {
-	bothRanges := func(group, share string) string {
-		var branches []string
-		for _, inRange := range []string{r.untimedRange, r.timedRange} {
-			branch := `(select ` + lockedColumns(r.o) + ` from ` + r.from + ` and priority = ? and group_key = ` + group + inRange + ` limit ` + share + r.o.SkipLocked() + `)`
-			if r.o.Kind() != outrider.MySQL {
-				branch = `select * from ` + branch + ` branch`
-			}
-			branches = append(branches, branch)
-		}
-		return strings.Join(branches, ` union all `)
+// lockShares locks and reads the first unlocked tasks of some groups: each one's share in each range of dueOrder.
+func (r readyTasks) lockShares(priority int, turns []*turn) ([]*claim, error) {
+	if len(turns) == 0 {
+		return nil, nil
 	}
-	if r.o.Kind() == outrider.Postgres {
-		groups, shares := make([]string, len(turns)), make([]int64, len(turns))
-		for i, x := range turns {
-			groups[i], shares[i] = x.group, int64(x.share)
-		}
-		return `select branches.* from unnest((select ?::text[]), (select ?::bigint[])) turns (name, share), lateral (` + bothRanges(`turns.name`, `turns.share`) + `) branches`,
-			slices.Concat([]any{groups, shares}, r.with(priority), r.with(priority))
+	shares := r.sharesByUnion
+	switch r.o.Kind() {
+	case outrider.Postgres:
+		shares = r.sharesByJoin
+	case outrider.SQLite:
+		shares = r.sharesByID
+	default:
 	}
+	from, args := shares(priority, turns)
+	return readingLocked(r.t, r.o, from+` limit ?`, args).first(r.t, 2*maxBatch)
+}
+
+// inBothRanges returns a subquery for each range of dueOrder, which locks a share of a group. The other
+// arguments are SQL. Its first placeholders take readyTasks.args and the priority.
+func (r readyTasks) inBothRanges(columns, group, share string) (untimed, timed string) {
+	start, end := `(select `+columns+` from `+r.from+` and priority = ? and group_key = `+group, ` limit `+share+r.o.SkipLocked()+`)`
+	return start + r.untimedRange + end, start + r.timedRange + end
+}
+
+// sharesByJoin returns the FROM clause of lockShares for PostgreSQL, whose text does not depend on the groups.
+func (r readyTasks) sharesByJoin(priority int, turns []*turn) (from string, args []any) {
+	groups, shares := make([]string, len(turns)), make([]int64, len(turns))
+	for i, x := range turns {
+		groups[i], shares[i] = x.group, int64(x.share)
+	}
+	untimed, timed := r.inBothRanges(lockedColumns(r.o), `turns.name`, `turns.share`)
+	return `unnest((select ?::text[]), (select ?::bigint[])) turns (name, share),
+			lateral (select * from ` + untimed + ` untimed union all select * from ` + timed + ` timed) locked` + r.o.Records.Join,
+		slices.Concat([]any{groups, shares}, r.with(priority), r.with(priority))
+}
+
+// sharesByUnion returns it for MySQL and MariaDB.
+func (r readyTasks) sharesByUnion(priority int, turns []*turn) (from string, args []any) {
+	untimed, timed := r.inBothRanges(lockedColumns(r.o), `?`, `?`)
+	var branches []string
 	for _, x := range turns {
-		ofRange := r.with(priority, x.group, x.share)
-		args = append(append(args, ofRange...), ofRange...)
+		branches, args = append(branches, untimed, timed), append(args, slices.Repeat(r.with(priority, x.group, x.share), 2)...)
 	}
-	return strings.Join(slices.Repeat([]string{bothRanges(`?`, `?`)}, len(turns)), ` union all `), args
+	return `(` + strings.Join(branches, ` union all `) + `) locked`, args
+}
+
+// sharesByID returns it for SQLite, which is slow to compile a long union, and cannot take a limit from an outer query.
+func (r readyTasks) sharesByID(priority int, turns []*turn) (from string, args []any) {
+	byShare := map[int][]any{}
+	for _, x := range turns {
+		byShare[x.share] = append(byShare[x.share], x.group)
+	}
+	untimed, timed := r.inBothRanges(`id`, `turns.column1`, `?`)
+	var branches []string
+	for share, groups := range byShare {
+		for _, ids := range []string{untimed, timed} {
+			branches = append(branches, `select chosen.id from (values `+sqldb.Placeholders(len(groups), 1)+`) turns cross join `+r.o.Quoted+` chosen on chosen.id in `+ids)
+			args = slices.Concat(args, groups, r.with(priority, share))
+		}
+	}
+	return r.o.ByID + ` where id in (` + strings.Join(branches, ` union all `) + `)`, args
 }
