@@ -254,12 +254,14 @@ func TestPlansOfGroups(t *testing.T) {
 	for _, analyzed := range []bool{false, true} {
 		db.exec(t, `truncate outbox_tasks; alter table outbox_tasks set (autovacuum_enabled = false)`)
 		db.exec(t, `insert into outbox_tasks (task_type, group_key, priority, available_at) select 'sync', 'g' || i, i % 7, now() + interval '1 day' from generate_series(1, 10000) i`)
-		db.exec(t, `insert into outbox_tasks (task_type, group_key, available_at, reached_at) select name, busy, due, due
-			from (values ('sync', 'busy'), ('plain', '')) kinds (name, busy), (values (now()), (null)) ranges (due), generate_series(1, 5000)`)
-		db.addGrouped(t, 0, "a b c d e f - - - - - -")
-		if analyzed {
-			db.exec(t, `analyze outbox_tasks`)
+		for _, due := range []string{`now()`, `null::timestamptz`} {
+			db.exec(t, `insert into outbox_tasks (task_type, group_key, available_at, reached_at) select name, busy, `+due+`, `+due+`
+				from (values ('sync', 'busy'), ('plain', '')) kinds (name, busy), generate_series(1, 5000)`)
+			if analyzed && due == `now()` { // the statistics omit the other range
+				db.exec(t, `analyze outbox_tasks`)
+			}
 		}
+		db.addGrouped(t, 0, "a b c d e f - - - - - -")
 		db.exec(t, `select pg_stat_reset()`)
 		s, err := db.openTable(rowstore.OutboxTasks)
 		noError(t, err)

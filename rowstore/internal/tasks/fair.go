@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -55,6 +56,16 @@ func (f *fairFinder) candidates() string {
 		return f.index.ready
 	}
 	return f.basic.pending()
+}
+
+// forbidSorting makes PostgreSQL follow the order of an index. If the table was analyzed without a backlog, it can
+// otherwise sort one. Only a pool with a pipeline is known to disable JIT, which a sort that remains would trigger.
+func (f *fairFinder) forbidSorting(t *claimTx) error {
+	if o := f.finder.m; !o.NativeTasks || o.Kind() != outrider.Postgres || !t.Pipelined() {
+		return nil
+	}
+	_, err := t.Exec(`set local enable_sort = off`)
+	return err
 }
 
 // prefetch sends the queries that next will probably need after the promotion.

@@ -28,9 +28,6 @@ func newReadyIndex(o *state.Outbox) readyIndex {
 		return readyIndex{}
 	}
 	x := readyIndex{o: o, inGroup: `available_at, ` + o.Keys.OrderBy()}
-	if o.Kind() == outrider.Postgres {
-		x.inGroup = `available_at nulls first, ` + o.Keys.OrderBy()
-	}
 	x.untimedRange, x.timedRange = ` and available_at is null order by `+x.inGroup, ` and available_at is not null order by `+x.inGroup
 	const waitUntil, pending = `nullif(available_at, reached_at)`, ` where status = 'PENDING' and `
 	ready, timed := o.Quoted, o.Quoted
@@ -43,6 +40,10 @@ func newReadyIndex(o *state.Outbox) readyIndex {
 	case outrider.SQLite:
 		ready, timed = ready+` indexed by `+state.ReadyIndex, timed+` indexed by outbox_tasks_timed_idx`
 	default:
+		// If its statistics show a range as empty, PostgreSQL can read all of it from another index. It has no estimate
+		// for a subquery. The untimed range has no such condition, so it continues with the timed one.
+		x.inGroup = `available_at nulls first, ` + o.Keys.OrderBy()
+		x.untimedRange, x.timedRange = ` order by `+x.inGroup, ` and available_at > (select '-infinity'::timestamptz) order by `+x.inGroup
 	}
 	x.ready = ready + pending + waitUntil + ` is null`
 	x.timed = timed + pending + waitUntil + ` is not null and `

@@ -92,7 +92,7 @@ func (r readyTasks) sharesByJoin(priority int, turns []*turn) (from string, args
 	}
 	untimed, timed := r.inBothRanges(lockedColumns(r.o), `turns.name`, `turns.share`)
 	return `unnest((select ?::text[]), (select ?::bigint[])) turns (name, share),
-			lateral (select * from ` + untimed + ` untimed union all select * from ` + timed + ` timed) locked` + r.o.Records.Join,
+			lateral (select * from ` + untimed + ` untimed where available_at is null union all select * from ` + timed + ` timed) locked` + r.o.Records.Join,
 		slices.Concat([]any{groups, shares}, r.with(priority), r.with(priority))
 }
 

@@ -25,6 +25,9 @@ func (c *claimer) prefetch(t *claimTx, p store.TakeParams, n int) error {
 			return err
 		}
 	}
+	if err := c.fair.forbidSorting(t); err != nil {
+		return err
+	}
 	switch allowed, ok := c.allowedTypes(t, p); {
 	case !ok, !t.Pipelined(), !c.isolation.none.Load():
 	case c.o.Steering.Detected():
