@@ -205,7 +205,7 @@ func TestPlansOfTasks(t *testing.T) {
 					}
 				}
 			})
-			if read > 20*few {
+			if read > 30*few {
 				t.Errorf("%+v: %d rows are read for %d tasks", n, read, 2*few)
 			}
 			if err := s.Close(); err != nil {

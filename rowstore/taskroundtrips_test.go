@@ -84,7 +84,9 @@ func TestRoundTripsPerClaim(t *testing.T) {
 		{"any type", rowstore.OutboxTasks, plain, store.TakeParams{}, 2},
 		{"delayed", rowstore.OutboxTasks, past, typed, 3},
 		{"delayed, any type", rowstore.OutboxTasks, past, store.TakeParams{}, 3},
-		{"shared rate", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Name: "mail", Every: time.Microsecond}}}, 7},
+		{"shared rate", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Name: "mail", Every: time.Microsecond}}}, 2},
+		{"two rates", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}, {Name: "mail", Every: time.Microsecond}}}, 2},
+		{"adopted, rate", jobTable(), plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}}}, 3},
 		{"one group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size}, 3},
 		{"adopted", jobTable(), plain, typed, 3},
 		{"adopted, delayed", jobTable(), past, typed, 4},
@@ -98,9 +100,6 @@ func TestRoundTripsPerClaim(t *testing.T) {
 	onProxiedTasks(t, testkit.Form(servers, append(servers, "MariaDB")), func(t *testing.T, p *proxiedTasks) {
 		for _, c := range cases {
 			q, n := p.distant.tasks(t, c.table, 0), size
-			if len(c.params.Rates) > 0 {
-				n = 1
-			}
 			var counts []int // the lowest omits preparing statements, pings and periodic checks
 			var successes []*store.TaskSuccess
 			for range 8 {

@@ -42,10 +42,10 @@ func (l *rateLock) queue(t *state.Tx) error {
 	}, `select next_at, `+t.Now()+` from {rates} where source = ? and name = ?`+t.SkipLocked(), l.source, l.name)
 }
 
-// check follows queue. It returns nil if the row is locked, and otherwise errContended or a missingRateError.
+// check follows that round trip. It returns nil if the row is locked, and otherwise errContended or a missingRateError.
 func (l *rateLock) check(t *state.Tx) error {
-	if err := t.Flush(); err != nil || l.locked {
-		return err
+	if l.locked {
+		return nil
 	}
 	switch err := t.Row([]any{new(int)}, `select 1 from {rates} where source = ? and name = ?`, l.source, l.name); {
 	case errors.Is(err, sql.ErrNoRows):

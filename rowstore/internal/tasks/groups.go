@@ -98,8 +98,5 @@ func (g groupSlots) read(t *claimTx, allowed filter) (freeSlots, error) {
 			q.free.running[state.GroupOf(c.group)]--
 		}
 	}
-	if q.lock.locked { // check would take a round trip for other queued statements
-		return q.free, nil
-	}
 	return q.free, q.lock.check(t.Tx)
 }
