@@ -20,6 +20,7 @@ import (
 //
 // A site's prefix selects the answer: "long-" is late, "streamed-" comes byte by byte, and "oversized-" always
 // gets 429. "job-" starts a remote job, which gets 202 until it is ready; the same Idempotency-Key polls it.
+// The header Job-Age has its age in seconds, which is two hours for "job-stuck-".
 type Provider struct {
 	t       testing.TB
 	address string
@@ -120,7 +121,12 @@ func (p *Provider) admit(w http.ResponseWriter, site, key string) bool {
 		p.quotaLeft--
 	}
 	p.jobs[key] = strings.HasPrefix(site, "job-") && !p.jobsReady
+	age := "1"
+	if strings.HasPrefix(site, "job-stuck-") {
+		p.jobs[key], age = true, "7200"
+	}
 	if p.jobs[key] {
+		w.Header().Set("Job-Age", age)
 		w.WriteHeader(http.StatusAccepted)
 	}
 	return !p.jobs[key]

@@ -59,6 +59,7 @@ func Run(t *testing.T, api *Provider, app Application) {
 	s.step("no connection", s.noConnection)
 	s.step("shared quota", s.sharedQuota)
 	s.step("oversized request", s.oversizedRequest)
+	s.step("stuck job", s.stuckJob)
 
 	calls, paid := api.snapshot(), 0
 	for _, site := range s.sites {
@@ -125,7 +126,7 @@ func (s *scenario) sharedQuota() {
 	s.checkHolds(s.Slots + 2) // each instance can mistake one task for an oversized request
 }
 
-// oversizedRequest leaves its task unfinished, so it is the last step.
+// oversizedRequest leaves its task unfinished, so it follows the steps that count refusals.
 func (s *scenario) oversizedRequest() {
 	s.Add("oversized-0.example", "customer-0")
 	s.awaitStatus("request_too_large")
@@ -135,6 +136,12 @@ func (s *scenario) oversizedRequest() {
 		s.awaitAllBut(0)
 		testkit.Until(s.t, "another refusal", func() bool { return len(s.refusals()) > before })
 	}
+}
+
+// stuckJob leaves its task FAILED.
+func (s *scenario) stuckJob() {
+	s.Add("job-stuck-0.example", "customer-1")
+	s.awaitStatus("1 task has failed", "the remote job is too old")
 }
 
 // addBacklog adds more tasks, of more customers, than one hold may cost.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,7 +38,10 @@ func ask(ctx context.Context, api, taskID, site string) (category string, err er
 	err = fmt.Errorf("%s: %s", res.Status, body)
 	switch res.StatusCode {
 	case http.StatusAccepted: // a remote job, which the same key polls
-		return "", task.Snooze(3 * time.Second)
+		if age, _ := strconv.Atoi(res.Header.Get("Job-Age")); age > 3600 {
+			return "", task.Reject(errors.New("the remote job is too old"))
+		}
+		return "", fmt.Errorf("the remote job is running: %w", task.Snooze(3*time.Second))
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusUnauthorized:
 		return "", task.HoldType(err, task.ParseRetryAfter(res.Header.Get("Retry-After")))
 	}

@@ -1,5 +1,5 @@
 // Classifies websites with the slow API at API_URL.
-import { HoldType, Outbox, Snooze, start } from "@outrider-dev/client";
+import { Fail, HoldType, Outbox, Snooze, start } from "@outrider-dev/client";
 import express from "express";
 import pg from "pg";
 
@@ -13,6 +13,7 @@ async function Classify({ id, payload: { site }, signal }) {
     throw error.cause?.code === "ECONNREFUSED" ? new HoldType("the API is unreachable") : error;
   });
   const text = await response.text();
+  if (response.status === 202 && Number(response.headers.get("Job-Age")) > 3600) throw new Fail("the remote job is too old");
   if (response.status === 202) throw new Snooze("the job is not ready", { afterMs: 3000 });
   if ([401, 429, 503].includes(response.status)) throw new HoldType(text, { retryAfter: response.headers.get("Retry-After") });
   if (!response.ok) throw new Error(text);

@@ -22,6 +22,8 @@ async def classify(payload: dict[str, str], task: outrider.TaskRequest) -> None:
     except httpx.ConnectError as error:
         raise outrider.HoldType("the API is unreachable") from error
     if response.status_code == 202:
+        if int(response.headers.get("Job-Age", 0)) > 3600:
+            raise outrider.Fail("the remote job is too old")
         raise outrider.Snooze(after=3)
     if response.status_code in (401, 429, 503):
         raise outrider.HoldType(response.text, retry_after=response.headers.get("Retry-After"))

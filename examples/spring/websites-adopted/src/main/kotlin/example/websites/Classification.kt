@@ -30,6 +30,8 @@ class Classification(
         val call = api.post().header("Idempotency-Key", task.id).body(url)
         try {
             val response = call.retrieve().toEntity<String>()
+            val jobAge = response.headers.getFirst("Job-Age")?.toLongOrNull() ?: 0
+            if (response.statusCode.value() == 202 && jobAge > 3600) return TaskOutcome.fail("the remote job is too old")
             if (response.statusCode.value() == 202) return TaskOutcome.snooze("the remote job is running", Duration.ofSeconds(3))
             jdbc.update("update websites set category = ? where $unclassified", response.body, task.aggregateId)
             return TaskOutcome.complete()

@@ -36,6 +36,8 @@ class Classification(
         val call = api.post().header("Idempotency-Key", task.id).body(website.url)
         try {
             val response = call.retrieve().toEntity<String>()
+            val jobAge = response.headers.getFirst("Job-Age")?.toLongOrNull() ?: 0
+            if (response.statusCode.value() == 202 && jobAge > 3600) return TaskOutcome.fail("the remote job is too old")
             if (response.statusCode.value() == 202) return TaskOutcome.snooze("the remote job is running", Duration.ofSeconds(3))
             websites.setCategory(website.id, response.body.orEmpty())
             return TaskOutcome.complete()
