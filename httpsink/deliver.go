@@ -54,6 +54,8 @@ func (s *Sink) deliver(ctx context.Context, b *sink.Batch, m *sink.Message, brea
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
 	}
 	h := s.host(u.Host)
+	h.requests.Add(1)
+	defer h.requests.Add(-1)
 	if !s.hasOneHost() {
 		breaker = &h.down
 	}

@@ -28,6 +28,8 @@ type host struct {
 	took atomic.Pointer[time.Time] // when it took a message last
 
 	refusals refusals
+	requests atomic.Int64 // in progress or queued
+	paced    pacing
 }
 
 // uncounted is a result that the host's breaker counts as neither success nor failure.
@@ -84,6 +86,7 @@ func (h *host) enter(ctx context.Context, breaker *hostBreaker, m *sink.Message,
 	if wait > patience {
 		turn.Cancel()
 		leave(stopped)
+		h.paced.add(1)
 		return nil, sink.Result{Status: sink.NotSent, Class: sink.ClassThrottled, RetryAfter: wait,
 			Err: fmt.Errorf(cause.RateLimit+"%v requests per second reached for this host", h.rate.Limit())}
 	}

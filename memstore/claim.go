@@ -169,7 +169,7 @@ func (b *builder) record(x *cell, i int) outrider.Record {
 // fresh fills a Fresh claim.
 func (b *builder) fresh() {
 	if b.p.MaxExceptions > 0 && b.exceptions() >= b.p.MaxExceptions {
-		b.claim.Waits = true
+		b.claim.Waits, b.claim.AtLimit = true, true
 		return
 	}
 	defer b.drains()

@@ -90,9 +90,9 @@ func (l *lease) addHints(c *store.Claim, p store.ClaimParams) *store.Claim {
 // claimNextPage reads one page. If there is none, the claim has no Driver.
 func (l *lease) claimNextPage(ctx context.Context, p store.ClaimParams) (*store.Claim, error) {
 	p.Lease = l.Lease // with the current lanes
-	s, err := l.nextScan(ctx, p)
+	s, full, err := l.nextScan(ctx, p)
 	if s == nil {
-		return &store.Claim{Lease: l.Lease, Waits: true}, err
+		return &store.Claim{Lease: l.Lease, Waits: true, AtLimit: full}, err
 	}
 	if s.atMergeStop() {
 		return &store.Claim{Lease: l.Lease}, nil
@@ -123,19 +123,19 @@ func (l *lease) claimNextPage(ctx context.Context, p store.ClaimParams) (*store.
 	return f.claim, nil
 }
 
-// nextScan returns the next read, or nil if it must wait for a settlement.
-func (l *lease) nextScan(ctx context.Context, p store.ClaimParams) (*pageScan, error) {
+// nextScan returns the next read, or nil if it must wait for a settlement. full reports the limit of delivery state rows.
+func (l *lease) nextScan(ctx context.Context, p store.ClaimParams) (_ *pageScan, full bool, _ error) {
 	// An empty page remains open if it was read during a commit.
 	l.mu.Lock()
 	unflushed := l.claims.firstIsEmpty()
 	l.mu.Unlock()
 	if unflushed {
 		if err := l.flush(ctx, l.claims.firstIsEmpty); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 	if full, err := l.full(ctx, p.MaxExceptions); full || err != nil {
-		return nil, err
+		return nil, full, err
 	}
 
 	l.mu.Lock()
@@ -152,13 +152,13 @@ func (l *lease) nextScan(ctx context.Context, p store.ClaimParams) (*pageScan, e
 
 	if manyRejoined { // each poll for due events reads their rows, and an idle lease has no other commit
 		if err := l.flush(ctx, nil); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 	if wait {
-		return nil, nil
+		return nil, false, nil
 	}
-	return s, nil
+	return s, false, nil
 }
 
 // newScan returns a scan from the read position. The caller holds mu.

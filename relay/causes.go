@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
@@ -85,7 +86,11 @@ func (r *Relay) logCauses(ctx context.Context) {
 			}
 			s := series[i]
 			logged[d.Name] = now
-			r.log.Warn("delivery keeps failing; events wait without using retry attempts", "destination", d.Name,
+			message := "delivery keeps failing; events wait without using retry attempts"
+			if strings.HasPrefix(s.Error, cause.RateLimit) {
+				message = "events wait for max_per_second without using retry attempts"
+			}
+			r.log.Warn(message, "destination", d.Name,
 				"class", s.Class, "error", errtext.Logged(s.Error), "events", s.Rows, "since", r.made.Add(s.First).UTC().Format(time.RFC3339), "hint", s.Hint)
 		}
 	}

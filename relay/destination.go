@@ -56,8 +56,10 @@ func (d *destination) eachWorker(f func(*worker)) {
 
 func (d *destination) health() DestinationHealth {
 	h := DestinationHealth{Name: d.Name, InFlight: int(d.claimed.Load()), Paused: d.paused.Load()}
+	var atLimit bool
 	d.eachWorker(func(w *worker) {
 		h.Leases++
+		atLimit = atLimit || w.status.atLimit.Load()
 		h.Lanes += int(w.status.lanes.Load())
 		if wait, ok := w.waits.current(d.relay.now()); ok {
 			h.Waits = append(h.Waits, wait)
@@ -65,8 +67,12 @@ func (d *destination) health() DestinationHealth {
 	})
 	d.availability.report(&h, d.relay.now())
 	h.Failures = d.failureHealth(d.relay.now())
-	if d.Limits.PerSecond > 0 && len(h.Failures) > 0 && strings.HasPrefix(h.Failures[0].Error, cause.RateLimit) {
+	paced := d.Limits.PerSecond > 0 && len(h.Failures) > 0 && strings.HasPrefix(h.Failures[0].Error, cause.RateLimit)
+	if paced {
 		h.Waits = []Wait{d.Limits.rateWait()} // the sink itself reports it, so a measurement cannot miss it
+	}
+	if wait, ok := d.hostWait(&h, paced, atLimit); ok {
+		h.Waits = append(h.Waits, wait)
 	}
 	return h
 }

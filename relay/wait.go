@@ -11,6 +11,7 @@ const (
 	WaitSetting  WaitKind = "setting"  // a rate, or another setting
 	WaitReceiver WaitKind = "receiver" // responses, while no limit is reached
 	WaitRelay    WaitKind = "relay"    // the relay itself, or its database
+	WaitHost     WaitKind = "host"     // the backlog of one of several hosts, which has reached a limit that they share
 	WaitSlots    WaitKind = "slots"    // running tasks, which fill a concurrency limit
 	WaitGroup    WaitKind = "group"    // running tasks of the same group, if that is full
 )
@@ -24,6 +25,9 @@ type Wait struct {
 	Setting string `json:"setting,omitempty"`
 	Value   string `json:"value,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
+
+	// Host is the host of a WaitHost. Latency is then 0 if the events wait for that host's rate.
+	Host string `json:"host,omitempty"`
 
 	// Keys has up to five of the KeyCount keys with the most claimed events, the busiest first.
 	// It omits keys that are longer than 1,000 bytes.

@@ -55,6 +55,7 @@ type workerStatus struct {
 	reportIdle atomic.Bool // set by the manager, which waits for idle to merge leases
 	slow       atomic.Bool // it is continuing without some slow messages
 	backlog    atomic.Bool // its latest Fresh claim left more events in the store
+	atLimit    atomic.Bool // its latest Fresh claim had reached Config.MaxExceptions
 }
 
 func (m *membership) newWorker(d *destination, l store.Lease) *worker {

@@ -89,6 +89,7 @@ func (w *worker) finishFetch(f *fetch) {
 	w.late.fetched(c.More)
 	if f.kind == store.Fresh {
 		w.status.backlog.Store(c.More)
+		w.status.atLimit.Store(c.AtLimit)
 	}
 	used := share{records: len(c.Records)}
 	for i := range c.Records {

@@ -295,6 +295,10 @@ type Claim struct {
 	// again once some of that is settled.
 	Waits bool
 
+	// AtLimit reports that a Fresh claim has no new events because of ClaimParams.MaxExceptions.
+	// Only the diagnosis uses it.
+	AtLimit bool
+
 	// Steady reports that the lease has caught up, and that the claim is not
 	// Exclusive. The relay then reads the next Fresh claim only when it can
 	// commit it at once, and uses Advancer if the session has it.
@@ -389,6 +393,8 @@ type Outcome struct {
 	// Deferred, for a waiting task, reports that the run has used no attempt. Due then applies even
 	// if it is shorter than the retry delay, and 0 means that delay. A store can replace Class with its own.
 	Deferred bool
+	// Snoozed, with Deferred and without Class, reports that the handler has snoozed the task. Message is not an error.
+	Snoozed bool
 
 	// Interrupted, for a task, reports that a shutdown has ended the run. That uses no attempt,
 	// and the retry delay does not apply.

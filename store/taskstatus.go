@@ -28,6 +28,17 @@ func (a AttemptError) Verb() string {
 	return "failed"
 }
 
+// Snooze describes the snoozes of an unfinished task since its last failed attempt.
+type Snooze struct {
+	// LastAt is the time of the latest snooze, by the database's clock.
+	LastAt time.Time `json:"last_at"`
+	// Since is the time of the first one. It, Count and Message are zero if only LastAt is recorded.
+	Since time.Time `json:"since,omitzero"`
+	Count int64     `json:"count,omitempty"`
+	// Message is that of the latest snooze. It can quote the payload.
+	Message string `json:"message,omitempty"`
+}
+
 // TaskDetails is what a table stores about a task in addition to its Entry. A field is zero if
 // the table has no column for it.
 type TaskDetails struct {
@@ -55,6 +66,8 @@ type TaskDetails struct {
 	Replaced bool
 	// CancelRequestedAt is set only while the task is running.
 	CancelRequestedAt time.Time
+	// Snooze is nil unless the table shows that the task snoozes. Only outbox_tasks can.
+	Snooze *Snooze
 
 	// Errors has the failed attempts, oldest first. UnreadableErrors counts the stored ones that
 	// are malformed. Only Inspector.Show sets them.

@@ -31,6 +31,7 @@ const (
 	storePostponement                  // as a deferral, but Config.Ended and the metrics get its own class
 	storeDeferral                      // under the class "deferred"; the task waits for Failure.After
 	storeNothing                       // the error of an earlier attempt stays; the task waits for Failure.After
+	storeSnooze                        // the same, and the store can record the snooze separately
 	storeInterruption                  // a fixed text; the task is due at once
 )
 
@@ -55,9 +56,10 @@ var rules = map[taskfail.Kind]struct {
 	taskfail.Postpone:       {attemptLimited, storePostponement, slotFreed},
 	taskfail.HoldType:       {attemptLimited, storePostponement, slotFreed},
 	taskfail.GroupThrottled: {attemptLimited, storeDeferral, slotFreed},
-	taskfail.Snooze:         {attemptFree, storeNothing, slotFreed},
-	taskfail.SnoozeResponse: {attemptFree, storeNothing, slotFreed},
+	taskfail.Snooze:         {attemptFree, storeSnooze, slotFreed},
+	taskfail.SnoozeResponse: {attemptFree, storeSnooze, slotFreed},
 	taskfail.Defer:          {attemptFree, storeDeferral, slotFreed},
+	taskfail.DeferSuspect:   {attemptFree, storeNothing, slotFreed},
 	taskfail.Running:        {attemptFree, storeDeferral, slotKeptForEarlier},
 	taskfail.Unsent:         {attemptFree, storeError, slotKeptForEarlier},
 	taskfail.Interrupted:    {attemptFree, storeInterruption, slotFreed},
@@ -129,9 +131,9 @@ func (r storeRule) apply(o *store.Outcome, f *taskfail.Failure, stopping bool) {
 	case storeError:
 	case storePostponement:
 		markDeferred(o)
-	case storeNothing:
+	case storeNothing, storeSnooze:
 		markDeferred(o)
-		o.Class = ""
+		o.Class, o.Snoozed = "", r == storeSnooze
 	case storeDeferral:
 		markDeferred(o)
 		o.Class, o.Message = taskfail.ClassDeferred, f.Error()

@@ -81,7 +81,7 @@ func (w *Worker) recordRefusal(t *store.Task, err error) error {
 	}
 	f := &taskfail.Failure{Kind: taskfail.Defer, Err: r.Err, After: max(cmp.Or(r.RetryAfter, delay), taskfail.MinDelay)}
 	if t.LostConnection && t.LastAttempt() && r.Status == sink.NotSent {
-		f.Kind = taskfail.Snooze // the application may be restarting, and the stored error must still isolate this attempt
+		f.Kind = taskfail.DeferSuspect // the application may be restarting, and the stored error must still isolate this attempt
 	}
 	return f
 }

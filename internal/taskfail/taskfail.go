@@ -55,6 +55,7 @@ const (
 	HoldType                   // something that all tasks of the type need is unavailable or throttled
 	Refused                    // the endpoint has refused it; the worker decides the kind from the results of other tasks
 	Defer                      // the task waits for its endpoint
+	DeferSuspect               // the same, but the stored error must still mark the task as a suspect
 	GroupThrottled             // the endpoint throttles the task's group
 	Running                    // the endpoint is still running an earlier attempt
 	Unsent                     // the request was canceled before it was sent

@@ -109,7 +109,7 @@ func (l *lease) claimFresh(ctx context.Context, p store.ClaimParams) (c *store.C
 	if full, err := l.full(ctx, p.MaxExceptions); err != nil {
 		return nil, false, err
 	} else if full {
-		return &store.Claim{Lease: l.Lease, Kind: store.Fresh, Waits: true}, false, nil
+		return &store.Claim{Lease: l.Lease, Kind: store.Fresh, Waits: true, AtLimit: true}, false, nil
 	}
 	s := l.nextScan(p)
 	if s == nil {

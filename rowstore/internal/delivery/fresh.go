@@ -110,7 +110,7 @@ func (b *freshBuilder) fillByCategory(ctx context.Context) error {
 		last := b.states.Last[category]
 		switch {
 		case category == state.New && atLimit:
-			b.c.Waits, b.c.More = true, false
+			b.c.Waits, b.c.AtLimit, b.c.More = true, true, false
 			return nil
 		case category == state.New:
 			last = mapping.MaxSortKey

@@ -189,7 +189,13 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i])
 		}
 	}
-	return rows, s.setReplayTimes(ctx, rows, mapping.SortKey(lastFlag))
+	err = s.setReplayTimes(ctx, rows, mapping.SortKey(lastFlag))
+	for i := range rows {
+		if s.taskColumns.tasks && o.NativeTasks {
+			setSnooze(&rows[i].entry, &statuses[i])
+		}
+	}
+	return rows, err
 }
 
 // setReplayTimes sets Entry.ReplayedAt of the undelivered rows. Rows after lastFlag need no query.

@@ -51,6 +51,8 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 	}
 	if c.errors {
 		add(m.Qualified("errors"), &r.errors)
+	} else if c.steering {
+		add(`case when `+m.Qualified("errors")+` like `+state.SnoozeLinePattern+` then `+m.Qualified("errors")+` end`, &r.errors)
 	}
 	return list, dest
 }
@@ -66,7 +68,10 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 	if s.o.NativeTasks {
 		d.UniqueKey = e.AggregateID
 	}
-	d.Errors, d.UnreadableErrors = parseAttemptErrors(stored.errors.String)
+	if s.taskColumns.errors {
+		_, attempts := state.CutSnoozeLine(stored.errors.String)
+		d.Errors, d.UnreadableErrors = parseAttemptErrors(attempts)
+	}
 	if e.State != store.InHand && d.Attempt == 0 && d.StartedAt.Before(e.CreatedAt) { // these describe a replaced task
 		d.Worker, d.StartedAt = "", time.Time{}
 	}

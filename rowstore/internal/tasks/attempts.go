@@ -80,15 +80,37 @@ func (a storedAttempt) addCrash(change *state.Change) error {
 	return a.add(change, a.renewed, store.AttemptError{Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired"})
 }
 
-// add appends to the errors of the row.
+// addSnooze counts the snooze that has just ended the run. It ignores those before waitingSince,
+// which belong to the task before its replay or replacement.
+func (a storedAttempt) addSnooze(change *state.Change, message string, waitingSince time.Time) error {
+	if a.number == 0 {
+		return nil
+	}
+	now := timeOf(a.now)
+	line, attempts := state.CutSnoozeLine(a.earlierErrors)
+	if line == nil || line.Failures != a.number-1 || line.Snooze.LastAt.Before(waitingSince) {
+		line = &state.SnoozeLine{Snooze: store.Snooze{Since: now}, Failures: a.number - 1}
+	}
+	line.Snooze.Count++
+	line.Snooze.LastAt, line.Snooze.Message = now, state.Truncate(store.CleanText(message), store.MaxMessage)
+	encoded, err := json.Marshal(line)
+	change.Set("errors", `?`, string(encoded)+"\n"+attempts)
+	return err
+}
+
+// add appends to the errors of the row. Only an interruption keeps the record of its snoozes.
 func (a storedAttempt) add(change *state.Change, ended sql.NullInt64, entry store.AttemptError) error {
 	if a.number == 0 {
 		return nil
 	}
 	entry.Message = state.Truncate(store.CleanText(entry.Message), store.MaxMessage)
 	entry.Attempt, entry.Worker, entry.StartedAt, entry.EndedAt = a.number, a.worker, timeOf(a.started), timeOf(ended)
-	lines := slices.Collect(strings.Lines(a.earlierErrors))
+	_, attempts := state.CutSnoozeLine(a.earlierErrors)
+	lines := slices.Collect(strings.Lines(attempts))
 	var text strings.Builder
+	if entry.Interrupted {
+		text.WriteString(strings.TrimSuffix(a.earlierErrors, attempts))
+	}
 	text.WriteString(strings.Join(lines[max(0, len(lines)+1-store.MaxAttemptErrors):], ""))
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)

@@ -126,9 +126,12 @@ func (r *recorder) changeOf(s *settlement) (change *state.Change, err error) {
 	default:
 		change = r.unfinished(outcome)
 	}
-	if outcome.Interrupted {
+	switch {
+	case outcome.Interrupted:
 		err = s.attempt.addInterruption(change)
-	} else if outcome.Attempts == s.row.Record.Attempts && outcome.Class != "" { // a deferral is not an attempt
+	case outcome.Snoozed:
+		err = s.attempt.addSnooze(change, outcome.Message, s.row.Record.WaitingSince())
+	case outcome.Attempts == s.row.Record.Attempts && outcome.Class != "": // a deferral is not an attempt
 		err = s.attempt.addFailure(change, outcome.Class, outcome.Message)
 	}
 	return change, err
