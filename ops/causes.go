@@ -32,7 +32,7 @@ type CausesRequest struct {
 
 // CauseReport has the current errors of the events that will be sent again.
 type CauseReport struct {
-	// Causes has up to ten for each destination. The one with the most events is first, and those that have Ended are last.
+	// Causes has up to ten for each destination. The one with the most events is first, and those that are not failures are last.
 	Causes []Cause `json:"causes"`
 	// TaskTypes has, for each type of failing tasks, the indexes of its errors in Causes.
 	TaskTypes map[string][]int `json:"task_types,omitempty"`
@@ -74,6 +74,9 @@ type Cause struct {
 	// Ended reports a failure to connect that is older than the endpoint's latest success, and so
 	// needs no repair. It needs samples.
 	Ended bool `json:"ended,omitempty"`
+	// Queued reports tasks whose retries are due and wait for the limit in Advice, while other tasks
+	// have succeeded since this error. It needs samples.
+	Queued bool `json:"queued,omitempty"`
 	// Waiting counts those whose next attempt is not due yet. Service.RetryWaiting makes them due.
 	Waiting int64 `json:"waiting"`
 	// Backoff reports that some of them use attempts, or wait for more than 30 seconds.
@@ -102,9 +105,20 @@ type Cause struct {
 	Where string `json:"where"`
 
 	id, hint string
-	mixed    bool      // some unsent events have another class
-	key      string    // what its stored errors have in common
-	types    *[]string // of the stored and example rows that were sent; a pointer keeps Cause comparable
+	mixed    bool         // some unsent events have another class
+	key      string       // what its stored errors have in common
+	due      *store.Entry // a task whose retry is due
+	types    *[]string    // of the stored and example rows that were sent; a pointer keeps Cause comparable
+}
+
+// IsFailure reports whether a cause needs a repair. It is false if the error is past, or is only the relay's max_per_second.
+func (c Cause) IsFailure() bool { return !c.Ended && !c.Queued && !c.onlyPaced() }
+
+// Failing reports whether any cause is a failure.
+func (r CauseReport) Failing() bool { return slices.ContainsFunc(r.Causes, Cause.IsFailure) }
+
+func (c Cause) onlyPaced() bool {
+	return sink.Class(c.Class) == sink.ClassThrottled && strings.HasPrefix(c.Error, cause.RateLimit) && c.Detail == ""
 }
 
 func (c Cause) shownError() string { return cmp.Or(c.Detail, c.Error) }
@@ -172,7 +186,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		} else if err == nil {
 			limits, err = c.eventLimits(ctx, waits)
 		}
-		causes := c.finish(processes)
+		causes := c.finish(processes, report.tasks)
 		limits = c.withAgeFinding(limits, processes, status.ClockAdvice)
 		report.Limits, report.Unmeasured = append(report.Limits, convertAll(limits, Finding.completed)...), processes.unmeasured()
 		if err != nil {
@@ -213,10 +227,11 @@ func indexByType(causes []Cause) map[string][]int {
 }
 
 // ofType returns the index of the most common error that can delay the tasks of a type, or -1.
+// An empty type stands for all.
 func (r CauseReport) ofType(taskType string) int {
 	for i, c := range r.Causes {
 		// An outage includes tasks that were not tried, and an older server reports no types.
-		if c.Outage || len(r.TaskTypes) == 0 || slices.Contains(r.TaskTypes[taskType], i) {
+		if !c.Queued && (c.Outage || len(r.TaskTypes) == 0 || taskType == "" || slices.Contains(r.TaskTypes[taskType], i)) {
 			return i
 		}
 	}
@@ -225,9 +240,9 @@ func (r CauseReport) ofType(taskType string) int {
 
 func largerCause(a, b Cause) int {
 	switch {
-	case a.Ended == b.Ended:
+	case a.IsFailure() == b.IsFailure():
 		return cmp.Compare(b.Events.N, a.Events.N)
-	case a.Ended:
+	case b.IsFailure():
 		return 1
 	}
 	return -1
@@ -312,7 +327,8 @@ func (c *causeCollector) hasUnexplainedHold() bool {
 func hasError(e *store.Entry) bool {
 	class := sink.Class(e.Class)
 	redriven := e.State == store.Pending && e.Attempts == 0 && e.LastFailure.IsZero() // its row keeps the previous error
-	return e.Message != "" && !redriven && class != sink.ClassStopped && class != sink.ClassHeld && cause.Interruption(e.Class, e.Message) == "" &&
+	snoozedSince := snoozes(e) && e.Class != cause.Deferred                           // a snooze erases an earlier deferral
+	return e.Message != "" && !redriven && !snoozedSince && class != sink.ClassStopped && class != sink.ClassHeld && cause.Interruption(e.Class, e.Message) == "" &&
 		(e.Class != cause.Deferred || !strings.HasPrefix(e.Message, cause.Snoozed))
 }
 
@@ -358,6 +374,9 @@ func (c *Cause) add(e *store.Entry, now time.Time) {
 		}
 		c.Backoff = c.Backoff || e.Attempts > 0 || e.DueIn > shortWait
 	}
+	if c.due == nil && e.Task != nil && e.State == store.Pending {
+		c.due = e
+	}
 	c.occurred(e.LastFailure, e.LastFailure)
 }
 
@@ -371,7 +390,7 @@ func (c *Cause) occurred(first, last time.Time) {
 	}
 }
 
-func (c *causeCollector) finish(processes *processReports) []Cause {
+func (c *causeCollector) finish(processes *processReports, limits *taskLimits) []Cause {
 	all := convertAll(c.causes, func(group *Cause) Cause {
 		out := *group
 		out.Destination, out.Events.Estimate = c.backlog.Name, out.Events.Estimate || c.partial
@@ -386,7 +405,11 @@ func (c *causeCollector) finish(processes *processReports) []Cause {
 		}
 		out.Ended = c.settings.hasOneEndpoint(out.Destination) && processes.hasReconnected(out, c.reporters[group])
 		out.Error = c.queries.cfg.Redact(out.Error)
-		out.Advice, out.Text = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType()), out.subject(c.tasks)+": "+cause.Describe(out.Class, out.shownError())
+		out.Advice = c.settings.locate(causeAdvice(out, c.queries.emptyTask()), out.Destination, out.onlyType())
+		if advice, ok := limits.queuedAdvice(out, processes); ok {
+			out.Queued, out.Advice = true, advice
+		}
+		out.Text = out.subject(c.tasks) + ": " + cause.Describe(out.Class, out.shownError())
 		if c.tasks && out.onlyType() != "" {
 			out.Advice.Text += " The tasks have the type " + out.onlyType() + "."
 		}
@@ -428,6 +451,12 @@ func (c *causeCollector) unservedFindings() (findings []Finding) {
 func (c Cause) subject(tasks bool) string {
 	if c.Ended {
 		return rowsText(c.Events, c.Destination, tasks, "waits", "wait") + " for a retry after an outage that has ended"
+	}
+	if c.Queued {
+		return rowsText(c.Events, c.Destination, tasks, "waits", "wait") + " on " + c.Advice.Limit + " for a retry after an earlier error"
+	}
+	if c.onlyPaced() {
+		return rowsText(c.Events, c.Destination, tasks, "waits", "wait") + " on max_per_second"
 	}
 	singular, plural, rest := "is failing", "are failing", ""
 	if c.Seconds >= 1 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/relay"
@@ -53,6 +54,11 @@ func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (f
 				return nil, err
 			}
 			continue
+		case relay.WaitHost:
+			if isLate(d) && !hasCode(findings, "host-backlog") { // several relays can report one
+				findings = slices.Insert(findings, 0, hostFinding(d.Name, w))
+			}
+			continue
 		case relay.WaitSetting:
 			f.Message = fmt.Sprintf("%s on %s per relay%s", subject, f.Limit, receiverTime(w))
 			if action = "if the receiver can take more, raise " + w.Setting + " or add relays"; w.Setting == "linger" {
@@ -76,6 +82,17 @@ func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (f
 		findings = append(findings, f.remedy(action, command))
 	}
 	return findings, nil
+}
+
+// hostFinding describes a relay.WaitHost. Whether other hosts have events in the backlog is not known.
+func hostFinding(destination string, w relay.Wait) Finding {
+	f := Finding{Code: "host-backlog", Destination: destination, Target: w.Host, Limit: settingOf(w)}
+	waiting, relief := "events that wait for "+w.Host, "raise max_per_host if that host can take more"
+	if w.Latency == 0 {
+		waiting, relief = "events that wait on max_per_second for "+w.Host, "raise relay.max_exceptions above the backlog"
+	}
+	f.Message = fmt.Sprintf("%s have reached %s, which delays any other host of %s", waiting, f.Limit, destination)
+	return f.remedy(relief+", or move the other hosts to another destination (docs/destinations/http.md#several-hosts); to see the backlog", listUndelivered(destination))
 }
 
 // busyKeys has a finding for each key that a wait names. It counts the events of a single key.

@@ -42,6 +42,19 @@ func (l *taskLimits) findings(pending []store.Entry, partial bool, destination s
 	return findings
 }
 
+// queuedAdvice returns the advice for a cause whose tasks only wait for a limit; see Cause.Queued. l is nil for events.
+func (l *taskLimits) queuedAdvice(c Cause, processes *processReports) (Advice, bool) {
+	if l == nil || c.due == nil || c.Waiting > 0 || c.Outage || c.Ended {
+		return Advice{}, false
+	}
+	limit := l.finding(*c.due, "")
+	if len(limit) == 0 || !processes.deliveredSince(c, nil) {
+		return Advice{}, false
+	}
+	return Advice{Category: "transient", Limit: limit[0].Limit, Remedy: "wait, or " + limit[0].Remedy,
+		Text: "The retry is due, and other tasks have succeeded since this error. Wait, or " + limit[0].Remedy + "."}, true
+}
+
 func ofType(name string) string {
 	if name == "" {
 		return ""

@@ -72,7 +72,12 @@ var connectError = regexp.MustCompile(`^(dial |connection refused|no such host|n
 // hasReconnected reports whether a cause is a failure to connect, and a delivery has succeeded since it last occurred.
 func (r *processReports) hasReconnected(c Cause, reporters []string) bool {
 	unconnected := (sink.Class(c.Class) == sink.ClassUnreachable || c.Class == cause.Deferred) && connectError.MatchString(c.Error)
-	return unconnected && c.InFlight == 0 && !c.LastSeen.IsZero() && r.showsDelivery(c, reporters, func(s timeseries.Sample) bool {
+	return unconnected && c.InFlight == 0 && r.deliveredSince(c, reporters)
+}
+
+// deliveredSince reports whether a delivery has succeeded since a cause last occurred.
+func (r *processReports) deliveredSince(c Cause, reporters []string) bool {
+	return !c.LastSeen.IsZero() && r.showsDelivery(c, reporters, func(s timeseries.Sample) bool {
 		return s.Destinations[c.Destination].LastDelivery.After(c.LastSeen)
 	})
 }

@@ -17,10 +17,10 @@ var reasonOrder = []string{
 	"privileges-missing", "old-transaction", "updates-slow", "renewals-slow", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
-	"outcome-unrecorded", "handler-overdue", "key-busy", "limit-reached", "receiver-slow",
+	"outcome-unrecorded", "handler-overdue", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "stuck-publishing", "keys-blocked", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
-	"tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
+	"task-snoozing-long", "tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "response-html", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-excluded", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
 	"replay-running",
 }
@@ -37,7 +37,7 @@ var unfounded = map[string][]string{
 }
 
 // symptoms has, for some codes, the causes from which they follow if the destination is the same.
-var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events", "key-busy", "limit-reached"},
+var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events", "host-backlog", "key-busy", "limit-reached"},
 	"events-filtered": {"events-missed"}}
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of

@@ -217,7 +217,7 @@ func (o Overview) causeOfDelay(age SLAAge, d DestinationStatus, causes []Finding
 
 // isFailing reports whether a current error can delay the rows of a type. That of an event also delays other types with its key.
 func (o Overview) isFailing(rowType string) bool {
-	return !o.Status.Tasks || rowType == "" || o.Causes.ofType(rowType) >= 0
+	return !o.Status.Tasks || o.Causes.ofType(rowType) >= 0
 }
 
 // delays reports whether a reason can keep a destination's rows of a type waiting.
@@ -247,7 +247,7 @@ func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
 		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
 			otherCause == "keys-blocked" && isRelayRate(f) || // an event that waits for the rate blocks its key
 			f.Type != "" && slices.Contains([]string{"stuck-publishing", "rows-isolated", "unmapped-status"}, otherCause) // these delay no other task
-		if f.Destination == age.Destination && late && independent {
+		if f.Destination == age.Destination && late && independent && f.Code != "host-backlog" { // errorReasons has that
 			return f, true
 		}
 	}
@@ -256,12 +256,14 @@ func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
 
 func isRelayRate(f Finding) bool { return strings.HasPrefix(f.Limit, "max_per_second:") }
 
-// isNamedRate reports whether an error is only the relay's own rate limit, which lateReasons names instead.
+// isNamedRate reports whether an error is only the relay's own rate limit, which another finding names instead.
 func (o Overview) isNamedRate(c Cause) bool {
-	return strings.HasPrefix(c.Error, cause.RateLimit) && slices.ContainsFunc(o.SLA.Ages, func(age SLAAge) bool {
+	ofHost := func(f Finding) bool { return f.Code == "host-backlog" && f.Destination == c.Destination }
+	late := func(age SLAAge) bool {
 		f, _ := o.limitOf(age, "")
 		return age.Breached && age.Destination == c.Destination && isRelayRate(f)
-	})
+	}
+	return strings.HasPrefix(c.Error, cause.RateLimit) && (slices.ContainsFunc(o.Causes.Limits, ofHost) || slices.ContainsFunc(o.SLA.Ages, late))
 }
 
 // unknownDelay is the advice for a delay without a cause.
@@ -272,6 +274,11 @@ func (o Overview) unknownDelay(d DestinationStatus, rowType string) string {
 	for _, f := range o.Causes.Interrupted {
 		if !f.Until.IsZero() && f.concerns(rowType) {
 			return "wait, or restart the application if a handler hangs: " + f.Message
+		}
+	}
+	for _, f := range o.Status.Conditions {
+		if f.Code == "task-snoozing-long" && f.concerns(rowType) { // after a failed attempt, a snoozed task counts as waiting
+			return "check what the handler of the snoozing task waits for"
 		}
 	}
 	return cmp.Or(o.Causes.Unmeasured, "the cause is unknown, because the latest samples show no error and no limit")

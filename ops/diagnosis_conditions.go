@@ -34,7 +34,7 @@ func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding
 	var failures error
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
 		q.checkLocks, q.checkSlowUpdates, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
-		q.checkRecent, q.checkCleanup, q.checkDiscards, q.checkReports, q.checkTasks,
+		q.checkRecent, q.checkCleanup, q.checkDiscards, q.checkReports, q.checkTasks, q.checkSnoozes,
 		q.checkOtherPublisher, q.checkCaptureSettings,
 	} {
 		found, err := check(ctx, s)

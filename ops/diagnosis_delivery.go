@@ -137,6 +137,11 @@ func (o Overview) errorReasons() (reasons []Finding) {
 	for _, u := range o.Causes.Unknown {
 		reasons = append(reasons, Finding{Code: "cause-unknown", Destination: u.Destination, Message: u.Reason, Fix: u.Fix, Remedy: u.Fix, Next: "outrider doctor"})
 	}
+	for _, f := range o.Causes.Limits {
+		if f.Code == "host-backlog" { // unlike other limits, it is reported before an SLA is exceeded
+			reasons = append(reasons, f)
+		}
+	}
 	return slices.Concat(reasons, o.Causes.Unserved, o.Causes.Interrupted)
 }
 
@@ -177,6 +182,9 @@ func (c Cause) finding(tasks bool) Finding {
 			f.Remedy += "; to end the wait of " + words.Age(time.Until(c.Until)) + ": " + c.NextCommand()
 		}
 		f.Fix = f.Remedy
+	}
+	if c.Queued {
+		f.Severity, f.Next, f.Fix = SeverityInfo, "", c.Advice.Text
 	}
 	if c.Outage {
 		f.Severity = SeverityCritical

@@ -46,7 +46,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
 		"adopted-delivered-pending", "adopted-new-tasks-delayed", "adopted-retries-excluded",
 		"aws-refresh-failing", "outcome-unrecorded", "handler-overdue", "task-suspected",
-		"other-publisher", "key-busy", "limit-reached", "receiver-slow",
+		"other-publisher", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
 		"schedules-unavailable", "endpoint-schedule-ignored", "endpoint-schedule-invalid", "endpoint-schedules-unread", "events-missed",
 	},
 	SeverityInfo: {
@@ -55,7 +55,7 @@ var findingCodes = map[Severity][]string{
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
 		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping", "response-html",
 		"published-elsewhere", "ids-repeated", "events-young", "adopted-partial-index", "schedule-undeclared", "tasks-interrupted",
-		"cleanup-keeps-rows", "matches-differed", "replay-running",
+		"cleanup-keeps-rows", "matches-differed", "replay-running", "task-snoozing-long",
 	},
 }
 

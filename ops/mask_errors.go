@@ -81,6 +81,9 @@ func quotingFields(e *store.Entry) map[*string]string {
 		for i, a := range e.Task.Errors {
 			fields[&e.Task.Errors[i].Message] = a.Class
 		}
+		if e.Task.Snooze != nil {
+			fields[&e.Task.Snooze.Message] = ""
+		}
 	}
 	return fields
 }

@@ -88,6 +88,9 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	}
 	reason, failing := stateReason(e), e
 	reason.Text = cmp.Or(taskStateText(e), reason.Text)
+	if e.State == store.Scheduled && x.queries.cfg.mayHideSnooze(&e) {
+		reason.Text = "It was delayed or snoozed, and is due " + dueText(e) + ". An adopted table does not record which."
+	}
 	if e.State == store.Published && x.queries.gotPage(ctx, e) {
 		reason.Text = "It counts as delivered, but its batch got an HTML page, such as a login page. To reject such responses, set http.answer_type."
 	}
@@ -128,7 +131,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		if out.Reasons = slices.Insert(out.Reasons, 0, reason); !hasCode(obstacles, "other-publisher") {
 			out.Next = ""
 		}
-	case reason.Code != "queued" || len(out.Reasons) == 0 || cause.Interruption(e.Class, e.Message) != "":
+	case reason.Code != "queued" || len(out.Reasons) == 0 || hasRun(e):
 		out.Reasons = append(out.Reasons, reason)
 	}
 	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))
@@ -207,8 +210,8 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
 			Message: fmt.Sprintf("no running relay holds lane %d of %s", lane, e.Destination), Fix: "a takeover may be in progress"})
 	}
-	if len(found) == 0 {
-		found = x.overview.limitOfEntry(e, *failing)
+	if len(found) == 0 || e.Task != nil && len(found) == 1 && found[0].Code == "delivery-failing" { // a due retry also waits for its turn
+		found = append(x.overview.limitOfEntry(e, *failing), found...)
 	}
 	return append(x.overview.troublesOf(e), found...), nil
 }
@@ -223,7 +226,7 @@ func (x *explainer) isHeld(destination string, lane int) bool {
 func (x *explainer) currentError(e *store.Entry) []Finding {
 	key, _ := x.queries.cfg.causeKey(e, x.overview.hidesResponses)
 	for _, c := range x.overview.Causes.Causes {
-		if awaitsDelivery(e.State) && c.Destination == e.Destination && (hasError(e) && cmp.Or(c.key, c.id) == key || c.InFlight > 0 || c.Outage) {
+		if awaitsDelivery(e.State) && !c.Queued && c.Destination == e.Destination && (hasError(e) && cmp.Or(c.key, c.id) == key || c.InFlight > 0 || c.Outage) {
 			return []Finding{c.finding(x.overview.Status.Tasks)}
 		}
 	}
@@ -258,11 +261,15 @@ func stateCommand(code string, e *store.Entry, origin string, x Explanation) str
 	return ""
 }
 
-func stateReason(e store.Entry) StateReason {
-	due := "now"
-	if e.DueIn > 0 {
-		due = "in " + max(e.DueIn.Round(time.Second), time.Second).String()
+func dueText(e store.Entry) string {
+	if e.DueIn <= 0 {
+		return "now"
 	}
+	return "in " + max(e.DueIn.Round(time.Second), time.Second).String()
+}
+
+func stateReason(e store.Entry) StateReason {
+	due := dueText(e)
 	switch e.State {
 	case store.Published:
 		if e.Delivery != store.DeliveryConfirmed {

@@ -21,10 +21,12 @@ func taskStateText(e store.Entry) string {
 		return "It was canceled." + lastErrorText(e)
 	case e.State == store.Failed && t.UniqueKey != "":
 		return "It will not be retried automatically, and no other task with its type and unique key is added." + lastErrorText(e)
-	case e.State == store.Pending && cause.Interruption(e.Class, e.Message) != "":
-		return "It is due, and waits for a worker." + lastErrorText(e)
+	case e.State == store.Pending && hasRun(e):
+		return "It is due, and waits for a worker." + snoozeSentence(t) + lastErrorText(e)
 	case e.State == store.Pending:
 		return "It is due, and waits for a worker. If this persists, check the backlog and the workers' limits."
+	case e.State != store.InHand && t.Snooze != nil:
+		return "Its next run is due " + dueText(e) + "." + snoozeSentence(t) + lastErrorText(e)
 	case e.State != store.InHand:
 		return ""
 	}
@@ -44,5 +46,10 @@ func taskStateText(e store.Entry) string {
 	if t.Replaced {
 		text += " The application has replaced it, so it runs once more afterward."
 	}
-	return text + lastErrorText(e)
+	return text + snoozeSentence(t) + lastErrorText(e)
+}
+
+// hasRun reports whether a task has an error, an interruption or a snooze to show.
+func hasRun(e store.Entry) bool {
+	return e.Task != nil && (hasError(&e) || snoozes(&e)) || cause.Interruption(e.Class, e.Message) != ""
 }

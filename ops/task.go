@@ -31,6 +31,8 @@ type TaskDetails struct {
 
 	CancelRequestedAt time.Time `json:"cancel_requested_at,omitzero"`
 
+	Snooze *store.Snooze `json:"snooze,omitempty"`
+
 	// Errors and UnreadableErrors are omitted from lists.
 	Errors           []store.AttemptError `json:"errors,omitempty"`
 	UnreadableErrors int                  `json:"unreadable_errors,omitempty"`
@@ -51,6 +53,9 @@ func newTaskDetails(e store.Entry) *TaskDetails {
 	if e.State == store.Published {
 		d.Result = e.Reason
 	}
+	if s := t.Snooze; s != nil {
+		d.Snooze = &store.Snooze{LastAt: jsonTime(s.LastAt), Since: jsonTime(s.Since), Count: s.Count, Message: s.Message}
+	}
 	for _, a := range t.Errors {
 		a.StartedAt, a.EndedAt = jsonTime(a.StartedAt), jsonTime(a.EndedAt)
 		d.Errors = append(d.Errors, a)
@@ -66,6 +71,7 @@ func (d *TaskDetails) stored() *store.TaskDetails {
 		Attempt: d.Attempt, MaxAttempts: d.MaxAttempts, Worker: d.Worker, ClaimedBy: d.ClaimedBy, ClaimedAt: d.ClaimedAt,
 		DueAt: d.DueAt, StartedAt: d.StartedAt, FinishedAt: d.FinishedAt, Group: d.Group, Priority: d.Priority,
 		Replaced: d.Replaced, CancelRequestedAt: d.CancelRequestedAt, Errors: d.Errors, UnreadableErrors: d.UnreadableErrors, UniqueKey: d.UniqueKey,
+		Snooze: d.Snooze,
 	}
 }
 

@@ -80,6 +80,9 @@ func (q *Queries) verdict(v evidence) Resend {
 		e.Delivery = store.DeliveryUnknown
 	}
 	r := resendByDelivery(&e, v.resent)
+	if r.Delivered == "no" && q.cfg.mayHideSnooze(&e) {
+		r = Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: "No failed attempt is recorded, but its handler may have run and snoozed it."}
+	}
 	if r.Delivered == "no" && v.copied {
 		r = Resend{Verdict: "may_duplicate", Delivered: "maybe", Text: "An operation has sent another row with the same event ID."}
 	}
@@ -138,6 +141,9 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 	}
 	// Without delivery records, the last error is no evidence: a retry resets the attempts,
 	// so an earlier one may have arrived.
+	if snoozes(e) && e.Attempts == 0 {
+		return unsure("Its handler has run, and can have taken effect before it snoozed the task.")
+	}
 	unsent := e.Attempts == 0 && (e.State == store.Pending || e.State == store.Scheduled || e.State == store.Unchanged)
 	tried := e.Class != "" || e.Message != "" // a deferral uses no attempt, and a task keeps its error after a retry
 	if unsent && !resent && !tried {

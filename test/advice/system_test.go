@@ -48,6 +48,7 @@ type system struct {
 	program  string
 	mapping  map[string]any
 	source   string // further keys of the source
+	relay    string // further keys of the relay
 	inserted int
 
 	hanging, deferred atomic.Int64 // numbers of requests
@@ -116,10 +117,14 @@ func (s *system) respond(w http.ResponseWriter, r *http.Request) {
 // command returns a command with the present mapping.
 func (s *system) command(args ...string) *exec.Cmd {
 	s.t.Helper()
-	table, err := json.Marshal(s.mapping)
-	s.must(err)
-	text := fmt.Sprintf("listen: \"off\"\nsources: [{name: shop, %s: {dsn: %q}, table: %s%s}]\n%s\nrelay: {soft_timeout: 1s}\n",
-		s.kind, s.dsn, table, s.source, strings.ReplaceAll(s.delivery, "URL", s.url))
+	keys := s.source
+	if s.mapping != nil {
+		table, err := json.Marshal(s.mapping)
+		s.must(err)
+		keys = ", table: " + string(table) + keys
+	}
+	text := fmt.Sprintf("listen: \"off\"\nsources: [{name: shop, %s: {dsn: %q}%s}]\n%s\nrelay: {soft_timeout: 1s%s}\n",
+		s.kind, s.dsn, keys, strings.ReplaceAll(s.delivery, "URL", s.url), s.relay)
 	file := filepath.Join(s.t.TempDir(), "outrider.yaml")
 	s.must(os.WriteFile(file, []byte(patient.YAML(text)), 0o600))
 	cmd := exec.CommandContext(s.t.Context(), s.program, append(args, "-c", file)...)

@@ -1,6 +1,7 @@
 package troubles
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -33,6 +34,8 @@ type scene struct {
 	// release ends the handlers that wait in block.
 	release  func()
 	released <-chan struct{}
+	settings string // further ones of the worker, each after a comma
+	url      string // of the worker, if commands must have the same one
 
 	mu    sync.Mutex
 	calls map[string]int // by type
@@ -113,7 +116,7 @@ func (s *scene) yaml(worker string) []byte {
 	if s.table == "jobs" {
 		text += jobsMapping
 	}
-	return []byte(patient.YAML(fmt.Sprintf("%s\nworkers: [{name: tasks, concurrency: %d, retry_delay: 200ms, max_attempts: 3, %s}]\n", text, s.concurrency, worker)))
+	return []byte(patient.YAML(fmt.Sprintf("%s\nworkers: [{name: tasks, concurrency: %d, retry_delay: 200ms, max_attempts: 3, %s}]\n", text, s.concurrency, worker+s.settings)))
 }
 
 func httpWorker(url string) string {
@@ -189,13 +192,19 @@ func (s *scene) completesOnce() {
 // awaitOutput repeats a command until its output matches a pattern, and blames no stopped worker.
 func (s *scene) awaitOutput(pattern string, command ...string) {
 	s.Helper()
+	s.awaitOutputWithout(pattern, "has stopped", command...)
+}
+
+// awaitOutputWithout repeats a command until its output matches a pattern, and lacks a text.
+func (s *scene) awaitOutputWithout(pattern, unwanted string, command ...string) {
+	s.Helper()
 	file, want := filepath.Join(s.TempDir(), "outrider.yaml"), regexp.MustCompile(pattern)
 	unused := httptest.NewServer(http.NotFoundHandler())
 	defer unused.Close()
-	s.must(os.WriteFile(file, s.yaml(httpWorker(unused.URL)), 0o600))
+	s.must(os.WriteFile(file, s.yaml(httpWorker(cmp.Or(s.url, unused.URL))), 0o600))
 	testkit.Eventually(s, func() error {
 		out, _ := exec.CommandContext(s.Context(), testkit.Program(s), append(command, "-c", file)...).CombinedOutput() // an error is in out
-		if want.Match(out) && !strings.Contains(string(out), "has stopped") {
+		if want.Match(out) && !strings.Contains(string(out), unwanted) {
 			s.Logf("%s:\n%s", command, out)
 			return nil
 		}

@@ -59,7 +59,7 @@ func (d destination) State() string {
 		return "unavailable"
 	case d.SLA.Breached:
 		return "late"
-	case len(d.Current.Causes) > 0 && !d.Current.Causes[0].Ended:
+	case d.Current.Failing():
 		return "failing"
 	}
 	return "on_time"

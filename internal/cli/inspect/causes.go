@@ -54,7 +54,7 @@ func (v causesView) writeDetails(w io.Writer, flags string) {
 		fmt.Fprintln(w, output.Line(c.Text, 500))
 		rows := [][]string{{"  advice", output.Line(c.Advice.Text, 500)}, {"  list", "outrider list" + output.Option("where", c.Where) + flags}}
 		label := "  after the repair"
-		if c.Ended {
+		if !c.IsFailure() {
 			label = "  now"
 		}
 		if c.Backoff {
@@ -74,7 +74,7 @@ func (v causesView) next(t *selection.Table) string {
 		return ""
 	}
 	c := v.Causes[0]
-	if c.Backoff && c.Detail != "" && !c.Ended { // before the repair, a retry would only use up the attempts of tasks
+	if c.Backoff && c.Detail != "" && c.IsFailure() { // before the repair, a retry would only use up the attempts of tasks
 		return t.RowCommand("show", c.Row)
 	}
 	return output.Printable(c.NextCommand()) + t.Args()

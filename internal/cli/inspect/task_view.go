@@ -29,6 +29,7 @@ func taskRows(t *ops.TaskDetails) (rows [][]string) {
 	addTime("cancel requested", t.CancelRequestedAt)
 	addTime("finished", t.FinishedAt)
 	add("attempt", t.AttemptText())
+	add("snoozed", t.SnoozeText())
 	add("worker", t.Worker)
 	if t.Worker == "" {
 		add("claimed by", t.ClaimedBy)
