@@ -148,7 +148,7 @@ func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
 	case first != nil:
 		k.idleAt = time.Time{}
 		r.endTurn(i)
-		return r.collect(k, first, p), true //nolint:contextcheck // see scheduler.claiming
+		return r.collect(k, first, p), true
 	case admission.needsSlot:
 		k.idleAt = time.Time{}
 		return nil, true

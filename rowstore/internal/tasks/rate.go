@@ -19,12 +19,12 @@ const releaseTimeout = time.Second
 // sharedRates applies rate limits to all workers of a table, through {rates}.
 type sharedRates struct {
 	o    *state.Outbox
-	used sync.Map // a *sharedRate for each store.Rate
+	used sharedMap[store.Rate, *sharedRate]
 }
 
 func (s *sharedRates) of(r store.Rate) *sharedRate {
-	rate, _ := s.used.LoadOrStore(r, &sharedRate{o: s.o, name: r.Name, every: storekit.CeilMicros(r.Every)})
-	return rate.(*sharedRate) //nolint:forcetypeassert // it has no other values
+	s.used.m.LoadOrStore(r, &sharedRate{o: s.o, name: r.Name, every: storekit.CeilMicros(r.Every)})
+	return s.used.get(r)
 }
 
 // next returns the earliest start that all of some rates allow. It takes no lock.
