@@ -83,17 +83,17 @@ func (d *database) replace(tx outrider.Execer, taskType string, w work) string {
 
 // row is a stored task.
 type row struct {
-	ID, Status, ClaimedBy, Error string
-	Attempts                     int
+	ID, Type, Status, ClaimedBy, Error string
+	Attempts                           int
 }
 
 func (d *database) rows(where string) (found []row) {
-	rows, err := d.QueryContext(d.t.Context(), `select task_id, status, coalesce(claimed_by, ''), coalesce(error, ''), attempts from outbox_tasks where `+where)
+	rows, err := d.QueryContext(d.t.Context(), `select task_id, task_type, status, coalesce(claimed_by, ''), coalesce(error, ''), attempts from outbox_tasks where `+where)
 	check(d.t, err)
 	defer rows.Close()
 	for rows.Next() {
 		var r row
-		check(d.t, rows.Scan(&r.ID, &r.Status, &r.ClaimedBy, &r.Error, &r.Attempts))
+		check(d.t, rows.Scan(&r.ID, &r.Type, &r.Status, &r.ClaimedBy, &r.Error, &r.Attempts))
 		if id := r.ID; len(id) == 16 { // MySQL stores it as bytes
 			r.ID = fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 		}

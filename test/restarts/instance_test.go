@@ -28,8 +28,8 @@ const distance = 2 * time.Millisecond
 // generation is one configuration of an instance, and the variables of testdata/outrider.yaml.
 type generation struct {
 	// Hasty selects a shutdown wait that no gated handler meets. Otherwise the wait has no practical limit.
-	Hasty, Embedded, SharedRate bool
-	Dialect, DSN, URL           string
+	Hasty, Embedded, SharedRate, Backlog bool
+	Dialect, DSN, URL                    string
 
 	instance *instance
 	stopped  atomic.Pointer[time.Time] // just before it was asked to stop
@@ -87,7 +87,8 @@ func (s *scenario) start(hasty bool) *instance {
 func (in *instance) configure(hasty bool) string {
 	dsn := *in.db.address
 	dsn.Host = in.proxy.Addr()
-	g := &generation{Hasty: hasty, Embedded: in.embedded, SharedRate: in.sharedRate, Dialect: in.db.dialect, DSN: dsn.String(), instance: in}
+	g := &generation{Hasty: hasty, Embedded: in.embedded, SharedRate: in.sharedRate, Backlog: in.backlog,
+		Dialect: in.db.dialect, DSN: dsn.String(), instance: in}
 	server := httptest.NewServer(in.endpoint.handlerFor(g))
 	in.t.Cleanup(server.Close)
 	g.URL, in.current = server.URL, g
@@ -154,6 +155,8 @@ func (in *instance) terminate() {
 // If it observes no such claim within a few seconds, the stop is an ordinary one.
 func (in *instance) terminateDuringClaim() {
 	var once sync.Once
+	earlier := in.claims() // their tasks can be waiting
+	isDelayed := func(r row) bool { return !slices.Contains(earlier, r) && !in.ledger.wasRequested(r.ID) }
 	in.proxy.LoseAnswer(func(request []byte) bool {
 		if bytes.Contains(request, []byte("outrider-")) { // the new value of claimed_by
 			once.Do(func() { in.proxy.SetDelay(1500 * time.Millisecond) })
@@ -162,7 +165,7 @@ func (in *instance) terminateDuringClaim() {
 	})
 	began := time.Now()
 	in.await("a claim whose response is delayed", func() bool {
-		return time.Since(began) > 5*time.Second || slices.ContainsFunc(in.claims(), func(r row) bool { return !in.ledger.wasRequested(r.ID) })
+		return time.Since(began) > 5*time.Second || slices.ContainsFunc(in.claims(), isDelayed)
 	})
 	in.terminate()
 	once.Do(func() {})

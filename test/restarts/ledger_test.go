@@ -56,8 +56,12 @@ func (l *ledger) gate(name string) chan struct{} {
 func (l *ledger) begin(c *call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	running := 1
 	for _, other := range l.calls {
 		concurrent := !other.ended && other.taskType == c.taskType
+		if concurrent && other.sender == c.sender {
+			running++
+		}
 		switch {
 		case other.id == c.id && !other.ended:
 			l.t.Errorf("task %s has two handlers", c.id)
@@ -68,6 +72,9 @@ func (l *ledger) begin(c *call) {
 		case concurrent && c.Group != "" && other.Group == c.Group:
 			l.t.Errorf("the group %s has two handlers: %s and %s", c.Group, other.id, c.id)
 		}
+	}
+	if c.taskType == bulkType && running > bulkConcurrency {
+		l.t.Errorf("%v runs %d handlers of the type %s", c.sender, running, c.taskType)
 	}
 	l.calls = append(l.calls, c)
 }

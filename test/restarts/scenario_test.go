@@ -21,20 +21,22 @@ const (
 
 // scenario is one seed on one database.
 type scenario struct {
-	t                             *testing.T
-	rand                          *rand.Rand
-	embedded, sharedRate, metered bool
+	t                                      *testing.T
+	rand                                   *rand.Rand
+	embedded, sharedRate, metered, backlog bool
 
 	db             *database
 	ledger         *ledger
 	sharedEndpoint *endpoint
 	instances      []*instance
+	waiting        map[string]*generation // the tasks that a generation held just before its stop
 }
 
 func newScenario(t *testing.T, seed uint64, dialect string) *scenario {
 	t.Helper()
 	s := &scenario{t: t, rand: rand.New(rand.NewPCG(seed, uint64(len(dialect)))), embedded: seed%2 == 1, metered: seed%4 == 0, db: newDatabase(t, dialect),
 		ledger: &ledger{t: t, refused: map[string]bool{}, gates: map[string]chan struct{}{}}}
+	s.backlog, s.waiting = seed%3 != 2, map[string]*generation{}
 	s.sharedRate, s.sharedEndpoint = s.oneIn(2), newEndpoint(s.ledger)
 	return s
 }
@@ -80,12 +82,19 @@ func (s *scenario) run() {
 		in.terminate()
 		in.awaitExit()
 	}
+	s.logReleases()
 }
 
 // load adds and replaces short tasks. Some share their groups with the gated tasks of the deployments.
 func (s *scenario) load(random *rand.Rand) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var adding sync.WaitGroup
+	if s.backlog {
+		adding.Go(func() { s.keepBacklog(ctx, bulkType, 30, func(int) work { return work{Millis: 60} }) })
+		adding.Go(func() {
+			s.keepBacklog(ctx, pacedType, 15, func(n int) work { return work{Group: fmt.Sprint("paced", n%10)} })
+		})
+	}
 	adding.Go(func() {
 		var recent []string // the tasks without a key or group that may not have started
 		for ctxtime.Sleep(ctx, 20*time.Millisecond) {
@@ -130,6 +139,9 @@ func (s *scenario) deploy(name string) {
 	old := stopping.instance
 	reloads := !s.embedded && s.oneIn(4)
 	s.t.Logf("%s: stopping %v, reload: %t, replacement: %q", name, stopping, reloads, replacement)
+	if s.backlog {
+		s.awaitWaitingTasks(old)
+	}
 	if reloads {
 		old.reload(!s.oneIn(3))
 	} else {

@@ -9,7 +9,8 @@ workers:
   - name: tasks
     url: {{.URL}}
     http: {allow: [127.0.0.1/32]}
-    concurrency: 8
+    concurrency: {{if .Backlog}}14
+    prefetch: 8{{else}}8{{end}}
     timeout: 1h
     retry_delay: 1h
     {{if .SharedRate}}rate: 150/s{{end}}
@@ -17,3 +18,7 @@ workers:
       - {name: Sync, group_concurrency: 1}
       - {name: Mail}
       - {name: Metered, group_concurrency: 1, rate: 1/h}
+{{- if .Backlog}}
+      - {name: Bulk, concurrency: 2}
+      - {name: Paced, group_concurrency: 1, rate: 30/s}
+{{- end}}
