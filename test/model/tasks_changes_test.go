@@ -57,7 +57,7 @@ func (m *taskModel) replaceTask(t outrider.Task) {
 	stored := m.read()
 	if r := m.holder(t); r == nil {
 		m.adopt(stored, t, due)
-	} else if r.Task, r.due, r.attempts = t, due, 0; r.claim == nil {
+	} else if r.Task, r.due, r.attempts, r.keptPlace, r.addedAt = t, due, 0, true, m.elapsed; r.claim == nil {
 		r.status = pendingTask
 	} else {
 		r.claim.canceled = false
@@ -91,7 +91,7 @@ func (m *taskModel) moveTask(t outrider.Task) {
 		return m.db.outbox.MoveTask(m.db.ctx, m.db.pool, t.Type, t.Unique, outrider.Due{Delay: t.Delay})
 	})
 	if moves {
-		r.due = at.plus(t.Delay)
+		r.due, r.keptPlace = at.plus(t.Delay), true
 	}
 	m.compare("T1", m.read())
 }
@@ -106,7 +106,7 @@ func (m *taskModel) retryTask(r *taskRow) {
 		r.attempts = 0
 	}
 	if r.claim == nil {
-		r.status, r.due = pendingTask, at
+		r.status, r.due, r.keptPlace = pendingTask, at, true
 	}
 	m.compare("T4", m.read())
 }

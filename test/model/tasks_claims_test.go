@@ -14,9 +14,17 @@ import (
 func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Task, wait time.Duration, err error) {
 	forecast := p.Batch.Forecast
 	forecasted := forecast != nil && forecast.Due != nil // by the call for another type
+	refused, sent := false, p
+	if p.Admit != nil {
+		sent.Admit = func(index int, t *store.Task) bool {
+			refused = !p.Admit(index, t)
+			return !refused
+		}
+	}
+	sent.Rates = m.sinceLastShift(p.Rates)
 	at := m.timed(func() {
 		var first *store.Task
-		if first, wait, err = in.queue.Take(m.db.ctx, p); first != nil {
+		if first, wait, err = in.queue.Take(m.db.ctx, sent); first != nil {
 			claimed = append([]*store.Task{first}, p.Batch.Claimed...)
 		}
 	})
@@ -42,14 +50,20 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	}
 	for _, t := range claimed {
 		m.checkOrder(t, at)
+		m.checkTurn(t, at)
 	}
 	if len(claimed) > 0 {
 		m.checkRates(p.Rates, claimed, at)
-	} else if r := m.startable(p.Type, at); r != nil && wait == 0 && free > 0 {
+	} else if r := m.startable(p.Type, at); r != nil && wait == 0 && free > 0 && !refused {
 		m.violate("T1: a claim found nothing, although %v can start", r)
 	}
-	if n := len(m.rowsWhere(func(r *taskRow) bool { return r.claim != nil && r.claim.owner == in })); n > m.concurrency {
+	if n := len(m.claimsOf(in)); n > m.concurrency+m.prefetch {
 		m.violate("T2: a worker has %d claims", n)
+	} else if n > m.concurrency {
+		m.counts.prefetched += min(len(claimed), n-m.concurrency)
+	}
+	if refused {
+		m.counts.refused++
 	}
 	m.compare("T1", stored)
 	return claimed, wait, err
@@ -77,6 +91,9 @@ func (m *taskModel) releaseExpired(stored map[string]storedTask, claimed []*stor
 }
 
 func (r *taskRow) release(at span) {
+	if r.replaced() && r.due.to.Before(at.to) { // the replacement has waited for the attempt
+		r.due.to = at.to
+	}
 	canceled := r.claim.canceled
 	if r.status, r.claim = pendingTask, nil; canceled {
 		r.cancel(at)
@@ -100,12 +117,13 @@ func (m *taskModel) claim(in *instance, t *store.Task, at span) {
 		m.violate("T6: %v was claimed in a full group", r)
 	}
 	r.status, r.attempts = runningTask, r.attempts+1
-	r.claim = &taskClaim{task: t, owner: in, expires: at.plus(rowstore.OutboxTasks.StuckAfter)}
+	r.claim = &taskClaim{task: t, owner: in, madeAt: m.elapsed, expires: at.plus(rowstore.OutboxTasks.StuckAfter)}
 }
 
 func (m *taskModel) hasSlot(r *taskRow) bool {
 	claims := m.rowsWhere(func(other *taskRow) bool { return other.claim != nil && other.Type == r.Type && other.Group == r.Group })
-	return r.Group == "" || m.groupLimit == 0 || len(claims) < m.groupLimit
+	limit := m.groupLimitOf(r.Type)
+	return r.Group == "" || limit == 0 || len(claims) < limit
 }
 
 // startable returns the task of a type that certainly could have been claimed and has the highest priority, or nil.
@@ -128,32 +146,27 @@ func (m *taskModel) checkOrder(t *store.Task, at span) {
 	}
 }
 
-// ratedClaim is a claim that has used a rate.
-type ratedClaim struct {
-	span
-	task *store.Task
-}
-
-// checkRates allows each task to be claimed one second before its start.
-func (m *taskModel) checkRates(rates []store.Rate, claimed []*store.Task, at span) {
-	for _, rate := range rates {
-		starts := m.starts[rate.Name]
-		for _, t := range claimed {
-			starts = append(starts, ratedClaim{at, t})
-		}
-		for i, earlier := range starts {
-			if since := len(starts) - 1 - i; at.to.Add(time.Second).Sub(earlier.from) < time.Duration(since)*rate.Every {
-				m.violate("T6: %d further tasks were claimed in %v under the rate %q", since, at.to.Sub(earlier.from), rate.Name)
-			}
-		}
-		m.starts[rate.Name] = starts
+// checkTurn checks that a task overtakes none of its type, priority and group that became due before it.
+func (m *taskModel) checkTurn(t *store.Task, at span) {
+	r := m.claimedRow(t)
+	if r == nil || t.Again || r.keptPlace {
+		return
 	}
-}
-
-// returnRates exempts a claim from the rates if it has started no handler.
-func (m *taskModel) returnRates(t *store.Task, o store.Outcome) {
-	for name, starts := range m.starts {
-		m.starts[name] = slices.DeleteFunc(starts, func(c ratedClaim) bool { return c.task == t && o.Unstarted })
+	lane := m.rowsWhere(func(other *taskRow) bool {
+		return other.Type == r.Type && other.Priority == r.Priority && other.Group == r.Group && (other.status == pendingTask || other.status == runningTask)
+	})
+	replacements := slices.ContainsFunc(lane, func(other *taskRow) bool { return other.keptPlace })
+	for _, other := range lane {
+		due := other.due.to
+		if r.timed && (!other.timed || other.keptPlace) {
+			if replacements { // one that has kept its place delays the tasks behind it until its own time
+				continue
+			}
+			due = due.Add(m.elapsed - other.addedAt) // a store can remember created_at from before the shifts
+		}
+		if other.status == pendingTask && due.Before(r.due.from) && due.Before(at.from) {
+			m.violate("T1: %v overtook %v, which became due %v earlier", r, other, r.due.from.Sub(other.due.to))
+		}
 	}
 }
 
@@ -183,7 +196,11 @@ func (m *taskModel) started(t *store.Task, others []string) {
 	running := m.rowsWhere(func(r *taskRow) bool {
 		return slices.Contains(others, r.ID) && r.Type == t.Type && r.Group == t.Group && !r.gaveUpSlot
 	})
-	if r := m.claimedRow(t); r != nil && !r.replaced() && t.Group != "" && m.groupLimit > 0 && len(running) >= m.groupLimit {
+	r, limit := m.claimedRow(t), m.groupLimitOf(t.Type)
+	if r == nil {
+		return
+	}
+	if r.claim.started = true; !r.replaced() && t.Group != "" && limit > 0 && len(running) >= limit {
 		m.violate("T6: task %s started while the handler of %v was running", shortID(t.ID), running[0])
 	}
 }
@@ -218,17 +235,17 @@ func (m *taskModel) settle(r *taskRow, o store.Outcome, passedOn bool, at span) 
 	switch r.attempts = o.Attempts; {
 	case o.State == store.Published:
 		r.status, r.claim, r.finished = doneTask, nil, at
-	case passedOn && c.returned == nil && r.Group != "" && m.groupLimit > 0:
+	case passedOn && c.returned == nil && r.Group != "" && m.groupLimitOf(r.Type) > 0:
 		c.owner, c.expires = nil, at
 	case o.State == store.Failed && !c.canceled:
 		r.status, r.claim, r.gaveUpSlot = failedTask, nil, c.returned == nil
 	case o.Interrupted && o.Due == 0:
 		r.release(at)
 	case o.State == store.Waiting && o.Class != "" && o.Attempts == c.task.Attempts:
-		o.Due = max(o.Due, taskRetryDelay)
+		o.Due = max(o.Due, m.retryDelay())
 		fallthrough
 	case o.State == store.Waiting:
-		r.due = at.plus(o.Due)
+		r.due, r.timed, r.keptPlace = at.plus(o.Due), true, false
 		fallthrough
 	default:
 		r.release(at)
@@ -240,15 +257,16 @@ func (m *taskModel) checkOutcome(c *taskClaim, o store.Outcome) {
 	attempt := c.task.Attempts
 	want := store.Outcome{State: store.Waiting, Attempts: attempt}
 	switch {
-	case c.returned == nil && o.State == store.Failed && attempt > taskAttempts+1:
-		want = store.Outcome{State: store.Failed, Attempts: taskAttempts}
+	case c.returned == nil && o.State == store.Failed && attempt > m.maxAttempts+1:
+		want = store.Outcome{State: store.Failed, Attempts: m.maxAttempts}
 	case c.returned == nil && o.State == store.Pending:
 		want = store.Outcome{State: store.Pending, Attempts: attempt - 1}
+		m.counts.released++
 	case c.returned == nil, *c.returned != nil && o.Class == "":
 		want.Attempts--
 	case *c.returned == nil:
 		want.State = store.Published
-	case o.Class == string(sink.ClassRefused), attempt >= taskAttempts:
+	case o.Class == string(sink.ClassRefused), attempt >= m.maxAttempts:
 		want.State = store.Failed
 	}
 	if o.State != want.State || o.Attempts != want.Attempts {

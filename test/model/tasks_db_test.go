@@ -91,11 +91,22 @@ func (d *taskDB) empty() error {
 func (d *taskDB) advance(by time.Duration) error {
 	amount := fmt.Sprint(by.Microseconds())
 	rates := `update outbox_task_rates set next_at = next_at - ` + amount + ` where next_at > 0`
+	interval := `interval ` + amount + ` microsecond`
+	if d.dialect == outrider.Postgres {
+		amount = `interval '` + amount + ` microseconds'`
+		interval = amount
+	}
+	return d.exec(rates, strings.ReplaceAll(`update outbox_tasks set available_at = available_at - X, reached_at = reached_at - X,
+		claimed_at = claimed_at - X, done_at = done_at - X, created_at = created_at - `+interval, "X", amount))
+}
+
+// ageClaim moves the time of one claim into the past.
+func (d *taskDB) ageClaim(row string, by time.Duration) error {
+	amount := fmt.Sprint(by.Microseconds())
 	if d.dialect == outrider.Postgres {
 		amount = `interval '` + amount + ` microseconds'`
 	}
-	return d.exec(rates, strings.ReplaceAll(`update outbox_tasks set available_at = available_at - X, reached_at = reached_at - X,
-		claimed_at = claimed_at - X, done_at = done_at - X`, "X", amount))
+	return d.exec(`update outbox_tasks set claimed_at = claimed_at - ` + amount + ` where id = ` + row)
 }
 
 // storedTask is what the table records about a task.

@@ -21,8 +21,10 @@ type taskModel struct {
 	rows    []*taskRow
 	lastID  int
 	elapsed time.Duration // how far the stored times have been moved
+	shifts  int           // how often
 
-	starts     map[string][]ratedClaim // by the name of the rate
+	counts     *queueCounts
+	starts     map[string][]ratedStart // by the name of the rate
 	discard    *bulkDiscard
 	occurrence struct {
 		count    int
@@ -48,6 +50,10 @@ type taskRow struct {
 	due, finished span
 	claim         *taskClaim // set while the status is RUNNING
 	gaveUpSlot    bool       // the task has ended while a handler could be running
+
+	timed     bool          // it has waited for a time of its own
+	keptPlace bool          // it was replaced, moved or retried by an operator, and can be as early in the order as before
+	addedAt   time.Duration // taskModel.elapsed when its task was written
 }
 
 // taskClaim is an attempt. After a replacement, its task is not the row's.
@@ -57,6 +63,9 @@ type taskClaim struct {
 	expires  span
 	canceled bool
 	returned *error // the result of the handler
+
+	madeAt  time.Duration // taskModel.elapsed
+	started bool
 }
 
 func (r *taskRow) unfinished() bool { return r.status != doneTask && r.status != discardedTask }
@@ -68,8 +77,8 @@ func (r *taskRow) String() string {
 
 func shortID(id string) string { return id[max(0, len(id)-4):] }
 
-func newTaskModel(db *taskDB, setup taskSetup) *taskModel {
-	m := &taskModel{taskSetup: setup, db: db, starts: map[string][]ratedClaim{}}
+func newTaskModel(db *taskDB, setup taskSetup, counts *queueCounts) *taskModel {
+	m := &taskModel{taskSetup: setup, db: db, counts: counts, starts: map[string][]ratedStart{}}
 	m.must(db.empty())
 	return m
 }
@@ -87,12 +96,13 @@ func (m *taskModel) advanceTo(elapsed time.Duration) {
 	if by := (elapsed - m.elapsed).Truncate(time.Microsecond); by > 0 {
 		m.must(m.db.advance(by))
 		m.elapsed += by
+		m.shifts++
 	}
 }
 
 func (m *taskModel) logf(format string, args ...any) {
 	if m.violation == "" {
-		m.log = append(m.log, fmt.Sprintf("%6.1fs ", m.elapsed.Seconds())+fmt.Sprintf(format, args...))
+		m.log = append(m.log, fmt.Sprintf("%8.3fs ", m.elapsed.Seconds())+fmt.Sprintf(format, args...))
 	}
 }
 
@@ -109,7 +119,7 @@ func (m *taskModel) must(err error) {
 }
 
 func (m *taskModel) openQueue() *rowstore.Tasks {
-	queue, err := m.db.table.Tasks(m.db.ctx, "tasks", taskRetryDelay)
+	queue, err := m.db.table.Tasks(m.db.ctx, "tasks", m.retryDelay())
 	m.must(err)
 	return queue
 }
@@ -134,7 +144,7 @@ func (m *taskModel) read() map[string]storedTask {
 
 // adopt adds the one row of the table that the model lacks.
 func (m *taskModel) adopt(stored map[string]storedTask, t outrider.Task, due span) *taskRow {
-	added := &taskRow{Task: t, status: pendingTask, due: due}
+	added := &taskRow{Task: t, status: pendingTask, due: due, timed: t.Delay > 0, addedAt: m.elapsed}
 	for row, s := range stored {
 		if m.rowWhere(func(r *taskRow) bool { return r.row == row }) == nil && (t.ID == "" || t.ID == s.id) {
 			added.row, added.ID = row, s.id

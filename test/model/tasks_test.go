@@ -32,32 +32,70 @@ func TestTasks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			parallelIfLong(t)
 			db := openTaskDB(t, dialect)
+			var total queueCounts
 			for seed := *firstTaskSeed; seed < *firstTaskSeed+seeds; seed++ {
-				t.Run(fmt.Sprint(seed), func(t *testing.T) { walkTasks(t, db, uint64(seed)) })
+				t.Run(fmt.Sprint(seed), func(t *testing.T) { walkTasks(t, db, uint64(seed), &total) })
+			}
+			t.Logf("%+v", total)
+			if total.walks >= 6 && !t.Failed() && min(total.prefetched, total.reserved, total.released) == 0 {
+				t.Error("the walks have not used all functions of the queue")
 			}
 		})
 	}
 }
 
 const (
-	taskSteps                = 60
-	highType, lowType        = "High", "Low"
-	taskAttempts             = 3
-	taskRetryDelay, taskKeep = 20 * time.Second, time.Minute
-	taskRateInterval         = 5 * time.Second
+	taskSteps, backlogSteps = 60, 45
+	highType, lowType       = "High", "Low"
+	taskKeep                = time.Minute
+	// minBacklog is the number of new tasks of each type to which a walk with a backlog returns.
+	minBacklog = 6
 )
 
 // taskSetup is the configuration that all workers of a walk share.
 type taskSetup struct {
-	concurrency, groupLimit int
-	sharedRate, lowRate     bool
+	concurrency, prefetch, groupLimit, maxAttempts int
+	sharedRate, lowRate                            bool
+	// backlog keeps tasks pending, and shortens the walk's times so much that workers claim tasks ahead.
+	backlog bool
 }
 
-func walkTasks(t *testing.T, db *taskDB, seed uint64) {
+func newTaskSetup(r *rand.Rand, seed uint64) taskSetup {
+	s := taskSetup{concurrency: 1 + r.IntN(4), groupLimit: r.IntN(3), maxAttempts: 3, sharedRate: seed%3 == 0, lowRate: r.IntN(5) == 0}
+	if s.backlog = seed%2 == 0; s.backlog {
+		s.concurrency, s.prefetch, s.maxAttempts = max(2, s.concurrency), 1+r.IntN(4), 2
+		s.lowRate = s.lowRate || s.sharedRate && r.IntN(3) == 0
+	}
+	return s
+}
+
+func (s taskSetup) scaled(d time.Duration) time.Duration {
+	if s.backlog {
+		return d / 50
+	}
+	return d
+}
+
+func (s taskSetup) retryDelay() time.Duration { return s.scaled(20 * time.Second) }
+
+// groupLimitOf exempts one type under a backlog, because a type with a limit is not prefetched.
+func (s taskSetup) groupLimitOf(taskType string) int {
+	if s.backlog && taskType == highType {
+		return 0
+	}
+	return s.groupLimit
+}
+
+func (s taskSetup) hasRate(taskType string) bool {
+	return s.sharedRate || s.lowRate && taskType == lowType
+}
+
+func walkTasks(t *testing.T, db *taskDB, seed uint64, counts *queueCounts) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 0))
-	setup := taskSetup{concurrency: 1 + r.IntN(4), groupLimit: r.IntN(3), sharedRate: seed%3 == 0, lowRate: r.IntN(5) == 0}
-	m := newTaskModel(db, setup)
+	setup := newTaskSetup(r, seed)
+	m := newTaskModel(db, setup, counts)
+	counts.walks++
 	outside := serveOutside(m)
 	defer outside.stop()
 	synctest.Test(t, func(*testing.T) {
@@ -84,10 +122,18 @@ func (w *taskWalk) run() {
 		w.finish, w.finish, w.finish, w.finish, w.wait, w.wait, w.wake, w.wake, w.crash, w.restart,
 		w.bulkStep, w.bulkStep, w.bulkStep, w.operate, func() { w.outside.do(w.clean) }, func() { w.outside.do(w.makeOccurrenceDue) },
 	}
+	if w.backlog {
+		steps = append(steps, w.turnOver, w.turnOver, w.turnOver, w.turnOver, w.turnOver, w.wait, w.wait, func() { w.outside.do(w.expireAbandoned) })
+	}
 	for range 2 + w.rand.IntN(2) {
 		w.instances = append(w.instances, w.startInstance())
 	}
-	for i := 0; i < taskSteps && w.settled(); i++ {
+	length := taskSteps
+	if w.backlog {
+		w.turnOver()
+		length = backlogSteps
+	}
+	for i := 0; i < length && w.settled(); i++ {
 		oneOf(w.rand, steps...)()
 	}
 	w.drain()
@@ -99,6 +145,11 @@ func (w *taskWalk) run() {
 // settled waits until the workers are idle, and reports whether the invariants hold.
 func (w *taskWalk) settled() bool {
 	synctest.Wait()
+	for _, in := range w.instances {
+		if !in.dead.Load() {
+			w.checkQueue(in, time.Since(w.outside.began))
+		}
+	}
 	return w.violation == ""
 }
 
@@ -107,7 +158,7 @@ func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values
 func (w *taskWalk) newTask(keys ...string) outrider.Task {
 	return outrider.Task{
 		Type: oneOf(w.rand, highType, lowType), Unique: oneOf(w.rand, keys...), Group: oneOf(w.rand, "", "acme", "acme", "globex"),
-		Priority: oneOf(w.rand, 0, 0, 1), Delay: oneOf(w.rand, 0, 0, 0, 40*time.Second, 200*time.Second),
+		Priority: oneOf(w.rand, 0, 0, 1), Delay: w.scaled(oneOf(w.rand, 0, 0, 0, 40*time.Second, 200*time.Second)),
 	}
 }
 
@@ -118,7 +169,7 @@ func (w *taskWalk) keyedTask() outrider.Task {
 		existing := oneOf(w.rand, rows...)
 		t.Type, t.Unique = existing.Type, existing.Unique
 	}
-	t.Delay = oneOf(w.rand, 0, 40*time.Second, 200*time.Second)
+	t.Delay = w.scaled(oneOf(w.rand, 0, 40*time.Second, 200*time.Second))
 	return t
 }
 
@@ -129,6 +180,25 @@ func (w *taskWalk) enqueue() {
 	}
 	if w.rand.IntN(2) == 0 {
 		w.wake()
+	}
+}
+
+// refill adds tasks that are due. Most have no group or priority, so that their order is defined.
+func (w *taskWalk) refill() {
+	for _, taskType := range []string{highType, lowType} {
+		due := w.rowsWhere(func(r *taskRow) bool { return r.Type == taskType && r.status == pendingTask && !r.timed })
+		for range minBacklog - len(due) {
+			t := outrider.Task{Type: taskType, Group: oneOf(w.rand, "", "", "", "acme")}
+			w.outside.do(func() { w.addTask(t) })
+		}
+	}
+	w.wake()
+}
+
+// turnOver ends handlers under a full backlog. Their short durations let the workers prefetch.
+func (w *taskWalk) turnOver() {
+	if w.refill(); w.settled() {
+		w.finish()
 	}
 }
 
@@ -153,13 +223,14 @@ func (w *taskWalk) finish() {
 	errFailed := errors.New("the handler failed")
 	for _, id := range w.endpoint.running() {
 		if w.rand.IntN(3) > 0 {
-			w.endpoint.end(id, oneOf(w.rand, nil, nil, nil, errFailed, task.RetryAfter(errFailed, time.Minute), task.Reject(errFailed), task.Snooze(30*time.Second)))
+			w.endpoint.end(id, oneOf(w.rand, nil, nil, nil, errFailed, task.RetryAfter(errFailed, w.scaled(time.Minute)),
+				task.Reject(errFailed), task.Snooze(w.scaled(30*time.Second))))
 		}
 	}
 }
 
 func (w *taskWalk) wait() {
-	synctestSleep(oneOf(w.rand, 3*time.Second, 12*time.Second, 65*time.Second))
+	synctestSleep(w.scaled(oneOf(w.rand, 3*time.Second, 12*time.Second, 65*time.Second)))
 }
 
 func (w *taskWalk) wake() {

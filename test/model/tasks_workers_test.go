@@ -63,21 +63,22 @@ type instance struct {
 	latency *rand.Rand
 	worker  *task.Worker
 	dead    atomic.Bool
-	stop    func() // shuts the worker down
+	running atomic.Int64 // calls of handle
+	stop    func()       // shuts the worker down
 }
 
 func (w *taskWalk) startInstance() *instance {
 	in := &instance{walk: w, latency: rand.New(rand.NewPCG(w.rand.Uint64(), 0))}
 	w.outside.do(func() { in.queue = w.openQueue() })
-	high := task.Type{Do: in.handle, Priority: 1, GroupConcurrency: w.groupLimit}
-	low := task.Type{Do: in.handle, GroupConcurrency: w.groupLimit, Schedule: task.Schedule{Cron: "0 0 29 2 *"}}
-	c := task.Config{Tasks: in, Concurrency: w.concurrency, MaxAttempts: taskAttempts, Timeout: 24 * time.Hour, Grace: time.Second,
+	high := task.Type{Do: in.handle, Priority: 1, GroupConcurrency: w.groupLimitOf(highType)}
+	low := task.Type{Do: in.handle, GroupConcurrency: w.groupLimitOf(lowType), Schedule: task.Schedule{Cron: "0 0 29 2 *"}}
+	c := task.Config{Tasks: in, Concurrency: w.concurrency, Prefetch: w.prefetch, MaxAttempts: w.maxAttempts, Timeout: 24 * time.Hour, Grace: time.Second,
 		Poll: 45 * time.Second, Logger: slog.New(slog.DiscardHandler)}
 	if w.sharedRate {
-		c.SharedRate = 1 / taskRateInterval.Seconds()
+		c.SharedRate = 1 / w.scaled(4*time.Second).Seconds()
 	}
 	if w.lowRate {
-		low.SharedRate = 1 / (2 * taskRateInterval.Seconds())
+		low.SharedRate = 1 / w.scaled(8*time.Second).Seconds()
 	}
 	c.Types = map[string]task.Type{highType: high, lowType: low}
 	var err error
@@ -115,7 +116,7 @@ func (in *instance) Take(_ context.Context, p store.TakeParams) (t *store.Task, 
 		return t, 0, nil
 	}
 	if in.walk.sharedRate && in.latency.IntN(3) == 0 {
-		synctestSleep(2 * time.Second)
+		synctestSleep(in.walk.scaled(2 * time.Second))
 	}
 	now := time.Now()
 	err = in.call(func() (err error) {
@@ -166,6 +167,13 @@ func (*instance) ValidateSchedule(store.Schedule) error             { return nil
 func (in *instance) handle(ctx context.Context, t *store.Task) error {
 	if in.dead.Load() {
 		return nil
+	}
+	running := in.running.Add(1)
+	defer in.running.Add(-1)
+	if early := time.Until(t.Start); early > 0 || running > int64(in.walk.concurrency) {
+		in.walk.outside.do(func() {
+			in.walk.violate("T6: task %s started %v early, as one of %d handlers", shortID(t.ID), max(0, early), running)
+		})
 	}
 	run, others := in.walk.endpoint.start(t.ID)
 	if run == nil {
