@@ -12,10 +12,12 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
@@ -32,6 +34,9 @@ const (
 	envWorker  = "OUTRIDER_CHAOS_WORKER"
 	groupLimit = 3
 	taskGroups = 8
+
+	workerConcurrency, workerPrefetch = 16, 16
+	pacedRate                         = 200 // per second
 )
 
 type workerSpec struct{ DSN string }
@@ -56,7 +61,7 @@ func (s workerSpec) open(ctx context.Context) (*rowstore.Store, *sql.DB, error) 
 }
 
 // runWorker runs tasks until its input is closed. Each task stores one effect, with the number of
-// tasks of its group that were running.
+// tasks of its group that were running, the number of the worker's handlers, and the time of its start.
 func runWorker(s workerSpec) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -71,7 +76,13 @@ func runWorker(s workerSpec) error {
 	if err != nil {
 		return err
 	}
+	var handlers atomic.Int64
 	do := func(ctx context.Context, t *store.Task) error {
+		started, concurrent := time.Now(), handlers.Add(1)
+		defer handlers.Add(-1)
+		if t.Type == "Bulk" {
+			ctxtime.Sleep(ctx, 80*time.Millisecond)
+		}
 		var running int
 		if err := db.QueryRowContext(ctx, `select count(*) from outbox_tasks where status = 'RUNNING' and group_key = '`+t.Group+`'`).Scan(&running); err != nil {
 			return err
@@ -81,7 +92,8 @@ func runWorker(s workerSpec) error {
 			return err
 		}
 		defer tx.Rollback()
-		if _, err := tx.ExecContext(ctx, fmt.Sprintf(`insert into effects values (%s, '%s', %d)`, t.Row, t.Group, running)); err != nil {
+		effect := fmt.Sprintf(`insert into effects values (%s, '%s', %d, %d, %d)`, t.Row, t.Group, running, concurrent, started.UnixMicro())
+		if _, err := tx.ExecContext(ctx, effect); err != nil {
 			return err
 		}
 		if err := task.Complete(ctx, tx); err != nil {
@@ -89,18 +101,26 @@ func runWorker(s workerSpec) error {
 		}
 		return tx.Commit()
 	}
-	worker, err := task.New(task.Config{Tasks: tasks, Concurrency: 16, MaxAttempts: 1000, Poll: 50 * time.Millisecond, Types: map[string]task.Type{
-		"Sync": {Do: do, GroupConcurrency: groupLimit},
-		"Tick": {Do: do, Schedule: task.Schedule{Every: time.Second}},
-	}})
+	worker, err := task.New(task.Config{Tasks: tasks, Concurrency: workerConcurrency, Prefetch: workerPrefetch, MaxAttempts: 1000, Poll: 50 * time.Millisecond,
+		Types: map[string]task.Type{
+			"Sync":  {Do: do, GroupConcurrency: groupLimit},
+			"Bulk":  {Do: do},
+			"Paced": {Do: do, GroupConcurrency: groupLimit, SharedRate: pacedRate},
+			"Tick":  {Do: do, Schedule: task.Schedule{Every: time.Second}},
+		}})
 	if err == nil {
 		worker.Run(idle.With(ctx, idle.NewSilence(idle.MaxInterval)))
 	}
 	return err
 }
 
-// startWorker returns a function that kills the process and waits for it.
-func startWorker(t *testing.T, dsn string) (kill func()) {
+// workerProcess is one life of a worker.
+type workerProcess struct {
+	kill   func() // also waits for it
+	claims string // the query that counts its claims
+}
+
+func startWorker(t *testing.T, dsn string) workerProcess {
 	t.Helper()
 	spec, err := json.Marshal(workerSpec{faults.Distant(t, dsn)})
 	noError(t, err)
@@ -109,9 +129,9 @@ func startWorker(t *testing.T, dsn string) (kill func()) {
 	_, err = cmd.StdinPipe()
 	noError(t, err)
 	noError(t, cmd.Start())
-	kill = func() { _ = cmd.Process.Kill(); _ = cmd.Wait() } // a second call fails, and does nothing
+	kill := func() { _ = cmd.Process.Kill(); _ = cmd.Wait() } // a second call fails, and does nothing
 	t.Cleanup(kill)
-	return kill
+	return workerProcess{kill, fmt.Sprintf(`select count(*) from outbox_tasks where status = 'RUNNING' and worker like '%%-%d'`, cmd.Process.Pid)}
 }
 
 func noError(t *testing.T, err error) {
@@ -121,7 +141,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// TestCrashTasks kills each of two workers in turn, while they run grouped tasks and a schedule.
+// TestCrashTasks kills each of two workers in turn, while they run a schedule and a backlog of grouped, prefetched or rate-limited tasks.
 func TestCrashTasks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes for some seconds")
@@ -148,7 +168,7 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 	db, random := openDB(t, dialect, dsn), rand.New(rand.NewPCG(crashSeed(t), 53))
 	_, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: dialect, Set: migrate.Tasks})
 	noError(t, err)
-	_, err = db.ExecContext(t.Context(), `create table effects (task bigint, group_key varchar(20), running int)`)
+	_, err = db.ExecContext(t.Context(), `create table effects (task bigint, group_key varchar(20), running int, handlers int, started bigint)`)
 	noError(t, err)
 	outbox, err := outrider.New(outrider.Config{Dialect: dialect})
 	noError(t, err)
@@ -159,35 +179,48 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 	const ticks = `select count(*) from outbox_tasks where task_type = 'Tick'`
 	const interrupted = `select count(*) from outbox_tasks where attempts > 1`
 
-	// A kill can find its worker idle or still starting, so the rounds continue until one has interrupted a task.
-	kills := [2]func(){startWorker(t, dsn), startWorker(t, dsn)}
-	round := 0
-	for ; round < p.kills || round < 10*p.kills && number(interrupted) == 0; round++ {
+	// A kill can find its worker idle or still starting, so the rounds continue until one has interrupted prefetched tasks.
+	workers := [2]workerProcess{startWorker(t, dsn), startWorker(t, dsn)}
+	round, mostClaims := 0, 0
+	for ; round < p.kills || round < 10*p.kills && mostClaims <= workerConcurrency; round++ {
 		await(t, patience, "an occurrence", func() bool { return number(ticks) > round })
+		victim, taskType := workers[round%2], []string{"Sync", "Bulk", "Paced"}[round%3]
 		batch := make([]outrider.Task, p.events)
 		for i := range batch {
-			batch[i] = outrider.Task{Type: "Sync", Group: fmt.Sprint("g", random.IntN(taskGroups)), Priority: random.IntN(2)}
+			if batch[i] = (outrider.Task{Type: taskType, Priority: random.IntN(2)}); taskType != "Bulk" {
+				batch[i].Group = fmt.Sprint(taskType, random.IntN(taskGroups))
+			}
 		}
 		effects := number(`select count(*) from effects`) + 1 + random.IntN(p.events/2)
 		_, err := outbox.AddTasks(t.Context(), db, batch...)
 		noError(t, err)
-		await(t, patience, "progress", func() bool { return number(`select count(*) from effects`) >= effects })
-		kills[round%2]()
-		kills[round%2] = startWorker(t, dsn)
+		await(t, patience, "progress", func() bool {
+			if taskType == "Bulk" {
+				return number(victim.claims) > workerConcurrency || number(`select count(*) from outbox_tasks where task_type = 'Bulk' and status = 'PENDING'`) == 0
+			}
+			return number(`select count(*) from effects`) >= effects
+		})
+		victim.kill()
+		mostClaims = max(mostClaims, number(victim.claims))
+		workers[round%2] = startWorker(t, dsn)
+	}
+	if mostClaims <= workerConcurrency || mostClaims > workerConcurrency+workerPrefetch {
+		t.Errorf("a kill has used the attempts of up to %d tasks, want more than concurrency, and at most prefetch more", mostClaims)
 	}
 	for left := round * p.events; left > 0; { // a distant database needs minutes for the whole backlog
 		left -= p.events
 		await(t, patience, fmt.Sprint("all tasks but ", left), func() bool { return number(`select count(*) from outbox_tasks where status <> 'DONE'`) <= left })
 	}
-	kills[0]()
-	kills[1]()
+	workers[0].kill()
+	workers[1].kill()
 
 	for query, want := range map[string]int{
-		`select count(*) from outbox_tasks where task_type = 'Sync' and status = 'DONE'`:                                    round * p.events,
+		`select count(*) from outbox_tasks where task_type <> 'Tick' and status = 'DONE'`:                                   round * p.events,
 		`select count(*) from outbox_tasks t where status = 'DONE' and id not in (select task from effects)`:                0,
 		`select count(*) - count(distinct task) from effects`:                                                               0,
 		`select max(running) from effects where group_key <> ''`:                                                            groupLimit,
 		`select count(*) - count(distinct concat(headers, '')) from outbox_tasks where task_type = 'Tick'`:                  0,
+		`select max(handlers) from effects`:                                                                                 workerConcurrency,
 		`select least(count(*), 1) from outbox_tasks where attempts > 1`:                                                    1,
 		`select count(*) from outbox_tasks where task_type = 'Tick' and concat(headers, '') not like '%"scheduled-at":"2%'`: 0,
 	} {
@@ -195,5 +228,25 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 			t.Errorf("got %d, want %d: %s", got, want, query)
 		}
 	}
-	t.Logf("%d kills interrupted %d tasks; %d occurrences", round, number(interrupted), number(ticks))
+	checkPacedStarts(t, db)
+	t.Logf("%d kills interrupted %d tasks, at most %d at once; %d occurrences", round, number(interrupted), mostClaims, number(ticks))
+}
+
+// checkPacedStarts checks the rate in every period. A busy machine can delay the start of each task that has a slot.
+func checkPacedStarts(t *testing.T, db *sql.DB) {
+	t.Helper()
+	rows, err := db.QueryContext(t.Context(), `select started from effects where group_key like 'Paced%' order by started`)
+	noError(t, err)
+	defer rows.Close()
+	const interval, delayed = 1_000_000 / pacedRate, 2 * workerConcurrency
+	var next int64 // when the rate would allow a further start
+	for rows.Next() {
+		var started int64
+		noError(t, rows.Scan(&started))
+		if excess := (next - started) / interval; excess > delayed {
+			t.Fatalf("%d tasks more have started than the rate allows", excess)
+		}
+		next = max(next, started) + interval
+	}
+	noError(t, rows.Err())
 }
