@@ -23,6 +23,7 @@ const backlogSlots = 4
 type taskBacklog struct {
 	*deployment
 	endpoint string
+	slots    int
 	started  sync.Map // the task IDs
 	starts   atomic.Int64
 }
@@ -32,7 +33,7 @@ func onTaskBacklogs(t *testing.T, test func(*testing.T, *taskBacklog)) {
 	for _, v := range testkit.Variants(t, variant{tasks, "postgres", "jsonl", nil, ""}, variant{tasks, "mysql", "table", nil, ""}) {
 		t.Run(v.Dialect, func(t *testing.T) {
 			t.Parallel()
-			b := &taskBacklog{deployment: newDeployment(t, v)}
+			b := &taskBacklog{deployment: newDeployment(t, v), slots: backlogSlots}
 			server := httptest.NewServer(b)
 			t.Cleanup(server.Close)
 			b.endpoint = server.URL
@@ -58,7 +59,7 @@ func (b *taskBacklog) configure(keys string) {
 		check(b.t, err)
 		before, _, _ := strings.Cut(string(text), "\nworkers:")
 		b.writeFile(string(role)+".yaml", fmt.Sprintf("%s\nworkers: [{name: orders, url: %q, http: {allow: [127.0.0.1/32]}, concurrency: %d, %s}]\n",
-			strings.Replace(before, "done: 1s", "done: 1d", 1), b.endpoint, backlogSlots, keys))
+			strings.Replace(before, "done: 1s", "done: 1d", 1), b.endpoint, b.slots, keys))
 	}
 }
 
