@@ -76,6 +76,7 @@ func TestWorkersOfTwoReleasesShareARate(t *testing.T) {
 				configure("/released")
 				eighthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
 				d.exec(`insert into outbox_tasks (task_type) values ('quick')` + strings.Repeat(`, ('quick')`, 3999))
+				current.program(t, "outrider") // the backlog would not outlast a slow build
 				stopOld := d.startRelay(eighthRelease)
 				configure("/current")
 				stopNew := d.startRelay(current)
