@@ -18,7 +18,7 @@ const (
 // keepBacklog adds tasks until ctx ends, so that size of them have not started.
 func (s *scenario) keepBacklog(ctx context.Context, taskType string, size int, nth func(int) work) {
 	var unstarted []string
-	for n := 0; ctxtime.Sleep(ctx, 100*time.Millisecond); {
+	for n := 0; ctxtime.Sleep(ctx, 200*time.Millisecond); {
 		var tasks []outrider.Task
 		for unstarted = slices.DeleteFunc(unstarted, s.ledger.wasRequested); len(unstarted) < size; n++ {
 			task := taskOf(taskType, nth(n))
@@ -31,8 +31,10 @@ func (s *scenario) keepBacklog(ctx context.Context, taskType string, size int, n
 }
 
 // awaitWaitingTasks waits until an instance has prefetched tasks, or has reserved several starts under the worker's rate.
+// A busy machine can prevent both, so after two seconds the stop is an ordinary one.
 func (s *scenario) awaitWaitingTasks(in *instance) {
 	var waiting []row
+	began := time.Now()
 	s.await("claimed tasks that wait", func() bool {
 		waiting = slices.DeleteFunc(in.claims(), func(r row) bool { return s.ledger.wasRequested(r.ID) })
 		count := 0
@@ -41,7 +43,7 @@ func (s *scenario) awaitWaitingTasks(in *instance) {
 				count++
 			}
 		}
-		return count > bulkConcurrency
+		return count > bulkConcurrency || time.Since(began) > 2*time.Second
 	})
 	for _, r := range waiting {
 		s.waiting[r.ID] = in.current

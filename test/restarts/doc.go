@@ -8,6 +8,6 @@
 //   - A stop releases the tasks that wait for a slot or a rate.
 //
 // Even seeds use outrider run with one endpoint. Odd seeds use embedded mode, where each instance has its own.
-// Two of three seeds also keep a backlog of a prefetched type, and of one with a rate and groups.
+// Two of five seeds also keep a backlog of a prefetched type, and of one with a rate and groups.
 // No check measures time: handlers wait until the scenario releases them, and a retry would take an hour.
 package restarts

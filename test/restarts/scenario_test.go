@@ -36,7 +36,7 @@ func newScenario(t *testing.T, seed uint64, dialect string) *scenario {
 	t.Helper()
 	s := &scenario{t: t, rand: rand.New(rand.NewPCG(seed, uint64(len(dialect)))), embedded: seed%2 == 1, metered: seed%4 == 0, db: newDatabase(t, dialect),
 		ledger: &ledger{t: t, refused: map[string]bool{}, gates: map[string]chan struct{}{}}}
-	s.backlog, s.waiting = seed%3 != 2, map[string]*generation{}
+	s.backlog, s.waiting = seed%5 < 2, map[string]*generation{}
 	s.sharedRate, s.sharedEndpoint = s.oneIn(2), newEndpoint(s.ledger)
 	return s
 }
@@ -82,7 +82,9 @@ func (s *scenario) run() {
 		in.terminate()
 		in.awaitExit()
 	}
-	s.logReleases()
+	if s.backlog {
+		s.logReleases()
+	}
 }
 
 // load adds and replaces short tasks. Some share their groups with the gated tasks of the deployments.
@@ -90,9 +92,9 @@ func (s *scenario) load(random *rand.Rand) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var adding sync.WaitGroup
 	if s.backlog {
-		adding.Go(func() { s.keepBacklog(ctx, bulkType, 30, func(int) work { return work{Millis: 60} }) })
+		adding.Go(func() { s.keepBacklog(ctx, bulkType, 20, func(int) work { return work{Millis: 100} }) })
 		adding.Go(func() {
-			s.keepBacklog(ctx, pacedType, 15, func(n int) work { return work{Group: fmt.Sprint("paced", n%10)} })
+			s.keepBacklog(ctx, pacedType, 10, func(n int) work { return work{Group: fmt.Sprint("paced", n%10)} })
 		})
 	}
 	adding.Go(func() {

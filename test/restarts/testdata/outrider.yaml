@@ -20,5 +20,5 @@ workers:
       - {name: Metered, group_concurrency: 1, rate: 1/h}
 {{- if .Backlog}}
       - {name: Bulk, concurrency: 2}
-      - {name: Paced, group_concurrency: 1, rate: 30/s}
+      - {name: Paced, group_concurrency: 1, rate: 20/s}
 {{- end}}
