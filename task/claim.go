@@ -86,12 +86,17 @@ func (r *round) size(i int) (size int, ends bool) {
 	return min(size, limit-r.busy, max(1, limit/sharing)), false
 }
 
+// canRun reports whether a kind is neither held nor at its own concurrency.
+func (r *round) canRun(k *kind, ahead int) bool {
+	return k.busy < k.Concurrency+ahead && (k.name == "" || r.held[k.name] == 0)
+}
+
 // room returns how many tasks the hold, the concurrency and the rates of a kind allow to be claimed.
 func (r *round) room(k *kind, ahead int) int {
-	n := k.Concurrency + ahead - k.busy
-	if n <= 0 || k.name != "" && r.held[k.name] > 0 {
+	if !r.canRun(k, ahead) {
 		return 0
 	}
+	n := k.Concurrency + ahead - k.busy
 	for _, p := range k.pacers {
 		b, window := r.queue.backlog(p, k), r.claimWindow(p)
 		if excess := b.needed - r.lead(p, b, window); excess >= 0 {
@@ -183,7 +188,7 @@ func (r *round) params(k *kind) store.TakeParams {
 		p.Except = slices.Sorted(maps.Keys(r.held))
 	}
 	for _, higher := range r.kinds {
-		if r.cfg.SharedRate > 0 && higher.Priority > k.Priority && !higher.away && r.room(higher, 0) > 0 {
+		if r.cfg.SharedRate > 0 && higher.Priority > k.Priority && !higher.away && r.canRun(higher, 0) {
 			p.YieldTo = append(p.YieldTo, store.TakeParams{Type: higher.name, Rates: higher.rates[1:], GroupLimit: higher.GroupConcurrency})
 		}
 	}
