@@ -274,6 +274,32 @@ func TestSlowTypeWastesNoInstanceRate(t *testing.T) {
 	}
 }
 
+func TestSlowHandlersLeaveSlotsToATypeWithARate(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		Config
+		rated Type
+		took  time.Duration
+		slow  int // the fewest starts of the other type
+	}{
+		"higher":        {Config{Concurrency: 4}, Type{SharedRate: 5, Priority: 1}, 10 * time.Millisecond, 12},
+		"equal":         {Config{Concurrency: 10}, Type{SharedRate: 2}, 10 * time.Millisecond, 36},
+		"several slots": {Config{Concurrency: 20}, Type{SharedRate: 5}, 500 * time.Millisecond, 60},
+		"instance rate": {Config{Concurrency: 4, Rate: 1000}, Type{SharedRate: 5}, 10 * time.Millisecond, 12},
+		"prefetch":      {Config{Concurrency: 4, Prefetch: 8}, Type{SharedRate: 5}, 10 * time.Millisecond, 12},
+	} {
+		q := backlogRun{Config: c.Config, types: map[string]Type{"slow": {}, "rated": c.rated}, handle: func(t *store.Task) error {
+			if t.Type == "slow" {
+				return takes(3 * time.Second)(t)
+			}
+			return takes(c.took)(t)
+		}}.run(t)
+		if rated, slow := len(q.startsOf("rated")), len(q.startsOf("slow")); float64(rated) < 8*c.rated.SharedRate || slow < c.slow {
+			t.Errorf("%s: %d tasks started under the rate, and %d slow ones", name, rated, slow)
+		}
+	}
+}
+
 func TestWaitingTasksAreReleased(t *testing.T) {
 	t.Parallel()
 	const at = 3 * time.Second

@@ -26,64 +26,81 @@ type round struct {
 	held   map[string]time.Duration // see refusal.Tracker.Held
 	jitter time.Duration            // the same for all kinds, so that they keep their order
 	wait   time.Duration            // until the next round, if this one finds nothing
+	full   []*kind                  // those that may have tasks, for which the worker had no room
+	kept   bool                     // a kind was left fewer tasks because of the shares of others
 }
 
-// claim returns the tasks of one claim, or when to try again.
-func (s *scheduler) claim(ctx context.Context) ([]*job, time.Duration) {
+// claim adds the tasks of one claim to the queue, or returns when to try again.
+func (s *scheduler) claim(ctx context.Context) (wait time.Duration, claimed bool) {
 	s.polls.beginRound()
 	r := round{scheduler: s, held: s.refusals.Held(), jitter: rand.N(maxJitter), wait: s.polls.interval} //nolint:gosec // it needs no secrecy
 	for _, d := range r.held {
 		r.retryIn(d)
 	}
-	for i := range s.kinds {
-		size, ends := r.size(i)
-		if ends || ctx.Err() != nil {
-			break
+	jobs, ended := r.askAll(ctx)
+	s.enqueue(jobs)
+	if s.prefetches {
+		s.queue.setShares(r.shares(true))
+	}
+	if ended {
+		return 0, len(jobs) > 0
+	}
+	return r.wait, false
+}
+
+func (r *round) askAll(ctx context.Context) (jobs []*job, ended bool) {
+	for i := 0; i < len(r.kinds) && !ended && ctx.Err() == nil; i++ {
+		ahead := r.ahead(r.kinds[i])
+		if size := r.size(i, ahead); size > 0 {
+			jobs, ended = r.ask(ctx, i, size)
 		}
-		if size == 0 {
-			continue
-		}
-		if jobs, ends := r.ask(ctx, i, size); ends {
-			return jobs, 0
+		for _, j := range jobs {
+			j.ahead = ahead > 0 && j.canWait(j.Task)
 		}
 	}
-	return nil, r.wait
+	return jobs, ended
 }
 
 func (r *round) retryIn(d time.Duration) { r.wait = min(r.wait, d) }
 
-// size returns how many tasks to claim of the kind at index i, and whether the round ends with it instead.
-func (r *round) size(i int) (size int, ends bool) {
+// size returns how many tasks to claim of the kind at index i.
+func (r *round) size(i, ahead int) int {
 	k := r.kinds[i]
-	ahead := r.ahead(k)
-	if size = r.room(k, ahead); size == 0 {
-		return 0, false
+	room := r.room(k, ahead)
+	if room == 0 || r.follows(k) {
+		return 0
 	}
 	if d := time.Until(k.later); d > 0 {
 		r.retryIn(d)
-		return 0, false
+		return 0
 	}
-	limit := r.cfg.Concurrency + ahead
-	if r.busy >= limit { // other kinds must not keep claiming ahead, or this one would never get a slot
-		idle := maxIdle - time.Since(k.idleAt)
-		if !k.idleAt.IsZero() && idle > 0 {
-			r.retryIn(idle)
-			return 0, false
-		}
-		return 0, true
-	}
-	if r.givesWay(k) {
+	free, kept := r.freeFor(k, ahead)
+	r.kept = r.kept || kept > 0
+	switch {
+	case free <= 0 && k.recentlyIdle():
+		r.retryIn(maxIdle - time.Since(k.idleAt))
+		return 0
+	case free <= 0:
+		r.full = append(r.full, k)
+		return 0
+	case r.givesWay(k):
 		r.retryIn(0)
-		return 0, false
-	}
-	if !r.batching {
-		return 1, false
+		return 0
+	case !r.batching:
+		return 1
 	}
 	sharing := 1 // each kind of the same priority whose turn follows is left a share of the slots
 	for i+sharing < len(r.kinds) && r.kinds[i+sharing].Priority == k.Priority {
 		sharing++
 	}
-	return min(size, limit-r.busy, max(1, limit/sharing)), false
+	return min(room, free, max(1, (r.cfg.Concurrency+ahead)/sharing))
+}
+
+// follows reports whether a kind must wait for one whose turn came first, but which had no room.
+func (r *round) follows(k *kind) bool {
+	return slices.ContainsFunc(r.full, func(first *kind) bool {
+		return first.Priority > k.Priority || first.lookahead.active() && k.lookahead.active()
+	})
 }
 
 // canRun reports whether a kind is neither held nor at its own concurrency.
@@ -125,8 +142,7 @@ func (s *scheduler) lead(p *pacer, b backlog, window time.Duration) time.Duratio
 func (s *scheduler) claimWindow(p *pacer) time.Duration {
 	window := usualClaimWindow
 	if p.ofType {
-		share := max(1, s.cfg.Concurrency/len(s.kinds))
-		window = min(window, time.Duration(share)*min(p.every, window)/3)
+		window = min(window, time.Duration(s.equalShare())*min(p.every, window)/3)
 	}
 	return min(max(window, minClaimWindow, 4*s.claimTook), maxClaimWindow)
 }
@@ -144,6 +160,9 @@ func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
 	first, wait, err := r.take(p) //nolint:contextcheck // see scheduler.claiming
 	r.logAvailability(ctx, k, err)
 	recorded := r.answerOffers()
+	if r.kept && k.SharedRate > 0 && k.idleAt.IsZero() && first == nil { // its share may have ended
+		r.retryIn(0)
+	}
 	if admission.needsSlot {
 		k.lookahead.suspended = time.Now().Add(maxSlotWait)
 	}

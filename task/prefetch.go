@@ -33,22 +33,32 @@ func (l *lookahead) active() bool {
 
 // ahead returns how many claims beyond its slots the worker can hold after a claim of a kind: as many as
 // will probably start in half of maxSlotWait.
-func (s *scheduler) ahead(k *kind) int {
-	if !k.lookahead.active() || s.refusals.Paced(k.name) {
+func (r *round) ahead(k *kind) int {
+	if !k.lookahead.active() || r.refusals.Paced(k.name) {
 		return 0
 	}
-	slots := s.cfg.Concurrency
-	for _, other := range s.kinds {
-		if !other.lookahead.active() {
-			slots -= other.busy
-		}
-	}
-	slots = max(0, min(slots, k.Concurrency))
-	return int(min(float64(s.cfg.Prefetch), float64(slots)*float64(maxSlotWait/2)/float64(k.lookahead.took)))
+	slots := max(0, min(r.slotsForAhead()-r.keptFrom(k, true), k.Concurrency))
+	return int(min(float64(r.cfg.Prefetch), float64(slots)*float64(maxSlotWait/2)/float64(k.lookahead.took)))
 }
 
-// admission implements store.TakeParams.Admit for one claim. It refuses a task that would have to wait for a slot, if a
-// crash meanwhile would make it fail, or a release would erase the evidence of an earlier crash.
+// slotsForAhead returns the slots that remain beside the claims of the kinds that do not claim ahead.
+func (s *scheduler) slotsForAhead() int {
+	slots := s.cfg.Concurrency
+	for _, k := range s.kinds {
+		if !k.lookahead.active() {
+			slots -= k.busy
+		}
+	}
+	return slots
+}
+
+// canWait reports whether a task can wait for a slot. A crash meanwhile must not make it fail, and a release
+// must not erase the evidence of an earlier crash.
+func (k *kind) canWait(t *store.Task) bool {
+	return !suspect(t) && t.Attempts < cmp.Or(t.MaxAttempts, k.MaxAttempts)
+}
+
+// admission implements store.TakeParams.Admit for one claim. It refuses a task that cannot wait, unless a slot is free for it.
 type admission struct {
 	kind      *kind
 	freeSlots int
@@ -56,7 +66,7 @@ type admission struct {
 }
 
 func (a *admission) admit(index int, t *store.Task) bool {
-	if !suspect(t) && t.Attempts < cmp.Or(t.MaxAttempts, a.kind.MaxAttempts) {
+	if a.kind.canWait(t) {
 		return true
 	}
 	a.needsSlot = true

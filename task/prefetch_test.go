@@ -108,3 +108,26 @@ func TestPrefetchIsRefusedWithEvery(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedTypesKeepTheirShareBesidePrefetch(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		other       Type
+		concurrency int
+		a, starts   int // the fewest of each type
+	}{
+		"rate":             {Type{SharedRate: 15}, 4, 190, 145},
+		"rate, higher":     {Type{SharedRate: 15, Priority: 1}, 4, 150, 145},
+		"slow rate":        {Type{SharedRate: 1}, 10, 880, 10},
+		"groups":           {Type{GroupConcurrency: 2}, 4, 190, 170},
+		"groups, higher":   {Type{GroupConcurrency: 2, Priority: 1}, 4, 0, 350},
+		"groups, lower":    {Type{GroupConcurrency: 2, Priority: -1}, 4, 390, 0},
+		"only one attempt": {Type{MaxAttempts: 1}, 4, 190, 170},
+		"one slot":         {Type{GroupConcurrency: 2}, 1, 35, 35},
+	} {
+		q := backlogRun{Config: Config{Concurrency: c.concurrency, Prefetch: 2 * c.concurrency}, types: map[string]Type{"a": {}, "other": c.other}, handle: takes(100 * time.Millisecond)}.run(t)
+		if a, other := len(q.startsOf("a")), len(q.startsOf("other")); a < c.a || other < c.starts || q.busiest > c.concurrency || q.most > 3*c.concurrency {
+			t.Errorf("%s: %d and %d tasks started, %d at once, with %d claims", name, a, other, q.busiest, q.most)
+		}
+	}
+}

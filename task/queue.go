@@ -15,18 +15,20 @@ type startQueue struct {
 	// launch runs some tasks, or releases those that are unwanted. It must not block.
 	launch func(...*job)
 	// unwanted returns the current test for the tasks to release, or nil if there are none.
-	unwanted func() func(*job) bool
+	unwanted    func() func(*job) bool
+	concurrency int
 
 	mu       sync.Mutex
 	slots    int           // the free ones; a task has one until its handler returns
 	occupied map[*kind]int // the others
-	timed    []*job        // the tasks that have a slot, in the order of their starts
-	slotless []*job        // the others, in the order of their claims
-	timer    *time.Timer   // for the next start, or the next release by maxSlotWait
+	shares   shares
+	timed    []*job      // the tasks that have a slot, in the order of their starts
+	slotless []*job      // the others, in the order of their claims
+	timer    *time.Timer // for the next start, or the next release by maxSlotWait
 }
 
 func newStartQueue(slots int, launch func(...*job), unwanted func() func(*job) bool) *startQueue {
-	q := &startQueue{launch: launch, unwanted: unwanted, slots: slots, occupied: map[*kind]int{}}
+	q := &startQueue{launch: launch, unwanted: unwanted, concurrency: slots, slots: slots, occupied: map[*kind]int{}}
 	q.timer = time.AfterFunc(time.Hour, func() { q.change(func() {}) })
 	q.timer.Stop()
 	return q
@@ -55,7 +57,13 @@ func (q *startQueue) change(f func()) {
 func (q *startQueue) add(jobs []*job) {
 	q.change(func() {
 		jobs = q.release(jobs, func(j *job) bool { return j.unwanted || j.deferred })
-		q.slotless = append(q.slotless, jobs...)
+		for _, j := range jobs {
+			if !j.ahead && q.hasRoom(j.kind, 0) {
+				q.assignSlot(j)
+			} else {
+				q.slotless = append(q.slotless, j)
+			}
+		}
 		if slices.ContainsFunc(jobs, func(j *job) bool { return j.solo != nil }) {
 			q.releaseWaiting(func(j *job) bool { return !j.admitted })
 		}
@@ -114,24 +122,41 @@ func (q *startQueue) releaseStale(now time.Time) {
 	}
 }
 
+func (q *startQueue) setShares(s shares) { q.change(func() { q.shares = s }) }
+
+func (q *startQueue) hasRoom(k *kind, kept int) bool {
+	return q.slots > kept && q.occupied[k] < k.Concurrency
+}
+
+// keptFrom leaves one slot to the tasks that are already claimed.
+func (q *startQueue) keptFrom(k *kind) int {
+	return min(q.shares.kept(k, func(other *kind) int { return q.occupied[other] }), q.concurrency-1)
+}
+
 func (q *startQueue) assignSlots() {
+	var full *kind
 	for i := 0; i < len(q.slotless) && q.slots > 0; {
 		j := q.slotless[i]
-		if q.occupied[j.kind] >= j.Concurrency {
+		if j.kind == full || !q.hasRoom(j.kind, q.keptFrom(j.kind)) {
+			full = j.kind
 			i++
 			continue
 		}
-		j.hasSlot = true
-		q.slots--
-		q.occupied[j.kind]++
 		copy(q.slotless[1:], q.slotless[:i])
 		q.slotless = q.slotless[1:]
-		at := len(q.timed)
-		for at > 0 && q.timed[at-1].Start.After(j.Start) {
-			at--
-		}
-		q.timed = slices.Insert(q.timed, at, j)
+		q.assignSlot(j)
 	}
+}
+
+func (q *startQueue) assignSlot(j *job) {
+	j.hasSlot = true
+	q.slots--
+	q.occupied[j.kind]++
+	at := len(q.timed)
+	for at > 0 && q.timed[at-1].Start.After(j.Start) {
+		at--
+	}
+	q.timed = slices.Insert(q.timed, at, j)
 }
 
 // startDue returns when the next task can start, or the zero time. Types with their own rates go first, because

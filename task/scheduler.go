@@ -37,6 +37,7 @@ type scheduler struct {
 	batching bool // Config.Tasks accepts a batch
 	batch    store.TaskBatch
 
+	prefetches bool // some kind can claim ahead
 	exchanging bool // claims record successes
 	offers     []*offer
 	claimTook  time.Duration // the duration of the last claim
@@ -57,6 +58,7 @@ type job struct {
 
 	claimed time.Time
 	probe   bool          // it was claimed to test whether an outage has ended
+	ahead   bool          // it can wait for a slot
 	hasSlot bool          // guarded by the queue's mutex
 	stale   bool          // it is released, because it has not got a slot in time
 	took    time.Duration // by its handler; 0 if none has run
@@ -86,6 +88,7 @@ func newScheduler(ctx context.Context, w *Worker) *scheduler {
 	for _, k := range w.kinds {
 		k.pacers = pacers(&k)
 		k.lookahead.allowed = w.cfg.Prefetch > 0 && s.exchanging && len(k.pacers) == 0 && k.GroupConcurrency == 0
+		s.prefetches = s.prefetches || k.lookahead.allowed
 		s.kinds = append(s.kinds, &k)
 	}
 	slices.SortFunc(s.kinds, func(a, b *kind) int { return b.Priority - a.Priority })
@@ -160,14 +163,12 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		if d := s.suspects.claimPause(); d > 0 {
 			return d
 		}
-		if s.busy >= s.cfg.Concurrency+s.cfg.Prefetch || ctx.Err() != nil || s.paused.Load() {
+		if !s.prefetches && s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
 			return s.cfg.Poll
 		}
-		jobs, wait := s.claim(ctx)
-		if len(jobs) == 0 {
+		if wait, claimed := s.claim(ctx); !claimed {
 			return wait
 		}
-		s.enqueue(jobs)
 	}
 }
 
@@ -182,6 +183,9 @@ func (s *scheduler) collectEvents() {
 
 // enqueue adds the tasks of one claim to the queue.
 func (s *scheduler) enqueue(jobs []*job) {
+	if len(jobs) == 0 {
+		return
+	}
 	for _, j := range jobs {
 		s.busy++
 		s.working++
