@@ -88,7 +88,9 @@ func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (f
 func hostFinding(destination string, w relay.Wait) Finding {
 	f := Finding{Code: "host-backlog", Destination: destination, Target: w.Host, Limit: settingOf(w)}
 	waiting, relief := "events that wait for "+w.Host, "raise max_per_host if that host can take more"
-	if w.Latency == 0 {
+	if w.Setting == "max_per_second" {
+		relief = "raise max_per_second if that host can take more"
+	} else if w.Latency == 0 {
 		waiting, relief = "events that wait on max_per_second for "+w.Host, "raise relay.max_exceptions above the backlog"
 	}
 	f.Message = fmt.Sprintf("%s have reached %s, which delays any other host of %s", waiting, f.Limit, destination)

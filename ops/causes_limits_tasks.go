@@ -15,6 +15,7 @@ type taskLimits struct {
 	waits   []relay.Wait
 	running []store.Entry
 	now     time.Time
+	adopted bool
 }
 
 // findings has one for each type and limit. The one with the oldest task is first.
@@ -51,8 +52,12 @@ func (l *taskLimits) queuedAdvice(c Cause, processes *processReports) (Advice, b
 	if len(limit) == 0 || !processes.deliveredSince(c, nil) {
 		return Advice{}, false
 	}
-	return Advice{Category: "transient", Limit: limit[0].Limit, Remedy: "wait, or " + limit[0].Remedy,
-		Text: "The retry is due, and other tasks have succeeded since this error. Wait, or " + limit[0].Remedy + "."}, true
+	remedy := limit[0].Remedy
+	if l.adopted {
+		remedy += "; in an adopted table, retries wait for all new tasks unless the mapping has a claim_order"
+	}
+	return Advice{Category: "transient", Limit: limit[0].Limit, Remedy: "wait, or " + remedy,
+		Text: "The retry is due, and other tasks have succeeded since this error. Wait, or " + remedy + "."}, true
 }
 
 func ofType(name string) string {

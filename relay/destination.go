@@ -56,10 +56,11 @@ func (d *destination) eachWorker(f func(*worker)) {
 
 func (d *destination) health() DestinationHealth {
 	h := DestinationHealth{Name: d.Name, InFlight: int(d.claimed.Load()), Paused: d.paused.Load()}
-	var atLimit bool
+	var atLimit, behind bool
 	d.eachWorker(func(w *worker) {
 		h.Leases++
 		atLimit = atLimit || w.status.atLimit.Load()
+		behind = behind || w.status.backlog.Load()
 		h.Lanes += int(w.status.lanes.Load())
 		if wait, ok := w.waits.current(d.relay.now()); ok {
 			h.Waits = append(h.Waits, wait)
@@ -71,7 +72,7 @@ func (d *destination) health() DestinationHealth {
 	if paced {
 		h.Waits = []Wait{d.Limits.rateWait()} // the sink itself reports it, so a measurement cannot miss it
 	}
-	if wait, ok := d.hostWait(&h, paced, atLimit); ok {
+	if wait, ok := d.hostWait(&h, paced, atLimit, behind); ok {
 		h.Waits = append(h.Waits, wait)
 	}
 	return h

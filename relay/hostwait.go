@@ -8,8 +8,8 @@ import (
 )
 
 // hostWait returns the WaitHost of a destination that has several hosts, given the rest of its health. paced reports
-// that most waiting events wait for a rate, and atLimit that a lease has reached Config.MaxExceptions.
-func (d *destination) hostWait(h *DestinationHealth, paced, atLimit bool) (Wait, bool) {
+// that most waiting events wait for a rate, atLimit that a lease has reached Config.MaxExceptions, and behind that one has unread events.
+func (d *destination) hostWait(h *DestinationHealth, paced, atLimit, behind bool) (Wait, bool) {
 	reporter, ok := d.Sink.(hostload.Reporter)
 	if !ok {
 		return Wait{}, false
@@ -20,6 +20,9 @@ func (d *destination) hostWait(h *DestinationHealth, paced, atLimit bool) (Wait,
 	switch {
 	case paced && atLimit:
 		w.Host = load.Paced
+	case paced && behind: // each claim waits for the rate before its other events are deferred
+		rate := d.Limits.rateWait()
+		w.Host, w.Setting, w.Value = load.Paced, rate.Setting, rate.Value
 	case slow >= 0 && load.Setting != "":
 		w.Setting, w.Value, w.Latency = load.Setting, strconv.Itoa(load.Limit), h.Waits[slow].Latency
 	case slow >= 0 && atLimit && len(h.Failures) == 0: // the events that a slow host has not taken in time wait in the store
