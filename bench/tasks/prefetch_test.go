@@ -8,13 +8,13 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-var prefetch = flag.Int("prefetch", -1, "the worker's prefetch in BenchmarkPrefetch; negative: its concurrency")
+var prefetch = flag.Int("prefetch", -1, "the worker's prefetch in BenchmarkPrefetch; negative: twice its concurrency")
 
 // BenchmarkPrefetch repeats two cases of BenchmarkRiver with prefetch.
 func BenchmarkPrefetch(b *testing.B) {
 	run := func(d *database) {
 		if d.worker.Prefetch = *prefetch; *prefetch < 0 {
-			d.worker.Prefetch = d.concurrency
+			d.worker.Prefetch = 2 * d.concurrency
 		}
 		compareDrains(d.B, d.goHandlers("go"), d.river())
 		d.ReportMetric(float64(d.worker.Prefetch), "prefetch")

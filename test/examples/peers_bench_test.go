@@ -19,11 +19,11 @@ type workload struct {
 	prefetch                    int // applies only to Outrider
 }
 
-// withPrefetch takes the value from the variable PREFETCH. The default is the number of slots.
+// withPrefetch takes the value from the variable PREFETCH. The default is twice the number of slots.
 func (w workload) withPrefetch(b *testing.B) workload {
 	b.Helper()
 	var err error
-	if w.prefetch, err = strconv.Atoi(cmp.Or(os.Getenv("PREFETCH"), strconv.Itoa(w.slots))); err != nil {
+	if w.prefetch, err = strconv.Atoi(cmp.Or(os.Getenv("PREFETCH"), strconv.Itoa(2*w.slots))); err != nil {
 		b.Fatalf("PREFETCH: %v", err)
 	}
 	return w
