@@ -300,6 +300,22 @@ func TestSlowHandlersLeaveSlotsToATypeWithARate(t *testing.T) {
 	}
 }
 
+func TestMoreTypesWithRatesThanSlots(t *testing.T) {
+	t.Parallel()
+	for _, prefetch := range []int{0, 8} {
+		types := map[string]Type{"plain": {}}
+		for i := range 6 {
+			types[fmt.Sprint(i)] = Type{SharedRate: 5}
+		}
+		q := backlogRun{Config: Config{Concurrency: 4, Prefetch: prefetch}, types: types, handle: takes(500 * time.Millisecond)}.run(t)
+		for name := range types {
+			if n := len(q.startsOf(name)); n < 8 || len(q.starts) < 72 {
+				t.Errorf("prefetch %d: type %s had %d of %d starts", prefetch, name, n, len(q.starts))
+			}
+		}
+	}
+}
+
 func TestWaitingTasksAreReleased(t *testing.T) {
 	t.Parallel()
 	const at = 3 * time.Second

@@ -65,12 +65,15 @@ func (r *round) keptFrom(k *kind, ahead bool) int {
 }
 
 // freeFor returns how many tasks of a kind the worker can accept, and how many slots it keeps for other kinds instead.
+// These never take the kind's own equal share.
 func (r *round) freeFor(k *kind, ahead int) (free, kept int) {
+	free = r.cfg.Concurrency + ahead - r.busy
+	if ahead == 0 && r.prefetches {
+		free = min(r.slotsForAhead(), r.queue.freeSlots(k), r.cfg.Concurrency+r.cfg.Prefetch-r.busy)
+	}
 	if slow := k.lookahead.took == 0 || k.lookahead.took > minClaimWindow; slow || ahead > 0 {
-		kept = min(r.keptFrom(k, ahead > 0), r.cfg.Concurrency-1)
+		own := max(0, r.equalShare()-k.busy)
+		kept = min(r.keptFrom(k, ahead > 0), max(0, free-own))
 	}
-	if ahead > 0 || !r.prefetches {
-		return r.cfg.Concurrency + ahead - r.busy - kept, kept
-	}
-	return min(r.slotsForAhead(), r.queue.freeSlots(k), r.cfg.Concurrency+r.cfg.Prefetch-r.busy) - kept, kept
+	return free - kept, kept
 }
