@@ -246,6 +246,16 @@ func TestBacklogRunsAtItsRate(t *testing.T) {
 	}
 }
 
+// The reference advises slots for the rate times a handler's duration plus a tenth of a second.
+func TestAdvisedSlotsReachARate(t *testing.T) {
+	t.Parallel()
+	for rate, took := range map[float64]time.Duration{500: 200 * time.Millisecond, 200: 0, 20: time.Second} {
+		slots := int(rate * (took + 100*time.Millisecond).Seconds())
+		wantRate(t, backlogRun{Config: Config{Concurrency: slots, SharedRate: rate}, handle: takes(took)}.run(t).starts, rate)
+		wantRate(t, backlogRun{Config: Config{Concurrency: slots}, types: map[string]Type{"a": {SharedRate: rate}}, handle: takes(took)}.run(t).starts, rate)
+	}
+}
+
 func TestInstancesAndTypesShareARate(t *testing.T) {
 	t.Parallel()
 	for _, instances := range []int{1, 3, 12} {
