@@ -15,9 +15,12 @@ import (
 
 func snoozes(e *store.Entry) bool { return e.Task != nil && e.Task.Snooze != nil }
 
+// adoptsTasks reports whether a table of tasks is an adopted one.
+func (c ServiceConfig) adoptsTasks() bool { return c.Table != "outbox_tasks" }
+
 // mayHideSnooze reports whether a task of an adopted table may have been snoozed. Such a table stores only the delay.
 func (c ServiceConfig) mayHideSnooze(e *store.Entry) bool {
-	return e.Task != nil && c.Table != "outbox_tasks" && (e.State == store.Scheduled || e.State == store.Pending && !e.Task.ClaimedAt.IsZero())
+	return e.Task != nil && c.adoptsTasks() && (e.State == store.Scheduled || e.State == store.Pending && !e.Task.ClaimedAt.IsZero())
 }
 
 // SnoozeText returns how often and when the task was snoozed, and the handler's message, such as
