@@ -28,7 +28,7 @@ func (t *Tracker) allowsHold(r Refusal, now time.Time, wasDown bool) bool {
 	}
 	row.refused = now
 	d.rows = put(d.rows, r.Row, row)
-	// New rows go first, so under a quota many rows are overtaken once. They can begin a hold, but not prolong it.
+	// A refused row waits behind the others, so under a quota many rows are overtaken once. They can begin a hold, but not prolong it.
 	return row.overtaken == 0 || row.overtaken == 1 && len(d.rows) > 1 && !wasDown
 }
 
