@@ -106,8 +106,20 @@ type TakeParams struct {
 	// GroupLimit is the number of tasks of Type in one group that all workers together can have claimed. 0: any number.
 	GroupLimit int
 
-	// YieldTo has the types with a higher priority that share the first of Rates, and that the caller
-	// could start now. Their Rates omit that one. Take reserves no start that a task of theirs could
+	// Concurrency has limits on the claims of all workers together. In a table that keeps the slots of groups for
+	// interrupted tasks and expired claims, these count too; see Outcome.KeepSlot. It requires a TaskLimiter.
+	Concurrency []TaskConcurrency
+
+	// GroupEvery is the time between two starts in one group of Type, across all workers. A task is claimed only once
+	// the start of its group is due, unless its claim has expired. It requires a TaskLimiter. 0: no limit.
+	GroupEvery time.Duration
+
+	// Cost, if its Every is set, is a rate that TaskLimiter.AdjustCost corrects. The claims that share it
+	// can have different values of Every. A released task does not return its share.
+	Cost Rate
+
+	// YieldTo has the types with a higher priority that share a limit with Type, such as the first of Rates, and
+	// that the caller could start now. They omit the shared limits. Take reserves no start that a task of theirs could
 	// use, and returns a short wait if that leaves none. A store may ignore it.
 	YieldTo []TakeParams
 
@@ -146,6 +158,8 @@ type TaskBatch struct {
 	NoRecovery bool
 	// Claimed is set by the store.
 	Claimed []*Task
+	// Reached can be set by a TaskLimiter whose Take returns no task. The caller must clear it before each claim.
+	Reached ReachedLimit
 
 	// Successes is empty unless the store is a TaskExchanger. Size includes their slots.
 	Successes []*TaskSuccess

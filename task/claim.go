@@ -18,6 +18,8 @@ const (
 	claimAhead = time.Second
 	// maxJitter varies the waits for a shared rate, so that it is not always the same worker that asks first.
 	maxJitter = 100 * time.Millisecond
+	// groupSearchPause is for how many times its duration a search that has found no due group is not repeated.
+	groupSearchPause = 4
 )
 
 // round asks the kinds for tasks in their order, until a claim finds some.
@@ -150,7 +152,7 @@ func (s *scheduler) claimWindow(p *pacer) time.Duration {
 // ask claims tasks of the kind at index i, and reports whether that ends the round.
 func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
 	k := r.kinds[i]
-	r.batch.Size = size
+	r.batch.Size, r.batch.Reached = size, store.ReachedLimit{}
 	r.batch.NoRecovery = r.suspects.exclusive()
 	r.batch.Forecast = r.polls.forecastFor(k)
 	p, admission := r.params(k), admission{kind: k}
@@ -176,6 +178,8 @@ func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
 	case admission.needsSlot:
 		k.idleAt = time.Time{}
 		return nil, true
+	case r.batch.Reached.Limit != "":
+		r.waitForLimit(k, wait)
 	case wait > 0 && len(k.rates) > 0:
 		k.reached.sharedRate.delayedUntil(time.Now().Add(wait))
 		r.postpone(k, r.varied(wait))
@@ -183,9 +187,37 @@ func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
 		r.postpone(k, wait)
 	case recorded:
 		k.idleAt = time.Now()
+		k.reached.inStore.Store(nil)
 		r.retryIn(r.polls.foundNothing(k))
 	}
 	return nil, !recorded // fewer slots are free than were assumed
+}
+
+// waitForLimit follows a claim that a limit of a store.TaskLimiter has left empty. Only a cost has a certain wait.
+// A slot can become free, and a task of another group can arrive, at any time.
+func (r *round) waitForLimit(k *kind, wait time.Duration) {
+	k.idleAt = time.Now()
+	if r.batch.Reached.Limit == store.LimitCost {
+		wait = r.varied(wait)
+		later := time.Now().Add(wait) // the same for all, so that they keep their order
+		for _, other := range r.kinds {
+			if other.charged() {
+				other.later = later
+				r.publishLimit(other, wait)
+			}
+		}
+		r.retryIn(wait)
+		return
+	}
+	poll := r.polls.foundNothing(k)
+	if wait == 0 || wait > poll {
+		wait = poll
+	}
+	if r.batch.Reached.Limit == store.LimitGroupEvery {
+		k.later = time.Now().Add(min(wait, groupSearchPause*r.claimTook))
+	}
+	r.publishLimit(k, wait)
+	r.retryIn(wait)
 }
 
 func (r *round) postpone(k *kind, d time.Duration) {
@@ -202,13 +234,17 @@ func (r *round) varied(wait time.Duration) time.Duration {
 }
 
 func (r *round) params(k *kind) store.TakeParams {
-	p := store.TakeParams{Type: k.name, Rates: k.rates, Batch: &r.batch, GroupLimit: k.GroupConcurrency, MaxAttempts: k.MaxAttempts}
+	p := k.takeParams()
+	p.Batch, p.MaxAttempts = &r.batch, k.MaxAttempts
 	if len(r.held) > 0 {
 		p.Except = slices.Sorted(maps.Keys(r.held))
 	}
 	for _, higher := range r.kinds {
-		if r.cfg.SharedRate > 0 && higher.Priority > k.Priority && !higher.away && r.canRun(higher, 0) {
-			p.YieldTo = append(p.YieldTo, store.TakeParams{Type: higher.name, Rates: higher.rates[1:], GroupLimit: higher.GroupConcurrency})
+		if higher.Priority <= k.Priority || higher.away || !r.canRun(higher, 0) {
+			continue
+		}
+		if other, shares := r.yieldTo(k, higher); shares {
+			p.YieldTo = append(p.YieldTo, other)
 		}
 	}
 	return p

@@ -87,7 +87,7 @@ func newScheduler(ctx context.Context, w *Worker) *scheduler {
 	pacers := s.pacersOf()
 	for _, k := range w.kinds {
 		k.pacers = pacers(&k)
-		k.lookahead.allowed = w.cfg.Prefetch > 0 && s.exchanging && len(k.pacers) == 0 && k.GroupConcurrency == 0
+		k.lookahead.allowed = w.cfg.Prefetch > 0 && s.exchanging && !k.limited()
 		s.prefetches = s.prefetches || k.lookahead.allowed
 		s.kinds = append(s.kinds, &k)
 	}

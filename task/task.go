@@ -53,8 +53,18 @@ type Type struct {
 	// agree on it. It does not limit tasks without a group. 0: any number.
 	GroupConcurrency int
 
+	// GroupRate is how many tasks of one group start in a second, across all workers. It does not limit tasks
+	// without a group. 0: any number.
+	GroupRate float64
+
+	// SharedConcurrency is how many tasks run at once, across all workers, which must agree on it. 0: any number.
+	SharedConcurrency int
+
 	// SharedRate is how many may begin in a second, over all workers. 0: any number.
 	SharedRate float64
+
+	// CostEstimate replaces the estimate of Config.Cost, as in new(400.0). 0 exempts the type from that limit.
+	CostEstimate *float64
 
 	// Timeout is how long one may take. Default: Config.Timeout.
 	Timeout time.Duration
@@ -84,7 +94,7 @@ type Config struct {
 	// Prefetch is how many claims the worker can hold beyond Concurrency: tasks that wait for a slot, and
 	// tasks whose outcomes are not yet recorded. It keeps slots busy during claims, which speeds up short
 	// handlers. A crash then affects up to Concurrency plus Prefetch tasks, and uses an attempt of each.
-	// It skips types with a rate or GroupConcurrency, and cannot be combined with Every. Default: 0.
+	// It skips types with a rate, a cost or a shared limit on concurrency, and cannot be combined with Every. Default: 0.
 	Prefetch int
 
 	// Every is the pause between the end of one task and the beginning of the next in its
@@ -98,6 +108,16 @@ type Config struct {
 	// SharedRate is the same over all workers of the table. They need to agree on it: each
 	// goes by its own.
 	SharedRate float64
+
+	// SharedConcurrency is how many tasks of the worker's types run at once, across all workers, which must
+	// agree on it. Concurrency still limits each of them. 0: any number.
+	SharedConcurrency int
+
+	// Cost limits what the worker's types use together, across all workers. Default: no limit.
+	Cost Cost
+
+	// Name separates SharedRate and Cost from those of the table's workers with another name. Default: none.
+	Name string
 
 	// Timeout is how long a task may take, and sets the deadline of its context. Default: 5 min.
 	Timeout time.Duration
@@ -145,7 +165,9 @@ type kind struct {
 	idleAt time.Time // when its last claim found nothing; zero if it found a task
 	away   bool      // the store has given an error
 
-	lookahead lookahead
+	sharedSlots []store.TaskConcurrency
+	cost        store.Rate
+	lookahead   lookahead
 
 	timedOut       error    // the cause with which Timeout ends a context
 	defaultTimeout bool     // neither the type nor Config has set Timeout
@@ -166,7 +188,8 @@ type Worker struct {
 	running atomic.Int64 // see publishSlots
 	rate    deadline     // of Config.Rate
 
-	active activeTasks
+	active      activeTasks
+	adjustments adjustments
 
 	poolWarning    sync.Once // see warnOfPool
 	timeoutWarning sync.Once
@@ -180,7 +203,7 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Tasks == nil || (cfg.Do == nil) == (len(cfg.Types) == 0) {
 		return nil, errors.New("task: Config requires Tasks and exactly one of Types and Do")
 	}
-	for _, n := range []float64{float64(cfg.Every), float64(cfg.MaxAttempts), float64(cfg.Grace), float64(cfg.Concurrency), float64(cfg.Prefetch), float64(cfg.Timeout), float64(cfg.Poll), float64(cfg.Keep), cfg.Rate, cfg.SharedRate} {
+	for _, n := range []float64{float64(cfg.Every), float64(cfg.MaxAttempts), float64(cfg.Grace), float64(cfg.Concurrency), float64(cfg.Prefetch), float64(cfg.SharedConcurrency), float64(cfg.Timeout), float64(cfg.Poll), float64(cfg.Keep), cfg.Rate, cfg.SharedRate} {
 		if n < 0 || math.IsNaN(n) {
 			return nil, errors.New("task: numbers and durations in Config must not be negative")
 		}
@@ -188,7 +211,7 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Prefetch > 0 && cfg.Every > 0 {
 		return nil, errors.New("task: Config.Prefetch cannot be combined with Every")
 	}
-	if err := cfg.Backoff.validate(cfg.Tasks); err != nil {
+	if err := errors.Join(cfg.Backoff.validate(cfg.Tasks), cfg.Cost.validate()); err != nil {
 		return nil, err
 	}
 	defaultTimeout := cfg.Timeout == 0
@@ -204,28 +227,22 @@ func New(cfg Config) (*Worker, error) {
 		cfg.Logger = slog.Default()
 	}
 	w := &Worker{cfg: cfg, wake: make(chan struct{}, 1), active: activeTasks{tasks: map[*store.Task]*progress{}}}
+	w.adjustments.added = make(chan struct{}, 1)
 	types := cfg.Types
 	if cfg.Do != nil {
 		types = map[string]Type{"": {Do: cfg.Do}}
 	}
 	for name, t := range types {
-		if t.Do == nil || name == "" && cfg.Do == nil || t.Concurrency < 0 || t.GroupConcurrency < 0 || t.Timeout < 0 || t.MaxAttempts < 0 || !(t.SharedRate >= 0) {
+		if t.Do == nil || name == "" && cfg.Do == nil || t.Concurrency < 0 || min(t.GroupConcurrency, t.SharedConcurrency, t.MaxAttempts) < 0 || t.Timeout < 0 || !(min(t.SharedRate, t.GroupRate) >= 0) {
 			return nil, errors.New("task: Config.Types: " + name + ": a name and Do are required, and numbers must not be negative")
-		}
-		if grouper, ok := cfg.Tasks.(store.TaskGrouper); t.GroupConcurrency > 0 && (!ok || !grouper.StoresGroups()) {
-			return nil, errors.New("task: Config.Types: " + name + ": GroupConcurrency requires the table outbox_tasks, because other tables store no groups")
 		}
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)
 		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
 		k := kind{Type: t, name: name, reached: &reached{}, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
 		k.defaultTimeout = defaultTimeout && types[name].Timeout == 0
-		// In this order everywhere: workers wait for each other.
-		if cfg.SharedRate > 0 {
-			k.rates = append(k.rates, store.Rate{Name: "", Every: each(cfg.SharedRate)})
-		}
-		if t.SharedRate > 0 {
-			k.rates = append(k.rates, store.Rate{Name: name, Every: each(t.SharedRate)})
+		if err := k.setLimits(&cfg); err != nil {
+			return nil, fmt.Errorf("task: Config.Types: %s: %w", name, err)
 		}
 		w.kinds = append(w.kinds, k)
 	}
@@ -280,6 +297,7 @@ func (w *Worker) Run(ctx context.Context) {
 		go func() { defer close(watched); _ = from.Watch(ctx, w.Wake) }() // without it, Poll applies
 		defer func() { <-watched }()
 	}
+	defer w.startAdjusting(ctx)()
 	defer w.reportTroubles(ctx)()
 	defer w.startSchedules(ctx)()
 	newScheduler(ctx, w).run(ctx)

@@ -3,6 +3,8 @@ package task
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 // Limit names a field of Config or Type.
@@ -15,10 +17,15 @@ const (
 	LimitRate             Limit = "Rate"
 	LimitSharedRate       Limit = "SharedRate"
 	LimitEvery            Limit = "Every"
+
+	LimitSharedConcurrency Limit = "SharedConcurrency"
+	LimitGroupRate         Limit = "GroupRate"
+	LimitCost              Limit = "Cost"
 )
 
 // Wait is a limit that would delay the next task of a type. It does not imply that there is such a task.
 // LimitGroupConcurrency only reports that a task of the type is running, so that its group can be full.
+// LimitGroupRate reports that a recent claim found no group whose start was due. It does not delay a task without a group.
 type Wait struct {
 	// Type is empty for Config.Do.
 	Type  string
@@ -31,6 +38,21 @@ type Wait struct {
 type reached struct {
 	busy       atomic.Int64
 	sharedRate deadline
+	inStore    atomic.Pointer[storeWait]
+}
+
+// storeWait is a limit that a store.TaskLimiter has reported.
+type storeWait struct {
+	Wait
+	until time.Time
+}
+
+// fromStore returns the zero Wait unless a report is current.
+func (r *reached) fromStore() Wait {
+	if w := r.inStore.Load(); w != nil && time.Until(w.until) > 0 {
+		return w.Wait
+	}
+	return Wait{}
 }
 
 // deadline is a time until which a rate counts as reached.
@@ -69,6 +91,13 @@ func (s *scheduler) publishRates(k *kind) {
 	}
 }
 
+// publishLimit records the limit that the last claim has reached. The next one follows after wait.
+func (s *scheduler) publishLimit(k *kind, wait time.Duration) {
+	reached := s.batch.Reached
+	ofWorker := reached.Limit == store.LimitCost || reached.Limit == store.LimitConcurrency && reached.Index == 0 && s.cfg.SharedConcurrency > 0
+	k.reached.inStore.Store(&storeWait{Wait{k.name, storeLimits[reached.Limit], !ofWorker}, time.Now().Add(wait + rateMemory)})
+}
+
 func (s *scheduler) reachedRate(k *kind, p *pacer) *deadline {
 	if p.shared {
 		return &k.reached.sharedRate
@@ -76,7 +105,7 @@ func (s *scheduler) reachedRate(k *kind, p *pacer) *deadline {
 	return &s.rate
 }
 
-// Waits returns the limits that the worker has reached. For each type, the limit of a group comes
+// Waits returns the limits that the worker has reached. For each type, the limits of groups come
 // first. It can be called while Run is running.
 func (w *Worker) Waits() (waits []Wait) {
 	var busy int
@@ -88,8 +117,13 @@ func (w *Worker) Waits() (waits []Wait) {
 		if k.GroupConcurrency > 0 && own > 0 {
 			waits = append(waits, Wait{k.name, LimitGroupConcurrency, true})
 		}
+		stored := k.reached.fromStore()
+		if stored.Limit != "" {
+			waits = append(waits, stored)
+		}
 		// A task that waits for its start or for Every has a slot too, so concurrency comes last.
 		switch {
+		case stored.Limit == LimitSharedConcurrency, stored.Limit == LimitCost:
 		case k.reached.sharedRate.active():
 			waits = append(waits, Wait{k.name, LimitSharedRate, k.SharedRate > 0 && (w.cfg.SharedRate == 0 || k.SharedRate <= w.cfg.SharedRate)})
 		case w.rate.active():

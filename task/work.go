@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/taskcost"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
@@ -20,6 +21,8 @@ var (
 	errStopped = errors.New("the worker is shutting down")
 	errLost    = errors.New("the worker lost its claim on the task")
 )
+
+var errNoHandler = errors.New("task: the context does not come from a Worker's call to a Handler; for events, use package inbox")
 
 var errNoReturn = errors.New("the handler exited without returning (runtime.Goexit)")
 
@@ -35,6 +38,7 @@ type hand struct {
 	result    string
 	completed bool        // Complete was called
 	canceled  atomic.Bool // see watchCancel
+	cost      taskcost.Meter
 }
 
 type handKey struct{}
@@ -43,7 +47,7 @@ func of(ctx context.Context) (*hand, error) {
 	if h, ok := ctx.Value(handKey{}).(*hand); ok {
 		return h, nil
 	}
-	return nil, errors.New("task: the context does not come from a Worker's call to a Handler; for events, use package inbox")
+	return nil, errNoHandler
 }
 
 // Complete notes that the task is done in the transaction that writes what came of it: both
@@ -97,6 +101,7 @@ func (w *Worker) work(ctx context.Context, j *job, ended func(store.Outcome) (re
 	}
 	if o, released := w.releaseOf(ctx, j); released {
 		j.unstarted = o.Unstarted
+		w.settleCost(j, o, taskcost.Report{})
 		ended(o)
 		w.end(ctx, h, o)
 		return
@@ -104,6 +109,7 @@ func (w *Worker) work(ctx context.Context, j *job, ended func(store.Outcome) (re
 	began := time.Now()
 	o, responded := w.try(ctx, h, j)
 	j.unstarted, j.took = o.Unstarted, max(1, time.Since(began))
+	o.Cost = w.settleCost(j, o, h.cost.Report())
 	succeeded := o.State == store.Published || h.completed
 	if snoozed := o.Deferred && o.Class == ""; succeeded || snoozed {
 		w.refusals.Accepted(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: succeeded}, t.Deferred)
@@ -119,7 +125,7 @@ func (w *Worker) work(ctx context.Context, j *job, ended func(store.Outcome) (re
 		return
 	}
 	if h.completed {
-		o = store.Outcome{State: store.Published, Attempts: t.Attempts, Message: h.result}
+		o = store.Outcome{State: store.Published, Attempts: t.Attempts, Message: h.result, Cost: o.Cost}
 	}
 	w.tell(t, o)
 	if w.cfg.Ended != nil {
@@ -159,7 +165,7 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 // do calls the handler. It goes on for a while after ctx has ended. A panic is an error, and so is
 // the end of the goroutine, as by a test that fails.
 func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
-	own, cancel, release := w.withGrace(context.WithValue(ctx, handKey{}, h))
+	own, cancel, release := w.withGrace(taskcost.With(context.WithValue(ctx, handKey{}, h), &h.cost))
 	defer release()
 	deadline := time.Now().Add(k.Timeout)
 	own, stop := context.WithDeadlineCause(own, deadline, k.timedOut)

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,10 +15,8 @@ import (
 // The scheduler calls Take from one goroutine.
 type claims struct {
 	*rowstore.Tasks
-	breaker *breaker
-	gateway *gatewayErrors
-	// rateName separates this worker's shared rate from those of the table's other workers.
-	rateName      string
+	breaker       *breaker
+	gateway       *gatewayErrors
 	retryDelay    time.Duration
 	signalsCancel bool // the endpoint can be asked to stop a handler
 	schedules     *declarations
@@ -42,10 +39,6 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 	}()
 	if wait = c.breaker.wait(ctx); wait > 0 {
 		return nil, wait, nil
-	}
-	if len(p.Rates) > 0 && p.Rates[0].Name == "" {
-		p.Rates = slices.Clone(p.Rates)
-		p.Rates[0].Name = c.rateName
 	}
 	p.RecoversCanceled = c.signalsCancel
 	if admit := p.Admit; admit != nil {

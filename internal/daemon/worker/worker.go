@@ -62,7 +62,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	if len(e.Types) == 0 {
 		c.Do = w.handlerOf("")
 	} else {
-		w.claims.rateName = "worker:" + e.Name
+		c.Name = "worker:" + e.Name
 	}
 	w.scheduler, err = task.New(c)
 	return w, err

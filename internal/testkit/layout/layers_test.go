@@ -30,7 +30,7 @@ var layers = []layer{
 	{"operate", `ops(/internal/.+)?|archive|relayprom|relayotel|internal/filter`},
 	{"engine", `relay|task|event|schema(/internal/subset)?|[a-z]+store|[a-z]+sink|rowstore/internal/.+|internal/stream/(logstore|mystream)`},
 	{"support", `migrate|schema/internal/ecmaregexp|internal/((sqldb|storekit|sinkkit)(/.+)?|stream/(myorder|myconvert|streamscan)|capture(/header)?|` +
-		`observed|readback|cli/(completion|idfile|migrationfiles)|config/dburl|text/(errtext|shell|textfile|yamltext)|backoff|buildinfo|cause|ctxtime|idle|pauses|readahead|recurrence|taskfail|typed)`},
+		`observed|readback|cli/(completion|idfile|migrationfiles)|config/dburl|text/(errtext|shell|textfile|yamltext)|backoff|buildinfo|cause|ctxtime|idle|pauses|readahead|recurrence|taskcost|taskfail|typed)`},
 	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/text/(redact|regexlimit|words)`},
 	{"root", `\.`},
 }

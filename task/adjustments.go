@@ -1,0 +1,89 @@
+package task
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	// adjustInterval separates two adjustments, because each locks the row that all claims need.
+	adjustInterval = 50 * time.Millisecond
+	// lastAdjustTimeout limits how long a stopping worker waits for that row, whose holder can be frozen.
+	lastAdjustTimeout = time.Second
+)
+
+// adjustments sums the corrections of Config.Cost until the store applies them, so that no outcome waits for that.
+// It is safe for concurrent use.
+type adjustments struct {
+	added chan struct{}
+
+	mu  sync.Mutex
+	sum time.Duration
+}
+
+func (a *adjustments) add(d time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.sum = min(max(a.sum+d, -2*store.MaxCostDebt), 2*store.MaxCostDebt)
+	select {
+	case a.added <- struct{}{}:
+	default:
+	}
+}
+
+func (a *adjustments) take() (sum time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	sum, a.sum = a.sum, 0
+	return sum
+}
+
+// startAdjusting applies the adjustments until stop is called, which applies the last ones.
+func (w *Worker) startAdjusting(ctx context.Context) (stop func()) {
+	limiter, ok := w.cfg.Tasks.(store.TaskLimiter)
+	if !ok || w.cfg.Cost.Rate == 0 {
+		return func() {}
+	}
+	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	running, end := context.WithCancel(writing)
+	var adjusting sync.WaitGroup
+	adjusting.Go(func() {
+		for failing := false; running.Err() == nil; pause(running, adjustInterval) {
+			select {
+			case <-w.adjustments.added:
+				failing = w.adjust(writing, limiter, failing)
+			case <-running.Done():
+			}
+		}
+		w.adjust(writing, limiter, false)
+	})
+	return func() {
+		defer cancel()
+		end()
+		timeout := time.AfterFunc(ctxtime.Limit(lastAdjustTimeout), cancel)
+		defer timeout.Stop()
+		adjusting.Wait()
+	}
+}
+
+// adjust applies the sum. A call that has failed may have had its effect, so only a debt is kept for the next one.
+func (w *Worker) adjust(ctx context.Context, limiter store.TaskLimiter, warned bool) (failed bool) {
+	sum := w.adjustments.take()
+	if sum == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	err := limiter.AdjustCost(ctx, w.cfg.Name, sum)
+	if err != nil && !warned {
+		w.cfg.Logger.Warn("cannot apply the reported costs", "error", err)
+	}
+	if err != nil {
+		w.adjustments.add(max(0, sum))
+	}
+	return err != nil
+}
