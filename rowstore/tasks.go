@@ -35,6 +35,7 @@ type openTable struct{ Table }
 var (
 	_ store.Tasks         = (*Tasks)(nil)
 	_ store.TaskDelayer   = (*Tasks)(nil)
+	_ store.TaskLimiter   = (*Tasks)(nil)
 	_ store.TaskWarner    = (*Tasks)(nil)
 	_ store.PauseFollower = (*Tasks)(nil)
 )
@@ -72,6 +73,16 @@ func (q *Tasks) SharesHolds() bool { return q.queue.SharesHolds() }
 
 // StoresGroups implements store.TaskGrouper. It is false for an adopted table.
 func (q *Tasks) StoresGroups() bool { return q.Set() == OutboxTasks.Set() }
+
+// Enforces implements store.TaskLimiter.
+func (q *Tasks) Enforces(limit store.TaskLimit) bool {
+	return limit == store.LimitConcurrency || limit == store.LimitCost || limit == store.LimitGroupEvery && q.StoresGroups()
+}
+
+// AdjustCost implements store.TaskLimiter.
+func (q *Tasks) AdjustCost(ctx context.Context, name string, by time.Duration) error {
+	return q.queue.AdjustCost(ctx, name, by)
+}
 
 // CancelRequested implements store.TaskCanceler.
 func (q *Tasks) CancelRequested(ctx context.Context, task *store.Task) (bool, error) {

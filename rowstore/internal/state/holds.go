@@ -93,19 +93,54 @@ func (h Holds) Extend(t *Tx, holds map[string]time.Duration) error {
 	return err
 }
 
-// DeleteEnded deletes the holds that have ended, which would otherwise accumulate with the names of groups.
-func (h Holds) DeleteEnded(t *Tx) error {
+// Source returns the value of that column in the rows.
+func (h Holds) Source() string { return h.source }
+
+// QueueTimes adds the times of some rows to a map, with the next round trip.
+func (h Holds) QueueTimes(t *Tx, names []string, times map[string]int64) error {
+	values := make([]any, len(names))
+	for i, name := range names {
+		values[i] = name
+	}
+	in, args := t.InList(`name`, `text`, values)
+	return t.Queue(func(r *sql.Rows) error {
+		var name string
+		var next int64
+		err := r.Scan(&name, &next)
+		times[name] = next
+		return err
+	}, `select name, next_at from {rates} where source = ? and `+in, append([]any{h.source}, args...)...)
+}
+
+// Set writes the times of some rows, in the order of their names.
+func (h Holds) Set(t *Tx, times map[string]int64) error {
+	if len(times) == 0 {
+		return nil
+	}
+	var args []any
+	for _, name := range slices.Sorted(maps.Keys(times)) {
+		args = append(args, h.source, name, times[name])
+	}
+	_, err := t.Exec(`insert into {rates} (source, name, next_at) values `+sqldb.Placeholders(len(times), 3)+t.Upsert(`source, name`, `next_at`), args...)
+	return err
+}
+
+// DeleteEnded deletes some rows whose time has passed, which would otherwise accumulate with the names of groups. It
+// reports whether there can be more, and needs no transaction.
+func (h Holds) DeleteEnded(t *Tx) (more bool, _ error) {
+	const limit = 100
 	var ended []any
+	passed := ` from {rates} where source = ? and next_at <= ` + t.Now()
 	err := t.Rows(func(r *sql.Rows) error {
 		var name string
 		err := r.Scan(&name)
 		ended = append(ended, name)
 		return err
-	}, `select name from {rates} where source = ? and next_at <= `+t.Now()+` limit 100`+t.SkipLocked(), h.source)
+	}, `select name`+passed+` limit ?`+t.SkipLocked(), h.source, limit)
 	if err == nil && len(ended) > 0 {
-		_, err = t.Exec(`delete from {rates} where source = ? and name in `+sqldb.Placeholders(1, len(ended)), append([]any{h.source}, ended...)...)
+		_, err = t.Exec(`delete`+passed+` and name in `+sqldb.Placeholders(1, len(ended)), append([]any{h.source}, ended...)...)
 	}
-	return err
+	return len(ended) == limit, err
 }
 
 // LockRate locks a row of {rates}, and creates it if necessary.

@@ -37,6 +37,8 @@ type Outbox struct {
 	Relays     *Relays         // {relays}
 	Holds      Holds           // {rates} under another source
 	GroupHolds Holds           // the same, by GroupName
+	GroupRates Holds           // the next start of each group under its rate, by GroupName
+	Costs      Costs           // {rates} under two more sources
 	Steering   *Steering
 	Finisher   *Finisher
 	Revisions  *Revisions
@@ -52,6 +54,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{recordTable[*DeliveryState]{m, m.Source, decodeState}}, &Claims{m}
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
+	o.GroupRates, o.Costs = Holds{"group rates of " + m.Source}, Costs{Holds{"costs of " + m.Source}, Holds{"cost types of " + m.Source}}
 	o.Flags = newFlags(m, o.States)
 	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}
 	o.Deletions = Deletions{&recordTable[DeletionCount]{m: m, source: "deletions of " + m.Source}}

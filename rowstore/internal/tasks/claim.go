@@ -23,7 +23,7 @@ type claimer struct {
 	recovery   recovery
 	recorder   *recorder
 	attempts   attemptLog
-	rates      *sharedRates
+	limits     *sharedLimits
 	isolation  *isolation
 	owners     ownership
 	contents   contentGuard
@@ -57,15 +57,18 @@ func (c *claimer) Take(ctx context.Context, p store.TakeParams) (*store.Task, ti
 	return next, 0, nil
 }
 
-// claim claims up to n tasks in one transaction, or returns how long the rates forbid that.
+// claim claims up to n tasks in one transaction, or returns how long the limits forbid that.
 func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*store.Task, time.Duration, error) {
 	if err := c.o.FindSilentFailures(ctx, recheckInterval, c.o.Type); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
 	}
-	if p.GroupLimit > 0 && !c.o.Steering.Detected() { // the limit must apply to the first task after the migration
+	if (p.GroupLimit > 0 || p.GroupEvery > 0) && !c.o.Steering.Detected() { // the limit must apply to the first task after the migration
 		c.o.Steering.Forget()
 	}
 	if _, err := c.o.Steering.Present(ctx); err != nil {
+		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
+	}
+	if err := c.limits.maintain(ctx, p); err != nil {
 		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
 	}
 	c.isolation.recheck(ctx, c.recorder.writeSaved)
@@ -76,18 +79,19 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		var tasks []*store.Task
 		var wait time.Duration
 		var isolated, contended bool
-		var rates *rateClaim
+		var t *claimTx
+		var limits *claimLimits
 		successes := exchange{recorder: c.recorder, successes: p.Batch.Successes}
 		err := c.isolation.write(ctx, func(tx *state.Tx) (err error) {
 			tasks, wait, contended = nil, 0, false
-			t := &claimTx{Tx: tx, unrecorded: p.Batch.Unrecorded, prefetched: map[string]any{}}
+			t = &claimTx{Tx: tx, unrecorded: p.Batch.Unrecorded, prefetched: map[string]any{}, rooms: map[string]*groupRooms{}}
 			if err := successes.lock(tx); err != nil {
 				return err
 			}
-			if rates, err = c.rates.lock(tx, p); err != nil {
+			if limits, err = c.limits.lock(t, p); err != nil {
 				return err
 			}
-			if err := c.prefetch(t, p, n); err != nil {
+			if err := c.prefetch(t, p, limits, n); err != nil {
 				return err
 			}
 			left, err := successes.write(t)
@@ -95,7 +99,7 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 			if isolated = c.isolation.classifyRejected(tx); isolated || err != nil || free <= 0 {
 				return err
 			}
-			tasks, wait, err = c.claimNext(t, p, rates, free)
+			tasks, wait, err = c.claimNext(t, p, limits, free)
 			if contended = errors.Is(err, errContended); contended {
 				return nil // the search may have promoted tasks of other types
 			}
@@ -111,9 +115,14 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 			c.o.Steering.Forget()
 			return nil, 0, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
 		}
-		rates.committed()
+		for _, apply := range t.committed {
+			apply()
+		}
 		if contended {
 			return nil, 0, errContended
+		}
+		if len(tasks) == 0 {
+			p.Batch.Reached = limits.reached
 		}
 		if wait == 0 && len(p.Batch.Successes) > 0 && c.o.Where.Selected() != `` {
 			wait = time.Millisecond // the search has not seen the successes, on which the mapping's condition can depend
@@ -141,32 +150,40 @@ func (c *claimer) dropSkipped(ctx context.Context, tasks []*store.Task, wait tim
 	return kept, time.Millisecond, c.isolation.isolateSkipped(ctx, skipped)
 }
 
-// claimNext claims up to n tasks: as many as the rates allow, the search finds, and the worker admits.
-func (c *claimer) claimNext(t *claimTx, p store.TakeParams, rates *rateClaim, n int) (tasks []*store.Task, wait time.Duration, err error) {
+// claimNext claims up to n tasks: as many as the limits allow, the search finds, and the worker admits.
+func (c *claimer) claimNext(t *claimTx, p store.TakeParams, limits *claimLimits, n int) (tasks []*store.Task, wait time.Duration, err error) {
 	began := time.Now()
 	allowed, ok := c.allowedTypes(t, p)
 	if !ok {
 		return nil, 0, nil
 	}
-	starts, wait, err := rates.plan(t.Tx, n)
+	starts, wait, err := limits.plan(t, n)
 	if err != nil || len(starts) == 0 {
 		return nil, wait, err
 	}
-	found, err := c.findSelected(t, allowed, len(starts))
+	found, err := c.findSelected(t, limits.restrict(allowed), len(starts))
+	if len(found.keys) == 0 {
+		wait = limits.foundNothing(t)
+	}
 	if found.again {
 		wait = time.Millisecond
 	}
 	if err != nil || len(found.keys) == 0 {
 		return nil, wait, err
 	}
-	if starts, err = c.yield(t, p.YieldTo, starts[:len(found.keys)]); err != nil {
-		return nil, 0, err
+	if !found.expired || len(p.Concurrency) == 0 { // otherwise the task has a slot, which only its end can free for a higher type
+		if starts, err = c.yield(t, p.YieldTo, starts[:len(found.keys)]); err != nil {
+			return nil, 0, err
+		}
 	}
 	claims, err := c.read(t, found)
 	if err == nil {
 		claims, err = c.stillAllowed(t.Tx, claims, allowed)
 	}
 	claims = admitted(claims[:min(len(claims), len(starts))], found, p.Admit)
+	if err == nil && len(claims) > 0 {
+		err = limits.reserve(t, claims, starts)
+	}
 	if err == nil && found.expired && len(claims) > 0 {
 		err = c.recovery.resume(t.Tx, claims[0], found.stored)
 	}
@@ -178,15 +195,11 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, rates *rateClaim, n 
 		return nil, 0, state.ErrRestart
 	}
 	if err == nil {
-		err = rates.reserve(t.Tx, claims, starts)
-	}
-	if err == nil {
 		err = c.contents.afterClaim(t.Tx, claims)
 	}
 	for i, claimed := range claims {
-		claimed.slot.limited = p.GroupLimit > 0 && state.GroupOf(claimed.group) != ""
 		task := claimed.task(found)
-		task.Start, task.Until = rates.local(starts[i]), began.Add(c.o.StuckAfter)
+		task.Start, task.Until = limits.local(starts[i]), began.Add(c.o.StuckAfter)
 		tasks = append(tasks, task)
 	}
 	return tasks, wait, err

@@ -56,6 +56,20 @@ func (l *rateLock) check(t *state.Tx) error {
 	return errContended
 }
 
+// checkWithin is check, and lowers a time that is further ahead than a claim can write. A slower rate or another clock has left it.
+func (l *rateLock) checkWithin(t *state.Tx, ahead int64) error {
+	if err := l.check(t); err != nil || l.next <= l.now+ahead {
+		return err
+	}
+	l.next = l.now + ahead
+	return l.write(t, l.next)
+}
+
+func (l *rateLock) write(t *state.Tx, next int64) error {
+	_, err := t.Exec(`update {rates} set next_at = ? where source = ? and name = ?`, next, l.source, l.name)
+	return err
+}
+
 // contention remembers since when the claims of each type have met a lock.
 type contention struct{ since sharedMap[string, time.Time] }
 

@@ -45,7 +45,7 @@ func (s *sharedMap[K, V]) set(key K, value V) { s.m.Store(key, value) }
 func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinder {
 	order := &dueOrder{}
 	return &fairFinder{index: newReadyIndex(o), finder: finder, types: types, order: order,
-		basic: basicSearch{o, finder, order}, head: headSearch{order: order}, groups: groupTurns{slots: groupSlots{o}, order: order}}
+		basic: basicSearch{o, finder, order}, head: headSearch{order: order}, groups: groupTurns{order: order}}
 }
 
 func (f *fairFinder) steering() bool { return f.index.o.Steering.Detected() }
@@ -108,10 +108,10 @@ func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err e
 	if recoversFirst {
 		s, err = f.lockExpired(t, allowed, f.urgent(allowed))
 	}
-	if err == nil && len(s.keys) == 0 {
+	if err == nil && len(s.keys) == 0 && !allowed.onlyRecovery {
 		s, err = f.lockReady(t, allowed, n)
 	}
-	if err == nil && len(s.keys) == 0 && (!recoversFirst || allowed.groupLimit > 0) {
+	if err == nil && len(s.keys) == 0 && (!recoversFirst || allowed.keepsSlots) {
 		s, err = f.lockExpired(t, allowed, f.finder.expired(allowed))
 	}
 	s.again = promoted == maxBatch
@@ -127,10 +127,10 @@ func (f *fairFinder) recoversFirst(allowed filter) bool {
 	return time.Since(f.recovered.get(allowed.onlyType)) >= expiredInterval
 }
 
-// urgent selects the expired claims that go before ready tasks. Only a type with a group limit has interrupted ones.
+// urgent selects the expired claims that go before ready tasks. Only a type with a shared limit on its slots has interrupted ones.
 func (f *fairFinder) urgent(allowed filter) lookup[lockedRow] {
 	m, r := f.finder.m, f.finder.expiredRange(allowed)
-	if allowed.groupLimit > 0 {
+	if allowed.keepsSlots {
 		r.where += ` and (claimed_by not like ? or ` + m.Times.Compare(m.ClaimedAt, `<=`, f.finder.ago(m.StuckAfter+interruptedWait)) + `)`
 		r.args = append(r.args, interruptedOwner+"%")
 	}

@@ -17,7 +17,11 @@ type filter struct {
 	isolated    []mapping.SortKey
 	unrecorded  []mapping.SortKey // their claims are not recovered; where ignores it
 	noRecovery  bool              // no claim is recovered; where ignores it
-	groupLimit  int               // see store.TakeParams; where ignores it
+
+	// The limits of a claim; where ignores them.
+	groups       groupLimits
+	onlyRecovery bool // see allowance
+	keepsSlots   bool // interrupted tasks can stay claimed
 
 	singly           func(taskType string) bool // see store.TaskBatch; it can be nil
 	recoversCanceled bool                       // see store.TakeParams
@@ -48,7 +52,7 @@ func typeFilter(s *mapping.Spec, p store.TakeParams) (f filter, ok bool) {
 	if name, constant := constantType(s); constant {
 		return filter{}, (p.Type == "" || p.Type == name) && !slices.Contains(p.Except, name)
 	}
-	return filter{onlyType: p.Type, exceptTypes: p.Except, groupLimit: p.GroupLimit}, true
+	return filter{onlyType: p.Type, exceptTypes: p.Except, keepsSlots: p.GroupLimit > 0 || len(p.Concurrency) > 0}, true
 }
 
 // where returns the filter as conditions that each begin with " and ".
@@ -63,12 +67,30 @@ func (f filter) where(m *mapping.Mapping) (where string, args []any) {
 	if len(f.exceptTypes) == 0 {
 		return where, args
 	}
+	for _, name := range f.exceptTypes {
+		args = append(args, name)
+	}
+	return where + ` and ` + typeAsText(m) + ` not in ` + sqldb.Placeholders(1, len(f.exceptTypes)), args
+}
+
+// ofTypes returns the condition of filter.where for any of some types, or none if types is empty.
+func ofTypes(m *mapping.Mapping, types []string) (where string, args []any) {
+	switch _, constant := constantType(m.Spec); {
+	case constant, len(types) == 0:
+		return ``, nil
+	case len(types) == 1:
+		return filter{onlyType: types[0]}.where(m)
+	}
+	for _, name := range types {
+		args = append(args, name)
+	}
+	return ` and ` + typeAsText(m) + ` in ` + sqldb.Placeholders(1, len(types)), args
+}
+
+func typeAsText(m *mapping.Mapping) string {
 	column := m.Value(m.Type)
 	if m.Kind() == outrider.Postgres { // the column can be an enum
 		column = `cast(` + column + ` as text)`
 	}
-	for _, name := range f.exceptTypes {
-		args = append(args, name)
-	}
-	return where + ` and coalesce(` + column + `, '') not in ` + sqldb.Placeholders(1, len(f.exceptTypes)), args
+	return `coalesce(` + column + `, '')`
 }

@@ -6,7 +6,7 @@ import "slices"
 type groupRound struct {
 	tasks readyTasks
 	order *dueOrder
-	free  freeSlots
+	rooms *groupRooms
 	visit visit // the previous one
 
 	turns    []*turn
@@ -25,7 +25,7 @@ type turn struct {
 
 // lock returns up to n tasks: the first of each group, then the second of each, and so on.
 func (r *groupRound) lock(n int) (claims []*claim, _ error) {
-	r.byGroup, r.free.taken = map[string]*turn{}, map[string]int{}
+	r.byGroup, r.rooms.taken = map[string]*turn{}, map[string]bool{}
 	for pass, want := 1, n; ; pass++ {
 		if err := r.list(want); err != nil {
 			return nil, err
@@ -53,14 +53,20 @@ func (r *groupRound) open() (n int) {
 	return n
 }
 
-// list adds groups until n of them can provide a task, or there are no more.
+func (r *groupRound) skipped() int { return len(r.turns) - r.open() }
+
+// list adds groups until n of them can provide a task, or there are no more, or it has skipped as many as a claim may.
 func (r *groupRound) list(n int) error {
-	for !r.complete && r.open() < n {
+	blocked, exact := r.rooms.blocked()
+	for !r.complete && r.open() < n && (exact || r.skipped() < blocked) {
 		size := r.visit.listSize(n)
 		if len(r.turns) > 0 {
-			size = n - r.open() + r.free.blocked()
+			size = n - r.open() + blocked
 		}
 		groups, err := r.tasks.groupsAfter(r.visit.priority, r.after).first(r.tasks.t, size)
+		if err == nil {
+			err = r.rooms.listed(r.tasks.t, groups)
+		}
 		if err != nil {
 			return err
 		}
@@ -70,7 +76,7 @@ func (r *groupRound) list(n int) error {
 				r.complete = true
 				break
 			}
-			x := &turn{group: group, room: r.free.take(group)}
+			x := &turn{group: group, room: r.rooms.take(group)}
 			r.turns, r.byGroup[r.tasks.spelling(group)], r.after = append(r.turns, x), x, group
 		}
 	}
@@ -122,7 +128,10 @@ func (r *groupRound) interleave() (claims []*claim) {
 }
 
 func (r *groupRound) summary() visit {
-	v := visit{priority: r.visit.priority, skipped: len(r.turns) - r.open()}
+	v := visit{priority: r.visit.priority, skipped: r.skipped()}
+	if most, exact := r.rooms.blocked(); !exact {
+		v.skipped = min(v.skipped, most)
+	}
 	if r.complete {
 		v.groups = len(r.turns)
 	}

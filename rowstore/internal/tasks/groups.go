@@ -1,102 +1,141 @@
 package tasks
 
 import (
-	"database/sql"
 	"math"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
-// groupSlots applies the limits and holds of groups across all workers.
-type groupSlots struct{ o *state.Outbox }
-
-// freeSlots has the number of tasks that each group of one type can start.
-type freeSlots struct {
-	taskType string
-	limit    int // 0: none
-	running  map[string]int
-	taken    map[string]int           // within one priority
-	held     map[string]time.Duration // by state.GroupName
+// groupLimits has the limits that apply to each group of a type. Either can be nil.
+type groupLimits struct {
+	slots *groupSlots
+	rate  *groupRate
 }
 
-// take returns the free slots of a group, which are then no longer free for other spellings of its name.
-func (s freeSlots) take(group string) int {
-	switch group = state.GroupOf(group); {
-	case group != "" && s.held[state.GroupName(s.taskType, group)] > 0:
-		return 0
-	case group == "" || s.limit == 0:
-		return math.MaxInt
-	}
-	free := max(0, s.limit-s.running[group]-s.taken[group])
-	s.taken[group] += free
-	return free
+// groupLock keeps other workers from claiming grouped tasks of a type until the transaction ends. It is taken only
+// once a search meets groups, so that it delays no other task.
+type groupLock struct {
+	rateLock
+	queued bool
 }
 
-// blocked returns at least the number of groups that are held or full.
-func (s freeSlots) blocked() int {
-	n := len(s.held)
-	for _, running := range s.running {
-		if running >= s.limit {
-			n++
-		}
+func (l *groupLock) acquire(t *claimTx) error {
+	if l.queued {
+		return nil
 	}
-	return n
+	l.queued = true
+	return l.queue(t.Tx)
 }
 
-// slotQuery has the free slots of a type once its round trip has ended.
-type slotQuery struct {
-	queued
-	free     freeSlots
-	lock     rateLock
-	recorded int // the length of claimTx.recorded when it was queued
+func (*groupLock) lock(*claimTx) error               { return nil }
+func (*groupLock) narrow(*claimTx, *allowance) error { return nil }
+
+// groupSlots limits the running tasks of each group.
+type groupSlots struct {
+	*groupLock
+	limit   int
+	tasks   runningTasks
+	running map[string]int
 }
 
-// prefetch sends the queries of read with the next round trip. Without a pipeline, it does nothing.
-func (g groupSlots) prefetch(t *claimTx, allowed filter) {
-	if t.slots == nil {
-		t.slots = map[string]*slotQuery{}
-	}
-	if t.Pipelined() && t.slots[allowed.onlyType] == nil {
-		t.slots[allowed.onlyType] = g.queue(t, allowed)
-	}
+func (l *groupSlots) prefetch(t *claimTx) error {
+	err := l.acquire(t)
+	l.tasks.prefetch(t)
+	return err
 }
 
-func (g groupSlots) queue(t *claimTx, allowed filter) *slotQuery {
-	o := g.o
-	q := &slotQuery{queued: queued{round: t.rounds}, free: freeSlots{taskType: allowed.onlyType, limit: allowed.groupLimit, running: map[string]int{}},
-		lock: rateLock{source: "groups of " + o.Source, name: allowed.onlyType}, recorded: len(t.recorded)}
-	if q.err = o.GroupHolds.Queue(t.Tx, &q.free.held); q.err != nil || allowed.groupLimit == 0 {
-		return q
-	}
-	if q.err = q.lock.queue(t.Tx); q.err != nil {
-		return q
-	}
-	where, args := allowed.where(o.Mapping)
-	q.err = t.Queue(func(r *sql.Rows) error {
-		var group string
-		var n int
-		err := r.Scan(&group, &n)
-		q.free.running[state.GroupOf(group)] += n
+func (l *groupSlots) read(t *claimTx) error {
+	tasks, err := l.tasks.read(t)
+	if err != nil {
 		return err
-	}, `select group_key, count(*) from `+o.ByStatus+` where `+o.Where.Claimed+where+` group by group_key`, args...)
-	return q
+	}
+	l.running = map[string]int{}
+	for _, task := range tasks {
+		l.running[state.GroupOf(task.group)]++
+	}
+	return l.check(t.Tx)
 }
 
-// read returns the free slots. With a limit, other workers cannot claim grouped tasks of the type until the
-// transaction ends. A task whose claim has expired keeps its slot, and passes it to the claim that recovers it.
-func (g groupSlots) read(t *claimTx, allowed filter) (freeSlots, error) {
-	q := t.slots[allowed.onlyType]
-	if delete(t.slots, allowed.onlyType); q == nil {
-		q = g.queue(t, allowed)
+func (l *groupSlots) room(group string) int { return max(0, l.limit-l.running[group]) }
+
+func (l *groupSlots) reserve(_ *claimTx, claims []*claim, _ []int64) error {
+	for _, c := range claims {
+		c.slot.limited = state.GroupOf(c.group) != ""
 	}
-	if err := q.wait(t); err != nil || allowed.groupLimit == 0 {
-		return q.free, err
+	return nil
+}
+
+// groupRooms has the number of tasks that each group of one type can start, under its hold and its limits.
+type groupRooms struct {
+	queued
+	groupLimits
+	taskType string
+	held     map[string]time.Duration // by state.GroupName
+	taken    map[string]bool          // within one priority
+}
+
+// queueRooms sends the queries for the groups of a type with the next round trip, unless it has done so before.
+func queueRooms(t *claimTx, o *state.Outbox, allowed filter) *groupRooms {
+	if r := t.rooms[allowed.onlyType]; r != nil {
+		return r
 	}
-	for _, c := range t.recorded[q.recorded:] { // they were counted as running
-		if c.storedType == allowed.onlyType {
-			q.free.running[state.GroupOf(c.group)]--
+	r := &groupRooms{queued: queued{round: t.rounds}, groupLimits: allowed.groups, taskType: allowed.onlyType}
+	if r.err = o.GroupHolds.Queue(t.Tx, &r.held); r.err == nil && r.slots != nil {
+		r.err = r.slots.prefetch(t)
+	}
+	t.rooms[allowed.onlyType] = r
+	return r
+}
+
+// read waits for the results of queueRooms. The next search queues them again.
+func (r *groupRooms) read(t *claimTx) error {
+	delete(t.rooms, r.taskType)
+	if err := r.wait(t); err != nil || r.slots == nil {
+		return err
+	}
+	return r.slots.read(t)
+}
+
+// listed must be called for some groups before take.
+func (r *groupRooms) listed(t *claimTx, groups []string) error {
+	if r.rate == nil {
+		return nil
+	}
+	return r.rate.read(t, groups)
+}
+
+// take returns the room of a group, which is then no longer free for other spellings of its name.
+func (r *groupRooms) take(group string) int {
+	room := math.MaxInt
+	switch group = state.GroupOf(group); {
+	case group == "":
+		return room
+	case r.taken[group], r.held[state.GroupName(r.taskType, group)] > 0:
+		return 0
+	}
+	if r.slots != nil {
+		room = r.slots.room(group)
+	}
+	if r.rate != nil {
+		room = min(room, r.rate.room(group))
+	}
+	r.taken[group] = room < math.MaxInt
+	return room
+}
+
+// blocked returns how many groups without room a search can meet. If exact is false, it must leave further ones to the next claim.
+func (r *groupRooms) blocked() (n int, exact bool) {
+	if r.rate != nil {
+		return maxWaitingGroups, false
+	}
+	n = len(r.held)
+	if r.slots != nil {
+		for group := range r.slots.running {
+			if r.slots.room(group) == 0 {
+				n++
+			}
 		}
 	}
-	return q.free, q.lock.check(t.Tx)
+	return n, true
 }

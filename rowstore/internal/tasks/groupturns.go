@@ -21,7 +21,6 @@ type lane struct {
 // groupTurns locks the ready tasks of a type that has groups. One round trip lists the next groups and
 // their free slots, and another locks a share of the batch in each.
 type groupTurns struct {
-	slots groupSlots
 	order *dueOrder
 
 	last   sharedMap[lane, string]    // the group whose turn it was
@@ -47,7 +46,9 @@ func (v visit) listSize(n int) int {
 func (g *groupTurns) expected(taskType string) bool { return len(g.visits.get(taskType)) > 0 }
 
 func (g *groupTurns) prefetch(r readyTasks, allowed filter, n int) {
-	g.slots.prefetch(r.t, allowed)
+	if r.t.Pipelined() {
+		queueRooms(r.t, r.o, allowed)
+	}
 	limit := math.MaxInt16
 	for _, v := range g.visits.get(r.taskType) {
 		r.highestPriority(limit).prefetch(r.t, 1)
@@ -60,7 +61,7 @@ func (g *groupTurns) prefetch(r readyTasks, allowed filter, n int) {
 func (g *groupTurns) lock(r readyTasks, allowed filter, n int) (claims []*claim, _ error) {
 	g.prefetch(r, allowed, n)
 	var visits []visit
-	var free freeSlots
+	var rooms *groupRooms
 	var grouped bool
 	for limit := math.MaxInt16; len(claims) == 0 && limit >= math.MinInt16; {
 		highest, err := r.highestPriority(limit).first(r.t, 1)
@@ -71,13 +72,18 @@ func (g *groupTurns) lock(r readyTasks, allowed filter, n int) (claims []*claim,
 			break
 		}
 		if len(visits) == 0 {
-			if free, err = g.slots.read(r.t, allowed); err != nil {
+			rooms = queueRooms(r.t, r.o, allowed)
+			if err := rooms.read(r.t); err != nil {
 				return nil, err
 			}
 		}
-		round := groupRound{tasks: r, order: g.order, free: free, visit: g.lastVisit(r.taskType, highest[0]), after: g.last.get(lane{r.taskType, highest[0]})}
+		round := groupRound{tasks: r, order: g.order, rooms: rooms, visit: g.lastVisit(r.taskType, highest[0]), after: g.last.get(lane{r.taskType, highest[0]})}
 		if claims, err = round.lock(n); err != nil {
 			return nil, err
+		}
+		if len(claims) == 0 && !round.complete { // the next claim continues the round
+			r.t.leftGroups = true
+			g.last.set(lane{r.taskType, highest[0]}, round.after)
 		}
 		grouped = grouped || slices.ContainsFunc(round.turns, func(x *turn) bool { return x.group != "" })
 		visits, limit = append(visits, round.summary()), highest[0]-1

@@ -20,11 +20,16 @@ type claimTx struct {
 	held       map[string]time.Duration // the holds of types
 	lastFlag   []byte                   // see state.Flags.QueueLast
 	prefetched map[string]any           // a *result for each lookup that the search has not yet used
-	slots      map[string]*slotQuery    // the same for the slots of groups, by type
+	rooms      map[string]*groupRooms   // the same for the groups of each type
 	recorded   []*claim                 // the successes that the transaction has written
 	promoted   bool                     // the search has made tasks ready
+	leftGroups bool                     // the search has left groups to the next claim
 	rounds     int                      // the calls of receive
+	committed  []func()
 }
+
+// onCommit registers a change to the memory of this process.
+func (t *claimTx) onCommit(f func()) { t.committed = append(t.committed, f) }
 
 // receive waits for the results of all queued queries.
 func (t *claimTx) receive() error {
@@ -35,7 +40,7 @@ func (t *claimTx) receive() error {
 // forget discards the prefetched results. Call it after a write that can make a task claimable.
 func (t *claimTx) forget() {
 	clear(t.prefetched)
-	clear(t.slots)
+	clear(t.rooms)
 }
 
 func (t *claimTx) unrecordedKeys() (keys []mapping.SortKey) {

@@ -158,7 +158,8 @@ func (r *recorder) writeHolds(t *state.Tx, all []*settlement) error {
 	if err := r.o.GroupHolds.Extend(t, groups); err != nil {
 		return err
 	}
-	return r.o.GroupHolds.DeleteEnded(t)
+	_, err := r.o.GroupHolds.DeleteEnded(t)
+	return err
 }
 
 // releaseReplacement ends the claim of a row that already holds the next run, whatever the outcome of this one.

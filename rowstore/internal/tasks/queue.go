@@ -86,7 +86,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	outcomes.batches.run = outcomes.settle
 	outcomes.singles.run, outcomes.singles.limit = outcomes.settle, 1
 	return &Queue{
-		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, &sharedRates{o: o}, isolated, owners, contents, reuse,
+		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, &sharedLimits{o: o, isolation: isolated}, isolated, owners, contents, reuse,
 			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
 		renewer:       newRenewer(o, owners),
 		recorder:      outcomes,
@@ -99,6 +99,14 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 
 // SharesHolds implements store.TaskHolder.
 func (q *Queue) SharesHolds() bool { return q.readsHolds }
+
+// AdjustCost implements store.TaskLimiter.
+func (q *Queue) AdjustCost(ctx context.Context, name string, by time.Duration) error {
+	if err := q.o.DB.Read(ctx, func(t *state.Tx) error { return q.o.Costs.Adjust(t, name, by) }); err != nil {
+		return fmt.Errorf("rowstore: adjust a cost: %w", err)
+	}
+	return nil
+}
 
 // MinRetryDelay implements store.TaskRetrier.
 func (q *Queue) MinRetryDelay() time.Duration { return q.retryDelay }

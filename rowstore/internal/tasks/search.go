@@ -19,7 +19,7 @@ type selection struct {
 }
 
 // prefetch reads the holds, together with what the search will probably need.
-func (c *claimer) prefetch(t *claimTx, p store.TakeParams, n int) error {
+func (c *claimer) prefetch(t *claimTx, p store.TakeParams, limits *claimLimits, n int) error {
 	if c.readsHolds {
 		if err := c.o.Holds.Queue(t.Tx, &t.held); err != nil {
 			return err
@@ -28,7 +28,8 @@ func (c *claimer) prefetch(t *claimTx, p store.TakeParams, n int) error {
 	if err := c.fair.forbidSorting(t); err != nil {
 		return err
 	}
-	switch allowed, ok := c.allowedTypes(t, p); {
+	allowed, ok := c.allowedTypes(t, p)
+	switch allowed = limits.restrict(allowed); {
 	case !ok, !t.Pipelined(), !c.isolation.none.Load():
 	case c.o.Steering.Detected():
 		c.fair.index.due(nil).prefetch(t, maxBatch)

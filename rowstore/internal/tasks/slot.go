@@ -10,14 +10,14 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// An interrupted task keeps its group's slot by staying claimed, by no worker, until its claim expires.
+// An interrupted task keeps its shared slots by staying claimed, by no worker, until its claim expires.
 // Its claimed_by is then interruptedOwner, followed by groupSlot.until. Workers of earlier releases
 // recover it like any expired claim.
 const interruptedOwner = "outrider-interrupted-"
 
-// groupSlot is a claim's share of a group's limit.
+// groupSlot is a claim's share of a group's limit, and of store.TakeParams.Concurrency.
 type groupSlot struct {
-	limited   bool  // the task has a group, and its type a limit
+	limited   bool  // such a limit applies to the task
 	recovered bool  // an earlier handler may still be running
 	until     int64 // when the task loses the slot, by the database's clock; 0 until the endpoint has refused it
 }

@@ -34,12 +34,21 @@ func (c *claimer) firstUsable(t *claimTx, p store.TakeParams, starts []int64) (i
 	if !ok {
 		return len(starts), nil
 	}
-	earliest, err := c.rates.next(t.Tx, p.Rates)
-	first, _ := slices.BinarySearch(starts, earliest)
-	if err != nil || first == len(starts) {
-		return first, err
+	own, err := c.limits.lock(t, p)
+	if err == nil && len(own.all) > 0 {
+		err = t.receive()
 	}
-	found, err := c.find(t, allowed, 1)
+	if err == nil {
+		err = own.narrow(t, 1)
+	}
+	if err != nil || own.tasks == 0 {
+		return len(starts), err
+	}
+	first, _ := slices.BinarySearch(starts, max(own.calendar.next, own.calendar.typeNext))
+	if first == len(starts) {
+		return first, nil
+	}
+	found, err := c.find(t, own.restrict(allowed), 1)
 	if len(found.keys) == 0 {
 		first = len(starts)
 	}

@@ -1,0 +1,133 @@
+package tasks
+
+import (
+	"context"
+	"database/sql"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
+)
+
+const (
+	// maxWaitingGroups is how many groups of one priority a claim skips under a group's rate. Any number can be
+	// waiting, so the next claim continues after them, within groupSweepPause.
+	maxWaitingGroups = 250
+	groupSweepPause  = 125 * time.Millisecond
+	// groupCatchUp is how many microseconds late a group can start without delaying its later starts.
+	groupCatchUp = 30_000
+	// pruneInterval separates the deletions of rows whose time has passed.
+	pruneInterval = 30 * time.Second
+)
+
+// groupRate spaces the starts in each group. A group has a row of {rates} with its next start, unless that has passed.
+type groupRate struct {
+	*groupLock
+	o        *state.Outbox
+	taskType string
+	every    int64
+
+	now  int64
+	next map[string]int64 // by state.GroupName, for the groups that read was called for
+}
+
+func (l *groupRate) name(group string) string { return state.GroupName(l.taskType, group) }
+
+// read takes a round trip for the next starts of some groups, unless they are known.
+func (l *groupRate) read(t *claimTx, groups []string) error {
+	var names []string
+	for _, group := range groups {
+		if _, known := l.next[l.name(group)]; !known && state.GroupOf(group) != "" {
+			names = append(names, l.name(group))
+			l.next[l.name(group)] = 0
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	if err := l.fetch(t, names); err != nil {
+		return err
+	}
+	if err := l.check(t.Tx); err != nil {
+		return err
+	}
+	lowered := map[string]int64{} // they were written under a slower rate, or by another clock
+	for _, name := range names {
+		if l.next[name] > l.now+claimAhead+l.every {
+			lowered[name] = l.now + l.every
+		}
+	}
+	maps.Copy(l.next, lowered)
+	return l.o.GroupRates.Set(t.Tx, lowered)
+}
+
+func (l *groupRate) fetch(t *claimTx, names []string) error {
+	if err := l.acquire(t); err != nil {
+		return err
+	}
+	if err := l.o.GroupRates.QueueTimes(t.Tx, names, l.next); err != nil {
+		return err
+	}
+	if err := t.Queue(func(r *sql.Rows) error { return r.Scan(&l.now) }, `select `+t.Now()); err != nil {
+		return err
+	}
+	return t.receive()
+}
+
+// room returns the number of a group's starts that are due.
+func (l *groupRate) room(group string) int {
+	next := max(l.next[l.name(group)], l.now-groupCatchUp)
+	if next > l.now {
+		return 0
+	}
+	return int(1 + (l.now-next)/l.every)
+}
+
+// wait returns when to repeat a search that has found nothing, or 0 if it has met no waiting group.
+func (l *groupRate) wait(t *claimTx) time.Duration {
+	waiting := slices.DeleteFunc(slices.Collect(maps.Values(l.next)), func(next int64) bool { return next <= l.now })
+	switch {
+	case len(waiting) == 0:
+		return 0
+	case t.leftGroups:
+		return groupSweepPause
+	}
+	return time.Duration(slices.Min(waiting)-l.now) * time.Microsecond
+}
+
+// reserve also charges a task whose claim has expired. That task has not waited, because it would occupy a slot meanwhile.
+func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
+	written := map[string]int64{}
+	for i, c := range claims {
+		if state.GroupOf(c.group) == "" {
+			continue
+		}
+		if err := l.read(t, []string{c.group}); err != nil {
+			return err
+		}
+		name, start := l.name(c.group), max(starts[i], l.now)
+		used := period{l.next[name], min(max(l.next[name], start-groupCatchUp), start) + l.every}
+		l.next[name], written[name] = used.to, used.to
+		c.reserved = append(c.reserved, func(ctx context.Context) { moveBack(ctx, l.o, l.o.GroupRates.Source(), name, used) })
+	}
+	return l.o.GroupRates.Set(t.Tx, written)
+}
+
+// pruneGroupRates deletes some rows whose time has passed, if that is due. After an error, it waits for the next interval.
+func (s *sharedLimits) pruneGroupRates(ctx context.Context, taskType string) {
+	if time.Since(s.prunedAt.get(taskType)) < pruneInterval {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(releaseTimeout))
+	defer cancel()
+	var more bool
+	err := s.o.DB.Read(ctx, func(t *state.Tx) (err error) {
+		more, err = s.o.GroupRates.DeleteEnded(t)
+		return err
+	})
+	if err != nil || !more {
+		s.prunedAt.set(taskType, time.Now())
+	}
+}
