@@ -73,6 +73,7 @@ func TestRoundTripsPerClaim(t *testing.T) {
 	t.Parallel()
 	const plain, past, size = `'', null`, `'', '20200101'`, 5 // a past time, both as a date and as microseconds
 	typed := store.TakeParams{Type: "mail"}
+	limited := store.TakeParams{Type: "mail", Concurrency: []store.TaskConcurrency{{Limit: size}}, Cost: store.Rate{Every: time.Microsecond}}
 	cases := []struct {
 		name   string
 		table  rowstore.Table
@@ -88,6 +89,9 @@ func TestRoundTripsPerClaim(t *testing.T) {
 		{"two rates", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}, {Name: "mail", Every: time.Microsecond}}}, 2},
 		{"adopted, rate", jobTable(), plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}}}, 3},
 		{"one group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size}, 3},
+		{"shared slots and cost", rowstore.OutboxTasks, plain, limited, 2},
+		{"adopted, shared slots and cost", jobTable(), plain, limited, 3},
+		{"rate of a group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size, GroupEvery: time.Microsecond}, 4},
 		{"adopted", jobTable(), plain, typed, 3},
 		{"adopted, delayed", jobTable(), past, typed, 4},
 		{"adopted, without claimed_by", jobTable(func(m *rowstore.Table) { m.ClaimedBy = "" }), plain, typed, 3},

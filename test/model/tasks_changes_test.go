@@ -102,6 +102,7 @@ func (m *taskModel) retryTask(r *taskRow) {
 		_, err := m.db.service.Retry(m.db.ctx, taskOperator, ops.ChangeRequest{ID: r.ID})
 		m.must(err)
 	})
+	m.mayEndDebt(r, at)
 	if r.status == failedTask {
 		r.attempts = 0
 	}

@@ -45,8 +45,12 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 		}
 	}
 	m.releaseExpired(stored, claimed, at)
+	if other := m.startable(highType, at); len(claimed) > 0 && p.Type == lowType && m.sharesLimit() && other != nil && (!claimed[0].Again || !m.hasSharedSlots(lowType)) {
+		m.violate("T7: row %s took a shared limit from %v", claimed[0].Row, other)
+	}
 	for _, t := range claimed {
 		m.claim(in, t, at)
+		m.checkGroupRate(t, at)
 	}
 	for _, t := range claimed {
 		m.checkOrder(t, at)
@@ -54,6 +58,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	}
 	if len(claimed) > 0 {
 		m.checkRates(p.Rates, claimed, at)
+		m.checkCost(p.Type, len(claimed), at)
 	} else if r := m.startable(p.Type, at); r != nil && wait == 0 && free > 0 && !refused {
 		m.violate("T1: a claim found nothing, although %v can start", r)
 	}
@@ -61,6 +66,9 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 		m.violate("T2: a worker has %d claims", n)
 	} else if n > m.concurrency {
 		m.counts.prefetched += min(len(claimed), n-m.concurrency)
+	}
+	if limit := p.Batch.Reached.Limit; limit != "" {
+		m.counts.reached[limit]++
 	}
 	if refused {
 		m.counts.refused++
@@ -114,7 +122,7 @@ func (m *taskModel) claim(in *instance, t *store.Task, at span) {
 	case t.Again != (r.claim != nil) || t.Attempts != r.attempts+1:
 		m.violate("T5: %v has used %d attempts, but was claimed as attempt %d with Again=%t", r, r.attempts, t.Attempts, t.Again)
 	case r.claim == nil && !m.hasSlot(r):
-		m.violate("T6: %v was claimed in a full group", r)
+		m.violate("T6: %v was claimed without a free slot", r)
 	}
 	r.status, r.attempts = runningTask, r.attempts+1
 	r.claim = &taskClaim{task: t, owner: in, madeAt: m.elapsed, expires: at.plus(rowstore.OutboxTasks.StuckAfter)}
@@ -123,13 +131,13 @@ func (m *taskModel) claim(in *instance, t *store.Task, at span) {
 func (m *taskModel) hasSlot(r *taskRow) bool {
 	claims := m.rowsWhere(func(other *taskRow) bool { return other.claim != nil && other.Type == r.Type && other.Group == r.Group })
 	limit := m.groupLimitOf(r.Type)
-	return r.Group == "" || limit == 0 || len(claims) < limit
+	return (r.Group == "" || limit == 0 || len(claims) < limit) && m.leavesSlot(r.Type, m.rowsWhere(func(other *taskRow) bool { return other.claim != nil }))
 }
 
 // startable returns the task of a type that certainly could have been claimed and has the highest priority, or nil.
 func (m *taskModel) startable(taskType string, at span) (best *taskRow) {
 	for _, r := range m.rows {
-		if r.Type == taskType && r.status == pendingTask && r.due.to.Before(at.from) && m.hasSlot(r) && (best == nil || r.Priority > best.Priority) {
+		if r.Type == taskType && r.status == pendingTask && r.due.to.Before(at.from) && m.hasSlot(r) && m.ratesAllow(r, at) && (best == nil || r.Priority > best.Priority) {
 			best = r
 		}
 	}
@@ -140,9 +148,6 @@ func (m *taskModel) checkOrder(t *store.Task, at span) {
 	r := m.rowWhere(func(r *taskRow) bool { return r.ID == t.ID })
 	if other := m.startable(t.Type, at); r != nil && !t.Again && other != nil && other.Priority > r.Priority {
 		m.violate("T7: %v was claimed before %v", r, other)
-	}
-	if other := m.startable(highType, at); m.sharedRate && t.Type == lowType && other != nil {
-		m.violate("T7: %v took the shared rate from %v", r, other)
 	}
 }
 
@@ -190,7 +195,7 @@ func (m *taskModel) renew(in *instance, t *store.Task) (until time.Time, err err
 	return until, err
 }
 
-// started checks the handlers of a group, including those whose worker has ended.
+// started checks the handlers of a group and of the shared slots, including those whose worker has ended.
 func (m *taskModel) started(t *store.Task, others []string) {
 	m.logf("start %s", shortID(t.ID))
 	running := m.rowsWhere(func(r *taskRow) bool {
@@ -202,6 +207,10 @@ func (m *taskModel) started(t *store.Task, others []string) {
 	}
 	if r.claim.started = true; !r.replaced() && t.Group != "" && limit > 0 && len(running) >= limit {
 		m.violate("T6: task %s started while the handler of %v was running", shortID(t.ID), running[0])
+	}
+	running = m.rowsWhere(func(r *taskRow) bool { return slices.Contains(others, r.ID) && !r.gaveUpSlot })
+	if !r.replaced() && !m.leavesSlot(t.Type, running) {
+		m.violate("T6: task %s started beside the handlers of %v", shortID(t.ID), running)
 	}
 }
 
@@ -215,6 +224,7 @@ func (m *taskModel) returned(t *store.Task, err error) {
 func (m *taskModel) end(in *instance, t *store.Task, o store.Outcome) (err error) {
 	at := m.timed(func() { err = in.queue.End(m.db.ctx, t, o) })
 	stored, r := m.read(), m.claimedRow(t)
+	m.endLimits(in, t, o)
 	if m.checkFence("the outcome", r, err); r != nil {
 		m.settle(r, o, stored[r.row].status == runningTask, at)
 		m.returnRates(t, o)
@@ -235,7 +245,7 @@ func (m *taskModel) settle(r *taskRow, o store.Outcome, passedOn bool, at span) 
 	switch r.attempts = o.Attempts; {
 	case o.State == store.Published:
 		r.status, r.claim, r.finished = doneTask, nil, at
-	case passedOn && c.returned == nil && r.Group != "" && m.groupLimitOf(r.Type) > 0:
+	case passedOn && c.returned == nil && (r.Group != "" && m.groupLimitOf(r.Type) > 0 || m.hasSharedSlots(r.Type)):
 		c.owner, c.expires = nil, at
 	case o.State == store.Failed && !c.canceled:
 		r.status, r.claim, r.gaveUpSlot = failedTask, nil, c.returned == nil

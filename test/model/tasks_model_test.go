@@ -23,6 +23,7 @@ type taskModel struct {
 	elapsed time.Duration // how far the stored times have been moved
 	shifts  int           // how often
 
+	limitState
 	counts     *queueCounts
 	starts     map[string][]ratedStart // by the name of the rate
 	discard    *bulkDiscard

@@ -15,6 +15,7 @@ type queueCounts struct {
 	refused    int // claims that ended before a task that must not wait for a slot
 	reserved   int // starts after the first of a claim
 	released   int
+	reached    map[store.TaskLimit]int // claims that a limit has left empty
 }
 
 func (m *taskModel) claimsOf(in *instance) []*taskRow {
@@ -27,7 +28,7 @@ func (m *taskModel) checkQueue(in *instance, elapsed time.Duration) {
 	for _, r := range m.claimsOf(in) {
 		switch t, waited := r.claim.task, elapsed-r.claim.madeAt; {
 		case r.claim.started:
-		case t.Again, t.Attempts >= m.maxAttempts, m.hasRate(t.Type), m.groupLimitOf(t.Type) > 0:
+		case t.Again, t.Attempts >= m.maxAttempts, m.hasRate(t.Type), m.limits(t.Type), m.groupLimitOf(t.Type) > 0:
 			if free--; free < 0 {
 				m.violate("T2: %v waits for a slot, in attempt %d with Again=%t", r, t.Attempts, t.Again)
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -26,19 +27,22 @@ var (
 func TestTasks(t *testing.T) {
 	seeds := *taskSeeds
 	if seeds == 0 {
-		seeds = testkit.Form(6, 40)
+		seeds = testkit.Form(9, 40)
 	}
 	for name, dialect := range map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL} {
 		t.Run(name, func(t *testing.T) {
 			parallelIfLong(t)
 			db := openTaskDB(t, dialect)
-			var total queueCounts
+			total := queueCounts{reached: map[store.TaskLimit]int{}}
 			for seed := *firstTaskSeed; seed < *firstTaskSeed+seeds; seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) { walkTasks(t, db, uint64(seed), &total) })
 			}
 			t.Logf("%+v", total)
 			if total.walks >= 6 && !t.Failed() && min(total.prefetched, total.reserved, total.released) == 0 {
 				t.Error("the walks have not used all functions of the queue")
+			}
+			if total.walks >= 9 && !t.Failed() && len(total.reached) < 3 {
+				t.Error("the walks have not reached all limits")
 			}
 		})
 	}
@@ -58,6 +62,7 @@ type taskSetup struct {
 	sharedRate, lowRate                            bool
 	// backlog keeps tasks pending, and shortens the walk's times so much that workers claim tasks ahead.
 	backlog bool
+	providerLimits
 }
 
 func newTaskSetup(r *rand.Rand, seed uint64) taskSetup {
@@ -66,6 +71,7 @@ func newTaskSetup(r *rand.Rand, seed uint64) taskSetup {
 		s.concurrency, s.prefetch, s.maxAttempts = max(2, s.concurrency), 1+r.IntN(4), 2
 		s.lowRate = s.lowRate || s.sharedRate && r.IntN(3) == 0
 	}
+	s.providerLimits = newProviderLimits(s, seed)
 	return s
 }
 
@@ -89,6 +95,9 @@ func (s taskSetup) groupLimitOf(taskType string) int {
 func (s taskSetup) hasRate(taskType string) bool {
 	return s.sharedRate || s.lowRate && taskType == lowType
 }
+
+// sharesLimit reports whether the low type can use what the high one needs.
+func (s taskSetup) sharesLimit() bool { return s.sharedRate || s.workerSlots > 0 || s.lowCharge > 0 }
 
 func walkTasks(t *testing.T, db *taskDB, seed uint64, counts *queueCounts) {
 	t.Helper()
@@ -260,6 +269,10 @@ func (w *taskWalk) drain() {
 			w.violate("T1: %v never finishes", w.rowsWhere(waiting)[0])
 		}
 		synctestSleep(30 * time.Second)
+	}
+	synctestSleep(time.Second)
+	if in := w.instances[0]; w.settled() && in.unadjusted.Abs() > time.Millisecond {
+		w.violate("T6: a worker has not applied %v of its reports", in.unadjusted)
 	}
 }
 

@@ -65,10 +65,13 @@ type instance struct {
 	dead    atomic.Bool
 	running atomic.Int64 // calls of handle
 	stop    func()       // shuts the worker down
+
+	reported   map[*store.Task]bool
+	unadjusted time.Duration // what AdjustCost has yet to receive
 }
 
 func (w *taskWalk) startInstance() *instance {
-	in := &instance{walk: w, latency: rand.New(rand.NewPCG(w.rand.Uint64(), 0))}
+	in := &instance{walk: w, reported: map[*store.Task]bool{}, latency: rand.New(rand.NewPCG(w.rand.Uint64(), 0))}
 	w.outside.do(func() { in.queue = w.openQueue() })
 	high := task.Type{Do: in.handle, Priority: 1, GroupConcurrency: w.groupLimitOf(highType)}
 	low := task.Type{Do: in.handle, GroupConcurrency: w.groupLimitOf(lowType), Schedule: task.Schedule{Cron: "0 0 29 2 *"}}
@@ -80,6 +83,7 @@ func (w *taskWalk) startInstance() *instance {
 	if w.lowRate {
 		low.SharedRate = 1 / w.scaled(8*time.Second).Seconds()
 	}
+	w.configure(&c, &high, &low)
 	c.Types = map[string]task.Type{highType: high, lowType: low}
 	var err error
 	if in.worker, err = task.New(c); err != nil {
@@ -109,13 +113,13 @@ func (in *instance) call(f func() error) error {
 	return err
 }
 
-// Take is slow at times under a shared rate, so that the claims of several instances interleave.
+// Take is slow at times under a limit that the types share, so that the claims of several instances interleave.
 func (in *instance) Take(_ context.Context, p store.TakeParams) (t *store.Task, wait time.Duration, err error) {
 	if len(p.Batch.Claimed) > 0 {
 		t, p.Batch.Claimed = p.Batch.Claimed[0], p.Batch.Claimed[1:]
 		return t, 0, nil
 	}
-	if in.walk.sharedRate && in.latency.IntN(3) == 0 {
+	if in.walk.sharesLimit() && in.latency.IntN(3) == 0 {
 		synctestSleep(in.walk.scaled(2 * time.Second))
 	}
 	now := time.Now()
@@ -182,7 +186,10 @@ func (in *instance) handle(ctx context.Context, t *store.Task) error {
 	in.walk.outside.do(func() { in.walk.started(t, others) })
 	select {
 	case <-run.ended:
-		in.walk.outside.do(func() { in.walk.returned(t, run.err) })
+		in.walk.outside.do(func() {
+			in.walk.returned(t, run.err)
+			in.report(ctx, t)
+		})
 		return run.err
 	case <-ctx.Done():
 		return task.ErrorOf(sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errors.New("the request was canceled")})

@@ -183,9 +183,6 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		if err := op.endHolds(t, held, changed); err != nil {
 			return err
 		}
-		if changed, err = op.endDebts(t, held.debts, changed); err != nil {
-			return err
-		}
 		if clearsRequests {
 			if err := clearCancelRequests(t, o, changed); err != nil {
 				return err

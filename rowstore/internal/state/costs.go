@@ -61,12 +61,12 @@ func (c Costs) ReadDebts(ctx context.Context, db *DB) (d Debts, _ error) {
 // Any reports whether there is a debt.
 func (d Debts) Any() bool { return len(d.names) > 0 }
 
-// Of returns the names of the costs that delay a type.
-func (d Debts) Of(taskType string) (names []string) {
+// EndDebts ends those that delay a type.
+func (c Costs) EndDebts(t *Tx, d Debts, taskType string) (err error) {
 	for _, name := range d.names {
-		if d.types[GroupName(taskType, name)] > 0 || d.types[GroupName("", name)] > 0 {
-			names = append(names, name)
+		if err == nil && (d.types[GroupName(taskType, name)] > 0 || d.types[GroupName("", name)] > 0) {
+			err = c.End(t, name)
 		}
 	}
-	return names
+	return err
 }
