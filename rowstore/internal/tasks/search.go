@@ -56,8 +56,9 @@ func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams) (allowed filter, 
 // findSelected is find, except that it ends an expired claim instead of returning it if the attempt
 // must not be repeated. The row can then match as a pending one.
 func (c *claimer) findSelected(t *claimTx, allowed filter, n int) (found selection, err error) {
-	for {
+	for ended := false; ; ended = true {
 		if found, err = c.find(t, allowed, n); err != nil || !found.expired {
+			found.again = found.again || ended && allowed.onlyRecovery // a slot has become free
 			return found, err
 		}
 		unchanged, err := t.Expect(0, func() (err error) {
