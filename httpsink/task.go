@@ -24,6 +24,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/taskcost"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -89,6 +90,7 @@ type TaskConfig struct {
 //   - A success response must be complete, and at most 1 MiB long. Its Outrider-Result header
 //     is the receipt. With "Outrider-Result-In: body" the body is, and any 2xx status is a success.
 //   - Outrider-Delay, in seconds and up to 30 days, replaces Retry-After in a Retry result.
+//   - Outrider-Cost, with any status, has the effect of task.ReportCost.
 //   - With status 429, task.ErrorOf converts "Outrider-Wait: task" to a snooze, and "Outrider-Wait: type" to task.HoldType.
 //   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning. One with
 //     "Outrider-Refusal: interrupted" has ErrTaskInterrupted.
@@ -193,7 +195,19 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 		return r
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
+	reportCost(ctx, resp)
 	return s.resultOf(m, resp, timeout)
+}
+
+// reportCost passes a response's reports to the worker, if there is one.
+func reportCost(ctx context.Context, resp *http.Response) {
+	meter := taskcost.From(ctx)
+	if meter == nil {
+		return
+	}
+	for _, value := range resp.Header.Values(taskcost.Header) {
+		meter.AddHeader(value)
+	}
 }
 
 func (s *TaskSink) resultOf(m sink.Message, resp *http.Response, timeout time.Duration) sink.Result {

@@ -100,6 +100,9 @@ type Worker struct {
 	// Concurrency is the number of tasks that this process runs at once. Default: 1.
 	Concurrency int
 
+	// SharedConcurrency is the number of tasks that run at once in all processes. Default: no limit.
+	SharedConcurrency int
+
 	// Prefetch is the number of claims that this process can hold beyond Concurrency. A crash also
 	// uses an attempt of each; see task.Config. It cannot be combined with Every. Default: 0.
 	Prefetch int
@@ -110,6 +113,10 @@ type Worker struct {
 	// Rate limits the tasks that start per second in this process, and SharedRate those that
 	// start in all processes. Default: no limit.
 	Rate, SharedRate float64
+
+	// Cost limits what the tasks use together in all processes, such as tokens. Both of its fields
+	// are required; see task.ReportCost. Default: no limit.
+	Cost task.Cost
 
 	// Timeout limits one attempt. Default: 30 s.
 	Timeout time.Duration
@@ -213,7 +220,10 @@ func (c Config) worker() (*config.Worker, error) {
 	w := &config.Worker{
 		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Prefetch: limits.Prefetch, Every: limits.Every,
 		InstanceRate: config.Rate(limits.Rate), Rate: config.Rate(limits.SharedRate), Timeout: limits.Timeout,
-		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll,
+		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll, SharedConcurrency: limits.SharedConcurrency,
+	}
+	if cost := limits.Cost; cost != (task.Cost{}) {
+		w.Cost = &config.WorkerCost{Rate: config.CostRate(cost.Rate), Estimate: config.Amount(cost.Estimate)}
 	}
 	if limits.SLA != 0 {
 		w.SLA = &config.SLA{MaxAge: limits.SLA}
@@ -226,7 +236,10 @@ func (c Config) worker() (*config.Worker, error) {
 		w.Handlers[name] = t.Do
 		typed := config.TaskType{
 			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate(t.SharedRate), Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
-			GroupConcurrency: t.GroupConcurrency,
+			GroupConcurrency: t.GroupConcurrency, GroupRate: config.Rate(t.GroupRate), SharedConcurrency: t.SharedConcurrency,
+		}
+		if t.CostEstimate != nil {
+			typed.Cost = &config.TypeCost{Estimate: config.Amount(*t.CostEstimate)}
 		}
 		switch {
 		case t.Do == nil:

@@ -156,6 +156,9 @@ func (d *decoder) unknown(e entry, path string, names []string) {
 	if instead := schemaKeyHint(path, e.key); instead != "" {
 		hint = instead
 	}
+	if e.key == "rate" && strings.HasSuffix(path, ".cost") {
+		hint = "all types share the rate in the worker's cost; a type sets only estimate"
+	}
 	d.fail(e.position, join(path, e.key), "unknown key; %s", hint)
 }
 

@@ -37,9 +37,12 @@ type Worker struct {
 	// Maximum number of tasks that each instance runs at once.
 	Concurrency int `yaml:"concurrency" default:"1" min:"1" max:"10000"`
 
+	// Maximum number of tasks that run at once across all instances. `concurrency` also applies.
+	SharedConcurrency int `yaml:"shared_concurrency" means:"no limit" min:"1" max:"10000"`
+
 	// Number of claims that each instance can hold beyond `concurrency`, which speeds up short tasks. **A crash
-	// also uses an attempt of each.** It has no effect on types with `rate` or `group_concurrency`, or if the
-	// worker has `rate` or `instance_rate`. It cannot be combined with `every`.
+	// also uses an attempt of each.** It skips types to which a rate, `cost`, `shared_concurrency` or
+	// `group_concurrency` applies. It cannot be combined with `every`.
 	Prefetch int `yaml:"prefetch" default:"0" min:"0" max:"10000"`
 
 	// Fixed delay between the end of a task and the start of the next, in each concurrency slot.
@@ -52,6 +55,9 @@ type Worker struct {
 
 	// Maximum rate for each instance, with the syntax of `rate`.
 	InstanceRate Rate `yaml:"instance_rate" means:"no limit"`
+
+	// Limits a quantity such as tokens across all instances. Handlers can report the real amount.
+	Cost *WorkerCost `yaml:"cost" means:"no limit"`
 
 	// Timeout for one attempt, from connecting to the end of the response. Embedded mode has
 	// [another default](tasks.md#timeouts).
@@ -129,12 +135,22 @@ type TaskType struct {
 	// Maximum number of tasks of this type that each instance runs at once.
 	Concurrency int `yaml:"concurrency" means:"the worker's" min:"1" max:"10000"`
 
+	// The same across all instances. The worker's also applies.
+	SharedConcurrency int `yaml:"shared_concurrency" means:"no limit" min:"1" max:"10000"`
+
 	// Maximum number of tasks of this type in one group that run at once, across all instances. It does
 	// not limit tasks without a group. Requires `outbox_tasks`.
 	GroupConcurrency int `yaml:"group_concurrency" means:"no limit" min:"1" max:"1000000"`
 
 	// Maximum rate of this type across all instances. The worker's `rate` also applies.
 	Rate Rate `yaml:"rate" means:"no limit"`
+
+	// Maximum rate of this type in one group, across all instances. It does not limit tasks without a
+	// group. Requires `outbox_tasks`.
+	GroupRate Rate `yaml:"group_rate" means:"no limit"`
+
+	// Requires the worker's `cost`.
+	Cost *TypeCost `yaml:"cost" means:"the worker's"`
 
 	// Timeout for one attempt.
 	Timeout time.Duration `yaml:"timeout" means:"the worker's" min:"10ms" max:"24h"`
@@ -180,19 +196,29 @@ type Rate float64
 var rateUnits = map[string]time.Duration{"s": time.Second, "sec": time.Second, "second": time.Second,
 	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "h": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour}
 
+const minRate = 1.0 / 86400
+
 // UnmarshalText parses a number with an optional unit, such as 0.5 or 100/m.
 func (r *Rate) UnmarshalText(text []byte) error {
+	if rate := parseRate(text); rate >= minRate && rate <= 1e6 {
+		*r = Rate(rate)
+		return nil
+	}
+	return errors.New("expected a rate from 1/d to 1000000/s, such as 5/s, 100/m or 1000/h")
+}
+
+// parseRate returns an amount per second, which is not finite if text is malformed.
+func parseRate(text []byte) float64 {
 	number, unit, hasUnit := strings.Cut(string(text), "/")
 	period := time.Second
 	if hasUnit {
 		period = rateUnits[strings.TrimSpace(unit)]
 	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if rate := n / period.Seconds(); err == nil && rate >= 1.0/86400 && rate <= 1e6 {
-		*r = Rate(rate)
-		return nil
+	if err != nil {
+		return math.NaN()
 	}
-	return errors.New("expected a rate from 1/d to 1000000/s, such as 5/s, 100/m or 1000/h")
+	return n / period.Seconds()
 }
 
 // PerUnit formats the rate in the shortest unit that gives a whole number, such as 20/m.

@@ -40,6 +40,7 @@ func (k *checker) workers(names map[string]bool) {
 		if w.Prefetch > 0 && w.Every > 0 && k.sound(path+".prefetch", path+".every") {
 			k.bad(path+".prefetch", "cannot be combined with every, which leaves each slot idle after a task; remove one of them")
 		}
+		k.costs(path, w)
 		if w.Backoff != nil && k.sound(path+".retry_delay") {
 			k.delays(path+".backoff", w.FirstRetryDelay(), w.Backoff.Cap)
 		}
@@ -111,6 +112,8 @@ func (k taskChecker) types(path string, w Worker) {
 			k.bad(at, "%q is already listed by worker %q; list each type once", t.Name, k.owners[key])
 		case t.Concurrency > w.Concurrency:
 			k.bad(at+".concurrency", "is %d; must not exceed the worker's concurrency (%d)", t.Concurrency, w.Concurrency)
+		case w.SharedConcurrency > 0 && t.SharedConcurrency > w.SharedConcurrency:
+			k.bad(at+".shared_concurrency", "is %d; must not exceed the worker's shared_concurrency (%d)", t.SharedConcurrency, w.SharedConcurrency)
 		}
 		k.owners[key] = w.Name
 	}
@@ -118,6 +121,7 @@ func (k taskChecker) types(path string, w Worker) {
 
 // mapping checks a worker's settings against an adopted table.
 func (k taskChecker) mapping(path string, w Worker, table *rowstore.Table) {
+	const needsGroups = "requires outbox_tasks, because an adopted table stores no groups"
 	checkTimeout := func(path string, timeout time.Duration) {
 		if _, given := k.at[path]; given && table.ClaimedBy == "" && timeout >= table.StuckAfter {
 			k.bad(path, "is %v; must be shorter than the table's stuck_after (%v), because a claim cannot be renewed without claimed_by", timeout, table.StuckAfter)
@@ -129,7 +133,10 @@ func (k taskChecker) mapping(path string, w Worker, table *rowstore.Table) {
 		at := fmt.Sprintf("%s.types[%d]", path, i)
 		checkTimeout(at+".timeout", t.Timeout)
 		if t.GroupConcurrency > 0 {
-			k.bad(at+".group_concurrency", "requires outbox_tasks, because an adopted table stores no groups")
+			k.bad(at+".group_concurrency", needsGroups)
+		}
+		if t.GroupRate > 0 {
+			k.bad(at+".group_rate", needsGroups)
 		}
 		if (isConstant || table.Type == "") && t.Name != constant {
 			k.bad(at, "matches no task, because every row has the type %q; remove types, or map a column as table.type, or set it to %q", constant, "="+t.Name)

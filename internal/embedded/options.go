@@ -21,11 +21,16 @@ type Options struct {
 	Timeout      string `json:"timeout"`
 	ShutdownWait string `json:"shutdown_wait"`
 	Retention    string `json:"retention"`
+
+	SharedConcurrency string `json:"shared_concurrency"`
+	// Cost has the keys rate and estimate.
+	Cost map[string]string `json:"cost"`
 }
 
 // nodeOptions has the names that differ from Python's.
 var nodeOptions = map[string]string{
 	"timeout": "timeoutMs", "shutdown_wait": "shutdownWaitMs", "retention": "retentionMs", "create_tables": "createTables",
+	"shared_concurrency": "sharedConcurrency",
 }
 
 // option returns how messages name an option of the parent's client.
@@ -81,10 +86,16 @@ func (c *configurer) destinationOption() error {
 
 // workerOptions applies to the first worker.
 func (c *configurer) workerOptions(w config.Block) {
-	for _, o := range [][2]string{{"concurrency", c.Options.Concurrency}, {"prefetch", c.Options.Prefetch}, {"rate", c.Options.Rate}, {"timeout", c.Options.Timeout}} {
+	for _, o := range [][2]string{
+		{"concurrency", c.Options.Concurrency}, {"shared_concurrency", c.Options.SharedConcurrency},
+		{"prefetch", c.Options.Prefetch}, {"rate", c.Options.Rate}, {"timeout", c.Options.Timeout},
+	} {
 		if key, value := o[0], o[1]; value != "" {
 			w.From(c.option(key)).Set(key, value)
 		}
+	}
+	for key, value := range c.Options.Cost {
+		w.From(c.option("cost")).Map("cost").From(c.option("cost."+key)).Set(key, value)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/taskcost"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -31,7 +32,7 @@ func (w *worker) cancelInterrupted(ctx context.Context, t *store.Task) error {
 func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
 	w.pool.inFlight.Add(1)
 	defer w.pool.inFlight.Add(-1)
-	request, abort := context.WithCancel(w.pool.canceled)
+	request, abort := context.WithCancel(taskcost.With(w.pool.canceled, taskcost.From(ctx)))
 	defer abort()
 	defer context.AfterFunc(ctx, func() {
 		if !errors.Is(context.Cause(ctx), task.ErrCanceled) {

@@ -49,15 +49,23 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	}
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
-		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts,
+		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
 		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: w.ended, Logger: w.log,
 	}
 	if e.Backoff != nil {
 		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
 	}
+	if e.Cost != nil {
+		c.Cost = task.Cost{Rate: float64(e.Cost.Rate), Estimate: float64(e.Cost.Estimate)}
+	}
 	for _, t := range e.Types {
-		c.Types[t.Name] = task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
+		typed := task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
+			SharedConcurrency: t.SharedConcurrency, GroupRate: float64(t.GroupRate),
 			GroupConcurrency: t.GroupConcurrency, Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
+		if t.Cost != nil {
+			typed.CostEstimate = new(float64(t.Cost.Estimate))
+		}
+		c.Types[t.Name] = typed
 	}
 	if len(e.Types) == 0 {
 		c.Do = w.handlerOf("")
