@@ -181,7 +181,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		var limits []Finding
 		if waits := processes.waits(d.Name); c.tasks {
-			report.tasks = &taskLimits{waits: waits, running: c.running, now: c.now, adopted: q.cfg.adoptsTasks()}
+			report.tasks = &taskLimits{waits: waits, running: c.running, held: d.HeldGroups, now: c.now, adopted: q.cfg.adoptsTasks()}
 			limits = report.tasks.findings(c.pending, c.partial, d.Name)
 		} else if err == nil {
 			limits, err = c.eventLimits(ctx, waits)

@@ -10,22 +10,29 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// unknownGroup stands for a group that has no running task and no hold.
+const unknownGroup = "\x00"
+
 // taskLimits finds the limit that delays a pending task, from the workers' waits and the running tasks.
 type taskLimits struct {
 	waits   []relay.Wait
 	running []store.Entry
+	held    []store.GroupHold
 	now     time.Time
 	adopted bool
 }
 
 // findings has one for each type and limit. The one with the oldest task is first.
 func (l *taskLimits) findings(pending []store.Entry, partial bool, destination string) (findings []Finding) {
-	queues := map[[2]string][]store.Entry{}
-	var order [][2]string
+	queues, seen := map[[3]string][]store.Entry{}, map[string]bool{}
+	var order [][3]string
 	for _, e := range pending {
-		key := [2]string{e.Type}
-		if w, _ := l.waitOf(e); w.Kind == relay.WaitGroup {
-			key[1] = e.Task.Group
+		w, _ := l.waitOf(e)
+		key := [3]string{e.Type, w.Setting}
+		if limitsGroupSlots(w) {
+			key[2] = e.Task.Group
+		} else {
+			seen[e.Type] = true
 		}
 		if queues[key] = append(queues[key], e); len(queues[key]) == 1 {
 			order = append(order, key)
@@ -36,8 +43,12 @@ func (l *taskLimits) findings(pending []store.Entry, partial bool, destination s
 		findings = append(findings, l.finding(queues[key][0], rowsText(store.Count{N: int64(len(queues[key])), Estimate: partial}, "", true, typed+" waits", typed+" wait"))...)
 	}
 	for _, w := range l.waits { // the search can have ended before the first task of a type
-		if partial && w.Type != "" && w.Kind != relay.WaitGroup && queues[[2]string{w.Type}] == nil {
-			findings = append(findings, l.finding(store.Entry{Destination: destination, Type: w.Type, Task: &store.TaskDetails{}}, "tasks"+ofType(w.Type)+" wait")...)
+		if partial && w.Type != "" && !limitsGroupSlots(w) && !seen[w.Type] {
+			unseen := store.Entry{Destination: destination, Type: w.Type, Task: &store.TaskDetails{}}
+			if w.Kind == relay.WaitGroup {
+				unseen.Task.Group = unknownGroup
+			}
+			findings = append(findings, l.finding(unseen, "tasks"+ofType(w.Type)+" wait")...)
 		}
 	}
 	return findings
@@ -70,8 +81,8 @@ func ofType(name string) string {
 // waitOf returns the wait that applies to a task, and the tasks that hold its slots. A full group takes precedence.
 func (l *taskLimits) waitOf(e store.Entry) (found relay.Wait, holders []store.Entry) {
 	for _, w := range l.waits {
-		group := w.Kind == relay.WaitGroup
-		if w.Type != "" && w.Type != e.Type || group && e.Task.Group == "" || !group && found.Kind != "" {
+		group := limitsGroupSlots(w)
+		if !l.canDelay(w, e) || !group && found.Kind != "" {
 			continue
 		}
 		var running []store.Entry
@@ -88,6 +99,23 @@ func (l *taskLimits) waitOf(e store.Entry) (found relay.Wait, holders []store.En
 		}
 	}
 	return found, holders
+}
+
+// limitsGroupSlots distinguishes group_concurrency from group_rate, which delays all groups alike.
+func limitsGroupSlots(w relay.Wait) bool {
+	return w.Kind == relay.WaitGroup && w.Setting != "group_rate"
+}
+
+// canDelay reports whether a wait concerns the type and the group of a task.
+func (l *taskLimits) canDelay(w relay.Wait, e store.Entry) bool {
+	switch {
+	case w.Type != "" && w.Type != e.Type:
+		return false
+	case w.Kind != relay.WaitGroup:
+		return true
+	}
+	isHeld := func(h store.GroupHold) bool { return h.Type == e.Type && h.Group == e.Task.Group }
+	return e.Task.Group != "" && (limitsGroupSlots(w) || !slices.ContainsFunc(l.held, isHeld))
 }
 
 // waitIn returns the index of a worker's wait for a type, or -1. A full worker has one for each of its types.
@@ -113,6 +141,10 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	switch w.Setting {
 	case "group_concurrency":
 		f.Group, scope = e.Task.Group, fmt.Sprintf("in group %q", e.Task.Group)
+	case "group_rate":
+		scope = "per group"
+	case "cost.rate":
+		more += "; if a wrong report has caused the wait, outrider retry ID on a waiting task ends the debt"
 	case "every":
 		verb, limit = "lower the setting", "the setting "+limit
 	case "poll":
@@ -144,7 +176,7 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 		return []Finding{f.remedy("if task "+first.Row+" hangs, restart its handler; otherwise "+action, rowCommand("show", first.Row))}
 	}
 	if crowded {
-		action = "limit the concurrency of type " + first.Type + ", raise that of " + owner
+		action = "limit the " + w.Setting + " of type " + first.Type + ", raise that of " + owner
 	}
 	return []Finding{f.remedy(action+more, command)}
 }

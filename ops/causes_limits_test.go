@@ -101,3 +101,26 @@ func TestEventsOfAStoppedRelayMayHaveBeenDelivered(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupRateHasOneFindingForItsType(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		b.addRunning(30)
+		f.exec(`update outbox_tasks set task_type = 'sync', group_key = concat('g', id), claimed_at = ` + f.taskTimeAgo(0) + `, started_at = ` + f.taskTimeAgo(0))
+		f.exec(`update outbox_tasks set status = 'PENDING' where id > 1`)
+		f.exec(`update outbox_tasks set group_key = '' where id = 2`)
+		f.exec(`update outbox_tasks set group_key = 'g1' where id = 3`)
+		const wait = `{"kind":"group","shared":true,"worker":"app","type":"sync","of_type":true,"setting":`
+		f.sample("outbox_tasks", `"tracks_waits":true,"destinations":{"tasks":{"waits":[`+
+			wait+`"group_rate","value":"1/h"},`+wait+`"group_concurrency","value":"1"}]}}`)
+
+		report, err := b.service.Causes(f.Context(), ops.CausesRequest{})
+		f.check(err)
+		var messages []string
+		for _, limit := range report.Limits {
+			messages = append(messages, limit.Message)
+		}
+		equal(f, "the limits", strings.Join(messages, "\n"),
+			"1 task of type sync waits on group_concurrency: 1 in group \"g1\"\n27 tasks of type sync wait on group_rate: 1/h per group")
+	})
+}

@@ -23,12 +23,19 @@ type TaskLimits struct {
 	Concurrency      int     // in each process
 	GroupConcurrency int     // across all processes
 	Rate             float64 // across all processes
-	// The other limits are shared by all types of the worker.
+	// These limits are shared by all types of the worker.
 	WorkerConcurrency int     // in each process
 	WorkerRate        float64 // across all processes
 	InstanceRate      float64 // in each process
 	Every             time.Duration
 	Prefetch          int // in each process
+
+	// These apply across all processes: three to the type, and two to all types of the worker.
+	SharedConcurrency       int
+	GroupRate               float64
+	CostEstimate            float64 // 0 if WorkerCostRate does not apply to the type
+	WorkerSharedConcurrency int
+	WorkerCostRate          float64
 }
 
 // Workers lists the workers that have reported in the last few minutes, by name. Without the ops

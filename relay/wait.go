@@ -13,7 +13,7 @@ const (
 	WaitRelay    WaitKind = "relay"    // the relay itself, or its database
 	WaitHost     WaitKind = "host"     // the backlog of one of several hosts, which has reached a limit that they share
 	WaitSlots    WaitKind = "slots"    // running tasks, which fill a concurrency limit
-	WaitGroup    WaitKind = "group"    // running tasks of the same group, if that is full
+	WaitGroup    WaitKind = "group"    // running tasks of the same group, if that is full; or the rate of a group
 )
 
 // Wait describes what has limited a relay or a task worker during the last seconds. It does not

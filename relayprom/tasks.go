@@ -12,9 +12,11 @@ import (
 //
 //	outrider_tasks_total{task_type,outcome}      tries that ended: done, retried (or put off), failed, canceled
 //	outrider_task_duration_seconds{task_type}    how long they took
+//	outrider_task_cost_total{task_type}          the cost that their handlers reported
 type Tasks struct {
 	ended *prometheus.CounterVec
 	took  *prometheus.HistogramVec
+	cost  *prometheus.CounterVec
 }
 
 // NewTasks makes Tasks. source is the value of their label of that name.
@@ -25,6 +27,8 @@ func NewTasks(source string) *Tasks {
 			[]string{"task_type", "outcome"}),
 		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "outrider_task_duration_seconds", Help: "Duration of task attempts.",
 			ConstLabels: labels, Buckets: prometheus.ExponentialBuckets(.01, 3, 11)}, []string{"task_type"}),
+		cost: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "outrider_task_cost_total", Help: "Cost that task handlers reported, without estimates.", ConstLabels: labels},
+			[]string{"task_type"}),
 	}
 }
 
@@ -41,16 +45,21 @@ func (t *Tasks) Ended(x *store.Task, o store.Outcome, took time.Duration) {
 	}
 	t.ended.WithLabelValues(x.Type, outcome).Inc()
 	t.took.WithLabelValues(x.Type).Observe(took.Seconds())
+	if o.Cost > 0 {
+		t.cost.WithLabelValues(x.Type).Add(o.Cost)
+	}
 }
 
 // Describe implements prometheus.Collector.
 func (t *Tasks) Describe(ch chan<- *prometheus.Desc) {
 	t.ended.Describe(ch)
 	t.took.Describe(ch)
+	t.cost.Describe(ch)
 }
 
 // Collect implements prometheus.Collector.
 func (t *Tasks) Collect(ch chan<- prometheus.Metric) {
 	t.ended.Collect(ch)
 	t.took.Collect(ch)
+	t.cost.Collect(ch)
 }

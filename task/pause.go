@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/outrider-dev/outrider/internal/pauses"
@@ -13,7 +14,9 @@ func (w *Worker) withSettings(ctx context.Context) context.Context {
 	for _, k := range w.kinds {
 		settings = append(settings, pauses.Settings{Type: k.name, Timeout: "Timeout: " + k.Timeout.String()})
 		limits = append(limits, pauses.Limits{Type: k.name, Concurrency: min(k.Concurrency, w.cfg.Concurrency), GroupConcurrency: k.GroupConcurrency, Rate: k.SharedRate,
-			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every, Prefetch: w.cfg.Prefetch})
+			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every, Prefetch: w.cfg.Prefetch,
+			SharedConcurrency: k.SharedConcurrency, GroupRate: k.GroupRate, CostEstimate: *cmp.Or(k.CostEstimate, &w.cfg.Cost.Estimate),
+			WorkerSharedConcurrency: w.cfg.SharedConcurrency, WorkerCostRate: w.cfg.Cost.Rate})
 	}
 	return pauses.WithSettings(pauses.WithLimits(ctx, limits), settings)
 }

@@ -221,8 +221,16 @@ func (d *Draft) Parse() (*Config, error) {
 		if p.Line < firstOriginLine {
 			all = append(all, &Error{d.file, []Problem{p}})
 		} else {
-			all = append(all, fmt.Errorf("%s: %s", cmp.Or(d.origins[p.Line-firstOriginLine], p.Path), p.Message))
+			all = append(all, problemFrom(d.origins[p.Line-firstOriginLine], p))
 		}
 	}
 	return nil, errors.Join(slices.CompactFunc(all, func(a, b error) bool { return a.Error() == b.Error() })...)
+}
+
+// problemFrom names the origin of a key instead of its path. A missing key has the origin of its block.
+func problemFrom(origin string, p Problem) error {
+	if origin != "" && p.Message == "is required" {
+		return fmt.Errorf("%s: %s is required", origin, p.Path[strings.LastIndex(p.Path, ".")+1:])
+	}
+	return fmt.Errorf("%s: %s", cmp.Or(origin, p.Path), p.Message)
 }

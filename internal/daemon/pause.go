@@ -43,13 +43,21 @@ func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 }
 
 func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
-	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: float64(e.Rate), InstanceRate: float64(e.InstanceRate), Every: e.Every, Prefetch: e.Prefetch}
+	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: float64(e.Rate), InstanceRate: float64(e.InstanceRate), Every: e.Every, Prefetch: e.Prefetch,
+		WorkerSharedConcurrency: e.SharedConcurrency}
+	if e.Cost != nil {
+		all.WorkerCostRate, all.CostEstimate = float64(e.Cost.Rate), float64(e.Cost.Estimate)
+	}
 	if len(e.Types) == 0 {
 		return []pauses.Limits{all}
 	}
 	for _, t := range e.Types {
 		l := all
 		l.Type, l.Concurrency, l.GroupConcurrency, l.Rate = t.Name, cmp.Or(t.Concurrency, e.Concurrency), t.GroupConcurrency, float64(t.Rate)
+		l.SharedConcurrency, l.GroupRate = t.SharedConcurrency, float64(t.GroupRate)
+		if t.Cost != nil {
+			l.CostEstimate = float64(t.Cost.Estimate)
+		}
 		limits = append(limits, l)
 	}
 	return limits

@@ -24,3 +24,15 @@ func TestReportedLimits(t *testing.T) {
 		t.Errorf("with types: %+v", got)
 	}
 }
+
+func TestReportedSharedLimits(t *testing.T) {
+	e := worker.Endpoint{Worker: config.Worker{SharedConcurrency: 5, Cost: &config.WorkerCost{Rate: 100, Estimate: 7},
+		Types: []config.TaskType{{Name: "Mail"}, {Name: "Export", SharedConcurrency: 2, GroupRate: 3, Cost: &config.TypeCost{}}}}}
+	want := []pauses.Limits{
+		{Type: "Mail", WorkerSharedConcurrency: 5, WorkerCostRate: 100, CostEstimate: 7},
+		{Type: "Export", WorkerSharedConcurrency: 5, WorkerCostRate: 100, SharedConcurrency: 2, GroupRate: 3},
+	}
+	if got := limitsOf(e); !slices.Equal(got, want) {
+		t.Errorf("got %+v", got)
+	}
+}

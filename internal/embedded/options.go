@@ -94,8 +94,12 @@ func (c *configurer) workerOptions(w config.Block) {
 			w.From(c.option(key)).Set(key, value)
 		}
 	}
+	if c.Options.Cost == nil {
+		return
+	}
+	cost := w.From(c.option("cost")).Map("cost")
 	for key, value := range c.Options.Cost {
-		w.From(c.option("cost")).Map("cost").From(c.option("cost."+key)).Set(key, value)
+		cost.From(c.option("cost."+key)).Set(key, value)
 	}
 }
 

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -55,17 +56,20 @@ var springTerm = regexp.MustCompile(`outrider\.(embedded|worker|tasks|retention|
 
 func TestWrongOptionIsNamedAsInItsClient(t *testing.T) {
 	for want, change := range map[string]func(*Settings){
-		"the option concurrency":     func(s *Settings) { s.Options.Concurrency = "0" },
-		"the option prefetch":        func(s *Settings) { s.Options.Prefetch, s.FileText = "1", "workers: [{name: w, every: 1s}]" },
-		"the option rate":            func(s *Settings) { s.Options.Rate = "fast" },
-		"the option timeoutMs":       func(s *Settings) { s.Options.Timeout = "-1ms" },
-		"the option retentionMs":     func(s *Settings) { s.Options.Retention = "NaNms" },
-		"the option shutdown_wait":   func(s *Settings) { s.Client, s.Options.ShutdownWait = "python", "soon" },
-		"the option to":              func(s *Settings) { s.Options.To = "kafka://only-a-host" },
-		"unsupported scheme":         func(s *Settings) { s.DSN = "" },
-		"needs PostgreSQL":           func(s *Settings) { s.DSN = "sqlite:///shop.db" },
-		"there is nothing to run":    func(s *Settings) { s.Mode, s.Tasks.Handlers = modeRun, nil },
-		"destination orders: it has": func(s *Settings) { s.FileText = "destinations: [{name: orders, to: t}]" },
+		"the option concurrency":                func(s *Settings) { s.Options.Concurrency = "0" },
+		"the option prefetch":                   func(s *Settings) { s.Options.Prefetch, s.FileText = "1", "workers: [{name: w, every: 1s}]" },
+		"the option rate":                       func(s *Settings) { s.Options.Rate = "fast" },
+		"the option sharedConcurrency":          func(s *Settings) { s.Options.SharedConcurrency = "0" },
+		"the option cost.rate":                  func(s *Settings) { s.Options.Cost = map[string]string{"rate": "fast", "estimate": "1"} },
+		"the option cost: estimate is required": func(s *Settings) { s.Options.Cost = map[string]string{"rate": "5/s"} },
+		"the option timeoutMs":                  func(s *Settings) { s.Options.Timeout = "-1ms" },
+		"the option retentionMs":                func(s *Settings) { s.Options.Retention = "NaNms" },
+		"the option shutdown_wait":              func(s *Settings) { s.Client, s.Options.ShutdownWait = "python", "soon" },
+		"the option to":                         func(s *Settings) { s.Options.To = "kafka://only-a-host" },
+		"unsupported scheme":                    func(s *Settings) { s.DSN = "" },
+		"needs PostgreSQL":                      func(s *Settings) { s.DSN = "sqlite:///shop.db" },
+		"there is nothing to run":               func(s *Settings) { s.Mode, s.Tasks.Handlers = modeRun, nil },
+		"destination orders: it has":            func(s *Settings) { s.FileText = "destinations: [{name: orders, to: t}]" },
 	} {
 		s := nodeApplication(Options{})
 		change(&s)
@@ -100,6 +104,21 @@ func TestLauncherDirectoryMustBePrivate(t *testing.T) {
 		}
 		if _, err := privateDirectory(); err == nil {
 			t.Error("accepted a directory that another user could read or replace")
+		}
+	}
+}
+
+func TestSharedLimitsAsOptionsAndProperties(t *testing.T) {
+	node := nodeApplication(Options{SharedConcurrency: "5", Cost: map[string]string{"rate": "120/m", "estimate": "0.5"}})
+	node.FileText = "workers: [{name: w, types: [{name: mail.Send, group_rate: 3/s, cost: {estimate: 0}}]}]"
+	spring := application()
+	maps.Copy(spring.Properties, map[string]string{"worker.shared-concurrency": "5", "worker.cost.rate": "120/m", "worker.cost.estimate": "0.5",
+		"worker.types.mail.Send.group-rate": "3/s", "worker.types.mail.Send.cost.estimate": "0"})
+	for _, s := range []Settings{node, spring} {
+		w := separateRelay(t, s).Workers[0]
+		typed := w.Types[0]
+		if w.SharedConcurrency != 5 || *w.Cost != (config.WorkerCost{Rate: 2, Estimate: 0.5}) || typed.GroupRate != 3 || *typed.Cost != (config.TypeCost{}) {
+			t.Errorf("client %q: %+v", s.Client, w)
 		}
 	}
 }

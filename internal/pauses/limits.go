@@ -16,6 +16,12 @@ type Limits struct {
 	InstanceRate      float64       `json:"instance_rate,omitempty"`
 	Every             time.Duration `json:"every_ns,omitempty"`
 	Prefetch          int           `json:"prefetch,omitempty"`
+
+	SharedConcurrency       int     `json:"shared_concurrency,omitempty"`
+	GroupRate               float64 `json:"group_rate,omitempty"`
+	CostEstimate            float64 `json:"cost_estimate,omitempty"`
+	WorkerSharedConcurrency int     `json:"worker_shared_concurrency,omitempty"`
+	WorkerCostRate          float64 `json:"worker_cost_rate,omitempty"`
 }
 
 type limitsKey struct{}

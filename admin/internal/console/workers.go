@@ -91,9 +91,14 @@ func limitsText(l ops.TaskLimits) string {
 		}
 	}
 	add(l.Type != "" && l.WorkerConcurrency > l.Concurrency, "%d of all types", l.WorkerConcurrency)
-	add(l.Prefetch > 0 && l.GroupConcurrency == 0 && max(l.Rate, l.WorkerRate, l.InstanceRate) == 0, "prefetch %d", l.Prefetch)
+	limited := max(l.GroupConcurrency, l.SharedConcurrency, l.WorkerSharedConcurrency) > 0 || max(l.Rate, l.WorkerRate, l.InstanceRate, l.GroupRate, l.CostEstimate) > 0
+	add(l.Prefetch > 0 && !limited, "prefetch %d", l.Prefetch)
+	add(l.SharedConcurrency > 0, "%d across workers", l.SharedConcurrency)
+	add(l.WorkerSharedConcurrency > 0, "%d of all types across workers", l.WorkerSharedConcurrency)
 	add(l.GroupConcurrency > 0, "%d per group", l.GroupConcurrency)
 	add(l.Rate > 0, "rate %s", rateLimit(l.Rate))
+	add(l.GroupRate > 0, "rate per group %s", rateLimit(l.GroupRate))
+	add(l.CostEstimate > 0, "estimated cost %s", fmt.Sprintf("%.12g of %s", l.CostEstimate, rateLimit(l.WorkerCostRate)))
 	add(l.WorkerRate > 0, "rate of all types %s", rateLimit(l.WorkerRate))
 	add(l.InstanceRate > 0, "rate per worker %s", rateLimit(l.InstanceRate))
 	add(l.Every > 0, "%s between tasks", duration(l.Every.Seconds()))

@@ -21,3 +21,18 @@ func TestPrefetchIsShownOnlyWhereItApplies(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedLimitsAreShown(t *testing.T) {
+	for limits, want := range map[ops.TaskLimits]string{
+		{SharedConcurrency: 2}:                               "2 across workers",
+		{WorkerSharedConcurrency: 5}:                         "5 of all types across workers",
+		{GroupRate: 0.1}:                                     "rate per group 6/m",
+		{WorkerCostRate: 200_000.0 / 60, CostEstimate: 0.25}: "estimated cost 0.25 of 200,000/m",
+		{WorkerCostRate: 1}:                                  "prefetch 8", // the type is exempt
+	} {
+		limits.Concurrency, limits.Prefetch = 1, 8
+		if text := limitsText(limits); text != "1 at once per worker · "+want {
+			t.Errorf("%+v: %s", limits, text)
+		}
+	}
+}

@@ -15,14 +15,14 @@ const slowPoll = 5 * time.Second
 
 // waits describes the limits that the scheduler has reached, by their configuration keys.
 func (w *worker) waits() (waits []relay.Wait) {
-	for _, reached := range w.scheduler.Waits() {
+	for _, reached := range w.reachedLimits() {
 		var t config.TaskType
 		if i := slices.IndexFunc(w.Types, func(t config.TaskType) bool { return t.Name == reached.Type }); i >= 0 {
 			t = w.Types[i]
 		}
-		concurrency, rate := w.Concurrency, w.Rate
+		concurrency, shared, rate := w.Concurrency, w.SharedConcurrency, w.Rate
 		if reached.OfType {
-			concurrency, rate = t.Concurrency, t.Rate
+			concurrency, shared, rate = t.Concurrency, t.SharedConcurrency, t.Rate
 		}
 		out := relay.Wait{Kind: relay.WaitSetting, Worker: w.Name, Type: t.Name, Priority: t.Priority, OfType: reached.OfType}
 		switch reached.Limit {
@@ -30,6 +30,12 @@ func (w *worker) waits() (waits []relay.Wait) {
 			out.Kind, out.Setting, out.Value = relay.WaitSlots, "concurrency", fmt.Sprint(concurrency)
 		case task.LimitGroupConcurrency:
 			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitGroup, "group_concurrency", fmt.Sprint(t.GroupConcurrency), true
+		case task.LimitSharedConcurrency:
+			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitSlots, "shared_concurrency", fmt.Sprint(shared), true
+		case task.LimitGroupRate: // with this kind, older releases also apply it only to tasks with a group
+			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitGroup, "group_rate", t.GroupRate.PerUnit(), true
+		case task.LimitCost:
+			out.Setting, out.Value, out.Shared = "cost.rate", config.Rate(w.Cost.Rate).PerUnit(), true
 		case task.LimitSharedRate:
 			out.Setting, out.Value, out.Shared = "rate", rate.PerUnit(), true
 		case task.LimitRate:
@@ -51,4 +57,19 @@ func (w *worker) waits() (waits []relay.Wait) {
 		waits = append(waits, poll)
 	}
 	return waits
+}
+
+// reachedLimits extends a worker's shared concurrency to the types that have not asked for a slot.
+// A diagnosis learns from the waits which types can hold the slots.
+func (w *worker) reachedLimits() []task.Wait {
+	reached := w.scheduler.Waits()
+	if !slices.ContainsFunc(reached, func(r task.Wait) bool { return r.Limit == task.LimitSharedConcurrency && !r.OfType }) {
+		return reached
+	}
+	for _, t := range w.Types {
+		if full := (task.Wait{Type: t.Name, Limit: task.LimitSharedConcurrency}); !slices.Contains(reached, full) {
+			reached = append(reached, full)
+		}
+	}
+	return reached
 }
