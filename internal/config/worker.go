@@ -135,7 +135,7 @@ type TaskType struct {
 	// Maximum number of tasks of this type that each instance runs at once.
 	Concurrency int `yaml:"concurrency" means:"the worker's" min:"1" max:"10000"`
 
-	// The same across all instances. The worker's also applies.
+	// Like the worker's `shared_concurrency`, which also applies.
 	SharedConcurrency int `yaml:"shared_concurrency" means:"no limit" min:"1" max:"10000"`
 
 	// Maximum number of tasks of this type in one group that run at once, across all instances. It does
@@ -145,8 +145,7 @@ type TaskType struct {
 	// Maximum rate of this type across all instances. The worker's `rate` also applies.
 	Rate Rate `yaml:"rate" means:"no limit"`
 
-	// Maximum rate of this type in one group, across all instances. It does not limit tasks without a
-	// group. Requires `outbox_tasks`.
+	// Like `rate`, for each group. It does not limit tasks without a group. Requires `outbox_tasks`.
 	GroupRate Rate `yaml:"group_rate" means:"no limit"`
 
 	// Requires the worker's `cost`.

@@ -20,7 +20,7 @@ type WorkerCost struct {
 
 // TypeCost overrides the worker's estimate for one type.
 type TypeCost struct {
-	// Replaces the worker's estimate. 0 exempts the type.
+	// 0 exempts the type.
 	Estimate Amount `yaml:"estimate" needed:"true"`
 }
 
