@@ -114,13 +114,15 @@ func TestGroupRateHasOneFindingForItsType(t *testing.T) {
 		f.sample("outbox_tasks", `"tracks_waits":true,"destinations":{"tasks":{"waits":[`+
 			wait+`"group_rate","value":"1/h"},`+wait+`"group_concurrency","value":"1"}]}}`)
 
-		report, err := b.service.Causes(f.Context(), ops.CausesRequest{})
+		status := store.Status{Destinations: []store.DestinationStatus{{Name: "tasks", Pending: store.Count{N: 29},
+			HeldGroups: []store.GroupHold{{Type: "sync", Group: "g4", Remaining: time.Hour}}}}}
+		report, err := b.service.CausesOf(f.Context(), status, ops.CausesRequest{})
 		f.check(err)
 		var messages []string
 		for _, limit := range report.Limits {
 			messages = append(messages, limit.Message)
 		}
 		equal(f, "the limits", strings.Join(messages, "\n"),
-			"1 task of type sync waits on group_concurrency: 1 in group \"g1\"\n27 tasks of type sync wait on group_rate: 1/h per group")
+			"1 task of type sync waits on group_concurrency: 1 in group \"g1\"\n26 tasks of type sync wait on group_rate: 1/h per group")
 	})
 }
