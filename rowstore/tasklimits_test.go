@@ -112,6 +112,11 @@ func TestCrashedAndInterruptedTasksKeepTheirSharedSlots(t *testing.T) {
 		if _, wait := expectLimited(t, q, p, "", ""); wait == 0 {
 			t.Error("the lower type has not yielded the free slot")
 		}
+		p.YieldTo[0].Rates = []store.Rate{{Name: "high", Every: time.Hour}}
+		expectLimited(t, q, p.YieldTo[0], "4", "")
+		db.exec(t, `update outbox_tasks set status = 'DONE' where id = 4`)
+		db.shiftRates(t, time.Hour)
+		expectLimited(t, q, p, "", "") // the higher type's next start is due
 	})
 }
 

@@ -44,7 +44,10 @@ func (c *claimer) firstUsable(t *claimTx, p store.TakeParams, starts []int64) (i
 	if err != nil || own.tasks == 0 {
 		return len(starts), err
 	}
-	first, _ := slices.BinarySearch(starts, max(own.calendar.next, own.calendar.typeNext))
+	var first int
+	if earliest := max(own.calendar.next, own.calendar.typeNext); earliest > own.calendar.now {
+		first, _ = slices.BinarySearch(starts, earliest)
+	}
 	if first == len(starts) {
 		return first, nil
 	}
