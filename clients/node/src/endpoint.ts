@@ -1,5 +1,6 @@
 import { unescape } from "node:querystring";
 import { invalidOption } from "./config.js";
+import { CostMeter } from "./cost.js";
 import { messageOf, SignatureError } from "./errors.js";
 import { type Incoming, type IncomingHeaders, type Reply, type Serve, toResponse } from "./exchange.js";
 import { isHeaderValue, TextHeaders } from "./header.js";
@@ -42,6 +43,15 @@ export interface Task<Payload = unknown> extends Delivery<Payload> {
   deadline?: Date | undefined;
 }
 
+/** What a task's handler receives. It is separate from `Task`, of which tests can build their own. */
+export interface TaskAttempt<Payload = unknown> extends Task<Payload> {
+  /**
+   * Records what this attempt has used of the worker's `cost`, whatever its outcome. Several reports add up.
+   * One that is not a number from 0 to 1e15 is ignored and logged.
+   */
+  reportCost: (cost: number | bigint | null | undefined) => void;
+}
+
 /**
  * Does the work. Returning completes it, and a returned string is stored as the task's result.
  * Throw or return `Retry`, `Snooze`, `Defer`, `HoldType` or `Fail` for another outcome.
@@ -54,7 +64,7 @@ export type Handler<Message extends Delivery, Parsed extends Delivery = Message>
   | { parse(payload: unknown): Parsed["payload"] | Promise<Parsed["payload"]>; run(message: Parsed): unknown };
 
 /** One handler for each task type. A function receives the payload's JSON form, in which a Date is a string. */
-export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<Task<Received<Tasks[Type]>>, Task<Tasks[Type]>> };
+export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<TaskAttempt<Received<Tasks[Type]>>, TaskAttempt<Tasks[Type]>> };
 
 export interface EndpointOptions {
   /** The secrets that Outrider signs with. List several during a rotation. */
@@ -82,7 +92,7 @@ function toFetch(serve: Serve): FetchHandler {
 }
 
 /** `taskEndpoint` without the Fetch API. */
-export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>>[0]): Serve {
+export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>>[0], warn: (message: string) => unknown = console.warn): Serve {
   const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
   for (const [type, handler] of handlers) {
     if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
@@ -90,7 +100,7 @@ export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>
   }
   const schedules = JSON.stringify({ schedules: describeSchedules(options.schedules ?? {}, handlers) });
   const running = new RunningTasks();
-  const serveTask = endpoint(TASK, options, async (request, body) => {
+  const dispatch = async (request: Incoming, body: Buffer, meter: CostMeter): Promise<Reply> => {
     const { headers } = request;
     const type = textHeader(headers, "outrider-type");
     const handler = handlers.get(type);
@@ -112,17 +122,25 @@ export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>
       const limit = textHeader(headers, "outrider-max-attempts");
       const maxAttempts = (/^\d{1,9}$/.test(limit) && Number(limit)) || undefined;
       const lastAttempt = maxAttempts !== undefined && attempt >= maxAttempts;
-      return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt, maxAttempts, lastAttempt });
+      const reportCost = (cost: unknown): void => {
+        meter.add(id, cost);
+      };
+      return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt, maxAttempts, lastAttempt, reportCost });
     } finally {
       request.signal.removeEventListener("abort", disconnect);
       running.end(id);
     }
-  });
+  };
+  const serveTask = endpoint(TASK, options, dispatch);
   const probes = new Verifier(PROBE, options.secrets);
   const cancels = new Verifier(CANCEL, options.secrets);
   return async (request) => {
     const { method, headers } = request;
-    if (method !== "OPTIONS") return serveTask(request);
+    if (method !== "OPTIONS") {
+      const meter = new CostMeter(warn);
+      const reply = await serveTask(request, meter);
+      return meter.annotate(reply);
+    }
     if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? cancel(running.controller(textHeader(headers, "webhook-id")));
     return unauthorized(probes, headers, RECOGNIZED) ?? answerProbe(headers, [...handlers.keys()], schedules);
   };
@@ -165,11 +183,16 @@ function checkHandler(name: string, handler: unknown): void {
   }
 }
 
-function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: Incoming, body: Buffer) => Promise<Reply>): Serve {
+/** The returned function passes its `context` to `dispatch`. */
+function endpoint<Context = void>(
+  scheme: Scheme,
+  options: EndpointOptions,
+  dispatch: (request: Incoming, body: Buffer, context: Context) => Promise<Reply>,
+): (request: Incoming, context: Context) => Promise<Reply> {
   const { maxBodyBytes = 1 << 20, onError = console.error } = options;
   if (!(maxBodyBytes > 0)) throw invalidOption("maxBodyBytes", "must be positive");
   const verifier = new Verifier(scheme, options.secrets);
-  return async (request) => {
+  return async (request, context) => {
     if (request.method !== "POST") return textResponse(405, "use POST", { allow: "POST" });
     if (request.bodyUsed) return textResponse(503, "the application has already read the request body; pass the request to this endpoint first");
     let body: Buffer | undefined;
@@ -182,7 +205,7 @@ function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (request: 
       return error instanceof SignatureError ? textResponse(401, error.message) : failure(error);
     }
     try {
-      return await dispatch(request, body);
+      return await dispatch(request, body, context);
     } catch (error) {
       if (isInterrupted(error, request.signal)) return INTERRUPTED;
       if (!isOutcome(error)) onError(error);

@@ -5,7 +5,7 @@ export type { Logger, StartOptions } from "./embedded/settings.js";
 export { start } from "./embedded/start.js";
 export type { Worker } from "./embedded/start.js";
 export { taskEndpoint, webhookEndpoint } from "./endpoint.js";
-export type { Delivery, EndpointOptions, FetchHandler, Handler, Task, TaskHandlers } from "./endpoint.js";
+export type { Delivery, EndpointOptions, FetchHandler, Handler, Task, TaskAttempt, TaskHandlers } from "./endpoint.js";
 export { DatabaseError, OutriderError, SignatureError, TransactionRequiredError, ValidationError } from "./errors.js";
 export { toExpress } from "./express.js";
 export { newId } from "./id.js";

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { idGenerator } from "../src/id.js";
 import * as outrider from "../src/index.js";
+import { Interruption } from "../src/outcome.js";
 import { runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
 import { probeRequest, SECRET, taskRequest } from "./request.js";
@@ -245,6 +246,51 @@ describe("signatures.json", () => {
     for (const secrets of [...invalidSecrets, undefined, [], [SECRET, undefined]]) {
       assert.throws(() => taskEndpoint({ secrets, handlers: {} }), /the option secrets/);
     }
+  });
+});
+
+describe("costs.json", () => {
+  const { pattern, reports } = load("costs");
+  const errors: Record<string, Error> = {
+    retry: new Retry("no"),
+    exception: new Error("no"),
+    defer: new Defer("no", { afterMs: 1 }),
+    snooze: new Snooze("no", { afterMs: 1 }),
+    holdType: new HoldType("no"),
+    fail: new Fail("no"),
+  };
+  for (const c of reports) {
+    test(c.name, async (t) => {
+      const warn = t.mock.method(console, "warn", () => undefined);
+      const handlers: outrider.TaskHandlers = {
+        T: ({ reportCost }) => {
+          for (const report of c.reports) reportCost(report?.integer ? BigInt(report.integer) : report instanceof Object ? Number(Object.values(report)[0]) : report);
+          const error = errors[c.outcome];
+          if (error) throw error;
+          return c.outcome === "result" ? "done" : undefined;
+        },
+      };
+      const response = await taskEndpoint({ secrets: SECRET, handlers, onError: () => undefined })(taskRequest());
+      const header = response.headers.get("outrider-cost");
+      assert.deepEqual([response.status, header && Number(header), warn.mock.callCount()], [c.status, c.cost, c.ignored]);
+      if (header !== null) assert.match(header, new RegExp(pattern));
+      assert.equal((await runTask(handlers, { type: "T" })).cost, c.cost ?? undefined);
+    });
+  }
+  test("an interrupted handler reports its cost", async () => {
+    const controller = new AbortController();
+    const T = ({ reportCost, signal }: outrider.TaskAttempt): void => {
+      reportCost(40);
+      controller.abort(new Interruption());
+      signal.throwIfAborted();
+    };
+    const { headers } = await taskEndpoint({ secrets: SECRET, handlers: { T } })(new Request(taskRequest(), { signal: controller.signal }));
+    assert.deepEqual([headers.get("outrider-refusal"), headers.get("outrider-cost")], ["interrupted", "40"]);
+  });
+  test("a handler that takes a Task accepts a test's own", async () => {
+    const T = (task: outrider.Task): string => task.type;
+    const task = { id: "1", type: "T", payload: {}, body: Buffer.alloc(0), headers: new Map(), signal: AbortSignal.abort(), uniqueKey: undefined, schemaVersion: undefined, attempt: 1 };
+    assert.deepEqual(await runTask({ T }, { type: "T" }), { outcome: "complete", result: T(task) });
   });
 });
 

@@ -10,8 +10,10 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from decimal import Decimal
 
 import fastapi
 import flask
@@ -26,6 +28,8 @@ from opentelemetry import trace
 
 from outrider import ConfigurationError, Defer, Fail, HoldType, Retry, Snooze, Task, TaskRequest, Tasks
 from outrider._endpoint import Response
+from outrider._handlers import wait_in_new_loop
+from outrider._listener import Listener
 from outrider.django import task_view
 from outrider.testing import run_task
 from vectors import cases, load
@@ -114,6 +118,56 @@ def test_outcome(call, case, is_async):
     names = ("retry-after", "outrider-delay", "outrider-wait", "outrider-result-in")
     assert {name: headers[name] for name in names if name in headers} == expected["headers"]
     assert status == 204 or headers["content-type"] == "text/plain; charset=utf-8"
+
+
+@cases("costs", "reports")
+@pytest.mark.parametrize("is_async", [False, True])
+def test_cost(call, case, is_async, caplog):
+    tasks, numbers = Tasks(SECRET), {"float": float, "integer": int, "decimal": Decimal}
+    errors = {"retry": Retry, "exception": OSError, "defer": Defer, "snooze": Snooze, "holdType": HoldType}
+    errors["fail"] = Fail
+
+    def handle(task: TaskRequest):
+        for report in case["reports"]:
+            task.report_cost(next(numbers[k](v) for k, v in report.items()) if isinstance(report, dict) else report)
+        if case["outcome"] in errors:
+            raise errors[case["outcome"]]("no")
+        return "done" if case["outcome"] == "result" else None
+
+    async def handle_async(task: TaskRequest):
+        await asyncio.sleep(0)
+        return handle(task)
+
+    tasks.handler("T")(handle_async if is_async else handle)
+    status, headers, _ = call(tasks, "POST", signed("T", b""), b"")
+    header = headers.get("outrider-cost")
+    assert (status, header and float(header)) == (case["status"], case["cost"])
+    assert header is None or re.fullmatch(load("costs")["pattern"], header)
+    assert caplog.text.count("cost of task task-1 is ignored") == case["ignored"]
+    assert run_task(tasks, Task("T")).cost == case["cost"]
+
+
+@pytest.mark.parametrize("cost", [Decimal("NaN"), Decimal("sNaN"), 1j, [1], object()])
+def test_other_invalid_cost_is_ignored(cost):
+    tasks = Tasks()
+    tasks.handler("T")(lambda _, task: task.report_cost(cost))
+    outcome = run_task(tasks, Task("T"))
+    assert (outcome.kind, outcome.cost) == ("complete", None)
+
+
+def test_interrupted_handler_reports_its_cost():
+    tasks = Tasks()
+
+    @tasks.handler("T")
+    def handle(task: TaskRequest):
+        task.report_cost(40)
+        listener.interrupter.interrupt()
+        raise RuntimeError("interrupted")
+
+    with closing(Listener(tasks, wait_in_new_loop)) as listener:
+        key = base64.b64decode(listener.settings["secret"].removeprefix("whsec_"))
+        response = httpx.post(listener.settings["url"], headers=signed("T", b"", key=key), trust_env=False)
+    assert (response.headers["outrider-refusal"], float(response.headers["outrider-cost"])) == ("interrupted", 40)
 
 
 def test_result_is_truncated_to_one_mebibyte(call):

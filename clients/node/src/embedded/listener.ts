@@ -18,8 +18,8 @@ export class Listener {
   private readonly serve: Serve;
   private readonly server = createServer({ ...NO_TIMEOUTS, maxHeaderSize: 1 << 20 }, (request, response) => void this.respond(request, response));
 
-  constructor(handlers: TaskHandlers, options: Omit<EndpointOptions, "secrets">) {
-    this.serve = serveTasks({ ...options, handlers, secrets: this.secret });
+  constructor(handlers: TaskHandlers, options: Omit<EndpointOptions, "secrets">, warn?: (message: string) => unknown) {
+    this.serve = serveTasks({ ...options, handlers, secrets: this.secret }, warn);
   }
 
   /** Returns the child's setting `tasks`. */

@@ -26,6 +26,10 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   prefetch?: number | undefined;
   /** How many tasks all instances together begin: a number per second, or a rate such as `"100/m"`. Default: no limit. */
   rate?: number | string | undefined;
+  /** How many tasks all instances together run at once. Default: no limit. */
+  sharedConcurrency?: number | undefined;
+  /** Limits what all instances together use, as in `{ rate: "200000/m", estimate: 1500 }`. See `reportCost`. Default: no limit. */
+  cost?: { rate: number | string; estimate: number } | undefined;
   /** The time limit of an attempt. Default: one hour. */
   timeoutMs?: number | undefined;
   /** How long `stop` lets handlers run before it aborts their signals. Default: 20 seconds. */
@@ -42,11 +46,12 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
 
 /** Returns the child's first message, without `tasks`. The child checks the values, and has their defaults. */
 export function runSettings(options: Omit<StartOptions, "handlers" | "schedules" | "logger" | "maxBodyBytes">): object {
-  const { database, schema, to, concurrency, prefetch, rate, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
+  const { database, schema, to, concurrency, prefetch, rate, sharedConcurrency, cost, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
   const [unknown] = Object.keys(rest);
   if (unknown) throw invalidOption(unknown, "is unknown");
   if (!database || typeof database !== "string") throw invalidOption("database", "must be a URL, such as postgres://app@localhost/shop");
   if (typeof createTables !== "boolean") throw invalidOption("createTables", "must be true or false");
+  if (cost !== undefined && typeof cost !== "object") throw invalidOption("cost", 'must be an object, such as { rate: "200000/m", estimate: 1500 }');
   return {
     mode: "run",
     client: "node",
@@ -58,6 +63,8 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
       concurrency: concurrency?.toString(),
       prefetch: prefetch?.toString(),
       rate: rate?.toString(),
+      shared_concurrency: sharedConcurrency?.toString(),
+      cost: cost && Object.fromEntries(Object.entries(cost).map(([key, value]) => [key, String(value)])),
       timeout: duration(timeoutMs),
       shutdown_wait: duration(shutdownWaitMs),
       retention: duration(retentionMs),

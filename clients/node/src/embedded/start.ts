@@ -33,7 +33,7 @@ export async function start<Tasks = AnyTasks>(options: StartOptions<Tasks>): Pro
   const settings = runSettings(rest);
   const recurring = describeSchedules(schedules, new Map(Object.entries(handlers)));
   const types = Object.keys(handlers).map((type) => recurring.find((schedule) => schedule.type === type) ?? { type });
-  const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) });
+  const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) }, (message) => logger.warn(message));
   // With an empty list, the child would claim tasks of all types.
   const tasks = types.length > 0 ? { ...(await listener.listen()), handlers: types } : undefined;
   const supervisor = new Supervisor({ ...settings, tasks }, listener, logger);

@@ -8,10 +8,10 @@ import { RowBuilder } from "../row.js";
 import { hmac, TASK } from "../signature.js";
 import { storedTask, type StoredTask } from "./stored.js";
 
-/** What a worker would conclude from the handler's response. `Snooze` and `HoldType` are "defer", with `wait`. */
+/** What a worker would conclude from the handler's response. `Snooze` and `HoldType` are "defer", with `wait`. `cost` is the sum of the valid reports. */
 export type TaskOutcome =
-  | { outcome: "complete"; result?: string }
-  | { outcome: "retry" | "defer" | "fail"; message: string; afterMs?: number; retryAfter?: string; wait?: "task" | "type" };
+  | { outcome: "complete"; result?: string; cost?: number }
+  | { outcome: "retry" | "defer" | "fail"; message: string; afterMs?: number; retryAfter?: string; wait?: "task" | "type"; cost?: number };
 
 const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fail", 429: "defer", 500: "retry" };
 
@@ -26,6 +26,11 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
   const key = randomBytes(32);
   const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError: () => undefined });
   const response = await endpoint(signedRequest(key, stored, attempt, maxAttempts));
+  const cost = response.headers.get("outrider-cost");
+  return { ...(await outcomeOf(response)), ...(cost !== null && { cost: Number(cost) }) };
+}
+
+async function outcomeOf(response: Response): Promise<TaskOutcome> {
   if (response.ok) {
     const result = await response.text();
     return result === "" ? { outcome: "complete" } : { outcome: "complete", result };

@@ -3,6 +3,7 @@
 import os
 import signal
 import time
+from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from datetime import timedelta
 from pathlib import Path
@@ -26,6 +27,8 @@ def run(
     concurrency: int | None = None,
     prefetch: int | None = None,
     rate: str | float | None = None,
+    shared_concurrency: int | None = None,
+    cost: Mapping[str, str | float] | None = None,
     timeout: timedelta | float | None = None,
     shutdown_wait: timedelta | float | None = None,
     retention: timedelta | float | None = None,
@@ -39,6 +42,8 @@ def run(
     in "100/m". Durations are in seconds. config is the path of a configuration file, which the options override.
     schema must be that of the application's Outbox: the PostgreSQL schema or MySQL database of Outrider's tables.
     prefetch is how many tasks the process can claim beyond concurrency. A crash also uses an attempt of each.
+    shared_concurrency is how many tasks all instances together run at once. cost limits what they use, as in
+    {"rate": "200000/m", "estimate": 1500}; see TaskRequest.report_cost.
 
     Async handlers run on the loop of an async with block, or else share a private one. Other handlers run in threads.
     Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
@@ -46,22 +51,26 @@ def run(
     """
     if not isinstance(tasks, Tasks | None):
         raise ConfigurationError("tasks must be an outrider.Tasks, on which the handlers are registered")
+    if not isinstance(cost, Mapping | None):
+        raise ConfigurationError('cost must be a mapping, such as {"rate": "200000/m", "estimate": 1500}')
     options = {
         "to": to,
         "concurrency": concurrency,
         "prefetch": prefetch,
         "rate": rate,
+        "shared_concurrency": shared_concurrency,
         "timeout": _duration(timeout),
         "shutdown_wait": _duration(shutdown_wait),
         "retention": _duration(retention),
     }
+    texts = _texts(options) | ({"cost": _texts(cost)} if cost else {})
     settings: dict[str, object] = {
         "mode": "run",
         "client": "python",
         "dsn": database,
         "schema": schema,
         "create_tables": bool(create_tables),
-        "options": {name: str(value) for name, value in options.items() if value is not None},
+        "options": texts,
         "launcher": {"name": Path.cwd().name or "app"},
         "properties": {"embedded.interrupts": "true"},
     }
@@ -93,6 +102,10 @@ def run_forever(database: str, tasks: Tasks | None = None, **options: Any) -> No
         with run(database, tasks, **options):
             while True:
                 time.sleep(1)
+
+
+def _texts(options: Mapping[str, object]) -> dict[str, object]:
+    return {name: str(value) for name, value in options.items() if value is not None}
 
 
 def _duration(value: timedelta | float | None) -> str | None:

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from urllib.parse import unquote
 
@@ -32,7 +32,14 @@ def _text(status: int, message: str, *headers: tuple[str, str], media: str = "te
 INTERRUPTED = _text(503, "the application's shutdown interrupted the task", ("outrider-refusal", "interrupted"))
 
 
-def _respond(outcome: Outcome) -> Response:
+def _respond(outcome: Outcome, *, interrupted: bool = False) -> Response:
+    response = INTERRUPTED if interrupted and outcome.kind == "retry" else _outcome_response(outcome)
+    if outcome.cost is None:
+        return response
+    return replace(response, headers=[*response.headers, ("outrider-cost", str(outcome.cost))])
+
+
+def _outcome_response(outcome: Outcome) -> Response:
     if outcome.kind == "complete":
         result = outcome.message[:_MAX_RESULT].encode(errors="replace")[:_MAX_RESULT].decode(errors="ignore")
         return _text(200, result, ("outrider-result-in", "body")) if result else Response(204, [])
@@ -137,6 +144,7 @@ class Endpoint:
         headers: Mapping[str, bytes],
         read: Callable[[int], bytes],
         wait: Callable[[Awaitable[object]], object],
+        interrupted: Callable[[], bool] = lambda: False,
     ) -> Response:
         size = content_length(headers)
         if response := self.early_response(method, headers, size):
@@ -149,7 +157,8 @@ class Endpoint:
             return route
         handler, request = route
         try:
-            return _respond(handler.run(request, wait))
+            outcome = handler.run(request, wait)
+            return _respond(outcome, interrupted=interrupted())
         finally:
             self._running.end(request)
 

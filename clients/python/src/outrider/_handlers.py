@@ -8,12 +8,14 @@ import re
 import typing
 from collections.abc import Awaitable, Callable, Mapping
 from contextvars import copy_context
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from decimal import Decimal
 from functools import cache
 from typing import Any, Literal
 
 from . import _payloads
+from ._costs import CostMeter
 from ._errors import ConfigurationError
 from ._rows import DEFAULT_CONTENT_TYPE
 from ._schedules import Schedule
@@ -50,11 +52,19 @@ class TaskRequest:
     """The request's headers, with names in lower case."""
     canceled: bool = field(default=False, compare=False)
     """Becomes True when the worker asks the handler to stop. Raising then cancels the task; returning completes it."""
+    _cost: CostMeter = field(default_factory=CostMeter, init=False, repr=False, compare=False)
 
     @property
     def last_attempt(self) -> bool:
         """Whether the task becomes FAILED if this attempt fails. It is False if max_attempts is unknown."""
         return self.max_attempts is not None and self.attempt >= self.max_attempts
+
+    def report_cost(self, cost: float | Decimal | None) -> None:
+        """Record what this attempt has used of the worker's cost, whatever its outcome.
+
+        Several reports add up. One that is not a number from 0 to 1e15 is ignored and logged.
+        """
+        self._cost.add(self.id, cost)
 
 
 def _seconds(after: timedelta | float) -> int:
@@ -137,6 +147,8 @@ class Outcome:
     """The Retry-After value that the handler has passed on. It replaces retry_after."""
     wait: Literal["task", "type"] | None = None
     """What waits after Snooze or HoldType, whose kind is "defer"."""
+    cost: float | None = None
+    """The sum of the valid reports, if there was one."""
 
 
 def _describe(error: Exception) -> str:
@@ -144,6 +156,10 @@ def _describe(error: Exception) -> str:
 
 
 def _outcome(request: TaskRequest, result: object) -> Outcome:
+    return replace(_interpret(request, result), cost=request._cost.total())
+
+
+def _interpret(request: TaskRequest, result: object) -> Outcome:
     """Interpret what a handler has returned or raised."""
     if isinstance(result, Retry):
         return Outcome("retry", str(result), result.seconds, result, result._header)

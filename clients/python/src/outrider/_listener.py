@@ -90,9 +90,9 @@ class Listener(ThreadingTCPServer):
         method, headers, body = _read_request(stream, self._endpoint.max_body)
         if self.interrupter.interrupted:
             return INTERRUPTED
+        wait = partial(self._run_async, headers)
         with _django_connections.as_request():
-            response = self._endpoint.serve(method, headers, BytesIO(body).read, partial(self._run_async, headers))
-        return INTERRUPTED if self.interrupter.interrupted and response.status == 500 else response
+            return self._endpoint.serve(method, headers, BytesIO(body).read, wait, lambda: self.interrupter.interrupted)
 
     def _run_async(self, headers: dict[str, bytes], handler: Awaitable[object]) -> object:
         deadline = int(headers["outrider-deadline"]) / 1000

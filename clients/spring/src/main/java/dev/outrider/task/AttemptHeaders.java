@@ -8,11 +8,13 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The read-only headers of an attempt, whose names ignore case. They also carry its cancellation,
- * because a further component of {@link TaskContext} would break record patterns in applications.
+ * The read-only headers of an attempt, whose names ignore case. They also carry its cancellation
+ * and its cost, because a further component of {@link TaskContext} would break record patterns in
+ * applications.
  */
 final class AttemptHeaders extends AbstractMap<String, String> {
   private final Map<String, String> values = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+  final CostMeter cost = new CostMeter();
   volatile boolean canceled;
 
   AttemptHeaders(Map<String, String> headers) {

@@ -3,9 +3,11 @@ package dev.outrider.task;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalDouble;
 import java.util.OptionalInt;
 import java.util.TreeMap;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Describes one attempt to run a task. The signature covers the ID, the type and the aggregate ID.
@@ -83,6 +85,19 @@ public record TaskContext(
    */
   public boolean isCanceled() {
     return ((AttemptHeaders) headers).canceled;
+  }
+
+  /**
+   * Records what this attempt has used of the worker's {@code cost}, whatever its outcome. Several
+   * reports add up. One that is not a number from 0 to 1e15 is ignored and logged.
+   */
+  public void reportCost(@Nullable Number cost) {
+    ((AttemptHeaders) headers).cost.add(id, cost);
+  }
+
+  /** Returns the sum of the valid reports, as a test needs it after {@link TaskHandlers#run}. */
+  public OptionalDouble reportedCost() {
+    return ((AttemptHeaders) headers).cost.total();
   }
 
   void cancel() {

@@ -68,7 +68,8 @@ final class TaskProtocol {
     if (!handlers.types().contains(task.type())) {
       return TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
     }
-    return run(task, body);
+    TaskResponse response = run(task, body);
+    return response.withCost(task.reportedCost());
   }
 
   private TaskResponse run(TaskContext task, byte[] body) {

@@ -7,6 +7,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.OptionalDouble;
 
 /** The response to a task request. The worker stores the body as the task's error or result. */
 record TaskResponse(int status, Map<String, String> headers, String body) {
@@ -70,6 +71,12 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
     }
     return new TaskResponse(
         200, Map.of("Outrider-Result-In", "body"), truncate(result, MAX_RESULT_BYTES));
+  }
+
+  TaskResponse withCost(OptionalDouble cost) {
+    var all = new HashMap<>(headers);
+    cost.ifPresent(sum -> all.put("Outrider-Cost", Double.toString(sum)));
+    return new TaskResponse(status, all, body);
   }
 
   byte[] bytes() {

@@ -8,13 +8,18 @@ import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.outrider.PayloadCodec;
 import dev.outrider.autoconfigure.OutriderTaskAutoConfiguration;
 import dev.outrider.json.PayloadCodecs;
+import java.io.File;
+import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalDouble;
 import java.util.TimeZone;
 import org.junit.jupiter.api.Test;
 import org.slf4j.LoggerFactory;
@@ -206,6 +211,55 @@ class TaskAgreementTest {
         assertThat(context.getBean(TaskHandlers.class).run(TaskContext.of("").withAttempt(attempt, limit)).message()).isEqualTo(expected);
       }
     });
+  }
+
+  record Reporting(JsonNode vector) {
+    @TaskHandler
+    TaskOutcome run(TaskContext task) {
+      vector.get("reports").forEach(report -> task.reportCost(numberOf(report)));
+      return switch (vector.get("outcome").asText()) {
+        case "complete" -> TaskOutcome.complete();
+        case "result" -> TaskOutcome.complete("done");
+        case "retry" -> TaskOutcome.retry("no");
+        case "defer" -> TaskOutcome.defer("no");
+        case "snooze" -> TaskOutcome.snooze("no");
+        case "holdType" -> TaskOutcome.holdType("no");
+        case "fail" -> throw TaskException.fail("no");
+        default -> throw new IllegalStateException("no");
+      };
+    }
+
+    /** Returns null for the booleans and strings that the compiler would refuse. */
+    private static Number numberOf(JsonNode report) {
+      if (report.has("float")) {
+        return Float.valueOf(report.get("float").asText());
+      }
+      if (report.has("integer")) {
+        return new BigInteger(report.get("integer").asText());
+      }
+      return report.has("decimal") ? new BigDecimal(report.get("decimal").asText()) : report.numberValue();
+    }
+  }
+
+  @Test
+  void sendsTheReportedCost() throws Exception {
+    JsonNode costs = new ObjectMapper().readTree(new File("../testdata/costs.json"));
+    assertThat(costs.get("reports")).isNotEmpty();
+    for (JsonNode vector : costs.get("reports")) {
+      runner.withBean(Reporting.class, () -> new Reporting(vector)).run(context -> {
+        Double expected = vector.get("cost").isNull() ? null : vector.get("cost").asDouble();
+        var response = send(context, "POST", "outrider-task\n1\n%d\n\n\n\n");
+        String header = response.getHeader("Outrider-Cost");
+        assertThat(response.getStatus()).as("%s", vector).isEqualTo(vector.get("status").asInt());
+        assertThat(header == null ? null : Double.valueOf(header)).as("%s", vector).isEqualTo(expected);
+        assertThat(header == null || header.matches(costs.get("pattern").asText())).as(header).isTrue();
+
+        TaskContext task = TaskContext.of("");
+        List<String> log = logOf(TaskContext.class, () -> context.getBean(TaskHandlers.class).run(task));
+        assertThat(log).as("%s", vector).hasSize(vector.get("ignored").asInt());
+        assertThat(task.reportedCost()).isEqualTo(expected == null ? OptionalDouble.empty() : OptionalDouble.of(expected));
+      });
+    }
   }
 
   @Test

@@ -71,6 +71,10 @@ class TaskListenerTest {
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         return switch (task.id()) {
+          case "reports" -> {
+            task.reportCost(40);
+            throw e;
+          }
           case "returns" -> TaskOutcome.complete("saved");
           case "translates" -> throw new SQLException("the connection is closed");
           case "returnsRetry" -> TaskOutcome.retry("later");
@@ -122,7 +126,7 @@ class TaskListenerTest {
     await().atMost(Duration.ofMinutes(1)).pollInterval(Duration.ofMillis(10)).until(condition);
   }
 
-  /** Returns the status of the response, followed by its Outrider-Refusal if it has one. */
+  /** Returns the status of the response, followed by any Outrider-Refusal and Outrider-Cost. */
   private CompletableFuture<String> send(String type, String id, Map<String, String> headers) throws Exception {
     String time = Long.toString(Instant.now().getEpochSecond());
     var request = HttpRequest.newBuilder(url).timeout(Duration.ofMinutes(1)).POST(HttpRequest.BodyPublishers.ofString("{}"))
@@ -130,7 +134,8 @@ class TaskListenerTest {
         .header("Outrider-Signature", TaskEndpointTest.sign(String.join("\n", "outrider-task", id, time, type, "", "", "{}")));
     headers.forEach(request::header);
     return HTTP.sendAsync(request.build(), HttpResponse.BodyHandlers.discarding()).thenApply(response ->
-        response.statusCode() + response.headers().firstValue("Outrider-Refusal").map(" "::concat).orElse(""));
+        response.statusCode() + response.headers().firstValue("Outrider-Refusal").map(" "::concat).orElse("")
+            + response.headers().firstValue("Outrider-Cost").map(" "::concat).orElse(""));
   }
 
   private String quick(String id) throws Exception {
@@ -194,7 +199,7 @@ class TaskListenerTest {
 
   @ParameterizedTest
   @CsvSource({"throws, 503 interrupted", "translates, 503 interrupted", "failsOfTheInterrupt, 503 interrupted", "returns, 200",
-      "returnsRetry, 500", "retries, 500", "defers, 429", "fails, 422", "failsOfATimeout, 422"})
+      "returnsRetry, 500", "retries, 500", "defers, 429", "fails, 422", "failsOfATimeout, 422", "reports, 503 interrupted 40.0"})
   void answersForAnInterruptedHandlerBeforeItCloses(String reaction, String expected) {
     withListener(() -> {
       var response = start(reaction, Map.of());
