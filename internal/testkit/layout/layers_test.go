@@ -15,7 +15,6 @@ func (l layer) has(name string) bool {
 }
 
 // layers are in order from the top. A package can import from its own layer and those below it.
-// docs/internals/architecture.md has the same list.
 var layers = []layer{
 	{"main", `cmd/outrider`},
 	{"commands", `internal/cli`},
