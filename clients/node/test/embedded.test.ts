@@ -2,11 +2,13 @@ import assert from "node:assert/strict";
 import { type ChildProcess, execFile, fork } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Fail, Retry, start, type StartOptions, type Task } from "../src/index.js";
+import { Fail, Retry, start, type StartOptions, type Task, type TaskHandlers } from "../src/index.js";
 import { Database, missing } from "./database.js";
 
 describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () => {
@@ -54,6 +56,38 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
     await enqueue(...Array<string>(20).fill("Ahead"));
     await until(t, async () => (await states("Ahead")).every((state) => state === "DONE"));
     assert.deepEqual(simultaneous, Array<number>(20).fill(1));
+  });
+
+  test("the limits reach the child, and a reported cost delays its type", async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), "outrider-"));
+    t.after(() => {
+      rmSync(directory, { recursive: true });
+    });
+    const config = join(directory, "outrider.yaml");
+    writeFileSync(config, "workers: [{name: tasks, types: [{name: CostFree, group_rate: 1/h, cost: {estimate: 0}}]}]");
+    let running = 0;
+    const simultaneous: number[] = [];
+    const handlers: TaskHandlers = {
+      CostPaid: (task) => {
+        task.reportCost(10n ** 9n);
+        task.reportCost(undefined);
+      },
+      CostFree: async () => {
+        simultaneous.push(++running);
+        await sleep(10);
+        running--;
+      },
+    };
+    const { stop, log } = await run(t, { handlers, config, concurrency: 4, sharedConcurrency: 1, cost: { rate: "60000/m", estimate: 0.5 } });
+    await enqueue("CostPaid");
+    await until(t, async () => (await db.query("select from outbox_task_rates where next_at / 1e6 - extract(epoch from now()) between 1800 and 3601")).length);
+    await enqueue("CostPaid", ...Array<string>(4).fill("CostFree"));
+    await db.query("insert into outbox_tasks (task_type, group_key) values ('CostFree', 'g'), ('CostFree', 'g')");
+    await until(t, () => simultaneous.length >= 5);
+    await stop();
+    assert.deepEqual(await states("CostPaid"), ["DONE", "PENDING"]);
+    assert.deepEqual(simultaneous, Array<number>(5).fill(1));
+    assert.match(log.join("\n"), /cost of task .* is ignored.*: undefined/);
   });
 
   test("an interruption uses no attempt, and keeps an outcome that the handler chose", async (t) => {
@@ -134,6 +168,10 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
       [{ timeoutMs: NaN }, /option timeoutMs/],
       [{ concurrency: -1 }, /option concurrency/],
       [{ prefetch: -1 }, /option prefetch/],
+      [{ sharedConcurrency: -1 }, /option sharedConcurrency/],
+      [{ cost: 1500 as never }, /option cost must be an object/],
+      [{ cost: { rate: "10/s" } as never }, /option cost.*estimate/s],
+      [{ cost: { rate: "10/s", estimate: NaN } }, /option cost\.estimate/],
       [{ schema: "" }, /option schema/],
       [{ schema: "x".repeat(64) }, /option schema/],
       [{ config: "absent.yaml" }, /config cannot be read: ENOENT/],

@@ -170,8 +170,45 @@ def test_prefetch_adds_no_handlers(database: Database) -> None:
     assert database.run("select distinct status, attempts from outbox_tasks") == [("DONE", 1)]
 
 
+def test_limits_reach_the_child_and_a_reported_cost_delays_its_type(database: Database, tmp_path: Path) -> None:
+    tasks, only_slot, config = Tasks(), threading.Lock(), tmp_path / "outrider.yaml"
+    config.write_text("workers: [{name: tasks, types: [{name: Free, group_rate: 1/h, cost: {estimate: 0}}]}]")
+    tasks.handler("Paid")(lambda _, task: task.report_cost(10**9))
+
+    @tasks.handler("Free")
+    def handle() -> None:
+        if not only_slot.acquire(blocking=False):
+            raise outrider.Fail("another task is running")
+        time.sleep(0.01)
+        only_slot.release()
+
+    def until(query: str) -> None:
+        assert any(database.run("select pg_sleep(0.02)", query) for _ in range(50 * PATIENCE)), query
+
+    cost = {"rate": "60000/m", "estimate": 0.5}
+    with outrider.run(database.url, tasks, concurrency=4, shared_concurrency=1, cost=cost, config=config):
+        commit(database, Task("Paid"))
+        until("select 1 from outbox_task_rates where next_at / 1e6 - extract(epoch from now()) between 1800 and 3601")
+        commit(database, Task("Paid"), *[Task("Free", group="g")] * 2, *[Task("Free")] * 4)
+        until("select 1 from outbox_tasks where status in ('DONE', 'FAILED') having count(*) >= 6")
+    rows = database.run("select task_type, group_key, status from outbox_tasks where status <> 'DONE' order by id")
+    assert rows == [("Paid", "", "PENDING"), ("Free", "g", "PENDING")]
+
+
 @pytest.mark.parametrize(
-    "option", [{"concurrency": -1}, {"prefetch": -1}, {"rate": "fast"}, {"timeout": "soon"}, {"config": "absent"}]
+    "option",
+    [
+        {"concurrency": -1},
+        {"prefetch": -1},
+        {"rate": "fast"},
+        {"timeout": "soon"},
+        {"config": "absent"},
+        {"shared_concurrency": -1},
+        {"cost": 1500},
+        {"cost": {"rate": "10/s"}},
+        {"cost": {"rate": "10/s", "estimate": -1}},
+        {"cost": {"rate": "10/s", "estimate": 1, "burst": 2}},
+    ],
 )
 def test_wrong_option_fails_the_start(database, option):
     tasks = Tasks()

@@ -82,6 +82,43 @@ class EmbeddedTest extends Applications {
     }
   }
 
+  static class Limited {
+    final AtomicInteger running = new AtomicInteger();
+    final List<Integer> simultaneous = new CopyOnWriteArrayList<>();
+
+    @TaskHandler("Paid")
+    void paid(TaskContext task) {
+      task.reportCost(1_000_000_000L);
+    }
+
+    @TaskHandler("Free")
+    void free() throws InterruptedException {
+      simultaneous.add(running.incrementAndGet());
+      Thread.sleep(10);
+      running.decrementAndGet();
+    }
+  }
+
+  @Test
+  void appliesTheLimitsAndAReportedCost() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      var jobs = new Limited();
+      application(db.dataSource(), "outrider.worker.concurrency=4", "outrider.worker.shared-concurrency=3",
+          "outrider.worker.cost.rate=60000/m", "outrider.worker.cost.estimate=0.5", "outrider.worker.types.Free.cost.estimate=0",
+          "outrider.worker.types.Free.shared-concurrency=1", "outrider.worker.types.Free.group-rate=1/h").withBean(Limited.class, () -> jobs).run(context -> {
+            enqueue(db, context, Task.of("Paid", null));
+            until(() -> !db.jdbc().queryForList(
+                "select 1 from outbox_task_rates where next_at / 1e6 - extract(epoch from now()) between 1800 and 3601").isEmpty());
+            db.jdbc().update("insert into outbox_tasks (task_type, group_key) values"
+                + " ('Paid', ''), ('Free', 'g'), ('Free', 'g'), ('Free', ''), ('Free', ''), ('Free', ''), ('Free', '')");
+            until(() -> jobs.simultaneous.size() >= 5);
+          });
+      assertThat(jobs.simultaneous).containsExactly(1, 1, 1, 1, 1);
+      assertThat(db.jdbc().queryForList("select task_type || ':' || group_key from outbox_tasks where status <> 'DONE' order by id", String.class))
+          .containsExactly("Paid:", "Free:g");
+    }
+  }
+
   @Test
   void twoApplicationsShareTheirOwnTable() throws Exception {
     Path file = Files.writeString(directory.resolve("outrider.yaml"), """
