@@ -34,7 +34,7 @@ func (s *site) awaitFinished() {
 // that waited for them would continue after its timeout, so the caller must check that none has failed.
 func (s *site) checkOtherTypesStart(locked string, startWorker func()) {
 	s.t.Helper()
-	blocked := []int{s.add("Rated", http.StatusOK), s.add("Grouped", http.StatusOK)}
+	blocked := []int{s.add("Rated", http.StatusOK), s.add("Grouped", http.StatusOK), s.add("Costly", http.StatusOK)}
 	tx, err := s.db.BeginTx(s.t.Context(), &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	check(s.t, err)
 	defer tx.Rollback()
@@ -121,7 +121,8 @@ func (s *site) startGoWorker(log io.Writer) (stop func()) {
 		return err
 	}
 	worker, err := task.New(task.Config{Tasks: queue, Poll: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(log, nil)),
-		Types: map[string]task.Type{"Placed": {Do: accept}, "Rated": {Do: accept, SharedRate: 100}, "Grouped": {Do: accept, GroupConcurrency: 1}}})
+		Types: map[string]task.Type{"Placed": {Do: accept}, "Rated": {Do: accept, SharedRate: 100}, "Grouped": {Do: accept, GroupRate: 100},
+			"Costly": {Do: accept, SharedConcurrency: 1}}})
 	check(s.t, err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup

@@ -32,7 +32,7 @@ const adoptedTasks kind = "adopted-tasks"
 type work string
 
 const (
-	deliver  work = "deliver" // with a retry; tasks also have a rate and a limit for groups
+	deliver  work = "deliver" // with a retry; tasks also have each shared limit
 	renew    work = "renew"
 	recur    work = "schedule"
 	cleanup  work = "cleanup"
@@ -189,6 +189,7 @@ func (s *site) addWork() {
 		if s.Kind == tasks {
 			s.add("Rated", http.StatusOK)
 			s.add("Grouped", http.StatusOK)
+			s.add("Costly", http.StatusOK)
 		}
 	case recur:
 		s.lastOccurrence = s.db.Text("select coalesce(max(id), 0) from outbox_tasks")

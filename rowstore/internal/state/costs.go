@@ -22,8 +22,13 @@ type Costs struct {
 }
 
 // Register records that the tasks of a type wait for a cost, because an operator does not know the workers' types.
+// It waits for no lock on an existing row.
 func (c Costs) Register(t *Tx, taskType, name string) error {
-	return c.types.Extend(t, map[string]time.Duration{GroupName(taskType, name): registered})
+	key := GroupName(taskType, name)
+	if known, err := c.types.Read(t); err != nil || known[key] > 0 {
+		return err
+	}
+	return c.types.Extend(t, map[string]time.Duration{key: registered})
 }
 
 // Adjust implements store.TaskLimiter.AdjustCost with one statement, so that a frozen worker holds no lock.

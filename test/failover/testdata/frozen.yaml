@@ -41,7 +41,12 @@ workers:
     retry_delay: 100ms
     max_attempts: 100
     {{- if and (eq .Kind "tasks") (ne .Work "unlisted")}}
-    types: [Placed, {name: Rated, rate: 100/s}, {name: Grouped, group_concurrency: 1}]
+    cost: {rate: 100/s, estimate: 1}
+    types:
+      - {name: Placed, cost: {estimate: 0}}
+      - {name: Rated, cost: {estimate: 0}, rate: 100/s}
+      - {name: Grouped, cost: {estimate: 0}, group_concurrency: 1, group_rate: 100/s}
+      - {name: Costly, shared_concurrency: 1}
     {{- end}}
     {{- if eq .Work "schedule"}}
     schedules: [{type: Placed, every: 1s, payload: "0"}]
