@@ -122,3 +122,20 @@ func TestSharedLimitsAsOptionsAndProperties(t *testing.T) {
 		}
 	}
 }
+
+func TestDeliveryTestsWaitForNoCostOrGroupRate(t *testing.T) {
+	s := nodeApplication(Options{Cost: map[string]string{"rate": "1/h", "estimate": "1"}})
+	s.Mode, s.FileText = modeTest, "workers: [{name: w, types: [{name: mail.Send, group_rate: 1/h, cost: {estimate: 0.5}}]}]"
+	files := &certificateFiles{onlyNames: true}
+	draft, err := configure(s, files, &login{files: files}, func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	parsed, err := draft.Parse()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := parsed.Workers[0]; w.Cost != nil || w.Types[0].Cost != nil || w.Types[0].GroupRate != 0 {
+		t.Errorf("got %+v", w)
+	}
+}
