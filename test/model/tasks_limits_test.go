@@ -76,6 +76,7 @@ func (l providerLimits) leavesSlot(taskType string, others []*taskRow) bool {
 // limitState is what the limits have admitted.
 type limitState struct {
 	groupStarts []groupStart
+	handlers    int  // that have returned
 	paid        span // contains the time until which the cost is used
 }
 
@@ -142,7 +143,8 @@ func (m *taskModel) endLimits(in *instance, t *store.Task, o store.Outcome) {
 // report makes most handlers report their cost.
 func (in *instance) report(ctx context.Context, t *store.Task) {
 	m := in.walk.taskModel
-	factor := []float64{-1, 0, 0.5, 4}[(len(in.reported)+m.lastID)%4]
+	factor := []float64{4, -1, 0.5, 0}[m.handlers%4]
+	m.handlers++
 	if m.highCharge == 0 || factor < 0 {
 		return
 	}
