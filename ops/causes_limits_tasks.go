@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -143,8 +144,6 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 		f.Group, scope = e.Task.Group, fmt.Sprintf("in group %q", e.Task.Group)
 	case "group_rate":
 		scope = "per group"
-	case "cost.rate":
-		more += "; if a wrong report has caused the wait, outrider retry ID on a waiting task ends the debt"
 	case "every":
 		verb, limit = "lower the setting", "the setting "+limit
 	case "poll":
@@ -152,6 +151,10 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	}
 	f.Message = fmt.Sprintf("%s on %s %s", subject, limit, scope)
 	action := fmt.Sprintf("%s %s of %s", verb, w.Setting, owner)
+	if w.Until.Sub(l.now) > store.MinCostDebt {
+		f.Until, f.Message = jsonTime(w.Until), f.Message+"; the next task starts "+words.Relative(w.Until)
+		return []Finding{f.remedy("wait, or if a reported cost was wrong, end the debt with outrider retry ID on a waiting task", "outrider list --state pending")}
+	}
 	if len(holders) == 0 {
 		return []Finding{f.remedy(action+more, "outrider list --state pending")}
 	}
@@ -170,13 +173,21 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 		f.Message += fmt.Sprintf("; type %s has %d of %d running tasks", first.Type, sameType, len(holders))
 	case stalled:
 		f.Message += fmt.Sprintf("; task %s has held a slot for %v", first.Row, l.now.Sub(start(first)).Truncate(time.Second))
-		if cancelable(first) {
-			return []Finding{f.remedy("if task "+first.Row+" hangs, cancel it; otherwise "+action, cancelCommand(first))}
+		hangs := "if task " + first.Row + " hangs"
+		if w.Shared {
+			hangs = "if its worker has crashed, wait until the claim expires; " + hangs
 		}
-		return []Finding{f.remedy("if task "+first.Row+" hangs, restart its handler; otherwise "+action, rowCommand("show", first.Row))}
+		if cancelable(first) {
+			return []Finding{f.remedy(hangs+", cancel it; otherwise "+action, cancelCommand(first))}
+		}
+		return []Finding{f.remedy(hangs+", restart its handler; otherwise "+action, rowCommand("show", first.Row))}
 	}
 	if crowded {
-		action = "limit the " + w.Setting + " of type " + first.Type + ", raise that of " + owner
+		separator := ", "
+		if w.Shared {
+			separator = ", or "
+		}
+		action = "limit the " + w.Setting + " of type " + first.Type + separator + "raise that of " + owner
 	}
 	return []Finding{f.remedy(action+more, command)}
 }

@@ -48,6 +48,8 @@ type Wait struct {
 	Type     string `json:"type,omitempty"`
 	Priority int    `json:"priority,omitempty"`
 	OfType   bool   `json:"of_type,omitempty"`
+	// Until is the end of a cost's debt.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // Limits describes the limits that a destination's sink applies, so that Health can name them.

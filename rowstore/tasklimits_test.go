@@ -182,9 +182,54 @@ func TestReportsMoveTheNextStartOfACost(t *testing.T) {
 		expectLimited(t, q, p, "", store.LimitCost)
 		db.shiftRates(t, time.Minute+time.Second)
 		expectLimited(t, q, p, "3", "")
-		db.shiftRates(t, 24*time.Hour)
-		expectLimited(t, q, p, "4", "")
 	}, "Postgres", "MySQL", "SQLite")
+}
+
+func TestRefundsAllowABurstButIdlenessDoesNot(t *testing.T) {
+	t.Parallel()
+	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
+		addOfTypes(t, o, db, 9, "a")
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "a", Cost: store.Rate{Every: time.Minute}}
+		expectLimited(t, q, p, "1", "")
+		testkit.Until(t, "a claim that follows a refund at once", func() bool {
+			expectLimited(t, q, p, "", store.LimitCost)
+			noError(t, q.AdjustCost(t.Context(), "", -time.Hour))
+			tasks, _ := claimRated(t, q, p, 5)
+			if len(tasks) > 2 {
+				t.Fatalf("%d tasks start at once", len(tasks))
+			}
+			return len(tasks) == 2
+		})
+		db.shiftRates(t, time.Hour)
+		if tasks, _ := claimRated(t, db.tasks(t, rowstore.OutboxTasks, 0), p, 5); len(tasks) != 1 {
+			t.Errorf("%d tasks start after an idle hour", len(tasks))
+		}
+	})
+}
+
+func TestLowerTypeDoesNotDelayTheNextStartOfAHigherOne(t *testing.T) {
+	t.Parallel()
+	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
+		shared := store.Rate{Name: "worker", Every: time.Hour}
+		for _, high := range []store.TakeParams{
+			{Type: "rated", Rates: []store.Rate{{Name: "rated", Every: 90 * time.Minute}}},
+			{Type: "grouped", GroupEvery: 90 * time.Minute},
+		} {
+			db.exec(t, `delete from outbox_task_rates`)
+			add(t, o, db, 3, outrider.Task{Type: high.Type, Group: "a"}, outrider.Task{Type: high.Type, Group: "a"}, outrider.Task{Type: "low"})
+			q, low := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "low", Rates: []store.Rate{shared}, YieldTo: []store.TakeParams{high}}
+			high.Rates = append([]store.Rate{shared}, high.Rates...)
+			if tasks, _ := claimRated(t, q, high, 1); len(tasks) != 1 {
+				t.Fatalf("%s has not started", high.Type)
+			}
+			db.shiftRates(t, time.Hour)
+			expectLimited(t, q, low, "", "")
+			low.Rates[0].Every = 20 * time.Minute
+			if tasks, _ := claimRated(t, q, low, 1); len(tasks) != 1 {
+				t.Errorf("the lower type yields a start that ends before %s can start", high.Type)
+			}
+		}
+	})
 }
 
 func TestRetryEndsTheDebtOfItsWorker(t *testing.T) {
@@ -288,6 +333,15 @@ func TestClaimsContinueAfterThousandsOfWaitingGroups(t *testing.T) {
 			if !slices.EqualFunc(tasks, []string{group}, func(x *store.Task, group string) bool { return x.Group == group }) {
 				t.Fatalf("claimed %v after waits of %v, want the task of the group %s", tasks, waited, group)
 			}
+		}
+
+		db.addGrouped(t, 0, strings.Repeat("- ", 100)+"g0600y") // they neither wait for the round, nor keep it from that group
+		for found := false; !found; {
+			tasks, _ := claimRated(t, q, p, 3)
+			if len(tasks) != 3 {
+				t.Fatalf("claimed %d tasks, although some have no group", len(tasks))
+			}
+			found = slices.ContainsFunc(tasks, func(x *store.Task) bool { return x.Group != "" })
 		}
 
 		db.exec(t, `delete from outbox_tasks`)

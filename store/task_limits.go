@@ -5,8 +5,12 @@ import (
 	"time"
 )
 
-// MaxCostDebt is how far the charges and reports of TakeParams.Cost can delay the next start.
-const MaxCostDebt = time.Hour
+const (
+	// MaxCostDebt is how far the charges and reports of TakeParams.Cost can delay the next start.
+	MaxCostDebt = time.Hour
+	// MinCostDebt is the shortest such delay that a retry ends. Each batch of a redrive would otherwise erase the latest charges.
+	MinCostDebt = 5 * time.Second
+)
 
 // TaskLimit names a field of TakeParams that only a TaskLimiter applies.
 type TaskLimit string
@@ -42,4 +46,6 @@ type ReachedLimit struct {
 	Limit TaskLimit
 	// Index, for LimitConcurrency, is that in TakeParams.Concurrency.
 	Index int
+	// For, for LimitCost, is the time until the next start, unless a report changes it.
+	For time.Duration
 }

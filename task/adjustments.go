@@ -3,6 +3,7 @@ package task
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
@@ -19,7 +20,8 @@ const (
 // adjustments sums the corrections of Config.Cost until the store applies them, so that no outcome waits for that.
 // It is safe for concurrent use.
 type adjustments struct {
-	added chan struct{}
+	added    chan struct{}
+	refunded atomic.Bool // since the scheduler's last round
 
 	mu  sync.Mutex
 	sum time.Duration
@@ -84,6 +86,9 @@ func (w *Worker) adjust(ctx context.Context, limiter store.TaskLimiter, warned b
 	}
 	if err != nil {
 		w.adjustments.add(max(0, sum))
+	} else if sum < 0 {
+		w.adjustments.refunded.Store(true)
+		w.Wake()
 	}
 	return err != nil
 }

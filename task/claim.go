@@ -18,8 +18,6 @@ const (
 	claimAhead = time.Second
 	// maxJitter varies the waits for a shared rate, so that it is not always the same worker that asks first.
 	maxJitter = 100 * time.Millisecond
-	// groupSearchPause is for how many times its duration a search that has found no due group is not repeated.
-	groupSearchPause = 4
 )
 
 // round asks the kinds for tasks in their order, until a claim finds some.
@@ -35,6 +33,9 @@ type round struct {
 // claim adds the tasks of one claim to the queue, or returns when to try again.
 func (s *scheduler) claim(ctx context.Context) (wait time.Duration, claimed bool) {
 	s.polls.beginRound()
+	if s.adjustments.refunded.Swap(false) {
+		s.costLater = time.Time{}
+	}
 	r := round{scheduler: s, held: s.refusals.Held(), jitter: rand.N(maxJitter), wait: s.polls.interval} //nolint:gosec // it needs no secrecy
 	for _, d := range r.held {
 		r.retryIn(d)
@@ -72,7 +73,7 @@ func (r *round) size(i, ahead int) int {
 	if room == 0 || r.follows(k) {
 		return 0
 	}
-	if d := time.Until(k.later); d > 0 {
+	if d := time.Until(r.nextClaim(k)); d > 0 {
 		r.retryIn(d)
 		return 0
 	}
@@ -191,33 +192,6 @@ func (r *round) ask(ctx context.Context, i, size int) (jobs []*job, ends bool) {
 		r.retryIn(r.polls.foundNothing(k))
 	}
 	return nil, !recorded // fewer slots are free than were assumed
-}
-
-// waitForLimit follows a claim that a limit of a store.TaskLimiter has left empty. Only a cost has a certain wait.
-// A slot can become free, and a task of another group can arrive, at any time.
-func (r *round) waitForLimit(k *kind, wait time.Duration) {
-	k.idleAt = time.Now()
-	if r.batch.Reached.Limit == store.LimitCost {
-		wait = r.varied(wait)
-		later := time.Now().Add(wait) // the same for all, so that they keep their order
-		for _, other := range r.kinds {
-			if other.charged() {
-				other.later = later
-				r.publishLimit(other, wait)
-			}
-		}
-		r.retryIn(wait)
-		return
-	}
-	poll := r.polls.foundNothing(k)
-	if wait == 0 || wait > poll {
-		wait = poll
-	}
-	if r.batch.Reached.Limit == store.LimitGroupEvery {
-		k.later = time.Now().Add(min(wait, groupSearchPause*r.claimTook))
-	}
-	r.publishLimit(k, wait)
-	r.retryIn(wait)
 }
 
 func (r *round) postpone(k *kind, d time.Duration) {

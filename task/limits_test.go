@@ -160,10 +160,10 @@ func TestWaitsNameTheStoresLimit(t *testing.T) {
 		want    Wait
 		claims  int // the most in a minute
 	}{
-		{store.ReachedLimit{Limit: store.LimitConcurrency}, 0, Wait{"a", LimitSharedConcurrency, false}, 61},
-		{store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}, 0, Wait{"a", LimitSharedConcurrency, true}, 61},
-		{store.ReachedLimit{Limit: store.LimitCost}, 500 * time.Millisecond, Wait{"a", LimitCost, false}, 121},
-		{store.ReachedLimit{Limit: store.LimitGroupEvery}, time.Hour, Wait{"a", LimitGroupRate, true}, 61},
+		{store.ReachedLimit{Limit: store.LimitConcurrency}, 0, Wait{Type: "a", Limit: LimitSharedConcurrency}, 61},
+		{store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}, 0, Wait{Type: "a", Limit: LimitSharedConcurrency, OfType: true}, 61},
+		{store.ReachedLimit{Limit: store.LimitCost}, 500 * time.Millisecond, Wait{Type: "a", Limit: LimitCost}, 121},
+		{store.ReachedLimit{Limit: store.LimitGroupEvery}, time.Hour, Wait{Type: "a", Limit: LimitGroupRate, OfType: true}, 61},
 	} {
 		q := newLimiterQueue(0)
 		q.reached, q.wait = c.reached, c.wait
@@ -243,5 +243,30 @@ func TestNewRefusesLimitsThatWouldNotHold(t *testing.T) {
 		if _, err := New(c.Config); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)
 		}
+	}
+}
+
+func TestLongDebtIsLoggedOnce(t *testing.T) {
+	q := newLimiterQueue(0)
+	q.reached, q.wait = store.ReachedLimit{Limit: store.LimitCost, For: time.Hour}, time.Second
+	log := q.run(t, Config{Do: reports(nil), Cost: Cost{Rate: 1, Estimate: 1}}, func(w *Worker) {
+		if waits := w.Waits(); len(waits) != 1 || time.Until(waits[0].Until) < 59*time.Minute {
+			t.Errorf("the waits are %+v", waits)
+		}
+	})
+	if strings.Count(log, "reported costs delay") != 1 {
+		t.Errorf("the log has %q", log)
+	}
+}
+
+func TestRefundEndsTheWaitForTheCost(t *testing.T) {
+	q := newLimiterQueue(1)
+	q.reached, q.wait = store.ReachedLimit{Limit: store.LimitCost}, time.Hour
+	q.run(t, Config{Concurrency: 2, Cost: Cost{Rate: 1, Estimate: 1}, Do: func(ctx context.Context, _ *store.Task) error {
+		time.Sleep(time.Second)
+		return ReportCost(ctx, 0)
+	}}, nil)
+	if q.claims != 3 {
+		t.Errorf("%d claims, want one for the task, one that waits, and one after the refund", q.claims)
 	}
 }

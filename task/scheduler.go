@@ -31,8 +31,9 @@ type scheduler struct {
 	// plus Config.Prefetch, unless a trigger silently ignores the update of a success.
 	busy int
 
-	working  int // tasks that have not been settled
-	suspects suspects
+	working   int // tasks that have not been settled
+	suspects  suspects
+	costLater time.Time // like kind.later, for all charged kinds
 
 	batching bool // Config.Tasks accepts a batch
 	batch    store.TaskBatch

@@ -32,6 +32,8 @@ type Wait struct {
 	Limit Limit
 	// OfType reports that the limit is a field of Type instead of Config.
 	OfType bool
+	// Until is the time of the next start under LimitCost, unless a report changes it.
+	Until time.Time
 }
 
 // reached is what the scheduler publishes about a kind.
@@ -44,12 +46,12 @@ type reached struct {
 // storeWait is a limit that a store.TaskLimiter has reported.
 type storeWait struct {
 	Wait
-	until time.Time
+	expires time.Time
 }
 
 // fromStore returns the zero Wait unless a report is current.
 func (r *reached) fromStore() Wait {
-	if w := r.inStore.Load(); w != nil && time.Until(w.until) > 0 {
+	if w := r.inStore.Load(); w != nil && time.Until(w.expires) > 0 {
 		return w.Wait
 	}
 	return Wait{}
@@ -95,7 +97,11 @@ func (s *scheduler) publishRates(k *kind) {
 func (s *scheduler) publishLimit(k *kind, wait time.Duration) {
 	reached := s.batch.Reached
 	ofWorker := reached.Limit == store.LimitCost || reached.Limit == store.LimitConcurrency && reached.Index == 0 && s.cfg.SharedConcurrency > 0
-	k.reached.inStore.Store(&storeWait{Wait{k.name, storeLimits[reached.Limit], !ofWorker}, time.Now().Add(wait + rateMemory)})
+	w := Wait{Type: k.name, Limit: storeLimits[reached.Limit], OfType: !ofWorker}
+	if reached.For > 0 {
+		w.Until = time.Now().Add(reached.For)
+	}
+	k.reached.inStore.Store(&storeWait{w, time.Now().Add(wait + rateMemory)})
 }
 
 func (s *scheduler) reachedRate(k *kind, p *pacer) *deadline {
@@ -115,7 +121,7 @@ func (w *Worker) Waits() (waits []Wait) {
 	for _, k := range w.kinds {
 		own := int(k.reached.busy.Load())
 		if k.GroupConcurrency > 0 && own > 0 {
-			waits = append(waits, Wait{k.name, LimitGroupConcurrency, true})
+			waits = append(waits, Wait{Type: k.name, Limit: LimitGroupConcurrency, OfType: true})
 		}
 		stored := k.reached.fromStore()
 		if stored.Limit != "" {
@@ -125,14 +131,14 @@ func (w *Worker) Waits() (waits []Wait) {
 		switch {
 		case stored.Limit == LimitSharedConcurrency, stored.Limit == LimitCost:
 		case k.reached.sharedRate.active():
-			waits = append(waits, Wait{k.name, LimitSharedRate, k.SharedRate > 0 && (w.cfg.SharedRate == 0 || k.SharedRate <= w.cfg.SharedRate)})
+			waits = append(waits, Wait{Type: k.name, Limit: LimitSharedRate, OfType: k.SharedRate > 0 && (w.cfg.SharedRate == 0 || k.SharedRate <= w.cfg.SharedRate)})
 		case w.rate.active():
-			waits = append(waits, Wait{k.name, LimitRate, false})
+			waits = append(waits, Wait{Type: k.name, Limit: LimitRate})
 		case own < k.Concurrency && busy < w.cfg.Concurrency:
 		case w.cfg.Every > 0 && int(w.running.Load()) < busy:
-			waits = append(waits, Wait{k.name, LimitEvery, false})
+			waits = append(waits, Wait{Type: k.name, Limit: LimitEvery})
 		default:
-			waits = append(waits, Wait{k.name, LimitConcurrency, own >= k.Concurrency && k.Concurrency < w.cfg.Concurrency})
+			waits = append(waits, Wait{Type: k.name, Limit: LimitConcurrency, OfType: own >= k.Concurrency && k.Concurrency < w.cfg.Concurrency})
 		}
 	}
 	return waits

@@ -109,14 +109,14 @@ func (m *taskModel) checkGroupRate(t *store.Task, at span) {
 	m.groupStarts = append(m.groupStarts, groupStart{task: t, at: span{at.from, t.Start.Add(m.elapsed + at.to.Sub(at.from))}})
 }
 
-// checkCost checks that earlier starts and reports are paid for. Unused time counts for a second and one charge, and
+// checkCost checks that earlier starts and reports are paid for. Unused time counts for four seconds and one charge, and
 // a claim can use a tenth of a second ahead.
 func (m *taskModel) checkCost(taskType string, tasks int, at span) {
 	charge := m.chargeOf(taskType)
 	if charge == 0 {
 		return
 	}
-	m.paid = span{latest(m.paid.from, at.from.Add(-time.Second-charge)), at.to}
+	m.paid = span{latest(m.paid.from, at.from.Add(-4*time.Second-charge)), at.to}
 	if last := m.paid.plus(time.Duration(tasks-1) * charge); m.paid.from.After(at.to) || last.from.After(at.to.Add(100*time.Millisecond)) {
 		m.violate("T6: %d tasks were claimed, although the cost is used for another %v", tasks, m.paid.from.Sub(at.to))
 	}

@@ -51,7 +51,7 @@ func TestRetryEndsADebt(t *testing.T) {
 		})
 		s.awaitCalls(troubled, 1)
 		s.add(sound, 1000) // some can start before the report is applied
-		s.awaitLimit(`(?s)of type Sound wait on cost.rate: 100/m across all workers.*outrider retry ID`, "1000")
+		s.awaitLimit(`(?s)of type Sound wait on cost.rate: 100/m across all workers; the next task starts in 4\d.*outrider retry ID`, "1000")
 		before := s.callsOf(sound)
 		s.awaitOutput(`1 task: due now`, "retry", "1000")
 		s.awaitCalls(sound, before+soundTasks)

@@ -121,7 +121,7 @@ func dueNow(ctx context.Context, svc selection.Service, _ *target) string {
 func sender(ctx context.Context, svc selection.Service, pronoun string) string {
 	switch s, err := selection.ReadBacklog(ctx, svc); {
 	case err == nil && s.Tasks:
-		return "the next available worker will run " + pronoun
+		return "the next available worker will run " + pronoun + " once its limits allow"
 	case err == nil && alive(s) == 0:
 		return "no relay is running, start one to send " + pronoun
 	}

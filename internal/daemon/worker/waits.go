@@ -24,7 +24,7 @@ func (w *worker) waits() (waits []relay.Wait) {
 		if reached.OfType {
 			concurrency, shared, rate = t.Concurrency, t.SharedConcurrency, t.Rate
 		}
-		out := relay.Wait{Kind: relay.WaitSetting, Worker: w.Name, Type: t.Name, Priority: t.Priority, OfType: reached.OfType}
+		out := relay.Wait{Kind: relay.WaitSetting, Worker: w.Name, Type: t.Name, Priority: t.Priority, OfType: reached.OfType, Until: reached.Until}
 		switch reached.Limit {
 		case task.LimitConcurrency:
 			out.Kind, out.Setting, out.Value = relay.WaitSlots, "concurrency", fmt.Sprint(concurrency)

@@ -7,13 +7,8 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-const (
-	// minDebt is the shortest delay that an operator can end. Each batch of a redrive would otherwise erase the
-	// charges of the latest starts.
-	minDebt = 5 * time.Second
-	// registered is the duration of a row that never ends.
-	registered = 100 * 365 * 24 * time.Hour
-)
+// registered is the duration of a row that never ends.
+const registered = 100 * 365 * 24 * time.Hour
 
 // Costs has a row of {rates} for each store.TakeParams.Cost, with the time until which its starts and reports have used it.
 type Costs struct {
@@ -53,7 +48,7 @@ type Debts struct {
 func (c Costs) ReadDebts(ctx context.Context, db *DB) (d Debts, _ error) {
 	remaining, err := c.ReadIfAllowed(ctx, db)
 	for name, delay := range remaining {
-		if delay > minDebt {
+		if delay > store.MinCostDebt {
 			d.names = append(d.names, name)
 		}
 	}

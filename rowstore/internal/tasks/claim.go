@@ -172,7 +172,7 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, limits *claimLimits,
 		return nil, wait, err
 	}
 	if !found.expired || len(p.Concurrency) == 0 { // otherwise the task has a slot, which only its end can free for a higher type
-		if starts, err = c.yield(t, p.YieldTo, starts[:len(found.keys)]); err != nil {
+		if starts, err = c.yield(t, p, starts[:len(found.keys)]); err != nil {
 			return nil, 0, err
 		}
 	}

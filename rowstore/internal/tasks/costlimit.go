@@ -9,6 +9,8 @@ import (
 const (
 	// costBatch is how much of a cost's future one claim can use, in microseconds. It keeps the number of claims low.
 	costBatch = claimAhead / 10
+	// maxRefund is how many microseconds of refunds, besides one charge, tasks can use in a burst.
+	maxRefund = 4 * claimAhead
 	// maxCostWait is how soon a worker notices that a report or an operator has moved the next start forward.
 	maxCostWait = 500 * time.Millisecond
 )
@@ -18,7 +20,8 @@ const (
 type costLimit struct {
 	row    rateLock
 	charge int64
-	paid   int64 // the time from which this claim is charged
+	paid   int64                     // the time from which this claim is charged
+	waited *sharedMap[string, int64] // when this process last waited for each cost
 }
 
 func (l *costLimit) lock(t *claimTx) error { return l.row.queue(t.Tx) }
@@ -27,18 +30,28 @@ func (l *costLimit) narrow(t *claimTx, a *allowance) error {
 	if err := l.row.checkWithin(t.Tx, store.MaxCostDebt.Microseconds()+claimAhead); err != nil {
 		return err
 	}
-	// A refund or a late claim leaves a time in the past, which is still usable. An older one means that the cost was idle.
 	now := l.row.now
-	if l.paid = l.row.next; l.paid < now-claimAhead-l.charge {
-		l.paid = now
-	}
-	if l.paid > now {
-		a.tasks, a.reached = 0, store.ReachedLimit{Limit: store.LimitCost}
-		a.wait = min(time.Duration(l.paid-now)*time.Microsecond, maxCostWait)
+	if l.paid = l.usableFrom(); l.paid > now {
+		l.waited.set(l.row.name, now)
+		a.tasks, a.reached = 0, store.ReachedLimit{Limit: store.LimitCost, For: time.Duration(l.paid-now) * time.Microsecond}
+		a.wait = min(a.reached.For, maxCostWait)
 		return nil
 	}
 	a.tasks = min(a.tasks, int(1+(now+costBatch-l.paid)/l.charge))
 	return nil
+}
+
+// usableFrom decides how much of a time in the past tasks can still use. If this process has just waited, refunds have caused
+// it. Otherwise a little is due to a late claim, and more means that the cost was idle, which must not allow a burst.
+func (l *costLimit) usableFrom() int64 {
+	switch now, next := l.row.now, l.row.next; {
+	case next > 0 && now-l.waited.get(l.row.name) < claimAhead:
+		return max(next, now-maxRefund-l.charge)
+	case next < now-claimAhead-l.charge:
+		return now
+	default:
+		return next
+	}
 }
 
 func (l *costLimit) reserve(t *claimTx, claims []*claim, _ []int64) error {

@@ -184,5 +184,5 @@ func (f *fairFinder) claimed(claims []*claim) {
 	}
 	last := claims[len(claims)-1]
 	f.types.claimed(last.storedType)
-	f.groups.last.set(lane{last.storedType, last.priority}, last.group)
+	f.groups.last.set(lane{last.storedType, last.priority}, last.turnEnds)
 }

@@ -1,7 +1,7 @@
 package tasks
 
 import (
-	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -24,7 +24,7 @@ func TestTypeFilter(t *testing.T) {
 		{"unmapped", "", store.TakeParams{Except: []string{"mail"}}, filter{}, true},
 		{"unmapped with a type", "", store.TakeParams{Type: "mail"}, filter{}, false},
 	} {
-		if got, ok := typeFilter(&mapping.Spec{Type: c.mapped}, c.params); ok != c.ok || !reflect.DeepEqual(got, c.want) {
+		if got, ok := typeFilter(&mapping.Spec{Type: c.mapped}, c.params); ok != c.ok || got.onlyType != c.want.onlyType || !slices.Equal(got.exceptTypes, c.want.exceptTypes) {
 			t.Errorf("%s: got %+v, %v; want %+v, %v", c.name, got, ok, c.want, c.ok)
 		}
 	}

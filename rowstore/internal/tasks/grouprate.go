@@ -4,7 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"maps"
-	"slices"
+	"math"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
@@ -20,6 +20,8 @@ const (
 	groupCatchUp = 30_000
 	// pruneInterval separates the deletions of rows whose time has passed.
 	pruneInterval = 30 * time.Second
+
+	never = math.MaxInt64
 )
 
 // groupRate spaces the starts in each group. A group has a row of {rates} with its next start, unless that has passed.
@@ -85,16 +87,18 @@ func (l *groupRate) room(group string) int {
 	return int(1 + (l.now-next)/l.every)
 }
 
-// wait returns when to repeat a search that has found nothing, or 0 if it has met no waiting group.
-func (l *groupRate) wait(t *claimTx) time.Duration {
-	waiting := slices.DeleteFunc(slices.Collect(maps.Values(l.next)), func(next int64) bool { return next <= l.now })
-	switch {
-	case len(waiting) == 0:
-		return 0
-	case t.leftGroups:
-		return groupSweepPause
+// firstDue returns the earliest start of the waiting groups that a search has met, or never. l can be nil.
+func (l *groupRate) firstDue() int64 {
+	first := int64(never)
+	if l == nil {
+		return first
 	}
-	return time.Duration(slices.Min(waiting)-l.now) * time.Microsecond
+	for _, next := range l.next {
+		if next > l.now {
+			first = min(first, next)
+		}
+	}
+	return first
 }
 
 // reserve also charges a task whose claim has expired. That task has not waited, because it would occupy a slot meanwhile.

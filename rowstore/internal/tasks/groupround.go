@@ -1,6 +1,9 @@
 package tasks
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // groupRound visits each group of one priority at most once, from the one after the last turn.
 type groupRound struct {
@@ -18,7 +21,8 @@ type groupRound struct {
 // turn is a group's part of a batch.
 type turn struct {
 	group  string
-	room   int // the most tasks that it can provide
+	after  string // where the next round begins if this turn is the last
+	room   int    // the most tasks that it can provide
 	share  int
 	claims []*claim
 }
@@ -76,9 +80,13 @@ func (r *groupRound) list(n int) error {
 				r.complete = true
 				break
 			}
-			x := &turn{group: group, room: r.rooms.take(group)}
+			x := &turn{group: group, after: group, room: r.rooms.take(group)}
 			r.turns, r.byGroup[r.tasks.spelling(group)], r.after = append(r.turns, x), x, group
 		}
+	}
+	if !r.complete && r.open() < n && r.byGroup[""] == nil { // tasks without a group need not wait until the round reaches them
+		r.byGroup[""] = &turn{room: math.MaxInt, after: r.after}
+		r.turns = append(r.turns, r.byGroup[""])
 	}
 	return nil
 }
@@ -105,7 +113,7 @@ func (r *groupRound) lockShares(turns []*turn) error {
 	ofTurn := map[*turn][]*claim{}
 	for _, c := range locked {
 		x := r.byGroup[r.tasks.spelling(c.group)]
-		ofTurn[x] = append(ofTurn[x], c)
+		ofTurn[x], c.turnEnds = append(ofTurn[x], c), x.after
 	}
 	for _, x := range turns {
 		if x.claims = r.order.first(ofTurn[x], x.share); len(x.claims) < x.share {

@@ -3,6 +3,7 @@ package tasks
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/storekit"
@@ -52,6 +53,7 @@ type sharedLimits struct {
 	rates     sharedMap[store.Rate, *sharedRate]
 
 	registered sharedMap[[2]string, bool] // by type and cost
+	waited     sharedMap[string, int64]   // see costLimit
 	prunedAt   sharedMap[string, time.Time]
 }
 
@@ -71,11 +73,15 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		c.all = append(c.all, &sharedSlots{row: rateLock{source: "slots of " + s.o.Source, name: l.Name}, index: i, limit: l.Limit, tasks: runningTasks{s, l.Types, false}})
 	}
 	if p.Cost.Every > 0 {
-		c.all = append(c.all, &costLimit{row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name}, charge: storekit.CeilMicros(p.Cost.Every)})
+		c.all = append(c.all, &costLimit{row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name}, charge: storekit.CeilMicros(p.Cost.Every), waited: &s.waited})
+	}
+	owners := []string{p.Type}
+	for _, higher := range p.YieldTo {
+		owners = append(owners, higher.Type)
 	}
 	for i, r := range p.Rates {
 		s.rates.m.LoadOrStore(r, &sharedRate{o: s.o, name: r.Name, every: storekit.CeilMicros(r.Every)})
-		rate := rateLimit{rate: s.rates.get(r), row: rateLock{source: s.o.Source, name: r.Name}, taskType: p.Type}
+		rate := rateLimit{rate: s.rates.get(r), row: rateLock{source: s.o.Source, name: r.Name}, owners: owners}
 		if i == 0 {
 			c.all = append(c.all, &firstRate{rate, &c.calendar})
 		} else {
@@ -118,8 +124,8 @@ func (c *claimLimits) plan(t *claimTx, n int) (starts []int64, wait time.Duratio
 		return nil, c.wait, err
 	}
 	if rate := c.gaps; rate != nil {
-		unused, lastType := rate.borrow()
-		c.calendar.unused, c.calendar.aligned = unused, lastType != c.taskType
+		unused, owners := rate.borrow()
+		c.calendar.unused, c.calendar.aligned = unused, !slices.Contains(owners, c.taskType)
 		t.onCommit(func() { rate.keep(c.calendar.now, c.calendar.unused...) }) // after an error, they are lost instead
 	}
 	starts, micros := c.calendar.plan(c.tasks)
@@ -133,14 +139,15 @@ func (c *claimLimits) restrict(allowed filter) filter {
 }
 
 // foundNothing follows a search without a result. It returns when a waiting group can start, if one has caused that.
-func (c *claimLimits) foundNothing(t *claimTx) (wait time.Duration) {
-	if c.groups.rate != nil {
-		wait = c.groups.rate.wait(t)
+func (c *claimLimits) foundNothing(t *claimTx) time.Duration {
+	due := c.groups.rate.firstDue()
+	if due == never {
+		return 0
 	}
-	if wait > 0 {
-		c.reached = store.ReachedLimit{Limit: store.LimitGroupEvery}
+	if c.reached = (store.ReachedLimit{Limit: store.LimitGroupEvery}); t.leftGroups {
+		return groupSweepPause
 	}
-	return wait
+	return time.Duration(due-c.groups.rate.now) * time.Microsecond
 }
 
 // reserve gives the first of the planned starts to some tasks. After errContended, it has written nothing.

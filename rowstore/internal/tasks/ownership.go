@@ -23,7 +23,8 @@ type claim struct {
 	group      string
 	storedType string // before an override
 	priority   int
-	inTurn     bool // it uses the turn of its type and group
+	inTurn     bool   // it uses the turn of its type and group
+	turnEnds   string // see turn.after
 	slot       groupSlot
 	reserved   reservation
 	waiter     state.LockWaiter

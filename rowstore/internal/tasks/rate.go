@@ -19,20 +19,21 @@ type sharedRate struct {
 	name  string
 	every int64
 
-	mu       sync.Mutex
-	unused   periods // what this process has reserved, but has given to no task
-	written  int64   // the time that this process has last written to the row
-	lastType string  // the type for which it has last reserved a start
+	mu      sync.Mutex
+	unused  periods // what this process has reserved, but has given to no task
+	written int64   // the time that this process has last written to the row
+	// owners has the type for which it has last reserved a start, and the higher ones. These need not leave room for that type.
+	owners []string
 
 	returning sync.Mutex // orders the statements of release
 }
 
-// borrow removes the unused periods, so that no other claim or release can use them, and returns them with lastType.
-func (r *sharedRate) borrow() (unused periods, lastType string) {
+// borrow removes the unused periods, so that no other claim or release can use them, and returns them with the owners.
+func (r *sharedRate) borrow() (unused periods, owners []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	unused, r.unused = r.unused, nil
-	return unused, r.lastType
+	return unused, r.owners
 }
 
 // keep adds unused periods, and forgets those that have ended.
@@ -43,10 +44,10 @@ func (r *sharedRate) keep(now int64, unused ...period) {
 }
 
 // reserved records a committed claim. next is 0 if it has not written the row.
-func (r *sharedRate) reserved(taskType string, next int64) {
+func (r *sharedRate) reserved(owners []string, next int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lastType = taskType; next > 0 {
+	if r.owners = owners; next > 0 {
 		r.written = next
 	}
 }

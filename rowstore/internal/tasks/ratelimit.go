@@ -4,9 +4,9 @@ import "context"
 
 // rateLimit spaces the starts of a type under its own rate, if its worker has one too.
 type rateLimit struct {
-	rate     *sharedRate
-	row      rateLock
-	taskType string
+	rate   *sharedRate
+	row    rateLock
+	owners []string // see sharedRate
 }
 
 func (l *rateLimit) lock(t *claimTx) error { return l.row.queue(t.Tx) }
@@ -41,7 +41,7 @@ func (l *rateLimit) advance(t *claimTx, next int64) (err error) {
 		err = l.row.write(t.Tx, next)
 	}
 	t.onCommit(func() {
-		l.rate.reserved(l.taskType, next)
+		l.rate.reserved(l.owners, next)
 		l.rate.keep(l.row.now)
 	})
 	return err
