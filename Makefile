@@ -23,7 +23,7 @@ QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PA
 MODULE = github.com/outrider-dev/outrider
 MIN_LIMIT = 15s
 PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep -x '[a-z][^ ]*' test/timed.txt))
-CHECKS_IN_GO = test-interfaces test-client-delivery check test-again lint-layout test-all test-stall test-go test-concurrent test-timed test-spring-shutdown test-race test-relay-race test-reports test-node-libraries test-python-libraries lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-slow-api test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
+CHECKS_IN_GO = test-interfaces test-client-delivery check test-again lint-layout test-all test-stall test-go test-concurrent test-timed test-spring-shutdown test-race test-relay-race test-reports test-node-libraries test-python-libraries lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-slow-api test-provider-limits test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 $(CHECKS_IN_GO): export OUTRIDER_TEST_MIN_LIMIT := $(MIN_LIMIT)
@@ -35,7 +35,7 @@ compile lint-go: export GOGC := 400
 # These targets run every variant of their checks. bite is not among them: the short form must detect each mutation.
 test-full drills crash failover ledger model sizes race test-aws test-capture test-debezium test-registry test-analytics \
 	test-relay-race test-reports test-node-libraries test-python-libraries \
-	test-clients-matrix test-slow-api test-examples test-publishers test-migration-tools: export OUTRIDER_TEST_FULL := 1
+	test-clients-matrix test-slow-api test-provider-limits test-examples test-publishers test-migration-tools: export OUTRIDER_TEST_FULL := 1
 
 .DEFAULT_GOAL := help
 

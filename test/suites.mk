@@ -82,6 +82,12 @@ test-spring: example-tools
 .PHONY: test-slow-api
 test-slow-api: example-tools ## run Go, Spring, Node.js and Python applications against a slow, limited API, with real durations
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 OUTRIDER_TEST_REAL_DURATIONS=1 test/examples/run -v -p 2 -parallel 2 -run SlowAPI $(ARGS) ./test/goguide
+	@$(MAKE) --no-print-directory test-provider-limits
+
+# The cases mostly wait, so more of them run at once.
+.PHONY: test-provider-limits
+test-provider-limits: example-tools ## run only the part of test-slow-api that counts a provider's refusals: make test-provider-limits ARGS='-run ProviderLimits/customers'
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 OUTRIDER_TEST_REAL_DURATIONS=1 test/examples/run -v -p 2 -parallel 4 -run ProviderLimits $(ARGS) ./test/goguide
 
 .PHONY: test-publishers
 test-publishers: servers ## verify and replace a Spring Modulith publisher and a JPA poller under load

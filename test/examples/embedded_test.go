@@ -32,10 +32,15 @@ var (
 	express = project{installer("express"), "node", "js", ".mjs", "node NAME.mjs", http.StatusNoContent}
 )
 
-// deploy leaves the client only the binary of its package.
 func (p project) deploy(t testing.TB) *deployment {
 	t.Helper()
-	d := deploy(t, p.install(t), testdb.Postgres)
+	return p.deployOn(t, testdb.Postgres)
+}
+
+// deployOn leaves the client only the binary of its package.
+func (p project) deployOn(t testing.TB, database func(testing.TB) string) *deployment {
+	t.Helper()
+	d := deploy(t, p.install(t), database)
 	d.env = append(d.env, "DATABASE_URL="+d.dsn, "OUTRIDER_DB=", "OUTRIDER_BIN=", "WEBHOOK_SECRET=", "PYTHONUNBUFFERED=1", "TMPDIR="+t.TempDir())
 	return d
 }

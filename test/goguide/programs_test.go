@@ -95,6 +95,11 @@ func (p program) build(source string) error {
 
 // start runs an instance until stop is called or the test ends. It logs to the named file.
 func (p program) start(logName string, env ...string) (stop func()) {
+	cmd := p.launch(logName, env...)
+	return func() { p.stop(cmd) }
+}
+
+func (p program) launch(logName string, env ...string) *exec.Cmd {
 	log, err := os.Create(filepath.Join(p.dir, logName))
 	p.check(err)
 	defer log.Close()
@@ -107,10 +112,12 @@ func (p program) start(logName string, env ...string) (stop func()) {
 			p.Logf("%s:\n%s", logName, p.read(logName))
 		}
 	})
-	return func() {
-		p.check(cmd.Process.Signal(syscall.SIGTERM))
-		p.check(cmd.Wait())
-	}
+	return cmd
+}
+
+func (p program) stop(cmd *exec.Cmd) {
+	p.check(cmd.Process.Signal(syscall.SIGTERM))
+	p.check(cmd.Wait())
 }
 
 func (p program) read(name string) string {

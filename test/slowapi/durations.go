@@ -14,8 +14,11 @@ func longCall() time.Duration { return shortOrReal(time.Second, 35*time.Second) 
 // retryPeriod is the wait that the provider requests, and the period of its quota.
 func retryPeriod() time.Duration { return shortOrReal(time.Second, 10*time.Second) }
 
+// RealDurations reports whether make test-slow-api runs the tests.
+func RealDurations() bool { return os.Getenv("OUTRIDER_TEST_REAL_DURATIONS") != "" }
+
 func shortOrReal(short, long time.Duration) time.Duration {
-	if os.Getenv("OUTRIDER_TEST_REAL_DURATIONS") != "" {
+	if RealDurations() {
 		return long
 	}
 	return short

@@ -1,5 +1,7 @@
 // Package slowapi takes an application through the incidents of a slow, limited API, and counts the calls
 // at that API. A test starts a Provider and two instances of its application, and then calls Run.
+//
+// A LimitCase instead gives three instances the limits of a provider, and counts the calls that it refuses.
 package slowapi
 
 import (
