@@ -4,7 +4,7 @@ import express from "express";
 
 const { API_URL = "", CONFIG, DATABASE_URL = "", PORT } = process.env;
 
-/** @param {import("@outrider-dev/client").Task<string>} task */
+/** @param {import("@outrider-dev/client").TaskAttempt<string>} task */
 async function Classify(task) {
   const response = await fetch(API_URL, { method: "POST", headers: { "Idempotency-Key": task.id, Customer: task.payload } });
   const text = await response.text();
