@@ -17,6 +17,7 @@ import (
 // BenchmarkProviderLimits measures the share of a provider's capacity that three instances use in a minute.
 // The database is always 2 ms away. As in the tests, a refused call is a failure.
 func BenchmarkProviderLimits(b *testing.B) {
+	b.Chdir("../..") // the scenario reads the guide from the nearest module
 	for _, c := range slowapi.LimitCases(b) {
 		if c.Restarts {
 			continue // it needs processes, and has no target
