@@ -22,7 +22,7 @@ const (
 
 	// Neither backlog can be finished within the limits of a case.
 	tasksWithoutCustomers = 5000
-	tasksPerCustomer      = 40
+	tasksPerCustomer      = 80
 
 	adoptedTable = "website_category_classification_outbox"
 )
