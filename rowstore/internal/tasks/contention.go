@@ -15,7 +15,7 @@ const (
 	maxContentionDelay = 100 * time.Millisecond
 )
 
-// errContended reports that another transaction has locked a rate or the groups of a type, or that a claim yields.
+// errContended reports that another transaction has locked a limit, or that a claim yields.
 var errContended = errors.New("another worker is claiming these tasks")
 
 // missingRateError reports that a row of {rates} does not exist. It is created outside the claim's

@@ -144,7 +144,8 @@ func (c *claimLimits) foundNothing(t *claimTx) time.Duration {
 	if due == never {
 		return 0
 	}
-	if c.reached = (store.ReachedLimit{Limit: store.LimitGroupEvery}); t.leftGroups {
+	c.reached = store.ReachedLimit{Limit: store.LimitGroupEvery}
+	if t.leftGroups {
 		return groupSweepPause
 	}
 	return time.Duration(due-c.groups.rate.now) * time.Microsecond

@@ -8,7 +8,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// maxContendedYield is how long a lock on the groups of a type can delay lower types. Its holder can be frozen.
+// maxContendedYield is how long a lock on a limit of a type can delay lower types. Its holder can be frozen.
 const maxContendedYield = time.Second
 
 // yield removes from a claim's starts those that a waiting task of a higher type could use, or that would delay it. It returns
