@@ -205,7 +205,9 @@ func (g *generator) webhook() []string {
 
 func (g *generator) worker(source string) string {
 	return block[config.Worker](g, "", "name: "+source+"-worker", "source: "+source, "url: "+g.http+"/tasks", "concurrency: "+g.pick("1", "4"),
-		block[config.WorkerHTTP](g, "http", g.webhook()...), g.maybe(40, "types: [A, "+block[config.TaskType](g, "", "name: B")+"]"),
+		block[config.WorkerHTTP](g, "http", g.webhook()...), g.maybe(40, "types: [A, "+block[config.TaskType](g, "", "name: B",
+			g.maybe(30, "group_rate: "+g.pick("1/d", "1000000")), g.maybe(30, "cost: {estimate: "+g.pick("0", "3600")+"}"))+"]"),
+		g.maybe(50, "cost: {rate: "+g.pick("1/s", "1e15/s")+", estimate: "+g.pick("1e-9", "3600")+"}"),
 		g.maybe(30, g.sla()), g.maybe(30, "rate: "+g.pick("1/d", "1000000")), g.maybe(40, block[config.TaskBackoff](g, "backoff")),
 		g.maybe(30, "schedules: [{type: A, "+g.pick("every: 1s", "cron: '@daily', zone: Asia/Seoul")+"}]"))
 }
