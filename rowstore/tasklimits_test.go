@@ -74,10 +74,9 @@ func TestSharedSlotsHoldAcrossWorkers(t *testing.T) {
 			q := db.tasks(t, rowstore.OutboxTasks, 0)
 			workers.Go(func() {
 				for done.Load() < total && !t.Failed() {
-					x, wait, err := q.Take(t.Context(), store.TakeParams{Concurrency: []store.TaskConcurrency{slotsOf("", limit)}})
+					x, _, err := q.Take(t.Context(), store.TakeParams{Concurrency: []store.TaskConcurrency{slotsOf("", limit)}})
 					if x == nil {
 						noError(t, err)
-						time.Sleep(max(wait, time.Millisecond))
 						continue
 					}
 					if n := running.Add(1); n > limit {

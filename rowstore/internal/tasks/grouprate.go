@@ -119,9 +119,9 @@ func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 	return l.o.GroupRates.Set(t.Tx, written)
 }
 
-// pruneGroupRates deletes some rows whose time has passed, if that is due. After an error, it waits for the next interval.
-func (s *sharedLimits) pruneGroupRates(ctx context.Context, taskType string) {
-	if time.Since(s.prunedAt.get(taskType)) < pruneInterval {
+// pruneGroupRates deletes some rows of any type whose time has passed, if that is due. After an error, it waits for the next interval.
+func (s *sharedLimits) pruneGroupRates(ctx context.Context) {
+	if last := s.prunedAt.Load(); last != nil && time.Since(*last) < pruneInterval {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(releaseTimeout))
@@ -131,7 +131,10 @@ func (s *sharedLimits) pruneGroupRates(ctx context.Context, taskType string) {
 		more, err = s.o.GroupRates.DeleteEnded(t)
 		return err
 	})
+	if err != nil {
+		s.o.Log.Warn("cannot delete the rows of groups whose next start has passed", "table", s.o.Name, "error", err)
+	}
 	if err != nil || !more {
-		s.prunedAt.set(taskType, time.Now())
+		s.prunedAt.Store(new(time.Now()))
 	}
 }

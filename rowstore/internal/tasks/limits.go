@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/storekit"
@@ -54,7 +55,7 @@ type sharedLimits struct {
 
 	registered sharedMap[[2]string, bool] // by type and cost
 	waited     sharedMap[string, int64]   // see costLimit
-	prunedAt   sharedMap[string, time.Time]
+	prunedAt   atomic.Pointer[time.Time]
 }
 
 // lock returns the limits of a claim, and queues their locks.
@@ -98,7 +99,7 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 // maintain does the work for the limits of a type that must not delay other workers' claims.
 func (s *sharedLimits) maintain(ctx context.Context, p store.TakeParams) error {
 	if p.GroupEvery > 0 {
-		s.pruneGroupRates(ctx, p.Type)
+		s.pruneGroupRates(ctx)
 	}
 	key := [2]string{p.Type, p.Cost.Name}
 	if p.Cost.Every == 0 || s.registered.get(key) {
