@@ -6,6 +6,7 @@ import "time"
 type ledger struct {
 	paid     map[string]int // by site
 	polls    int
+	delayed  int // since Provider.closeGate
 	refusals refusals
 }
 

@@ -1,6 +1,7 @@
 package slowapi
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -20,6 +21,7 @@ import (
 //
 // A site's prefix selects the answer: "long-" is late, "streamed-" comes byte by byte, and "oversized-" always
 // gets 429. "job-" starts a remote job, which gets 202 until it is ready; the same Idempotency-Key polls it.
+// The first call for "lost-" is paid, but its connection is closed without an answer.
 // The header Job-Age has its age in seconds, which is two hours for "job-stuck-".
 type Provider struct {
 	t       testing.TB
@@ -33,6 +35,7 @@ type Provider struct {
 	quotaEnds time.Time
 	jobs      map[string]bool // started and not yet collected, by idempotency key
 	jobsReady bool
+	gate      chan struct{} // delays the answers until it is closed; can be nil
 }
 
 // incident is a reason to refuse the calls of all customers. The zero value refuses none.
@@ -81,8 +84,11 @@ func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
 	if !p.admit(w, site, r.Header.Get("Idempotency-Key")) {
 		return
 	}
+	p.passGate(r.Context())
 	parts, duration := []string{"about " + site}, time.Duration(0)
 	switch {
+	case strings.HasPrefix(site, "lost-") && p.snapshot().paid[site] == 1:
+		panic(http.ErrAbortHandler)
 	case strings.HasPrefix(site, "long-"):
 		duration = longCall()
 	case strings.HasPrefix(site, "streamed-"):
@@ -148,6 +154,28 @@ func (p *Provider) setIncident(i incident) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.incident, p.quotaEnds = i, time.Time{}
+}
+
+// closeGate delays the answers to later calls until open is called.
+func (p *Provider) closeGate() (open func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	gate := make(chan struct{})
+	p.gate, p.ledger.delayed = gate, 0
+	return sync.OnceFunc(func() { close(gate) })
+}
+
+func (p *Provider) passGate(ctx context.Context) {
+	p.mu.Lock()
+	gate := p.gate
+	p.ledger.delayed++
+	p.mu.Unlock()
+	if gate != nil {
+		select {
+		case <-gate:
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (p *Provider) finishJobs() {

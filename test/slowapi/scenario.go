@@ -49,28 +49,50 @@ func Run(t *testing.T, api *Provider, app Application) {
 	s := &scenario{Application: app, t: t, api: api}
 	s.step("long answers", s.longAnswers)
 	s.step("remote jobs", s.remoteJobs)
+	s.outages()
+	s.step("shared quota", s.sharedQuota)
+	s.step("oversized request", s.oversizedRequest)
+	s.step("stuck job", s.stuckJob)
+	s.step("lost connection", s.lostConnection)
+	s.checkLedger()
+}
+
+// RunOutages is the part of Run for a handler that does not poll remote jobs.
+func RunOutages(t *testing.T, api *Provider, app Application) {
+	t.Helper()
+	s := &scenario{Application: app, t: t, api: api}
+	s.outages()
+	s.step("lost connection", s.lostConnection)
+	s.checkLedger()
+}
+
+// statusOverloaded is Anthropic's.
+const statusOverloaded = 529
+
+func (s *scenario) outages() {
 	for _, i := range []incident{
 		{status: http.StatusTooManyRequests, code: "rate_limit_exceeded", retryAfter: inSeconds},
 		{status: http.StatusTooManyRequests, code: "daily_limit_exceeded", retryAfter: asDate},
 		{status: http.StatusTooManyRequests, code: "insufficient_quota"},
-		{status: http.StatusServiceUnavailable, code: "overloaded"},
+		{status: http.StatusBadGateway, code: "bad_gateway"},
+		{status: http.StatusServiceUnavailable, code: "unavailable_model"},
+		{status: statusOverloaded, code: "overloaded"},
 		{status: http.StatusUnauthorized, code: "invalid_api_key"},
 	} {
 		s.step(i.code, func() { s.refuseAll(i) })
 	}
 	s.step("no connection", s.noConnection)
-	s.step("shared quota", s.sharedQuota)
-	s.step("oversized request", s.oversizedRequest)
-	s.step("stuck job", s.stuckJob)
+}
 
-	calls, paid := api.snapshot(), 0
+func (s *scenario) checkLedger() {
+	calls, paid := s.api.snapshot(), 0
 	for _, site := range s.sites {
 		paid += calls.paid[site]
 		if calls.paid[site] != 1 {
-			t.Errorf("%s has %d paid calls", site, calls.paid[site])
+			s.t.Errorf("%s has %d paid calls", site, calls.paid[site])
 		}
 	}
-	t.Logf("%d sound tasks in %d slots: %d paid calls, %d refusals, %d polls", len(s.sites), s.Slots, paid, len(calls.refusals), calls.polls)
+	s.t.Logf("%d sound tasks in %d slots: %d paid calls, %d refusals, %d polls", len(s.sites), s.Slots, paid, len(calls.refusals), calls.polls)
 }
 
 func (s *scenario) step(name string, run func()) {
@@ -146,6 +168,16 @@ func (s *scenario) stuckJob() {
 	s.awaitStatus("1 task has failed", "the remote job is too old")
 }
 
+// lostConnection must use an attempt, because the call has been paid. It is the last step, because awaitAllBut would count its website.
+func (s *scenario) lostConnection() {
+	const site = "lost-0.example"
+	s.Add(site, "customer-2")
+	s.awaitCount(strings.TrimSuffix(s.Completed, "1")+"2", 1)
+	if paid := s.api.snapshot().paid[site]; paid != 2 {
+		s.t.Errorf("two attempts have made %d paid calls", paid)
+	}
+}
+
 // addBacklog adds more tasks, of more customers, than one hold may cost.
 func (s *scenario) addBacklog() { s.add("site", 3*s.Slots) }
 
@@ -166,18 +198,21 @@ func (s *scenario) checkHolds(limit int) {
 }
 
 func (s *scenario) awaitAllBut(unfinished int) {
-	for _, from := range []string{s.Completed, "websites where category = concat('about ', url)"} {
-		testkit.Eventually(s.t, func() error {
-			var n int
-			if err := s.DB.QueryRowContext(s.t.Context(), "select count(*) from "+from).Scan(&n); err != nil {
-				s.t.Fatal(err)
-			}
-			if want := len(s.sites) - unfinished; n != want {
-				return fmt.Errorf("%s: %d rows, want %d", from, n, want)
-			}
-			return nil
-		})
-	}
+	s.awaitCount(s.Completed, len(s.sites)-unfinished)
+	s.awaitCount("websites where category = concat('about ', url)", len(s.sites)-unfinished)
+}
+
+func (s *scenario) awaitCount(from string, want int) {
+	testkit.Eventually(s.t, func() error {
+		var n int
+		if err := s.DB.QueryRowContext(s.t.Context(), "select count(*) from "+from).Scan(&n); err != nil {
+			s.t.Fatal(err)
+		}
+		if n != want {
+			return fmt.Errorf("%s: %d rows, want %d", from, n, want)
+		}
+		return nil
+	})
 }
 
 func (s *scenario) awaitStatus(phrases ...string) {
