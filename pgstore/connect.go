@@ -2,14 +2,12 @@ package pgstore
 
 import (
 	"context"
-	"errors"
 	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 )
@@ -77,7 +75,7 @@ func inspectUsage(path searchPath) pglogin.Usage {
 func openPool(ctx context.Context, cfg Config) (*connpool.Pool, pglogin.Mode, error) {
 	pool := connpool.From(ctx)
 	if pool == nil {
-		conn, err := parseDSN(cfg.DSN)
+		conn, err := pglogin.ParseDSN(cfg.DSN)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -96,16 +94,5 @@ func openPool(ctx context.Context, cfg Config) (*connpool.Pool, pglogin.Mode, er
 	return pool, mode, nil
 }
 
-// parseDSN returns the configuration of a connection without session settings, or ErrDSN.
-func parseDSN(dsn string) (*pgx.ConnConfig, error) {
-	c, err := pgx.ParseConfig(dsn)
-	if err != nil || pglogin.HasUnescapedPassword(dsn) {
-		return nil, ErrDSN
-	}
-	pglogin.SetDefaults(c)
-	return c, nil
-}
-
 // ErrDSN reports an invalid DSN without revealing it.
-var ErrDSN = outrider.WithHint(errors.New("pgstore: cannot parse the DSN"),
-	"use postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters in the password percent-encoded (@ is %40)")
+var ErrDSN = pglogin.ErrDSN

@@ -21,7 +21,7 @@ var (
 
 // CheckPooler returns ErrTransactionPooler if dsn leads to a transaction pooler.
 func CheckPooler(ctx context.Context, dsn string) error {
-	conn, err := parseDSN(dsn)
+	conn, err := pglogin.ParseDSN(dsn)
 	if err != nil {
 		return err
 	}

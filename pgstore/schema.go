@@ -23,7 +23,7 @@ func OpenDB(cfg Config) (*sql.DB, error) {
 	if err := cfg.checkSchema(); err != nil {
 		return nil, err
 	}
-	conn, err := parseDSN(cfg.DSN)
+	conn, err := pglogin.ParseDSN(cfg.DSN)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -35,7 +36,7 @@ func TestDoorbellIgnoresOtherSchemas(t *testing.T) {
 	if err := migrate.Doorbell(t.Context(), db, true); err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := parseDSN(dsn)
+	cfg, err := pglogin.ParseDSN(dsn)
 	if err != nil {
 		t.Fatal(err)
 	}

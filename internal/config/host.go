@@ -103,7 +103,7 @@ func (h hostChecker) sourceOnHost(path string, s Source, parseDSN func(Source) e
 	}
 	switch err := parseDSN(s); {
 	case err == nil:
-	case (s.MySQL != nil || s.RDSLogin() != nil) && outrider.Hint(err) != "": // from mystore.ParseDSN, or about IAM authentication
+	case outrider.Hint(err) != "": // from a store's own parser, or about IAM authentication
 		h.bad(path+".dsn", "%v; %s", err, outrider.Hint(err))
 	default:
 		h.bad(path+".dsn", "cannot be parsed; use %s://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode special characters in the password (@ is %%40)", s.Dialect())

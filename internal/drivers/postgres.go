@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
@@ -71,18 +70,14 @@ func (c postgresDatabase) newPool(resident int) (*connpool.Pool, error) {
 }
 
 func (c postgresDatabase) login() (*pglogin.Login, *pgx.ConnConfig, error) {
-	if pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
-		return nil, nil, pgstore.ErrDSN
-	}
-	cfg, err := pgx.ParseConfig(c.DSN.Reveal())
+	cfg, err := pglogin.ParseDSN(c.DSN.Reveal())
 	if err != nil {
-		return nil, nil, Explain(err)
+		return nil, nil, err
 	}
 	source, err := c.dsnSource()
 	if err != nil {
 		return nil, nil, err
 	}
-	pglogin.SetDefaults(cfg)
 	return pglogin.New(c.DSN.Reveal(), source), cfg, nil
 }
 
@@ -104,9 +99,9 @@ func (c postgresDatabase) currentDSN(ctx context.Context) (string, error) {
 }
 
 func (c postgresDatabase) names() (database, schema string, err error) {
-	parsed, err := pgconn.ParseConfig(c.DSN.Reveal())
-	if err != nil || pglogin.HasUnescapedPassword(c.DSN.Reveal()) {
-		return "", "", pgstore.ErrDSN
+	parsed, err := pglogin.ParseDSN(c.DSN.Reveal())
+	if err != nil {
+		return "", "", err
 	}
 	return cmp.Or(parsed.Database, parsed.User), cmp.Or(c.Schema, firstSchema(parsed.RuntimeParams)), nil
 }

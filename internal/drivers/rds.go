@@ -17,8 +17,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/mystore"
-	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/secret"
 )
 
@@ -117,9 +117,9 @@ func rdsRegion(address string) string {
 var postgresPassword = regexp.MustCompile(`^postgres(ql)?://[^/@?]*:[^/@?]+@|(^|[\s?&])password\s*=`)
 
 func parsePostgresForRDS(dsn string) (rdsDSN, error) {
-	c, err := pgconn.ParseConfig(dsn)
+	c, err := pglogin.ParseDSN(dsn)
 	if err != nil {
-		return rdsDSN{}, pgstore.ErrDSN // err can quote a password
+		return rdsDSN{}, err
 	}
 	network, _ := pgconn.NetworkAddress(c.Host, c.Port)
 	oneAddress, encrypted := network == "tcp", c.TLSConfig != nil

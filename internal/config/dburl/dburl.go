@@ -1,4 +1,4 @@
-// Package dburl translates the database URLs of JDBC, SQLAlchemy, Prisma and Rails to those of the stores.
+// Package dburl translates the database URLs of JDBC, SQLAlchemy, Prisma, node-postgres and Rails to those of the stores.
 //
 // Parameters that only tune the other client are dropped. Unknown parameters are kept, so
 // that the driver or the server refuses them by name.
@@ -23,11 +23,14 @@ func Translate(dsn string, o Options) string {
 		path, _, _ = strings.Cut(path, "?")
 		return "sqlite:" + strings.TrimPrefix(path, "file:")
 	}
+	if end := strings.IndexAny(dsn, "\r\n"); end >= 0 { // it stays unencoded, so that the store refuses it
+		return Translate(dsn[:end], o) + dsn[end:]
+	}
 	u, ok := parse(dsn)
-	if !ok {
+	if !ok || !u.foreign && !u.hasNodeSettings() {
 		return dsn
 	}
-	if strings.HasPrefix(u.scheme, "postgres") {
+	if u.isPostgres() {
 		u.translatePostgres()
 	} else {
 		u.translateMySQL(o)
@@ -37,8 +40,9 @@ func Translate(dsn string, o Options) string {
 	return u.String()
 }
 
-// foreignURL is a URL of another client.
+// foreignURL is a URL that can be of another client.
 type foreignURL struct {
+	foreign    bool // its scheme, or a parameter of Prisma, shows that it is
 	jdbc       bool
 	scheme     string
 	location   string // login, hosts and database, as written
@@ -54,10 +58,11 @@ var prismaParameter = regexp.MustCompile(`(^|&)(schema|` + strings.ReplaceAll(pr
 
 func parse(dsn string) (*foreignURL, bool) {
 	m := urlForm.FindStringSubmatch(dsn)
-	if m == nil || m[1] == "" && m[3] == "" && !prismaParameter.MatchString(m[5]) {
+	if m == nil {
 		return nil, false
 	}
 	u := &foreignURL{jdbc: m[1] != "", scheme: strings.ToLower(m[2]), location: m[4], parameters: url.Values{}}
+	u.foreign = u.jdbc || m[3] != "" || prismaParameter.MatchString(m[5])
 	literal := u.jdbc && u.scheme == "mariadb" // MariaDB Connector/J does not decode values
 	// url.ParseQuery would refuse a semicolon, which is ordinary in a JDBC password.
 	for pair := range strings.SplitSeq(m[5], "&") {
@@ -74,6 +79,8 @@ func parse(dsn string) (*foreignURL, bool) {
 	}
 	return u, true
 }
+
+func (u *foreignURL) isPostgres() bool { return strings.HasPrefix(u.scheme, "postgres") }
 
 func (u *foreignURL) String() string {
 	query := strings.ReplaceAll(u.parameters.Encode(), "+", "%20")

@@ -18,7 +18,7 @@ const mysqlTuning = `allowMultiQueries allowPublicKeyRetrieval autoReconnect cac
 // Translate drops it, because the stores always connect in UTC.
 func LocalZone(dsn string) string {
 	u, ok := parse(dsn)
-	if !ok {
+	if !ok || !u.foreign {
 		return ""
 	}
 	return unlessUTC(u.takeZone())

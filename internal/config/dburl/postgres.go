@@ -26,6 +26,9 @@ func (u *foreignURL) translatePostgres() {
 		u.setDefault("target_session_attrs", "primary") // no other server can run an outbox
 	}
 	u.setDefault("sslmode", u.postgresSSLMode())
+	if !u.jdbc {
+		u.translateNodeSettings()
+	}
 }
 
 // postgresSSLMode removes the parameter ssl and returns the equivalent sslmode.

@@ -22,6 +22,9 @@ import (
 
 // ParseDSN converts a URL to a driver configuration. mystore.ParseDSN documents the parameters.
 func ParseDSN(dsn string) (*mysql.Config, error) {
+	if strings.ContainsAny(dsn, "\r\n") {
+		return nil, outrider.WithHint(errors.New("mystore: the DSN contains a line end"), "remove it; a .env file with Windows line ends is a common cause")
+	}
 	u, err := url.Parse(dsn)
 	if err != nil { // not wrapped: even its cause can quote part of the password
 		return nil, outrider.WithHint(errors.New("mystore: the DSN is not a valid URL"), hintDSN)

@@ -29,9 +29,3 @@ func SetDefaults(c *pgx.ConnConfig) {
 
 // poolParameter matches the settings of an application's pgxpool, which the server would refuse.
 var poolParameter = regexp.MustCompile(`^pool_\w+$`)
-
-var unescapedPassword = regexp.MustCompile(`^postgres(ql)?://[^/@?]*:[^/@?]*(@[^/?]+@|(@[^/?]*)?/[^?]*@[^?]*[:/])`)
-
-// HasUnescapedPassword reports whether dsn is a URL whose password contains @ or /. pgx would
-// take the rest of the password for the host or the database, and quote it in errors.
-func HasUnescapedPassword(dsn string) bool { return unescapedPassword.MatchString(dsn) }

@@ -1,0 +1,47 @@
+package dburl
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+)
+
+// These are settings of node-postgres (pg), whose URLs have the native scheme.
+const (
+	noVerify    = "no-verify"      // an sslmode: TLS without a check of the certificate
+	libpqCompat = "uselibpqcompat" // gives sslmode its usual meanings, instead of treating the secure modes as verify-full
+)
+
+// sslMode returns the mode of a URL, or else that of the environment.
+func (u *foreignURL) sslMode() string {
+	return cmp.Or(u.parameters.Get("sslmode"), os.Getenv("PGSSLMODE"))
+}
+
+func (u *foreignURL) hasNodeSettings() bool {
+	ssl := u.parameters.Get("ssl")
+	return u.isPostgres() && (u.sslMode() == noVerify || u.parameters.Has(libpqCompat) || ssl == noVerify || ssl == "true")
+}
+
+func (u *foreignURL) translateNodeSettings() {
+	u.take(libpqCompat)
+	if u.sslMode() == noVerify {
+		u.parameters.Set("sslmode", "require")
+		u.take("sslrootcert") // with it, require would verify the certificate
+	}
+}
+
+// OnlyNodeVerifies reports whether pg 8 fully verifies the server's certificate with a URL, and Outrider does not.
+func OnlyNodeVerifies(dsn string) bool {
+	u, ok := parse(dsn)
+	if !ok || !u.isPostgres() {
+		return false
+	}
+	p := u.parameters
+	if p.Has("sslmode") && strings.EqualFold(p.Get(libpqCompat), "true") {
+		return false
+	}
+	u.setDefault("sslmode", u.postgresSSLMode())
+	hasFiles := p.Has("sslrootcert") || p.Has("sslcert") || p.Has("sslkey") // any of them turns on verified TLS
+	return slices.Contains([]string{"prefer", "require", "verify-ca"}, u.sslMode()) || u.sslMode() == "" && hasFiles
+}
