@@ -45,7 +45,8 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 		d.cleanups.add("admin requests", requests.drain)
 		return nil
 	}
-	address, err := d.serve(ctx, endpoint{name: "the admin endpoint", address: c.Listen, tls: secure, handler: requests})
+	announce := func(address string) { d.announceConsole(c, address) }
+	address, err := d.serve(ctx, endpoint{name: "the admin endpoint", address: c.Listen, tls: secure, handler: requests, announce: announce})
 	d.cleanups.add("admin requests", requests.drain)
 	if err != nil {
 		return outrider.WithHint(fmt.Errorf("cannot start the console: %w", err),
@@ -53,7 +54,9 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	}
 	d.endpoints.admin.CompareAndSwap(nil, handler)
 	d.activations = append(d.activations, func() { d.endpoints.admin.Store(handler) })
-	d.announceConsole(c, address)
+	if address != "" {
+		d.consoleURL = d.announceConsole(c, address)
+	}
 	return nil
 }
 
@@ -83,15 +86,16 @@ func (d *Daemon) addPrivateAdmin(ctx context.Context, o Options) error {
 // PrivateAdmin returns the admin API of Options.AuthenticatePrivate, which the caller serves.
 func (d *Daemon) PrivateAdmin() http.Handler { return d.privateAdmin }
 
-func (d *Daemon) announceConsole(c *config.Admin, address string) {
+func (d *Daemon) announceConsole(c *config.Admin, address string) (url string) {
 	scheme := "http://"
 	if c.TLS != nil {
 		scheme = "https://"
 	} else if host, _, _ := net.SplitHostPort(address); !access.IsLoopback(host) && len(c.TrustedProxies) == 0 {
 		d.log.Warn("the console accepts credentials without encryption", "hint", "set admin.tls, or terminate TLS in a proxy and set admin.trusted_proxies")
 	}
-	d.consoleURL = scheme + path.Join(address, c.Prefix)
-	d.log.Info("serving the console", "url", d.consoleURL)
+	url = scheme + path.Join(address, c.Prefix)
+	d.log.Info("serving the console", "url", url)
+	return url
 }
 
 func adminTLS(c *config.AdminTLS) (*tls.Config, error) {

@@ -62,6 +62,10 @@ type Options struct {
 	// InterruptHandlers is worker.Config.Interrupt. Optional.
 	InterruptHandlers func() bool
 
+	// AwaitAddresses lets the daemon start although another process has its listen or admin.listen
+	// address, as when several processes of a web server share one file. It takes the address once it is free.
+	AwaitAddresses bool
+
 	endpoints *endpoints // shared with the previous daemon
 }
 

@@ -3,16 +3,12 @@ package daemon
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/outrider-dev/outrider/admin"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 )
 
 // endpoint is an HTTP handler and the address at which a Daemon serves it.
@@ -21,6 +17,8 @@ type endpoint struct {
 	address string
 	tls     *tls.Config // nil: plain HTTP
 	handler http.Handler
+	// announce gets the actual address of an endpoint that had to wait for it.
+	announce func(address string)
 }
 
 // endpoints are the HTTP servers of a process. The daemons before and after a reload
@@ -39,14 +37,19 @@ func newEndpoints() *endpoints {
 
 // serve starts an endpoint and returns its actual address. If the previous daemon
 // has the same endpoint, its handler stays in use until activateEndpoints is called.
+// The address is empty while the endpoint waits for it; see Options.AwaitAddresses.
 func (d *Daemon) serve(ctx context.Context, e endpoint) (string, error) {
 	all, key := d.endpoints, [2]string{e.name, e.address}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	s := all.servers[key]
 	if s == nil {
-		var err error
-		if s, err = startHTTPServer(ctx, e); err != nil {
+		s = newHTTPServer(e)
+		switch err := s.listen(ctx); {
+		case isAddressInUse(err) && d.options.AwaitAddresses:
+			d.log.Warn("another process has the address of "+e.name+"; this one takes it when it is free", "listen", e.address)
+			s.listenLater(ctx)
+		case err != nil:
 			return "", err
 		}
 		all.servers[key] = s
@@ -64,7 +67,7 @@ func (d *Daemon) serve(ctx context.Context, e endpoint) (string, error) {
 		delete(all.servers, key)
 		return s.stop(ctx)
 	})
-	return s.address, nil
+	return *s.address.Load(), nil
 }
 
 // activateEndpoints directs new requests to this daemon's handlers.
@@ -72,51 +75,4 @@ func (d *Daemon) activateEndpoints() {
 	for _, activate := range d.activations {
 		activate()
 	}
-}
-
-// httpServer is a server whose handler and certificates can be replaced.
-type httpServer struct {
-	address string
-	current atomic.Pointer[endpoint]
-	users   int // daemons; guarded by endpoints.mu
-	server  *http.Server
-	served  chan error
-}
-
-func startHTTPServer(ctx context.Context, e endpoint) (*httpServer, error) {
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", e.address)
-	if err != nil {
-		return nil, err
-	}
-	s := &httpServer{address: l.Addr().String(), served: make(chan error, 1)}
-	s.current.Store(&e)
-	if e.tls != nil {
-		l = tls.NewListener(l, &tls.Config{
-			MinVersion:         tls.VersionTLS12,
-			GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.current.Load().tls, nil },
-		})
-	}
-	s.server = &http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.current.Load().handler.ServeHTTP(w, r) }),
-		ReadHeaderTimeout: ctxtime.Limit(5 * time.Second),
-		WriteTimeout:      30 * time.Second,
-		IdleTimeout:       time.Minute,
-		MaxHeaderBytes:    16 << 10,
-	}
-	go func() { s.served <- s.server.Serve(l) }()
-	return s, nil
-}
-
-// stop gives requests one second to finish, and then closes their connections.
-func (s *httpServer) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if err := s.server.Shutdown(ctx); err != nil {
-		_ = s.server.Close() // Shutdown has already closed the listener
-	}
-	if err := <-s.served; !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
 }

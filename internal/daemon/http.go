@@ -143,7 +143,8 @@ func answer(w http.ResponseWriter, code int, v any) {
 // listen opens the endpoint, so that a port in use is an error at the start.
 func (d *Daemon) listen(ctx context.Context, address string) error {
 	var err error
-	d.address, err = d.serve(ctx, endpoint{name: "the HTTP endpoint", address: address, handler: d.health})
+	announce := func(actual string) { d.log.Info("serving health checks and metrics", "address", actual) }
+	d.address, err = d.serve(ctx, endpoint{name: "the HTTP endpoint", address: address, handler: d.health, announce: announce})
 	if err != nil {
 		return outrider.WithHint(fmt.Errorf("cannot start the HTTP endpoint: %w", err), "set listen to another address (port 0 selects a free port), or disable the endpoint with listen: off")
 	}
