@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -23,14 +22,11 @@ import (
 	"github.com/outrider-dev/outrider/migrate"
 )
 
-// maxMessage limits a line of the parent, which can contain the JVM's trusted certificates twice.
-const maxMessage = 8 << 20
-
 // child is one run.
 type child struct {
 	version string
 	out     *output
-	in      *bufio.Scanner
+	input   *input
 	login   login
 	config  *config.Config // nil until it is valid
 	log     *slog.Logger
@@ -38,13 +34,24 @@ type child struct {
 	checkingWrite sync.Mutex // limits checkWrite to one connection
 	settings      Settings
 	tasksStopped  chan struct{} // closed by stopTasks
+	waitUntil     time.Time     // see awaitDatabase
+	ready         sync.Once
 }
 
 // Run reads the settings from in, and delivers until in or ctx ends. It reports an error to the parent, and returns false.
 func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok bool) {
-	c := &child{version: version, out: &output{w: out}, in: bufio.NewScanner(in), tasksStopped: make(chan struct{})}
-	c.in.Buffer(nil, maxMessage)
+	c := &child{version: version, out: &output{w: out}, tasksStopped: make(chan struct{}), waitUntil: time.Now().Add(databaseWait)}
+	return c.runAndReport(ctx, in)
+}
+
+func (c *child) runAndReport(ctx context.Context, in io.Reader) (ok bool) {
+	reading, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	c.input = readInput(reading, in)
 	err := c.run(ctx)
+	if errors.Is(err, errStopped) {
+		return true
+	}
 	if err != nil {
 		c.out.send("failed", c.describeError(err))
 	}
@@ -67,31 +74,40 @@ func (c *child) describeError(err error) string {
 	return text
 }
 
-func (c *child) run(ctx context.Context) (err error) {
-	var s Settings
-	if read := c.in.Scan(); errors.Is(c.in.Err(), bufio.ErrTooLong) {
-		return fmt.Errorf("the settings, with the file and the certificates, exceed the limit of %d MiB", maxMessage>>20)
-	} else if !read {
-		return errors.Join(errors.New("expected the settings on standard input"), c.in.Err())
+func (c *child) readSettings() error {
+	line, err := c.input.first()
+	if err != nil {
+		return err
 	}
-	if err := decode(c.in.Bytes(), &s); err != nil || !slices.Contains([]string{modeRun, modePrint, modeTest}, s.Mode) {
+	if err := decode(line, &c.settings); err != nil || !slices.Contains([]string{modeRun, modeWait, modePrint, modeTest}, c.settings.Mode) {
 		return errors.Join(fmt.Errorf("outrider %s cannot read the settings; use the binary of the client's version", c.version), err)
 	}
-	c.settings = s
+	return nil
+}
+
+func (c *child) run(ctx context.Context) (err error) {
+	if err := c.readSettings(); err != nil {
+		return err
+	}
+	s := c.settings
 	files := &certificateFiles{parent: s.Directory, onlyNames: s.Mode == modePrint}
 	defer func() { err = errors.Join(err, files.remove()) }()
 	c.login.files = files
-	c.login.probeSearchPath(ctx, s)
-	draft, err := configure(s, files, &c.login, func(text string) { c.out.send("info", text) })
+	text, err := c.loadConfig(func(text string) { c.out.send("info", text) }) //nolint:contextcheck // it only looks up the name of a port
 	if errors.Is(err, errNothingToRun) && s.Mode != modePrint {
 		c.idle()
 		return nil
 	} else if err != nil {
 		return err
 	}
-	text := draft.YAML()
-	if c.config, err = draft.Parse(); err != nil { //nolint:contextcheck // it only looks up the name of a port
+	c.log = c.out.logger(c.config.Log.Level, c.config.Redact)
+	if _, err := c.awaitDatabase(ctx); err != nil || s.Mode == modeWait {
 		return err
+	}
+	if c.login.probeSearchPath(ctx, s); c.login.omitSearchPath {
+		if text, err = c.loadConfig(func(string) {}); err != nil { //nolint:contextcheck // as above
+			return err
+		}
 	}
 	if s.Mode == modePrint {
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(files.names))) {
@@ -100,8 +116,18 @@ func (c *child) run(ctx context.Context) (err error) {
 		c.out.send("config", text)
 		return nil
 	}
-	c.log = c.out.logger(c.config.Log.Level, c.config.Redact)
 	return c.serve(ctx, s, text)
+}
+
+// loadConfig sets c.config, and returns it as a file. It does not connect.
+func (c *child) loadConfig(notice func(string)) (text string, err error) {
+	draft, err := configure(c.settings, c.login.files, &c.login, notice)
+	if err != nil {
+		return "", err
+	}
+	text = draft.YAML()
+	c.config, err = draft.Parse()
+	return text, err
 }
 
 // serve runs the daemon. text is the configuration as a file.
@@ -112,17 +138,22 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 		c.adaptMessages(s)
 	}
 	c.warnOfOtherBrokers()
+	c.warnOfUnverifiedServer()
 	commands := new(launcherServer)
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
 	go func() { defer stop(); c.readRequests(ctx, awaits, commands.supervisor.Load) }()
 	c.announceStoppable()
 	events := &recorder{out: c.out, log: c.log}
-	supervisor, err := c.start(ctx, text, events, commands)
+	var supervisor *daemon.Supervisor
+	err := c.repeatAfterOutage(ctx, func() (err error) {
+		supervisor, err = c.start(ctx, text, events, commands)
+		return err
+	})
 	if errors.Is(err, migrate.ErrMissing) && !s.CreateTables { // its hint would advise creating the tables
 		err = cmp.Or(c.checkOtherSchemas(ctx), err)
 	}
-	if err != nil && c.config.InboxOnly() {
+	if err != nil && !errors.Is(err, errStopped) && c.config.InboxOnly() {
 		c.skipCleanup(err, ctx.Done())
 		return nil
 	} else if err != nil {
@@ -136,10 +167,15 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 		if s.signalsCommits() {
 			c.out.send("signals", "")
 		}
-		c.out.send("ready", fmt.Sprint(c.stopLimit().Milliseconds()))
+		c.reportReady(c.stopLimit())
 		(&awaiter{child: c, daemon: supervisor, events: events, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
 	return supervisor.Run(ctx)
+}
+
+// reportReady lets the parent continue its start. stopLimit is the time that a graceful stop can take.
+func (c *child) reportReady(stopLimit time.Duration) {
+	c.ready.Do(func() { c.out.send("ready", fmt.Sprint(stopLimit.Milliseconds())) })
 }
 
 // start checks the connection, prepares the tables and opens the daemon.
@@ -151,6 +187,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
 	options.StopWorkers = c.tasksStopped
+	options.AwaitAddresses = true
 	options.InterruptHandlers = func() bool { return c.interrupt(ctx) }
 	if s.Mode == modeTest {
 		options.Stdout = writerFunc(events.record)
@@ -200,9 +237,9 @@ func (c *child) awaitReady(ctx context.Context, supervisor *daemon.Supervisor) b
 
 // readRequests returns at the end of the input.
 func (c *child) readRequests(ctx context.Context, awaits chan<- request, supervisor func() *daemon.Supervisor) {
-	for c.in.Scan() {
+	for line := range c.input.lines {
 		var r request
-		err := decode(c.in.Bytes(), &r)
+		err := decode(line, &r)
 		switch {
 		case err != nil:
 		case r.Database != nil:

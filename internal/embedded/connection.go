@@ -125,6 +125,14 @@ func compareTLS(app Application, mode dburl.TLS, own View) (result verdict, prob
 	return same, ""
 }
 
+// warnOfUnverifiedServer is the counterpart of compareTLS for Node.js, whose parent sends only a URL.
+func (c *child) warnOfUnverifiedServer() {
+	if c.settings.Client == "node" && dburl.OnlyNodeVerifies(c.settings.DSN) {
+		c.log.Warn("with this URL, pg verifies the server's certificate and host name, but Outrider does not",
+			"hint", "set sslmode=verify-full, with sslrootcert=FILE for a private CA; if neither should verify them, set sslmode=no-verify")
+	}
+}
+
 // checkWrite logs a warning unless a source has the table to which the application has written.
 func (c *child) checkWrite(ctx context.Context, w written) {
 	c.checkingWrite.Lock()

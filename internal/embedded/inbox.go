@@ -28,6 +28,6 @@ func (c *configurer) inboxes() error {
 // skipCleanup lets the parent start although its only work, the inbox's cleanup, cannot. It returns once done is closed.
 func (c *child) skipCleanup(err error, done <-chan struct{}) {
 	c.out.send("warn", "the inbox is not cleaned until the next start: "+c.describeError(err))
-	c.out.send("ready", "0")
+	c.reportReady(0)
 	<-done
 }

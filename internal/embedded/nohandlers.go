@@ -61,9 +61,9 @@ func (c *configurer) removeSources(unused func(config.Block) bool) error {
 // idle serves a parent for which there is nothing to run, until the end of its input.
 func (c *child) idle() {
 	c.out.send("info", errNothingToRun.Error()+", so it delivers nothing")
-	c.out.send("ready", "0")
-	for c.in.Scan() {
-		if r := (request{}); decode(c.in.Bytes(), &r) == nil && r.Database == nil && r.Written == nil {
+	c.reportReady(0)
+	for line := range c.input.lines {
+		if r := (request{}); decode(line, &r) == nil && r.Database == nil && r.Written == nil {
 			c.out.send("settled", "")
 		}
 	}

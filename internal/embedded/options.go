@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 )
 
@@ -25,12 +26,18 @@ type Options struct {
 	SharedConcurrency string `json:"shared_concurrency"`
 	// Cost has the keys rate and estimate.
 	Cost map[string]string `json:"cost"`
+
+	MaxAttempts string `json:"max_attempts"`
+	RetryDelay  string `json:"retry_delay"`
+	// Backoff has the keys base and cap.
+	Backoff map[string]string `json:"backoff"`
 }
 
 // nodeOptions has the names that differ from Python's.
 var nodeOptions = map[string]string{
 	"timeout": "timeoutMs", "shutdown_wait": "shutdownWaitMs", "retention": "retentionMs", "create_tables": "createTables",
-	"shared_concurrency": "sharedConcurrency",
+	"shared_concurrency": "sharedConcurrency", "background_start": "backgroundStart",
+	"max_attempts": "maxAttempts", "retry_delay": "retryDelayMs", "backoff.base": "backoff.baseMs", "backoff.cap": "backoff.capMs",
 }
 
 // option returns how messages name an option of the parent's client.
@@ -61,8 +68,8 @@ func (c *configurer) checkOptions() error {
 	}
 	parsed, err := config.Adhoc(c.DSN, "")
 	switch {
-	case err != nil:
-		return err
+	case err != nil: // its hint would offer SQLite
+		return outrider.WithHint(errors.New(err.Error()), "use postgres://user@host:5432/database or mysql://user@host:3306/database")
 	case parsed.Sources[0].SQLite != nil:
 		return errors.New("embedded mode needs PostgreSQL, MySQL or MariaDB")
 	case c.Tasks != nil && len(c.Tasks.Handlers) == 0: // the worker would claim every type
@@ -89,17 +96,23 @@ func (c *configurer) workerOptions(w config.Block) {
 	for _, o := range [][2]string{
 		{"concurrency", c.Options.Concurrency}, {"shared_concurrency", c.Options.SharedConcurrency},
 		{"prefetch", c.Options.Prefetch}, {"rate", c.Options.Rate}, {"timeout", c.Options.Timeout},
+		{"max_attempts", c.Options.MaxAttempts}, {"retry_delay", c.Options.RetryDelay},
 	} {
 		if key, value := o[0], o[1]; value != "" {
 			w.From(c.option(key)).Set(key, value)
 		}
 	}
-	if c.Options.Cost == nil {
+	c.blockOption(w, "cost", c.Options.Cost)
+	c.blockOption(w, "backoff", c.Options.Backoff)
+}
+
+func (c *configurer) blockOption(w config.Block, name string, values map[string]string) {
+	if values == nil {
 		return
 	}
-	cost := w.From(c.option("cost")).Map("cost")
-	for key, value := range c.Options.Cost {
-		cost.From(c.option("cost."+key)).Set(key, value)
+	block := w.From(c.option(name)).Map(name)
+	for key, value := range values {
+		block.From(c.option(name+"."+key)).Set(key, value)
 	}
 }
 

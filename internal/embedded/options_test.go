@@ -52,24 +52,31 @@ func TestDestinationOptionTakesEveryKindOfURL(t *testing.T) {
 	}
 }
 
-var springTerm = regexp.MustCompile(`outrider\.(embedded|worker|tasks|retention|destinations|migrations|print)|Spring|java `)
+var springTerm = regexp.MustCompile(`outrider\.(embedded|worker|tasks|retention|destinations|migrations|print)|Spring|java |sqlite:path`)
 
 func TestWrongOptionIsNamedAsInItsClient(t *testing.T) {
 	for want, change := range map[string]func(*Settings){
-		"the option concurrency":                func(s *Settings) { s.Options.Concurrency = "0" },
-		"the option prefetch":                   func(s *Settings) { s.Options.Prefetch, s.FileText = "1", "workers: [{name: w, every: 1s}]" },
-		"the option rate":                       func(s *Settings) { s.Options.Rate = "fast" },
-		"the option sharedConcurrency":          func(s *Settings) { s.Options.SharedConcurrency = "0" },
-		"the option cost.rate":                  func(s *Settings) { s.Options.Cost = map[string]string{"rate": "fast", "estimate": "1"} },
-		"the option cost: estimate is required": func(s *Settings) { s.Options.Cost = map[string]string{"rate": "5/s"} },
-		"the option timeoutMs":                  func(s *Settings) { s.Options.Timeout = "-1ms" },
-		"the option retentionMs":                func(s *Settings) { s.Options.Retention = "NaNms" },
-		"the option shutdown_wait":              func(s *Settings) { s.Client, s.Options.ShutdownWait = "python", "soon" },
-		"the option to":                         func(s *Settings) { s.Options.To = "kafka://only-a-host" },
-		"unsupported scheme":                    func(s *Settings) { s.DSN = "" },
-		"needs PostgreSQL":                      func(s *Settings) { s.DSN = "sqlite:///shop.db" },
-		"there is nothing to run":               func(s *Settings) { s.Mode, s.Tasks.Handlers = modeRun, nil },
-		"destination orders: it has":            func(s *Settings) { s.FileText = "destinations: [{name: orders, to: t}]" },
+		"the option concurrency":                         func(s *Settings) { s.Options.Concurrency = "0" },
+		"the option prefetch":                            func(s *Settings) { s.Options.Prefetch, s.FileText = "1", "workers: [{name: w, every: 1s}]" },
+		"the option rate":                                func(s *Settings) { s.Options.Rate = "fast" },
+		"the option sharedConcurrency":                   func(s *Settings) { s.Options.SharedConcurrency = "0" },
+		"the option cost.rate":                           func(s *Settings) { s.Options.Cost = map[string]string{"rate": "fast", "estimate": "1"} },
+		"the option cost: estimate is required":          func(s *Settings) { s.Options.Cost = map[string]string{"rate": "5/s"} },
+		"the option timeoutMs":                           func(s *Settings) { s.Options.Timeout = "-1ms" },
+		"the option retentionMs":                         func(s *Settings) { s.Options.Retention = "NaNms" },
+		"the option shutdown_wait":                       func(s *Settings) { s.Client, s.Options.ShutdownWait = "python", "soon" },
+		"the option to":                                  func(s *Settings) { s.Options.To = "kafka://only-a-host" },
+		"the option maxAttempts":                         func(s *Settings) { s.Options.MaxAttempts = "0" },
+		"the option retryDelayMs":                        func(s *Settings) { s.Options.RetryDelay = "1ms" },
+		"the option backoff.capMs":                       func(s *Settings) { s.Options.Backoff = map[string]string{"cap": "never"} },
+		"the attempt limit of the handler for mail.Send": func(s *Settings) { s.Tasks.Handlers[0].MaxAttempts = new(0) },
+		"lists no types":                                 func(s *Settings) { s.FileText, s.Tasks.Handlers = ownTable, []Handler{{MaxAttempts: new(2)}} },
+		"a line end":                                     func(s *Settings) { s.Mode, s.DSN = modeRun, s.DSN+"?sslmode=disable\r" },
+		"the DSN contains a line end":                    func(s *Settings) { s.Mode, s.DSN = modeRun, "mysql://app@db/shop\n" },
+		"unsupported scheme":                             func(s *Settings) { s.DSN = "" },
+		"needs PostgreSQL":                               func(s *Settings) { s.DSN = "sqlite:///shop.db" },
+		"there is nothing to run":                        func(s *Settings) { s.Mode, s.Tasks.Handlers = modeRun, nil },
+		"destination orders: it has":                     func(s *Settings) { s.FileText = "destinations: [{name: orders, to: t}]" },
 	} {
 		s := nodeApplication(Options{})
 		change(&s)
@@ -137,5 +144,22 @@ func TestDeliveryTestsWaitForNoCostOrGroupRate(t *testing.T) {
 	}
 	if w := parsed.Workers[0]; w.Cost != nil || w.Types[0].Cost != nil || w.Types[0].GroupRate != 0 {
 		t.Errorf("got %+v", w)
+	}
+}
+
+func TestRetryOptions(t *testing.T) {
+	s := nodeApplication(Options{MaxAttempts: "8", RetryDelay: "2000ms", Backoff: map[string]string{"base": "1000ms", "cap": "60000ms"}})
+	s.Tasks.Handlers = []Handler{{Type: "Own", MaxAttempts: new(2)}, {Type: "InFile", MaxAttempts: new(2)}, {Type: "Plain"}}
+	s.FileText = "workers: [{name: w, max_attempts: 3, types: [{name: InFile, max_attempts: 4}]}]"
+	w := separateRelay(t, s).Workers[0]
+	if w.MaxAttempts != 8 || w.RetryDelay != 2*time.Second || w.Backoff.Base != time.Second || w.Backoff.Cap != time.Minute {
+		t.Errorf("worker: %+v", w)
+	}
+	got := map[string]int{}
+	for _, typed := range w.Types {
+		got[typed.Name] = typed.MaxAttempts
+	}
+	if !maps.Equal(got, map[string]int{"Own": 2, "InFile": 4, "Plain": 0}) {
+		t.Errorf("attempts: %v", got)
 	}
 }

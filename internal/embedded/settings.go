@@ -3,7 +3,7 @@
 // README.md specifies the protocol.
 //
 // settings.go has the parent's messages, and output.go the child's. configure.go, options.go, schema.go, workers.go and kafka.go
-// derive the configuration. child.go runs the daemon, signals.go wakes it, shutdown.go has the wait of its stop, and await.go serves a test.
+// derive the configuration. wait.go waits for the database, child.go runs the daemon, signals.go wakes it, shutdown.go has the wait of its stop, and await.go serves a test.
 // The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded
 
@@ -18,6 +18,7 @@ import (
 // The values of Settings.Mode.
 const (
 	modeRun   = "run"
+	modeWait  = "wait"  // wait for the database like modeRun, and exit
 	modePrint = "print" // write the configuration, and exit
 	modeTest  = "test"  // write events to the parent instead of their destinations, without delays and schedules
 )
@@ -38,6 +39,8 @@ type Settings struct {
 	// CreateTables creates missing tables. JSONPayload applies to new ones on PostgreSQL.
 	CreateTables bool `json:"create_tables"`
 	JSONPayload  bool `json:"json_payload"`
+	// BackgroundStart lets the parent continue while the child waits for an unreachable database, without a limit.
+	BackgroundStart bool `json:"background_start"`
 	// MigrationSets is the value of outrider.migrations.sets. Only error messages use it.
 	MigrationSets []migrate.Set `json:"migration_sets"`
 
@@ -94,6 +97,8 @@ type Handler struct {
 	Cron         string `json:"cron"`
 	Zone         string `json:"zone"`
 	EverySeconds int64  `json:"every_seconds"`
+	// MaxAttempts overrides that of the worker.
+	MaxAttempts *int `json:"max_attempts"`
 }
 
 // request is a later message of the parent.

@@ -35,6 +35,9 @@ func (c *configurer) workers() error {
 		c.nativeWorker().Item("types", h.Type)
 	}
 	c.addSchedules()
+	if err := c.limitAttempts(); err != nil {
+		return err
+	}
 	for _, w := range c.draft.Items("workers") {
 		w.Set("url", c.Tasks.URL)
 		w.Remove("http")
@@ -128,6 +131,23 @@ func (c *configurer) addSchedules() {
 			}
 		}
 	}
+}
+
+// limitAttempts gives a type its handler's max_attempts, unless the file has one for that type.
+func (c *configurer) limitAttempts() error {
+	for _, h := range c.Tasks.Handlers {
+		for _, w := range c.draft.Items("workers") {
+			if h.MaxAttempts == nil || !c.runs(w, h.Type) {
+				continue
+			}
+			if !w.Has("types") { // a list would stop the worker from claiming the other types
+				return fmt.Errorf("the handler for %q has its own attempt limit, but the worker %s lists no types; list them in the file, or set %s",
+					h.Type, w.Text("name"), c.option("max_attempts"))
+			}
+			w.From("the attempt limit of the handler for "+h.Type).Item("types", h.Type).Default("max_attempts", strconv.Itoa(*h.MaxAttempts))
+		}
+	}
+	return nil
 }
 
 // workerProperties applies to the first worker.

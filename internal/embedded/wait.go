@@ -1,0 +1,112 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/drivers"
+)
+
+const (
+	// databaseWait is shorter than the 30 seconds after which Gunicorn kills a worker that has not started.
+	databaseWait = 25 * time.Second
+	// backgroundAfter is how long a server that does not respond delays a background start.
+	backgroundAfter = 5 * time.Second
+
+	databaseRetry  = 500 * time.Millisecond
+	outageReminder = time.Minute
+)
+
+// errStopped reports that the parent has stopped a child that was waiting. It is no failure.
+var errStopped = errors.New("stopped while waiting for the database")
+
+// repeatAfterOutage calls start again if it has failed because a database has become unavailable.
+func (c *child) repeatAfterOutage(ctx context.Context, start func() error) error {
+	for {
+		startErr := start()
+		if startErr == nil || ctx.Err() != nil {
+			return startErr
+		}
+		if waited, err := c.awaitDatabase(ctx); err != nil {
+			return err
+		} else if !waited {
+			return startErr
+		}
+	}
+}
+
+// awaitDatabase returns once the server of each source responds, even with a refusal, which a later step reports.
+// It fails at c.waitUntil, except in a background start. Only the modes run and wait use it.
+func (c *child) awaitDatabase(ctx context.Context) (waited bool, _ error) {
+	if c.settings.Mode != modeRun && c.settings.Mode != modeWait {
+		return false, nil
+	}
+	ctx, cancel := c.input.untilEnd(ctx)
+	defer cancel()
+	var err error
+	if c.settings.BackgroundStart || c.config.InboxOnly() { // a consumer works without the cleanup of its inbox
+		waited = c.awaitInBackground(ctx)
+	} else {
+		waited, err = c.awaitBriefly(ctx)
+	}
+	if ctx.Err() != nil {
+		return waited, errStopped
+	}
+	if waited && err == nil {
+		c.log.Info("the database is available")
+	}
+	return waited, err
+}
+
+func (c *child) awaitBriefly(ctx context.Context) (waited bool, _ error) {
+	// A late call still gets time for one connection.
+	limited, cancel := context.WithTimeout(ctx, max(time.Until(c.waitUntil), 2*databaseRetry))
+	defer cancel()
+	outage := c.findOutage(limited)
+	if outage == nil || ctx.Err() != nil {
+		return false, nil
+	}
+	c.log.Warn("waiting for the database", "limit", databaseWait, "error", outage, "hint", outrider.Hint(outage))
+	for ctxtime.Sleep(limited, databaseRetry) {
+		latest := c.findOutage(limited)
+		if latest == nil {
+			return true, nil
+		}
+		if limited.Err() == nil { // otherwise it only reports the deadline
+			outage = latest
+		}
+	}
+	return true, fmt.Errorf("the database was unavailable for %s (to start without it, enable %s): %w",
+		databaseWait, c.settings.advice("outrider.embedded.background-start", c.settings.option("background_start")), outage)
+}
+
+func (c *child) awaitInBackground(ctx context.Context) (waited bool) {
+	limited, cancel := context.WithTimeout(ctx, backgroundAfter)
+	defer cancel()
+	level, nextLog := slog.LevelWarn, time.Now()
+	for outage := c.findOutage(limited); outage != nil && ctx.Err() == nil; outage = c.findOutage(ctx) {
+		if !time.Now().Before(nextLog) {
+			c.log.Log(ctx, level, "nothing is delivered until the database is available", "error", outage, "hint", outrider.Hint(outage))
+			level, nextLog = slog.LevelError, time.Now().Add(outageReminder)
+		}
+		c.reportReady(c.stopLimit())
+		waited = true
+		ctxtime.Sleep(ctx, databaseRetry)
+	}
+	return waited
+}
+
+// findOutage returns the error of the first source whose server is unavailable.
+func (c *child) findOutage(ctx context.Context) error {
+	for _, source := range c.config.Sources {
+		if err := drivers.CheckAvailable(ctx, source); err != nil {
+			return err
+		}
+	}
+	return nil
+}
