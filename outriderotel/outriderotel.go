@@ -1,6 +1,10 @@
-// Package outriderotel stores the current OpenTelemetry span with events and tasks.
+// Package outriderotel stores the current OpenTelemetry span with events and tasks, and continues
+// its trace in task handlers.
 //
-//	outrider.New(outrider.Config{Dialect: outrider.Postgres, TraceContext: outriderotel.CurrentSpan()})
+//	service.Config{
+//		Outbox:      outrider.Config{TraceContext: outriderotel.CurrentSpan()},
+//		WrapHandler: outriderotel.ContinueTrace(nil),
+//	}
 package outriderotel
 
 import (

@@ -57,6 +57,10 @@ type Config struct {
 	// Worker sets the limits for all Tasks.
 	Worker Worker
 
+	// WrapHandler is applied once to each handler of Tasks, for example to add logging or outriderotel.ContinueTrace.
+	// Its result must pass on the context that it gets, or one derived from it. Default: none.
+	WrapHandler func(task.Handler) task.Handler
+
 	// AdminToken is a token with the admin role, for the console's sign-in page and for --server.
 	// It needs at least 16 characters; see access.NewToken. Default: none.
 	AdminToken string
@@ -233,6 +237,11 @@ func (c Config) worker() (*config.Worker, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Tasks)) {
 		t := c.Tasks[name]
+		if t.Do != nil && c.WrapHandler != nil {
+			if t.Do = c.WrapHandler(t.Do); t.Do == nil {
+				return nil, errors.New("Config.WrapHandler has returned nil")
+			}
+		}
 		w.Handlers[name] = t.Do
 		typed := config.TaskType{
 			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate(t.SharedRate), Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,

@@ -88,6 +88,10 @@ type Config struct {
 	// those of one stand in the way when the next one is looked for.
 	Do Handler
 
+	// WrapHandler is applied once to each handler, for example to add logging or outriderotel.ContinueTrace.
+	// Its result must pass on the context that it gets, or one derived from it. Default: none.
+	WrapHandler func(Handler) Handler
+
 	// Concurrency is how many tasks are done at once. Default: 1.
 	Concurrency int
 
@@ -235,6 +239,11 @@ func New(cfg Config) (*Worker, error) {
 	for name, t := range types {
 		if t.Do == nil || name == "" && cfg.Do == nil || t.Concurrency < 0 || min(t.GroupConcurrency, t.SharedConcurrency, t.MaxAttempts) < 0 || t.Timeout < 0 || !(min(t.SharedRate, t.GroupRate) >= 0) {
 			return nil, errors.New("task: Config.Types: " + name + ": a name and Do are required, and numbers must not be negative")
+		}
+		if cfg.WrapHandler != nil {
+			if t.Do = cfg.WrapHandler(t.Do); t.Do == nil {
+				return nil, errors.New("task: Config.WrapHandler has returned nil")
+			}
 		}
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)

@@ -80,6 +80,26 @@ func TestTypes(t *testing.T) {
 	d.want(t, "mail-1 0s", "mail-2 0s", "site-1 0s", "site-2 1s", "site-3 2s")
 }
 
+func TestWrapHandler(t *testing.T) {
+	q, d := &queue{}, &diary{}
+	q.add("mail-1", "site-1")
+	var wrapped []string
+	runFor(t, q, time.Minute, nil, func(c *Config) {
+		c.Do, c.Concurrency = nil, 1
+		c.Types = map[string]Type{"mail": {Do: d.does(time.Second), Priority: 1}, "site": {Do: d.does(time.Second)}}
+		c.WrapHandler = func(next Handler) Handler {
+			return func(ctx context.Context, t *store.Task) error {
+				wrapped = append(wrapped, t.ID)
+				return next(ctx, t)
+			}
+		}
+	})
+	d.want(t, "mail-1 0s", "site-1 1s")
+	if !slices.Equal(wrapped, []string{"mail-1", "site-1"}) {
+		t.Errorf("the wrapper has seen %q", wrapped)
+	}
+}
+
 // One rate for the worker, whatever the number at once.
 func TestRate(t *testing.T) {
 	q, d := &queue{}, &diary{}

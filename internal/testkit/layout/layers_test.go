@@ -26,11 +26,11 @@ var layers = []layer{
 	{"program", `internal/(adopt(/.+)?|daemon/worker|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},
 	{"configuration", `internal/config`},
 	{"admin", `admin(/.+)?`},
-	{"operate", `ops(/internal/.+)?|archive|relayprom|relayotel|internal/filter`},
+	{"operate", `ops(/internal/.+)?|archive|relayprom|relayotel|outriderotel|internal/filter`},
 	{"engine", `relay|task|event|schema(/internal/subset)?|[a-z]+store|[a-z]+sink|rowstore/internal/.+|internal/stream/(logstore|mystream)`},
 	{"support", `migrate|schema/internal/ecmaregexp|internal/((sqldb|storekit|sinkkit)(/.+)?|stream/(myorder|myconvert|streamscan)|capture(/header)?|` +
 		`observed|readback|cli/(completion|idfile|migrationfiles)|config/dburl|text/(errtext|shell|textfile|yamltext)|backoff|buildinfo|cause|ctxtime|idle|pauses|readahead|recurrence|taskcost|taskfail|typed)`},
-	{"contract", `store|sink|route|secret|inbox|outriderpgx|outriderotel|internal/text/(redact|regexlimit|words)`},
+	{"contract", `store|sink|route|secret|inbox|outriderpgx|internal/text/(redact|regexlimit|words)`},
 	{"root", `\.`},
 }
 
