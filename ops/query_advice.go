@@ -34,6 +34,8 @@ func refinedClass(e *store.Entry) sink.Class {
 		return sink.ClassTimeout
 	case strings.HasPrefix(e.Message, cause.HandlerThrew): // a summary
 		return sink.ClassUnreachable
+	case strings.HasPrefix(e.Message, cause.HandlerRejected):
+		return sink.ClassInvalid
 	case !isHTTP, sink.Class(e.Class) == sink.ClassExpired:
 	case refusesRoute(e.Message):
 		return sink.ClassNoTarget

@@ -46,14 +46,27 @@ const HTMLPage = " with an HTML page"
 // AlsoToProbe follows the status in the error of a task that has not reached its endpoint.
 const AlsoToProbe = " to both the task and the probe"
 
-// HandlerThrew begins the body with which the Spring starter reports an exception.
+// HandlerThrew begins the body with which the clients report an exception.
 const HandlerThrew = "the handler threw an exception"
 
-// handlerStatus also matches a message whose numbers are replaced by #.
-var handlerStatus = regexp.MustCompile(`^(?:[a-z_]+: )?` + HTTPStatus + `[^:]*: (` + HandlerThrew + `)`)
+// HandlerRejected precedes the body of a 422 response in embedded mode, where only a client can have sent it.
+const HandlerRejected = "the handler rejected the task"
 
-// Display returns a message for people. A handler's exception is shown without the HTTP status
-// that carried it, and without a class before that.
+// handlerStatus also matches a message whose numbers are replaced by #.
+var handlerStatus = regexp.MustCompile(`^(?:[a-z_]+: )?` + HTTPStatus + `[^:]*: (` + HandlerThrew + `|` + HandlerRejected + `)`)
+
+// handlerOutcome returns HandlerThrew or HandlerRejected if a displayed message begins with it, or else "".
+func handlerOutcome(displayed string) string {
+	for _, outcome := range []string{HandlerThrew, HandlerRejected} {
+		if strings.HasPrefix(displayed, outcome) {
+			return outcome
+		}
+	}
+	return ""
+}
+
+// Display returns a message for people. A handler's exception or rejection is shown without the HTTP
+// status that carried it, and without a class before that.
 func Display(message string) string {
 	if at := handlerStatus.FindStringSubmatchIndex(message); at != nil {
 		return message[at[2]:]
@@ -66,7 +79,7 @@ func Describe(class, message string) string {
 	if text := Interruption(class, message); text != "" {
 		return text
 	}
-	if message = Display(message); class == "" || strings.HasPrefix(message, HandlerThrew) {
+	if message = Display(message); class == "" || handlerOutcome(message) != "" {
 		return message
 	}
 	if message == "" {
@@ -87,9 +100,9 @@ const (
 func Summary(message string) string {
 	limit := maxSummaryBytes
 	status, malformed := strings.Index(message, HTTPStatus), strings.Index(message, httpMalformed)
-	switch {
-	case strings.HasPrefix(Display(message), HandlerThrew):
-		return HandlerThrew
+	switch outcome := handlerOutcome(Display(message)); {
+	case outcome != "":
+		return outcome
 	case malformed >= 0 && (status < 0 || malformed < status):
 		return httpMalformed
 	case status >= 0:

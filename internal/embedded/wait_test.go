@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -29,10 +30,12 @@ type parent struct {
 	output strings.Builder
 }
 
-// startChild runs a child with one handler, which waits for its database for at most wait.
+// startChild runs a child that waits for its database for at most wait. Its one handler rejects its tasks.
 func startChild(t *testing.T, s Settings, wait time.Duration) *parent {
 	t.Helper()
-	handlers := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	handlers := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "no such site", http.StatusUnprocessableEntity)
+	}))
 	s.Tasks, s.CreateTables = &Tasks{URL: handlers.URL, Handlers: []Handler{{Type: "Job"}}}, true
 	input, pipe := io.Pipe()
 	p := &parent{t: t, input: pipe, ended: make(chan struct{})}
@@ -272,4 +275,24 @@ func TestNodeIsWarnedOfAnUnverifiedServer(t *testing.T) {
 		p.await(readyLine)
 		p.lacks(warning)
 	}
+}
+
+func TestRejectionIsReportedWithoutAnEndpoint(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.Postgres(t)
+	p := startChild(t, Settings{Mode: modeRun, DSN: dsn}, time.Hour)
+	p.await(readyLine)
+	db, err := sql.Open("pgx", dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(t.Context(), insertInto["tasks"]); err != nil {
+		t.Fatal(err)
+	}
+	p.await(`error="the handler rejected the task: no such site`)
+	testkit.Eventually(t, func() error {
+		const stored = "%the endpoint returned 422 %: the handler rejected the task: no such site%"
+		return db.QueryRowContext(t.Context(), "select 1 from outbox_tasks where status = 'FAILED' and error like $1", stored).Scan(new(int))
+	})
 }

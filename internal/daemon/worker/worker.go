@@ -98,11 +98,20 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	case r.Status == sink.Delivered:
 		return task.Result(ctx, r.Receipt)
 	}
-	f := taskfail.OfResult(r)
+	f := taskfail.OfResult(w.attributeRejection(r))
 	if r.Status == sink.Retry {
 		f.Kind = taskfail.ErrorResponse
 	}
 	return f
+}
+
+// attributeRejection marks a 422 response in embedded mode, so that reports do not mention an endpoint that the user has never seen.
+func (w *worker) attributeRejection(r sink.Result) sink.Result {
+	if w.ReportedTarget != "" && taskfail.ResponseOf(r.Err).Status == http.StatusUnprocessableEntity {
+		status, body, _ := strings.Cut(r.Err.Error(), ": ")
+		r.Err = errors.New(strings.TrimSuffix(status+": "+cause.HandlerRejected+": "+body, ": "))
+	}
+	return r
 }
 
 // checkRoute gives a 405, or a 400 with an HTML page, the result of a 404 if the probe gets the same response.

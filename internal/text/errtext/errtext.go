@@ -46,7 +46,7 @@ func IsRechecked(class string) bool {
 
 // phrases name faults of networks, TLS and brokers.
 var phrases = []string{
-	Erased, ExpressionFailed, ExpressionNull, cause.HandlerThrew, "the endpoint sent a malformed or incomplete HTTP response",
+	Erased, ExpressionFailed, ExpressionNull, cause.HandlerThrew, cause.HandlerRejected, "the endpoint sent a malformed or incomplete HTTP response",
 	cause.Interrupted, cause.CanceledInFlight, cause.StillRunning, cause.HandlerDeferred,
 	"connection refused", "connection reset", "broken pipe", "no such host", "no route to host", "network is unreachable",
 	"connection lost before the response", "connection lost before the publisher confirm", "connection lost before the acknowledgment",
