@@ -160,6 +160,42 @@ func TestConsoleOutage(t *testing.T) {
 	}
 }
 
+func TestConsoleOfADatabaseWithOnlyTasks(t *testing.T) {
+	t.Parallel()
+	for name, database := range map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dsn := database(t)
+			var output strings.Builder
+			code := runCommand(t.Context(), t, []string{"console", "--db", dsn, "--listen", "127.0.0.1:0"}, strings.NewReader(""), &output, &output)
+			if code == 0 || !strings.Contains(output.String(), "has not been migrated") {
+				t.Errorf("without tables, exit code %d: %s", code, &output)
+			}
+			mustRun(t, "migrate", "up", "--set", "tasks,ops", "--db", dsn)
+			server := startServer(t, "console", "--db", dsn, "--listen", "127.0.0.1:0")
+			for _, path := range []string{"/", "/failures", "/doctor", "/operations", "/relays", "/tasks"} {
+				if status, page := get(t, server+path); status != 200 || strings.Contains(page, "migrate up") || strings.Contains(strings.ToLower(page), "start a relay") {
+					t.Errorf("%s: status %d:\n%s", path, status, page)
+				}
+			}
+			if _, page := get(t, server+"/"); !strings.Contains(page, "no worker has started yet") {
+				t.Errorf("the overview is not that of the tasks:\n%s", page)
+			}
+
+			// By default, the Spring starter also creates a table of events.
+			mustRun(t, "migrate", "up", "--db", dsn)
+			worker := start(t, "run", "-c", writeConfig(t, fmt.Sprintf("listen: off\nsources: [{name: s, %s: {dsn: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}}]\n",
+				name, dsn, server)))
+			t.Cleanup(func() { _ = worker.cmd.Wait() }) // killed by the test's context
+			server = startServer(t, "console", "--db", dsn, "--listen", "127.0.0.1:0")
+			testkit.Until(t, "the overview has the worker, and advises no relay", func() bool {
+				_, page := get(t, server+"/")
+				return strings.Contains(page, "Only tasks are being processed") && !strings.Contains(page, "Start a relay")
+			})
+		})
+	}
+}
+
 // withoutAges makes the output of commands comparable that have run at different times.
 func withoutAges(text string) string {
 	return strings.Join(strings.Fields(regexp.MustCompile(`just now|\w+ ago`).ReplaceAllString(text, "AGE")), " ")

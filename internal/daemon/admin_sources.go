@@ -47,7 +47,14 @@ func openAdminService(ctx context.Context, c *config.Config, src config.Source, 
 	if tasks {
 		src.OfTasks()
 	}
-	s, err := drivers.OpenService(ctx, c, src, log.With("source", src.Name))
+	log = log.With("source", src.Name)
+	s, err := drivers.OpenService(ctx, c, src, log)
+	if !tasks && errors.Is(err, migrate.ErrMissing) && len(c.Destinations)+len(c.Workers) == 0 && !src.InboxOnly() {
+		// --db has only assumed a table of events. The tasks replace it, as in a source that has only workers.
+		if ofTasks, tasksErr := drivers.OpenService(ctx, c, src.TaskTable(), log); tasksErr == nil {
+			return ofTasks, nil
+		}
+	}
 	if tasks && !src.TasksOnly() && errors.Is(err, migrate.ErrMissing) {
 		return nil, outrider.WithHint(fmt.Errorf("task table %w in source %s", ops.ErrNotFound, src.Name), "to use tasks, run: outrider migrate up --set tasks")
 	} else if err != nil {

@@ -29,7 +29,7 @@ func RunOperations(ctx context.Context, c *config.Config, src config.Source, log
 	if src.InboxOnly() {
 		return
 	}
-	events := operationService{c, src, []migrate.Set{migrate.Ops}, log}
+	events := operationService{c, src, []migrate.Set{migrate.Ops, drivers.TableSet(src)}, log}
 	tasks := operationService{c, src, []migrate.Set{migrate.Ops, migrate.Tasks}, log.With("table", "outbox_tasks")}
 	tasks.source.OfTasks()
 	var running sync.WaitGroup
@@ -73,7 +73,7 @@ func (s operationService) migrated(ctx context.Context, db *sql.DB) bool {
 	defer cancel()
 	for _, set := range s.requires {
 		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: s.source.Dialect(), Set: set})
-		if err != nil || state.Version < operationVersions[set] {
+		if err != nil || state.Version < max(1, operationVersions[set]) {
 			return false
 		}
 	}

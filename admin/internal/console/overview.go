@@ -61,6 +61,9 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	}
 	destinations, destinationsErr := destinationsOf(*diagnosis)
 	o.Verdict, o.Destinations, o.Current = newVerdict(*diagnosis), destinations, diagnosis.Causes
+	if o.Tasks != nil && len(destinations) == 0 && o.Verdict.Tone == "info" { // the application may have no events
+		o.Verdict = verdict{Tone: "info", Text: "Only tasks are being processed: no destination for events is registered."}
+	}
 	for _, c := range o.Current.Causes { // the page lists them
 		o.Verdict.Text = withoutError(o.Verdict.Text, c.Class, c.Error)
 	}
