@@ -20,7 +20,7 @@ const heldStates = "state:pending,waiting "
 func (o Overview) heldTypeReasons(d DestinationStatus) (reasons []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(d.HeldTypes)) {
 		f := Finding{Code: "type-held", Destination: d.Name, Type: name, Until: d.HeldTypes[name], Errors: o.Causes.deferrals(name),
-			Message: fmt.Sprintf("tasks of type %s are held because their handler has asked for a delay, and resume %s", name, words.Relative(d.HeldTypes[name]))}
+			Message: fmt.Sprintf("tasks%s are held because their handler has asked for a delay, and resume %s", ofType(name), words.Relative(d.HeldTypes[name]))}
 		reasons = append(reasons, f.remedy("wait, or repair the cause of the handler's error and end the hold with a redrive",
 			previewCommand("redrive", heldStates+FilterTerm("type", name))))
 	}

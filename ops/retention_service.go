@@ -150,10 +150,23 @@ func (r *Retention) cleaner(table string) *Cleaner {
 func (r *Retention) cleanupJob(ctx context.Context, table string) (CleanupJob, error) {
 	s, err := r.cleaner(table).Status(ctx)
 	return CleanupJob{
-		Source: r.cfg.Source, Table: table, Owner: s.Owner,
+		Source: r.cfg.Source, Table: table, Owner: s.Owner, Blackout: r.currentBlackout(),
 		Paused: s.Paused, PausedAt: s.PausedAt, PausedBy: s.PausedBy, PauseReason: s.PauseReason,
 		LastCompletedAt: s.LastCompletedAt, LastVerifiedAt: s.LastVerifiedAt, ArchiveError: visibleError(ctx, r.cfg.Redact(s.ArchiveError)),
 	}, cleanupError(err)
+}
+
+// currentBlackout applies to all tables of the source.
+func (r *Retention) currentBlackout() string {
+	if r.cfg.Retention == nil {
+		return ""
+	}
+	for _, w := range r.cfg.Retention.Blackouts {
+		if w.Contains(time.Now()) {
+			return w.String()
+		}
+	}
+	return ""
 }
 
 func cleanupError(err error) error {

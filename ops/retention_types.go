@@ -40,6 +40,8 @@ type CleanupJob struct {
 	LastCompletedAt time.Time `json:"last_completed_at,omitzero"`
 	LastVerifiedAt  time.Time `json:"last_verified_at,omitzero"`
 	ArchiveError    string    `json:"archive_error,omitempty"`
+	// Blackout is the window that currently prevents runs, if this process has the table's policy.
+	Blackout string `json:"blackout,omitempty"`
 	// Warning is set by PauseCleanup and ResumeCleanup if they could not write the note for the archives.
 	Warning string `json:"warning,omitempty"`
 }

@@ -221,7 +221,7 @@ func TestHoldsAndRecurringTasksAreReported(t *testing.T) {
 	t.Parallel()
 	f := openDatabase(t, "sqlite")
 	b, now := stagedTasks(f), time.Now()
-	reported := store.DestinationStatus{HeldTypes: map[string]time.Duration{"it's": time.Hour}, Schedules: []store.ScheduleStatus{
+	reported := store.DestinationStatus{HeldTypes: map[string]time.Duration{"it's": time.Hour, "": time.Hour}, Schedules: []store.ScheduleStatus{
 		{Name: "late", NextAt: now.Add(-time.Hour)}, {Name: "broken", Problem: "unknown time zone"}, {Name: "new"}, {Name: "next", NextAt: now.Add(time.Hour)},
 	}}
 	for i := range 3000 {
@@ -237,11 +237,12 @@ func TestHoldsAndRecurringTasksAreReported(t *testing.T) {
 	for _, r := range o.Reasons() {
 		byCode[r.Code] = append(byCode[r.Code], r)
 	}
-	for code, n := range map[string]int{"type-held": 1, "group-held": 6, "schedule-overdue": 1, "schedule-failing": 1} {
+	for code, n := range map[string]int{"type-held": 2, "group-held": 6, "schedule-overdue": 1, "schedule-failing": 1} {
 		equal(f, "findings "+code, len(byCode[code]), n)
 	}
 	equal(f, "the other groups are counted", strings.HasPrefix(byCode["group-held"][5].Message, "2995 more") && strings.HasPrefix(byCode["group-held"][0].Summary, "3000 groups"), true)
-	equal(f, "the remedy", byCode["type-held"][0].Next, `outrider redrive --where 'state:pending,waiting type:"it'\''s"' --dry-run`)
+	equal(f, "a table without types", strings.HasPrefix(byCode["type-held"][0].Message, "tasks are held"), true)
+	equal(f, "the remedy", byCode["type-held"][1].Next, `outrider redrive --where 'state:pending,waiting type:"it'\''s"' --dry-run`)
 
 	for row, want := range map[string]string{"1": "group_held", "2": "", "3": "", "4": "type_held"} {
 		x, err := s.Explain(f.Context(), ops.DiagnosisRequest{ID: row})

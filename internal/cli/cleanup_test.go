@@ -272,6 +272,9 @@ func TestCleanupRefusals(t *testing.T) {
 	wantFailure(t, exitUsage, "outbox_tasks", "cleanup", "run", "--table", "tasks", "-c", file)
 	wantFailure(t, exitUsage, "--limit", "cleanup", "history", "--limit", "0", "-c", file)
 	wantFailure(t, exitFailed, "--ignore-blackouts", "cleanup", "run", "-c", file)
+	if history := mustRun(t, "cleanup", "history", "-c", file); strings.Count(history, "waiting for the end of the blackout daily") != 2 {
+		t.Errorf("the history does not name the blackout of both tables:\n%s", history)
+	}
 	r.wantCount(t, "outbox_events", 3)
 
 	// The missing task table does not prevent the cleanup of events.

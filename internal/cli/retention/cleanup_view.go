@@ -103,6 +103,8 @@ func cleanupState(j ops.CleanupJob) string {
 		return "paused by " + j.PausedBy
 	case j.Owner != "":
 		return "running in " + j.Owner
+	case j.Blackout != "":
+		return "waiting for the end of the blackout " + j.Blackout
 	}
 	return "idle"
 }
