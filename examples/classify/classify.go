@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/outrider-dev/outrider/task"
 )
@@ -80,7 +81,7 @@ func ask(ctx context.Context, api, site, key string) (category string, err error
 	switch {
 	case err != nil:
 		return "", err
-	case res.StatusCode == http.StatusTooManyRequests, res.StatusCode == http.StatusServiceUnavailable, res.StatusCode == http.StatusUnauthorized:
+	case slices.Contains([]int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, 529, http.StatusUnauthorized}, res.StatusCode):
 		return "", task.HoldType(errors.New(res.Status), task.ParseRetryAfter(res.Header.Get("Retry-After")))
 	case res.StatusCode >= http.StatusInternalServerError:
 		return "", errors.New(res.Status)

@@ -42,7 +42,7 @@ func ask(ctx context.Context, api, taskID, site string) (category string, err er
 			return "", task.Reject(errors.New("the remote job is too old"))
 		}
 		return "", fmt.Errorf("the remote job is running: %w", task.Snooze(3*time.Second))
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusUnauthorized:
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, 529, http.StatusUnauthorized:
 		return "", task.HoldType(err, task.ParseRetryAfter(res.Header.Get("Retry-After")))
 	}
 	return "", err
