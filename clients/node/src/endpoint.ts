@@ -5,7 +5,7 @@ import { messageOf, SignatureError } from "./errors.js";
 import { type Incoming, type IncomingHeaders, type Reply, type Serve, toResponse } from "./exchange.js";
 import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
-import { completion, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, textResponse } from "./outcome.js";
+import { completion, exception, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
 import { RunningTasks } from "./running.js";
 import { describeSchedules, type Schedule } from "./schedule.js";
@@ -208,8 +208,9 @@ function endpoint<Context = void>(
       return await dispatch(request, body, context);
     } catch (error) {
       if (isInterrupted(error, request.signal)) return INTERRUPTED;
-      if (!isOutcome(error)) onError(error);
-      return failure(error);
+      if (isOutcome(error)) return failure(error);
+      onError(error);
+      return exception(error);
     }
   };
 }

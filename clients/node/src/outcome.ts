@@ -111,12 +111,22 @@ export function isInterrupted(error: unknown, signal: AbortSignal): boolean {
   return signal.reason instanceof Interruption && (!isOutcome(error) || causes(error).includes(signal.reason));
 }
 
-/** Returns the response for a handler's exception. */
-export function failure(error: unknown): Reply {
-  // Messages such as "fetch failed" are of little use without their causes.
-  const message = causes(error)
+/** Returns the response for an exception that is not an outcome. Outrider recognizes the first words. The root cause is next, because reports truncate the rest. */
+export function exception(error: unknown): Reply {
+  const chain = causes(error).map((cause) => (cause instanceof Error ? String(cause) : messageOf(cause)));
+  return textResponse(500, `the handler threw an exception: ${chain.reverse().join("; wrapped in ")}`);
+}
+
+/** Messages such as "fetch failed" are of little use without their causes. */
+export function messageWithCauses(error: unknown): string {
+  return causes(error)
     .map(messageOf)
     .reduce((text, cause) => (text.includes(cause) ? text : `${text}: ${cause}`));
+}
+
+/** Returns the response for an outcome, or for an error outside the handler. */
+export function failure(error: unknown): Reply {
+  const message = messageWithCauses(error);
   if (error instanceof Fail) return textResponse(422, message);
   if (error instanceof Snooze) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "task" });
   if (error instanceof HoldType) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "type" });

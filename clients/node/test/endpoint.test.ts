@@ -127,16 +127,18 @@ test("parse validates the payload", async () => {
 });
 
 test("every kind of failure has a message", async () => {
-  const cases: [unknown, string][] = [
-    [new Error("fetch failed", { cause: new Error("refused") }), "fetch failed: refused"],
+  const cases: [thrown: unknown, message: string, reported?: string][] = [
+    [new TypeError("fetch failed", { cause: new Error("refused") }), "fetch failed: refused", "Error: refused; wrapped in TypeError: fetch failed"],
     [new RangeError(), "RangeError"],
     ["a string", "a string"],
     [{ status: 7 }, "{ status: 7 }"],
     [undefined, "undefined"],
   ];
-  for (const [thrown, message] of cases) {
-    const response = await endpoint({ T: () => Promise.reject(thrown) })(taskRequest());
-    assert.deepEqual([response.status, await response.text()], [500, message]);
+  for (const [thrown, message, reported = message] of cases) {
+    const handlers = { T: () => Promise.reject(thrown) };
+    const response = await endpoint(handlers)(taskRequest());
+    assert.deepEqual([response.status, await response.text()], [500, `the handler threw an exception: ${reported}`]);
+    assert.deepEqual(await runTask(handlers, { type: "T" }), { outcome: "retry", message });
   }
   assert.equal((await endpoint({ T: () => new Response(null, { status: 400 }) })(taskRequest())).status, 500);
 });

@@ -375,9 +375,10 @@ describe("responses.json", () => {
         const logged: unknown[] = [];
         const response = await taskEndpoint({ secrets: SECRET, handlers: { T }, onError: (error) => logged.push(error) })(taskRequest());
         const { "content-type": contentType, ...headers } = Object.fromEntries(response.headers);
-        assert.deepEqual({ status: response.status, headers, body: await response.text() }, expected);
-        assert.equal(contentType, expected.body ? "text/plain; charset=utf-8" : undefined);
         const unexpected = outcome === "exception" || afterMs > 30 * 86_400_000;
+        const prefix = unexpected ? `the handler threw an exception: ${outcome === "exception" ? "Error" : "RangeError"}: ` : "";
+        assert.deepEqual({ status: response.status, headers, body: await response.text() }, { ...expected, body: prefix + expected.body });
+        assert.equal(contentType, expected.body ? "text/plain; charset=utf-8" : undefined);
         assert.deepEqual(logged.map((error) => (error as Error).message), unexpected ? [expected.body] : []);
       }
     });

@@ -4,6 +4,7 @@ import { taskEndpoint, type TaskHandlers } from "../endpoint.js";
 import { OutriderError } from "../errors.js";
 import { isHeaderName, isHeaderValue } from "../header.js";
 import type { AnyTasks, NewTask } from "../message.js";
+import { messageWithCauses } from "../outcome.js";
 import { RowBuilder } from "../row.js";
 import { hmac, TASK } from "../signature.js";
 import { storedTask, type StoredTask } from "./stored.js";
@@ -24,10 +25,14 @@ const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fa
 export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1, maxAttempts?: number): Promise<TaskOutcome> {
   const stored = "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
   const key = randomBytes(32);
-  const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError: () => undefined });
+  let thrown: { message: string } | undefined; // an exception's own message, without the words for Outrider's reports
+  const onError = (error: unknown): void => {
+    thrown = { message: messageWithCauses(error) };
+  };
+  const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError });
   const response = await endpoint(signedRequest(key, stored, attempt, maxAttempts));
   const cost = response.headers.get("outrider-cost");
-  return { ...(await outcomeOf(response)), ...(cost !== null && { cost: Number(cost) }) };
+  return { ...(await outcomeOf(response)), ...thrown, ...(cost !== null && { cost: Number(cost) }) };
 }
 
 async function outcomeOf(response: Response): Promise<TaskOutcome> {
