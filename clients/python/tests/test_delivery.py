@@ -1,6 +1,7 @@
 """The fixture for real delivery, with the outrider binary."""
 
 import asyncio
+import os
 from collections.abc import Iterator
 from contextlib import asynccontextmanager, nullcontext
 from dataclasses import replace
@@ -102,6 +103,17 @@ def test_failed_and_remaining_tasks_are_named(database: Database) -> None:
     database.run("delete from outbox_tasks")
 
 
+def test_handler_has_its_own_max_attempts(postgres: Database) -> None:
+    tasks = Tasks()
+    tasks.handler("Once", max_attempts=1)(lambda: 1 / 0)
+    tasks.handler("Other")(lambda: 1 / 0)
+    with Delivery(postgres.url, tasks, properties={"worker.max-attempts": "2"}) as delivery:
+        commit(postgres, Task("Once"), Task("Other"))
+        with pytest.raises(AssertionError, match="is failed: the handler threw an exception: ZeroDivisionError"):
+            delivery.wait()
+    assert postgres.run("select attempts from outbox_tasks order by id") == [(1,), (2,)]
+
+
 async def test_async_handler_runs_on_the_loop_of_the_test(postgres: Database) -> None:
     tasks, loops = Tasks(SECRET), []
 
@@ -176,3 +188,20 @@ def test_missing_binary_names_the_package(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.delenv("OUTRIDER_BIN")
     with pytest.raises(ConfigurationError, match="outrider-bin"), Delivery("unused"):
         pass
+
+
+def test_binary_is_found_after_pip_install_target(
+    postgres: Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    info = tmp_path / "outrider_bin-1.dist-info"
+    for directory in info, tmp_path / "bin":
+        directory.mkdir()
+    (info / "METADATA").write_text("Name: outrider-bin\n")
+    (info / "RECORD").write_text("../../bin/outrider,,\n")
+    (tmp_path / "bin/outrider").symlink_to(os.environ["OUTRIDER_BIN"])
+    monkeypatch.delenv("OUTRIDER_BIN")
+    monkeypatch.syspath_prepend(tmp_path)
+    with Delivery(postgres.url) as delivery:
+        commit(postgres, Event("a", 1, "Sent"))
+        delivery.wait()
+    assert [event.type for event in delivery.events] == ["Sent"]

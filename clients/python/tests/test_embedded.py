@@ -5,10 +5,12 @@ import logging
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
 from queue import SimpleQueue
@@ -122,16 +124,47 @@ def test_dead_child_is_replaced(database, children, caplog):
         commit(database, Task("T"))
         assert ran.wait(PATIENCE)
     assert [child.returncode for child in children] == [-signal.SIGKILL, 0]
-    assert "starting Outrider again: outrider embedded has ended (exit status -9)" in caplog.text
+    message = "starting Outrider again: outrider embedded has ended (exit status -9)"
+    assert ("outrider", logging.ERROR, message) in caplog.record_tuples
 
 
-async def test_canceled_start_leaves_no_child(database, children):
-    starting = asyncio.ensure_future(outrider.run(database.url, to="log:").__aenter__())
+@pytest.fixture
+def unreachable() -> Iterator[str]:
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        yield f"postgres://app@127.0.0.1:{refusing.getsockname()[1]}/shop"
+
+
+@pytest.mark.parametrize("is_waiting", [False, True])
+async def test_canceled_start_leaves_no_child(unreachable, children, caplog, is_waiting):
+    starting = asyncio.ensure_future(outrider.run(unreachable, to="log:").__aenter__())
     await asyncio.sleep(0)
+    while is_waiting and not caplog.records and not starting.done():  # noqa: ASYNC110 (the log has no event)
+        await asyncio.sleep(0.01)
     starting.cancel()
     with pytest.raises(asyncio.CancelledError):
         await starting
+    assert [child.returncode for child in children] in ([0], [-signal.SIGTERM])  # 1 if the wait had run out
+
+
+def test_background_start_needs_no_database(unreachable: str, children: list[subprocess.Popen[bytes]]) -> None:
+    with outrider.run(unreachable, to="log:", background_start=True):
+        assert children[0].poll() is None
     assert [child.returncode for child in children] == [0]
+
+
+@pytest.mark.parametrize("delay", [{"retry_delay": 0.01}, {"backoff": {"base": timedelta(milliseconds=10), "cap": 1}}])
+def test_retry_options_reach_the_child(database: Database, delay: dict[str, object]) -> None:
+    tasks, attempts = Tasks(), SimpleQueue()
+
+    @tasks.handler("T")
+    def handle(task: outrider.TaskRequest) -> None:
+        attempts.put(task.last_attempt)
+        raise outrider.Retry("again")
+
+    with outrider.run(database.url, tasks, max_attempts=2, **delay):
+        commit(database, Task("T"))
+        assert [attempts.get(timeout=PATIENCE), attempts.get(timeout=25)] == [False, True]  # the default delay is 30 s
 
 
 def test_schedule_and_launcher(database, caplog):
@@ -204,6 +237,10 @@ def test_limits_reach_the_child_and_a_reported_cost_delays_its_type(database: Da
         {"timeout": "soon"},
         {"config": "absent"},
         {"shared_concurrency": -1},
+        {"max_attempts": -1},
+        {"retry_delay": "soon"},
+        {"backoff": 2},
+        {"backoff": {"factor": 2}},
         {"cost": 1500},
         {"cost": {"rate": "10/s"}},
         {"cost": {"rate": "10/s", "estimate": -1}},
@@ -262,3 +299,51 @@ def test_child_ends_with_a_worker_that_has_forked(database, number, status):
         worker.send_signal(number)
         assert worker.wait(PATIENCE) == status
         assert any(not database.run("select pg_sleep(0.05)", others) for _ in range(20 * PATIENCE))
+
+
+# Like Django's autoreloader, the main thread exits on SIGTERM, and the worker is a daemon thread.
+STOPPED_WORKER = """
+import asyncio, logging, signal, sys, threading, time, outrider
+logging.basicConfig(stream=sys.stdout)
+tasks, exiting = outrider.Tasks(), threading.Event()
+
+@tasks.handler("T")
+async def handle():
+    print("running", flush=True)
+    await asyncio.to_thread(exiting.wait)
+    await asyncio.sleep(0.5)
+    await asyncio.to_thread(print)  # needs a thread pool during the exit
+
+if sys.argv[2] == "main":
+    outrider.run_forever(sys.argv[1], tasks)
+else:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(exiting.set()))
+    threading.Thread(target=outrider.run_forever, args=[sys.argv[1], tasks], daemon=True).start()
+    while True:
+        time.sleep(1)
+"""
+
+
+def stop_after_first_line(url: str, thread: str, number: int) -> None:
+    command = [sys.executable, "-c", STOPPED_WORKER, url, thread]
+    env = os.environ | {"PYTHONPATH": str(Path(outrider.__file__).parents[1])}
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    with subprocess.Popen(command, env=env, start_new_session=True, **pipes) as worker:
+        assert worker.stdout.readline()
+        worker.send_signal(number)
+        assert (worker.communicate(timeout=20)[1], worker.returncode) == (b"", 0)  # the wait would take 25 s
+    with pytest.raises(ProcessLookupError):
+        os.killpg(worker.pid, 0)
+
+
+@pytest.mark.parametrize(
+    ("thread", "number"), [("main", signal.SIGTERM), ("main", signal.SIGINT), ("other", signal.SIGTERM)]
+)
+def test_stop_ends_the_wait_for_the_database(unreachable: str, thread: str, number: int) -> None:
+    stop_after_first_line(unreachable, thread, number)
+
+
+def test_worker_in_another_thread_finishes_its_task_at_the_exit(database: Database) -> None:
+    commit(database, Task("T"))
+    stop_after_first_line(database.url, "other", signal.SIGTERM)
+    assert database.run("select status, attempts from outbox_tasks") == [("DONE", 1)]

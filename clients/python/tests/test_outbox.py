@@ -12,7 +12,7 @@ from sqlalchemy import String, create_engine, event, text
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, scoped_session, sessionmaker
 
-from backends import ASYNC, SESSIONS, Backend, done
+from backends import ASYNC, SESSIONS, Backend, Django, done
 from outrider import (
     AsyncInbox,
     AsyncOutbox,
@@ -118,7 +118,9 @@ async def test_missing_table_names_the_command(db):
         (lambda tx: outbox.add_task(tx, Task("T")), " --set tasks"),
         (lambda tx: inbox.once(tx, "c", "1", pytest.fail), " --set inbox"),
     ):
-        with pytest.raises(MissingTableError, match=f"outrider migrate up{flags} --schema absent"):
+        command = "sql --format django .*" if isinstance(db, Django) else f"up{flags}"
+        events = "" if flags else "only with the option to.*"
+        with pytest.raises(MissingTableError, match=f"{events}outrider migrate {command} --schema absent"):
             async with db.begin() as tx:
                 await done(call(tx))
 

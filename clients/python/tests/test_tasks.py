@@ -114,7 +114,10 @@ def test_outcome(call, case, is_async):
 
     tasks.handler("T")(handle_async if is_async else handle)
     status, headers, body = call(tasks, "POST", signed("T", b'{"order":17}'), b'{"order":17}')
-    assert (status, re.sub(r"^\w+Error: ", "", body)) == (expected["status"], expected["body"])
+    threw = spec["outcome"] == "exception" or "exceeds the limit" in expected["body"]
+    prefix = r"the handler threw an exception: \w+Error: " if threw else ""
+    assert status == expected["status"]
+    assert re.fullmatch(prefix + re.escape(expected["body"]), body)
     names = ("retry-after", "outrider-delay", "outrider-wait", "outrider-result-in")
     assert {name: headers[name] for name in names if name in headers} == expected["headers"]
     assert status == 204 or headers["content-type"] == "text/plain; charset=utf-8"
@@ -145,6 +148,24 @@ def test_cost(call, case, is_async, caplog):
     assert header is None or re.fullmatch(load("costs")["pattern"], header)
     assert caplog.text.count("cost of task task-1 is ignored") == case["ignored"]
     assert run_task(tasks, Task("T")).cost == case["cost"]
+
+
+@pytest.mark.parametrize(("allowed", "warnings"), [("3", 0), ("5", 1)])
+def test_mounted_endpoint_reports_max_attempts_without_effect(
+    allowed: str, warnings: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    tasks = Tasks(SECRET)
+    tasks.handler("T", max_attempts=3)(lambda _, task: str(task.last_attempt))
+    for _ in range(2):
+        call_flask(tasks, "POST", signed("T", b"{}") | {"outrider-max-attempts": allowed}, b"{}")
+    assert caplog.text.count("set types[].max_attempts") == warnings
+    assert run_task(tasks, Task("T"), attempt=3).message == "True"
+
+
+@pytest.mark.parametrize("value", [0, -1, True, 2.5, "3"])
+def test_invalid_max_attempts_is_refused(value: int) -> None:
+    with pytest.raises(ConfigurationError, match="max_attempts"):
+        Tasks().handler("T", max_attempts=value)
 
 
 @pytest.mark.parametrize("cost", [Decimal("NaN"), Decimal("sNaN"), 1j, [1], object()])

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from importlib import metadata
+from pathlib import Path
 from queue import Empty, SimpleQueue
 from typing import IO, cast
 
@@ -19,13 +20,15 @@ _LEVELS = {"debug": logging.DEBUG, "info": logging.INFO, "warn": logging.WARNING
 _PATIENCE = 60  # seconds, after which a child that does not respond is killed
 
 
-def _program() -> str:
-    if program := os.environ.get("OUTRIDER_BIN"):
-        return program
+def program() -> str:
+    if path := os.environ.get("OUTRIDER_BIN"):
+        return path
     with suppress(metadata.PackageNotFoundError):
-        for file in metadata.files("outrider-bin") or ():
+        package = metadata.distribution("outrider-bin")
+        moved = Path(str(package.locate_file("bin"))).glob("*")  # after pip install --target, the file list is wrong
+        for file in (*moved, *(Path(file.locate()) for file in package.files or ())):
             if file.stem == "outrider":
-                return str(file.locate())
+                return str(file)
     raise ConfigurationError("the outrider binary is missing; install the package outrider-bin, or set OUTRIDER_BIN")
 
 
@@ -35,7 +38,7 @@ class Child:
         self._callbacks = callbacks
         self._stop_seconds = 0.0
         self._process = subprocess.Popen(
-            [_program(), "embedded"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            [program(), "embedded"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
         self._input = cast(IO[bytes], self._process.stdin)
         self._replies: SimpleQueue[tuple[str, str] | None] = SimpleQueue()  # None is the end of the output

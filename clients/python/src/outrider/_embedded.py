@@ -2,13 +2,16 @@
 
 import os
 import signal
+import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
 from datetime import timedelta
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from ._databases import database_url
 from ._errors import ConfigurationError
 from ._handlers import in_thread
 from ._tasks import Tasks
@@ -20,7 +23,7 @@ test_deliveries: list[object] = []  # those that are running
 
 
 def run(
-    database: str,
+    database: object,
     tasks: Tasks | None = None,
     *,
     to: str | None = None,
@@ -30,20 +33,29 @@ def run(
     shared_concurrency: int | None = None,
     cost: Mapping[str, str | float] | None = None,
     timeout: timedelta | float | None = None,
+    max_attempts: int | None = None,
+    retry_delay: timedelta | float | None = None,
+    backoff: Mapping[str, timedelta | float] | None = None,
     shutdown_wait: timedelta | float | None = None,
     retention: timedelta | float | None = None,
     schema: str | None = None,
     create_tables: bool = False,
+    background_start: bool = False,
     config: str | os.PathLike[str] | None = None,
 ) -> "Embedded":
     """Run the tasks and deliver the events during an async with or with block, through a child process.
 
-    database and to are the URLs of the database and of the events' destination. rate is in tasks per second, or as
+    database is a URL (a string, or an object of SQLAlchemy or Pydantic), or a Django connection, whose settings are
+    read when the block is entered. to is the URL of the events' destination. rate is in tasks per second, or as
     in "100/m". Durations are in seconds. config is the path of a configuration file, which the options override.
     schema must be that of the application's Outbox: the PostgreSQL schema or MySQL database of Outrider's tables.
     prefetch is how many tasks the process can claim beyond concurrency. A crash also uses an attempt of each.
     shared_concurrency is how many tasks all instances together run at once. cost limits what they use, as in
     {"rate": "200000/m", "estimate": 1500}; see TaskRequest.report_cost.
+    A failed attempt is repeated after retry_delay. With backoff, as in {"base": 1, "cap": 600}, the delay doubles.
+
+    The start waits up to 25 seconds for an unreachable database. With background_start, the block is entered at once
+    instead, and the child keeps trying. Later failures are logged as errors.
 
     Async handlers run on the loop of an async with block, or else share a private one. Other handlers run in threads.
     Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
@@ -53,6 +65,8 @@ def run(
         raise ConfigurationError("tasks must be an outrider.Tasks, on which the handlers are registered")
     if not isinstance(cost, Mapping | None):
         raise ConfigurationError('cost must be a mapping, such as {"rate": "200000/m", "estimate": 1500}')
+    if not isinstance(backoff, Mapping | None):
+        raise ConfigurationError('backoff must be a mapping of durations, such as {"base": 1, "cap": 600}')
     options = {
         "to": to,
         "concurrency": concurrency,
@@ -60,30 +74,40 @@ def run(
         "rate": rate,
         "shared_concurrency": shared_concurrency,
         "timeout": _duration(timeout),
+        "max_attempts": max_attempts,
+        "retry_delay": _duration(retry_delay),
         "shutdown_wait": _duration(shutdown_wait),
         "retention": _duration(retention),
     }
     texts = _texts(options) | ({"cost": _texts(cost)} if cost else {})
+    if backoff is not None:
+        texts["backoff"] = _texts({name: _duration(value) for name, value in backoff.items()})
     settings: dict[str, object] = {
         "mode": "run",
         "client": "python",
-        "dsn": database,
         "schema": schema,
         "create_tables": bool(create_tables),
         "options": texts,
         "launcher": {"name": Path.cwd().name or "app"},
         "properties": {"embedded.interrupts": "true"},
     }
+    if background_start:
+        settings["background_start"] = True
     if config is not None:
         try:
             settings |= {"file_name": os.fspath(config), "file_text": Path(config).read_text(encoding="utf-8")}
         except (OSError, UnicodeError) as error:
             raise ConfigurationError(f"cannot read config: {error}") from error
-    return Embedded(settings, tasks)
+    return Embedded(database, settings, tasks)
 
 
-def run_forever(database: str, tasks: Tasks | None = None, **options: Any) -> None:
-    """Like run, but block until SIGTERM or SIGINT, and return after a graceful stop. Call it in the main thread."""
+def run_forever(database: object, tasks: Tasks | None = None, **options: Any) -> None:
+    """Like run, but block until SIGTERM or SIGINT, and return after a graceful stop.
+
+    In another thread, as under Django's autoreloader, it handles no signals, and stops when the main thread ends.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        return run(database, tasks, **options)._run_until_exit()
     owner, stopping = os.getpid(), False
 
     def stop(number: int, _: object) -> None:
@@ -116,17 +140,34 @@ def _duration(value: timedelta | float | None) -> str | None:
 class Embedded:
     """The context manager that run returns."""
 
-    def __init__(self, settings: dict[str, object], tasks: Tasks | None) -> None:
+    def __init__(self, database: object, settings: dict[str, object], tasks: Tasks | None) -> None:
+        self._database = database
         self._settings = settings
         self._tasks = tasks
         self._running = ExitStack()
 
-    def _start(self, wait: "Wait | None") -> None:
+    def _spawn(self, wait: "Wait | None") -> Callable[[], None]:
+        """Return a function that waits for the child's start. __exit__ ends that wait."""
         from ._supervisor import supervise
 
         self._owner = os.getpid()
-        if not test_deliveries:
-            self._running = supervise(self._settings, self._tasks, wait)
+        if test_deliveries:
+            return lambda: None
+        start, self._running = supervise(self._settings | {"dsn": database_url(self._database)}, self._tasks, wait)
+        return start
+
+    def _run_until_exit(self) -> None:
+        stopped = threading.Event()
+        with ExitStack() as stack:
+            start = self._spawn(None)
+            stack.push(self)
+            # The module atexit would be too late: thread pools, which async handlers need, have then shut down.
+            # These functions run in reverse order, and that module registers its own when it is imported.
+            import_module("concurrent.futures.thread")
+            for function in stopped.set, self.__exit__:
+                threading._register_atexit(function)  # type: ignore[attr-defined]
+            start()
+            stopped.wait()
 
     def __enter__(self) -> None:
         import asyncio
@@ -134,7 +175,12 @@ class Embedded:
         with suppress(RuntimeError):  # no loop is running
             asyncio.get_running_loop()
             raise ConfigurationError("on an event loop, use async with outrider.run(...)")
-        self._start(None)
+        start = self._spawn(None)
+        try:
+            start()
+        except BaseException:
+            self.__exit__()
+            raise
 
     def __exit__(self, *error: object) -> None:
         if os.getpid() == self._owner:  # a forked process must not stop its parent's child
@@ -145,12 +191,10 @@ class Embedded:
 
         from ._loops import wait_on
 
-        wait = wait_on(asyncio.get_running_loop())
-        starting = in_thread(lambda: self._start(wait))
+        start = self._spawn(wait_on(asyncio.get_running_loop()))
         try:
-            await asyncio.shield(starting)
-        except asyncio.CancelledError:
-            await asyncio.wait([starting])
+            await in_thread(start)
+        except BaseException:
             await self.__aexit__()
             raise
 

@@ -1,16 +1,20 @@
 """The task protocol, independent of the web framework."""
 
 import json
+import logging
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from urllib.parse import unquote
 
 from ._errors import SignatureError
-from ._handlers import Handler, Outcome, TaskRequest
+from ._handlers import Handler, Outcome, Retry, TaskRequest
 from ._running import RunningTasks
 from ._signatures import Keys
 
+_log = logging.getLogger("outrider")
+
+_HANDLER_THREW = "the handler threw an exception: "  # reports show it without the HTTP status
 _STATUS = {"retry": 500, "defer": 429, "fail": 422}
 _MAX_RESULT = 1 << 20  # bytes; the worker refuses a longer response
 _MAX_MESSAGE = 16_000  # characters; the worker treats a very large response as a transport error
@@ -48,7 +52,8 @@ def _outcome_response(outcome: Outcome) -> Response:
         headers.append(("retry-after", outcome.retry_after_header))
     elif outcome.retry_after is not None:
         headers += [(name, str(outcome.retry_after)) for name in ("retry-after", "outrider-delay")]
-    return _text(_STATUS[outcome.kind], outcome.message[:_MAX_MESSAGE], *headers)
+    prefix = _HANDLER_THREW if outcome.kind == "retry" and not isinstance(outcome.error, Retry) else ""
+    return _text(_STATUS[outcome.kind], (prefix + outcome.message)[:_MAX_MESSAGE], *headers)
 
 
 def content_length(headers: Mapping[str, bytes]) -> int | None:
@@ -74,6 +79,7 @@ class Endpoint:
         self._handlers = handlers
         self.max_body = max_body
         self._running = RunningTasks()
+        self._warned_types: set[str] = set()
 
     def early_response(self, method: str, headers: Mapping[str, bytes], size: int | None) -> Response | None:
         """Return the response to a request whose body must not be read."""
@@ -133,6 +139,12 @@ class Endpoint:
             deadline=_deadline(headers.get("outrider-deadline", b"")),
             headers=text,
         )
+        if handler.max_attempts not in (None, request.max_attempts) and task_type not in self._warned_types:
+            self._warned_types.add(task_type)
+            advice = "set types[].max_attempts in the worker's configuration"
+            _log.warning(
+                "max_attempts=%d of the handler for %s has no effect; %s", handler.max_attempts, task_type, advice
+            )
         if not self._running.start(request):
             message = "an earlier attempt of this task, or a task with its unique key, is still running"
             return _text(429, message, ("outrider-refusal", "running"))

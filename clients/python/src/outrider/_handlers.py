@@ -176,9 +176,10 @@ def _interpret(request: TaskRequest, result: object) -> Outcome:
 
 
 class Handler:
-    def __init__(self, function: Callable[..., object], schedule: Schedule) -> None:
+    def __init__(self, function: Callable[..., object], schedule: Schedule, max_attempts: int | None) -> None:
         self._function = function
         self.schedule = schedule
+        self.max_attempts = max_attempts
         self.is_async = inspect.iscoroutinefunction(function)
         name = getattr(function, "__qualname__", repr(function))
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):

@@ -66,7 +66,14 @@ class Listener(ThreadingTCPServer):
     def __init__(self, tasks: Tasks, wait: Wait) -> None:
         super().__init__(("127.0.0.1", 0), _Connection)
         secret = "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
-        handlers = [{"type": name, **handler.schedule} for name, handler in tasks._handlers.items()]
+        handlers = [
+            {
+                "type": name,
+                **handler.schedule,
+                **({"max_attempts": handler.max_attempts} if handler.max_attempts else {}),
+            }
+            for name, handler in tasks._handlers.items()
+        ]
         self.settings = {"url": f"http://127.0.0.1:{self.server_address[1]}/", "secret": secret, "handlers": handlers}
         self.interrupter = Interrupter()
         self._endpoint = Endpoint(Keys(secret), tasks._handlers, tasks._endpoint.max_body)

@@ -89,7 +89,8 @@ class Outbox(BaseOutbox):
     def stop_task_by_key(self, tx: object, task_type: str, unique_key: str | int | UUID) -> bool:
         """Like cancel_task, but also ask a running task to stop, without waiting for it.
 
-        If its handler then fails, the task is canceled; if it succeeds, the task is complete.
+        The handler is not interrupted, even if it is async: it must check TaskRequest.canceled.
+        If it then fails, the task is canceled; if it succeeds, the task is complete.
         Return False if no waiting, running or failed task has the type and unique key.
         """
         return self._apply(tx, self._change("stop", Task(task_type, unique_key=unique_key)))

@@ -54,8 +54,10 @@ class Table:
         """Raise an error that names the remedy, if the driver's error has one."""
         code = error_code(error)
         if code in ("42P01", "3F000", 1146, 1049):
-            command = self._migration()
-            raise MissingTableError(f"{self.name} does not exist or is not visible; create it: {command}") from error
+            problem = f"{self.name} does not exist or is not visible"
+            if self.migration_set == "stream":
+                problem += " (outrider.run delivers events, and creates their table, only with the option to)"
+            raise MissingTableError(f"{problem}; create it: {self._migration(error)}") from error
         if code == "42804":
             raise ConfigurationError(f"payload_column does not match the type of {self.name}.payload") from error
 
@@ -63,7 +65,7 @@ class Table:
         """Like explain. Writing a task can also need a later migration."""
         self.explain(error)
         if self.migration_set == "tasks" and error_code(error) in ("42703", 1054):
-            raise ConfigurationError(f"{self.name} lacks a column; upgrade it: {self._migration()}") from error
+            raise ConfigurationError(f"{self.name} lacks a column; upgrade it: {self._migration(error)}") from error
 
     def explain_change(self, error: Exception) -> None:
         """Like explain_write. Changing a task needs more privileges than enqueuing one."""
@@ -79,13 +81,15 @@ class Table:
         if error_code(error) in ("42501", 1044, 1142, 1143):
             raise ConfigurationError(f"the database user lacks a privilege on {self.name}; {remedy}") from error
 
-    def _migration(self) -> str:
-        command = "outrider migrate up"
-        if self.migration_set != "stream":
-            command += f" --set {self.migration_set}"
-        if self.schema:
-            command += f" --schema {shlex.quote(self.schema)}"
-        return command
+    def _migration(self, error: Exception) -> str:
+        schema = f" --schema {shlex.quote(self.schema)}" if self.schema else ""
+        if type(error).__module__ == "django.db.utils":  # only Django's migrations reach its test database
+            dialect = "mysql" if isinstance(error_code(error), int) else "postgres"
+            sets = self.migration_set + ("" if self.migration_set == "inbox" else ",ops")
+            command = f"outrider migrate sql --format django --dialect {dialect} --set {sets}{schema}"
+            return f"{command} --out APP/migrations && python manage.py migrate"
+        sets = "" if self.migration_set == "stream" else f" --set {self.migration_set}"
+        return f"outrider migrate up{sets}{schema}"
 
 
 def error_code(error: BaseException) -> str | int | None:

@@ -2,7 +2,7 @@
 
 import logging
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 
 from ._child import Child
@@ -16,8 +16,10 @@ _log = logging.getLogger("outrider")
 _MAX_PAUSE = 30  # seconds between starts that fail
 
 
-def supervise(settings: Mapping[str, object], tasks: Tasks | None, wait: Wait | None) -> ExitStack:
-    """Start a child, and return what stops it."""
+def supervise(
+    settings: Mapping[str, object], tasks: Tasks | None, wait: Wait | None
+) -> tuple[Callable[[], None], ExitStack]:
+    """Create a child. Return a function that waits for its start, and what stops it, even during that wait."""
     with ExitStack() as stack:
         interrupter = Interrupter()
         if tasks:
@@ -26,8 +28,7 @@ def supervise(settings: Mapping[str, object], tasks: Tasks | None, wait: Wait | 
             settings, interrupter = {**settings, "tasks": listener.settings}, listener.interrupter
         supervisor = _Supervisor(settings, interrupter)
         stack.callback(supervisor.stop)
-        supervisor.start()
-        return stack.pop_all()
+        return supervisor.start, stack.pop_all()
 
 
 class _Supervisor:
@@ -43,13 +44,17 @@ class _Supervisor:
         return Child({"interrupt": lambda _: self._interrupter.interrupt()})
 
     def start(self) -> None:
-        self._child.start(self._settings)
-        threading.Thread(target=self._watch, name="outrider-supervisor", daemon=True).start()
+        try:
+            self._child.start(self._settings)
+            threading.Thread(target=self._watch, name="outrider-supervisor", daemon=True).start()
+        except OutriderError:
+            if not self._stopping.is_set():
+                raise
 
     def _watch(self) -> None:
         problem, pause = self._child.await_end(), 1
         while not self._stopping.wait(pause):
-            _log.warning("starting Outrider again: %s", problem)
+            _log.error("starting Outrider again: %s", problem)
             try:
                 with self._replacing:
                     if self._stopping.is_set():

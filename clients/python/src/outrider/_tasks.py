@@ -35,7 +35,13 @@ class Tasks:
         """The endpoint for Flask. It runs each call of an async handler on a new event loop."""
 
     def handler(
-        self, task_type: str, *, cron: str | None = None, zone: str | None = None, every: timedelta | None = None
+        self,
+        task_type: str,
+        *,
+        cron: str | None = None,
+        zone: str | None = None,
+        every: timedelta | None = None,
+        max_attempts: int | None = None,
     ) -> Callable[[_Function], _Function]:
         """Register a function, synchronous or async, for a task type.
 
@@ -47,17 +53,21 @@ class Tasks:
         cron or every makes the task recur, with an empty payload. A separate worker needs endpoint_schedules: true.
         cron has five fields, or six with seconds first. zone is its IANA time zone, by default UTC.
         A cron of "-" turns the schedule off.
+
+        max_attempts replaces that of run for this type. A separate worker needs types[].max_attempts instead.
         """
         if not isinstance(task_type, str):
             raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')
         if not task_type or NOT_A_HEADER_VALUE.search(task_type):
             raise ConfigurationError(f"a worker cannot send the task type {task_type!r} in a header")
+        if max_attempts is not None and (type(max_attempts) is not int or max_attempts < 1):
+            raise ConfigurationError(f"max_attempts must be a positive integer, not {max_attempts!r}")
         recurrence = schedule(cron, zone, every)
 
         def register(function: _Function) -> _Function:
             if task_type in self._handlers:
                 raise ConfigurationError(f"the task type {task_type!r} already has a handler")
-            self._handlers[task_type] = Handler(function, recurrence)
+            self._handlers[task_type] = Handler(function, recurrence, max_attempts)
             return function
 
         return register

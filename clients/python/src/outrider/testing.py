@@ -10,9 +10,10 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar
 from uuid import UUID
 
-from . import _payloads
+from . import _django_tests, _payloads
 from ._changes import Change
 from ._child import Child
+from ._databases import database_url, is_django
 from ._drivers import async_driver, driver
 from ._embedded import test_deliveries
 from ._handlers import Handler, Outcome, TaskRequest
@@ -342,7 +343,7 @@ def _attempt(
         unique_key=task.unique_key,
         schema_version=task.headers.get("schema_version"),
         attempt=attempt,
-        max_attempts=max_attempts,
+        max_attempts=max_attempts or tasks._handlers[task.type].max_attempts,
         headers={"content-type": task.content_type} | {name.lower(): value for name, value in task.headers.items()},
     )
 
@@ -372,23 +373,27 @@ class Delivery:
 
     def __init__(
         self,
-        dsn: str,
+        dsn: object,
         tasks: Tasks | None = None,
         *,
         schema: str | None = None,
         payload_column: Literal["bytea", "json"] = "bytea",
         properties: Mapping[str, str] | None = None,
     ) -> None:
-        """dsn is the URL of a test database, and schema and payload_column are those of its Outbox.
+        """dsn is a test database, in any form that run takes. schema and payload_column are those of its Outbox.
+
+        A Django connection needs a TransactionTestCase. Outrider's tables are then emptied before and after the
+        block, because Django empties only its own.
 
         properties configure the worker, as in {"worker.max-attempts": "3"}.
         """
         self.events: list[EnqueuedEvent] = []
+        self._database = dsn
+        self._schema = schema
         self._tasks = tasks
         self._loop = ApplicationLoop()
         self._settings: dict[str, object] = {
             "mode": "test",
-            "dsn": dsn,
             "schema": schema,
             "create_tables": True,
             "json_payload": payload_column == "json",
@@ -410,23 +415,31 @@ class Delivery:
         await asyncio.to_thread(self.wait, timeout)
 
     def __enter__(self) -> "Delivery":
+        if is_django(self._database):
+            _django_tests.check(self._database, self._schema)
         return self._start(self._loop.wait)
 
     def __exit__(self, *error: object) -> None:
         self._running.close()
 
     async def __aenter__(self) -> "Delivery":
+        if is_django(self._database):
+            await _django_tests.check_async(self._database, self._schema)
         return await asyncio.to_thread(self._start, wait_on(asyncio.get_running_loop()))
 
     async def __aexit__(self, *error: object) -> None:
         await asyncio.to_thread(self._running.close)
 
     def _start(self, wait: Wait) -> "Delivery":
+        url = database_url(self._database)
         with ExitStack() as stack:
+            if is_django(self._database):
+                _django_tests.empty_tables(url, self._schema)
+                stack.callback(_django_tests.empty_tables, url, self._schema)
             endpoint = stack.enter_context(closing(Listener(self._tasks, wait))).settings if self._tasks else None
             self._child = Child({"sent": self._record})
             stack.callback(self._child.stop)
-            self._child.start(self._settings | {"tasks": endpoint})
+            self._child.start(self._settings | {"dsn": url, "tasks": endpoint})
             self._settle(2, begin=True)  # for the rows of earlier tests
             self.events.clear()
             test_deliveries.append(self)
