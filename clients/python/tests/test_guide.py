@@ -6,11 +6,10 @@ from pathlib import Path
 from types import ModuleType
 from unittest.mock import MagicMock, Mock
 
-import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from outrider.testing import assert_enqueued, read_tasks, run_task
+from outrider.testing import assert_enqueued, read_tasks
 from test_outbox import Order
 
 
@@ -21,10 +20,11 @@ def test_guide(db, monkeypatch, capsys):
     consumer.__iter__.return_value = [Mock(headers=[("id", b"e1")], value=b"[7]")] * 2
     monkeypatch.setitem(sys.modules, "kafka", Mock(KafkaConsumer=Mock(return_value=consumer)))
     text = (Path(__file__).parents[3] / "docs/guides/python.md").read_text(encoding="utf-8")
-    application, *blocks = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
+    # test/examples runs the files of the Django example.
+    application, *blocks = re.findall(r"```python\n(?!# websites/)(.*?)```", text, re.DOTALL)
     monkeypatch.setitem(sys.modules, "app", ModuleType("app"))
     exec(application, vars(sys.modules["app"]))
-    guide = vars(sys.modules["app"]) | {"write_invoice": Mock(), "API_URL": "http://127.0.0.1/"}
+    guide = vars(sys.modules["app"]) | {"write_invoice": Mock()}
     for block in blocks:
         exec(block, guide)
 
@@ -33,12 +33,7 @@ def test_guide(db, monkeypatch, capsys):
         order = Order(id=7, status="new")
         session.add(order)
         guide["pay"](session, order)
-        receipt = assert_enqueued(read_tasks(guide["outbox"], session), "SendReceipt")
+        assert_enqueued(read_tasks(guide["outbox"], session), "SendReceipt")
     guide["write_invoice"].assert_called_once_with(session, b"[7]")
     assert consumer.commit.call_count == 2
     guide["test_site"](capsys)
-
-    for headers in ({"Retry-After": "7"}, {}):
-        monkeypatch.setattr(httpx, "post", Mock(return_value=httpx.Response(429, headers=headers)))
-        outcome = run_task(guide["tasks"], receipt)
-        assert (outcome.kind, outcome.wait, outcome.retry_after_header) == ("defer", "type", headers.get("Retry-After"))
