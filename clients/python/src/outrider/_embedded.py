@@ -105,6 +105,7 @@ def run_forever(database: object, tasks: Tasks | None = None, **options: Any) ->
     """Like run, but block until SIGTERM or SIGINT, and return after a graceful stop.
 
     In another thread, as under Django's autoreloader, it handles no signals, and stops when the main thread ends.
+    Python 3.12.0 to 3.12.2 cannot start threads during that stop, so a handler that needs a new one then fails.
     """
     if threading.current_thread() is not threading.main_thread():
         return run(database, tasks, **options)._run_until_exit()
@@ -161,7 +162,7 @@ class Embedded:
         with ExitStack() as stack:
             start = self._spawn(None)
             stack.push(self)
-            # The module atexit would be too late: thread pools, which async handlers need, have then shut down.
+            # The module atexit runs after the shutdown of the thread pools, which async handlers need.
             # These functions run in reverse order, and that module registers its own when it is imported.
             import_module("concurrent.futures.thread")
             for function in stopped.set, self.__exit__:
