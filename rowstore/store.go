@@ -8,7 +8,7 @@
 //
 // Open a Store with pgstore.OpenTable, mystore.OpenTable or sqlitestore.OpenTable. This package
 // declares the public types and forwards each call to a package in rowstore/internal; see
-// docs/internals/row-store.md.
+// rowstore/README.md.
 package rowstore
 
 import (

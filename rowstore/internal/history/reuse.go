@@ -17,7 +17,7 @@ import (
 
 // Reuse detects that row IDs have started again, as after TRUNCATE, which would repeat the event
 // IDs that derive from them. The new IDs must pass those of the first rows that were delivered, so
-// these rows are remembered and compared with each claim. See docs/internals/row-store.md.
+// these rows are remembered and compared with each claim. See rowstore/README.md.
 type Reuse struct {
 	o       *state.Outbox
 	records *Records

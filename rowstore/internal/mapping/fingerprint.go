@@ -13,7 +13,7 @@ import (
 )
 
 // Fingerprint has the SQL for a 64-bit hash of the columns that make up a row's message. The hash
-// is read with the row and compared when the delivery is recorded. See docs/internals/row-store.md.
+// is read with the row and compared when the delivery is recorded. See rowstore/README.md.
 type Fingerprint struct {
 	// Tracked is false for Outrider's own tables, whose events are never updated.
 	Tracked bool

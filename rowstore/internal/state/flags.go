@@ -29,7 +29,7 @@ const OnlyDestination = ""
 
 // Flags mark the rows for which a claim needs a second query, such as those that an operator has
 // edited. They are stored in {exceptions} under a source of their own, because every relay can read
-// that table. See docs/internals/row-store.md.
+// that table. See rowstore/README.md.
 type Flags struct {
 	m         *mapping.Mapping
 	states    *DeliveryStates
