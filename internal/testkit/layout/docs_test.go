@@ -70,7 +70,7 @@ var (
 // A test that a document names is there, and so are the subtests.
 func TestNamedTestsExist(t *testing.T) {
 	code := files(t, func(name string) bool { return filepath.Ext(name) == ".go" })
-	all, have := strings.Builder{}, map[string]bool{"TestClient": true} // a class of FastAPI
+	all, have := strings.Builder{}, map[string]bool{"TestClient": true, "TestCase": true} // classes of FastAPI and Django
 	for name, text := range code {
 		all.WriteString(text)
 		if !strings.HasSuffix(name, "_test.go") {
