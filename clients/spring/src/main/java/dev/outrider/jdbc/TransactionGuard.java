@@ -28,6 +28,8 @@ import org.springframework.util.ReflectionUtils;
  * every write from a callback that follows a commit or a rollback.
  */
 public final class TransactionGuard implements TransactionExecutionListener {
+  private static final String RULE =
+      ". One JDBC transaction must contain both this call and your own write: ";
   private static final StackWalker STACK =
       StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
   private static final Method TRANSACTION_ACTIVE =
@@ -54,8 +56,11 @@ public final class TransactionGuard implements TransactionExecutionListener {
   static void require(DataSource dataSource, String operation) {
     if (!TransactionSynchronizationManager.isActualTransactionActive()) {
       throw new IllegalTransactionStateException(
-          operation + " requires a transaction: call it from a @Transactional method of another"
-              + " bean, or in a TransactionTemplate, on the thread that began the transaction");
+          operation + " requires a transaction" + RULE + "put both in a @Transactional method of"
+              + " another bean, or in one TransactionTemplate, on one thread. @Transactional on a"
+              + " suspending function does not count, nor does a reactive transaction (R2DBC)."
+              + " In a coroutine, make both writes with JDBC or JPA, in one TransactionTemplate"
+              + " inside withContext(Dispatchers.IO)");
     }
     // Spring clears the synchronizations before it runs AFTER_COMMIT listeners.
     if (!TransactionSynchronizationManager.isSynchronizationActive()) {
@@ -73,18 +78,18 @@ public final class TransactionGuard implements TransactionExecutionListener {
     }
     if (tracker == null && !(resource instanceof ConnectionHolder held && isTransactional(held))) {
       throw new IllegalTransactionStateException(
-          operation + " was called in a transaction that does not include Outrider's DataSource:"
-              + " use the transaction manager of that DataSource, or declare a "
+          operation + " was called in a transaction that does not include Outrider's DataSource"
+              + RULE + "make both in a transaction of that DataSource, or declare a "
               + Database.class.getName() + " bean for this one");
     }
   }
 
   private static IllegalTransactionStateException ended(String operation) {
     return new IllegalTransactionStateException(
-        operation + " was called after the transaction ended: use @OutboxEvent or"
-            + " @EventListener, or begin another transaction"
-            + " with REQUIRES_NEW. If the transaction manager is not a bean, REQUIRES_NEW also"
-            + " needs manager.addListener(new TransactionGuard())");
+        operation + " was called after the transaction ended" + RULE + "make the call before the"
+            + " commit, as @OutboxEvent and @EventListener do. If both are already in a new"
+            + " transaction, and its manager is not a bean, call"
+            + " manager.addListener(new TransactionGuard())");
   }
 
   private static @Nullable Tracker tracker(@Nullable Object connection) {

@@ -93,7 +93,7 @@ class FinishedTransactionTest {
         if (bean) {
           softly.assertThat(error).as("%s, REQUIRES_NEW", phase).isNull();
         } else {
-          softly.assertThat(error).as("%s, REQUIRES_NEW", phase).hasMessageContaining("addListener");
+          softly.assertThat(error).as("%s, REQUIRES_NEW", phase).hasMessageContainingAll("addListener", "One JDBC transaction").hasMessageNotContaining("REQUIRES_NEW");
         }
       });
       rolledBack(() -> writes.forEach(write ->

@@ -221,7 +221,7 @@ class JdbcOutboxTest {
     template.executeWithoutResult(status -> assertRefused(outbox, "requires a transaction"));
 
     new TransactionTemplate(new JdbcTransactionManager(new DriverManagerDataSource(db.jdbcUrl()))).executeWithoutResult(status -> {
-      assertRefused(outbox, "does not include Outrider's DataSource");
+      assertRefused(outbox, "does not include Outrider's DataSource. One JDBC transaction must contain both");
       new JdbcTemplate(db.dataSource()).execute("select 1"); // binds a connection in autocommit mode
       assertRefused(outbox, "does not include Outrider's DataSource");
     });
