@@ -8,10 +8,13 @@ import dev.outrider.PayloadCodec;
 import java.io.IOException;
 import java.lang.reflect.Type;
 import org.jspecify.annotations.Nullable;
+import org.springframework.util.function.SingletonSupplier;
 
 /** Converts payloads with Jackson 2. */
 public final class Jackson2Codec implements PayloadCodec {
   private final ObjectMapper mapper;
+  /** Is created on first use, when the application has finished configuring its mapper. */
+  private final SingletonSupplier<ObjectMapper> decoder;
 
   /** Uses a mapper with the modules on the class path and Spring Boot's defaults. */
   public Jackson2Codec() {
@@ -27,6 +30,7 @@ public final class Jackson2Codec implements PayloadCodec {
   /** Uses the given mapper. */
   public Jackson2Codec(ObjectMapper mapper) {
     this.mapper = mapper;
+    this.decoder = SingletonSupplier.of(() -> KotlinObjects.addTo(mapper));
   }
 
   @Override
@@ -41,7 +45,7 @@ public final class Jackson2Codec implements PayloadCodec {
   @Override
   public @Nullable Object deserialize(byte[] bytes, Type type) {
     try {
-      return mapper.readerFor(mapper.constructType(type))
+      return decoder.obtain().readerFor(mapper.constructType(type))
           .without(DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
           .readValue(bytes);
     } catch (IOException e) {

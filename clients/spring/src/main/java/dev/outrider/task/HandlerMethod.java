@@ -98,7 +98,8 @@ final class HandlerMethod {
   private void requireSynchronous(Class<?> beanClass, Method declared) {
     require(
         RETURN_TYPES.contains(declared.getReturnType().getName()),
-        "must return void, Unit or TaskOutcome, and must not be a suspending function");
+        "must return void, Unit or TaskOutcome, and must not be a suspending function"
+            + " (call suspending code in runBlocking)");
     require(
         !AnnotatedElementUtils.hasAnnotation(declared, Async.class)
             && !AnnotatedElementUtils.hasAnnotation(beanClass, Async.class),

@@ -52,7 +52,9 @@ record PayloadCheck(Map<String, HandlerMethod> handlers, PayloadCodec codec) {
           sent instanceof String || sent instanceof byte[] || !handler.takes(sent.getClass());
       changed = received == null || !converted && isLossy(sent, body, received);
     } catch (IllegalArgumentException e) {
-      throw refuse("payload", "cannot be decoded for " + handler, e);
+      throw refuse("payload", "cannot be decoded for " + handler + ": give the property that the"
+          + " cause names a deserializer or another class, such as java.time.Duration instead of"
+          + " kotlin.time.Duration", e);
     }
     if (changed) {
       throw refuse("payload", "would reach " + handler + " with lost or changed values: declare"
