@@ -7,9 +7,13 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -24,6 +28,10 @@ public final class Delivery {
   private final List<String> sent = new CopyOnWriteArrayList<>();
   private final List<String> remaining = new CopyOnWriteArrayList<>();
   private final List<String> failures = new CopyOnWriteArrayList<>();
+  /** Describes the work from before the test method, until await has logged it. */
+  private final List<String> ignored = new CopyOnWriteArrayList<>();
+  /** The unfinished and failed rows that need no further warning. */
+  private final Set<String> reported = ConcurrentHashMap.newKeySet();
   private volatile CompletableFuture<Boolean> settled = new CompletableFuture<>();
 
   Delivery(ObjectProvider<EmbeddedOutrider> outrider, PayloadCodec codec) {
@@ -35,8 +43,13 @@ public final class Delivery {
   }
 
   void begin() {
+    sent.clear();
     outrider.start("test", this::receive);
     ask(EARLIER_TIMEOUT, true);
+    ignored.clear();
+    events().stream().map(event -> "event " + event.getType()).distinct().forEach(ignored::add);
+    Stream.concat(remaining.stream(), failures.stream())
+        .filter(row -> !reported.contains(row)).forEach(ignored::add);
     sent.clear();
     failures.clear();
   }
@@ -81,6 +94,7 @@ public final class Delivery {
       throw new IllegalStateException(
           "Outrider delivers only what is committed; remove @Transactional from the test");
     }
+    warnOfIgnoredWork();
     boolean outsideTest = !outrider.isRunning(); // as in a BeforeEach method
     outrider.start("test", this::receive);
     try {
@@ -90,11 +104,23 @@ public final class Delivery {
         end();
       }
     }
+    reported.addAll(failures);
+    reported.addAll(remaining);
     if (!remaining.isEmpty()) {
       throw new AssertionError("Unfinished after " + timeout.toMillis() + " ms:\n  "
           + String.join("\n  ", remaining));
     }
     return this;
+  }
+
+  private void warnOfIgnoredWork() {
+    if (!ignored.isEmpty()) {
+      LogFactory.getLog(Delivery.class).warn("await ignores this work from before the test method."
+          + " In a nested Kotest spec, such as a BehaviorSpec, use SpringTestLifecycleMode.Root."
+          + "\n  " + String.join("\n  ", ignored));
+      reported.addAll(ignored);
+      ignored.clear();
+    }
   }
 
   /** Describes the tasks and events that had failed for good at the last {@link #await}. */
