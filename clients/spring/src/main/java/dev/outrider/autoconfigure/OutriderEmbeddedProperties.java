@@ -46,6 +46,9 @@ public class OutriderEmbeddedProperties {
   /** Time that the child has to become ready. */
   private Duration startTimeout = Duration.ofSeconds(60);
 
+  /** Whether the application starts while the database is unreachable. */
+  private boolean backgroundStart;
+
   public @Nullable Boolean getEnabled() {
     return enabled;
   }
@@ -140,5 +143,13 @@ public class OutriderEmbeddedProperties {
 
   public void setStartTimeout(Duration startTimeout) {
     this.startTimeout = startTimeout;
+  }
+
+  public boolean isBackgroundStart() {
+    return backgroundStart;
+  }
+
+  public void setBackgroundStart(boolean backgroundStart) {
+    this.backgroundStart = backgroundStart;
   }
 }

@@ -1,5 +1,6 @@
 package dev.outrider.autoconfigure;
 
+import dev.outrider.embedded.EmbeddedOutrider;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.Dialect;
 import dev.outrider.migration.FlywayCallback;
@@ -42,8 +43,15 @@ public class OutriderMigrationAutoConfiguration {
   /** Covers an application without Flyway, or one whose Flyway manages another database. */
   @Bean
   @ConditionalOnProperty(ENABLED)
-  SmartInitializingSingleton outriderMigrationRunner(Migrations migrations) {
-    return migrations::ensureApplied;
+  SmartInitializingSingleton outriderMigrationRunner(
+      Migrations migrations, ObjectProvider<EmbeddedOutrider> embedded) {
+    return () -> {
+      // Embedded mode waits for an unreachable database, and migrates afterward.
+      if (embedded.stream().noneMatch(EmbeddedOutrider::isAutoStartup)
+          || migrations.tryToLocate()) {
+        migrations.ensureApplied();
+      }
+    };
   }
 
   @Configuration(proxyBeanMethods = false)

@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import org.apache.commons.logging.Log;
@@ -121,8 +122,15 @@ final class Child {
 
   /** Waits until it delivers, or has ended successfully. Otherwise it ends it, and throws. */
   void awaitStart(Duration timeout) {
-    CompletableFuture.anyOf(ready, ended)
-        .completeOnTimeout(null, timeout.toMillis(), TimeUnit.MILLISECONDS).join();
+    try {
+      // Spring closes a context that is still starting only if that thread waits without a timeout.
+      CompletableFuture.anyOf(ready, ended)
+          .completeOnTimeout(null, timeout.toMillis(), TimeUnit.MILLISECONDS).get();
+    } catch (InterruptedException | ExecutionException e) {
+      stop();
+      Thread.currentThread().interrupt();
+      throw new IllegalStateException("Outrider's start was interrupted", e);
+    }
     if (ready.isDone() || ended.getNow(-1) == 0) {
       return;
     }
@@ -146,6 +154,10 @@ final class Child {
     } catch (IOException e) {
       return "unknown";
     }
+  }
+
+  boolean isReady() {
+    return ready.isDone();
   }
 
   CompletableFuture<Integer> ended() {

@@ -5,6 +5,7 @@ import dev.outrider.autoconfigure.OutriderProperties;
 import dev.outrider.autoconfigure.OutriderTaskProperties;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.PayloadColumn;
+import dev.outrider.migration.Migrations;
 import dev.outrider.task.TaskListener;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -118,12 +119,20 @@ public final class ChildSettings {
     return dataSource;
   }
 
-  /** Returns the first message. Unless the mode is print, it starts the listener. */
-  Map<String, Object> forMode(String mode) {
+  /** Applies the migrations that an unreachable database has postponed. */
+  void migrate() {
+    context.getBeanProvider(Migrations.class).ifUnique(Migrations::ensureApplied);
+  }
+
+  /**
+   * Returns the first message. Unless the mode is print, it starts the listener.
+   *
+   * @param application the result of {@link DataSourceSettings#observe}; null in the mode wait
+   */
+  Map<String, Object> forMode(String mode, @Nullable Map<String, Object> application) {
     OutriderProperties outrider = context.getBean(OutriderProperties.class);
     var settings = new HashMap<String, Object>(Map.of(
         "mode", mode,
-        "application", dataSource.observe(),
         "database", dataSource.describe(),
         "schema", Objects.requireNonNullElse(database.get().schema(), ""),
         "create_tables", outrider.getMigrations().isEnabled(),
@@ -133,6 +142,12 @@ public final class ChildSettings {
         "properties", properties,
         "console", embedded.getConsole(),
         "directory", embedded.getDirectory()));
+    if (application != null) {
+      settings.put("application", application);
+    }
+    if (embedded.isBackgroundStart() && Set.of("run", "wait").contains(mode)) {
+      settings.put("background_start", true);
+    }
     if (embedded.getMaxConns() != null) {
       settings.put("max_conns", embedded.getMaxConns());
     }

@@ -106,12 +106,18 @@ final class DataSourceSettings {
     return application;
   }
 
-  /** Returns the member database. It follows {@link #observe}, and does not connect. */
+  /** Reports whether the server's address is known. A wrapper hides it until {@link #observe}. */
+  boolean hasAddress() {
+    return session != null || forChild(() -> pool().arguments()).isDirect();
+  }
+
+  /** Returns the member database, with what {@link #observe} has found. It does not connect. */
   Map<String, Object> describe() {
-    Session seen = Objects.requireNonNull(session);
-    DriverArguments arguments = forChild(() -> pool().arguments().reaching(seen.real()));
+    Session seen = session;
+    DriverArguments arguments = forChild(
+        () -> seen == null ? pool().arguments() : pool().arguments().reaching(seen.real()));
     Map<String, Object> settings = arguments.toMap();
-    settings.putAll(seen.schema());
+    settings.putAll(seen == null ? Map.of() : seen.schema());
     settings.put("tls", certificates(arguments));
     if (overrides.getUsername() != null) {
       settings.putAll(Map.of("user", overrides.getUsername(), "password", overrides.getPassword()));

@@ -16,10 +16,15 @@ import java.util.regex.Pattern;
 record DriverArguments(String url, String driver, Map<String, String> properties) {
   private static final Pattern LOGIN = Pattern.compile("[^/]*//([^/?@:]*):?([^/?@]*)@");
 
+  /** Reports whether the URL names a supported driver, and not a wrapper. */
+  boolean isDirect() {
+    return url.matches("(?s)jdbc:(postgresql|mysql|mariadb)[:+].*");
+  }
+
   /** Returns the arguments that reach the real driver, which a wrapper can hide. */
   DriverArguments reaching(Observation real) {
     var given = new DriverArguments(url, real.driver(), properties);
-    if (url.matches("(?s)jdbc:(postgresql|mysql|mariadb)[:+].*")) {
+    if (isDirect()) {
       return given;
     }
     // A wrapper can pass its URL's parameters as properties, and MariaDB's driver masks passwords.

@@ -10,6 +10,7 @@ import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.SmartLifecycle;
+import org.springframework.dao.DataAccessException;
 
 /** Keeps a child process running while the application does. */
 public final class EmbeddedOutrider implements SmartLifecycle {
@@ -34,8 +35,8 @@ public final class EmbeddedOutrider implements SmartLifecycle {
   /** Returns the equivalent outrider.yaml. */
   public String configuration() {
     var text = new StringBuilder();
-    new Child(binary.locate(), settings.forMode("print"), (kind, line) -> text.append(line + "\n"))
-        .awaitStart(startTimeout);
+    new Child(binary.locate(), settings.forMode("print", settings.dataSource().observe()),
+        (kind, line) -> text.append(line + "\n")).awaitStart(startTimeout);
     return text.toString();
   }
 
@@ -48,7 +49,9 @@ public final class EmbeddedOutrider implements SmartLifecycle {
           + " outrider.destinations.NAME.to nor outrider.embedded.file is set");
     } else {
       start("run", (kind, text) -> {});
-      BypassedOutbox.report(settings.database());
+    }
+    if (!isRunning()) {
+      settings.migrate();
     }
   }
 
@@ -124,13 +127,14 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Child child;
     private volatile boolean tasksStopped;
-    private Object login = settings.dataSource().login();
+    private Object login;
+    /** Whether the child only waits for the database. */
+    private boolean waits;
 
     Supervision(String mode, BiConsumer<String, String> listener) {
       this.mode = mode;
       this.listener = listener;
-      child = new Child(binary.locate(), settings.forMode(mode), this::receive);
-      child.awaitStart(startTimeout);
+      launch(mode.equals("run"));
     }
 
     private void receive(String kind, String text) {
@@ -154,7 +158,8 @@ public final class EmbeddedOutrider implements SmartLifecycle {
         } catch (RuntimeException e) {
           pause = Math.min(2 * pause, MAX_PAUSE_SECONDS);
           if (stopping.getCount() > 0) {
-            LOG.error(e.getMessage() + "\nTrying again in " + pause + " s");
+            LOG.error(e.getMessage() + (e.getCause() == null ? "" : ": " + e.getCause())
+                + "\nTrying again in " + pause + " s");
           }
         }
       }
@@ -169,18 +174,50 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     }
 
     private void restart() {
+      boolean databaseAnswers = waits && child.ended().join() == 0;
+      if (!databaseAnswers && stopping.getCount() > 0) {
+        LOG.error("Starting Outrider again, because it has ended: " + child.describeEnd().strip());
+      }
+      launch(mode.equals("run") && !databaseAnswers);
+    }
+
+    /**
+     * Starts a child. If the application cannot connect, a child in the mode wait comes first. With
+     * a background start, that one reports ready, and {@link #watch} replaces it when it has ended.
+     */
+    private void launch(boolean mayWait) {
+      Map<String, Object> application = connect(mayWait); // without the lock, because it can block
       synchronized (this) {
         if (stopping.getCount() == 0) {
           return;
         }
-        LOG.warn("Starting Outrider again, because it has ended: " + child.describeEnd().strip());
         login = settings.dataSource().login();
-        child = new Child(binary.locate(), settings.forMode(mode), this::receive);
+        child = new Child(binary.locate(),
+            settings.forMode(application == null ? "wait" : mode, application), this::receive);
+        waits = application == null;
       }
       if (tasksStopped) {
         child.stopTasks();
       }
       child.awaitStart(startTimeout);
+      if (waits && !child.isReady() && stopping.getCount() > 0) {
+        launch(false);
+      } else if (!waits && mode.equals("run") && !settings.isEmpty()) {
+        BypassedOutbox.report(settings.database());
+      }
+    }
+
+    /** Migrates, and describes the application's connection. Returns null if it must wait. */
+    private @Nullable Map<String, Object> connect(boolean mayWait) {
+      try {
+        settings.migrate();
+        return settings.dataSource().observe();
+      } catch (DataAccessException e) {
+        if (mayWait && settings.dataSource().hasAddress()) {
+          return null; // if the server answers, the next connection reports the error
+        }
+        throw e;
+      }
     }
 
     private boolean stopsWithin(long seconds) {

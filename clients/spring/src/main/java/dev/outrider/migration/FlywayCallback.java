@@ -26,6 +26,7 @@ public final class FlywayCallback implements InvocationHandler {
 
   /** Creates the callback. */
   public static Callback of(Migrations migrations) {
+    migrations.tryToLocate(); // before Flyway holds connections of the pool
     return (Callback) Proxy.newProxyInstance(
         Callback.class.getClassLoader(), new Class<?>[] {Callback.class},
         new FlywayCallback(migrations));

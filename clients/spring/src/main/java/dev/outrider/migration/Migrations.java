@@ -12,9 +12,11 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
+import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.UncategorizedSQLException;
 import org.springframework.jdbc.core.ConnectionCallback;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.util.function.SingletonSupplier;
 
 /** Creates and upgrades the Outrider tables where the outbox looks for them. */
 public final class Migrations {
@@ -31,7 +33,8 @@ public final class Migrations {
   private final PayloadColumn payload;
   private final Map<MigrationSet, Integer> versions;
   private final boolean createLatest;
-  private final @Nullable Location application;
+  /** The application's default schema can differ from Flyway's. */
+  private final SingletonSupplier<Location> location;
   private volatile boolean applied;
 
   /** Migrates each set to its default version, which is the same in every release. */
@@ -40,7 +43,7 @@ public final class Migrations {
   }
 
   /**
-   * Connects to find the application's default schema, which may differ from Flyway's.
+   * Creates an instance without connecting.
    *
    * @param versions the last version to apply to a set, instead of its default version
    */
@@ -64,13 +67,23 @@ public final class Migrations {
     this.sets = Set.copyOf(sets);
     this.payload = payload;
     this.versions = Map.copyOf(versions);
-    this.application = sets.isEmpty() ? null : new JdbcTemplate(database.dataSource())
-        .execute((ConnectionCallback<Location>) Location::of);
+    this.location = SingletonSupplier.of(() -> new JdbcTemplate(database.dataSource())
+        .execute((ConnectionCallback<Location>) Location::of));
+  }
+
+  /** Finds the application's default schema, and returns false if it cannot connect. */
+  public boolean tryToLocate() {
+    try {
+      return sets.isEmpty() || location.get() != null;
+    } catch (DataAccessException e) {
+      return false; // ensureApplied reports the error if it persists
+    }
   }
 
   /** Migrates through the application's data source, unless Flyway has done so. */
   public void ensureApplied() {
-    if (!applied) {
+    if (!applied && !sets.isEmpty()) {
+      location.obtain(); // first, because the pool may have only one connection
       try (Connection connection = database.dataSource().getConnection()) {
         apply(connection);
       } catch (SQLException e) {
@@ -81,9 +94,10 @@ public final class Migrations {
 
   /** Migrates through a connection. Does nothing if the connection is to another database. */
   void apply(Connection connection) throws SQLException {
-    if (application == null) {
+    if (sets.isEmpty()) {
       return;
     }
+    Location application = location.obtain();
     Location current = Location.of(connection);
     if (!Objects.equals(current.catalog(), application.catalog())) {
       return;

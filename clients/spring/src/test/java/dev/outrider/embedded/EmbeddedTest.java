@@ -147,6 +147,18 @@ class EmbeddedTest extends Applications {
   }
 
   @Test
+  @ExtendWith(OutputCaptureExtension.class)
+  void runsAlthoughTheConsolesAddressIsInUse(CapturedOutput log) throws Exception {
+    try (var db = TestDatabase.empty(Server.POSTGRES); var other = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      String address = "127.0.0.1:" + other.getLocalPort();
+      application(db.dataSource(), "outrider.embedded.console=" + address).withBean(Jobs.class).run(context -> {
+        until(() -> context.getBean(Jobs.class).done.contains("tick"));
+        assertThat(log.getAll().lines()).anyMatch(line -> line.contains("WARN") && line.contains(address));
+      });
+    }
+  }
+
+  @Test
   void limitsTheConnectionsOfTheChild() {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
       var application = application(db.dataSource()).withBean(Jobs.class);
