@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,10 +17,17 @@ import (
 
 func TestGuideShowsTheWebsitesHandler(t *testing.T) {
 	t.Parallel()
-	code := doctest.Read(t, "examples/spring/websites-adopted/src/main/kotlin/example/websites/Classification.kt").Text
-	shown := doctest.Read(t, "docs/guides/task-queue.md").Blocks("kotlin")[0].Code
-	if !strings.Contains(strings.ReplaceAll(code, "\n    ", "\n"), shown) {
-		t.Error("the handler of task-queue.md is not part of Classification.kt")
+	for _, c := range []struct{ guide, block, file string }{
+		{"task-queue.md", "handler", "websites-adopted/src/main/kotlin/example/websites/Classification.kt"},
+		{"spring.md", "handler", "websites/src/main/kotlin/example/websites/Classification.kt"},
+		{"spring.md", "coroutine", "websites/src/main/kotlin/example/websites/WebsiteController.kt"},
+		{"spring.md", "coroutine-test", "websites/src/test/kotlin/example/websites/WebsiteTest.kt"},
+	} {
+		code := strings.ReplaceAll(doctest.Read(t, "examples/spring/"+c.file).Text, "\n    ", "\n")
+		shows := func(b doctest.Block) bool { return b.ID == c.block && strings.Contains(code, b.Code) }
+		if !slices.ContainsFunc(doctest.Read(t, "docs/guides/"+c.guide).Blocks("kotlin"), shows) {
+			t.Errorf("the block %s of %s is not part of %s", c.block, c.guide, c.file)
+		}
 	}
 }
 
@@ -48,14 +56,19 @@ func runSlowAPI(t *testing.T, d *deployment, completed string, concurrency int) 
 	t.Helper()
 	api := slowapi.NewProvider(t)
 	for range 2 {
-		port := testdb.AssignedPort(t)
-		d.address = fmt.Sprint("127.0.0.1:", port)
-		d.startSpring(fmt.Sprint("--server.port=", port), "--spring.application.name=websites", "--classifier.url="+api.URL(),
-			"--outrider.worker.every=0s", "--outrider.worker.retry-delay="+slowapi.RetryDelay.String())
+		d.startWebsites(api)
 	}
 	slowapi.Run(t, api, slowapi.Application{
 		DB: d.db, Completed: completed, Slots: 2 * concurrency,
 		Add:    func(site, customer string) { d.post(http.StatusOK, "/websites?url="+site+"&customer="+customer, "") },
 		Status: func() string { return string(d.output(d.launcher("websites"), "status")) },
 	})
+}
+
+// startWebsites starts another instance, which then receives the deployment's requests.
+func (d *deployment) startWebsites(api *slowapi.Provider) process {
+	port := testdb.AssignedPort(d)
+	d.address = fmt.Sprint("127.0.0.1:", port)
+	return d.startSpring(fmt.Sprint("--server.port=", port), "--spring.application.name=websites", "--classifier.url="+api.URL(),
+		"--outrider.worker.every=0s", "--outrider.worker.retry-delay="+slowapi.RetryDelay.String())
 }

@@ -11,6 +11,7 @@ import org.springframework.web.client.RestClient
 import org.springframework.web.client.RestClientResponseException
 import org.springframework.web.client.toEntity
 import java.net.ConnectException
+import java.net.http.HttpConnectTimeoutException
 import java.time.Duration
 
 data class Classify(
@@ -42,10 +43,10 @@ class Classification(
             websites.setCategory(website.id, response.body.orEmpty())
             return TaskOutcome.complete()
         } catch (e: RestClientResponseException) {
-            if (e.statusCode.value() !in setOf(429, 503, 401)) throw e
+            if (e.statusCode.value() !in setOf(401, 429, 502, 503, 529)) throw e
             return TaskOutcome.holdType(e.message.orEmpty()).retryAfter(e.responseHeaders?.getFirst("Retry-After"))
         } catch (e: ResourceAccessException) {
-            if (e.cause !is ConnectException) throw e
+            if (e.cause !is ConnectException && e.cause !is HttpConnectTimeoutException) throw e
             return TaskOutcome.holdType("the API is unreachable")
         }
     }
