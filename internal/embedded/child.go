@@ -95,7 +95,9 @@ func (c *child) run(ctx context.Context) (err error) {
 	c.login.files = files
 	text, err := c.loadConfig(func(text string) { c.out.send("info", text) }) //nolint:contextcheck // it only looks up the name of a port
 	if errors.Is(err, errNothingToRun) && s.Mode != modePrint {
-		c.idle()
+		if s.Mode != modeWait { // the parent would take its ready for the end of a start
+			c.idle()
+		}
 		return nil
 	} else if err != nil {
 		return err
