@@ -10,6 +10,7 @@ import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
 import { RunningTasks } from "./running.js";
 import { describeSchedules, type Schedule } from "./schedule.js";
 import { CANCEL, PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
+import { continueTrace } from "./trace.js";
 
 /** A handler of the Fetch API, as used by Next.js and Hono. `toExpress` adapts it to Express and node:http. */
 export type FetchHandler = (request: Request) => Promise<Response>;
@@ -239,7 +240,7 @@ async function run<Message extends Delivery>(handler: Handler<Message>, request:
   }
   const text: Delivery["headers"] = new TextHeaders(headers);
   const message = { id: textHeader(headers, "webhook-id"), payload, body, headers: text, signal, ...details } as Message;
-  const result = await (typeof handler === "function" ? handler(message) : handler.run(message));
+  const result = await continueTrace(text, () => (typeof handler === "function" ? handler(message) : handler.run(message)));
   if (result instanceof Error) throw result;
   // Treating it as success would complete a task whose handler meant to report an error status.
   if (result instanceof Response && !result.ok) throw new Error(`the handler returned a Response with status ${result.status}; throw Retry, Defer or Fail instead`);

@@ -2,9 +2,18 @@ interface Span {
   spanContext(): { traceId: string; spanId: string; traceFlags: number };
 }
 
-interface OpenTelemetry {
-  context?: { active(): { getValue(key: symbol): Span | undefined } };
+interface Context {
+  getValue(key: symbol): Span | undefined;
 }
+
+type Carrier = ReadonlyMap<string, string>;
+
+interface OpenTelemetry {
+  context?: { active(): Context; with<T>(context: Context, work: () => T): T };
+  propagation?: { extract(context: Context, carrier: Carrier, getter: typeof GETTER): Context };
+}
+
+const GETTER = { get: (carrier: Carrier, name: string) => carrier.get(name), keys: (carrier: Carrier) => [...carrier.keys()] };
 
 // All 1.x copies of @opentelemetry/api share their state through these symbols.
 // Reading them needs no optional import, which bundlers would fail to resolve.
@@ -17,6 +26,13 @@ export function currentTraceparent(): string | undefined {
   if (!span) return undefined;
   const value = `00-${span.traceId}-${span.spanId}-${(span.traceFlags & 0xff).toString(16).padStart(2, "0")}`.toLowerCase();
   return isTraceparent(value) ? value : undefined;
+}
+
+/** Runs a handler in the trace of its request's headers, with the application's propagator. A server's span of that trace stays active. */
+export function continueTrace<T>(headers: Carrier, work: () => T): T {
+  const { context, propagation } = (globalThis as { [API]?: OpenTelemetry })[API] ?? {};
+  if (!context || !propagation || headers.get("traceparent")?.split("-")[1] === currentTraceparent()?.split("-")[1]) return work();
+  return context.with(propagation.extract(context.active(), headers, GETTER), work);
 }
 
 /** Reports whether a string is a W3C trace context. Versions after 00 may have further fields. */
