@@ -67,6 +67,27 @@ export type Handler<Message extends Delivery, Parsed extends Delivery = Message>
 /** One handler for each task type. A function receives the payload's JSON form, in which a Date is a string. */
 export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<TaskAttempt<Received<Tasks[Type]>>, TaskAttempt<Tasks[Type]>> };
 
+// A bundler can create several copies of this module.
+const MAX_ATTEMPTS = Symbol.for("outrider.maxAttempts");
+
+/**
+ * Returns a copy of a handler whose tasks fail after this number of attempts, in place of the `maxAttempts` of `start`.
+ * It also applies in `startDelivery` and `runTask`. A separate worker needs `types[].max_attempts` instead.
+ */
+export function withMaxAttempts<Payload, Result>(maxAttempts: number, handler: (task: TaskAttempt<Payload>) => Result): typeof handler;
+export function withMaxAttempts<Payload>(maxAttempts: number, handler: Extract<Handler<TaskAttempt<Payload>>, { run: unknown }>): typeof handler;
+export function withMaxAttempts(maxAttempts: number, handler: Handler<TaskAttempt>): Handler<TaskAttempt> {
+  if (!Number.isSafeInteger(maxAttempts) || maxAttempts < 1) throw invalidOption("maxAttempts", "of withMaxAttempts must be a positive integer");
+  checkHandler("handler of withMaxAttempts", handler);
+  const copy = typeof handler === "function" ? handler.bind(undefined) : { parse: handler.parse.bind(handler), run: handler.run.bind(handler) };
+  return Object.assign(copy, { [MAX_ATTEMPTS]: maxAttempts });
+}
+
+/** Returns the limit that `withMaxAttempts` has given to a handler. */
+export function maxAttemptsOf(handler: unknown): number | undefined {
+  return (Object(handler) as { [MAX_ATTEMPTS]?: number })[MAX_ATTEMPTS];
+}
+
 export interface EndpointOptions {
   /** The secrets that Outrider signs with. List several during a rotation. */
   secrets: Secrets;
@@ -85,7 +106,11 @@ export interface EndpointOptions {
 export function taskEndpoint<Tasks = AnyTasks>(
   options: EndpointOptions & { handlers: TaskHandlers<Tasks>; schedules?: Partial<Record<keyof Tasks, Schedule>> | undefined },
 ): FetchHandler {
-  return toFetch(serveTasks(options));
+  const serve = serveTasks(options);
+  for (const [type, handler] of Object.entries(options.handlers)) {
+    if (maxAttemptsOf(handler)) console.warn(`outrider: withMaxAttempts has no effect on ${type} in taskEndpoint; set types[].max_attempts in the worker's configuration`);
+  }
+  return toFetch(serve);
 }
 
 function toFetch(serve: Serve): FetchHandler {
@@ -174,6 +199,7 @@ function cancel(task: AbortController | undefined): Reply {
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
 export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Received<Payload>>, Delivery<Payload>> }): FetchHandler {
   checkHandler("handler", options.handler);
+  if (maxAttemptsOf(options.handler)) throw invalidOption("handler", "cannot use withMaxAttempts, which is for tasks; set max_attempts in the destination's configuration");
   return toFetch(endpoint(WEBHOOK, options, (request, body) => run(options.handler as Handler<Delivery>, request, body, {})));
 }
 

@@ -4,7 +4,7 @@ export type { Queryable, Transaction } from "./drivers/index.js";
 export type { Logger, StartOptions } from "./embedded/settings.js";
 export { start } from "./embedded/start.js";
 export type { Worker } from "./embedded/start.js";
-export { taskEndpoint, webhookEndpoint } from "./endpoint.js";
+export { taskEndpoint, webhookEndpoint, withMaxAttempts } from "./endpoint.js";
 export type { Delivery, EndpointOptions, FetchHandler, Handler, Task, TaskAttempt, TaskHandlers } from "./endpoint.js";
 export { DatabaseError, OutriderError, SignatureError, TransactionRequiredError, ValidationError } from "./errors.js";
 export { toExpress } from "./express.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, test, type TestContext } from "node:test";
-import { Fail, HoldType, Outbox, Retry, Snooze, type Transaction } from "../src/index.js";
+import { Fail, HoldType, Outbox, Retry, Snooze, type Transaction, withMaxAttempts } from "../src/index.js";
 import { type DeliveryOptions, FakeOutbox, startDelivery } from "../src/testing/index.js";
 import { Database, missing } from "./database.js";
 import { libraries } from "./libraries.js";
@@ -21,7 +21,7 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
     }
 
     async function start(t: TestContext, handlers: DeliveryOptions["handlers"]) {
-      const delivery = await startDelivery({ db: db.url, handlers });
+      const delivery = await startDelivery({ db: db.url, handlers, onError: () => undefined });
       t.after(() => delivery.stop());
       return delivery;
     }
@@ -56,6 +56,14 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       await commit((tx) => outbox.enqueueTask(tx, { type: "Waits" }));
       await delivery.settle();
       assert.deepEqual(attempts, [1, 1, 1]);
+    });
+
+    test("a handler's own limit applies, and its exception is named", async (t) => {
+      const attempts: number[] = [];
+      const delivery = await start(t, { Twice: withMaxAttempts(2, ({ attempt }) => (attempts.push(attempt), new RangeError("no disk"))) });
+      await commit((tx) => outbox.enqueueTask(tx, { type: "Twice" }));
+      await assert.rejects(delivery.settle(), /is failed: the handler threw an exception: RangeError: no disk/);
+      assert.deepEqual(attempts, [1, 2]);
     });
 
     test("failed and unfinished tasks are named, and do not affect the next test", async (t) => {

@@ -3,12 +3,14 @@ import { type ChildProcess, execFile, fork } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Fail, Retry, start, type StartOptions, type Task, type TaskHandlers } from "../src/index.js";
+import { Fail, Retry, start, type StartOptions, type Task, type TaskHandlers, withMaxAttempts } from "../src/index.js";
 import { Database, missing } from "./database.js";
 
 describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () => {
@@ -33,6 +35,66 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
     t.after(stop);
     return { stop, children, log };
   }
+
+  /** Returns the URL of a proxy that refuses connections until `open` is called. */
+  async function outage(t: TestContext) {
+    const url = new URL(db.url);
+    const target = { host: url.hostname, port: Number(url.port) };
+    const proxy = createServer((client) => {
+      pipeline(client, connect(target), client, () => undefined);
+    }).listen(0, "127.0.0.1");
+    await once(proxy, "listening");
+    const { port } = proxy.address() as AddressInfo;
+    await once(proxy.close(), "close");
+    t.after(() => proxy.close());
+    url.host = `127.0.0.1:${port}`;
+    return { url, open: () => proxy.listen(port, "127.0.0.1") };
+  }
+
+  test("with backgroundStart, tasks run once the database is back, and a later failure is an error", async (t) => {
+    const { url, open } = await outage(t);
+    const errors: string[] = [];
+    const logger = { debug: String, info: String, warn: String, error: (line: string) => errors.push(line) };
+    const options = { backgroundStart: true, handlers: { Late: () => undefined } };
+    await (await run(t, { handlers: options.handlers })).stop(); // creates the tables
+    await run(t, { ...options, database: url.href });
+    await run(t, { ...options, database: url.href.replace(db.name, "absent"), logger });
+    await enqueue("Late");
+    open();
+    await until(t, async () => (await states("Late")).includes("DONE"));
+    await until(t, () => errors.some((line) => /absent.*restarting/s.test(line)));
+  });
+
+  test("a stop or a signal ends a child that waits for the database", async (t) => {
+    const { url } = await outage(t);
+    const { stop, children } = await run(t, { database: url.href, backgroundStart: true, handlers: { T: () => undefined } });
+    await stop();
+    assert.equal(children[0]?.exitCode, 0);
+
+    const application = fork(join(__dirname, "waiting.js"), [url.href], { stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    t.after(() => application.kill());
+    const [pid] = (await once(application, "message")) as [number];
+    application.kill("SIGTERM");
+    const began = Date.now();
+    // An orphan can remain as a zombie.
+    const alive = async () => new RegExp(`^ *${pid} +[^Z ]`, "m").test((await promisify(execFile)("ps", ["-Ao", "pid,stat"])).stdout);
+    await until(t, async () => !(await alive()));
+    assert.ok(Date.now() - began < 20_000, "the child has waited until its own limit");
+  });
+
+  test("the options and a handler set the attempts, and the options set the delays", async (t) => {
+    const fails = () => new Retry("busy");
+    const attempts = () => db.query("select attempts from outbox_tasks where task_type like 'Tries%' and status = 'FAILED' order by id");
+    const { stop } = await run(t, { maxAttempts: 2, retryDelayMs: 10, handlers: { Tries: fails, TriesMore: withMaxAttempts(3, fails) } });
+    await enqueue("Tries", "TriesMore");
+    await until(t, async () => (await attempts()).length === 2);
+    assert.deepEqual(await attempts(), [{ attempts: 2 }, { attempts: 3 }]);
+    await stop();
+
+    await run(t, { backoff: { baseMs: 7200_000, capMs: 7200_000 }, handlers: { BacksOff: fails } });
+    await enqueue("BacksOff");
+    await until(t, async () => (await db.query("select from outbox_tasks where task_type = 'BacksOff' and available_at > now() + '110 minutes'")).length);
+  });
 
   test("a stop finishes the running task, and begins no other", async (t) => {
     const steps = new EventEmitter();
@@ -164,6 +226,13 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
     for (const [options, cause] of [
       [{ database: undefined }, /database must be a URL/],
       [{ database: db.url.replace(db.name, "absent") }, /absent/],
+      [{ database: new URL(db.url) as never }, /database must be a URL in a string/],
+      [{ backgroundStart: "true" as never }, /option backgroundStart/],
+      [{ maxAttempts: 0 }, /option maxAttempts/],
+      [{ retryDelayMs: -1 }, /option retryDelayMs/],
+      [{ backoff: 1000 as never }, /option backoff must be an object/],
+      [{ backoff: { baseMs: 1000, cap: 5000 } as never }, /option backoff must be an object/],
+      [{ backoff: { baseMs: NaN } }, /option backoff\.baseMs/],
       [{ timeout: 5 }, /timeout is unknown/],
       [{ timeoutMs: NaN }, /option timeoutMs/],
       [{ concurrency: -1 }, /option concurrency/],

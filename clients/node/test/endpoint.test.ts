@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, request as httpRequest, type Reques
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import express from "express";
-import { type Task, type TaskHandlers, taskEndpoint, toExpress, verifyWebhook, webhookEndpoint } from "../src/index.js";
+import { type Task, type TaskAttempt, type TaskHandlers, taskEndpoint, toExpress, verifyWebhook, webhookEndpoint, withMaxAttempts } from "../src/index.js";
 import { runTask } from "../src/testing/index.js";
 import { probeRequest, SECRET, taskRequest } from "./request.js";
 
@@ -124,6 +124,37 @@ test("parse validates the payload", async () => {
   assert.equal(await (await typed(taskRequest({ body: "7" }))).text(), "7.0");
   const refused = await typed(taskRequest());
   assert.deepEqual([refused.status, await refused.text()], [422, "the payload cannot be decoded: expected a number"]);
+});
+
+test("withMaxAttempts keeps a handler's form and types, and leaves the original unchanged", async () => {
+  const original = (task: Task<{ n: number }>) => `${task.payload.n} of ${task.maxAttempts}`;
+  const limited: (task: TaskAttempt<{ n: number }>) => string = withMaxAttempts(2, original);
+  const handlers: TaskHandlers<{ Original: { n: number }; Named: { n: number }; Inline: { at: Date }; Parsed: Date }> = {
+    Original: original,
+    Named: limited,
+    Inline: withMaxAttempts(1, ({ payload, lastAttempt }) => `${payload.at.slice(0, 4)} ${lastAttempt}`),
+    Parsed: withMaxAttempts(3, { parse: (text) => new Date(String(text)), run: ({ payload, maxAttempts }) => `${payload.getTime()} of ${maxAttempts}` }),
+  };
+  const outcomes = [
+    await runTask(handlers, { type: "Original", payload: { n: 1 } }),
+    await runTask(handlers, { type: "Named", payload: { n: 1 } }),
+    await runTask(handlers, { type: "Inline", payload: { at: new Date(0) } }),
+    await runTask(handlers, { type: "Parsed", payload: new Date(7) }),
+  ];
+  assert.deepEqual(outcomes, ["1 of undefined", "1 of 2", "1970 true", "7 of 3"].map((result) => ({ outcome: "complete", result })));
+  const untyped = await runTask({ T: withMaxAttempts(4, ({ maxAttempts }) => String(maxAttempts)) }, { type: "T" });
+  assert.deepEqual(untyped, { outcome: "complete", result: "4" });
+  for (const limit of [0, 1.5, NaN, "3" as never]) assert.throws(() => withMaxAttempts(limit, original), /must be a positive integer/);
+  assert.throws(() => withMaxAttempts(1, {} as never), /must be a function/);
+});
+
+test("a separate endpoint reports that it cannot apply withMaxAttempts", (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  const handler = withMaxAttempts(2, () => undefined);
+  endpoint({ Plain: () => undefined, Limited: handler });
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(warn.mock.calls[0]?.arguments[0], /Limited.*types\[\]\.max_attempts/);
+  assert.throws(() => webhookEndpoint({ secrets: SECRET, handler: handler as never }), /cannot use withMaxAttempts/);
 });
 
 test("every kind of failure has a message", async () => {

@@ -30,6 +30,12 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   sharedConcurrency?: number | undefined;
   /** Limits what all instances together use, as in `{ rate: "200000/m", estimate: 1500 }`. See `reportCost`. Default: no limit. */
   cost?: { rate: number | string; estimate: number } | undefined;
+  /** The number of attempts after which a task fails. `withMaxAttempts` sets it for one handler. Default: 5. */
+  maxAttempts?: number | undefined;
+  /** The wait after a failed attempt, or after a deferral without a delay. Default: 30 seconds. */
+  retryDelayMs?: number | undefined;
+  /** Doubles the wait after each failed attempt, from `baseMs` (default: `retryDelayMs`) to `capMs` (default: one hour). Default: a constant wait. */
+  backoff?: { baseMs?: number | undefined; capMs?: number | undefined } | undefined;
   /** The time limit of an attempt. Default: one hour. */
   timeoutMs?: number | undefined;
   /** How long `stop` lets handlers run before it aborts their signals. Default: 20 seconds. */
@@ -38,6 +44,8 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   retentionMs?: number | undefined;
   /** Whether to create missing tables for tasks and events. Default: false. */
   createTables?: boolean | undefined;
+  /** Whether `start` returns at once if the database is unreachable. Outrider then keeps trying, and logs a later failure as an error. Default: false. */
+  backgroundStart?: boolean | undefined;
   /** The path of a configuration file, for all other settings. */
   config?: string | undefined;
   /** Receives Outrider's log, and the exceptions of handlers. Default: `console`. */
@@ -46,11 +54,15 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
 
 /** Returns the child's first message, without `tasks`. The child checks the values, and has their defaults. */
 export function runSettings(options: Omit<StartOptions, "handlers" | "schedules" | "logger" | "maxBodyBytes">): object {
-  const { database, schema, to, concurrency, prefetch, rate, sharedConcurrency, cost, timeoutMs, shutdownWaitMs, retentionMs, createTables = false, config, ...rest } = options;
+  const {
+    database, schema, to, concurrency, prefetch, rate, sharedConcurrency, cost, maxAttempts, retryDelayMs, backoff,
+    timeoutMs, shutdownWaitMs, retentionMs, createTables = false, backgroundStart = false, config, ...rest
+  } = options;
   const [unknown] = Object.keys(rest);
   if (unknown) throw invalidOption(unknown, "is unknown");
-  if (!database || typeof database !== "string") throw invalidOption("database", "must be a URL, such as postgres://app@localhost/shop");
+  if (!database || typeof database !== "string") throw invalidOption("database", "must be a URL in a string, such as postgres://app@localhost/shop");
   if (typeof createTables !== "boolean") throw invalidOption("createTables", "must be true or false");
+  if (typeof backgroundStart !== "boolean") throw invalidOption("backgroundStart", "must be true or false");
   if (cost !== undefined && typeof cost !== "object") throw invalidOption("cost", 'must be an object, such as { rate: "200000/m", estimate: 1500 }');
   return {
     mode: "run",
@@ -58,6 +70,7 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
     dsn: database,
     schema: checkSchema(schema),
     create_tables: createTables,
+    background_start: backgroundStart || undefined,
     options: {
       to,
       concurrency: concurrency?.toString(),
@@ -65,6 +78,9 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
       rate: rate?.toString(),
       shared_concurrency: sharedConcurrency?.toString(),
       cost: cost && Object.fromEntries(Object.entries(cost).map(([key, value]) => [key, String(value)])),
+      max_attempts: maxAttempts?.toString(),
+      retry_delay: duration(retryDelayMs),
+      backoff: backoffOption(backoff),
       timeout: duration(timeoutMs),
       shutdown_wait: duration(shutdownWaitMs),
       retention: duration(retentionMs),
@@ -73,6 +89,13 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "schedules"
     launcher: { name: basename(process.cwd()) || "application" },
     ...(config !== undefined && { file_name: config, file_text: readConfig(config) }),
   };
+}
+
+function backoffOption(backoff: StartOptions["backoff"]): object | undefined {
+  if (backoff === undefined) return undefined;
+  const { baseMs, capMs, ...rest } = Object(backoff) as typeof backoff;
+  if ((baseMs ?? capMs) === undefined || Object.keys(rest).length > 0) throw invalidOption("backoff", "must be an object such as { baseMs: 1000, capMs: 60000 }");
+  return { base: duration(baseMs), cap: duration(capMs) };
 }
 
 function duration(millis: number | undefined): string | undefined {

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { invalidOption } from "../config.js";
+import { maxAttemptsOf } from "../endpoint.js";
 import { messageOf } from "../errors.js";
 import type { AnyTasks } from "../message.js";
 import { describeSchedules } from "../schedule.js";
@@ -25,14 +26,14 @@ export interface Worker {
  * Runs Outrider as a child process that calls the handlers and delivers events, and restarts it if it ends.
  * The binary is the one that OUTRIDER_BIN names, or else the installed one.
  *
- * @throws OutriderError with the cause if a setting is wrong, or if Outrider is not ready within a minute
+ * @throws OutriderError with the cause if a setting is wrong, if the database is unreachable for 25 seconds, or if Outrider is not ready within a minute
  */
 export async function start<Tasks = AnyTasks>(options: StartOptions<Tasks>): Promise<Worker> {
   const { handlers = {}, schedules = {}, logger = console, maxBodyBytes, ...rest } = options as StartOptions;
   if (LEVELS.some((level) => typeof logger[level] !== "function")) throw invalidOption("logger", `needs the methods ${LEVELS.join(", ")}`);
   const settings = runSettings(rest);
   const recurring = describeSchedules(schedules, new Map(Object.entries(handlers)));
-  const types = Object.keys(handlers).map((type) => recurring.find((schedule) => schedule.type === type) ?? { type });
+  const types = Object.keys(handlers).map((type) => ({ type, ...recurring.find((schedule) => schedule.type === type), max_attempts: maxAttemptsOf(handlers[type]) }));
   const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) }, (message) => logger.warn(message));
   // With an empty list, the child would claim tasks of all types.
   const tasks = types.length > 0 ? { ...(await listener.listen()), handlers: types } : undefined;

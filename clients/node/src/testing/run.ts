@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { configure } from "../config.js";
-import { taskEndpoint, type TaskHandlers } from "../endpoint.js";
+import { maxAttemptsOf, serveTasks, type TaskHandlers } from "../endpoint.js";
 import { OutriderError } from "../errors.js";
+import { toResponse } from "../exchange.js";
 import { isHeaderName, isHeaderValue } from "../header.js";
 import type { AnyTasks, NewTask } from "../message.js";
 import { messageWithCauses } from "../outcome.js";
@@ -20,7 +21,7 @@ const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fa
  * Runs the handler of a task once, through the same code as a worker's request. Throws if the type has no handler.
  *
  * @param task a new task, or one from a FakeOutbox or a recording
- * @param maxAttempts the worker's limit, from which the handler's `lastAttempt` follows
+ * @param maxAttempts the worker's limit, from which the handler's `lastAttempt` follows. Default: that of `withMaxAttempts`.
  */
 export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1, maxAttempts?: number): Promise<TaskOutcome> {
   const stored = "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
@@ -29,8 +30,8 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
   const onError = (error: unknown): void => {
     thrown = { message: messageWithCauses(error) };
   };
-  const endpoint = taskEndpoint({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError });
-  const response = await endpoint(signedRequest(key, stored, attempt, maxAttempts));
+  const serve = serveTasks({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError });
+  const response = toResponse(await serve(signedRequest(key, stored, attempt, maxAttempts ?? maxAttemptsOf((handlers as TaskHandlers)[stored.type]))));
   const cost = response.headers.get("outrider-cost");
   return { ...(await outcomeOf(response)), ...thrown, ...(cost !== null && { cost: Number(cost) }) };
 }
