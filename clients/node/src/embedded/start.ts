@@ -12,6 +12,9 @@ import { type Logger, runSettings, type StartOptions } from "./settings.js";
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 const FIRST_RESTART_MS = 1000;
 const MAX_RESTART_MS = 30_000;
+const NEXT_WARNING =
+  "outrider: at a shutdown, Next.js exits without waiting for running tasks, which then repeat; " +
+  "set NEXT_MANUAL_SIG_HANDLE=true in the server's environment (not in .env), and call worker.stop() and process.exit() on SIGTERM";
 
 /** A running Outrider. It keeps the process alive until it is stopped. */
 export interface Worker {
@@ -37,9 +40,15 @@ export async function start<Tasks = AnyTasks>(options: StartOptions<Tasks>): Pro
   const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) }, (message) => logger.warn(message));
   // With an empty list, the child would claim tasks of all types.
   const tasks = types.length > 0 ? { ...(await listener.listen()), handlers: types } : undefined;
+  if (tasks && nextExitsAtOnce()) logger.warn(NEXT_WARNING);
   const supervisor = new Supervisor({ ...settings, tasks }, listener, logger);
   await supervisor.start();
   return { stop: () => supervisor.stop() };
+}
+
+/** Looks for the signal handler of Next.js, because a variable from .env comes too late to prevent it. `next dev` never waits. */
+function nextExitsAtOnce(): boolean {
+  return process.title.startsWith("next-server") && process.env.NODE_ENV !== "development" && process.listeners("SIGTERM").some(({ name }) => name === "cleanup");
 }
 
 /** Keeps one child running. All children use one listener, which knows the handlers that a dead child has left running. */

@@ -1,0 +1,1 @@
+create table websites (url text primary key, category text);
