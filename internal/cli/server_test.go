@@ -172,6 +172,7 @@ func TestConsoleOfADatabaseWithOnlyTasks(t *testing.T) {
 				t.Errorf("without tables, exit code %d: %s", code, &output)
 			}
 			mustRun(t, "migrate", "up", "--set", "tasks,ops", "--db", dsn)
+			wantFailure(t, exitFailed, "add --tasks", "retry", "17", "--db", dsn)
 			server := startServer(t, "console", "--db", dsn, "--listen", "127.0.0.1:0")
 			for _, path := range []string{"/", "/failures", "/doctor", "/operations", "/relays", "/tasks"} {
 				if status, page := get(t, server+path); status != 200 || strings.Contains(page, "migrate up") || strings.Contains(strings.ToLower(page), "start a relay") {

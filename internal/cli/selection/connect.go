@@ -67,7 +67,7 @@ func WithSourceService[R any](t *Table, src config.Source, need capability, f fu
 	st, err := t.Open(t.Ctx, src, log)
 	absent := errors.Is(err, migrate.ErrMissing) && strings.HasSuffix(err.Error(), " does not exist") // a table that exists has its own advice
 	if absent && !src.Secondary() {
-		err = cmp.Or(t.RequireMapping(src), err)
+		err = cmp.Or(t.RequireMapping(src), t.suggestTasks(src, err))
 	}
 	if err != nil {
 		return r, err
@@ -86,6 +86,14 @@ func WithSourceService[R any](t *Table, src config.Source, need capability, f fu
 	}
 	r, err = f(local.Service)
 	return r, drivers.ExplainPrivileges(t.Ctx, src, need.privileges, err)
+}
+
+// suggestTasks replaces the advice to create the table of events, if --db names a database that has tasks.
+func (t *Table) suggestTasks(src config.Source, missing error) error {
+	if t.File != "" || src.IsTasks() || drivers.CheckTables(t.Ctx, src.TaskTable()) != nil {
+		return missing
+	}
+	return outrider.WithHint(missing, "this database has only tasks; add --tasks to the command")
 }
 
 // WithAuditedStore calls f with the table's store, as an S, and with its service for the audit log.
