@@ -46,6 +46,7 @@ function shellQuote(word: string): string {
 
 function hint(code: string | undefined, { set, schema }: TableName): string | undefined {
   const flags = set === "stream" ? "" : ` --set ${set}`;
+  const events = set === "stream" ? "start delivers events, and creates their table, only with the option to; otherwise " : "";
   if (set === "tasks") {
     if (code === "42703") return `upgrade the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
     if (code === "1054") return `upgrade the table: outrider migrate up${flags}`;
@@ -54,10 +55,10 @@ function hint(code: string | undefined, { set, schema }: TableName): string | un
   switch (code) {
     case "42P01":
     case "3F000":
-      return `create the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
+      return `${events}create the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
     case "1146":
     case "1049":
-      return `create the table${schema === undefined ? "" : ` in the database ${schema}`}: outrider migrate up${flags}`;
+      return `${events}create the table${schema === undefined ? "" : ` in the database ${schema}`}: outrider migrate up${flags}`;
     case "1046":
       return "select a database in the connection or with the option schema";
     case "42703":

@@ -8,5 +8,6 @@ test("the hint for a missing table quotes the schema for a shell", () => {
   for (const [schema, word] of Object.entries(words)) {
     const { message } = explain("insert into", { set: "stream", name: "outbox_events", schema }, missing);
     assert.ok(message.endsWith(`outrider migrate up --schema ${word}`), message);
+    assert.match(message, /only with the option to/);
   }
 });
