@@ -91,6 +91,8 @@ func Explain(err error) error {
 		return outrider.WithHint(err, adviceName)
 	case strings.Contains(err.Error(), "server refused TLS connection"):
 		return outrider.WithHint(err, "the DSN's sslmode requires TLS, but the server does not support it: enable TLS on the server, or set sslmode=disable on a trusted network")
+	case strings.Contains(err.Error(), "x509: "):
+		return outrider.WithHint(err, "the server's certificate is not trusted: set sslrootcert to the file of its CA, and use a host name that the certificate has")
 	case errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(*pgconn.ConnectError)):
 		return outrider.WithHint(err, adviceSlow)
 	case unreached(err):

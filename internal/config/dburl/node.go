@@ -20,7 +20,7 @@ func (u *foreignURL) sslMode() string {
 
 func (u *foreignURL) hasNodeSettings() bool {
 	ssl := u.parameters.Get("ssl")
-	return u.isPostgres() && (u.sslMode() == noVerify || u.parameters.Has(libpqCompat) || ssl == noVerify || ssl == "true")
+	return u.isPostgres() && (u.sslMode() == noVerify || u.parameters.Has(libpqCompat) || ssl == noVerify || ssl == "true" || ssl == "1")
 }
 
 func (u *foreignURL) translateNodeSettings() {

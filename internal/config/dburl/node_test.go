@@ -17,6 +17,7 @@ func TestNodeSettings(t *testing.T) {
 		{"no-verify", "?sslmode=verify-full", "?sslmode=verify-full", false},
 		{"", "?uselibpqcompat=true&sslmode=require", "?sslmode=require", false},
 		{"", "?uselibpqcompat=false&sslmode=require", "?sslmode=require", true},
+		{"", "?ssl=1", "?sslmode=verify-full", false},
 		{"", "?ssl=true", "?sslmode=verify-full", false},
 		{"", "?sslmode=require", "?sslmode=require", true},
 		{"", "?sslmode=prefer", "?sslmode=prefer", true},

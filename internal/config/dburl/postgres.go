@@ -44,10 +44,10 @@ func (u *foreignURL) postgresSSLMode() string {
 	if !u.parameters.Has("ssl") {
 		return ""
 	}
-	switch ssl := strings.ToLower(u.take("ssl")); ssl {
-	case "", "true":
+	switch ssl := strings.ToLower(u.take("ssl")); {
+	case ssl == "", ssl == "true", ssl == "1" && !u.jdbc:
 		return enabled
-	case "false":
+	case ssl == "false":
 		return ""
 	default: // asyncpg takes the values of sslmode
 		return ssl
