@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/test/slowapi"
 )
@@ -186,6 +189,7 @@ func TestNextSlowAPI(t *testing.T) {
 				}
 				slowapi.RunOutages(t, a.api, a.slowAPI(instances))
 			})
+			t.Run("database", func(t *testing.T) { testNextWithoutItsDatabase(t, deployNext(t, dir), server) })
 			t.Run("restarts", func(t *testing.T) {
 				a := deployNext(t, dir)
 				slowapi.RunRestarts(t, a.api, a.slowAPI(1), func() func() {
@@ -194,6 +198,31 @@ func TestNextSlowAPI(t *testing.T) {
 				})
 			})
 		})
+	}
+}
+
+// testNextWithoutItsDatabase requires the server to recover or to exit, because Next.js would otherwise answer 500 forever.
+func testNextWithoutItsDatabase(t *testing.T, a nextApplication, server []string) {
+	t.Helper()
+	dsn, err := url.Parse(a.dsn)
+	a.must(err)
+	proxy := faults.NewProxy(t, dsn.Host)
+	proxy.SetDown(true)
+	dsn.Host = proxy.Addr()
+	p := a.serve(server, nextSignals+"=true", "DATABASE_URL="+dsn.String())
+	proxy.SetDown(false)
+	a.await(1, "pg_tables where tablename = 'outbox_samples'")
+	a.add("late.example", "")
+	a.await(1, slowapi.InOutboxTasks)
+	a.terminate(p)
+
+	dsn.Path = "/no_such_database"
+	a.env = append(a.env, "DATABASE_URL="+dsn.String())
+	p = a.start("node", server...)
+	select {
+	case <-p.exited:
+	case <-time.After(testkit.Patience):
+		t.Error("the server keeps running without a worker")
 	}
 }
 

@@ -14,6 +14,10 @@ const worker = await start({
   concurrency: 4,
   retryDelayMs: Number(process.env.RETRY_DELAY_MS ?? 30_000),
   createTables: true,
+  backgroundStart: true,
+}).catch((error: unknown) => {
+  console.error(error);
+  process.exit(1); // Next.js would keep running, and answer every request with 500
 });
 
 async function stop(): Promise<void> {
