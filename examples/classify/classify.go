@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -70,7 +71,7 @@ func ask(ctx context.Context, api, site, key string) (category string, err error
 	req.Header.Set("Idempotency-Key", key)
 	res, err := http.DefaultClient.Do(req)
 	var dial *net.OpError
-	if errors.As(err, &dial) && dial.Op == "dial" { // nobody is there, which is not the website's fault
+	if errors.As(err, &dial) && dial.Op == "dial" || errors.As(err, new(*tls.CertificateVerificationError)) { // nobody is there, which is not the website's fault
 		return "", task.HoldType(err, 0)
 	}
 	if err != nil {

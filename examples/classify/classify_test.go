@@ -24,3 +24,11 @@ func TestRefusalHoldsTheType(t *testing.T) {
 		}
 	}
 }
+
+func TestUntrustedCertificateHoldsTheType(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(server.Close)
+	if _, err := ask(t.Context(), server.URL, "go.example", "key"); taskfail.Of(err).Kind != taskfail.HoldType {
+		t.Errorf("got %v", err)
+	}
+}

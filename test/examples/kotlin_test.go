@@ -63,9 +63,12 @@ func TestSpringSlowAPIOtherNetworkErrors(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(silent.Close)
+	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(untrusted.Close)
 	const held = "attempts = 0 and error like '%unreachable%'"
 	for name, c := range map[string]struct{ url, setting, want string }{
 		"unknown host":    {"http://classifier.invalid", "", held},
+		"certificate":     {untrusted.URL, "", held},
 		"connect timeout": {"http://" + fullListener(t), "--spring.http.client.connect-timeout=1s", held},
 		"read timeout":    {silent.URL, "--spring.http.client.read-timeout=2s", "attempts = 1 and error like '%ResourceAccessException%'"},
 	} {

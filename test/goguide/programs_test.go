@@ -63,7 +63,7 @@ func smallProgram(t *testing.T, id, set, call string) string {
 
 // withImports makes a main package of declarations.
 func withImports(code string) string {
-	const importable = "context database/sql errors fmt io log net net/http os os/signal strconv strings syscall time " +
+	const importable = "context crypto/tls database/sql errors fmt io log net net/http os os/signal strconv strings syscall time " +
 		". ./kafkasink ./migrate ./mystore ./pgstore ./relay ./rowstore ./service ./task"
 	for name := range strings.FieldsSeq(strings.ReplaceAll(importable, ".", module)) {
 		if regexp.MustCompile(`\b` + path.Base(name) + `\.[A-Z]`).MatchString(code) {

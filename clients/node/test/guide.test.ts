@@ -3,6 +3,7 @@ import dns from "node:dns";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
+import https from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -38,7 +39,7 @@ test("the guide's handler uses an attempt only if the call may have been paid", 
     Classify: withMaxAttempts(3, async ({ id, payload: { site }, signal }) => {
       const response = await fetch(apiUrl, { method: "POST", headers: { "Idempotency-Key": id }, body: site, signal }).catch((error) => {
         const cause = error.cause?.errors?.[0] ?? error.cause; // one error per address
-        const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || cause?.code === "UND_ERR_CONNECT_TIMEOUT";
+        const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || /CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code);
         throw unsent ? new HoldType("the API is unreachable", { cause }) : error;
       });
       const text = await response.text();
@@ -70,6 +71,12 @@ test("the guide's handler uses an attempt only if the call may have been paid", 
   };
   await once(server.close(), "close");
   await isHeld(/unreachable: connect ECONNREFUSED/);
+  const pem = read("scripts/kafka/tls.pem");
+  const untrusted = https.createServer({ key: pem, cert: pem }).listen(0, "127.0.0.1");
+  t.after(() => untrusted.close());
+  await once(untrusted, "listening");
+  apiUrl = `https://127.0.0.1:${(untrusted.address() as AddressInfo).port}`;
+  await isHeld(/certificate/);
   apiUrl = `http://api.test:${port}`;
   const unknown = Object.assign(new Error("ENOTFOUND"), { code: "ENOTFOUND", syscall: "getaddrinfo" });
   const addresses = [{ address: "127.0.0.1", family: 4 }, { address: "::1", family: 6 }];

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -25,7 +26,7 @@ func ask(ctx context.Context, api, taskID, site string) (category string, err er
 	req.Header.Set("Idempotency-Key", taskID)
 	res, err := http.DefaultClient.Do(req) // ctx has the worker's timeout
 	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" {
+	if errors.As(err, &op) && op.Op == "dial" || errors.As(err, new(*tls.CertificateVerificationError)) {
 		return "", task.HoldType(fmt.Errorf("the API is unreachable: %w", err), 0)
 	} else if err != nil {
 		return "", err

@@ -28,7 +28,7 @@ export const handlers: TaskHandlers<Tasks> = {
   Classify: withMaxAttempts(3, async ({ id, payload: { site }, signal }) => {
     const response = await fetch(apiUrl, { method: "POST", headers: { "Idempotency-Key": id }, body: site, signal }).catch((error) => {
       const cause = error.cause?.errors?.[0] ?? error.cause; // one error per address
-      const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || cause?.code === "UND_ERR_CONNECT_TIMEOUT";
+      const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || /CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code);
       throw unsent ? new HoldType("the API is unreachable", { cause }) : error;
     });
     const text = await response.text();

@@ -11,7 +11,7 @@ const outbox = new Outbox();
 async function Classify({ id, payload: { site }, signal }) {
   const response = await fetch(API_URL, { method: "POST", headers: { "Idempotency-Key": id }, body: site, signal }).catch((error) => {
     const cause = error.cause?.errors?.[0] ?? error.cause; // one error per address
-    const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || cause?.code === "UND_ERR_CONNECT_TIMEOUT";
+    const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || /CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code);
     throw unsent ? new HoldType("the API is unreachable", { cause }) : error;
   });
   const text = await response.text();

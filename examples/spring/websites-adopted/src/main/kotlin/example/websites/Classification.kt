@@ -13,6 +13,7 @@ import org.springframework.web.client.toEntity
 import java.net.ConnectException
 import java.net.http.HttpConnectTimeoutException
 import java.time.Duration
+import javax.net.ssl.SSLHandshakeException
 
 @Service
 class Classification(
@@ -40,7 +41,7 @@ class Classification(
             if (e.statusCode.value() !in setOf(401, 429, 502, 503, 529)) throw e
             return TaskOutcome.holdType(e.message.orEmpty()).retryAfter(e.responseHeaders?.getFirst("Retry-After"))
         } catch (e: ResourceAccessException) {
-            if (e.cause !is ConnectException && e.cause !is HttpConnectTimeoutException) throw e
+            if (e.cause !is ConnectException && e.cause !is HttpConnectTimeoutException && e.cause !is SSLHandshakeException) throw e
             return TaskOutcome.holdType("the API is unreachable")
         }
     }
