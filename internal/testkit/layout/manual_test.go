@@ -25,7 +25,7 @@ func packagePaths(t *testing.T) []string {
 
 // Every Go block is formatted and compiles. A block is a whole program, or declarations without imports.
 func TestGoSnippetsCompile(t *testing.T) {
-	importable := append(packagePaths(t), "context", "database/sql", "encoding/json", "errors", "fmt", "io", "net", "net/http", "strconv", "strings", "testing", "time", "github.com/jackc/pgx/v5")
+	importable := append(packagePaths(t), "context", "crypto/tls", "database/sql", "encoding/json", "errors", "fmt", "io", "net", "net/http", "strconv", "strings", "testing", "time", "github.com/jackc/pgx/v5")
 	// The packages exist only in an overlay, so nothing is written to the source tree.
 	dir, replace := t.TempDir(), map[string]string{}
 	overlayFile := filepath.Join(dir, "overlay.json")
