@@ -33,6 +33,8 @@ type Identity struct {
 	// Run differs between servers, and after a restart.
 	Run      string
 	ReadOnly bool
+	// MultiPrimary reports a member of a cluster in which every member accepts writes.
+	MultiPrimary bool
 }
 
 // A Tracker knows the server of one database. It is safe for concurrent use.
@@ -43,6 +45,8 @@ type Tracker struct {
 	answered atomic.Int64 // an admitted connection last received data
 	received atomic.Int64 // any connection last received data
 	expired  atomic.Int64 // earlier connections are not reused
+
+	multiPrimary atomic.Bool // of the last admitted connection
 
 	mu        sync.Mutex
 	term      *Term
@@ -99,6 +103,7 @@ func (t *Tracker) admit(l *Link, server Identity, lastAttempt bool) error {
 	}
 	t.loginTime = t.since(l.created)
 	t.answered.Store(t.clock())
+	t.multiPrimary.Store(server.MultiPrimary)
 	l.server.Store(&server)
 	return nil
 }
@@ -137,3 +142,7 @@ func Connect[C any](login func(lastAttempt bool) (C, error)) (C, error) {
 		}
 	}
 }
+
+// MultiPrimary reports whether row locks are local to each of several writable servers. Transactions on
+// different servers then conflict only if they change the same row. t can be nil.
+func (t *Tracker) MultiPrimary() bool { return t != nil && t.multiPrimary.Load() }

@@ -35,6 +35,10 @@ var settings = []string{
 		`group_concat_max_len = 1048576, sql_big_selects = 1, sql_auto_is_null = 0`,
 }
 
+// galeraSettings makes reads and writes wait until their node has applied all earlier commits. Behind a
+// balancer, a process could otherwise miss its own writes, and an empty result would prove nothing.
+const galeraSettings = `set session wsrep_sync_wait = 7`
+
 // loginAllowance is added to the driver's timeout, which covers only the dial, to limit a whole login.
 const loginAllowance = 5 * time.Second
 
@@ -108,12 +112,24 @@ func (c connector) setUp(ctx context.Context, conn *trackedConn, lastAttempt boo
 			return err
 		}
 	}
-	server, assertion, err := identify(ctx, conn)
+	topology, err := readTopology(ctx, conn)
+	if err != nil {
+		return fmt.Errorf("identify the server: %w", err)
+	}
+	if topology.isTiDB() {
+		return errTiDB
+	}
+	server, assertion, err := identify(ctx, conn, topology)
 	if err != nil {
 		return fmt.Errorf("identify the server: %w", err)
 	}
 	if _, err := conn.ExecContext(ctx, `rollback`, nil); err != nil {
 		return err
+	}
+	if topology.isGalera() {
+		if _, err := conn.ExecContext(ctx, galeraSettings, nil); err != nil {
+			return err
+		}
 	}
 	if c.verify && c.tracker.Demoted(server) { // read_only does not stop a user with SUPER
 		if _, err := conn.ExecContext(ctx, `set session transaction read only`, nil); err != nil {

@@ -34,6 +34,7 @@ const (
 	codeOutOfRange  = 1690
 
 	codeServerFull      = 1040
+	codeNodeNotReady    = 1047 // Galera
 	codeUserFull        = 1203
 	codeUserLimit       = 1226 // also other resources than connections
 	codeUnspecified     = 1105
@@ -126,6 +127,8 @@ func Explain(err error) error {
 		hint = "raise the user's limit with ALTER USER; if it is max_user_connections, you can also lower max_conns"
 	case codeLockTimeout:
 		hint = "another transaction holds locks on outbox rows: check information_schema.innodb_trx for long transactions"
+	case codeNodeNotReady:
+		hint = "this Galera node is joining, or has lost the majority of its cluster: check wsrep_cluster_status; delivery resumes automatically"
 	case codeHostgroupLocked:
 		hint = "ProxySQL routed a query away from the primary: add a query rule that sends all statements of this user to the writer hostgroup"
 	default:

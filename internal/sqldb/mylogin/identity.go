@@ -1,6 +1,7 @@
 package mylogin
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
@@ -21,26 +23,52 @@ const (
 	nearOverflow = `9223372036854775806`
 )
 
+// errTiDB is a refusal, because TiDB would appear to work.
+var errTiDB = outrider.WithHint(errors.New("mystore: TiDB is not supported: its IDs do not follow commit order, and SKIP LOCKED takes no lock, so events could be skipped and tasks run twice"),
+	"use MySQL, MariaDB or PostgreSQL")
+
+// topology is what a server reports about itself and its cluster, by the name of the variable.
+type topology map[string]string
+
+func readTopology(ctx context.Context, conn driver.QueryerContext) (topology, error) {
+	return queryPairs(ctx, conn, `show global variables where variable_name in
+		('version', 'innodb_read_only', 'wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode')`)
+}
+
+func (t topology) isTiDB() bool { return strings.Contains(t["version"], "TiDB") }
+
+// isGalera also recognizes Percona's, whose wsrep_on is not global.
+func (t topology) isGalera() bool {
+	return t["wsrep_provider"] != "" && t["wsrep_provider"] != "none" && t["wsrep_on"] != "OFF"
+}
+
+// clusterSQL returns the name of a cluster in which every member accepts writes, or else "".
+func (t topology) clusterSQL() string {
+	switch {
+	case t.isGalera():
+		return `@@wsrep_cluster_name`
+	case t["group_replication_group_name"] != "" && t["group_replication_single_primary_mode"] == "OFF":
+		return `@@group_replication_group_name`
+	}
+	return ""
+}
+
 // identify returns the identity of a connection's server. It also returns a statement that fails on
 // another server, and after this one has become read-only or writable.
-func identify(ctx context.Context, conn driver.QueryerContext) (_ dbserver.Identity, assertion string, _ error) {
-	variables, err := queryPairs(ctx, conn, `show global variables where variable_name in
-		('innodb_read_only', 'wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode')`)
-	if err != nil {
-		return dbserver.Identity{}, "", err
-	}
-	// The members of a multi-primary cluster share one history, so they count as one server.
+func identify(ctx context.Context, conn driver.QueryerContext, t topology) (_ dbserver.Identity, assertion string, _ error) {
 	server, started := serverSQL, startedSQL
-	if provider := variables["wsrep_provider"]; provider != "" && provider != "none" && variables["wsrep_on"] != "OFF" {
-		server, started = `@@wsrep_cluster_name`, `0`
-	} else if variables["group_replication_group_name"] != "" && variables["group_replication_single_primary_mode"] == "OFF" {
-		server, started = `@@group_replication_group_name`, `0`
+	if cluster := t.clusterSQL(); cluster != "" { // its members share one history, so they count as one server
+		server, started = cluster, `0`
 	}
 	state := `concat_ws(' ', @@read_only, ` + server + `)`
-	found, err := queryPairs(ctx, conn, `select 'state', `+state+` union all select 'run', concat_ws(' ', `+server+`, `+started+`)`)
-	readOnly, _, _ := strings.Cut(found["state"], " ")
-	return dbserver.Identity{Run: found["run"], ReadOnly: readOnly != "0" && readOnly != "OFF" || variables["innodb_read_only"] == "ON"},
-		fmt.Sprintf(`set @outrider_server = %s + 2 * (%s <> _binary x'%x')`, nearOverflow, state, found["state"]), err
+	// The values are in one row, because UNION can truncate those of variables.
+	found, err := queryPairs(ctx, conn, `select concat_ws(' ', `+server+`, `+started+`), `+state)
+	for run, value := range found {
+		readOnly, _, _ := strings.Cut(value, " ")
+		id := dbserver.Identity{Run: run, ReadOnly: readOnly != "0" && readOnly != "OFF" || t["innodb_read_only"] == "ON", MultiPrimary: t.clusterSQL() != ""}
+		return id, fmt.Sprintf(`set @outrider_server = %s + 2 * (%s <> _binary x'%x')`, nearOverflow, state, value), nil
+	}
+	return dbserver.Identity{}, "", cmp.Or(err, errors.New("the server returned no row"))
 }
 
 // isOtherServer recognizes the error of the assertion from identify.

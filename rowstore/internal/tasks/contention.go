@@ -70,6 +70,14 @@ func (l *rateLock) write(t *state.Tx, next int64) error {
 	return err
 }
 
+// certify makes a claim that has only locked the row conflict with such a claim on another node of a cluster.
+func (l *rateLock) certify(t *state.Tx) error {
+	if !l.locked || !t.DB.Server.MultiPrimary() {
+		return nil
+	}
+	return l.write(t, l.next^1) // a row that does not change is not replicated
+}
+
 // contention remembers since when the claims of each type have met a lock.
 type contention struct{ since sharedMap[string, time.Time] }
 

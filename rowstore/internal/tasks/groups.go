@@ -59,11 +59,11 @@ func (l *groupSlots) read(t *claimTx) error {
 
 func (l *groupSlots) room(group string) int { return max(0, l.limit-l.running[group]) }
 
-func (l *groupSlots) reserve(_ *claimTx, claims []*claim, _ []int64) error {
+func (l *groupSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	for _, c := range claims {
 		c.slot.limited = state.GroupOf(c.group) != ""
 	}
-	return nil
+	return l.certify(t.Tx)
 }
 
 // groupRooms has the number of tasks that each group of one type can start, under its hold and its limits.

@@ -38,11 +38,11 @@ func (l *sharedSlots) narrow(t *claimTx, a *allowance) error {
 	return err
 }
 
-func (l *sharedSlots) reserve(_ *claimTx, claims []*claim, _ []int64) error {
+func (l *sharedSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	for _, c := range claims {
 		c.slot.limited = l.tasks.o.NativeTasks
 	}
-	return nil
+	return l.row.certify(t.Tx)
 }
 
 // runningTasks selects the tasks that occupy the slots of a limit. Lock the limit first. In outbox_tasks, a task whose
