@@ -3,11 +3,13 @@ package opsdb
 import (
 	"context"
 	"database/sql"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
@@ -50,10 +52,21 @@ func (d *database) exec(ctx context.Context, tx outrider.Execer, query string, a
 }
 
 // Transact runs f in a transaction. Its first statement must be a write, because
-// SQLite does not wait for the write lock after a read.
+// SQLite does not wait for the write lock after a read. f must be repeatable: Galera
+// reports a conflict with another node as a deadlock, even at COMMIT.
 func (d *database) Transact(ctx context.Context, f func(context.Context, *sql.Tx) error) error {
+	const attempts, mysqlDeadlock = 10, 1213
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	for attempt := 1; ; attempt++ {
+		err := d.transactOnce(ctx, f)
+		if attempt == attempts || !sqldb.IsMySQLError(err, mysqlDeadlock) || !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*20*time.Millisecond)) {
+			return err
+		}
+	}
+}
+
+func (d *database) transactOnce(ctx context.Context, f func(context.Context, *sql.Tx) error) error {
 	var options sql.TxOptions
 	if d.dialect != outrider.SQLite {
 		options.Isolation = sql.LevelReadCommitted // no gap locks or serialization failures
