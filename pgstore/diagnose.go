@@ -37,7 +37,7 @@ func CheckPooler(ctx context.Context, dsn string) error {
 // Diagnose implements store.Diagnoser.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	for _, check := range []func(view, context.Context, *store.Diagnosis) error{
-		view.diagnoseTables, view.diagnosePartitions, view.diagnosePosition, view.diagnoseDeliveries, view.measurePayloads,
+		view.diagnoseTables, view.diagnoseCitus, view.diagnosePartitions, view.diagnosePosition, view.diagnoseDeliveries, view.measurePayloads,
 	} {
 		failures = errors.Join(failures, s.inspect(ctx, func(ctx context.Context, v view) error { return check(v, ctx, &d) }))
 	}
@@ -56,6 +56,15 @@ func (v view) diagnoseTables(ctx context.Context, d *store.Diagnosis) error {
 	})
 	d.Findings = append(d.Findings, found...)
 	return err
+}
+
+func (v view) diagnoseCitus(ctx context.Context, d *store.Diagnosis) error {
+	err := v.checkLocal(ctx)
+	if !errors.Is(err, errDistributed) {
+		return err
+	}
+	d.Findings = append(d.Findings, dbcheck.FromError("topology-unsupported", err))
+	return nil
 }
 
 func (v view) diagnosePartitions(ctx context.Context, d *store.Diagnosis) error {

@@ -38,6 +38,9 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 	if err := s.checkSchema(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.view().checkLocal(ctx); err != nil {
+		return nil, err
+	}
 	if err := s.view().checkSource(ctx, true); err != nil {
 		return nil, err
 	}
