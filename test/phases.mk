@@ -66,7 +66,7 @@ TOOLS = $(if $(EVERYTHING),chromium client-tools)
 .PHONY: install-all
 install-all:
 	@$(IN_TURN) servers node_modules $(TOOLS)
-	@NEED_WITH=libc6-dev scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core shellcheck:shellcheck gcc:gcc strace:strace
+	@NEED_WITH=libc6-dev scripts/need promtool:prometheus zstd:zstd mariadb:mariadb-client-core shellcheck:shellcheck gcc:gcc strace:strace /usr/lib/galera/libgalera_smm.so:galera-4
 
 .PHONY: compile
 compile:

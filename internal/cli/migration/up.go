@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -78,6 +79,10 @@ func (c *migrateUpCmd) migrateAll(t *selection.Table, sources []config.Source) (
 // migrate applies the migrations of one source.
 func (c *migrateUpCmd) migrate(t *selection.Table, openDB func(config.Source) (*sql.DB, outrider.Dialect, error)) (*output.Result, error) {
 	return c.open(t, openDB, func(src config.Source, o migrate.Options, db *sql.DB) (*output.Result, error) {
+		clusters, _ := dbcheck.Server{DB: db, Dialect: o.Dialect}.CheckGalera(t.Ctx) // the migration reports a failure to connect
+		for _, f := range clusters {
+			t.Say("warning: %s\n  fix: %s", f.Message, f.Fix)
+		}
 		plan := c.plan(t, src, o)
 		done, err := plan.Apply(t.Ctx, db)
 		if errors.Is(err, migrate.ErrNoVersion) {

@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
+
+// galeraProvider is in Debian's package galera-4.
+const galeraProvider = "/usr/lib/galera/libgalera_smm.so"
+
+// ownMariaDB starts a server with the given options.
+func ownMariaDB(t *testing.T, options ...string) *testdb.MySQLServer {
+	t.Helper()
+	server := testdb.InitMySQLServer(t, testdb.MariaDB(t), t.TempDir())
+	t.Cleanup(server.Kill)
+	server.Start(t, options...)
+	return server
+}
+
+func TestOneNodeOfGalera(t *testing.T) {
+	t.Parallel()
+	if _, err := os.Stat(galeraProvider); err != nil && os.Getenv(testdb.EnvRequire) == "" {
+		t.Skip(err)
+	}
+	server := ownMariaDB(t, "--wsrep-on=ON", "--wsrep-provider="+galeraProvider, "--wsrep-cluster-address=gcomm://", "--wsrep-node-address=127.0.0.1",
+		"--innodb-autoinc-lock-mode=2", fmt.Sprintf("--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:%d;gcache.size=4M", testdb.AssignedPort(t)))
+	var root retentionDB
+	root.connect(t, server.DSN("mysql"))
+	testkit.Eventually(t, func() error { _, err := root.db.ExecContext(t.Context(), "create database if not exists tasks"); return err })
+	root.exec(t, "create database events")
+
+	newWorkerSetup(t, server.DSN("tasks"), "", "").operate(t, "outbox_tasks", insertTask, "1")
+
+	events := retentionDB{dialect: "mysql", owner: server.DSN("events"), relay: server.DSN("events"), destinations: `{name: orders, log: {}, from: earliest}`}
+	events.connect(t, events.owner)
+	for _, command := range []string{"migrate up --set stream,ops", "doctor"} {
+		output := call(t, nil, append(strings.Fields(command), "-c", events.config(t, ""))...)
+		for _, phrase := range []string{"Galera cluster", "can be reordered", "error 1213", "migrate on one node"} {
+			if !strings.Contains(output, phrase) {
+				t.Errorf("%s lacks %q:\n%s", command, phrase, output)
+			}
+		}
+	}
+	events.publish(t, 3)
+}
+
+func TestOtherServersAreNotTakenForGalera(t *testing.T) {
+	t.Parallel()
+	for _, dsn := range []string{testdb.MySQL(t), testdb.MariaDB(t)} {
+		for _, command := range []string{"migrate up", "doctor"} {
+			if output := call(t, nil, append(strings.Fields(command), "--db", dsn)...); strings.Contains(output, "Galera cluster") || strings.Contains(output, "galera-cluster") {
+				t.Errorf("%s: %s", command, output)
+			}
+		}
+	}
+}
+
+// TestTiDBIsRefused uses a MariaDB that reports the version of TiDB.
+func TestTiDBIsRefused(t *testing.T) {
+	t.Parallel()
+	dsn := ownMariaDB(t, "--version=8.0.11-TiDB-v8.5.0").DSN("mysql")
+	file := writeConfig(t, fmt.Sprintf("sources: [{name: s, mysql: {dsn: %q}}]\ndestinations: [{name: d, log: {file: %q}}]\n", dsn, filepath.Join(t.TempDir(), "log")))
+	for _, command := range []string{"migrate up", "run", "status"} {
+		wantFailure(t, exitFailed, "TiDB is not supported", append(strings.Fields(command), "-c", file)...)
+	}
+}
+
+// TestDistributedTableIsRefused imitates the catalog of Citus.
+func TestDistributedTableIsRefused(t *testing.T) {
+	t.Parallel()
+	r := retentionDB{dialect: "postgres", owner: testdb.Postgres(t), destinations: `{name: orders, log: {}, from: earliest}`}
+	r.relay = r.owner
+	r.connect(t, r.owner)
+	mustRun(t, "migrate", "up", "--set", "stream,ops", "--db", r.owner)
+	r.exec(t, `create table pg_dist_partition (logicalrelid regclass, partmethod "char", repmodel "char")`)
+	r.exec(t, `insert into pg_dist_partition values ('pg_dist_partition', 'h', 's'), ('outbox_events', 'n', 's')`)
+	r.publish(t, 3) // a local table of the coordinator
+	for _, kind := range []string{"partmethod = 'h'", "partmethod = 'n', repmodel = 't'"} {
+		r.exec(t, "update pg_dist_partition set "+kind)
+		wantFailure(t, exitFailed, "undistribute_table", "run", "-c", r.config(t, ""))
+		if report := call(t, nil, "doctor", "-c", r.config(t, "")); !strings.Contains(report, "topology-unsupported") {
+			t.Errorf("%s: %s", kind, report)
+		}
+	}
+}
