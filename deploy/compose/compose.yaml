@@ -1,4 +1,4 @@
-# PostgreSQL, Kafka, a relay and the console. See docs/guides/deploying.md.
+# PostgreSQL, Kafka, a relay and the console. See README.md.
 # The credentials are public, so use this only on your own computer.
 name: outrider-quickstart
 
