@@ -81,25 +81,27 @@ func (c *clusterTable) attempt(s *server, e event) error {
 	return tx.Commit()
 }
 
-// load writes three consecutive events of a key at a time, each on another node. Key 0 is left to awaitProgress.
+// load writes three consecutive events of a key at a time, each on another node.
 func (c *clusterTable) load(stopped *atomic.Bool) {
 	for ; !stopped.Load(); time.Sleep(300 * time.Millisecond) {
-		key := 1 + rand.IntN(keysPerWriter)
+		key := rand.IntN(keysPerWriter)
 		for range 3 {
 			_, _ = c.commit(key) // the ledger shows which ones committed
 		}
 	}
 }
 
-// awaitProgress waits until a new event has arrived.
+// awaitProgress waits until new events have arrived. They have other keys than those of load.
 func (c *clusterTable) awaitProgress() {
 	c.t.Helper()
-	var e event
-	await(c.t, func() (err error) {
-		e, err = c.commit(0)
-		return err
-	})
-	c.awaitDelivery([]event{e})
+	events := make([]event, 3*keysPerWriter)
+	for i := range events {
+		await(c.t, func() (err error) {
+			events[i], err = c.commit(keysPerWriter + i/3)
+			return err
+		})
+	}
+	c.awaitDelivery(events)
 }
 
 func (c *clusterTable) awaitDelivery(events []event) {

@@ -68,4 +68,5 @@ func TestClusterGaleraOperations(t *testing.T) {
 		})
 	}
 	operators.Wait()
+	relays[0].run("audit", "verify")
 }
