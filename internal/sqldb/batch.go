@@ -32,8 +32,9 @@ type Batch struct {
 	needsReply bool
 }
 
-// Pipelined reports whether the DB can send a Batch.
-func (d *DB) Pipelined() bool { return d.pipeline != nil }
+// Pipelined reports whether the DB can send a Batch. In a cluster it cannot: if another node aborts the
+// transaction, Galera can omit the error within a multi-statement query, and commit each remaining statement.
+func (d *DB) Pipelined() bool { return d.pipeline != nil && !d.Server.MultiPrimary() }
 
 // Record calls f with a Tx that collects statements instead of running them. In it, Exec returns -1,
 // and Expect and Holds return true. Record returns nil if the DB has no Pipeline, or if f fails or

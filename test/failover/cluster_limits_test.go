@@ -51,12 +51,14 @@ func TestClusterGaleraLimits(t *testing.T) {
 	for _, c := range []struct {
 		taskType            string
 		groups, concurrency int
-		rate                time.Duration // per second
+		rate, burst         int // per second, and at once
 	}{
 		{taskType: "Free", groups: 1, concurrency: 3 * 8},
 		{taskType: "Shared", groups: 1, concurrency: 2},
 		{taskType: "Grouped", groups: 10, concurrency: 1}, // more than one worker can serve
-		{taskType: "Rated", groups: 1, concurrency: 3 * 8, rate: 20},
+		{taskType: "Rated", groups: 1, concurrency: 3 * 8, rate: 20, burst: 2},
+		{taskType: "GroupRated", groups: 1, concurrency: 3 * 8, rate: 20, burst: 2},
+		{taskType: "Costly", groups: 1, concurrency: 3 * 8, rate: 20, burst: 22},
 	} {
 		nodes := g.database("limits")
 		t.Run(c.taskType, func(t *testing.T) {
@@ -92,7 +94,7 @@ func TestClusterGaleraLimits(t *testing.T) {
 					t.Errorf("%d tasks of group %s ran at once, want at most %d", peak, group, c.concurrency)
 				}
 			}
-			if c.rate > 0 && took < (backlog-2)*time.Second/c.rate {
+			if c.rate > 0 && float64(c.burst)+took.Seconds()*float64(c.rate) < backlog {
 				t.Errorf("the tasks started faster than %d per second", c.rate)
 			}
 			if len(m.workers) < 2 {

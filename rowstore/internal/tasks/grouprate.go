@@ -116,6 +116,9 @@ func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 		l.next[name], written[name] = used.to, used.to
 		c.reserved = append(c.reserved, func(ctx context.Context) { moveBack(ctx, l.o, l.o.GroupRates.Source(), name, used) })
 	}
+	if err := l.certify(t.Tx); err != nil {
+		return err
+	}
 	return l.o.GroupRates.Set(t.Tx, written)
 }
 

@@ -46,10 +46,13 @@ workers:
     retry_delay: 100ms
     max_attempts: 100
     {{- if eq .Database "limits"}}
+    cost: {rate: 20/s, estimate: 1}
     types:
-      - {name: Free}
-      - {name: Shared, shared_concurrency: 2}
-      - {name: Grouped, group_concurrency: 1}
-      - {name: Rated, rate: 20/s}
+      - {name: Free, cost: {estimate: 0}}
+      - {name: Shared, cost: {estimate: 0}, shared_concurrency: 2}
+      - {name: Grouped, cost: {estimate: 0}, group_concurrency: 1}
+      - {name: Rated, cost: {estimate: 0}, rate: 20/s}
+      - {name: GroupRated, cost: {estimate: 0}, group_rate: 20/s}
+      - {name: Costly}
     {{- end}}
 {{- end}}
