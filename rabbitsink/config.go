@@ -36,7 +36,8 @@ type Config struct {
 	Places route.Rules
 
 	// ConfirmTimeout is how long a message may take to its confirm. What has none by then
-	// is reported Unknown. Default 10s.
+	// is reported Unknown. If a node confirms nothing for that long and reports no alarm,
+	// the next of the URLs is tried. Default 10s.
 	ConfirmTimeout time.Duration
 
 	// MaxInFlight is how many messages of one call are on their way at once, each of

@@ -22,7 +22,8 @@ type link struct {
 	s       *Sink
 	conn    *amqp.Connection
 	raw     net.Conn
-	blocked atomic.Pointer[string] // why the server takes no messages; nil: it does
+	blocked atomic.Pointer[string]    // why the server takes no messages; nil: it does
+	waiting atomic.Pointer[time.Time] // when the first message after the last confirm was sent; nil: none was
 	asking  singleflight.Group
 	singles atomic.Uint64 // numbers the single-message channels
 
@@ -36,9 +37,26 @@ func (l *link) watch(alarms <-chan amqp.Blocking) {
 		if a.Active {
 			l.blocked.Store(&a.Reason)
 		} else {
+			l.waiting.Store(nil)
 			l.blocked.Store(nil)
 		}
 	}
+}
+
+// stalled reports whether another node should be tried, because this one has confirmed nothing for
+// ConfirmTimeout. A node that has lost its cluster keeps its connections. An alarm applies to all nodes.
+func (l *link) stalled() bool {
+	since := l.waiting.Load()
+	return since != nil && time.Since(*since) >= l.s.cfg.ConfirmTimeout && l.blocked.Load() == nil && len(l.s.cfg.URLs) > 1
+}
+
+// closeIfStalled closes a stalled connection without waiting for the node, and reports whether it did.
+func (l *link) closeIfStalled() bool {
+	stalled := l.stalled()
+	if stalled {
+		_ = l.raw.Close()
+	}
+	return stalled
 }
 
 // closeTimeout is how long a server may take to say goodbye.
@@ -86,6 +104,7 @@ func (l *link) apart(ctx context.Context, exchange string) (*channel, error) {
 
 // ask waits for an answer to something, together with all who ask the same.
 func (l *link) ask(ctx context.Context, what string, f func() (any, error)) (any, error) {
+	asked := time.Now()
 	answer := l.asking.DoChan(what, f)
 	silent := time.NewTimer(l.s.cfg.ConfirmTimeout)
 	defer silent.Stop()
@@ -93,6 +112,7 @@ func (l *link) ask(ctx context.Context, what string, f func() (any, error)) (any
 	case r := <-answer:
 		return r.Val, r.Err
 	case <-silent.C:
+		l.waiting.Store(&asked)
 		_ = l.raw.Close() // the client would wait for good
 		return nil, errSilent
 	case <-ctx.Done():
@@ -131,7 +151,7 @@ func (l *link) open(exchange string) (*channel, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch := &channel{s: l.s, ch: c, way: map[uint64]*sent{}, awake: time.Now()}
+	ch := &channel{l: l, ch: c, way: map[uint64]*sent{}, awake: time.Now()}
 	closes := c.NotifyClose(make(chan *amqp.Error, 1))
 	if err := c.Confirm(false); err != nil {
 		_ = c.Close()
@@ -175,7 +195,7 @@ func (l *link) queue(ctx context.Context, name string) error {
 
 // channel carries what goes to one exchange.
 type channel struct {
-	s  *Sink
+	l  *link
 	ch *amqp.Channel
 
 	single bool // it is for one message
@@ -226,6 +246,7 @@ func (ch *channel) send(c *call, i int, p place, msg *amqp.Publishing) (tag uint
 	ch.way[tag] = s
 	ch.mu.Unlock()
 	msg.AppId = appIDPrefix + strconv.FormatUint(tag, 10)
+	ch.l.waiting.CompareAndSwap(nil, new(time.Now()))
 	confirm, err := ch.ch.PublishWithDeferredConfirm(p.exchange, p.key, true, false, *msg)
 	if err != nil {
 		if ch.take(tag) == nil {
@@ -345,6 +366,7 @@ func (ch *channel) awaitsSend(tag uint64) bool {
 // Only the message's DeferredConfirmation has that response. If the server rejects message 2 and
 // then acknowledges all messages up to 3, NotifyPublish reports all three as acknowledged.
 func (ch *channel) confirmed(tag uint64) {
+	ch.l.waiting.Store(nil)
 	if ch.awaitsSend(tag) {
 		return
 	}
@@ -359,7 +381,7 @@ func (ch *channel) confirmed(tag uint64) {
 	ch.mu.Lock()
 	ch.works = true
 	ch.mu.Unlock()
-	ch.s.prove(len(s.c.b.Messages[s.i].Payload))
+	ch.l.s.prove(len(s.c.b.Messages[s.i].Payload))
 	switch {
 	case s.back != nil:
 		s.answer(unroutable(s.back))
@@ -383,8 +405,15 @@ func (ch *channel) ended(why *amqp.Error) {
 	if why == nil {
 		why = amqp.ErrClosed
 	}
-	max := ch.s.learn(why)
+	if why.Server { // a refusal is also a response
+		ch.l.waiting.Store(nil)
+	}
+	max := ch.l.s.learn(why)
 	for _, s := range way {
+		if ch.l.stalled() {
+			s.answer(sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: errStalled})
+			continue
+		}
 		s.answer(lost(why, works, max, len(s.c.b.Messages[s.i].Payload)))
 	}
 }

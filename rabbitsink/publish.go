@@ -72,6 +72,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 		case <-ctx.Done():
 		case <-timer.C:
 			timer.Reset(c.expire())
+			c.l.closeIfStalled()
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (s *Sink) connected(ctx context.Context) (*link, error) {
 	s.mu.Lock()
 	l := s.link
 	s.mu.Unlock()
-	if l != nil && !l.conn.IsClosed() {
+	if l != nil && !l.conn.IsClosed() && !l.closeIfStalled() {
 		return l, nil
 	}
 	made := s.dialing.DoChan("", func() (any, error) { return s.connect() }) //nolint:contextcheck // others wait for it, too
@@ -127,6 +127,9 @@ func (s *Sink) connected(ctx context.Context) (*link, error) {
 func (s *Sink) connect() (*link, error) {
 	s.mu.Lock()
 	first := s.first
+	if s.link != nil && s.link.stalled() {
+		first++
+	}
 	s.mu.Unlock()
 	var errs []error
 	for i := range s.cfg.URLs {
