@@ -35,6 +35,22 @@ var (
 // String is the place as rules write it.
 func (p place) String() string { return p.exchange + "/" + p.key }
 
+// atNode adds a node's address to an error, if it is known.
+func atNode(address string, err error) error {
+	if address == "" {
+		return err
+	}
+	return fmt.Errorf("node %s: %w", address, err)
+}
+
+// named adds the node's address to a failure, unless the message or its target is the cause.
+func (l *link) named(r sink.Result) sink.Result {
+	if r.Err != nil && r.Status != sink.Reject && r.Class != sink.ClassNoTarget {
+		r.Err = atNode(l.address, r.Err)
+	}
+	return r
+}
+
 // unroutable is the answer to a message that came back.
 func unroutable(r *amqp.Return) sink.Result {
 	return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget,
@@ -42,9 +58,9 @@ func unroutable(r *amqp.Return) sink.Result {
 }
 
 // notSent is the answer to a message that could not leave.
-func notSent(ctx context.Context, err error) sink.Result {
-	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
+func notSent(err error) sink.Result {
+	if errors.Is(err, errStopped) {
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: err}
 	}
 	if errors.Is(err, secret.ErrUnavailable) {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
@@ -83,11 +99,11 @@ func lost(why *amqp.Error, works bool, maxBytes, size int) sink.Result {
 func (s *Sink) Check(ctx context.Context) error {
 	l, err := s.connected(ctx)
 	if err != nil {
-		return fmt.Errorf("rabbitmq: %w", notSent(ctx, err).Err)
+		return fmt.Errorf("rabbitmq: %w", notSent(err).Err)
 	}
 	var errs []error
 	if why := l.blocked.Load(); why != nil {
-		errs = append(errs, outrider.WithHint(fmt.Errorf("rabbitmq: %w: %s", errBlocked, *why), hintBlocked))
+		errs = append(errs, outrider.WithHint(fmt.Errorf("rabbitmq: %w: %s", atNode(l.address, errBlocked), *why), hintBlocked))
 	}
 	for _, to := range s.cfg.Places.Constants() {
 		p, err := parsePlace(to)
@@ -97,7 +113,7 @@ func (s *Sink) Check(ctx context.Context) error {
 			err = l.queue(ctx, p.key)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("rabbitmq: %s: %w", to, notSent(ctx, err).Err))
+			errs = append(errs, fmt.Errorf("rabbitmq: %s: %w", to, l.named(notSent(err)).Err))
 		}
 	}
 	return errors.Join(errs...)

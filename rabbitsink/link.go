@@ -20,6 +20,7 @@ import (
 // link is a connection.
 type link struct {
 	s       *Sink
+	address string // host:port
 	conn    *amqp.Connection
 	raw     net.Conn
 	blocked atomic.Pointer[string]    // why the server takes no messages; nil: it does
@@ -116,7 +117,7 @@ func (l *link) ask(ctx context.Context, what string, f func() (any, error)) (any
 		_ = l.raw.Close() // the client would wait for good
 		return nil, errSilent
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, errStopped
 	}
 }
 

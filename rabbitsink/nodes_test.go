@@ -2,6 +2,7 @@ package rabbitsink
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -157,4 +159,65 @@ func TestNodeIsKept(t *testing.T) {
 			t.Error("the message counts as unconfirmed")
 		}
 	})
+}
+
+func TestErrorsNameTheNode(t *testing.T) {
+	t.Parallel()
+	one := func(t *testing.T, n *nodes) error { return publish(t, n.Sink, messages(n.to, 1))[0].Err }
+	reconnect := func(t *testing.T, n *nodes) {
+		n.proxies[0].Cut()
+		testkit.Until(t, "the end of the connection", n.link.conn.IsClosed)
+	}
+	for name, fail := range map[string]func(*testing.T, *nodes) error{
+		"no confirm": func(t *testing.T, n *nodes) error {
+			n.proxies[0].Hang()
+			return one(t, n)
+		},
+		"deadline": func(t *testing.T, n *nodes) error {
+			n.proxies[0].Hang()
+			return n.publishBriefly(t).Err
+		},
+		"check": func(t *testing.T, n *nodes) error {
+			n.proxies[0].Hang()
+			rule, err := route.ParseRule("", "/"+n.to)
+			if err != nil {
+				t.Fatal(err)
+			}
+			n.cfg.Places = route.Rules{rule}
+			return n.Check(t.Context())
+		},
+		"lost connection": func(t *testing.T, n *nodes) error {
+			n.proxies[0].LoseAnswer(func([]byte) bool { return true })
+			return one(t, n)
+		},
+		"alarm": func(t *testing.T, n *nodes) error {
+			n.link.blocked.Store(new("low on memory"))
+			return one(t, n)
+		},
+		"down": func(t *testing.T, n *nodes) error {
+			n.proxies[0].SetDown(true)
+			reconnect(t, n)
+			return one(t, n)
+		},
+		"no greeting": func(t *testing.T, n *nodes) error {
+			n.proxies[0].MoveTo(faults.Unresponsive)
+			reconnect(t, n)
+			defer n.proxies[0].Cut()
+			return n.publishBriefly(t).Err
+		},
+		"login": func(t *testing.T, n *nodes) error {
+			reconnect(t, n)
+			n.cfg.URLs[0] = "amqp://guest:wrong@" + n.proxies[0].Addr()
+			return one(t, n)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newNodes(t, 1)
+			text := fmt.Sprint(fail(t, n))
+			if !strings.Contains(text, "node "+n.proxies[0].Addr()+": ") || strings.Contains(text, "guest") || strings.Contains(text, "wrong") {
+				t.Errorf("got %s", text)
+			}
+		})
+	}
 }

@@ -52,7 +52,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	}
 	var err error
 	if c.l, err = s.connected(ctx); err != nil {
-		c.q.Stop(notSent(ctx, err))
+		c.q.Stop(notSent(err))
 		return
 	}
 	timer := time.NewTimer(s.cfg.ConfirmTimeout)
@@ -81,7 +81,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 func (c *call) fill() {
 	for c.inFlight < c.s.cfg.MaxInFlight && c.ctx.Err() == nil {
 		if why := c.l.blocked.Load(); why != nil {
-			c.q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassThrottled, Err: fmt.Errorf("%w: %s", errBlocked, *why)})
+			c.q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassThrottled, Err: fmt.Errorf("%w: %s", atNode(c.l.address, errBlocked), *why)})
 			return
 		}
 		i, ok := c.q.NextToSend()
@@ -105,7 +105,7 @@ func (c *call) send(i int) {
 		return
 	}
 	if err != nil {
-		c.q.Done(i, notSent(c.ctx, err))
+		c.q.Done(i, c.l.named(notSent(err)))
 		return
 	}
 	c.inFlight++
@@ -143,7 +143,7 @@ func (c *call) leave(i int, msg *amqp.Publishing) (ch *channel, tag uint64, err 
 // answered takes the answer to a message on its way.
 func (c *call) answered(e event) {
 	c.inFlight--
-	c.q.Done(e.i, e.r)
+	c.q.Done(e.i, c.l.named(e.r))
 }
 
 // expire answers what has waited too long, and says when to look again.
@@ -172,7 +172,7 @@ func (c *call) cut() {
 	for c.inFlight > 0 { // answers that are in the channel or about to be
 		c.answered(<-c.events)
 	}
-	c.q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
+	c.q.Stop(c.l.named(notSent(errStopped)))
 }
 
 var errNoRoom = errors.New("the headers exceed the server's frame size")

@@ -49,6 +49,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
@@ -69,8 +70,9 @@ type Sink struct {
 	limits
 
 	mu     sync.Mutex
-	link   *link // nil: none was made yet
-	first  int   // which of the URLs is tried first
+	link   *link  // nil: none was made yet
+	trying string // host:port of the last attempt to connect
+	first  int    // which of the URLs is tried first
 	closed bool
 }
 
@@ -119,7 +121,9 @@ func (s *Sink) connected(ctx context.Context) (*link, error) {
 		l, _ = r.Val.(*link)
 		return l, r.Err
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return nil, atNode(s.trying, errStopped)
 	}
 }
 
@@ -134,9 +138,13 @@ func (s *Sink) connect() (*link, error) {
 	var errs []error
 	for i := range s.cfg.URLs {
 		n := (first + i) % len(s.cfg.URLs)
-		l, err := s.dial(s.cfg.URLs[n])
+		address := addressOf(s.cfg.URLs[n])
+		s.mu.Lock()
+		s.trying = address
+		s.mu.Unlock()
+		l, err := s.dial(s.cfg.URLs[n], address)
 		if err != nil {
-			errs = append(errs, err)
+			errs = append(errs, atNode(address, err))
 			continue
 		}
 		s.mu.Lock()
@@ -154,8 +162,17 @@ func (s *Sink) connect() (*link, error) {
 // handshake is how long a server may take to greet and to log in.
 const handshake = 10 * time.Second
 
-func (s *Sink) dial(url string) (*link, error) {
-	l := &link{s: s, channels: map[string]*channel{}}
+// addressOf returns the host and port of a URL, or "" if the client cannot parse it.
+func addressOf(url string) string {
+	uri, err := amqp.ParseURI(url)
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(uri.Host, strconv.Itoa(uri.Port))
+}
+
+func (s *Sink) dial(url, address string) (*link, error) {
+	l := &link{s: s, address: address, channels: map[string]*channel{}}
 	cfg := amqp.Config{
 		Properties: amqp.NewConnectionProperties(),
 		Dial: func(network, address string) (net.Conn, error) {
