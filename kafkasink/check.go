@@ -1,12 +1,12 @@
 package kafkasink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/sink"
@@ -27,26 +27,23 @@ func (s *Sink) check(ctx context.Context, leaders bool) error {
 	cl := s.client
 	s.mu.Unlock()
 	if err := cl.kc.Ping(ctx); err != nil {
-		if down := cl.downError(); down != nil {
-			err = down
-		}
-		return checkError("cannot connect to any broker", err, hintUnreachable)
+		return checkError("cannot connect to any broker", cmp.Or(cl.downError(), cl.named(err)), hintUnreachable)
 	}
 	names := s.cfg.Topics.Constants()
 	if leaders { // first, because the next requests can go to an advertised address
-		if err := checkLeaders(ctx, cl.kc, names); err != nil {
+		if err := checkLeaders(ctx, cl, names); err != nil {
 			return err
 		}
 	}
 	if _, _, err := cl.kc.ProducerID(ctx); err != nil {
-		return checkError("cannot obtain a producer ID", err, hintAuth)
+		return checkError("cannot obtain a producer ID", cl.named(err), hintAuth)
 	}
 	if len(names) == 0 {
 		return nil
 	}
 	found, err := s.topics.lookup(ctx, cl.kc, names...)
 	if err != nil {
-		return checkError("cannot fetch topic metadata", err, hintUnreachable)
+		return checkError("cannot fetch topic metadata", cl.named(err), hintUnreachable)
 	}
 	s.topics.put(found)
 	var errs []error
@@ -66,10 +63,10 @@ func (s *Sink) check(ctx context.Context, leaders bool) error {
 }
 
 // checkLeaders reports the first partition without a leader, or the first leader that does not respond.
-func checkLeaders(ctx context.Context, kc *kgo.Client, names []string) error {
-	resp, err := metadataRequest(names).RequestWith(ctx, kc)
+func checkLeaders(ctx context.Context, cl *client, names []string) error {
+	resp, err := metadataRequest(names).RequestWith(ctx, cl.kc)
 	if err != nil {
-		return checkError("cannot fetch topic metadata", err, hintUnreachable)
+		return checkError("cannot fetch topic metadata", cl.named(err), hintUnreachable)
 	}
 	leaders := map[int32]bool{}
 	for _, t := range resp.Topics {
@@ -84,7 +81,7 @@ func checkLeaders(ctx context.Context, kc *kgo.Client, names []string) error {
 		if len(leaders) > 0 && !leaders[b.NodeID] {
 			continue
 		}
-		if _, err := metadataRequest(nil).RequestWith(ctx, kc.Broker(int(b.NodeID))); err != nil {
+		if _, err := metadataRequest(nil).RequestWith(ctx, cl.kc.Broker(int(b.NodeID))); err != nil {
 			return checkError(fmt.Sprint("cannot connect to broker ", b.NodeID), advertisedError(b.Host, b.Port, err), hintUnreachable)
 		}
 	}
@@ -115,7 +112,7 @@ func (s *Sink) checkWrite(ctx context.Context, cl *client, names []string) []err
 	req.IncludeTopicAuthorizedOperations = true
 	resp, err := req.RequestWith(ctx, cl.kc)
 	if err != nil {
-		return []error{checkError("cannot check topic permissions", err, hintUnreachable)}
+		return []error{checkError("cannot check topic permissions", cl.named(err), hintUnreachable)}
 	}
 	var errs []error
 	for _, t := range resp.Topics {

@@ -1,6 +1,7 @@
 package kafkasink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,8 +50,7 @@ func judge(err error) verdict {
 		return verdict{status: sink.NotSent, class: sink.ClassHeld, renew: true}
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return verdict{status: sink.Retry, class: sink.ClassAuth, hint: hintTopicAuth}
-	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism),
-		errors.Is(err, kerr.IllegalSaslState), errors.Is(err, kerr.ClusterAuthorizationFailed):
+	case isLogin(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return verdict{status: sink.NotSent, class: sink.ClassAuth, renew: true, hint: hintAuth}
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
 		return verdict{status: sink.Reject, class: sink.ClassOversize, own: true, renew: true}
@@ -89,6 +89,10 @@ const (
 	hintUnreachable = "check the broker addresses, that their advertised listeners are reachable from this host, and whether they require TLS or SASL"
 )
 
+func isLogin(err error) bool {
+	return errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState)
+}
+
 func isNetwork(err error) bool {
 	var ne net.Error
 	return errors.As(err, &ne) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
@@ -126,7 +130,7 @@ func (c *client) timeoutResult(sl *slot) sink.Result {
 		hint, err = hintUnreachable, c.downError()
 	}
 	if err == nil {
-		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: p.wrap(errTimeout)}
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: p.wrap(atBroker(cmp.Or(c.outages.leader(c.kc, p), c.tried.Load()), errTimeout))}
 	}
 	v := judge(err)
 	if v.class != sink.ClassAuth {
@@ -152,8 +156,10 @@ func (c *call) stoppedResult() sink.Result {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	err := c.s.client.downError()
-	if err == nil || !c.timedOut() {
+	if !c.timedOut() {
 		err = errStopped
+	} else if err == nil {
+		err = atBroker(c.s.client.tried.Load(), errStopped)
 	}
 	return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: err}
 }

@@ -21,6 +21,7 @@ import (
 type client struct {
 	kc     *kgo.Client
 	logger *slog.Logger
+	logged *logged
 
 	// limits are the largest batch per topic. The library asks once and keeps
 	// to it, so the answer stays the same over the client's life.
@@ -34,8 +35,10 @@ type client struct {
 	// down is the error of the last connection, nil once anything was read.
 	// refused is why the cluster takes no producer of ours; it stays.
 	down, refused atomic.Pointer[error]
-	told          atomic.Int64 // when an outage was logged that may go on, in Unix seconds; 0: none
 	outages       *outages
+
+	// The addresses of the last connection or request that was tried, and of the last that failed.
+	tried, failed atomic.Pointer[string]
 
 	// renew asks for a new client before the next call is handed over.
 	renew atomic.Bool
@@ -67,9 +70,9 @@ type place struct {
 
 var errFenced = errors.New("the Kafka client was restarted")
 
-func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, onFence func(*client)) (*client, error) {
+func newClient(cfg Config, tc *tlsfiles.Loader, logged *logged, limit func(topic string) int, onFence func(*client)) (*client, error) {
 	c := &client{
-		logger: cfg.Logger, limit: limit, onFence: onFence, outages: newOutages(),
+		logger: cfg.Logger, logged: logged, limit: limit, onFence: onFence, outages: newOutages(),
 		warm: map[string]bool{}, partitions: map[string]int{}, failingIn: map[place]bool{},
 	}
 	opts := append(cfg.options(),
@@ -77,6 +80,7 @@ func newClient(cfg Config, tc *tlsfiles.Loader, limit func(topic string) int, on
 		kgo.WithLogger(c),
 		kgo.ProducerBatchMaxBytesFn(func(topic string) int32 { return int32(c.batchLimit(topic)) }),
 		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			c.tried.Store(&address)
 			conn, err := cfg.connect(ctx, tc, network, address)
 			if err != nil {
 				return nil, err
@@ -137,51 +141,65 @@ func (c *client) downError() error {
 	return nil
 }
 
-const produceKey = 0 // of the request, in the protocol
+const produceKey, metadataKey = 0, 3 // of the request, in the protocol
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (c *client) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if c.fenced.Load() { // the error of a client that is closing must not replace the cause
 		return
 	}
-	if err != nil && b.NodeID >= 0 { // a configured address has a negative ID
-		err = advertisedError(b.Host, b.Port, err)
-	}
-	c.outages.recordConnect(b.NodeID, err)
 	if err == nil {
+		c.outages.recordConnect(b.NodeID, nil)
 		return
 	}
+	address := hostPort(b.Host, b.Port)
+	if b.NodeID >= 0 { // a configured address has a negative ID
+		err = advertisedError(b.Host, b.Port, err)
+	} else {
+		err = atBroker(&address, err)
+	}
+	c.outages.recordConnect(b.NodeID, err)
+	c.failed.Store(&address)
 	c.down.Store(&err)
 	// Results tell of an outage only when the library has given up, after
 	// DeliveryTimeout.
-	if c.kc.BufferedProduceRecords() > 0 && c.told.CompareAndSwap(0, time.Now().Unix()) {
+	if c.kc.BufferedProduceRecords() > 0 && c.logged.outageBegins(address) {
 		c.logger.Warn("cannot connect to a Kafka broker; in-flight messages wait while the client reconnects", "error", err)
 	}
 }
 
-// up notes an answer behind a connection that failed. Where one of several
-// brokers is away for long, others answer all the while: that is one outage.
-func (c *client) up() {
-	c.down.Store(nil)
-	if at := c.told.Load(); time.Now().Unix()-at >= 60 {
-		c.told.CompareAndSwap(at, 0)
+// named adds the broker's address to the library's error for a connection or a login.
+func (c *client) named(err error) error {
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return atBroker(c.tried.Load(), err)
+	case isNetwork(err), isLogin(err):
+		return atBroker(c.failed.Load(), err)
 	}
+	return err
 }
 
 // OnBrokerWrite implements kgo.HookBrokerWrite.
-func (c *client) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, n int, _, _ time.Duration, _ error) {
+func (c *client) OnBrokerWrite(b kgo.BrokerMetadata, key int16, n int, _, _ time.Duration, _ error) {
+	address := hostPort(b.Host, b.Port)
+	c.tried.Store(&address)
+	c.outages.addresses.Store(b.NodeID, &address)
 	if key == produceKey && n > 0 {
 		c.writes.Add(1)
 	}
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
-func (c *client) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
+func (c *client) OnBrokerE2E(b kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
 	err := e.Err()
+	if err != nil {
+		c.failed.Store(new(hostPort(b.Host, b.Port)))
+	}
 	switch {
 	case err == nil:
-		if c.down.Load() != nil {
-			c.up()
+		c.down.Store(nil)
+		if key == produceKey || key == metadataKey { // a handshake can succeed before a login fails
+			c.logged.responded(hostPort(b.Host, b.Port))
 		}
 		if key == produceKey {
 			c.answers.Add(1)
@@ -261,9 +279,13 @@ const (
 	logBatchFailed = "batch in a produce request failed"
 	logLoadFailed  = "produce partition load error, bumping error count on first stored batch"
 
-	// This is written for each attempt, as long as a broker is away; see
+	// These are written for each attempt, as long as a broker is away; see
 	// OnBrokerConnect.
 	logNoConnection = "unable to open connection to broker"
+	logNoProducerID = "unable to load producer ID"
+
+	// This has a network error, but is the only sign that the broker requires a login.
+	logNoLogin = "is SASL missing?"
 
 	// This is written before everything that is buffered anywhere is failed.
 	// What is in a topic of which the library is just now learning the
@@ -288,17 +310,31 @@ func (c *client) Log(level kgo.LogLevel, msg string, keyvals ...any) {
 		summary, _ := keyvals[len(keyvals)-1].(string)
 		c.outages.recordResponse(summary)
 	}
-	switch level {
-	case kgo.LogLevelError:
+	switch {
+	case level != kgo.LogLevelError && level != kgo.LogLevelWarn:
+	case reportedElsewhere(msg, keyvals) || !c.logged.first(msg):
+		c.logger.Debug("kafka client: "+msg, keyvals...)
+	case level == kgo.LogLevelError:
 		c.logger.Error("kafka client: "+msg, keyvals...)
-	case kgo.LogLevelWarn:
-		// Whoever sends is told what became of each message, and says it once.
-		if strings.HasPrefix(msg, logNoConnection) || msg == logLoadFailed {
-			c.logger.Debug("kafka client: "+msg, keyvals...)
-			return
-		}
+	default:
 		c.logger.Warn("kafka client: "+msg, keyvals...)
 	}
+}
+
+// reportedElsewhere reports whether OnBrokerConnect or a message's result has the cause of a log line.
+func reportedElsewhere(msg string, keyvals []any) bool {
+	return strings.HasPrefix(msg, logNoConnection) || strings.HasPrefix(msg, logNoProducerID) || msg == logLoadFailed ||
+		isNetwork(loggedError(keyvals)) && !strings.Contains(msg, logNoLogin)
+}
+
+// loggedError returns the error of a log line, or nil.
+func loggedError(keyvals []any) error {
+	for i := 0; i+1 < len(keyvals); i += 2 {
+		if err, ok := keyvals[i+1].(error); ok && keyvals[i] == "err" {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *client) noteFailing(msg string, keyvals []any) {
@@ -321,11 +357,9 @@ func (c *client) noteFailing(msg string, keyvals []any) {
 
 // noteRefused has the client replaced, which ends what is left in it.
 func (c *client) noteRefused(keyvals []any) {
-	err := errors.New(logRefused)
-	for i := 0; i+1 < len(keyvals); i += 2 {
-		if e, ok := keyvals[i+1].(error); ok && keyvals[i] == "err" {
-			err = e
-		}
+	err := c.named(loggedError(keyvals))
+	if err == nil {
+		err = errors.New(logRefused)
 	}
 	c.refused.Store(&err)
 	c.fence()

@@ -136,7 +136,8 @@ type Config struct {
 	// SASL is how the client logs in. nil: it does not.
 	SASL *SASL
 
-	// Logger takes what the client library has to say, from warnings up.
+	// Logger takes what the client library has to say, from warnings up. Repetitions are logged
+	// at the debug level.
 	// nil: nobody.
 	Logger *slog.Logger
 

@@ -1,6 +1,7 @@
 package kafkasink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -233,9 +234,7 @@ func (s *Sink) lookup(c *call, names []string, places map[string]*topicInfo) {
 	}
 	r := c.stoppedResult()
 	if c.ctx.Err() == nil {
-		if down := c.client.downError(); down != nil {
-			err = down
-		}
+		err = cmp.Or(c.client.downError(), c.client.named(err))
 		v := judge(err)
 		if v.class != sink.ClassAuth {
 			v = verdict{class: sink.ClassUnreachable, hint: hintUnreachable}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
@@ -15,6 +16,7 @@ type Sink struct {
 	cfg    Config
 	tls    *tlsfiles.Loader
 	topics *topics
+	logged logged
 
 	// turn is held by the call that hands its messages over: calls are
 	// accepted one after another.
@@ -66,6 +68,7 @@ func New(cfg Config) (*Sink, error) {
 	s := &Sink{
 		cfg: cfg, tls: tc,
 		topics: &topics{cfg: cfg, known: map[string]*topicInfo{}, busy: map[string]bool{}, partitions: map[string]int{}},
+		logged: logged{seen: map[string]time.Time{}},
 		turn:   make(chan struct{}, 1),
 		active: map[*call]struct{}{},
 		stops:  map[string]stop{},
@@ -80,7 +83,7 @@ func New(cfg Config) (*Sink, error) {
 }
 
 func (s *Sink) newClient(batchLimit func(topic string) int) (*client, error) {
-	return newClient(s.cfg, s.tls, batchLimit, func(c *client) {
+	return newClient(s.cfg, s.tls, &s.logged, batchLimit, func(c *client) {
 		s.wg.Go(func() { s.replace(c) })
 	})
 }

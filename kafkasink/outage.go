@@ -3,11 +3,13 @@ package kafkasink
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,6 +17,8 @@ import (
 
 // outages holds the errors that the library retries without calling a record's callback.
 type outages struct {
+	addresses sync.Map // broker ID: *string
+
 	mu         sync.Mutex
 	brokers    map[int32]error // the result of the last attempt to connect
 	partitions map[place]error // the error in the last produce response, if it is retried
@@ -69,6 +73,14 @@ func (o *outages) of(kc *kgo.Client, p place) (hint string, err error) {
 	return hintPartition, o.partitions[p]
 }
 
+// leader returns the address of a partition's leader, or nil if nothing was sent to it.
+func (o *outages) leader(kc *kgo.Client, p place) *string {
+	id, _, _ := kc.PartitionLeader(p.topic, p.partition)
+	stored, _ := o.addresses.Load(id)
+	address, _ := stored.(*string)
+	return address
+}
+
 // wrap adds the topic to an error, and the partition if that is known.
 func (p place) wrap(err error) error {
 	if p.partition < 0 {
@@ -82,5 +94,65 @@ func advertisedError(host string, port int32, err error) error {
 	if dial, ok := errors.Unwrap(err).(*net.OpError); ok { //nolint:errorlint // removes only the library's "unable to dial"
 		err = dial
 	}
-	return fmt.Errorf("advertised address %s: %w", net.JoinHostPort(host, strconv.Itoa(int(port))), err)
+	return fmt.Errorf("advertised address %s: %w", hostPort(host, port), withoutGuess(err))
+}
+
+// atBroker adds a broker's address to an error, unless it is nil.
+func atBroker(address *string, err error) error {
+	if address == nil {
+		return err
+	}
+	return fmt.Errorf("broker %s: %w", *address, withoutGuess(err))
+}
+
+func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
+
+// withoutGuess removes the library's guess that a broker that closes a new connection requires TLS.
+// A proxy does the same while its broker is down. hintUnreachable still mentions TLS.
+func withoutGuess(err error) error {
+	if cause, _, ok := strings.Cut(err.Error(), ", which often happens when the broker requires TLS"); ok {
+		return fmt.Errorf("%s: %w", cause, io.EOF)
+	}
+	return err
+}
+
+// quietPeriod is how long a problem must be absent before it is logged again.
+const quietPeriod = time.Minute
+
+// logged records the problems that a Sink has logged. It outlives the clients, which an outage can replace.
+type logged struct {
+	mu     sync.Mutex
+	seen   map[string]time.Time // when each of the library's messages last occurred
+	broker string               // the address with which the outage began
+	failed time.Time            // when a connection last failed; zero after the outage
+}
+
+// first reports whether a message of the library begins a series.
+func (l *logged) first(msg string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := l.seen[msg]
+	l.seen[msg] = time.Now()
+	return time.Since(last) >= quietPeriod
+}
+
+// outageBegins records a failed connection, and reports whether it is the first of an outage.
+func (l *logged) outageBegins(address string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	begins := time.Since(l.failed) >= quietPeriod
+	if begins {
+		l.broker = address
+	}
+	l.failed = time.Now()
+	return begins
+}
+
+// responded ends the outage that began with this broker. Other brokers can respond throughout.
+func (l *logged) responded(address string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if address == l.broker {
+		l.broker, l.failed = "", time.Time{}
+	}
 }

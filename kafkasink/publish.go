@@ -248,6 +248,7 @@ func (s *Sink) judge(sl *slot, err error) sink.Result {
 		}
 		return cl.closedResult(sl, cl.writes.Load() != c.writes)
 	}
+	err = cl.named(err)
 	v := judge(err)
 	if errors.Is(err, kerr.InvalidTimestamp) && s.cfg.of(sl.rec.Topic).Timestamp == "created" {
 		v = verdict{status: sink.Reject, class: sink.ClassInvalid, own: true}
