@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -188,6 +189,14 @@ func TestClusterGalera(t *testing.T) {
 
 	g.servers("pause", 1, 2)
 	g.awaitStatus(0, "wsrep_cluster_status", "non-Primary")
+	for _, c := range tables {
+		await(t, func() error {
+			if !strings.Contains(c.processes[0].log(), "node "+g.nodes[0].address+": Error 1047") {
+				return fmt.Errorf("no error of %s names the node", c.name)
+			}
+			return nil
+		})
+	}
 	g.servers("resume", 1, 2)
 	g.awaitWhole()
 	progress("majority restored")

@@ -24,6 +24,7 @@ type trackedConn struct {
 	driverConn
 	tracker   *dbserver.Tracker
 	link      *dbserver.Link
+	address   string
 	assertion string // "" if statements are sent unchanged
 
 	// These belong to the current user of a pool's connection.
@@ -85,6 +86,9 @@ func (c *trackedConn) setIdleTimeout(ctx context.Context, d time.Duration) error
 
 // finish examines the result of a statement.
 func (c *trackedConn) finish(err error) error {
+	if err != nil && c.tracker.MultiPrimary() && !errors.Is(err, driver.ErrSkip) && !(Errors{}).Answered(err) {
+		err = fmt.Errorf("node %s: %w", c.address, err)
+	}
 	switch {
 	case err == nil:
 		c.verified = c.inTx

@@ -81,7 +81,7 @@ func (c connector) login(ctx context.Context, lastAttempt bool) (driver.Conn, er
 	if !ok {
 		return nil, errors.Join(fmt.Errorf("mystore: unsupported connection type %T", opened), opened.Close())
 	}
-	conn := &trackedConn{driverConn: raw, tracker: c.tracker, link: link, database: config.DBName}
+	conn := &trackedConn{driverConn: raw, tracker: c.tracker, link: link, address: config.Addr, database: config.DBName}
 	if err := c.setUp(ctx, conn, lastAttempt); err != nil {
 		_ = opened.Close() // err is the error to report
 		return nil, Explain(err)
