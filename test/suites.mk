@@ -158,6 +158,12 @@ failover: servers ## switch database servers under running relays: make failover
 	@eval "$$(scripts/servers env)" && OUTRIDER_FAILOVER_SCHEDULES=$(or $(SCHEDULES),100) OUTRIDER_TEST_REQUIRE=1 \
 		$(GO) test -count=1 -vet=off -timeout=2h -parallel=5 -v ./test/failover $(ARGS)
 
+# One cluster runs at a time, in a folder of its own.
+.PHONY: clusters
+clusters: servers ## disturb three nodes of each cluster under running relays: make clusters ARGS='-run ClusterGalera'
+	@eval "$$(scripts/servers env)" && OUTRIDER_TEST_CLUSTERS=1 OUTRIDER_TEST_REQUIRE=1 \
+		$(GO) test -count=1 -vet=off -timeout=1h -p 1 -parallel=1 -v -run '^TestCluster' ./test/failover ./test/chaos $(ARGS)
+
 .PHONY: ledger
 ledger: servers ## compare ten million events on MySQL with a ledger: make ledger EVENTS=1000000 SERVER=MariaDB
 	@eval "$$(scripts/servers env)" && OUTRIDER_LEDGER_EVENTS=$(or $(EVENTS),$${OUTRIDER_LEDGER_EVENTS:-10000000}) OUTRIDER_TEST_REQUIRE=1 \
