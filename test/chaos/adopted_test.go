@@ -23,6 +23,14 @@ type theirs struct {
 	left   string // how many rows are not published
 }
 
+// adoptedEvents is the table of examples/adopted/events.
+var adoptedEvents = theirs{
+	// The time of the insert, not that of the transaction's beginning: else the table has no order to keep.
+	insert: `insert into outbox_events (id, aggregate_type, aggregate_id, event_type, event_key, payload, created_at) values ($1, 'aggregate', $2, 'Counted', $2, $3, clock_timestamp() at time zone 'UTC')`,
+	all:    `select id::text, payload from outbox_events`,
+	left:   `select count(*) from outbox_events where status <> 'PUBLISHED' or published_at is null`,
+}
+
 // TestCrashAdopted kills one after the other of two relays that carry from tables that were
 // there already, as examples/adopted has them, to NATS JetStream. The long form is 20 kills in
 // 20,000 events on each.
@@ -32,7 +40,6 @@ func TestCrashAdopted(t *testing.T) {
 	}
 	const (
 		orders = `insert into order_outbox (event_id, aggregate_type, aggregate_id, event_type, payload, status) values (`
-		events = `insert into outbox_events (id, aggregate_type, aggregate_id, event_type, event_key, payload, created_at) values ($1, 'aggregate', $2, 'Counted', $2, $3, `
 		left   = ` where status <> 'PUBLISHED' or published_at is null`
 	)
 	for name, test := range map[string]struct {
@@ -42,8 +49,7 @@ func TestCrashAdopted(t *testing.T) {
 	}{
 		"OrdersPostgres": {"orders", false, theirs{orders + `$1, 'aggregate', $2, 'Counted', $3, 'PENDING')`, `select event_id::text, payload from order_outbox`, `select count(*) from order_outbox` + left}},
 		"OrdersMySQL":    {"orders", true, theirs{orders + `?, 'aggregate', ?, 'Counted', ?, 'PENDING')`, `select event_id, payload from order_outbox`, `select count(*) from order_outbox` + left}},
-		// The time of the insert, not that of the transaction's beginning: else the table has no order to keep.
-		"Events": {"events", false, theirs{events + `clock_timestamp() at time zone 'UTC')`, `select id::text, payload from outbox_events`, `select count(*) from outbox_events` + left}},
+		"Events":         {"events", false, adoptedEvents},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "OrdersPostgres" {

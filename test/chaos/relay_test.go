@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/natssink"
 	"github.com/outrider-dev/outrider/pgstore"
+	"github.com/outrider-dev/outrider/rabbitsink"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -43,9 +45,11 @@ type relaySpec struct {
 
 	Table *rowstore.Table // that a team has made, in one of them
 
-	Kafka string // host:port
+	Kafka string // host:port, or several with commas
 	NATS  string // URL, instead
 	Topic string // or subject
+
+	RabbitMQ []string // URLs of a cluster's nodes, instead
 
 	SecondNATS string // URL of a second destination
 
@@ -96,7 +100,10 @@ func (s relaySpec) openSink() (sink.Sink, error) {
 	if s.NATS != "" {
 		return natssink.New(natssink.Config{URLs: []string{s.NATS}})
 	}
-	return kafkasink.New(kafkasink.Config{Brokers: []string{s.Kafka}})
+	if s.RabbitMQ != nil {
+		return rabbitsink.New(rabbitsink.Config{URLs: s.RabbitMQ, ConfirmTimeout: 3 * time.Second})
+	}
+	return kafkasink.New(kafkasink.Config{Brokers: strings.Split(s.Kafka, ",")})
 }
 
 // runRelay is a relay process. It ends softly with its standard input, so it
