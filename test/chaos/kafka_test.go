@@ -95,11 +95,11 @@ func newClient(t testing.TB, broker string, opts ...kgo.Opt) *kgo.Client {
 }
 
 // followTopic reads a topic until the end of the test.
-func followTopic(t testing.TB, broker, topic string) *tail {
+func followTopic(t testing.TB, broker, topic string, opts ...kgo.Opt) *tail {
 	t.Helper()
 	l := newTail()
-	cl := newClient(t, broker, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchMaxWait(100*time.Millisecond))
+	cl := newClient(t, broker, append(opts, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchMaxWait(100*time.Millisecond))...)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {

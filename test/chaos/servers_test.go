@@ -57,7 +57,7 @@ func newServers(t testing.TB) *servers {
 
 func (s *servers) up(names ...string) {
 	s.t.Helper()
-	if slices.Contains(names, "kafka") {
+	if slices.Contains(names, "kafka") || slices.Contains(names, "kafka1") {
 		s.borrowKafka(os.Getenv("OUTRIDER_SERVERS_DIR"), filepath.Join(filepath.Dir(s.script), "..", ".servers"))
 	}
 	s.run(append([]string{"up"}, names...)...)
