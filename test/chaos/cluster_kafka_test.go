@@ -56,6 +56,7 @@ func TestClusterKafka(t *testing.T) {
 	}
 	c.avoid = func(int) {} // a consumer follows the partitions' leaders
 	proxies := c.proxyKafka()
+	t.Cleanup(func() { c.run(append([]string{"kill"}, c.nodes...)...) }) // without the proxies, an orderly stop would time out
 	c.cut = func(off bool) {
 		for i, node := range c.nodes {
 			known := c.nodes
