@@ -32,7 +32,10 @@ func TestOneNodeOfGalera(t *testing.T) {
 		"--innodb-autoinc-lock-mode=2", fmt.Sprintf("--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:%d;gcache.size=4M", testdb.AssignedPort(t)))
 	var root retentionDB
 	root.connect(t, server.DSN("mysql"))
-	testkit.Eventually(t, func() error { _, err := root.db.ExecContext(t.Context(), "create database if not exists tasks"); return err })
+	testkit.Eventually(t, func() error {
+		_, err := root.db.ExecContext(t.Context(), "create database if not exists tasks")
+		return err
+	})
 	root.exec(t, "create database events")
 
 	newWorkerSetup(t, server.DSN("tasks"), "", "").operate(t, "outbox_tasks", insertTask, "1")
