@@ -27,7 +27,7 @@ var (
 	errStopped = errors.New("publish canceled before the message was sent")
 	errCut     = errors.New("publish canceled while the message was in flight")
 	errTimeout = errors.New("timed out waiting for the publisher confirm")
-	errStalled = errors.New("the node confirmed nothing within the confirm timeout; trying the next one")
+	errStalled = errors.New("timed out waiting for any publisher confirm; trying the next node")
 	errRetired = errors.New("the channel was closed because it was idle")
 	errFrozen  = errors.New("the relay was suspended while the message was in flight, and may have missed its return")
 )
