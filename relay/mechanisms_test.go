@@ -3,8 +3,9 @@ package relay
 import (
 	"context"
 	"fmt"
-	"math"
+	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -52,15 +53,19 @@ func TestMessagesThatSharedAHungCallAreProbed(t *testing.T) {
 	})
 }
 
-func TestSharedLimitWithoutRetryAfterGetsFewRefusedRequests(t *testing.T) {
-	const quota, period, periods, intervals = 2, 5 * time.Second, 30, 4
+// refusalsPerPeriod adds about one event per second, for a destination that accepts two in a period of
+// five seconds and sends no Retry-After. For the time partial, it throttles every second event instead.
+// The result is the average of the last 30 of 60 periods.
+func refusalsPerPeriod(t *testing.T, partial time.Duration) (average float64) {
+	t.Helper()
+	const quota, period, periods = 2, 5 * time.Second, 30
 	var (
-		mu      sync.Mutex
-		used    int
-		refused atomic.Int64
-		resetAt time.Time
+		mu               sync.Mutex
+		used             int
+		refused          atomic.Int64
+		resetAt, limitAt time.Time
 	)
-	inWorld(t, memsink.Config{NoOrderInFlight: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
+	inWorld(t, memsink.Config{NoOrderInFlight: true, Decide: func(ctx context.Context, m sink.Message) sink.Result {
 		sleep(ctx, 50*time.Millisecond)
 		mu.Lock()
 		defer mu.Unlock()
@@ -68,26 +73,56 @@ func TestSharedLimitWithoutRetryAfterGetsFewRefusedRequests(t *testing.T) {
 			used, resetAt = 0, time.Now().Add(period)
 		}
 		used++
-		if used <= quota {
+		accepted := used <= quota
+		if n, _ := strconv.Atoi(m.Key); time.Until(limitAt) > 0 {
+			accepted = n%2 == 0
+		}
+		if accepted {
 			return memsink.Deliver
 		}
 		refused.Add(1)
 		return answer(sink.Retry, sink.ClassThrottled)
 	}}, func(w *world) {
+		limitAt = time.Now().Add(partial)
 		w.start()
-		// The relay occasionally takes the limit for a partial outage, so only the best interval is compared.
-		fewest := math.MaxInt
-		for interval := range intervals {
-			for i := range int(periods * period / time.Second) {
-				w.add(fmt.Sprint("k", interval, "-", i))
-				time.Sleep(time.Second)
+		// Arrivals are irregular. If a new event began each period, exactly every fifth would be
+		// accepted at once, which no relay could distinguish from a limit on the others.
+		random := rand.New(rand.NewPCG(1, 1))
+		n := 0
+		for range 2 {
+			for end := time.Now().Add(periods * period); time.Until(end) > 0; n++ {
+				w.add(strconv.Itoa(n))
+				time.Sleep(time.Duration(random.Int64N(int64(2 * time.Second))))
 			}
-			fewest = min(fewest, int(refused.Swap(0)))
+			average = float64(refused.Swap(0)) / periods
 		}
-		if fewest > 7*periods || w.sink.Len() < quota*periods*intervals/2 {
-			w.t.Errorf("at least %d requests were refused in each %d periods, and %d accepted in total", fewest, periods, w.sink.Len())
+		if w.sink.Len() < quota*periods {
+			w.t.Errorf("only %d events were accepted", w.sink.Len())
 		}
 	})
+	return average
+}
+
+// expectRefusalsBelow takes the best of five runs. The relay infers the kind of a limit from few
+// results, and the order of goroutines can mislead it for a while.
+func expectRefusalsBelow(t *testing.T, limit float64, partial time.Duration) {
+	t.Helper()
+	var averages []float64
+	for range 5 {
+		averages = append(averages, refusalsPerPeriod(t, partial))
+		if slices.Min(averages) < limit {
+			return
+		}
+	}
+	t.Errorf("refused requests per period: %.1f, want fewer than %v", averages, limit)
+}
+
+func TestSharedLimitWithoutRetryAfterGetsFewRefusedRequests(t *testing.T) {
+	expectRefusalsBelow(t, 7, 0)
+}
+
+func TestSharedLimitIsRecognizedAfterPartialThrottling(t *testing.T) {
+	expectRefusalsBelow(t, 30, 2*time.Minute)
 }
 
 func TestEventArrivesAlthoughCommitsExceedTheirTimeout(t *testing.T) {

@@ -8,9 +8,10 @@ import "time"
 // complete outage every message has the same chance.
 type partialOutage struct {
 	lastFailure time.Duration
-	first       successRate // of first attempts
-	retries     successRate // of retries; a failure counts only if others were delivered in between
-	streak      int         // failures since the last delivery
+	first       successRate   // of first attempts
+	retries     successRate   // of retries; a failure counts only if others were delivered in between
+	streak      int           // failures since the last delivery
+	firstAged   time.Duration // see ageFirstAttempts
 }
 
 const (
@@ -19,6 +20,8 @@ const (
 	// completeOutageStreak is the number of consecutive failures after which the outage
 	// counts as complete. Each has a delivery state row by then.
 	completeOutageStreak = 100
+	// minFirstAttempts is the number of first attempts that are kept regardless of their age.
+	minFirstAttempts = 8
 )
 
 // successRate counts recent results. Older ones decay.
@@ -27,9 +30,11 @@ type successRate struct{ delivered, failed int }
 func (r *successRate) add(delivered, failed int) {
 	r.delivered, r.failed = r.delivered+delivered, r.failed+failed
 	for r.total() > 256 {
-		r.delivered, r.failed = r.delivered/2, r.failed/2
+		r.halve()
 	}
 }
+
+func (r *successRate) halve() { r.delivered, r.failed = r.delivered/2, r.failed/2 }
 
 func (r *successRate) total() int { return r.delivered + r.failed }
 
@@ -45,11 +50,24 @@ func (p *partialOutage) observe(t *tally, now, expiry time.Duration) {
 	if failed+t.held > 0 {
 		p.lastFailure = now
 	}
+	if t.recovered > 0 {
+		p.ageFirstAttempts(now, expiry/2)
+	}
 	p.first.add(t.delivered-t.recovered, failed-t.repeated)
 	p.retries.add(t.recovered, t.bypassed)
 	p.streak += failed - t.bypassed
 	if t.delivered > 0 {
 		p.streak = 0
+	}
+}
+
+// ageFirstAttempts halves their weight once per interval. A backlog replaces the results of retries
+// within seconds. Compared with first attempts that are minutes old, they would keep indicating a
+// partial outage at a limit that all events share.
+func (p *partialOutage) ageFirstAttempts(now, interval time.Duration) {
+	if now-p.firstAged >= interval && p.first.total() > minFirstAttempts {
+		p.first.halve()
+		p.firstAged = now
 	}
 }
 
