@@ -15,7 +15,10 @@ func (s *Store) Maintain(ctx context.Context) error {
 	if err := (partitioner{s.database}).makeAhead(ctx); err != nil {
 		return err
 	}
-	return s.TrimDeliveryRecords(ctx)
+	if err := s.TrimDeliveryRecords(ctx); err != nil {
+		return err
+	}
+	return s.view().checkLocal(ctx) // the table can be distributed while relays run
 }
 
 // maintenance keeps the relays' own tables current and small.
