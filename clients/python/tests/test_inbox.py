@@ -27,6 +27,14 @@ async def test_event_is_handled_once_per_consumer(db):
     assert calls == ["billing", "mail", "replay"]
 
 
+async def test_failed_work_does_not_hide_a_conflict(db, monkeypatch):
+    """The statement after the work imitates Galera's report of an aborted transaction."""
+    monkeypatch.setattr("outrider._inbox._PROBE", "signal sqlstate '40001' set mysql_errno = 1213")
+    async with db.begin() as tx:
+        with pytest.raises(Exception, match="division" if db.database.server == "postgres" else "1213"):
+            await done(db.Inbox().once(tx, "c", "1", lambda: 1 / 0))
+
+
 async def test_caught_error_undoes_the_work_and_the_record(db):
     async with db.begin() as tx:
 

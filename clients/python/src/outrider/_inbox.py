@@ -1,7 +1,8 @@
 """Deduplication in the consumer's transaction."""
 
 import inspect
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any
 from uuid import UUID
 
@@ -12,6 +13,10 @@ from ._rows import text_size
 from ._sql import Syntax, Table, error_code
 
 _MYSQL_DUPLICATE = 1062
+_MYSQL_DEADLOCK = 1213
+# Galera reports a conflict only to the next statement. That must not be the savepoint's rollback, whose errors
+# are ignored: the caller's COMMIT would then succeed, and commit nothing.
+_PROBE = "do 0"
 
 
 def inbox_key(consumer: str, event_id: str | UUID) -> tuple[str, str]:
@@ -68,6 +73,7 @@ class Inbox(BaseInbox):
 
         work must write through tx and must not commit. Commit afterwards, and then acknowledge the message.
         If work raises, its writes and the record are undone, even if the caller catches the error and commits.
+        If Galera has aborted the transaction meanwhile, error 1213 is raised instead.
         A concurrent call for the same event waits for this transaction to end.
         """
         require_callable(work)
@@ -81,7 +87,13 @@ class Inbox(BaseInbox):
                 self._raise_unless_duplicate(error)
                 is_new = False
             if is_new:
-                run_work(work)
+                try:
+                    run_work(work)
+                except Exception:
+                    if db.syntax is Syntax.MYSQL:
+                        with _only_deadlock():
+                            db.execute(_PROBE, ())
+                    raise
         return is_new
 
     def forget(self, tx: object, consumer: str, event_id: str | UUID) -> None:
@@ -115,7 +127,13 @@ class AsyncInbox(BaseInbox):
                     is_new = False
                 if is_new:
                     await db.confirm_transaction()
-                    await run_async_work(work)
+                    try:
+                        await run_async_work(work)
+                    except Exception:
+                        if db.syntax is Syntax.MYSQL:
+                            with _only_deadlock():
+                                await db.execute(_PROBE, ())
+                        raise
             return is_new
 
         return guarded(tx, once)
@@ -132,6 +150,15 @@ class AsyncInbox(BaseInbox):
                 raise
 
         return guarded(tx, forget)
+
+
+@contextmanager
+def _only_deadlock() -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        if error_code(error) == _MYSQL_DEADLOCK:
+            raise
 
 
 async def run_async_work(work: Callable[[], Awaitable[object] | None]) -> None:
