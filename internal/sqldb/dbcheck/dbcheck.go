@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -103,7 +104,8 @@ func (s Server) Check(ctx context.Context) ([]store.Finding, error) {
 		return err
 	})
 	skew, clockErr := s.checkClock(ctx, clock)
-	return append(findings, skew...), errors.Join(err, clockErr)
+	cluster, clusterErr := s.CheckGalera(ctx)
+	return slices.Concat(findings, cluster, skew), errors.Join(err, clusterErr, clockErr)
 }
 
 var readOnlyRules = map[outrider.Dialect]Rule{

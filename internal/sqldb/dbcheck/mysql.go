@@ -6,46 +6,31 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
-
-// isMariaDB ignores an error, because the queries that follow report it.
-func (s Server) isMariaDB(ctx context.Context) bool {
-	version, _ := s.Version(ctx)
-	return strings.HasPrefix(version, "MariaDB")
-}
-
-// galeraRule reads a table of variables, because a server without Galera refuses their names.
-func galeraRule(mariaDB bool) Rule {
-	variables := "performance_schema.global_variables"
-	if mariaDB {
-		variables = "information_schema.global_variables"
-	}
-	return Rule{"galera-cluster", `select 'the server is a node of a Galera cluster: if applications write on several nodes, a key''s events can be reordered, and adding unrelated tasks can fail with error 1213',
-		'write and migrate on one node; otherwise update the aggregate''s row in each transaction, and repeat a transaction after error 1213'
-		from ` + variables + ` where variable_name = 'wsrep_provider' and variable_value not in ('', 'none')
-		and not exists (select 1 from ` + variables + ` where variable_name = 'wsrep_on' and variable_value = 'OFF')`}
-}
 
 // CheckGalera returns a finding if the server is a node of a Galera cluster.
 func (s Server) CheckGalera(ctx context.Context) ([]store.Finding, error) {
 	if s.Dialect != outrider.MySQL {
 		return nil, nil
 	}
-	return Apply([]Rule{galeraRule(s.isMariaDB(ctx))}, func(query string, message, fix *string) error {
-		return s.DB.QueryRowContext(ctx, query).Scan(message, fix)
-	})
+	topology, err := sqldb.ReadTopology(sqldb.New(s.DB, s.Dialect, sqldb.Options{}).With(ctx))
+	if err != nil || !topology.IsGalera() {
+		return nil, err
+	}
+	return []store.Finding{{Code: "galera-cluster",
+		Message: "the server is a node of a Galera cluster: if applications write on several nodes, a key's events can be reordered, and adding unrelated tasks can fail with error 1213",
+		Fix:     "write and migrate on one node; otherwise update the aggregate's row in each transaction, and repeat a transaction after error 1213"}}, nil
 }
 
 func (s Server) mysqlRules(ctx context.Context) []Rule {
 	status, isolation := "performance_schema.global_status", "@@global.transaction_isolation"
-	mariaDB := s.isMariaDB(ctx)
-	if mariaDB {
+	if version, _ := s.Version(ctx); strings.HasPrefix(version, "MariaDB") { // the rules report an error
 		status, isolation = "information_schema.global_status", "@@global.tx_isolation"
 	}
 	return []Rule{
 		readOnlyRules[outrider.MySQL],
-		galeraRule(mariaDB),
 		{"binlog-format", `select 'binlog_format is STATEMENT, which rejects the relay''s READ COMMITTED transactions', 'set binlog_format = ROW'
 			from dual where @@log_bin and @@binlog_format = 'STATEMENT'`},
 		{"async-commit", `select 'InnoDB does not flush its log at commit, so a crash can lose committed events', 'set innodb_flush_log_at_trx_commit = 1'

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
@@ -112,11 +114,11 @@ func (c connector) setUp(ctx context.Context, conn *trackedConn, lastAttempt boo
 			return err
 		}
 	}
-	topology, err := readTopology(ctx, conn)
+	topology, err := queryPairs(ctx, conn, sqldb.TopologySQL)
 	if err != nil {
 		return fmt.Errorf("identify the server: %w", err)
 	}
-	if topology.isTiDB() {
+	if strings.Contains(topology["version"], "TiDB") {
 		return errTiDB
 	}
 	server, assertion, err := identify(ctx, conn, topology)
@@ -126,7 +128,7 @@ func (c connector) setUp(ctx context.Context, conn *trackedConn, lastAttempt boo
 	if _, err := conn.ExecContext(ctx, `rollback`, nil); err != nil {
 		return err
 	}
-	if topology.isGalera() {
+	if sqldb.Topology(topology).IsGalera() {
 		if _, err := conn.ExecContext(ctx, galeraSettings, nil); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 )
 
@@ -27,27 +28,12 @@ const (
 var errTiDB = outrider.WithHint(errors.New("mystore: TiDB is not supported: its IDs do not follow commit order, and SKIP LOCKED takes no lock, so events could be skipped and tasks run twice"),
 	"use MySQL, MariaDB or PostgreSQL")
 
-// topology is what a server reports about itself and its cluster, by the name of the variable.
-type topology map[string]string
-
-func readTopology(ctx context.Context, conn driver.QueryerContext) (topology, error) {
-	return queryPairs(ctx, conn, `show global variables where variable_name in
-		('version', 'innodb_read_only', 'wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode')`)
-}
-
-func (t topology) isTiDB() bool { return strings.Contains(t["version"], "TiDB") }
-
-// isGalera also recognizes Percona's, whose wsrep_on is not global.
-func (t topology) isGalera() bool {
-	return t["wsrep_provider"] != "" && t["wsrep_provider"] != "none" && t["wsrep_on"] != "OFF"
-}
-
 // clusterSQL returns the name of a cluster in which every member accepts writes, or else "".
-func (t topology) clusterSQL() string {
+func clusterSQL(t sqldb.Topology) string {
 	switch {
-	case t.isGalera():
+	case t.IsGalera():
 		return `@@wsrep_cluster_name`
-	case t["group_replication_group_name"] != "" && t["group_replication_single_primary_mode"] == "OFF":
+	case t.InMultiPrimaryGroup():
 		return `@@group_replication_group_name`
 	}
 	return ""
@@ -55,9 +41,9 @@ func (t topology) clusterSQL() string {
 
 // identify returns the identity of a connection's server. It also returns a statement that fails on
 // another server, and after this one has become read-only or writable.
-func identify(ctx context.Context, conn driver.QueryerContext, t topology) (_ dbserver.Identity, assertion string, _ error) {
+func identify(ctx context.Context, conn driver.QueryerContext, t sqldb.Topology) (_ dbserver.Identity, assertion string, _ error) {
 	server, started := serverSQL, startedSQL
-	if cluster := t.clusterSQL(); cluster != "" { // its members share one history, so they count as one server
+	if cluster := clusterSQL(t); cluster != "" { // its members share one history, so they count as one server
 		server, started = cluster, `0`
 	}
 	state := `concat_ws(' ', @@read_only, ` + server + `)`
@@ -65,7 +51,7 @@ func identify(ctx context.Context, conn driver.QueryerContext, t topology) (_ db
 	found, err := queryPairs(ctx, conn, `select concat_ws(' ', `+server+`, `+started+`), `+state)
 	for run, value := range found {
 		readOnly, _, _ := strings.Cut(value, " ")
-		id := dbserver.Identity{Run: run, ReadOnly: readOnly != "0" && readOnly != "OFF" || t["innodb_read_only"] == "ON", MultiPrimary: t.clusterSQL() != ""}
+		id := dbserver.Identity{Run: run, ReadOnly: readOnly != "0" && readOnly != "OFF" || t["innodb_read_only"] == "ON", MultiPrimary: clusterSQL(t) != ""}
 		return id, fmt.Sprintf(`set @outrider_server = %s + 2 * (%s <> _binary x'%x')`, nearOverflow, state, value), nil
 	}
 	return dbserver.Identity{}, "", cmp.Or(err, errors.New("the server returned no row"))

@@ -11,11 +11,10 @@ import (
 
 // A server is the configuration of the database server, as far as the order depends on it.
 type server struct {
-	database string
-	mariaDB  bool
-	readOnly bool
-	// variables are the global variables that only some servers have.
-	variables map[string]string
+	database  string
+	mariaDB   bool
+	readOnly  bool
+	variables sqldb.Topology
 }
 
 func readServer(q sqldb.Querier) (s server, err error) {
@@ -24,29 +23,21 @@ func readServer(q sqldb.Querier) (s server, err error) {
 		return s, err
 	}
 	s.mariaDB, s.readOnly = strings.Contains(version, "MariaDB"), readOnly != "0" && readOnly != "OFF"
-	s.variables = map[string]string{}
-	err = q.Rows(func(r *sql.Rows) error {
-		var name, value string
-		err := r.Scan(&name, &value)
-		s.variables[name] = value
-		return err
-	}, `show global variables where variable_name in
-		('innodb_read_only', 'wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode')`)
+	s.variables, err = sqldb.ReadTopology(q)
 	s.readOnly = s.readOnly || s.variables["innodb_read_only"] == "ON"
 	return s, err
 }
 
-func (s server) inGroup() bool { return s.variables["group_replication_group_name"] != "" }
+func (s server) inGroup() bool { return s.variables.InGroup() }
 
 // checkTopology refuses clusters in which several servers allocate IDs. No server of such a cluster
 // can tell that a gap will stay empty.
 func (s server) checkTopology() error {
 	const otherwise = "use the row layout, which serves one destination"
-	provider := s.variables["wsrep_provider"]
 	switch {
-	case provider != "" && provider != "none" && s.variables["wsrep_on"] != "OFF":
+	case s.variables.IsGalera():
 		return outrider.WithHint(errors.New("the stream layout does not support Galera clusters, because every node can insert events"), otherwise)
-	case s.inGroup() && s.variables["group_replication_single_primary_mode"] == "OFF":
+	case s.variables.InMultiPrimaryGroup():
 		return outrider.WithHint(errors.New("the stream layout does not support multi-primary Group Replication, because every member can insert events"),
 			"switch the group to single-primary mode, or "+otherwise)
 	}
