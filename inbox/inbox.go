@@ -74,6 +74,7 @@ const longest = 255
 // Of several copies that come at once one is handled. The others wait for it to commit, or for
 // it to roll back, and then one of them is handled, while others may get ErrRetry. An error of
 // work's is returned as it is, and the event counts as not handled, even if tx is committed.
+// If Galera has aborted tx meanwhile, the error also matches ErrRetry.
 func (i *Inbox) Once(ctx context.Context, tx outrider.Execer, consumer, eventID string, work func() error) (repeated bool, err error) {
 	if err := check(tx, consumer, eventID); err != nil {
 		return false, err
@@ -106,7 +107,10 @@ func (i *Inbox) Once(ctx context.Context, tx outrider.Execer, consumer, eventID 
 		// nothing of it can be committed.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		_ = i.Forget(ctx, tx, consumer, eventID)
+		// Galera reports a conflict only to the next statement. A later COMMIT succeeds, and commits nothing.
+		if lost := i.Forget(ctx, tx, consumer, eventID); lost != nil && deadlock.MatchString(lost.Error()) {
+			return false, fmt.Errorf("%w; %w", err, lost)
+		}
 		return false, err
 	}
 	return false, nil
