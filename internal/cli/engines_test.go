@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/mystore"
 )
 
 // galeraProvider is in Debian's package galera-4.
@@ -51,6 +53,16 @@ func TestOneNodeOfGalera(t *testing.T) {
 		}
 	}
 	events.publish(t, 3)
+
+	db, err := mystore.OpenDB(events.owner)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	_, err = db.ExecContext(t.Context(), "signal sqlstate 'HY000' set mysql_errno = 1205")
+	if hint := outrider.Hint(mystore.Explain(err)); !strings.Contains(hint, "wsrep_cluster_status") || !strings.HasPrefix(err.Error(), "node 127.0.0.1:") {
+		t.Errorf("a lock timeout is reported as %v, with the hint %q", err, hint)
+	}
 }
 
 func TestOtherServersAreNotTakenForGalera(t *testing.T) {

@@ -86,8 +86,8 @@ func (c *trackedConn) setIdleTimeout(ctx context.Context, d time.Duration) error
 
 // finish examines the result of a statement.
 func (c *trackedConn) finish(err error) error {
-	if err != nil && c.tracker.MultiPrimary() && !errors.Is(err, driver.ErrSkip) && !(Errors{}).Answered(err) {
-		err = fmt.Errorf("node %s: %w", c.address, err)
+	if err != nil && c.tracker.MultiPrimary() && !errors.Is(err, driver.ErrSkip) {
+		err = explainNode(c.address, err)
 	}
 	switch {
 	case err == nil:

@@ -2,6 +2,7 @@ package mylogin
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -97,6 +98,20 @@ func explainConnect(err error) error {
 		return outrider.WithHint(err, hint)
 	}
 	return err
+}
+
+// explainNode adds the address of a cluster's member to the errors that its outage can cause.
+func explainNode(address string, err error) error {
+	switch {
+	case strings.Contains(err.Error(), address):
+		return err
+	case code(err) == codeLockTimeout: // also the result of a failed wait for replication
+		err = outrider.WithHint(err, "this node may be behind its cluster or cut off from it: on Galera, check wsrep_cluster_status and wsrep_local_recv_queue; "+
+			"if the cluster is healthy, another transaction holds locks on outbox rows")
+	case Errors{}.Answered(err):
+		return err
+	}
+	return fmt.Errorf("node %s: %w", address, err)
 }
 
 // Explain adds the usual fix to an error as a hint, unless it has one.
