@@ -21,7 +21,7 @@ func (s Server) CheckGalera(ctx context.Context) ([]store.Finding, error) {
 	}
 	return []store.Finding{{Code: "galera-cluster",
 		Message: "the server is a node of a Galera cluster: if applications write on several nodes, a key's events can be reordered, and adding unrelated tasks can fail with error 1213",
-		Fix:     "write and migrate on one node; otherwise update the aggregate's row in each transaction, and repeat a transaction after error 1213"}}, nil
+		Fix:     "write and migrate on one node; otherwise update the aggregate's row before enqueueing, and repeat a transaction after error 1213"}}, nil
 }
 
 func (s Server) mysqlRules(ctx context.Context) []Rule {
