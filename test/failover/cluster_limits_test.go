@@ -45,8 +45,8 @@ func (m *meter) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 }
 
 // Row locks are local to a node, so only conflicts at COMMIT separate the workers of different nodes.
-func TestClusterGaleraLimits(t *testing.T) {
-	g := newGalera(t)
+func (g *galera) testLimits() {
+	t := g.t
 	const backlog = 200
 	for _, c := range []struct {
 		taskType            string
@@ -101,6 +101,5 @@ func TestClusterGaleraLimits(t *testing.T) {
 				t.Error("the workers did not compete")
 			}
 		})
-		g.nodes[0].admin.Run("drop database limits")
 	}
 }

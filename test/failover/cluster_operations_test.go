@@ -8,14 +8,13 @@ import (
 	"net/http/httptest"
 	"sync"
 	"sync/atomic"
-	"testing"
 
 	"github.com/outrider-dev/outrider/ops"
 )
 
 // Each node has a relay and an operator. No conflict between them may fail a command.
-func TestClusterGaleraOperations(t *testing.T) {
-	g := newGalera(t)
+func (g *galera) testOperations() {
+	t := g.t
 	nodes, receiver := g.database("operations"), newReceiver(t, []string{"first"})
 	var repaired atomic.Bool
 	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {

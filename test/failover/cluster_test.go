@@ -16,9 +16,30 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
+// The subtests share one cluster.
+func TestClusterGalera(t *testing.T) {
+	g := newGalera(t)
+	run := func(name string, test func()) {
+		t.Run(name, func(sub *testing.T) {
+			g.t = sub
+			test()
+		})
+		g.t = t
+	}
+	run("Inbox", g.testInbox)
+	run("Conflicts", g.testConflicts)
+	run("Order", g.testOrder)
+	run("Limits", g.testLimits)
+	run("Operations", g.testOperations)
+	run("Outages", g.testOutages)
+}
+
+// clusterPassword is also in testdata/cluster.yaml.
+const clusterPassword = "never-in-a-log"
+
 // galera is a cluster of three nodes, numbered from 0.
 type galera struct {
-	t     *testing.T
+	t     *testing.T // of the running subtest
 	dir   string
 	nodes []*server
 	// excluded has the nodes that the writers and the balancer avoid, as after a failed health check.
@@ -46,6 +67,7 @@ func newGalera(t *testing.T) *galera {
 		check(t, err)
 		g.nodes = append(g.nodes, &server{address: u.Host, admin: mariaDB.open(t, dsn)})
 	}
+	g.nodes[0].admin.Run("grant all on *.* to outrider@'127.0.0.1' identified by '" + clusterPassword + "'")
 	return g
 }
 
@@ -98,11 +120,11 @@ func (g *galera) awaitWhole() {
 	}
 }
 
-// database creates a database, and connects to it on each node. Only the admin connections wait for replication.
+// database creates an empty database, and connects to it on each node. Only the admin connections wait for replication.
 func (g *galera) database(name string) (nodes []*server) {
-	g.nodes[0].admin.Run("create database " + name)
+	g.nodes[0].admin.Run("create or replace database " + name)
 	for _, node := range g.nodes {
-		node.admin.Await("select count(*) from information_schema.schemata where schema_name = '" + name + "'")
+		node.admin.Run("set statement wsrep_sync_wait = 1 for select 1") // waits for the new database
 		dsn := testdb.MySQLDriverDSN(g.t, "mysql://root@"+node.address+"/"+name)
 		nodes = append(nodes, &server{node.address,
 			capturetest.Open(g.t, "mysql", dsn+"?wsrep_sync_wait=1"), capturetest.Open(g.t, "mysql", dsn+"?readTimeout=10s").DB})

@@ -2,7 +2,7 @@ listen: "off"
 relay: {lease_ttl: 3s, soft_timeout: 1s}
 sources:
   - name: shop
-    mysql: {dsn: "mysql://root@{{.Address}}/{{.Database}}", busy_poll: 50ms, idle_poll: 200ms}
+    mysql: {dsn: "mysql://outrider:never-in-a-log@{{.Address}}/{{.Database}}", busy_poll: 50ms, idle_poll: 200ms}
     {{- if eq .Database "orders"}}
     table:
       name: order_outbox
