@@ -1,7 +1,6 @@
 package kafkasink
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,13 +129,13 @@ func (c *client) timeoutResult(sl *slot) sink.Result {
 		hint, err = hintUnreachable, c.downError()
 	}
 	if err == nil {
-		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: p.wrap(atBroker(cmp.Or(c.outages.leader(c.kc, p), c.tried.Load()), errTimeout))}
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: c.stalled(p, errTimeout)}
 	}
 	v := judge(err)
 	if v.class != sink.ClassAuth {
 		v = verdict{class: sink.ClassUnreachable, hint: hint}
 	}
-	return sink.Result{Status: sink.Unknown, Class: v.class, Err: outrider.WithHint(p.wrap(err), v.hint)}
+	return sink.Result{Status: sink.Unknown, Class: v.class, Err: outrider.WithHint(c.stalled(p, err), v.hint)}
 }
 
 // timedOut reports whether the caller's deadline has passed. By default, the relay's deadline

@@ -234,7 +234,7 @@ func (s *Sink) lookup(c *call, names []string, places map[string]*topicInfo) {
 	}
 	r := c.stoppedResult()
 	if c.ctx.Err() == nil {
-		err = cmp.Or(c.client.downError(), c.client.named(err))
+		err = atBroker(c.client.tried.Load(), cmp.Or(c.client.downError(), c.client.named(err)))
 		v := judge(err)
 		if v.class != sink.ClassAuth {
 			v = verdict{class: sink.ClassUnreachable, hint: hintUnreachable}

@@ -1,6 +1,7 @@
 package kafkasink
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -73,12 +74,13 @@ func (o *outages) of(kc *kgo.Client, p place) (hint string, err error) {
 	return hintPartition, o.partitions[p]
 }
 
-// leader returns the address of a partition's leader, or nil if nothing was sent to it.
-func (o *outages) leader(kc *kgo.Client, p place) *string {
-	id, _, _ := kc.PartitionLeader(p.topic, p.partition)
-	stored, _ := o.addresses.Load(id)
-	address, _ := stored.(*string)
-	return address
+// stalled adds the topic, the partition and a broker to an error. The broker is the partition's
+// leader, or the last one tried if nothing was sent to a leader.
+func (c *client) stalled(p place, err error) error {
+	id, _, _ := c.kc.PartitionLeader(p.topic, p.partition)
+	stored, _ := c.outages.addresses.Load(id)
+	leader, _ := stored.(*string)
+	return p.wrap(atBroker(cmp.Or(leader, c.tried.Load()), err))
 }
 
 // wrap adds the topic to an error, and the partition if that is known.
@@ -89,20 +91,25 @@ func (p place) wrap(err error) error {
 	return fmt.Errorf("topic %q partition %d: %w", p.topic, p.partition, err)
 }
 
+// brokerError is an error that begins with a broker's address.
+type brokerError struct{ error }
+
+func (e brokerError) Unwrap() error { return e.error }
+
 // advertisedError adds a broker's address, which can differ from all configured ones.
 func advertisedError(host string, port int32, err error) error {
 	if dial, ok := errors.Unwrap(err).(*net.OpError); ok { //nolint:errorlint // removes only the library's "unable to dial"
 		err = dial
 	}
-	return fmt.Errorf("advertised address %s: %w", hostPort(host, port), withoutGuess(err))
+	return brokerError{fmt.Errorf("advertised address %s: %w", hostPort(host, port), withoutGuess(err))}
 }
 
-// atBroker adds a broker's address to an error, unless it is nil.
+// atBroker adds a broker's address to an error, unless the address is nil or the error has one.
 func atBroker(address *string, err error) error {
-	if address == nil {
+	if _, named := errors.AsType[brokerError](err); named || address == nil {
 		return err
 	}
-	return fmt.Errorf("broker %s: %w", *address, withoutGuess(err))
+	return brokerError{fmt.Errorf("broker %s: %w", *address, withoutGuess(err))}
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -30,6 +31,7 @@ func refusing(refused string) func(context.Context, string, string) (net.Conn, e
 func TestOutageHasItsCause(t *testing.T) {
 	for cause, fault := range map[string]*kfake.Fault{
 		"NOT_ENOUGH_REPLICAS":  {Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas},
+		"REQUEST_TIMED_OUT":    {Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.RequestTimedOut},
 		"KAFKA_STORAGE_ERROR":  {Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.KafkaStorageError},
 		"LEADER_NOT_AVAILABLE": {Keys: []kmsg.Key{kmsg.Produce, kmsg.Metadata}, Err: kerr.LeaderNotAvailable},
 		"advertised address":   nil,
@@ -42,27 +44,32 @@ func TestOutageHasItsCause(t *testing.T) {
 				t.Fatal(err)
 			}
 			cfg := Config{Brokers: brokers[:1]}
+			rest := "broker " + brokers[1] + ": " + cause + "$"
+			if cause == "LEADER_NOT_AVAILABLE" {
+				rest = "broker (" + strings.Join(brokers, "|") + "): " + cause + "$"
+			}
 			if fault == nil {
+				rest = cause + " " + brokers[1] + ": dial"
 				cfg.dial = refusing(brokers[1])
 			} else {
 				fault.Partitions, fault.Count = []int32{0}, -1
 				cluster.Fault(*fault)
 			}
 			s := closeLater(t, open(t, cfg))
-			text := fmt.Sprintf("topic %q partition 0: %s", topic, cause)
+			text := regexp.MustCompile(fmt.Sprintf("^topic %q partition 0: %s", topic, rest))
 			var m sink.Message
 			var r sink.Result
-			testkit.Until(t, text, func() bool {
+			testkit.Until(t, text.String(), func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond) // before DeliveryTimeout
 				defer cancel()
 				m = message(topic, "1", topicName())
 				s.Publish(ctx, sink.Batch{Messages: []sink.Message{m}, Report: func(_ int, got sink.Result) { r = got }})
-				return strings.HasPrefix(fmt.Sprint(r.Err), text)
+				return text.MatchString(fmt.Sprint(r.Err))
 			})
 			want(t, "at the deadline", r, sink.Unknown, sink.ClassUnreachable)
 			r = publish(s, m)[0]
 			want(t, "the next attempt", r, sink.NotSent, sink.ClassHeld)
-			if !r.Part || !strings.HasPrefix(r.Err.Error(), text) {
+			if !r.Part || !text.MatchString(r.Err.Error()) {
 				t.Errorf("the next attempt lacks the cause: %+v", r)
 			}
 		})

@@ -250,6 +250,9 @@ func (s *Sink) judge(sl *slot, err error) sink.Result {
 	}
 	err = cl.named(err)
 	v := judge(err)
+	if v.class == sink.ClassOther || v.class == sink.ClassUnreachable {
+		err = cl.stalled(place{sl.rec.Topic, sl.partition.Load()}, err)
+	}
 	if errors.Is(err, kerr.InvalidTimestamp) && s.cfg.of(sl.rec.Topic).Timestamp == "created" {
 		v = verdict{status: sink.Reject, class: sink.ClassInvalid, own: true}
 	}
