@@ -25,7 +25,8 @@ type RabbitMQ struct {
 	// TLS settings for `amqps://` URLs.
 	TLS *TLS `yaml:"tls" means:"system CAs"`
 
-	// Maximum time to wait for a publisher confirm.
+	// Maximum time to wait for a publisher confirm. If a node confirms nothing for that long and
+	// reports no alarm, the relay tries the next of its `urls`.
 	ConfirmTimeout time.Duration `yaml:"confirm_timeout" default:"10s" min:"10ms" max:"1h"`
 
 	// Maximum number of unacknowledged messages per batch, with at most one per key.
