@@ -40,8 +40,8 @@
 // the call is cut, the message is reported Unknown. The library goes on with
 // it, so that it may yet arrive; until that is settled, later messages of its
 // key are answered NotSent, since they could not be told from it. If nothing
-// has been answered at all for a whole DeliveryTimeout, the client is given up
-// with all it holds and replaced by a new one.
+// has been sent or answered for a whole DeliveryTimeout, and no message is in
+// that state, the client is given up with all it holds and replaced by a new one.
 //
 // A context is never handed to the library: one that ends would cut requests
 // that carry the messages of others.

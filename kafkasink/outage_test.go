@@ -98,3 +98,48 @@ func TestCheckLeadersTriesAdvertisedAddresses(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// silentLeader returns a sink, and a topic whose leader, node 1, ignores produce requests.
+func silentLeader(t *testing.T, timeout time.Duration) (*kfake.Cluster, *Sink, string) {
+	t.Helper()
+	cluster, brokers := fake(t)
+	topic := newTopic(t, brokers, 1, nil)
+	if err := cluster.MoveTopicPartition(topic, 0, 1); err != nil {
+		t.Fatal(err)
+	}
+	s := closeLater(t, open(t, Config{Brokers: brokers, DeliveryTimeout: timeout}))
+	testkit.Until(t, "a delivery", func() bool { return publish(s, message(topic, "0", topicName()))[0].Status == sink.Delivered })
+	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		return nil, nil, cluster.CurrentNode() == 1
+	})
+	return cluster, s, topic
+}
+
+func TestWaitingCallFindsTheNewLeader(t *testing.T) {
+	t.Parallel()
+	cluster, s, topic := silentLeader(t, 10*time.Second) // the request would time out after 20 seconds
+	s.mu.Lock()
+	c := s.client
+	s.mu.Unlock()
+	writes := c.writes.Load()
+	call := start(s, nil, message(topic, "1", "k"))
+	testkit.Until(t, "the request", func() bool { return c.writes.Load() > writes })
+	if err := cluster.RemoveNode(1); err != nil {
+		t.Fatal(err)
+	}
+	<-call.done
+	wantDelivered(t, call.results)
+}
+
+// Each Unknown result can count as an attempt, so an outage must not repeat it.
+func TestSilentLeaderCostsOneAttempt(t *testing.T) {
+	t.Parallel()
+	_, s, topic := silentLeader(t, time.Second)
+	m := message(topic, "1", "k")
+	want(t, "the first attempt", publish(s, m)[0], sink.Unknown, sink.ClassTimeout)
+	for range 5 { // the library stops writing when five requests are unanswered
+		publish(s, message(topic, "2", topicName()))
+	}
+	want(t, "the next attempt", publish(s, m)[0], sink.NotSent, sink.ClassHeld)
+}

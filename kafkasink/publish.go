@@ -52,20 +52,36 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	if b.Accepted != nil {
 		b.Accepted()
 	}
-	timer := time.NewTimer(s.cfg.DeliveryTimeout)
-	defer timer.Stop()
-	select {
-	case <-c.done:
-	case <-ctx.Done():
-		s.cut(c)
-		if c.inClient.Load() > 0 && !b.MaySend() {
-			s.replace(c.client) // otherwise the library keeps retrying the buffered records
-		}
-	case <-timer.C:
-		s.expire(c)
-	}
+	s.await(c)
 	<-c.done
 	s.end(c)
+}
+
+// await returns when a call is answered, canceled or expired. Meanwhile it refreshes the metadata,
+// which the library does only once per series of timeouts, and perhaps from an isolated broker.
+func (s *Sink) await(c *call) {
+	timer := time.NewTimer(s.cfg.DeliveryTimeout)
+	defer timer.Stop()
+	refresh := time.NewTicker(s.cfg.DeliveryTimeout / 10)
+	defer refresh.Stop()
+	for {
+		select {
+		case <-refresh.C:
+			if c.inClient.Load() > 0 {
+				c.client.kc.ForceMetadataRefresh()
+			}
+			continue
+		case <-c.done:
+		case <-c.ctx.Done():
+			s.cut(c)
+			if c.inClient.Load() > 0 && !c.b.MaySend() {
+				s.replace(c.client) // otherwise the library keeps retrying the buffered records
+			}
+		case <-timer.C:
+			s.expire(c)
+		}
+		return
+	}
 }
 
 // refuseStale answers a call that was made without knowledge of a failure.
@@ -296,13 +312,17 @@ func (s *Sink) cut(c *call) {
 	s.mark()
 }
 
-// expire ends a call whose time is over.
+// expire ends a call whose time is over. It keeps a client with messages that are reported Unknown,
+// because a new one would report them Unknown again, and each such result can use an attempt.
 func (s *Sink) expire(c *call) {
-	if c.client.answers.Load() != c.answers {
+	s.mu.Lock()
+	hasLate := len(s.late) > 0
+	s.mu.Unlock()
+	if hasLate || c.client.writes.Load() != c.writes || c.client.answers.Load() != c.answers {
 		s.cut(c)
 		return
 	}
-	// Nothing has been answered all the while: the client is given up with
+	// Nothing was sent or answered all the while: the client is given up with
 	// all it holds, and says so message by message.
 	s.replace(c.client)
 	select {
