@@ -58,7 +58,10 @@ func newServers(t testing.TB) *servers {
 func (s *servers) up(names ...string) {
 	s.t.Helper()
 	if slices.Contains(names, "kafka") || slices.Contains(names, "kafka1") {
-		s.borrowKafka(os.Getenv("OUTRIDER_SERVERS_DIR"), filepath.Join(filepath.Dir(s.script), "..", ".servers"))
+		s.borrow("kafka")
+	}
+	if slices.Contains(names, "rabbitmq1") {
+		s.borrow("epmd")
 	}
 	s.run(append([]string{"up"}, names...)...)
 	for line := range strings.Lines(s.run(append([]string{"env"}, names...)...)) {
@@ -67,21 +70,21 @@ func (s *servers) up(names ...string) {
 	}
 }
 
-// borrowKafka uses the broker's program as another set of servers has it, so
-// that it is not fetched again.
-func (s *servers) borrowKafka(dirs ...string) {
-	for _, dir := range dirs {
-		lib := filepath.Join(dir, "kafka", "lib")
-		if _, err := os.Stat(filepath.Join(lib, ".pom")); dir == "" || err != nil {
-			continue
-		}
-		if err := os.Mkdir(filepath.Join(s.dir, "kafka"), 0o755); err != nil {
-			s.t.Fatal(err)
-		}
-		if err := os.Symlink(lib, filepath.Join(s.dir, "kafka", "lib")); err != nil {
-			s.t.Fatal(err)
-		}
-		return
+// borrow links a server's program from the shared work directory, where it is installed only once.
+func (s *servers) borrow(name string) {
+	s.t.Helper()
+	cmd := exec.CommandContext(s.t.Context(), s.script, "install", name)
+	var log bytes.Buffer
+	cmd.Stderr = &log
+	home, err := cmd.Output()
+	if err != nil {
+		s.t.Fatalf("servers install %s: %v\n%s", name, err, log.String())
+	}
+	if err := os.Mkdir(filepath.Join(s.dir, name), 0o755); err != nil {
+		s.t.Fatal(err)
+	}
+	if err := os.Symlink(filepath.Join(strings.TrimSpace(string(home)), "lib"), filepath.Join(s.dir, name, "lib")); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
