@@ -47,7 +47,7 @@ func newCluster(t *testing.T, broker string) *cluster {
 	}
 	c := &cluster{servers: newServers(t), nodes: []string{broker + "1", broker + "2", broker + "3"}}
 	for _, name := range []string{"outrider", "adopted"} {
-		f := &feed{name: name, spec: relaySpec{Postgres: testdb.Postgres(t), TTL: 10 * time.Second, Grace: time.Second}}
+		f := &feed{name: name, spec: relaySpec{Postgres: testdb.Postgres(t), TTL: 10 * time.Second, Grace: time.Second, LogStored: true}}
 		db, err := sql.Open("pgx", f.spec.Postgres)
 		if err != nil {
 			t.Fatal(err)
@@ -124,9 +124,7 @@ func (c *cluster) disturb() {
 	c.step("lost majority", func() {
 		c.run("kill", first, c.nodes[1])
 		for _, f := range c.feeds {
-			await(c.t, patience, f.name+": a delivery error that names a node", func() bool {
-				return slices.ContainsFunc(strings.Split(f.log(c.t), "\n"), c.namesNode)
-			})
+			await(c.t, patience, f.name+": a delivery error", func() bool { return len(f.deliveryErrors(c.t)) > 0 })
 		}
 		c.run("start", first, c.nodes[1])
 	})
@@ -157,7 +155,12 @@ func (c *cluster) step(name string, disturb func()) {
 	defer func() {
 		for _, f := range c.feeds {
 			if strings.Contains(f.log(c.t), "outrider-secret") {
-				c.t.Errorf("%s: a relay logged the password", f.name)
+				c.t.Errorf("%s: a relay logged or stored the password", f.name)
+			}
+			all := f.deliveryErrors(c.t)
+			c.t.Logf("%s: %d delivery errors during the %s", f.name, len(all), name)
+			if unnamed := slices.DeleteFunc(all, c.namesNode); len(unnamed) > 0 {
+				c.t.Errorf("%s: %d errors during the %s name no node, such as: %s", f.name, len(unnamed), name, unnamed[0])
 			}
 			if c.t.Failed() {
 				f.relays.logs()
@@ -182,10 +185,22 @@ func (c *cluster) delivers(when string) {
 	c.t.Logf("delivered %s: %v", when, time.Since(began).Round(time.Second))
 }
 
-// namesNode reports whether a log line is the relay's report of a failed delivery, with a node's host and port.
+// namesNode reports whether a log line has a node's host and port.
 func (c *cluster) namesNode(line string) bool {
-	return strings.Contains(line, "destination="+destination) && !strings.Contains(line, "level=INFO") &&
-		slices.ContainsFunc(c.addresses, func(address string) bool { return strings.Contains(line, address) })
+	return slices.ContainsFunc(c.addresses, func(address string) bool { return strings.Contains(line, address) })
+}
+
+// deliveryErrors returns the log lines with a delivery error that the current relays have reported or stored.
+// It omits the events that only wait behind another one.
+func (f *feed) deliveryErrors(t testing.TB) (lines []string) {
+	t.Helper()
+	for line := range strings.Lines(f.log(t)) {
+		has := func(text string) bool { return strings.Contains(line, text) }
+		if has(" destination="+destination) && has(" error=") && has("\n") && !has(" class=held ") && !has("store operation failed") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }
 
 // awaitCommitted waits until the consumer has every event that is committed now.

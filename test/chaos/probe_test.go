@@ -5,6 +5,7 @@ package chaos_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"sync"
 	"syscall"
@@ -33,6 +34,7 @@ var points = []point{pointStarted, pointHanded, pointAcked, pointReported, point
 // hand, and kills or stops its own process at a point.
 type probe struct {
 	gauges *gauges
+	stored *slog.Logger // receives the errors that are stored with events
 
 	mu     sync.Mutex
 	claims map[*store.Claim]bool // started and not wholly settled
@@ -46,7 +48,7 @@ type probe struct {
 type addressed struct{ destination, id string }
 
 func newProbe(g *gauges) *probe {
-	return &probe{gauges: g, claims: map[*store.Claim]bool{}, sent: map[addressed]bool{}}
+	return &probe{gauges: g, stored: slog.New(slog.DiscardHandler), claims: map[*store.Claim]bool{}, sent: map[addressed]bool{}}
 }
 
 // arm has the signal sent when the point is reached for the nth time.
@@ -101,6 +103,9 @@ func (p *probe) settled(settlements []store.Settlement) (change int) {
 	n := 0
 	for _, s := range settlements {
 		for i, o := range s.Outcomes {
+			if o.Message != "" {
+				p.stored.Info("stored", "destination", s.Claim.Lease.Destination, "class", o.Class, "attempts", o.Attempts, "error", o.Message)
+			}
 			if o.State == store.Unchanged || o.State == store.InHand {
 				continue
 			}

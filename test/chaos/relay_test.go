@@ -61,6 +61,7 @@ type relaySpec struct {
 
 	Poisoned, Exit bool // a message ends the process: poisonedSink
 	SlowDisk       bool // see slowDisk
+	LogStored      bool // logs each error that is stored with an event
 
 	Settings *settings // drawn at random: instead of sink, limits and the one destination
 }
@@ -116,6 +117,9 @@ func runRelay(spec relaySpec) error {
 		return err
 	}
 	p := newProbe(g)
+	if spec.LogStored {
+		p.stored = log
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	go func() {
