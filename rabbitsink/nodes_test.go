@@ -89,6 +89,35 @@ func TestStalledNodeIsLeft(t *testing.T) {
 	}
 }
 
+func TestFrozenNodesDelayAConnectionOnlyBriefly(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 3)
+	for _, p := range n.proxies[:2] {
+		p.MoveTo(faults.Unresponsive)
+		defer p.Cut()
+	}
+	n.proxies[0].Cut()
+	testkit.Until(t, "the end of the connection", n.link.conn.IsClosed)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*handshake-time.Second) // too short to wait for each in turn
+	defer cancel()
+	if err := n.Check(ctx); err != nil {
+		t.Fatal(err)
+	}
+	n.expect(t, messages(n.to, 1), sink.Delivered)
+}
+
+func TestSlowNodeIsUsedIfTheOthersAreDown(t *testing.T) {
+	t.Parallel()
+	n := newNodes(t, 2)
+	n.proxies[1].SetDown(true)
+	n.proxies[0].Cut()
+	testkit.Until(t, "the end of the connection", n.link.conn.IsClosed)
+	n.proxies[0].SetDelay(nextNodeDelay / 2) // a login takes three round trips
+	if err := n.Check(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestNodeIsKept(t *testing.T) {
 	t.Parallel()
 	// unconfirmed returns when a message is in flight. Its result must be a timeout.

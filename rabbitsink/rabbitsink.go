@@ -127,7 +127,18 @@ func (s *Sink) connected(ctx context.Context) (*link, error) {
 	}
 }
 
-// connect tries each node once.
+// nextNodeDelay is how long a node may take to connect before the next is tried too. A frozen node
+// accepts the TCP connection, and would otherwise use up the time of a call or a check.
+const nextNodeDelay = 2 * time.Second
+
+// dialed is the result of connecting to the node with an index of Config.URLs.
+type dialed struct {
+	node int
+	link *link
+	err  error
+}
+
+// connect tries each node once, and keeps the first connection that is ready.
 func (s *Sink) connect() (*link, error) {
 	s.mu.Lock()
 	first := s.first
@@ -135,28 +146,57 @@ func (s *Sink) connect() (*link, error) {
 		first++
 	}
 	s.mu.Unlock()
-	var errs []error
-	for i := range s.cfg.URLs {
-		n := (first + i) % len(s.cfg.URLs)
-		address := addressOf(s.cfg.URLs[n])
-		s.mu.Lock()
-		s.trying = address
-		s.mu.Unlock()
-		l, err := s.dial(s.cfg.URLs[n], address)
-		if err != nil {
-			errs = append(errs, atNode(address, err))
-			continue
+	results, ended := make(chan dialed), make(chan struct{})
+	defer close(ended)
+	count := len(s.cfg.URLs)
+	errs := make([]error, count)
+	for started, failed := 0, 0; failed < count; {
+		if started < count {
+			go s.dialNode((first+started)%count, results, ended)
+			started++
 		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.closed {
-			go l.close()
-			return nil, errClosed
+		select {
+		case <-time.After(nextNodeDelay):
+		case r := <-results:
+			if r.err == nil {
+				return s.keep(r)
+			}
+			errs[r.node] = r.err
+			failed++
 		}
-		s.link, s.first = l, n
-		return l, nil
 	}
 	return nil, errors.Join(errs...)
+}
+
+// dialNode sends its result, or closes the connection if connect has ended.
+func (s *Sink) dialNode(node int, results chan<- dialed, ended <-chan struct{}) {
+	address := addressOf(s.cfg.URLs[node])
+	s.mu.Lock()
+	s.trying = address
+	s.mu.Unlock()
+	l, err := s.dial(s.cfg.URLs[node], address)
+	if err != nil {
+		err = atNode(address, err)
+	}
+	select {
+	case results <- dialed{node, l, err}:
+	case <-ended:
+		if err == nil {
+			l.close()
+		}
+	}
+}
+
+// keep makes a new connection the current one, unless the Sink is closed.
+func (s *Sink) keep(r dialed) (*link, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		go r.link.close()
+		return nil, errClosed
+	}
+	s.link, s.first = r.link, r.node
+	return r.link, nil
 }
 
 // handshake is how long a server may take to greet and to log in.
