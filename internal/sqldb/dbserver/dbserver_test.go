@@ -191,3 +191,16 @@ func TestLostConnectionIsClosedWhileOthersWork(t *testing.T) {
 		wantError(t, errors.Join(<-slowResult, <-unknownResult), nil)
 	})
 }
+
+func TestLoginTimeoutInAClusterIsNoConnectionLimit(t *testing.T) {
+	for _, cluster := range []bool{false, true} {
+		tracker := newTracker()
+		c := login(t, tracker, Identity{Run: "a", MultiPrimary: cluster}, nil)
+		result := c.query()
+		c.respond()
+		wantError(t, <-result, nil)
+		if got := tracker.WasQueued(context.DeadlineExceeded); got == cluster {
+			t.Errorf("cluster %v: WasQueued = %v", cluster, got)
+		}
+	}
+}

@@ -66,8 +66,10 @@ func isServerTimeout(err error) bool {
 }
 
 // WasQueued reports whether a login has just timed out although the open connections get responses,
-// as happens behind a pooler that is full.
-func (t *Tracker) WasQueued(err error) bool { return isServerTimeout(err) && t.responding() }
+// as happens behind a pooler that is full. In a cluster, the login may instead have reached a frozen node.
+func (t *Tracker) WasQueued(err error) bool {
+	return isServerTimeout(err) && t.responding() && !t.MultiPrimary()
+}
 
 func (t *Tracker) responding() bool { return t.since(t.answered.Load()) < maxSilence }
 
