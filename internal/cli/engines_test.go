@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -54,6 +55,15 @@ func TestOneNodeOfGalera(t *testing.T) {
 	}
 	events.publish(t, 3)
 
+	two := events
+	two.destinations += `, {name: audit, log: {}, from: earliest}`
+	for _, command := range []string{"migrate up", "doctor", "run"} {
+		output := call(t, nil, append(strings.Fields(command), "-c", two.config(t, ""))...)
+		if !strings.Contains(output, "serves one destination") || strings.Contains(output, "--set positions") {
+			t.Errorf("%s with two destinations: %s", command, output)
+		}
+	}
+
 	db, err := mystore.OpenDB(events.owner)
 	if err != nil {
 		t.Fatal(err)
@@ -62,6 +72,14 @@ func TestOneNodeOfGalera(t *testing.T) {
 	_, err = db.ExecContext(t.Context(), "signal sqlstate 'HY000' set mysql_errno = 1205")
 	if hint := outrider.Hint(mystore.Explain(err)); !strings.Contains(hint, "wsrep_cluster_status") || !strings.HasPrefix(err.Error(), "node 127.0.0.1:") {
 		t.Errorf("a lock timeout is reported as %v, with the hint %q", err, hint)
+	}
+
+	root.exec(t, "set global wsrep_reject_queries = 'ALL'") // like a node without a majority
+	for _, command := range []string{"migrate up", "doctor", "status"} {
+		output := call(t, nil, append(strings.Fields(command), "-c", events.config(t, ""))...)
+		if !regexp.MustCompile(`node 127\.0\.0\.1:\d+: .*Error 1047`).MatchString(output) {
+			t.Errorf("%s does not name the node: %s", command, output)
+		}
 	}
 }
 

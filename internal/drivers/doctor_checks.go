@@ -87,6 +87,9 @@ func (s sourceChecks) schema(ctx context.Context) ([]ops.Finding, error) {
 		if findings, err = s.schemaOf(ctx, migrate.Positions); err != nil {
 			return nil, err
 		}
+		if refusal := checkStreamServer(ctx, s.db); len(findings) > 0 && outrider.Hint(refusal) != "" { // migrate up would fail
+			findings = []ops.Finding{ops.ErrorFinding("topology-unsupported", refusal)}
+		}
 	}
 	optional, err := s.schemaOf(ctx, migrate.Ops)
 	if s.source.InboxOnly() { // its only work needs them

@@ -1,12 +1,15 @@
 package drivers
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/stream/myorder"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -35,14 +38,22 @@ func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {
 	return mysqlDatabase{s.MySQL, s.Pool}.readLayout(ctx)
 }
 
-// requireStreamLayout refuses an outbox that migrate up has not converted yet.
+// requireStreamLayout refuses an outbox that migrate up has not converted yet, or cannot convert.
 func requireStreamLayout(ctx context.Context, s config.Source) error {
-	layout, err := ReadLayout(ctx, s)
+	db, err := mysqlDatabase{s.MySQL, s.Pool}.openDB(forOperations)
 	if err != nil {
 		return err
 	}
-	if err := layout.Require(migrate.StreamLayout); err != nil {
-		return outrider.WithHint(fmt.Errorf("the configuration requires the stream layout, but %w", err), outrider.Hint(err))
+	defer db.Close() // nothing was written
+	layout, err := migrate.ReadLayout(ctx, db)
+	if err != nil || layout == migrate.StreamLayout {
+		return err
 	}
-	return nil
+	err = cmp.Or(checkStreamServer(ctx, db), layout.Require(migrate.StreamLayout))
+	return outrider.WithHint(fmt.Errorf("the configuration requires the stream layout, but %w", err), outrider.Hint(err))
+}
+
+// checkStreamServer returns an error with a hint if a cluster does not allow the stream layout.
+func checkStreamServer(ctx context.Context, db *sql.DB) error {
+	return myorder.CheckServer(sqldb.New(db, outrider.MySQL, sqldb.Options{}).With(ctx))
 }

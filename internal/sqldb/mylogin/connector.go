@@ -57,7 +57,7 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 		err = outrider.WithHint(fmt.Errorf("the server at %s did not complete the login within %v: %w", c.config.Addr, timeout, err),
 			"check the address in the DSN, the server and the network; for a slow server, raise the DSN's timeout parameter")
 	}
-	if err != nil && c.tracker.MultiPrimary() {
+	if err != nil && (c.tracker.MultiPrimary() || code(err) == codeNodeNotReady) { // the latter precedes the first login
 		err = explainNode(c.config.Addr, err)
 	}
 	return conn, err
