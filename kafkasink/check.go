@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -22,11 +24,31 @@ func (s *Sink) Check(ctx context.Context) error { return s.check(ctx, false) }
 // Check omits this because a relay can start while a partition is down.
 func (s *Sink) CheckLeaders(ctx context.Context) error { return s.check(ctx, true) }
 
+// pingTimeout is how long a check waits for a configured broker, unless that is the last one.
+const pingTimeout = 3 * time.Second
+
+// ping requires a response from any broker. The library tries the configured ones in order, and a
+// frozen one would use up all the time, so it is then moved to the end.
+func (c *client) ping(ctx context.Context, brokers []string) error {
+	for next := 1; next < len(brokers); next++ {
+		limited, cancel := context.WithTimeout(ctx, pingTimeout)
+		err := c.kc.Ping(limited)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			return err
+		}
+		if err := c.kc.UpdateSeedBrokers(slices.Concat(brokers[next:], brokers[:next])...); err != nil {
+			return err
+		}
+	}
+	return c.kc.Ping(ctx)
+}
+
 func (s *Sink) check(ctx context.Context, leaders bool) error {
 	s.mu.Lock()
 	cl := s.client
 	s.mu.Unlock()
-	if err := cl.kc.Ping(ctx); err != nil {
+	if err := cl.ping(ctx, s.cfg.Brokers); err != nil {
 		return checkError("cannot connect to any broker", cmp.Or(cl.downError(), cl.named(err)), hintUnreachable)
 	}
 	names := s.cfg.Topics.Constants()

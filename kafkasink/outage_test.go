@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -25,6 +26,27 @@ func refusing(refused string) func(context.Context, string, string) (net.Conn, e
 			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+}
+
+func TestCheckPassesFrozenBrokers(t *testing.T) {
+	t.Parallel()
+	_, brokers := fake(t)
+	frozen := func() string { return faults.NewProxy(t, faults.Unresponsive).Addr() }
+	for name, configured := range map[string][]string{
+		"first":     {frozen(), brokers[0]},
+		"first two": {frozen(), frozen(), brokers[0]},
+		"last":      {brokers[0], frozen()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := closeLater(t, open(t, Config{Brokers: configured}))
+			ctx, cancel := context.WithTimeout(t.Context(), 19*time.Second) // the library would wait 10 seconds for each
+			defer cancel()
+			if err := s.CheckLeaders(ctx); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 
