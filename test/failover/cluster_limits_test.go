@@ -54,8 +54,9 @@ func (g *galera) testLimits() {
 		rate, burst         int // per second, and at once
 	}{
 		{taskType: "Free", groups: 1, concurrency: 3 * 8},
-		{taskType: "Shared", groups: 1, concurrency: 2},
-		{taskType: "Grouped", groups: 10, concurrency: 1}, // more than one worker can serve
+		// These two limits exceed the 8 slots of a worker, which could otherwise run every task.
+		{taskType: "Shared", groups: 1, concurrency: 10},
+		{taskType: "Grouped", groups: 10, concurrency: 1},
 		{taskType: "Rated", groups: 1, concurrency: 3 * 8, rate: 20, burst: 2},
 		{taskType: "GroupRated", groups: 1, concurrency: 3 * 8, rate: 20, burst: 2},
 		{taskType: "Costly", groups: 1, concurrency: 3 * 8, rate: 20, burst: 22},

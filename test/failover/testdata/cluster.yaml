@@ -49,7 +49,7 @@ workers:
     cost: {rate: 20/s, estimate: 1}
     types:
       - {name: Free, cost: {estimate: 0}}
-      - {name: Shared, cost: {estimate: 0}, shared_concurrency: 2}
+      - {name: Shared, cost: {estimate: 0}, shared_concurrency: 10}
       - {name: Grouped, cost: {estimate: 0}, group_concurrency: 1}
       - {name: Rated, cost: {estimate: 0}, rate: 20/s}
       - {name: GroupRated, cost: {estimate: 0}, group_rate: 20/s}
