@@ -23,10 +23,11 @@ func CheckAvailable(ctx context.Context, s config.Source) error {
 		return nil
 	}
 	db, _, err := OpenMigrationDB(withoutSchema(s))
-	if err == nil {
-		defer db.Close()
-		err = db.PingContext(ctx)
+	if err != nil {
+		return nil // opening does not connect, so a setting is invalid
 	}
+	defer db.Close()
+	err = db.PingContext(ctx)
 	if err == nil || ctx.Err() == nil && !isUnavailable(err) {
 		return nil
 	}

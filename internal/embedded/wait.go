@@ -42,63 +42,66 @@ func (c *child) repeatAfterOutage(ctx context.Context, start func() error) error
 
 // awaitDatabase returns once the server of each source responds, even with a refusal, which a later step reports.
 // It fails at c.waitUntil, except in a background start. Only the modes run and wait use it.
-func (c *child) awaitDatabase(ctx context.Context) (waited bool, _ error) {
+func (c *child) awaitDatabase(ctx context.Context) (waited bool, err error) {
 	if c.settings.Mode != modeRun && c.settings.Mode != modeWait {
 		return false, nil
 	}
 	ctx, cancel := c.input.untilEnd(ctx)
 	defer cancel()
-	var err error
-	if c.settings.BackgroundStart || c.config.InboxOnly() { // a consumer works without the cleanup of its inbox
-		waited = c.awaitInBackground(ctx)
-	} else {
-		waited, err = c.awaitBriefly(ctx)
+	background := c.settings.BackgroundStart || c.config.InboxOnly() // a consumer works without the cleanup of its inbox
+	limit := max(time.Until(c.waitUntil), 2*databaseRetry)           // a late call still gets time for one connection
+	if background {
+		limit = backgroundAfter
+	}
+	limited, cancelLimit := context.WithTimeout(ctx, limit)
+	defer cancelLimit()
+	outage := c.findOutage(limited)
+	switch {
+	case outage == nil: // even after a stop, which must not hide an invalid setting
+		return false, nil
+	case ctx.Err() != nil:
+		return true, errStopped
+	case background:
+		c.awaitInBackground(ctx, outage)
+	default:
+		err = c.awaitBriefly(limited, outage)
 	}
 	if ctx.Err() != nil {
-		return waited, errStopped
+		return true, errStopped
 	}
-	if waited && err == nil {
+	if err == nil {
 		c.log.Info("the database is available")
 	}
-	return waited, err
+	return true, err
 }
 
-func (c *child) awaitBriefly(ctx context.Context) (waited bool, _ error) {
-	// A late call still gets time for one connection.
-	limited, cancel := context.WithTimeout(ctx, max(time.Until(c.waitUntil), 2*databaseRetry))
-	defer cancel()
-	outage := c.findOutage(limited)
-	if outage == nil || ctx.Err() != nil {
-		return false, nil
-	}
+// awaitBriefly fails if the outage lasts until the end of ctx.
+func (c *child) awaitBriefly(ctx context.Context, outage error) error {
 	c.log.Warn("waiting for the database", "limit", databaseWait, "error", outage, "hint", outrider.Hint(outage))
-	for ctxtime.Sleep(limited, databaseRetry) {
-		latest := c.findOutage(limited)
+	for ctxtime.Sleep(ctx, databaseRetry) {
+		latest := c.findOutage(ctx)
 		if latest == nil {
-			return true, nil
+			return nil
 		}
-		if limited.Err() == nil { // otherwise it only reports the deadline
+		if ctx.Err() == nil { // otherwise it only reports the deadline
 			outage = latest
 		}
 	}
-	return true, fmt.Errorf("the database was unavailable for %s (to start without it, enable %s): %w",
+	return fmt.Errorf("the database was unavailable for %s (to start without it, enable %s): %w",
 		databaseWait, c.settings.advice("outrider.embedded.background-start", c.settings.option("background_start")), outage)
 }
 
-func (c *child) awaitInBackground(ctx context.Context) (waited bool) {
-	limited, cancel := context.WithTimeout(ctx, backgroundAfter)
-	defer cancel()
+// awaitInBackground lets the parent start, and returns at the end of the outage or of ctx.
+func (c *child) awaitInBackground(ctx context.Context, outage error) {
 	level, nextLog := slog.LevelWarn, time.Now()
-	for outage := c.findOutage(limited); outage != nil && ctx.Err() == nil; outage = c.findOutage(ctx) {
+	for ; outage != nil && ctx.Err() == nil; outage = c.findOutage(ctx) {
 		if !time.Now().Before(nextLog) {
 			c.log.Log(ctx, level, "nothing is delivered until the database is available", "error", outage, "hint", outrider.Hint(outage))
 			level, nextLog = slog.LevelError, time.Now().Add(outageReminder)
 		}
 		c.reportReady(c.stopLimit())
-		waited = true
 		ctxtime.Sleep(ctx, databaseRetry)
 	}
-	return waited
 }
 
 // findOutage returns the error of the first source whose server is unavailable.

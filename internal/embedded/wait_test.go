@@ -1,6 +1,8 @@
 package embedded
 
 import (
+	"bytes"
+	"context"
 	"database/sql"
 	"encoding/json"
 	"fmt"
@@ -193,6 +195,31 @@ func TestWrongSettingsFailAtOnce(t *testing.T) {
 			p.awaitEnd(false)
 			p.lacks("ready ")
 		})
+	}
+}
+
+func TestStopDoesNotHideAnInvalidDSN(t *testing.T) {
+	t.Parallel()
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	for dsn, want := range map[string]string{
+		"mysql://app@db/shop\n":                   "a line end",
+		"postgres://app@db/shop?sslmode=allow\r":  "a line end",
+		"postgres://app@db/shop?sslmode=possibly": "sslmode",
+	} {
+		for _, background := range []bool{false, true} {
+			s := nodeApplication(Options{})
+			s.Mode, s.DSN, s.BackgroundStart = modeRun, dsn, background
+			line, err := json.Marshal(s)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var out strings.Builder
+			ok := Run(stopped, bytes.NewReader(line), &out, "v1")
+			if _, failure, _ := strings.Cut(out.String(), "failed "); ok || !strings.Contains(failure, want) {
+				t.Errorf("%q, background start %t: success is %t, want %q in:\n%s", dsn, background, ok, want, &out)
+			}
+		}
 	}
 }
 
