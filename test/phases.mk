@@ -17,7 +17,7 @@ MAIN_PKG = $(filter-out ./test/% ./bench/% ./examples/% ./...,$(PKG)) ./test/tro
 .PHONY: test-main
 test-main: test ## run make test, and then all linters and the main tests, as .ci/run does
 	+@$(if $(CORE),AFTER_CORE=1 $(SUBMAKE) test-all PKG='$(MAIN_PKG)' LINT=./... TOOLS=client-tools \
-		FURTHER='test-client-delivery lint-examples test-interfaces')
+		FURTHER='test-client-delivery lint-examples test-previous-release')
 
 .PHONY: test-core
 test-core: $(if $(WHOLE),plan-all)
@@ -96,15 +96,12 @@ test-spring-shutdown: servers spring-tools
 test-race: servers ## run the tests of the relay, task workers and in-memory drivers with the race detector
 	@eval "$$(scripts/servers env)" && scripts/test race $(GO_TEST)
 
-# These compare the working tree with the recorded interfaces of each release, and build no release.
-INTERFACE_TESTS = GoAPI|GoAPICheckDetectsBreak|AdminAPI|ReferenceNames|CommandsAndFlags|ConfigurationKeysAndLibraryMetrics|JSONFields|Outputs|ReleasedMigrationsAreUnchanged
-
-.PHONY: test-interfaces
-test-interfaces: servers ## check that the released APIs, commands, keys, JSON fields, metrics and migrations are unchanged
-	@eval "$$(scripts/servers env)" && OUTRIDER_REPORT= AFTER_CORE= scripts/test go -timeout=$(TIMEOUT) -run '^Test($(INTERFACE_TESTS))$$' -- ./test/compat
+.PHONY: test-previous-release
+test-previous-release: client-tools ## check that the previous release's examples and manual compile and load, and that no released migration has changed
+	@OUTRIDER_REPORT= AFTER_CORE= scripts/test go -timeout=$(TIMEOUT) -run '^Test(PreviousManual|ReleasedMigrationsAreUnchanged)$$' -- ./test/compat
 
 .PHONY: test-client-delivery
-test-client-delivery: servers client-tools ## lint and type-check each client, check its released API, and deliver a task with it
+test-client-delivery: servers client-tools ## lint and type-check each client, and deliver a task with it
 	@OUTRIDER_REPORT= scripts/clients main $(CLIENTS)
 
 .PHONY: test-env

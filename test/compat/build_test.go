@@ -15,24 +15,21 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
-// build is one version's source tree and programs. Each is prepared once, when a test first needs it.
+// build has one version's programs. They are built once, when a test first needs them.
 type build struct {
-	name   string
-	source func() (string, error)
-	bin    func() (string, error)
+	name string
+	bin  func() (string, error)
 }
 
 var (
 	firstRelease   = newRelease("f607456") // 0.1.0
 	secondRelease  = newRelease("ee3bd76") // 0.2.0 adds the ops tables, capture, archives and the admin API
 	thirdRelease   = newRelease("e627a29") // 0.3.0 adds MySQL's stream layout, delivery records, copies and archive format 2
-	fourthRelease  = newRelease("514a691") // 0.4.0 adds stored IDs on MySQL, and task groups, priorities and schedules
-	fifthRelease   = newRelease("f629343") // 0.5.0 adds paused schedules and recorded limits, without a migration
-	sixthRelease   = newRelease("6bf71e0") // 0.6.0 adds task lookup and more mapping keys for job tables, without a migration
-	seventhRelease = newRelease("6d95986") // 0.7.0 adds typed tasks and events, and reports of troubled tasks, without a migration
+	seventhRelease = newRelease("6d95986") // 0.7.0 has the schemas of 0.4.0: stored IDs on MySQL, and task groups, priorities and schedules
 	eighthRelease  = newRelease("ec85665") // 0.8.0 adds archive expiry, and embedded mode for Python and Node.js, without a migration
-	releases       = []*build{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, seventhRelease, eighthRelease}
-	current        = &build{name: "current", source: func() (string, error) { return filepath.Abs("../..") }, bin: sync.OnceValues(buildCurrent)}
+	ninthRelease   = newRelease("d518504") // 0.9.0 adds archive notes and shared limits, without a migration
+	releases       = []*build{firstRelease, secondRelease, thirdRelease, seventhRelease, eighthRelease, ninthRelease}
+	current        = &build{name: "current", bin: sync.OnceValues(buildCurrent)}
 )
 
 const tools = "../../scripts/tools"
@@ -40,9 +37,9 @@ const tools = "../../scripts/tools"
 func newRelease(commit string) *build {
 	source := sync.OnceValues(func() (string, error) {
 		return execute(".", tools, "run", "release-"+commit, "./build "+commit+` "$1"`,
-			"build", "testdata/"+strings.TrimSuffix(commit, "-crlf")+".tar.gz", "app/main.go", "names/main.go", "../../go.mod")
+			"build", "testdata/"+strings.TrimSuffix(commit, "-crlf")+".tar.gz", "app/main.go", "../../go.mod")
 	})
-	return &build{name: commit, source: source, bin: func() (string, error) {
+	return &build{name: commit, bin: func() (string, error) {
 		dir, err := source()
 		return filepath.Join(dir, "bin"), err
 	}}
@@ -51,7 +48,7 @@ func newRelease(commit string) *build {
 // buildCurrent keeps its output, so that Go links the programs again only after a change.
 func buildCurrent() (string, error) {
 	const bin = "../../bin/test/compat/"
-	_, err := execute(".", "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./app", "./names")
+	_, err := execute(".", "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./app")
 	return bin, err
 }
 
@@ -98,10 +95,12 @@ func prepared(t *testing.T, step func() (string, error)) string {
 	return result
 }
 
-// dir returns the root of the source tree.
-func (b *build) dir(t *testing.T) string {
+// extract unpacks an archive of testdata into a new directory.
+func extract(t *testing.T, name string) (dir string) {
 	t.Helper()
-	return prepared(t, b.source)
+	dir = t.TempDir()
+	mustExecute(t, ".", "tar", "-xzf", "testdata/"+name+".tar.gz", "-C", dir)
+	return dir
 }
 
 func (b *build) program(t *testing.T, name string) string {

@@ -223,7 +223,7 @@ func requireSameEntries[T any](t *testing.T, released *build, before, after T) {
 	if released.before(thirdRelease) {
 		options = append(options, cmpopts.IgnoreFields(entry{}, "Delivery"))
 	}
-	if released.before(fourthRelease) { // reports an event as not delivered after a server error
+	if released.before(seventhRelease) { // reports an event as not delivered after a server error
 		options = append(options, cmpopts.AcyclicTransformer("corrected", func(e entry) entry {
 			if e.Delivery == "not_delivered" && strings.Contains(e.Message, "returned 500") {
 				e.Delivery = "unknown"

@@ -1,25 +1,20 @@
-// Package compat tests the working tree against each released version: its Go API,
-// the names that programs depend on, and the databases and archives that it wrote.
+// Package compat tests the two promises of the changelog: the programs of the previous release's manual
+// keep working, and the databases and archives that any release wrote open whole.
 //
-// The interfaces of each release are recorded in testdata/COMMIT, so comparing them builds no release.
-// In the full form, the upgrade tests use all releases. In the short form, they use the newest one,
-// or the newest one with an older schema if they test a migration.
-// To add a release, create its archive, append it to releases, and run the tests with -record.
-// Also record the clients' APIs, as described in clients/README.md.
+// testdata/COMMIT.tar.gz has the source of each release that is needed to write a distinct kind of stored data.
+// In the full form, the upgrade tests use all of them. In the short form, they use the newest one,
+// or the newest one with an older schema if they test a migration. A database dump would not do,
+// because PostgreSQL positions belong to one cluster. The tests need no git history, and compile
+// a release with the working tree's versions of its dependencies.
 //
-// The tests build a release from an archive, so they need no git history. A
-// database dump would not do, because PostgreSQL positions belong to one cluster.
-// A release is compiled with the working tree's versions of its dependencies.
-// These commands, run in the project root, create the archives:
+// testdata/manual.tar.gz has the manual and the examples of the previous release.
 //
-//	git archive --format=tar.gz -9 f607456 -- go.mod go.sum '*.go' '*.sql' \
-//		':!*_test.go' ':!*/testdata/*' ':!test' ':!bench' ':!examples'
+// After a release, run these commands in the project root. Then append the release to releases, and empty upgradeSteps.
 //
-//	git archive --format=tar.gz -9 ee3bd76 -- go.mod go.sum '*.go' '*.sql' '*.tmpl' \
-//		admin/internal/console internal/completion internal/config/outrider.schema.json \
-//		admin/testdata/routes.txt docs/reference/metrics.md docs/reference/doctor.md \
-//		':!*_test.go' ':!*/testdata/*.go' ':!*/testdata/*.sql' ':!test' ':!bench' ':!examples' ':!deploy'
+//	git archive --format=tar.gz -9 -o test/compat/testdata/COMMIT.tar.gz COMMIT -- go.mod go.sum '*.go' '*.sql' '*.tmpl' \
+//		admin/internal/console internal/cli/completion internal/config/outrider.schema.json internal/buildinfo/archive.txt \
+//		':!*_test.go' ':!*/testdata/*' ':!test' ':!bench' ':!examples' ':!deploy' ':!clients'
 //
-// For e627a29, add internal/buildinfo/archive.txt and ':!clients' to the second command.
-// For 514a691 and later releases, also replace internal/completion with internal/cli/completion.
+//	git archive --format=tar.gz -9 -o test/compat/testdata/manual.tar.gz COMMIT -- README.md 'docs/*.md' examples \
+//		deploy/compose/outrider.yaml clients/spring/src/test/java/dev/outrider/{readme,tenants} ':!docs/internals' ':!*_test.go'
 package compat

@@ -1,6 +1,10 @@
 package compat
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,15 +122,41 @@ func operationRecords(d *deployment, b *build, operations map[string]string) (fa
 
 // consoleRecords lists what only the admin API reads. A console also continues operations.
 func consoleRecords(d *deployment, b *build) (facts []string) {
-	stop := d.start(b, "console", "-c", d.config, "--listen", d.newAddress())
+	config := filepath.Join(d.t.TempDir(), "console.yaml")
+	writeFile(d.t, config, readFile(d.t, d.config)+fmt.Sprintf("\nadmin: {listen: %q, tokens: [{name: test, role: admin, sha256: %x}]}\n",
+		d.newAddress(), sha256.Sum256([]byte(apiToken))))
+	stop := d.start(b, "console", "-c", config, "--listen", d.listen)
 	for _, route := range []string{"failures/notes?source=native", "destinations/pauses?source=adopted", "policy?source=native"} {
-		facts = append(facts, jsonValues(d, route, get(d, "/api/v1/"+route, ""))...)
+		facts = append(facts, jsonValues(d, route, get(d, "/api/v1/"+route))...)
 	}
-	if series := jsonValues(d, "", get(d, "/api/v1/series?source=native&window_seconds=3600", "")); !slices.ContainsFunc(series, hasRate) {
+	if series := jsonValues(d, "", get(d, "/api/v1/series?source=native&window_seconds=3600")); !slices.ContainsFunc(series, hasRate) {
 		d.t.Errorf("%s reads no samples: %q", b.name, series)
 	}
 	d.check(stop(os.Interrupt))
 	return facts
+}
+
+const apiToken = "token-of-the-compatibility-tests-0123456789"
+
+// get waits until the admin API answers a request, and returns the body.
+func get(d *deployment, route string) string {
+	d.t.Helper()
+	request, err := http.NewRequestWithContext(d.t.Context(), http.MethodGet, "http://"+d.listen+route, nil)
+	d.check(err)
+	request.Header.Set("Authorization", "Bearer "+apiToken)
+	var body []byte
+	testkit.Eventually(d.t, func() error {
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		if body, err = io.ReadAll(response.Body); err == nil && response.StatusCode != http.StatusOK {
+			err = fmt.Errorf("%s: %s: %s", route, response.Status, body)
+		}
+		return err
+	})
+	return string(body)
 }
 
 func hasRate(fact string) bool {

@@ -57,7 +57,7 @@ func (l *startLog) excess(interval time.Duration) (most int) {
 	return most
 }
 
-// Version 0.8.0 reserves one start with each claim, and later versions reserve several in the same row.
+// During a rollout, the workers of both releases reserve their starts in the same row.
 func TestWorkersOfTwoReleasesShareARate(t *testing.T) {
 	t.Parallel()
 	const perSecond, concurrency, startsOfEach = 20, 4, 30
@@ -74,10 +74,10 @@ func TestWorkersOfTwoReleasesShareARate(t *testing.T) {
 						server.URL+path, concurrency, fmt.Sprintf(rate, perSecond)))
 				}
 				configure("/released")
-				eighthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
+				ninthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
 				d.exec(`insert into outbox_tasks (task_type) values ('quick')` + strings.Repeat(`, ('quick')`, 3999))
 				current.program(t, "outrider") // the backlog would not outlast a slow build
-				stopOld := d.startRelay(eighthRelease)
+				stopOld := d.startRelay(ninthRelease)
 				configure("/current")
 				stopNew := d.startRelay(current)
 				starts.await(t, startsOfEach, "/released", "/current")

@@ -5,9 +5,29 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
+
+// missing returns the elements of want that are not in got.
+func missing(want, got []string) []string {
+	return slices.DeleteFunc(slices.Clone(want), func(s string) bool { return slices.Contains(got, s) })
+}
+
+// requireKept checks that the current build reports every value that the release has. The examples
+// show that the values were collected at all.
+func requireKept(t *testing.T, released, current []string, examples ...string) {
+	t.Helper()
+	for _, example := range examples {
+		if !strings.Contains(strings.Join(released, "\n"), example) {
+			t.Errorf("%q is not among the released values: %q", example, released)
+		}
+	}
+	for _, value := range missing(released, current) {
+		t.Errorf("removed or changed since the release: %s", value)
+	}
+}
 
 // jsonValues lists the path and value of every scalar in a sequence of JSON documents.
 // It omits the suggested next command, which is advice and not stored data.

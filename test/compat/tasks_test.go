@@ -64,7 +64,7 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 
 			outbox, err := outrider.New(outrider.Config{Dialect: map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL}[database]})
 			d.check(err)
-			_, err = outbox.ReplaceTask(t.Context(), d.db, outrider.Task{Type: "slow", Unique: "slow"})
+			_, err = outbox.ReplaceTask(t.Context(), outrider.WithoutTransaction(d.db), outrider.Task{Type: "slow", Unique: "slow"})
 			d.check(err)
 			close(endpoint.release)
 			d.check(stopOld(os.Interrupt))
@@ -80,36 +80,6 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 					t.Fatalf("task %s ran %d times, among %d tasks", id, n, len(endpoint.calls))
 				}
 			}
-		})
-	}
-}
-
-// A released worker recovers a task that the current one has left claimed to keep its group's slot.
-func TestReleasedWorkerRunsAnInterruptedTask(t *testing.T) {
-	t.Parallel()
-	testkit.FullOnly(t, "TestWorkersOfTwoReleases")
-	for _, database := range []string{"Postgres", "MySQL"} {
-		t.Run(database, func(t *testing.T) {
-			t.Parallel()
-			d, endpoint := newDeployment(t, database), &taskEndpoint{calls: map[string]int{}, release: make(chan struct{})}
-			server := httptest.NewServer(endpoint)
-			t.Cleanup(server.Close)
-			d.configure(fmt.Sprintf("\nsources:\n  - name: shop\n    DATABASE\nworkers: [{name: tasks, url: %q, concurrency: 4, timeout: 5m, max_attempts: 1,"+
-				" types: [{name: slow, group_concurrency: 1}], http: {allow: [127.0.0.1/32]}}]\n", server.URL))
-			fourthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
-			d.exec(`insert into outbox_tasks (task_type, group_key) values ('slow', 'acme'), ('slow', 'acme')`)
-			stopNew := d.startRelay(current)
-			testkit.Until(t, "the first request", func() bool {
-				endpoint.mu.Lock()
-				defer endpoint.mu.Unlock()
-				return len(endpoint.calls) > 0
-			})
-			d.check(stopNew(os.Interrupt))
-			d.awaitTasks(1, `status = 'RUNNING' and attempts = 0`)
-			close(endpoint.release)
-			stopOld := d.startRelay(fourthRelease)
-			d.awaitTasks(2, `status = 'DONE' and attempts = 1`)
-			d.check(stopOld(os.Interrupt))
 		})
 	}
 }

@@ -50,7 +50,12 @@ func moduleRoot(t testing.TB) string {
 // Read returns the page at a path relative to the module's root.
 func Read(t testing.TB, path string) Page {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(moduleRoot(t), path))
+	return readIn(t, moduleRoot(t), path)
+}
+
+func readIn(t testing.TB, root, path string) Page {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, path))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,18 +65,22 @@ func Read(t testing.TB, path string) Page {
 // Pages returns the pages in the module's root, the manual, the examples, the clients and the packages' designs.
 func Pages(t testing.TB) []Page {
 	t.Helper()
-	root := os.DirFS(moduleRoot(t))
-	var pages []Page
-	for _, pattern := range []string{
+	return Glob(t, moduleRoot(t),
 		"*.md", "docs/*.md", "docs/*/*.md", "examples/*/*.md", "clients/*.md", "clients/*/*.md",
-		"relay/README.md", "ops/README.md", "internal/*/README.md", "internal/*/*/README.md",
-	} {
-		paths, err := fs.Glob(root, pattern)
+		"relay/README.md", "ops/README.md", "internal/*/README.md", "internal/*/*/README.md")
+}
+
+// Glob returns the files below root that match the patterns. Each pattern must match.
+func Glob(t testing.TB, root string, patterns ...string) []Page {
+	t.Helper()
+	var pages []Page
+	for _, pattern := range patterns {
+		paths, err := fs.Glob(os.DirFS(root), pattern)
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)
 		}
 		for _, path := range paths {
-			pages = append(pages, Read(t, path))
+			pages = append(pages, readIn(t, root, path))
 		}
 	}
 	return pages

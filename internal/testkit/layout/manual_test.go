@@ -1,13 +1,9 @@
 package layout
 
 import (
-	"encoding/json"
-	"fmt"
 	"go/format"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,46 +21,15 @@ func packagePaths(t *testing.T) []string {
 
 // Every Go block is formatted and compiles. A block is a whole program, or declarations without imports.
 func TestGoSnippetsCompile(t *testing.T) {
-	importable := append(packagePaths(t), "context", "crypto/tls", "database/sql", "encoding/json", "errors", "fmt", "io", "net", "net/http", "strconv", "strings", "testing", "time", "github.com/jackc/pgx/v5")
-	// The packages exist only in an overlay, so nothing is written to the source tree.
-	dir, replace := t.TempDir(), map[string]string{}
-	overlayFile := filepath.Join(dir, "overlay.json")
-	build := []string{"build", "-overlay", overlayFile}
-	for _, page := range doctest.Pages(t) {
-		for i, b := range page.Blocks("go") {
+	pages := doctest.Pages(t)
+	for _, page := range pages {
+		for _, b := range page.Blocks("go") {
 			if formatted, err := format.Source([]byte(b.Code)); err != nil || string(formatted) != b.Code {
 				t.Errorf("%s: not formatted (%v):\n%s", page.Path, err, b.Code)
 			}
-			source := "package snippet\n"
-			for _, p := range importable {
-				used := regexp.MustCompile(`(?m)^[^/\n]*\b` + path.Base(strings.TrimSuffix(p, "/v5")) + `\.[A-Z]`) // not in a comment
-				if !strings.Contains(p, "/cmd/") && !strings.Contains(p, "/examples/") && !strings.Contains(p, "/internal/") && used.MatchString(b.Code) {
-					source += fmt.Sprintf("import %q\n", p)
-				}
-			}
-			if strings.HasPrefix(b.Code, "package ") {
-				source = ""
-			}
-			name := fmt.Sprintf("%s_%d", strings.ReplaceAll(page.Path, "/", "_"), i)
-			virtual, err := filepath.Abs(filepath.Join(name, "snippet.go"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			replace[virtual] = filepath.Join(dir, name+".go")
-			if err := os.WriteFile(replace[virtual], []byte(source+b.Code), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			build = append(build, "./internal/testkit/layout/"+name)
 		}
 	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
-	if err != nil || len(replace) == 0 {
-		t.Fatalf("found %d Go blocks: %v", len(replace), err)
-	}
-	if err := os.WriteFile(overlayFile, overlay, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	goCommand(t, build...)
+	doctest.CompileGo(t, pages)
 }
 
 // Every SQL block names the databases to run it on, or has an id that a test uses.
@@ -128,19 +93,15 @@ func TestTenantGuideShowsTheExample(t *testing.T) {
 	}
 }
 
-// pointers are pages that only link to another one. They remain because released messages name them.
-var pointers = []string{
-	"docs/guides/archiving.md", "docs/guides/audit.md", "docs/guides/several-destinations.md", "docs/guides/single-sign-on.md",
-	"docs/reference/operations.md",
-}
-
-// The messages, alerts and generated files of released versions cannot be changed.
-func TestLinksOfReleasesWork(t *testing.T) {
+// Messages, alerts and migrations name pages of the manual by their paths.
+func TestPagesNamedInCodeExist(t *testing.T) {
 	docs := documents(t)
-	for _, link := range strings.Fields(doctest.Read(t, "internal/testkit/layout/testdata/released-links.txt").Text) {
-		page, anchor, _ := strings.Cut(link, "#")
-		if docs[page] == "" || anchor != "" && !slices.Contains(anchors(docs[page]), anchor) {
-			t.Errorf("a release links to %s, which does not exist", link)
+	named := regexp.MustCompile(`\b(docs/[a-z/-]+\.md)(?:#([a-z0-9_-]+))?`)
+	for name, text := range files(t, func(name string) bool { return !isDocument(name) && !strings.HasSuffix(name, "_test.go") }) {
+		for _, m := range named.FindAllStringSubmatch(text, -1) {
+			if page := docs[m[1]]; page == "" || m[2] != "" && !slices.Contains(anchors(page), m[2]) {
+				t.Errorf("%s names %s, which does not exist", name, m[0])
+			}
 		}
 	}
 }
@@ -155,9 +116,6 @@ func TestIndexListsEveryPage(t *testing.T) {
 	for page := range files(t, isDocument) {
 		if path.Dir(page) == "docs/runbook" && path.Base(page) != "README.md" {
 			continue // test/monitoring checks the runbook's own index
-		}
-		if slices.Contains(pointers, page) {
-			continue
 		}
 		if strings.HasPrefix(page, "docs/") && !listed[page] {
 			t.Errorf("neither index has a link to %s", page)

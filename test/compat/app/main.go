@@ -53,10 +53,12 @@ func run(ctx context.Context, dsn, command string, args []string) error {
 				return err
 			}
 		}
-		return outbox.Add(ctx, db, event)
+		return inTransaction(ctx, db, func(tx *sql.Tx) error { return outbox.Add(ctx, tx, event) })
 	case "task":
-		_, err = outbox.AddTasks(ctx, db, outrider.Task{Type: args[0], Unique: args[0], Payload: []byte(args[0])})
-		return err
+		return inTransaction(ctx, db, func(tx *sql.Tx) error {
+			_, err := outbox.AddTasks(ctx, tx, outrider.Task{Type: args[0], Unique: args[0], Payload: []byte(args[0])})
+			return err
+		})
 	case "work":
 		count, err := strconv.Atoi(args[0])
 		if err != nil {
@@ -135,15 +137,21 @@ func receive(ctx context.Context, db *sql.DB, dialect outrider.Dialect, id strin
 	if err != nil {
 		return err
 	}
+	return inTransaction(ctx, db, func(tx *sql.Tx) error {
+		seen, err := in.Once(ctx, tx, "billing", id, func() error { return nil })
+		fmt.Println(seen)
+		return err
+	})
+}
+
+func inTransaction(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback()
-	seen, err := in.Once(ctx, tx, "billing", id, func() error { return nil })
-	if err != nil {
+	if err := work(tx); err != nil {
 		return err
 	}
-	fmt.Println(seen)
 	return tx.Commit()
 }
