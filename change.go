@@ -25,7 +25,7 @@ type Due struct {
 // must have the QueryContext method of *sql.Tx. Under REPEATABLE READ, CancelTask and MoveTask do
 // not find a task that was committed after the transaction's first read.
 func (o *Outbox) CancelTask(ctx context.Context, tx Execer, taskType, unique string) (canceled bool, err error) {
-	r, err := o.keyedRow(ctx, tx, "CancelTask", &Task{Type: taskType, Unique: unique})
+	tx, r, err := o.keyedRow(ctx, tx, "CancelTask", &Task{Type: taskType, Unique: unique})
 	if err != nil {
 		return false, err
 	}
@@ -35,7 +35,7 @@ func (o *Outbox) CancelTask(ctx context.Context, tx Execer, taskType, unique str
 // MoveTask sets the time of the waiting task with a type and unique key, or of the replacement of a
 // running one. It returns false if there is none. See CancelTask for the requirements.
 func (o *Outbox) MoveTask(ctx context.Context, tx Execer, taskType, unique string, to Due) (moved bool, err error) {
-	r, err := o.keyedRow(ctx, tx, "MoveTask", &Task{Type: taskType, Unique: unique, AvailableAt: to.AvailableAt, Delay: to.Delay})
+	tx, r, err := o.keyedRow(ctx, tx, "MoveTask", &Task{Type: taskType, Unique: unique, AvailableAt: to.AvailableAt, Delay: to.Delay})
 	if err != nil {
 		return false, err
 	}
@@ -48,7 +48,7 @@ func (o *Outbox) MoveTask(ctx context.Context, tx Execer, taskType, unique strin
 //
 // Given a *sql.DB, ReplaceTask is a transaction by itself. See CancelTask for the requirements.
 func (o *Outbox) ReplaceTask(ctx context.Context, tx Execer, task Task) (stored bool, err error) {
-	r, err := o.keyedRow(ctx, tx, "ReplaceTask", &task)
+	tx, r, err := o.keyedRow(ctx, tx, "ReplaceTask", &task)
 	if err != nil {
 		return false, err
 	}
@@ -60,12 +60,14 @@ func (o *Outbox) ReplaceTask(ctx context.Context, tx Execer, task Task) (stored 
 	return stored && err == nil, err
 }
 
-// keyedRow checks the arguments of a call that addresses a task by its key.
-func (o *Outbox) keyedRow(ctx context.Context, tx Execer, call string, t *Task) (*row, error) {
-	if err := o.checkWrite(ctx, tx, call); err != nil {
-		return nil, err
+// keyedRow checks the arguments of a call that addresses a task by its key. It returns the Execer of checkWrite.
+func (o *Outbox) keyedRow(ctx context.Context, tx Execer, call string, t *Task) (Execer, *row, error) {
+	tx, err := checkWrite(ctx, tx, call)
+	if err != nil {
+		return nil, nil, err
 	}
-	return o.checkKeyed(ctx, call, t)
+	r, err := o.checkKeyed(ctx, call, t)
+	return tx, r, err
 }
 
 func (o *Outbox) checkKeyed(ctx context.Context, call string, t *Task) (*row, error) {

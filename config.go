@@ -65,10 +65,6 @@ type Config struct {
 	// TraceContext supplies the Traceparent of events and tasks that have none, from the context
 	// passed to Add or AddTasks. Package outriderotel has one for OpenTelemetry. Default: none.
 	TraceContext TraceContext
-
-	// RequireTransaction makes every call that writes refuse a pool with ErrNoTransaction; see
-	// CheckTransaction. Set it, because a write through a pool survives the caller's rollback.
-	RequireTransaction bool
 }
 
 // largestKey is what MaxKey may be, and on MySQL MaxType.

@@ -22,7 +22,7 @@ func (printingTx) ExecContext(_ context.Context, query string, _ ...any) (sql.Re
 // The event is written by the transaction that places the order. The caller commits both, or neither.
 func ExampleOutbox_Add() {
 	ctx := context.Background()
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		panic(err)
 	}
@@ -49,7 +49,7 @@ func ExampleOutbox_Add() {
 // What can't be delivered is refused before anything is written, and the error
 // says which event it was and what to do.
 func ExampleEventError() {
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		panic(err)
 	}

@@ -18,7 +18,7 @@ func Example() {
 	orderPlaced := event.Define[Order]("order", "OrderPlaced")
 	remind := task.Define[Order]("Remind").With(outrider.Task{Delay: time.Hour})
 
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		log.Fatal(err)
 	}

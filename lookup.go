@@ -138,7 +138,7 @@ func scanRow(ctx context.Context, db Execer, dest []any, s *statement) error {
 	if isNil(db) {
 		return errors.New("the database handle is nil")
 	}
-	switch db := db.(type) {
+	switch db := unwrap(db).(type) {
 	case RowScanner:
 		return db.ScanRow(ctx, dest, s.String(), s.args...)
 	case querier:

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Execer is what Add writes through: *sql.Tx, *sql.DB and *sql.Conn as they are,
-// pgx by way of package outriderpgx, and whatever else has the method.
+// Execer is the transaction that Add writes through: a *sql.Tx, pgx by way of package outriderpgx,
+// or another type with the method. Writes refuse a pool; see CheckTransaction and WithoutTransaction.
 type Execer interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
@@ -72,12 +72,13 @@ func New(cfg Config) (*Outbox, error) {
 //
 // It takes as few statements as there can be: one, up to 65,535 parameters
 // (5 to 9 for an event; SQLite: 32,766) and 8 MiB of payloads and texts (MySQL: 4).
-// Given a *sql.DB, Add is a transaction by itself. On a *sql.Conn or any other
+// A pool is refused with ErrNoTransaction; see WithoutTransaction. On a *sql.Conn or any other
 // Execer, which may be in a transaction of yours, it begins none: without one, an
 // error can leave the events of earlier statements stored. Inside of a transaction
 // roll back after any error.
 func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
-	if err := o.checkWrite(ctx, tx, "Add"); err != nil {
+	tx, err := checkWrite(ctx, tx, "Add")
+	if err != nil {
 		return err
 	}
 	events = withTraceparent(events, o.config.currentTraceparent(ctx))
@@ -94,7 +95,7 @@ func (o *Outbox) Add(ctx context.Context, tx Execer, events ...Event) error {
 		rows[i] = newRow(&events[i])
 		rows[i].index = i
 	}
-	_, err := o.write(ctx, tx, rows)
+	_, err = o.write(ctx, tx, rows)
 	return err
 }
 

@@ -14,7 +14,7 @@ import (
 // fails, the task is canceled and not retried; if it succeeds, the task is complete. The task holds
 // its key until then, and with Once also afterwards. See CancelTask for the requirements.
 func (o *Outbox) StopTaskByKey(ctx context.Context, tx Execer, taskType, unique string) (found bool, err error) {
-	r, err := o.keyedRow(ctx, tx, "StopTaskByKey", &Task{Type: taskType, Unique: unique})
+	tx, r, err := o.keyedRow(ctx, tx, "StopTaskByKey", &Task{Type: taskType, Unique: unique})
 	if err != nil {
 		return false, err
 	}
@@ -24,7 +24,7 @@ func (o *Outbox) StopTaskByKey(ctx context.Context, tx Execer, taskType, unique 
 // StopTask is like StopTaskByKey, for the task that FindTask returns. It returns false if id is not
 // a UUID. It also needs what FindTask needs: a tx that can run a query, and the feature task-lookup.
 func (o *Outbox) StopTask(ctx context.Context, tx Execer, id string) (found bool, err error) {
-	if err := o.checkWrite(ctx, tx, "StopTask"); err != nil {
+	if tx, err = checkWrite(ctx, tx, "StopTask"); err != nil {
 		return false, err
 	}
 	id, invalid := ParseID(id)

@@ -72,7 +72,7 @@ type Task struct {
 // such a wait can end in an error: the transaction has to begin anew. On MySQL it can end in
 // a deadlock, too, if what was waited for is rolled back.
 func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added int, err error) {
-	if err := o.checkWrite(ctx, tx, "AddTasks"); err != nil {
+	if tx, err = checkWrite(ctx, tx, "AddTasks"); err != nil {
 		return 0, err
 	}
 	rows, traceparent := make([]row, len(tasks)), o.config.currentTraceparent(ctx)

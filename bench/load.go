@@ -175,7 +175,7 @@ func (a *app) write(ctx context.Context, c outriderpgx.Conn, id, key string) err
 	if a.writes == row {
 		return nil
 	}
-	return a.outbox.Add(ctx, outriderpgx.Tx(c), outrider.Event{ID: id, AggregateType: "order", AggregateID: key,
+	return a.outbox.Add(ctx, outrider.WithoutTransaction(outriderpgx.Tx(c)), outrider.Event{ID: id, AggregateType: "order", AggregateID: key,
 		Type: "OrderPlaced", Payload: make([]byte, payload)})
 }
 

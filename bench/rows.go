@@ -155,7 +155,7 @@ func fillWith(ctx context.Context, o *outrider.Outbox, db *sql.DB, n int) error 
 			events[i] = outrider.Event{AggregateType: "order", AggregateID: strconv.Itoa((from + i) * 7919 % keys), Type: "OrderPlaced",
 				Payload: make([]byte, payload)}
 		}
-		if err := o.Add(ctx, db, events...); err != nil {
+		if err := o.Add(ctx, outrider.WithoutTransaction(db), events...); err != nil {
 			return err
 		}
 	}

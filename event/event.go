@@ -55,9 +55,6 @@ func (d Definition[T]) Event(aggregateID string, data T) (outrider.Event, error)
 // Add enqueues an event in a transaction. By default, the events of one aggregateID are delivered in
 // order. It refuses a pool with outrider.ErrNoTransaction. Roll back after any error.
 func (d Definition[T]) Add(ctx context.Context, outbox *outrider.Outbox, tx outrider.Execer, aggregateID string, data T) error {
-	if err := outrider.CheckTransaction(tx); err != nil {
-		return fmt.Errorf("event %s: %w", d.name, err)
-	}
 	e, err := d.Event(aggregateID, data)
 	if err != nil {
 		return err

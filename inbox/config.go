@@ -16,11 +16,6 @@ type Config struct {
 	// Schema is the PostgreSQL schema or MySQL database of inbox_events. It is one literal name,
 	// without quotes. Default: the connection's.
 	Schema string
-
-	// RequireTransaction makes Once refuse a pool with outrider.ErrNoTransaction. Set it, because
-	// an event that is recorded through a pool counts as handled even if its work is rolled back.
-	// By default, Once logs one warning to slog.Default().
-	RequireTransaction bool
 }
 
 const tableName = "inbox_events"

@@ -21,7 +21,7 @@ func Example() {
 	defer db.Close()
 	_, err = migrate.Up(ctx, db, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Inbox})
 	exitOn(err)
-	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.SQLite, RequireTransaction: true})
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.SQLite})
 	exitOn(err)
 
 	eventID := outrider.NewID() // the message's id header

@@ -12,7 +12,7 @@ import (
 // The consumer records the event's ID in the transaction that applies the event, so a duplicate has no effect.
 func ExampleInbox_Once() {
 	var db *sql.DB // the consumer's database
-	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -12,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"regexp"
 	"strings"
@@ -32,8 +31,6 @@ var ErrRetry = errors.New("conflict with a concurrent transaction")
 type Inbox struct {
 	config Config
 	table  string // as it appears in SQL
-
-	poolWarning sync.Once
 
 	mu      sync.Mutex
 	dropped map[string]uint64
@@ -65,7 +62,7 @@ const longest = 255
 // Once calls work, unless the consumer has handled the event. It notes that it has with tx,
 // which has to be the transaction that work writes with: commit it, and then acknowledge the
 // message. repeated says that the event was handled before, and work was not called: commit
-// or roll back, and acknowledge it all the same.
+// or roll back, and acknowledge it all the same. A pool is refused with outrider.ErrNoTransaction.
 //
 // consumer names what is done with the event, so that several may each handle it once. Of an
 // event that Outrider sends, the id is in the header id (of a webhook in webhook-id); any text that
@@ -80,12 +77,7 @@ func (i *Inbox) Once(ctx context.Context, tx outrider.Execer, consumer, eventID 
 		return false, err
 	}
 	if err := outrider.CheckTransaction(tx); err != nil {
-		if i.config.RequireTransaction {
-			return false, fmt.Errorf("inbox: Once: %w", err)
-		}
-		i.poolWarning.Do(func() {
-			slog.WarnContext(ctx, "inbox.Once was called without a transaction, so an event is lost if its work is rolled back", "consumer", consumer, "hint", outrider.Hint(err))
-		})
+		return false, fmt.Errorf("inbox: Once: %w", err)
 	}
 	isNew, err := i.note(ctx, tx, consumer, eventID)
 	switch {

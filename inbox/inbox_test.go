@@ -227,7 +227,7 @@ func TestForgetAndClean(t *testing.T) {
 func TestWrongUse(t *testing.T) {
 	onAll(t, func(t *testing.T, db *sql.DB, in *inbox.Inbox) {
 		for _, bad := range [][2]string{{"", "a"}, {"a", ""}, {"a", "b "}, {"a", "b\x00"}, {"a", "\xff"}, {strings.Repeat("a", 256), "a"}, {"a", strings.Repeat("é", 256)}} {
-			if _, err := in.Once(t.Context(), db, bad[0], bad[1], func() error { t.Error("called"); return nil }); err == nil {
+			if _, err := in.Once(t.Context(), outrider.WithoutTransaction(db), bad[0], bad[1], func() error { t.Error("called"); return nil }); err == nil {
 				t.Errorf("%.20q was taken", bad)
 			}
 		}
@@ -240,7 +240,7 @@ func TestWrongUse(t *testing.T) {
 		if _, err := db.Exec(`drop table inbox_events`); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := in.Once(t.Context(), db, "a", "b", nil); !strings.Contains(outrider.Hint(err), "outrider migrate up --set inbox") {
+		if _, err := in.Once(t.Context(), outrider.WithoutTransaction(db), "a", "b", nil); !strings.Contains(outrider.Hint(err), "outrider migrate up --set inbox") {
 			t.Errorf("%v, hint %q", err, outrider.Hint(err))
 		}
 	})
@@ -282,7 +282,7 @@ func TestThroughPgxAndRepeatableRead(t *testing.T) {
 		return repeated, err
 	}
 	_, err = once(func() {
-		if _, err := in.Once(ctx, db, "billing", "a", func() error { return nil }); err != nil {
+		if _, err := in.Once(ctx, outrider.WithoutTransaction(db), "billing", "a", func() error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -3,38 +3,23 @@ package inbox_test
 import (
 	"database/sql"
 	"errors"
-	"log"
-	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
 )
 
-func TestOnceWarnsOnceOfAPool(t *testing.T) {
-	defer log.SetOutput(log.Writer())
+func TestOnceRefusesAPool(t *testing.T) {
 	onAll(t, func(t *testing.T, db *sql.DB, in *inbox.Inbox) {
-		var logged strings.Builder
-		log.SetOutput(&logged) // of slog's default logger too
-		for _, id := range []string{"1", "2"} {
-			if repeated, err := in.Once(t.Context(), db, "billing", id, func() error { return nil }); repeated || err != nil {
-				t.Fatal(repeated, err)
+		calls := 0
+		for _, pool := range []outrider.Execer{db, struct{ *sql.DB }{db}} {
+			if _, err := in.Once(t.Context(), pool, "billing", "1", func() error { calls++; return nil }); !errors.Is(err, outrider.ErrNoTransaction) {
+				t.Errorf("%T: %v", pool, err)
 			}
 		}
-		if strings.Count(logged.String(), "tx.Statement.ConnPool") != 1 {
-			t.Errorf("want one warning:\n%s", &logged)
+		var records int
+		if err := db.QueryRowContext(t.Context(), "select count(*) from inbox_events").Scan(&records); err != nil || records != 0 || calls != 0 {
+			t.Errorf("%d records and %d calls of the work, want none: %v", records, calls, err)
 		}
 	})
-}
-
-func TestRequireTransactionRefusesAPool(t *testing.T) {
-	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.Postgres, RequireTransaction: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, pool := range []outrider.Execer{new(sql.DB), struct{ *sql.DB }{}} { // a statement would panic
-		if _, err := in.Once(t.Context(), pool, "billing", "1", nil); !errors.Is(err, outrider.ErrNoTransaction) {
-			t.Errorf("%T: %v", pool, err)
-		}
-	}
 }

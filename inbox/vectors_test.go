@@ -78,13 +78,13 @@ func TestSchema(t *testing.T) {
 	must(db, err)
 	t.Cleanup(func() { db.Close() })
 	in, work := newInbox(t, inbox.Config{Dialect: outrider.Postgres, Schema: "Consumer"}), func() error { return nil }
-	if _, err := in.Once(t.Context(), db, "billing", "1", work); err == nil || !strings.Contains(err.Error(), "outrider migrate up --set inbox --schema Consumer") {
+	if _, err := in.Once(t.Context(), outrider.WithoutTransaction(db), "billing", "1", work); err == nil || !strings.Contains(err.Error(), "outrider migrate up --set inbox --schema Consumer") {
 		t.Fatalf("the error does not name the command: %v", err)
 	}
 	must(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Inbox}))
 	must(db.Exec(`create schema "Consumer"; alter table inbox_events set schema "Consumer"`))
 	for _, want := range []bool{false, true} {
-		if repeated, err := in.Once(t.Context(), db, "billing", "1", work); err != nil || repeated != want {
+		if repeated, err := in.Once(t.Context(), outrider.WithoutTransaction(db), "billing", "1", work); err != nil || repeated != want {
 			t.Fatalf("got %v, %v; want %v", repeated, err, want)
 		}
 	}

@@ -16,7 +16,7 @@ func TestOperationSkipsAReplacedTask(t *testing.T) {
 		f.check(err)
 		replace := func() (id string) {
 			id = outrider.NewID()
-			_, err := outbox.ReplaceTask(f.Context(), f.db, outrider.Task{ID: id, Type: "mail", Unique: "k", Delay: time.Hour})
+			_, err := outbox.ReplaceTask(f.Context(), outrider.WithoutTransaction(f.db), outrider.Task{ID: id, Type: "mail", Unique: "k", Delay: time.Hour})
 			f.check(err)
 			return id
 		}

@@ -21,7 +21,7 @@ func TestFindTask(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := outrider.TaskStatus{ID: outrider.NewID(), State: outrider.TaskScheduled, DueAt: time.Unix(4e9, 1000).UTC()}
-	if _, err := o.AddTasks(ctx, admin, outrider.Task{ID: want.ID, Type: "T", AvailableAt: want.DueAt}); err != nil {
+	if _, err := o.AddTasks(ctx, outrider.WithoutTransaction(admin), outrider.Task{ID: want.ID, Type: "T", AvailableAt: want.DueAt}); err != nil {
 		t.Fatal(err)
 	}
 	for _, mode := range modes {
@@ -33,10 +33,10 @@ func TestFindTask(t *testing.T) {
 			t.Errorf("%s: got %t, %v for an absent key", mode, found, err)
 		}
 		stopped := outrider.Task{ID: outrider.NewID(), Type: "T"}
-		if _, err := o.AddTasks(ctx, db, stopped); err != nil {
+		if _, err := o.AddTasks(ctx, outrider.WithoutTransaction(db), stopped); err != nil {
 			t.Fatal(err)
 		}
-		if found, err := o.StopTask(ctx, db, stopped.ID); !found || err != nil {
+		if found, err := o.StopTask(ctx, outrider.WithoutTransaction(db), stopped.ID); !found || err != nil {
 			t.Errorf("%s: StopTask returned %t, %v", mode, found, err)
 		}
 	}

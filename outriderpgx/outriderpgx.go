@@ -23,9 +23,9 @@ type Conn interface {
 }
 
 // Tx gives Outbox.Add a way to write through pgx. It is meant for a pgx.Tx.
-// Given a pool, or a connection that is in no transaction, a call of Add is a
-// transaction by itself. Given nil, Add says so. The result also serves
-// Outbox.FindTask and Outbox.FindTaskByKey.
+// Writes refuse a pool, or a connection that is in no transaction, unless you pass
+// the result through outrider.WithoutTransaction. Given nil, Add says so. The result
+// also serves Outbox.FindTask and Outbox.FindTaskByKey, which accept a pool.
 func Tx(c Conn) outrider.Execer {
 	if v := reflect.ValueOf(c); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil

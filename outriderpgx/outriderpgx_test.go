@@ -106,10 +106,10 @@ func TestAllOrNothing(t *testing.T) {
 	bad[perStatement].Type = "bad"
 
 	for name, c := range map[string]outriderpgx.Conn{"pool": pool, "pooled": pooled, "conn": conn} {
-		if err := o.Add(ctx, outriderpgx.Tx(c), bad...); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("insert event %d into", perStatement)) || count() != 0 {
+		if err := o.Add(ctx, outrider.WithoutTransaction(outriderpgx.Tx(c)), bad...); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("insert event %d into", perStatement)) || count() != 0 {
 			t.Errorf("%s: %v, %d rows are left", name, err, count())
 		}
-		if err := o.Add(ctx, outriderpgx.Tx(c), good...); err != nil || count() != len(good) {
+		if err := o.Add(ctx, outrider.WithoutTransaction(outriderpgx.Tx(c)), good...); err != nil || count() != len(good) {
 			t.Errorf("%s: %v, %d rows", name, err, count())
 		}
 		exec(pool, "delete from outbox_events")
@@ -161,7 +161,7 @@ func TestResult(t *testing.T) {
 	if _, err := res.LastInsertId(); err == nil {
 		t.Error("PostgreSQL gave a last insert id")
 	}
-	err = outbox(t, outrider.PayloadJSON).Add(t.Context(), outriderpgx.Tx(pool), placed())
+	err = outbox(t, outrider.PayloadJSON).Add(t.Context(), outrider.WithoutTransaction(outriderpgx.Tx(pool)), placed())
 	if hint := outrider.Hint(err); !strings.Contains(hint, "Config.Payload") {
 		t.Errorf("%v, hint %q", err, hint)
 	}

@@ -124,8 +124,8 @@ func TestWatchReturnsOnlyWhatItsTransactionEnqueued(t *testing.T) {
 	t.Parallel()
 	eachDatabase(t, []migrate.Set{migrate.Stream, migrate.Tasks}, func(t *testing.T, db database) {
 		addUnrelated := func() {
-			check(t, db.outbox.Add(t.Context(), db, unrelated))
-			must(db.outbox.AddTasks(t.Context(), db, outrider.Task{Type: "Unrelated"}))
+			check(t, db.outbox.Add(t.Context(), outrider.WithoutTransaction(db), unrelated))
+			must(db.outbox.AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Unrelated"}))
 		}
 		addUnrelated()
 		tx := must(db.BeginTx(t.Context(), db.defaultIsolation))
@@ -254,7 +254,7 @@ func TestWatcherChecksThatCompleteWasCommitted(t *testing.T) {
 	t.Parallel()
 	eachDatabase(t, []migrate.Set{migrate.Tasks}, func(t *testing.T, db database) {
 		w := outridertest.Watch(t, db.outbox, db)
-		must(db.outbox.AddTasks(t.Context(), db, outrider.Task{Type: "Mail"}))
+		must(db.outbox.AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Mail"}))
 		run := func(end func(*sql.Tx) error) outridertest.Outcome {
 			return w.RunTask(func(ctx context.Context, _ *store.Task) error {
 				tx := must(db.BeginTx(ctx, nil))

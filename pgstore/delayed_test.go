@@ -153,7 +153,7 @@ func addTo(t testing.TB, db *sql.DB, keysAndPayloads ...string) {
 	for p := range slices.Chunk(keysAndPayloads, 2) {
 		events = append(events, outrider.Event{AggregateType: "thing", AggregateID: "1", Type: "Happened", Key: p[0], Payload: []byte(p[1])})
 	}
-	if err := o.Add(t.Context(), db, events...); err != nil {
+	if err := o.Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil {
 		t.Fatal(err)
 	}
 }

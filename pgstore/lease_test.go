@@ -104,7 +104,7 @@ func insert(t testing.TB, db interface {
 	}
 	for _, n := range names {
 		e := outrider.Event{AggregateType: "thing", AggregateID: n, Type: "Happened", Key: key, Payload: []byte(`{}`)}
-		if err := o.Add(t.Context(), db, e); err != nil {
+		if err := o.Add(t.Context(), outrider.WithoutTransaction(db), e); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -47,7 +47,7 @@ func TestNothingWaitsForAPoll(t *testing.T) {
 					n++
 					events = append(events, outrider.Event{AggregateType: "a", AggregateID: k, Type: "T", Payload: fmt.Append(nil, n)})
 				}
-				if err := o.Add(t.Context(), db, events...); err != nil {
+				if err := o.Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil {
 					t.Fatal(err)
 				}
 			}

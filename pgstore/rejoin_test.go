@@ -30,7 +30,7 @@ func TestRejoinBesideCommit(t *testing.T) {
 	add := func(keys ...string) {
 		t.Helper()
 		for _, k := range keys {
-			if err := outbox.Add(ctx, db, outrider.Event{AggregateType: "a", AggregateID: k, Type: "T"}); err != nil {
+			if err := outbox.Add(ctx, outrider.WithoutTransaction(db), outrider.Event{AggregateType: "a", AggregateID: k, Type: "T"}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -36,7 +36,7 @@ func onTasks(t *testing.T, f func(t *testing.T, db *database, o *outrider.Outbox
 
 func add(t testing.TB, o *outrider.Outbox, tx outrider.Execer, want int, tasks ...outrider.Task) {
 	t.Helper()
-	if n, err := o.AddTasks(context.Background(), tx, tasks...); err != nil || n != want {
+	if n, err := o.AddTasks(context.Background(), outrider.WithoutTransaction(tx), tasks...); err != nil || n != want {
 		t.Errorf("%d were added of %+v, want %d: %v", n, tasks, want, err)
 	}
 }

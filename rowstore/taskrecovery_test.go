@@ -23,16 +23,16 @@ func TestReplacementWaitsForItsTimeAfterACrash(t *testing.T) {
 		q, keys := db.tasks(t, rowstore.OutboxTasks, time.Hour), []string{"tomorrow", "moved", "canceled", "now"}
 		for _, delay := range []time.Duration{0, 24 * time.Hour} {
 			for _, key := range keys {
-				_, err := o.ReplaceTask(t.Context(), db.DB, outrider.Task{Type: "sync", Unique: key, Delay: delay})
+				_, err := o.ReplaceTask(t.Context(), outrider.WithoutTransaction(db.DB), outrider.Task{Type: "sync", Unique: key, Delay: delay})
 				noError(t, err)
 			}
 			claimAll(t, q, 4, 0)
 		}
 		for key, delay := range map[string]time.Duration{"moved": time.Hour, "now": 0} {
-			_, err := o.MoveTask(t.Context(), db.DB, "sync", key, outrider.Due{Delay: delay})
+			_, err := o.MoveTask(t.Context(), outrider.WithoutTransaction(db.DB), "sync", key, outrider.Due{Delay: delay})
 			noError(t, err)
 		}
-		_, err := o.CancelTask(t.Context(), db.DB, "sync", "canceled")
+		_, err := o.CancelTask(t.Context(), outrider.WithoutTransaction(db.DB), "sync", "canceled")
 		noError(t, err)
 		db.expireClaims(t)
 		if next := claimAll(t, q, 4, 0); len(next) != 1 || next[0].AggregateID != "now" || next[0].Again || next[0].Attempts != 1 {

@@ -80,7 +80,7 @@ func TestHandlerSeesTheCancellation(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		id := outrider.NewID()
-		_, err := o.AddTasks(t.Context(), db.DB, outrider.Task{ID: id, Type: "T"})
+		_, err := o.AddTasks(t.Context(), outrider.WithoutTransaction(db.DB), outrider.Task{ID: id, Type: "T"})
 		noError(t, err)
 		cause, release := make(chan error, 1), make(chan struct{})
 		w, err := task.New(task.Config{Tasks: db.tasks(t, rowstore.OutboxTasks, 0), Logger: slog.New(slog.DiscardHandler), Timeout: time.Minute,
@@ -99,7 +99,7 @@ func TestHandlerSeesTheCancellation(t *testing.T) {
 		end := sync.OnceFunc(func() { close(release) })
 		defer end()
 		db.until(t, "it runs", `select status = 'RUNNING' from outbox_tasks`)
-		if found, err := o.StopTask(t.Context(), db.DB, id); !found || err != nil {
+		if found, err := o.StopTask(t.Context(), outrider.WithoutTransaction(db.DB), id); !found || err != nil {
 			t.Fatal(found, err)
 		}
 		if err := <-cause; !errors.Is(err, task.ErrCanceled) {
@@ -116,7 +116,7 @@ func TestReplacementRunsAfterTheRunningTask(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		replace := func(payload string) {
-			_, err := o.ReplaceTask(t.Context(), db.DB, outrider.Task{Type: "sync", Unique: "doc", Payload: []byte(payload)})
+			_, err := o.ReplaceTask(t.Context(), outrider.WithoutTransaction(db.DB), outrider.Task{Type: "sync", Unique: "doc", Payload: []byte(payload)})
 			noError(t, err)
 		}
 		done := store.Outcome{State: store.Published, Attempts: 1}
@@ -148,7 +148,7 @@ func TestReplacementRunsAfterTheRunningTask(t *testing.T) {
 			running = next
 		}
 		replace("withdrawn")
-		_, err := o.CancelTask(t.Context(), db.DB, "sync", "doc")
+		_, err := o.CancelTask(t.Context(), outrider.WithoutTransaction(db.DB), "sync", "doc")
 		noError(t, errors.Join(err, q.End(t.Context(), running, done)))
 		db.expectColumn(t, `select status from outbox_tasks where done_at is not null and errors is null`, "DISCARDED")
 	}, "Postgres", "MySQL", "SQLite")

@@ -16,7 +16,7 @@ func TestOutboxReportsThatItDoesNotUseTheAdoptedTable(t *testing.T) {
 	o := open(t, service.Config{Database: url, Destinations: anyDestination, Table: &rowstore.Table{Name: "order_outbox", PublishedAt: "sent_at"}}).Outbox()
 	ctx := t.Context()
 	_, _, lookup := o.FindTask(ctx, db, outrider.NewID())
-	for _, err := range []error{lookup, o.Add(ctx, db, newEvent("A")), errorOf(o.AddTasks(ctx, db, outrider.Task{Type: "Mail"})), errorOf(o.CancelTask(ctx, db, "Mail", "1"))} {
+	for _, err := range []error{lookup, o.Add(ctx, outrider.WithoutTransaction(db), newEvent("A")), errorOf(o.AddTasks(ctx, outrider.WithoutTransaction(db), outrider.Task{Type: "Mail"})), errorOf(o.CancelTask(ctx, outrider.WithoutTransaction(db), "Mail", "1"))} {
 		if err == nil || !strings.HasSuffix(err.Error(), "order_outbox, which this call does not use") {
 			t.Errorf("got %v", err)
 		}

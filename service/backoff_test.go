@@ -27,7 +27,7 @@ func TestBackoff(t *testing.T) {
 	}
 	c.Worker.Backoff.Base = 10 * time.Minute
 	svc := open(t, c)
-	_, err := svc.Outbox().AddTasks(t.Context(), db, outrider.Task{Type: "Mail"})
+	_, err := svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Mail"})
 	check(t, err)
 	stop := run(t, svc)
 	receive(t, started)

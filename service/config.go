@@ -78,7 +78,7 @@ type Config struct {
 	File string
 	YAML []byte
 
-	// Outbox has RequireTransaction, the limits, the validator, the trace context and the payload type of
+	// Outbox has the limits, the validator, the trace context and the payload type of
 	// Service.Outbox. Its Dialect and Schema are those of the source. Table and Tasks must be empty.
 	Outbox outrider.Config
 

@@ -25,7 +25,7 @@ func TestPostponedTaskCountsTowardTheSLA(t *testing.T) {
 		},
 	}}})
 	id := outrider.NewID()
-	_, err := svc.Outbox().AddTasks(t.Context(), db, outrider.Task{ID: id, Type: "Mail"})
+	_, err := svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{ID: id, Type: "Mail"})
 	check(t, err)
 	defer run(t, svc)()
 	testkit.Until(t, "the task is deferred", func() bool {
@@ -48,12 +48,12 @@ func TestTruncatedResultIsLogged(t *testing.T) {
 			if err := task.Result(ctx, string(t.Payload)); err != nil || t.Type == "Return" {
 				return err
 			}
-			return task.Complete(ctx, db)
+			return task.Complete(ctx, outrider.WithoutTransaction(db))
 		},
 	}}})
 	for _, length := range []int{1000, 1001} {
 		result := []byte(strings.Repeat("é", length))
-		_, err := svc.Outbox().AddTasks(t.Context(), db, outrider.Task{Type: "Return", Payload: result}, outrider.Task{Type: "Complete", Payload: result})
+		_, err := svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Return", Payload: result}, outrider.Task{Type: "Complete", Payload: result})
 		check(t, err)
 	}
 	stop := run(t, svc)

@@ -22,7 +22,6 @@ func Example() {
 	}
 	svc, err := service.New(ctx, service.Config{
 		Database:     "postgres://app@localhost/shop",
-		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: "kafka://localhost:9092/orders"}},
 		Tasks:        task.Types(SendReceipt.Handle(sendReceipt)),
 		Retention:    7 * 24 * time.Hour,

@@ -66,7 +66,7 @@ func (in *instances) add(eventType string, n int) {
 	for i := range events {
 		events[i].AggregateID = fmt.Sprint(i)
 	}
-	check(in.T, in.outbox.Add(in.Context(), in.db, events...))
+	check(in.T, in.outbox.Add(in.Context(), outrider.WithoutTransaction(in.db), events...))
 }
 
 func (in *instances) drain() {

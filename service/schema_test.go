@@ -58,8 +58,8 @@ func TestSeparateSchemaInTheApplicationsTransaction(t *testing.T) {
 			c.Tasks = map[string]task.Type{"Mail": {Do: completeIn(app, results)}}
 			svc := open(t, c)
 			enqueued := outridertest.Watch(t, svc.Outbox(), app)
-			check(t, svc.Outbox().Add(t.Context(), app, newEvent("Placed")))
-			_, err = svc.Outbox().AddTasks(t.Context(), app, outrider.Task{Type: "Mail"}, outrider.Task{Type: "Mail"})
+			check(t, svc.Outbox().Add(t.Context(), outrider.WithoutTransaction(app), newEvent("Placed")))
+			_, err = svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(app), outrider.Task{Type: "Mail"}, outrider.Task{Type: "Mail"})
 			check(t, err)
 
 			// RunTask and the worker must have the same result.

@@ -3,7 +3,6 @@
 //
 //	svc, err := service.New(ctx, service.Config{
 //		Database:     "postgres://app@localhost/shop",
-//		Outbox:       outrider.Config{RequireTransaction: true},
 //		Destinations: []service.Destination{{Name: "orders", URL: "kafka://localhost:9092/orders"}},
 //		Tasks:        task.Types(SendReceipt.Handle(sendReceipt)),
 //		AdminToken:   os.Getenv("ADMIN_TOKEN"),

@@ -143,7 +143,7 @@ func TestEachKindOfDestinationReceivesEventsEnqueuedBeforeRun(t *testing.T) {
 		{Name: "sink", Sink: own, Match: "type:Paid", To: "{aggregate_type}-events"},
 		{Name: "url", URL: webhook.URL + "/{type}", Match: "type:Shipped"},
 	}})
-	check(t, svc.Outbox().Add(t.Context(), db, newEvent("Placed"), newEvent("Paid"), newEvent("Shipped")))
+	check(t, svc.Outbox().Add(t.Context(), outrider.WithoutTransaction(db), newEvent("Placed"), newEvent("Paid"), newEvent("Shipped")))
 	stop := run(t, svc)
 	want := map[string]bool{"Placed to ": true, "Paid to order-events": true, "/Shipped": true}
 	for len(want) > 0 {
@@ -194,8 +194,8 @@ workers: [{name: tasks, retry_delay: 10ms, poll: 10ms}]
 		}}},
 	})
 	run(t, svc)
-	check(t, svc.Outbox().Add(t.Context(), db, newEvent("Placed")))
-	_, err := svc.Outbox().AddTasks(t.Context(), db, outrider.Task{Type: "Mail"})
+	check(t, svc.Outbox().Add(t.Context(), outrider.WithoutTransaction(db), newEvent("Placed")))
+	_, err := svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Mail"})
 	check(t, err)
 	if got := fmt.Sprint(receive(t, letters), receive(t, attempts), receive(t, attempts)); got != "dead1 2" {
 		t.Errorf("got the target and attempts %q", got)
@@ -212,7 +212,7 @@ func TestInterruptedTaskUsesNoAttempt(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		}}}})
-	_, err := svc.Outbox().AddTasks(t.Context(), db, outrider.Task{Type: "Slow"})
+	_, err := svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Slow"})
 	check(t, err)
 	stop := run(t, svc)
 	receive(t, started)
@@ -273,7 +273,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 		Tasks: map[string]task.Type{"Mail": {Do: func(context.Context, *store.Task) error { return task.Reject(errors.New("refused " + password)) }}},
 	})
 	check(t, err)
-	_, err = svc.Outbox().AddTasks(t.Context(), db, outrider.Task{Type: "Mail"})
+	_, err = svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Mail"})
 	check(t, err)
 	run(t, svc)
 	line := make([]byte, 4096)

@@ -43,7 +43,7 @@ func TestNothingWaitsForAPoll(t *testing.T) {
 					n++
 					events = append(events, outrider.Event{AggregateType: "a", AggregateID: k, Type: "T", Payload: fmt.Append(nil, n)})
 				}
-				if err := db.outbox(t).Add(t.Context(), db, events...); err != nil {
+				if err := db.outbox(t).Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -51,9 +51,6 @@ func (d Definition[T]) Task(args T) (outrider.Task, error) {
 // Add enqueues a task in a transaction, unless another task holds its unique key. It refuses a pool
 // with outrider.ErrNoTransaction. Roll back after any error.
 func (d Definition[T]) Add(ctx context.Context, outbox *outrider.Outbox, tx outrider.Execer, args T) error {
-	if err := outrider.CheckTransaction(tx); err != nil {
-		return fmt.Errorf("task %s: %w", d.name, err)
-	}
 	t, err := d.Task(args)
 	if err != nil {
 		return err

@@ -195,7 +195,6 @@ type Worker struct {
 	active      activeTasks
 	adjustments adjustments
 
-	poolWarning    sync.Once // see warnOfPool
 	timeoutWarning sync.Once
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -28,14 +27,5 @@ func (w *Worker) logWarnings(ctx context.Context, from store.TaskWarner) {
 			}
 		}
 		logged = warnings
-	}
-}
-
-// warnOfPool logs the first call of Complete without a transaction.
-func (w *Worker) warnOfPool(tx outrider.Execer, t *store.Task) {
-	if err := outrider.CheckTransaction(tx); err != nil {
-		w.poolWarning.Do(func() {
-			w.cfg.Logger.Warn("task.Complete was called without a transaction, so the task stays completed if its work is rolled back", "type", t.Type, "hint", outrider.Hint(err))
-		})
 	}
 }

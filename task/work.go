@@ -3,6 +3,7 @@ package task
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,7 +54,7 @@ func of(ctx context.Context) (*hand, error) {
 // Complete notes that the task is done in the transaction that writes what came of it: both
 // exist, or neither does, however often the task is done. ctx is the Handler's. Call it last,
 // since others who look at the task wait for the transaction from then on, and return nil
-// once that is committed. Given a pool, it completes the task at once, and the worker logs one warning.
+// once that is committed. A pool is refused with outrider.ErrNoTransaction.
 //
 // store.ErrFenced says that another worker owns the task, or that its row in an adopted table
 // has changed since the handler received it: the transaction has to be
@@ -64,7 +65,9 @@ func Complete(ctx context.Context, tx outrider.Execer) error {
 	if err != nil {
 		return err
 	}
-	h.worker.warnOfPool(tx, h.Task)
+	if err := outrider.CheckTransaction(tx); err != nil {
+		return fmt.Errorf("task: Complete: %w", err)
+	}
 	h.mu.Lock()
 	result := h.result
 	h.mu.Unlock()

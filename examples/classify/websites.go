@@ -52,7 +52,7 @@ func open(ctx context.Context, dsn string, outbox bool) (_ *app, err error) {
 	a, set := &app{db: db}, migrate.Rows
 	if outbox {
 		set = migrate.Tasks
-		if a.outbox, err = outrider.New(outrider.Config{Dialect: outrider.MySQL, RequireTransaction: true}); err != nil {
+		if a.outbox, err = outrider.New(outrider.Config{Dialect: outrider.MySQL}); err != nil {
 			return nil, err
 		}
 	}

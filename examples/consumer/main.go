@@ -60,7 +60,7 @@ func openBilling(ctx context.Context, dsn string) (*billing, error) {
 	if _, err := db.ExecContext(ctx, `create table if not exists totals (customer text primary key, cents bigint not null)`); err != nil {
 		return nil, err
 	}
-	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.Postgres})
 	return &billing{db, in}, err
 }
 

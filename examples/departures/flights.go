@@ -105,7 +105,7 @@ type office struct {
 func newOffice(ctx context.Context, db *sql.DB, flights []flight) (*office, error) {
 	o := &office{db: db, before: map[string]int64{}}
 	var err error
-	if o.outbox, err = outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true}); err != nil {
+	if o.outbox, err = outrider.New(outrider.Config{Dialect: outrider.Postgres}); err != nil {
 		return nil, err
 	}
 	if _, err := db.ExecContext(ctx, tables); err != nil {

@@ -34,7 +34,7 @@ func TestEventSharesTheTransaction(t *testing.T) {
 	must(t, err)
 	_, err = migrate.Up(ctx, db, migrate.Options{Dialect: outrider.Postgres})
 	must(t, err)
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	must(t, err)
 	orm, err := gorm.Open(postgres.New(postgres.Config{Conn: db}))
 	must(t, err)

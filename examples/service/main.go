@@ -28,7 +28,6 @@ func main() {
 	}
 	svc, err := service.New(ctx, service.Config{
 		Database:     os.Getenv("DATABASE_URL"),
-		Outbox:       outrider.Config{RequireTransaction: true},
 		Destinations: []service.Destination{{Name: "orders", URL: cmp.Or(os.Getenv("EVENTS_URL"), "log:")}},
 		Tasks:        task.Types(invoiceOrder.Handle(invoice(db))),
 		Worker:       service.Worker{Concurrency: 4, Timeout: 5 * time.Minute},

@@ -33,7 +33,7 @@ func setUp(t *testing.T) (*sql.DB, *outrider.Outbox) {
 		_, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: set})
 		check(t, err)
 	}
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres, RequireTransaction: true})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.Postgres})
 	check(t, err)
 	return db, outbox
 }

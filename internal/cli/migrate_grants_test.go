@@ -206,7 +206,7 @@ func (g *grantedDB) runTask() {
 	t, src := g.t, g.source(grants.Worker)
 	outbox, err := outrider.New(outrider.Config{Dialect: src.Dialect()})
 	g.check(err)
-	_, err = outbox.AddTasks(t.Context(), g.as(grants.App, "").db, outrider.Task{Type: "mail", Payload: []byte("{}")})
+	_, err = outbox.AddTasks(t.Context(), outrider.WithoutTransaction(g.as(grants.App, "").db), outrider.Task{Type: "mail", Payload: []byte("{}")})
 	g.check(err)
 	src.OfTasks()
 	st, err := drivers.OpenStore(t.Context(), *src, slog.Default())

@@ -63,7 +63,7 @@ func rightsOnMySQL(t *testing.T, dsn string) {
 	}
 	for i := range 10 {
 		e := outrider.Event{AggregateType: "order", AggregateID: fmt.Sprint("key-", i), Type: "Placed", Payload: []byte("{}")}
-		if err := outbox.Add(t.Context(), app, e); err != nil {
+		if err := outbox.Add(t.Context(), outrider.WithoutTransaction(app), e); err != nil {
 			t.Fatal(err)
 		}
 	}

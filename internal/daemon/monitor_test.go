@@ -137,7 +137,7 @@ func TestInboxMetric(t *testing.T) {
 	db := migrated(t, "sqlite", filepath.Join(t.TempDir(), "inbox.db"), migrate.Options{Dialect: outrider.SQLite, Set: migrate.Inbox})
 	in, err := inbox.New(outrider.SQLite)
 	for i := 0; i < 3 && err == nil; i++ {
-		_, err = in.Once(t.Context(), db, "billing", "1", func() error { return nil })
+		_, err = in.Once(t.Context(), outrider.WithoutTransaction(db), "billing", "1", func() error { return nil })
 	}
 	if got := shown(t, relayprom.NewInbox(in, "billing")); err != nil || got[0] != "outrider_inbox_duplicates_total{consumer=billing} 2" {
 		t.Errorf("%v, %v", got, err)

@@ -31,7 +31,7 @@ destinations:
 	d.check(err)
 	send := func(key string, depth int) {
 		payload := strings.Repeat(`{"b":1,"child":`, depth) + `{"b":1}` + strings.Repeat("}", depth)
-		d.check(outbox.Add(t.Context(), d.db, outrider.Event{AggregateType: "tree", AggregateID: key, Type: "Tree", Payload: []byte(payload)}))
+		d.check(outbox.Add(t.Context(), outrider.WithoutTransaction(d.db), outrider.Event{AggregateType: "tree", AggregateID: key, Type: "Tree", Payload: []byte(payload)}))
 	}
 	received := func(key string) func() bool {
 		return func() bool {

@@ -68,7 +68,7 @@ func add(t *testing.T, dsn string) (id string) {
 		t.Fatal(err)
 	}
 	id = outrider.NewID()
-	if err := box.Add(t.Context(), db, outrider.Event{ID: id, AggregateType: "order", AggregateID: "1", Type: "Placed", Payload: []byte("x")}); err != nil {
+	if err := box.Add(t.Context(), outrider.WithoutTransaction(db), outrider.Event{ID: id, AggregateType: "order", AggregateID: "1", Type: "Placed", Payload: []byte("x")}); err != nil {
 		t.Fatal(err)
 	}
 	return id

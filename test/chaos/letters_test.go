@@ -102,7 +102,7 @@ func letters(t *testing.T, dialect outrider.Dialect, dsn string, order relay.Ord
 	}
 	for i := range n {
 		e := outrider.Event{AggregateType: "order", AggregateID: fmt.Sprint(i % keys), Type: "T", Payload: []byte(fmt.Sprint(i))}
-		if err := box.Add(t.Context(), db, e); err != nil {
+		if err := box.Add(t.Context(), outrider.WithoutTransaction(db), e); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -192,7 +192,7 @@ func crashWorkers(t *testing.T, dialect outrider.Dialect, dsn string, p plan) {
 			}
 		}
 		effects := number(`select count(*) from effects`) + 1 + random.IntN(p.events/2)
-		_, err := outbox.AddTasks(t.Context(), db, batch...)
+		_, err := outbox.AddTasks(t.Context(), outrider.WithoutTransaction(db), batch...)
 		noError(t, err)
 		await(t, patience, "progress", func() bool {
 			if taskType == "Bulk" {

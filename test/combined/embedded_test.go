@@ -167,9 +167,9 @@ func (e *embedded) handle(ctx context.Context, ref string) error {
 func (e *embedded) add(ref string) {
 	switch db := e.db.connect(superuser); e.kind {
 	case native:
-		check(e.t, e.outbox.Add(e.t.Context(), db, outrider.Event{AggregateType: "order", AggregateID: ref, Type: placed}))
+		check(e.t, e.outbox.Add(e.t.Context(), outrider.WithoutTransaction(db), outrider.Event{AggregateType: "order", AggregateID: ref, Type: placed}))
 	case tasks:
-		_, err := e.outbox.AddTasks(e.t.Context(), db, outrider.Task{Type: placed, Unique: ref})
+		_, err := e.outbox.AddTasks(e.t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: placed, Unique: ref})
 		check(e.t, err)
 	default:
 		e.db.exec(superuser, "insert into shop_outbox (aggregate_type, aggregate_id, event_type, payload) values ('order', '%s', '%s', '{}')", ref, placed)

@@ -42,11 +42,11 @@ func TestTaskSteering(t *testing.T) {
 			}
 			ids := map[string]string{"moved-1": outrider.NewID(), "canceled-1": outrider.NewID()}
 			for ref, id := range ids {
-				changed(outbox.ReplaceTask(t.Context(), app, outrider.Task{ID: id, Type: placed, Unique: ref, Group: "account", Priority: 1,
+				changed(outbox.ReplaceTask(t.Context(), outrider.WithoutTransaction(app), outrider.Task{ID: id, Type: placed, Unique: ref, Group: "account", Priority: 1,
 					Payload: []byte(newEvent(ref).payload()), Delay: time.Hour}))
 			}
-			changed(outbox.CancelTask(t.Context(), app, placed, "canceled-1"))
-			changed(outbox.MoveTask(t.Context(), app, placed, "moved-1", outrider.Due{}))
+			changed(outbox.CancelTask(t.Context(), outrider.WithoutTransaction(app), placed, "canceled-1"))
+			changed(outbox.MoveTask(t.Context(), outrider.WithoutTransaction(app), placed, "moved-1", outrider.Due{}))
 			testkit.Eventually(t, func() error {
 				if got := s.webhook.ledger("/tasks"); got.count("moved-1", accepted) != 1 || got.count("recurring-1", accepted) < 2 || got.count("canceled-1", accepted) > 0 {
 					return fmt.Errorf("the endpoint has received %v", got)

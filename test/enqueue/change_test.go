@@ -92,38 +92,38 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			t.Parallel()
 			db, ctx := newTaskTable(t, server), t.Context()
 			if db.app != db.admin {
-				_, err := db.MoveTask(ctx, db.app, "T", "k", outrider.Due{})
+				_, err := db.MoveTask(ctx, outrider.WithoutTransaction(db.app), "T", "k", outrider.Due{})
 				wantError(t, err, "outrider migrate grants")
 				db.grant()
 				_, err = db.app.Exec("select payload from outbox_tasks")
 				wantError(t, err, "denied")
 			}
-			if n, err := db.AddTasks(ctx, db.app, outrider.Task{Type: "T", Unique: "k"}); n != 1 || err != nil {
+			if n, err := db.AddTasks(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Unique: "k"}); n != 1 || err != nil {
 				t.Fatal(n, err)
 			}
-			_, err := db.AddTasks(ctx, db.app, outrider.Task{Type: "T", Group: "g"})
+			_, err := db.AddTasks(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Group: "g"})
 			wantError(t, err, "outrider migrate up --set tasks")
-			_, err = db.CancelTask(ctx, db.app, "T", "k")
+			_, err = db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", "k")
 			wantError(t, err, "outrider migrate up --set tasks")
 
 			createTasks(t, db.admin, db.Dialect())
 			testReplacedColumns(t, db)
 			testTransitions(t, db, map[string]func() (bool, error){
-				"cancel": func() (bool, error) { return db.CancelTask(ctx, db.app, "T", "k") },
-				"stop":   func() (bool, error) { return db.StopTaskByKey(ctx, db.app, "T", "k") },
-				"move":   func() (bool, error) { return db.MoveTask(ctx, db.app, "T", "k", outrider.Due{}) },
+				"cancel": func() (bool, error) { return db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", "k") },
+				"stop":   func() (bool, error) { return db.StopTaskByKey(ctx, outrider.WithoutTransaction(db.app), "T", "k") },
+				"move":   func() (bool, error) { return db.MoveTask(ctx, outrider.WithoutTransaction(db.app), "T", "k", outrider.Due{}) },
 				"replace": func() (bool, error) {
-					return db.ReplaceTask(ctx, db.app, outrider.Task{Type: "T", Unique: "k"})
+					return db.ReplaceTask(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Unique: "k"})
 				},
 			})
 			if server != "sqlite" {
 				testTransitions(t, db, documentedChanges(t, db))
-				_, err = db.StopTask(ctx, db.app, changedID)
+				_, err = db.StopTask(ctx, outrider.WithoutTransaction(db.app), changedID)
 				wantError(t, err, "outrider migrate grants --with task-lookup")
 				db.grant(grants.TaskLookup)
 			}
 			testTransitions(t, db, map[string]func() (bool, error){
-				"stop": func() (bool, error) { return db.StopTask(ctx, db.app, changedID) },
+				"stop": func() (bool, error) { return db.StopTask(ctx, outrider.WithoutTransaction(db.app), changedID) },
 			})
 		})
 	}
@@ -136,11 +136,11 @@ func testReplacedColumns(t *testing.T, db taskTable) {
 	for _, key := range []string{"k", "absent"} {
 		task := outrider.Task{Type: "T", Unique: key, Payload: []byte("hi"), ContentType: "text/plain", Headers: map[string]string{"a": "b"},
 			Delay: time.Hour, Group: "계정", Priority: -32768}
-		if stored, err := db.ReplaceTask(t.Context(), db.app, task); !stored || err != nil {
+		if stored, err := db.ReplaceTask(t.Context(), outrider.WithoutTransaction(db.app), task); !stored || err != nil {
 			t.Fatal(key, stored, err)
 		}
 		for range 2 { // the second call changes no time
-			if moved, err := db.MoveTask(t.Context(), db.app, "T", key, outrider.Due{AvailableAt: time.Unix(2e9, 0)}); !moved || err != nil {
+			if moved, err := db.MoveTask(t.Context(), outrider.WithoutTransaction(db.app), "T", key, outrider.Due{AvailableAt: time.Unix(2e9, 0)}); !moved || err != nil {
 				t.Fatal(key, moved, err)
 			}
 		}
@@ -171,7 +171,7 @@ func testTransitions(t *testing.T, db taskTable, calls map[string]func() (bool, 
 		for call := range calls {
 			want := map[string]string{"cancel": c.cancel, "stop": c.stop, "move": c.move, "replace": c.replace}[call]
 			mustExec(t, db.admin, "delete from outbox_tasks")
-			if _, err := db.AddTasks(t.Context(), db.app, outrider.Task{ID: changedID, Type: "T", Unique: "k", Once: true, Delay: time.Hour}); err != nil {
+			if _, err := db.AddTasks(t.Context(), outrider.WithoutTransaction(db.app), outrider.Task{ID: changedID, Type: "T", Unique: "k", Once: true, Delay: time.Hour}); err != nil {
 				t.Fatal(err)
 			}
 			mustExec(t, db.admin, fmt.Sprintf("update outbox_tasks set attempts = 1, status = '%s', claimed_by = nullif('%s', '-')", c.status, c.worker))

@@ -249,14 +249,14 @@ func testAllOrNothing(t *testing.T, db *sql.DB, cfg outrider.Config, refuse stri
 		}
 		return n
 	}
-	if err := o.Add(t.Context(), db, events...); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("insert event %d into", perStatement)) {
+	if err := o.Add(t.Context(), outrider.WithoutTransaction(db), events...); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("insert event %d into", perStatement)) {
 		t.Errorf("*sql.DB: %v", err)
 	}
 	if n := count(); n != 0 {
 		t.Errorf("*sql.DB: %d rows are left", n)
 	}
 	type wrapped struct{ *sql.DB }
-	if err := o.Add(t.Context(), wrapped{db}, events...); err == nil || count() != 0 {
+	if err := o.Add(t.Context(), outrider.WithoutTransaction(wrapped{db}), events...); err == nil || count() != 0 {
 		t.Errorf("wrapped *sql.DB: %v, %d rows are left", err, count())
 	}
 	conn, err := db.Conn(t.Context())
@@ -284,7 +284,7 @@ func testAllOrNothing(t *testing.T, db *sql.DB, cfg outrider.Config, refuse stri
 	}
 	mustExec(t, db, "delete from outbox_events")
 	events[perStatement].Type = "good"
-	if err := o.Add(t.Context(), db, events...); err != nil || count() != len(events) {
+	if err := o.Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil || count() != len(events) {
 		t.Errorf("%d events: %v, %d rows", len(events), err, count())
 	}
 }
@@ -298,10 +298,10 @@ func testBasics(t *testing.T, db *sql.DB, cfg outrider.Config) {
 	// An id given twice is stored twice.
 	e := placed()
 	e.ID = outrider.NewID()
-	if err := o.Add(ctx, db, e, e); err != nil {
+	if err := o.Add(ctx, outrider.WithoutTransaction(db), e, e); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.Add(ctx, db, e); err != nil {
+	if err := o.Add(ctx, outrider.WithoutTransaction(db), e); err != nil {
 		t.Fatal(err)
 	}
 	rows := readAll(t, db, cfg.Dialect)
@@ -322,7 +322,7 @@ func testBasics(t *testing.T, db *sql.DB, cfg outrider.Config) {
 	}
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	if err := o.Add(ended, db, placed()); !errors.Is(err, context.Canceled) {
+	if err := o.Add(ended, outrider.WithoutTransaction(db), placed()); !errors.Is(err, context.Canceled) {
 		t.Errorf("ended context: %v", err)
 	}
 	if got := readAll(t, db, cfg.Dialect); len(got) != 3 {
@@ -362,7 +362,7 @@ func testBasics(t *testing.T, db *sql.DB, cfg outrider.Config) {
 	}
 	long := placed()
 	long.AggregateID, long.Key = b.String(), b.String()
-	if err := mustNew(t, wide).Add(ctx, db, long); err != nil {
+	if err := mustNew(t, wide).Add(ctx, outrider.WithoutTransaction(db), long); err != nil {
 		t.Errorf("a key of %d bytes: %v", b.Len(), err)
 	}
 }

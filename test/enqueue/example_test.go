@@ -24,7 +24,7 @@ func Example() {
 	if _, err := db.ExecContext(ctx, "create table orders (id text, total integer)"); err != nil {
 		panic(err)
 	}
-	outbox, err := outrider.New(outrider.Config{Dialect: outrider.SQLite, RequireTransaction: true})
+	outbox, err := outrider.New(outrider.Config{Dialect: outrider.SQLite})
 	if err != nil {
 		panic(err)
 	}

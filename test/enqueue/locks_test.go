@@ -44,7 +44,7 @@ func addKeys(t *testing.T, tx outrider.Execer, want int, keys ...string) {
 	for _, key := range keys {
 		tasks = append(tasks, outrider.Task{Type: "T", Unique: key})
 	}
-	if added, err := mustNew(t, my).AddTasks(t.Context(), tx, tasks...); err != nil || added != want {
+	if added, err := mustNew(t, my).AddTasks(t.Context(), outrider.WithoutTransaction(tx), tasks...); err != nil || added != want {
 		t.Fatalf("keys %q: added %d, want %d; error %v", keys, added, want, err)
 	}
 }

@@ -71,7 +71,7 @@ func TestLookupsAgreeWithShow(t *testing.T) {
 			createTasks(t, db.admin, db.Dialect())
 			canceling := storedState{"canceling", "status = 'RUNNING', claimed_by = 'w+'", futureDue, outrider.TaskCancelRequested}
 			ids[canceling.insert(t, db)] = canceling
-			if canceled, err := db.CancelTask(ctx, db.app, "T", canceling.name); !canceled || err != nil {
+			if canceled, err := db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", canceling.name); !canceled || err != nil {
 				t.Fatal(canceled, err)
 			}
 			for id, s := range ids {
@@ -84,7 +84,7 @@ func TestLookupsAgreeWithShow(t *testing.T) {
 func (s storedState) insert(t *testing.T, db taskTable) (id string) {
 	t.Helper()
 	id = outrider.NewID()
-	if _, err := db.AddTasks(t.Context(), db.app, outrider.Task{ID: id, Type: "T", Unique: s.name, AvailableAt: s.due}); err != nil {
+	if _, err := db.AddTasks(t.Context(), outrider.WithoutTransaction(db.app), outrider.Task{ID: id, Type: "T", Unique: s.name, AvailableAt: s.due}); err != nil {
 		t.Fatal(err)
 	}
 	mustExec(t, db.admin, "update outbox_tasks set "+s.set+" where unique_key = '"+s.name+"'")
@@ -173,7 +173,7 @@ func TestLookupsUseTheirIndexes(t *testing.T) {
 			for i := range tasks {
 				tasks[i] = outrider.Task{ID: outrider.NewID(), Type: "T", Unique: fmt.Sprint(i)}
 			}
-			if _, err := db.AddTasks(ctx, db.admin, tasks...); err != nil {
+			if _, err := db.AddTasks(ctx, outrider.WithoutTransaction(db.admin), tasks...); err != nil {
 				t.Fatal(err)
 			}
 			e := &explainer{DB: db.admin, prefix: prefix}

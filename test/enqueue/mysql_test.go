@@ -80,7 +80,7 @@ func TestMySQLLargePayloads(t *testing.T) {
 			events[i] = placed()
 			events[i].Payload = make([]byte, 1<<20)
 		}
-		if err := o.Add(t.Context(), db, events...); err != nil {
+		if err := o.Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil {
 			t.Error(err)
 		}
 		var limit int
@@ -88,7 +88,7 @@ func TestMySQLLargePayloads(t *testing.T) {
 			t.Fatal(err)
 		}
 		events[0].Payload = make([]byte, limit+1)
-		err := o.Add(t.Context(), db, events[0])
+		err := o.Add(t.Context(), outrider.WithoutTransaction(db), events[0])
 		if err == nil || !strings.Contains(outrider.Hint(err), "max_allowed_packet") {
 			t.Errorf("%d bytes: %v, hint %q", limit+1, err, outrider.Hint(err))
 		}
@@ -130,7 +130,7 @@ func TestMySQLHints(t *testing.T) {
 			{outrider.Config{Dialect: outrider.SQLite}, "Config.Dialect sqlite"},
 			{outrider.Config{Dialect: outrider.Postgres}, "Config.Dialect postgres"},
 		} {
-			err := mustNew(t, c.cfg).Add(t.Context(), db, placed())
+			err := mustNew(t, c.cfg).Add(t.Context(), outrider.WithoutTransaction(db), placed())
 			if err == nil || !strings.Contains(outrider.Hint(err), c.want) {
 				t.Errorf("%s, %q: %v, hint %q", c.cfg.Dialect, c.cfg.Table, err, outrider.Hint(err))
 			}
@@ -176,7 +176,7 @@ func TestMySQLIDsAscend(t *testing.T) {
 			events[i] = placed()
 			events[i].AggregateID = fmt.Sprint(i)
 		}
-		if err := mustNew(t, my).Add(t.Context(), db, events...); err != nil {
+		if err := mustNew(t, my).Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil {
 			t.Fatal(err)
 		}
 		rows := readAll(t, db, outrider.MySQL)

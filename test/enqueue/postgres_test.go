@@ -76,7 +76,7 @@ func TestPostgresIDsAscend(t *testing.T) {
 		events[i] = placed()
 		events[i].AggregateID = fmt.Sprint(i)
 	}
-	if err := mustNew(t, pgBytea).Add(t.Context(), db, events...); err != nil {
+	if err := mustNew(t, pgBytea).Add(t.Context(), outrider.WithoutTransaction(db), events...); err != nil {
 		t.Fatal(err)
 	}
 	rows := readAll(t, db, outrider.Postgres)
@@ -100,7 +100,7 @@ func TestPostgresLanes(t *testing.T) {
 		byKey, byID, unordered := placed(), placed(), placed()
 		byKey.Key, byID.AggregateID, unordered.Unordered = key, key, true
 		mustExec(t, db, "truncate outbox_events")
-		if err := o.Add(context.Background(), db, byKey, byID, unordered); err != nil {
+		if err := o.Add(context.Background(), outrider.WithoutTransaction(db), byKey, byID, unordered); err != nil {
 			t.Fatal(err)
 		}
 		rows, err := db.QueryContext(context.Background(), "select id, e.lane from outbox_events e order by id")
@@ -148,7 +148,7 @@ func TestPostgresOtherPayloadType(t *testing.T) {
 		dsn := migrated(t, c.made)
 		for _, mode := range modes {
 			db := open(t, dsn, mode)
-			err := mustNew(t, c.cfg).Add(t.Context(), db, e)
+			err := mustNew(t, c.cfg).Add(t.Context(), outrider.WithoutTransaction(db), e)
 			if err == nil || !strings.Contains(outrider.Hint(err), "Config.Payload") {
 				t.Errorf("%s into %s, %s: %v, hint %q", c.cfg.Payload, c.made, mode, err, outrider.Hint(err))
 			}
@@ -162,7 +162,7 @@ func TestPostgresMissingTable(t *testing.T) {
 	for _, table := range []string{"", "nowhere.events"} {
 		cfg := pgBytea
 		cfg.Table = table
-		err := mustNew(t, cfg).Add(t.Context(), db, placed())
+		err := mustNew(t, cfg).Add(t.Context(), outrider.WithoutTransaction(db), placed())
 		if err == nil || !strings.Contains(outrider.Hint(err), "outrider migrate up") {
 			t.Errorf("%q: %v, hint %q", table, err, outrider.Hint(err))
 		}
@@ -174,7 +174,7 @@ func TestPostgresWrongDialect(t *testing.T) {
 	t.Parallel()
 	dsn := migrated(t, outrider.PayloadBytea)
 	for _, mode := range modes {
-		err := mustNew(t, outrider.Config{Dialect: outrider.SQLite}).Add(t.Context(), open(t, dsn, mode), placed())
+		err := mustNew(t, outrider.Config{Dialect: outrider.SQLite}).Add(t.Context(), outrider.WithoutTransaction(open(t, dsn, mode)), placed())
 		if want := "the statement was generated for Config.Dialect sqlite"; !strings.HasPrefix(outrider.Hint(err), want) {
 			t.Errorf("%s: hint %q of %v", mode, outrider.Hint(err), err)
 		}
@@ -187,7 +187,7 @@ func TestPostgresQualifiedTable(t *testing.T) {
 	mustExec(t, db, `create schema "my.App"; create table "my.App"."the ""box""" (like outbox_events including all)`)
 	cfg := pgBytea
 	cfg.Table = `"my.App"."the ""box"""`
-	if err := mustNew(t, cfg).Add(t.Context(), db, placed()); err != nil {
+	if err := mustNew(t, cfg).Add(t.Context(), outrider.WithoutTransaction(db), placed()); err != nil {
 		t.Fatal(err)
 	}
 	var n int

@@ -41,7 +41,7 @@ func TestSQLiteBasics(t *testing.T) {
 func TestSQLiteWrongDialect(t *testing.T) {
 	t.Parallel()
 	o := mustNew(t, outrider.Config{Dialect: outrider.Postgres})
-	err := o.Add(t.Context(), openSQLite(t), placed())
+	err := o.Add(t.Context(), outrider.WithoutTransaction(openSQLite(t)), placed())
 	if want := "the statement was generated for Config.Dialect postgres"; !strings.HasPrefix(outrider.Hint(err), want) {
 		t.Errorf("hint %q of %v", outrider.Hint(err), err)
 	}
@@ -83,7 +83,7 @@ func TestSQLiteNamedTable(t *testing.T) {
 	}
 	e := placed()
 	e.Key, e.Headers, e.ContentType, e.Delay = "k", map[string]string{"x": "y"}, "text/plain", 1
-	if err := mustNew(t, outrider.Config{Dialect: outrider.SQLite, Table: "main.mine"}).Add(t.Context(), db, placed(), e); err != nil {
+	if err := mustNew(t, outrider.Config{Dialect: outrider.SQLite, Table: "main.mine"}).Add(t.Context(), outrider.WithoutTransaction(db), placed(), e); err != nil {
 		t.Fatal(err)
 	}
 	var n int

@@ -16,7 +16,7 @@ func TestMySQLStopLocksOnlyItsTask(t *testing.T) {
 		id := func(n int) string { return fmt.Sprintf("0190f3a2-7c00-7000-8000-%012d", n) }
 		add := func(numbers ...int) {
 			for _, n := range numbers {
-				if _, err := o.AddTasks(ctx, db, outrider.Task{ID: id(n), Type: "T", Unique: id(n)}); err != nil {
+				if _, err := o.AddTasks(ctx, outrider.WithoutTransaction(db), outrider.Task{ID: id(n), Type: "T", Unique: id(n)}); err != nil {
 					t.Fatal(n, err)
 				}
 			}
@@ -43,7 +43,7 @@ func TestStopByIDIgnoresAConcurrentReplacement(t *testing.T) {
 			db, ctx := newTaskTable(t, server), t.Context()
 			createTasks(t, db.admin, db.Dialect())
 			replace := func(id string) {
-				if _, err := db.ReplaceTask(ctx, db.admin, outrider.Task{ID: id, Type: "T", Unique: "k"}); err != nil {
+				if _, err := db.ReplaceTask(ctx, outrider.WithoutTransaction(db.admin), outrider.Task{ID: id, Type: "T", Unique: "k"}); err != nil {
 					t.Fatal(err)
 				}
 			}

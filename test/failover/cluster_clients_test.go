@@ -184,7 +184,7 @@ func (g *galera) testConflicts() {
 	for i := range batch {
 		batch[i] = outrider.Task{Type: "Run", Unique: fmt.Sprint(i), Payload: []byte(strings.Repeat("1", 1<<19))}
 	}
-	if _, err := outbox.AddTasks(ctx, pool, batch...); !isConflict(err) || nodes[0].admin.Text("select count(*) from outbox_tasks") != "1" {
+	if _, err := outbox.AddTasks(ctx, outrider.WithoutTransaction(pool), batch...); !isConflict(err) || nodes[0].admin.Text("select count(*) from outbox_tasks") != "1" {
 		t.Errorf("AddTasks with a pool: got %v, want error 1213 and only the other node's task", err)
 	}
 }

@@ -41,7 +41,7 @@ func (m *taskModel) addTask(t outrider.Task) {
 	t.ID = m.newID()
 	adds := m.holder(t) == nil
 	at := m.change("add", t, adds, func() (bool, error) {
-		n, err := m.db.outbox.AddTasks(m.db.ctx, m.db.pool, t)
+		n, err := m.db.outbox.AddTasks(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t)
 		return n == 1, err
 	})
 	stored := m.read()
@@ -53,7 +53,7 @@ func (m *taskModel) addTask(t outrider.Task) {
 
 func (m *taskModel) replaceTask(t outrider.Task) {
 	t.ID = m.newID()
-	due := m.change("replace", t, true, func() (bool, error) { return m.db.outbox.ReplaceTask(m.db.ctx, m.db.pool, t) }).plus(t.Delay)
+	due := m.change("replace", t, true, func() (bool, error) { return m.db.outbox.ReplaceTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t) }).plus(t.Delay)
 	stored := m.read()
 	if r := m.holder(t); r == nil {
 		m.adopt(stored, t, due)
@@ -68,7 +68,7 @@ func (m *taskModel) replaceTask(t outrider.Task) {
 func (m *taskModel) cancelTask(t outrider.Task) {
 	r := m.holder(t)
 	cancels := r != nil && (r.claim == nil || r.replaced())
-	at := m.change("cancel", t, cancels, func() (bool, error) { return m.db.outbox.CancelTask(m.db.ctx, m.db.pool, t.Type, t.Unique) })
+	at := m.change("cancel", t, cancels, func() (bool, error) { return m.db.outbox.CancelTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t.Type, t.Unique) })
 	if cancels {
 		r.cancel(at)
 	}
@@ -88,7 +88,7 @@ func (m *taskModel) moveTask(t outrider.Task) {
 	r := m.holder(t)
 	moves := r != nil && (r.status == pendingTask || r.replaced())
 	at := m.change("move", t, moves, func() (bool, error) {
-		return m.db.outbox.MoveTask(m.db.ctx, m.db.pool, t.Type, t.Unique, outrider.Due{Delay: t.Delay})
+		return m.db.outbox.MoveTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t.Type, t.Unique, outrider.Due{Delay: t.Delay})
 	})
 	if moves {
 		r.due, r.keptPlace = at.plus(t.Delay), true

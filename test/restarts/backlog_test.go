@@ -24,7 +24,7 @@ func (s *scenario) keepBacklog(ctx context.Context, taskType string, size int, n
 			task := taskOf(taskType, nth(n))
 			tasks, unstarted = append(tasks, task), append(unstarted, task.ID)
 		}
-		if _, err := s.db.outbox.AddTasks(s.t.Context(), s.db, tasks...); err != nil && ctx.Err() == nil {
+		if _, err := s.db.outbox.AddTasks(s.t.Context(), outrider.WithoutTransaction(s.db), tasks...); err != nil && ctx.Err() == nil {
 			s.t.Errorf("the application cannot add tasks: %v", err)
 		}
 	}

@@ -68,7 +68,7 @@ func taskOf(taskType string, w work) outrider.Task {
 // add returns the task's ID.
 func (d *database) add(tx outrider.Execer, taskType string, w work) string {
 	task := taskOf(taskType, w)
-	_, err := d.outbox.AddTasks(d.t.Context(), tx, task)
+	_, err := d.outbox.AddTasks(d.t.Context(), outrider.WithoutTransaction(tx), task)
 	check(d.t, err)
 	return task.ID
 }
@@ -76,7 +76,7 @@ func (d *database) add(tx outrider.Execer, taskType string, w work) string {
 // replace returns the ID of the replacement.
 func (d *database) replace(tx outrider.Execer, taskType string, w work) string {
 	task := taskOf(taskType, w)
-	_, err := d.outbox.ReplaceTask(d.t.Context(), tx, task)
+	_, err := d.outbox.ReplaceTask(d.t.Context(), outrider.WithoutTransaction(tx), task)
 	check(d.t, err)
 	return task.ID
 }

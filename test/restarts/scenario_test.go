@@ -107,13 +107,13 @@ func (s *scenario) load(random *rand.Rand) (stop func()) {
 			switch w, tx := (work{Millis: random.IntN(30)}), s.db.DB; random.IntN(8) {
 			case 0:
 				w.Key = fmt.Sprint("key", random.IntN(3))
-				_, err = s.db.outbox.ReplaceTask(s.t.Context(), tx, taskOf("Mail", w))
+				_, err = s.db.outbox.ReplaceTask(s.t.Context(), outrider.WithoutTransaction(tx), taskOf("Mail", w))
 			case 1, 2:
 				w.Group = fmt.Sprint("d", random.IntN(2*deployments))
-				_, err = s.db.outbox.AddTasks(s.t.Context(), tx, taskOf("Sync", w))
+				_, err = s.db.outbox.AddTasks(s.t.Context(), outrider.WithoutTransaction(tx), taskOf("Sync", w))
 			default:
 				task := taskOf("Mail", w)
-				_, err = s.db.outbox.AddTasks(s.t.Context(), tx, task)
+				_, err = s.db.outbox.AddTasks(s.t.Context(), outrider.WithoutTransaction(tx), task)
 				recent = append(recent, task.ID)
 			}
 			if err != nil && ctx.Err() == nil {

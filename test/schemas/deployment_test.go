@@ -78,7 +78,7 @@ func (d *deployment) add(key, eventType, version, payload string) {
 	outbox, err := outrider.New(outrider.Config{Dialect: d.dialect})
 	check(d.t, err)
 	e := outrider.Event{AggregateType: "order", AggregateID: key, Type: eventType, Payload: []byte(payload)}
-	check(d.t, outbox.Add(d.t.Context(), d.db, e.WithSchemaVersion(version)))
+	check(d.t, outbox.Add(d.t.Context(), outrider.WithoutTransaction(d.db), e.WithSchemaVersion(version)))
 }
 
 // output runs a command, and returns its output and exit code with white space collapsed.

@@ -108,7 +108,7 @@ func receive(t *testing.T, task outrider.Task) (http.Header, string) {
 	q := newQueue(t)
 	outbox, err := outrider.New(outrider.Config{Dialect: outrider.SQLite})
 	q.must(err)
-	_, err = outbox.AddTasks(t.Context(), q.db, task)
+	_, err = outbox.AddTasks(t.Context(), outrider.WithoutTransaction(q.db), task)
 	q.must(err)
 	headers, bodies := make(chan http.Header, 1), make(chan string, 1)
 	q.start(q.serve(func(_ http.ResponseWriter, r *http.Request) {
