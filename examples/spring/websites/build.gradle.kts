@@ -15,7 +15,7 @@ repositories {
 
 dependencies {
     implementation(platform("org.springframework.boot:spring-boot-dependencies:3.5.7"))
-    implementation("io.github.outrider-dev:outrider-spring-boot-embedded:0.9.0")
+    implementation("io.github.outrider-dev:outrider-spring-boot-embedded:0.10.0")
     implementation("org.springframework.boot:spring-boot-starter-web")
     implementation("org.springframework.boot:spring-boot-starter-data-jpa")
     implementation("com.fasterxml.jackson.module:jackson-module-kotlin")
