@@ -149,7 +149,7 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	}})
 	recorder := must(ops.NewRecorder(s, ops.RecorderConfig{Interval: time.Second}))
 	r := must(relay.New(patient.Relay(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}), Destinations: []relay.Destination{
-		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: quoteRequest}), FromEarliest: true}, {Name: "down", Sink: down, FromEarliest: true},
+		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: quoteRequest})}, {Name: "down", Sink: down},
 	}})))
 	running.Go(func() { recorder.Run(ctx, r.Health) })
 	running.Go(func() { _ = r.Run(ctx) })

@@ -69,7 +69,7 @@ func rejectAll(t *testing.T, s *ops.Service, events int) {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New("invalid schema")}
 	}})
 	r := must(relay.New(patient.Relay(relay.Config{Store: s.Config().Store, Logger: quiet,
-		Destinations: []relay.Destination{{Name: "orders", Sink: reject, FromEarliest: true}}})))
+		Destinations: []relay.Destination{{Name: "orders", Sink: reject}}})))
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan error, 1)

@@ -107,7 +107,7 @@ func newLiveOutbox(t *testing.T, dialect outrider.Dialect, dsn string, more ...m
 	}))
 	recorder := must(ops.NewRecorder(o.events, ops.RecorderConfig{Interval: 2 * time.Second}))
 	r := must(relay.New(patient.Relay(relay.Config{Store: events, Logger: quiet, Hooks: recorder.Hooks(relay.Hooks{}),
-		Destinations: []relay.Destination{{Name: "orders", Sink: o.sink, FromEarliest: true}}})))
+		Destinations: []relay.Destination{{Name: "orders", Sink: o.sink}}})))
 	running.Go(func() { recorder.Run(t.Context(), r.Health) })
 	running.Go(func() { must(ops.NewRunner(o.events, ops.RunnerConfig{Poll: fixturePoll})).Run(t.Context()) })
 	running.Go(func() {

@@ -271,7 +271,7 @@ func runRelay(ctx context.Context, spec childSpec, m *meter) error {
 		return err
 	}
 	defer sk.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the same
-	d := relay.Destination{Name: destination, Sink: sk, FromEarliest: true}
+	d := relay.Destination{Name: destination, Sink: sk}
 	if spec.Server == "sqs" || spec.Server == "sns" {
 		d.SlowAfter = time.Minute // the emulators take seconds per batch, and the journal omits detached events
 	}
@@ -293,7 +293,7 @@ func runRelay(ctx context.Context, spec childSpec, m *meter) error {
 			return err
 		}
 		defer sk.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the process ends
-		destinations = append(destinations, relay.Destination{Name: fmt.Sprint(destination, i+2), Sink: sk, FromEarliest: true})
+		destinations = append(destinations, relay.Destination{Name: fmt.Sprint(destination, i+2), Sink: sk})
 	}
 	r, err := relay.New(relay.Config{Name: spec.Name, Store: st, Destinations: destinations, Hooks: m.hooks()})
 	if err != nil {

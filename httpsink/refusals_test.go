@@ -40,7 +40,7 @@ func startRelay(t *testing.T, maxAttempts int, status func(payload string) int) 
 	r := relayed{T: t, store: memstore.New(memstore.Config{})}
 	var err error
 	r.relay, err = relay.New(patient.Relay(relay.Config{Store: r.store, Logger: slog.New(slog.DiscardHandler), DuePoll: 10 * time.Millisecond, Destinations: []relay.Destination{{
-		Name: "hook", Sink: s, FromEarliest: true, To: func(*outrider.Record) (string, error) { return server.URL, nil },
+		Name: "hook", Sink: s, To: func(*outrider.Record) (string, error) { return server.URL, nil },
 		Retry:   relay.Retry{Immediate: -1, Base: 10 * time.Millisecond, Cap: 20 * time.Millisecond, MaxAttempts: maxAttempts},
 		Breaker: relay.Breaker{Base: 10 * time.Millisecond, Cap: 20 * time.Millisecond},
 	}}}))

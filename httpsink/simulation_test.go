@@ -170,7 +170,7 @@ func simulate(t *testing.T, to target, f fault, match bool, run func(*simulation
 func (s *simulation) destination(to target) relay.Destination {
 	webhook := open(s.t, Config{})
 	webhook.transport.RegisterProtocol("http", s)
-	d := relay.Destination{Name: "out", Sink: webhook, FromEarliest: true, Limits: relay.Limits{Concurrency: webhook.cfg.MaxPerHost}}
+	d := relay.Destination{Name: "out", Sink: webhook, Limits: relay.Limits{Concurrency: webhook.cfg.MaxPerHost}}
 	d.To = func(r *outrider.Record) (string, error) {
 		if r.Attempts > 0 {
 			s.usedAttempts.Store(true)

@@ -36,7 +36,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, er
 			case s.find(d.Name) != nil || p.Again:
 			case s.cfg.NoFanOut && len(s.destinations) > 0:
 				return fmt.Errorf("memstore: this store serves only destination %q", s.destinations[0].name)
-			case s.cfg.NoFanOut || d.FromEarliest:
+			case s.cfg.NoFanOut || !d.FromNow:
 				s.introduce(d.Name, s.rows)
 			default:
 				s.introduce(d.Name, nil)

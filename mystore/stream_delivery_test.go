@@ -47,7 +47,7 @@ func (db *testDB) own(t *testing.T, s *mystore.Stream) *leaseOwner {
 	o := &leaseOwner{t: t, db: db, stream: s}
 	var err error
 	o.session, err = s.Join(t.Context(), store.JoinParams{
-		Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}},
+		Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}},
 	})
 	o.check(err)
 	t.Cleanup(o.session.(faultySession).Kill)
@@ -283,7 +283,7 @@ func TestStreamDestinationsDivideTheClaimLimit(t *testing.T) {
 	db.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type) values `+strings.Repeat(`, ('t', '', 'T')`, 2600)[2:])
 	o := &leaseOwner{t: t}
 	session, err := db.openStream(t, mystore.Config{}).Join(t.Context(), store.JoinParams{
-		Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}, {Name: "other"}},
+		Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}, {Name: "other"}},
 	})
 	o.check(err)
 	t.Cleanup(session.(faultySession).Kill)

@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	toFirst  = store.Destination{Name: "first", FromEarliest: true}
-	toSecond = store.Destination{Name: "second", FromEarliest: true}
-	toNow    = store.Destination{Name: "now"}
+	toFirst  = store.Destination{Name: "first"}
+	toSecond = store.Destination{Name: "second"}
+	toNow    = store.Destination{Name: "now", FromNow: true}
 
 	blocking = store.Outcome{State: store.Failed, Attempts: 1, Class: "invalid", Message: "refused"}
 )

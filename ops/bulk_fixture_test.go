@@ -118,7 +118,7 @@ func (b *bulkFixture) startRelay(destinations []relay.Destination) (stop func())
 		return memsink.Deliver
 	}})
 	for i := range destinations {
-		destinations[i].Sink, destinations[i].FromEarliest = b.sink, true
+		destinations[i].Sink = b.sink
 	}
 	const poll = 20 * time.Millisecond
 	r, err := relay.New(patient.Relay(relay.Config{Store: b.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,

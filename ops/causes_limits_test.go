@@ -22,7 +22,7 @@ func (f *fixture) sample(table, fields string) {
 // claimAll claims the pending events of the destination main, and sends nothing.
 func (f *fixture) claimAll() (store.Session, store.Lease) {
 	ctx := f.Context()
-	s, err := f.store.Join(ctx, store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	s, err := f.store.Join(ctx, store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
 	f.check(err)
 	f.Cleanup(func() { _ = s.Leave(ctx) })
 	leases, err := s.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})

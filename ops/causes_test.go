@@ -58,7 +58,7 @@ func newOutage(f *fixture, table string, recorded bool) *outage {
 	}
 	to := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result { return *o.result.Load() }})
 	r := f.steadyRelay(relay.Config{Store: o.events, Logger: log, DuePoll: poll, PollMax: poll, Destinations: []relay.Destination{{
-		Name: "main", Sink: to, FromEarliest: true, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}})
+		Name: "main", Sink: to, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}})
 	f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 	if recorded { // with the longest interval, so that only an early sample can report a cause
 		recorder, err := ops.NewRecorder(o.service, ops.RecorderConfig{Interval: 5 * time.Minute})

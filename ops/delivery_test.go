@@ -138,7 +138,7 @@ func (l *ledgerFixture) relay(omitted string, done func()) {
 		return memsink.Deliver
 	}})
 	r, err := relay.New(patient.Relay(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{
-		Name: "main", Sink: out, FromEarliest: true, Match: func(r *outrider.Record) bool { return r.Type != omitted },
+		Name: "main", Sink: out, Match: func(r *outrider.Record) bool { return r.Type != omitted },
 		Retry: relay.Retry{Base: time.Millisecond, MaxAttempts: 2},
 	}}}))
 	l.check(err)
@@ -312,7 +312,7 @@ func TestEventFilteredAfterACrashMayHaveBeenDelivered(t *testing.T) {
 		l, ctx := newLedger(f, "native"), f.Context()
 		l.add("Placed")
 		session, err := l.events.Join(ctx, store.JoinParams{
-			Relay: "crashed", Destinations: []store.Destination{{Name: "main", FromEarliest: true}}, TTL: time.Minute, Grace: time.Millisecond,
+			Relay: "crashed", Destinations: []store.Destination{{Name: "main"}}, TTL: time.Minute, Grace: time.Millisecond,
 		})
 		f.check(err)
 		leases, err := session.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})

@@ -49,16 +49,6 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		}
 		reasons = append(reasons, f)
 	}
-	renamed := slices.ContainsFunc(o.Status.Conditions, func(f Finding) bool { return f.Code == "destination-renamed" && f.Destination == d.Name })
-	if d.Excluded.N > 0 && !d.FromNow && !renamed {
-		f := counted("events-excluded", d.Excluded, "is", "are", "older than that destination, and EXCLUDED from delivery")
-		f.Fix = "set from: now if this is intended, or if a destination that this one replaces has delivered them; otherwise send them: " + replayExcluded(d.Name, "")
-		f.Remedy, f.Next = "replay them, or set from: now if they are unwanted or a replaced destination has them", replayExcluded(d.Name, "")
-		if !d.Configured {
-			f.Severity, f.Next = SeverityInfo, "" // the relays may have from: now
-		}
-		reasons = append(reasons, f)
-	}
 	return reasons
 }
 

@@ -30,7 +30,7 @@ func TestHTMLResponsesAreReported(t *testing.T) {
 			return sink.Result{Status: sink.Delivered, Receipt: "200"}
 		}})
 		r, err := relay.New(patient.Relay(relay.Config{Store: b.events, Logger: slog.New(slog.DiscardHandler), PollMax: 20 * time.Millisecond,
-			Destinations: []relay.Destination{{Name: "crm", Sink: proxy, FromEarliest: true}}}))
+			Destinations: []relay.Destination{{Name: "crm", Sink: proxy}}}))
 		f.check(err)
 		f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 		after := func(n int) ops.Finding {

@@ -32,7 +32,7 @@ var findingCodes = map[Severity][]string{
 		"check-failed", "clock-skew", "fsync-off", "async-commit", "galera-cluster", "old-transaction", "connections-low", "connections-refused", "renewals-slow", "updates-slow", "slot-lag", "wal-large",
 		"schema-outdated", "ops-tables-missing", "replica-identity", "doorbell-missing", "doorbell-queue-full",
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
-		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "events-excluded", "deliveries-unrecorded",
+		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "deliveries-unrecorded",
 		"task-running-long", "rows-expired", "row-ids-reused", "ids-shared", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "type-held", "endpoint-not-found", "operation-stopped", "times-in-future",
 		"group-held", "schedule-failing", "schedule-overdue", "schedule-paused", "schedule-ambiguous",

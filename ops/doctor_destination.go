@@ -26,8 +26,6 @@ type DoctorDestination struct {
 	Check func(context.Context) error
 	// MaxBytes is the largest payload that the destination accepts. 0: unknown.
 	MaxBytes int64
-	// FromNow reports that events older than the destination are excluded on purpose.
-	FromNow bool
 }
 
 func (d DoctorDestination) withSink(ctx context.Context, use func(sink.Sink) error) error {

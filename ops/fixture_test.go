@@ -196,7 +196,7 @@ func (f *fixture) publish() {
 	f.Helper()
 	f.enqueue(expired)
 	r, err := relay.New(patient.Relay(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler),
-		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{})}}}))
 	f.check(err)
 	defer f.background(func(ctx context.Context) { _ = r.Run(ctx) })()
 	f.untilExpired(time.Second)

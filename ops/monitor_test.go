@@ -31,7 +31,7 @@ func (f *fixture) recordedRelay(s *ops.Service, to sink.Sink) (stop func()) {
 	recorder, err := ops.NewRecorder(s, ops.RecorderConfig{Interval: 50 * time.Millisecond})
 	f.check(err)
 	r, err := relay.New(patient.Relay(relay.Config{Store: f.store, Logger: slog.New(slog.NewTextHandler(f.Output(), nil)), Hooks: recorder.Hooks(relay.Hooks{}),
-		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: "main", Sink: to}}}))
 	f.check(err)
 	stopRelay := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 	stopRecorder := f.background(func(ctx context.Context) { recorder.Run(ctx, r.Health) })
@@ -126,7 +126,7 @@ func TestPublishedCountOmitsFilteredEvents(t *testing.T) {
 		f.check(err)
 		r, err := relay.New(patient.Relay(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler), Hooks: recorder.Hooks(relay.Hooks{}),
 			Destinations: []relay.Destination{{
-				Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true, Match: func(r *outrider.Record) bool { return r.Type == "Paid" },
+				Name: "main", Sink: memsink.New(memsink.Config{}), Match: func(r *outrider.Record) bool { return r.Type == "Paid" },
 			}}}))
 		f.check(err)
 		stopRelay := f.background(func(ctx context.Context) { _ = r.Run(ctx) })

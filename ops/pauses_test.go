@@ -27,7 +27,7 @@ func (f *fixture) pauseService(log *slog.Logger) *ops.Service {
 // namedRelay runs a relay for "main". It follows the pauses of s, unless s is nil.
 func (f *fixture) namedRelay(name string, s *ops.Service) (r *relay.Relay, stop func()) {
 	r = f.steadyRelay(relay.Config{Name: name, Store: f.store, Logger: slog.New(slog.DiscardHandler),
-		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{}), FromEarliest: true}}})
+		Destinations: []relay.Destination{{Name: "main", Sink: memsink.New(memsink.Config{})}}})
 	return r, f.background(func(ctx context.Context) {
 		if s != nil {
 			defer s.FollowRelayPauses(ctx, r)()

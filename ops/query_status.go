@@ -64,11 +64,8 @@ type DestinationStatus struct {
 	OmittedHeldGroups int         `json:"omitted_held_groups,omitempty"`
 	// Schedules has the recurring tasks, by name.
 	Schedules []RecurringTask `json:"schedules,omitempty"`
-	// Configured and Unconfigured report whether the configuration defines the destination. Both
-	// are false without one. FromNow reports that it excludes older events on purpose.
-	Configured   bool `json:"configured,omitempty"`
+	// Unconfigured reports that there is a configuration, and that it does not define the destination.
 	Unconfigured bool `json:"unconfigured,omitempty"`
-	FromNow      bool `json:"from_now,omitempty"`
 }
 
 // LeaseStatus is the ownership of a set of lanes; see store.LeaseStatus.
@@ -127,8 +124,8 @@ func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 			d.Pending.Estimate = d.Pending.Estimate || s.NeedsRebase // new events can appear finished
 			out := newDestinationStatus(d)
 			out.setTaskStatus(d)
-			configured, ok := q.service.configuredDestination(d.Name)
-			out.Configured, out.Unconfigured, out.FromNow = ok, !ok && len(q.cfg.Doctor.Destinations) > 0, configured.FromNow
+			_, ok := q.service.configuredDestination(d.Name)
+			out.Unconfigured = !ok && len(q.cfg.Doctor.Destinations) > 0
 			return out
 		}),
 		Relays: convertAll(s.Relays, func(r store.RelayStatus) RelayStatus {

@@ -45,7 +45,7 @@ func newQueryFixture(f *fixture) queryFixture {
 		return memsink.Deliver
 	}})
 	r := f.steadyRelay(relay.Config{Store: f.store, Logger: slog.New(slog.DiscardHandler),
-		Destinations: []relay.Destination{{Name: "main", Sink: out, FromEarliest: true, Match: match}}})
+		Destinations: []relay.Destination{{Name: "main", Sink: out, Match: match}}})
 	stop := f.background(func(ctx context.Context) { _ = r.Run(ctx) })
 	testkit.Until(f, "the events are settled", func() bool { return q.rows("state:published,failed,excluded") == "12347" })
 	equal(f, "reason with a relay", q.explain("5").Reasons[0].Code, "blocked")

@@ -27,7 +27,7 @@ func TestSlowDeliveryDoesNotCountAsBlockedKey(t *testing.T) {
 				return memsink.Deliver
 			}})
 			r, err := relay.New(patient.Relay(relay.Config{Store: s, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{
-				{Name: "main", Sink: slow, FromEarliest: true, SlowAfter: 10 * time.Millisecond}}}))
+				{Name: "main", Sink: slow, SlowAfter: 10 * time.Millisecond}}}))
 			f.check(err)
 			var running sync.WaitGroup
 			f.Cleanup(running.Wait)

@@ -27,7 +27,7 @@ func (l *ledgerFixture) respond(status int, done func()) {
 	}})
 	const poll = 20 * time.Millisecond
 	r, err := relay.New(patient.Relay(relay.Config{Store: l.events, Logger: slog.New(slog.DiscardHandler), DuePoll: poll, PollMax: poll,
-		Destinations: []relay.Destination{{Name: "main", Sink: out, FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: "main", Sink: out}}}))
 	l.check(err)
 	defer l.background(func(ctx context.Context) { _ = r.Run(ctx) })()
 	done()

@@ -13,7 +13,7 @@ func TestRecorderFindsTasksAsADatabaseDoes(t *testing.T) {
 	t.Parallel()
 	eachDatabase(t, []migrate.Set{migrate.Tasks}, func(t *testing.T, db database) {
 		o, ctx, at := db.outbox, t.Context(), time.Unix(4e9, 0).UTC()
-		for _, tx := range []outrider.Execer{outridertest.NewRecorder(t), db.DB} {
+		for _, tx := range []outrider.Execer{outridertest.NewRecorder(t), outrider.WithoutTransaction(db.DB)} {
 			expect := func(want outrider.TaskStatus) func(outrider.TaskStatus, bool, error) {
 				return func(got outrider.TaskStatus, found bool, err error) {
 					t.Helper()

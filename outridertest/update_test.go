@@ -20,7 +20,7 @@ func TestChangedTasks(t *testing.T) {
 			{ID: outrider.NewID(), Type: "T", Unique: "moved.", ContentType: "application/json", Group: "a", Priority: 1},
 			{ID: outrider.NewID(), Type: "T", Unique: "replaced", ContentType: "application/json", Payload: []byte("{}"), Group: "b", Priority: -2},
 		}
-		for _, tx := range []outrider.Execer{recorder, db.DB} {
+		for _, tx := range []outrider.Execer{recorder, outrider.WithoutTransaction(db.DB)} {
 			must(o.AddTasks(ctx, tx, outrider.Task{Type: "T", Unique: "canceled"}, want[0]))
 			got := []bool{
 				must(o.ReplaceTask(ctx, tx, outrider.Task{Type: "T", Unique: "replaced", Delay: time.Hour})),
@@ -48,7 +48,7 @@ func TestStoppedTasks(t *testing.T) {
 	t.Parallel()
 	eachDatabase(t, []migrate.Set{migrate.Tasks}, func(t *testing.T, db database) {
 		o, ctx, id := db.outbox, t.Context(), outrider.NewID()
-		for _, tx := range []outrider.Execer{outridertest.NewRecorder(t), db.DB} {
+		for _, tx := range []outrider.Execer{outridertest.NewRecorder(t), outrider.WithoutTransaction(db.DB)} {
 			must(o.AddTasks(ctx, tx, outrider.Task{Type: "T", ID: id, Unique: "older"}, outrider.Task{Type: "T", ID: id}))
 			got := []bool{
 				must(o.StopTask(ctx, tx, outrider.NewID())),

@@ -95,7 +95,7 @@ func TestRenewalProlongs(t *testing.T) {
 	testkit.Timed(t, "the renewal of a lease on the real clock")
 	s, db := open(t, pgstore.Config{})
 	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Second, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func TestCountsStopAtACap(t *testing.T) {
 	defer cancel()
 	s, db := open(t, pgstore.Config{})
 	if _, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}); err != nil {
+		Destinations: []store.Destination{{Name: "d"}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, sql := range []string{

@@ -39,7 +39,7 @@ func (x *sole) join() {
 	x.t.Helper()
 	var err error
 	x.ses, err = x.store.Join(x.ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: 100 * time.Millisecond,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		x.t.Fatal(err)
 	}

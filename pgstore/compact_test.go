@@ -14,7 +14,7 @@ import (
 func atWork(ctx context.Context, t *testing.T, s *Store) (*session, store.Lease) {
 	t.Helper()
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,10 +21,10 @@ func ExampleOpen() {
 		log.Fatal(err)
 	}
 	r, err := relay.New(relay.Config{Store: source, Destinations: []relay.Destination{{
-		Name:         "orders",
-		Sink:         broker,
-		To:           func(*outrider.Record) (string, error) { return "order-events", nil },
-		FromEarliest: true, // also send the events that are already in the table
+		Name: "orders",
+		Sink: broker,
+		To:   func(*outrider.Record) (string, error) { return "order-events", nil },
+		// also send the events that are already in the table
 	}}})
 	if err != nil {
 		log.Fatal(err)

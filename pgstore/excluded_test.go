@@ -11,7 +11,7 @@ import (
 func TestStartOutlivesJournalRetention(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
 	execAll(t, db, insertEvent)
-	ses, err := s.Join(t.Context(), store.JoinParams{TTL: time.Minute, Grace: time.Minute, Destinations: []store.Destination{{Name: "late"}}})
+	ses, err := s.Join(t.Context(), store.JoinParams{TTL: time.Minute, Grace: time.Minute, Destinations: []store.Destination{{Name: "late", FromNow: true}}})
 	if err == nil {
 		err = ses.Leave(t.Context())
 	}

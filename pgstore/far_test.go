@@ -18,7 +18,7 @@ func published(outrider.Record) store.Outcome { return store.Outcome{State: stor
 func TestHighestID(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
 	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Millisecond,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestRebaseWhereAFarIDWasNotSettled(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, db := open(t, pgstore.Config{})
-			p := store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Millisecond, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}
+			p := store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Millisecond, Destinations: []store.Destination{{Name: "d"}}}
 			ses, err := s.Join(t.Context(), p)
 			if err != nil {
 				t.Fatal(err)

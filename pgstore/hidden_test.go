@@ -46,7 +46,7 @@ func TestDetachedWhateverTheIsolation(t *testing.T) {
 			}
 			defer s.Close()
 			ses, err := s.Join(t.Context(), store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second,
-				Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+				Destinations: []store.Destination{{Name: "d"}}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -132,7 +132,7 @@ func TestListedKeysSelectTheEventsOfTheLanes(t *testing.T) {
 			}
 			unsent := lanesInGo(t, s)
 			ses, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute,
-				Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+				Destinations: []store.Destination{{Name: "d"}}})
 			if err != nil {
 				t.Fatal(err)
 			}

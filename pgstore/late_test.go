@@ -14,7 +14,7 @@ func TestLateWriteChangesNothing(t *testing.T) {
 	s := openStore(t)
 	ctx := t.Context()
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Hour,
-		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

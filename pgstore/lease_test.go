@@ -31,7 +31,7 @@ type person struct {
 func joined(t testing.TB, s *pgstore.Store, lanes int) *person {
 	t.Helper()
 	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Nanosecond,
-		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

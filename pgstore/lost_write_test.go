@@ -33,7 +33,7 @@ func newHandler(t *testing.T, cfg pgstore.Config) *handler {
 	h.s, h.db = open(t, cfg)
 	var err error
 	h.ses, err = h.s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -288,7 +288,7 @@ func TestSequencesGoOnWhenTheClockIsSetBack(t *testing.T) {
 func readEverything(t *testing.T, s *pgstore.Store) int {
 	t.Helper()
 	ctx := context.Background()
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: 1e9, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: 1e9, Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -74,7 +74,7 @@ func TestClusterChangesUnderARelay(t *testing.T) {
 func TestIdleLeaseIsWritten(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
 	ctx := t.Context()
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute, Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func TestWhatAnotherReadingFoundProvesNothing(t *testing.T) {
 func TestPartitionMissingForTheBordersOfAWindow(t *testing.T) {
 	ctx := context.Background()
 	s := openStore(t)
-	j, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+	j, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

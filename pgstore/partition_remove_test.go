@@ -145,7 +145,7 @@ func TestRetentionDelaysNewDestination(t *testing.T) {
 		t.Fatal(err)
 	}
 	join := func(name string) error {
-		ses, err := s.Join(t.Context(), store.JoinParams{TTL: time.Hour, Grace: time.Second, Destinations: []store.Destination{{Name: name, FromEarliest: true}}})
+		ses, err := s.Join(t.Context(), store.JoinParams{TTL: time.Hour, Grace: time.Second, Destinations: []store.Destination{{Name: name}}})
 		if err != nil {
 			return err
 		}

@@ -96,7 +96,7 @@ func untilTrue(t testing.TB, db *sql.DB, what, query string) {
 func TestPartitionMissingAtStart(t *testing.T) {
 	ctx := context.Background()
 	s, db := twoPartitions(t, pgstore.Config{}, 30)
-	p := store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}}
+	p := store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "main"}}}
 	ses, err := s.Join(ctx, p)
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +215,7 @@ func TestPartitionMissingForEachReading(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			s, db := twoPartitions(t, pgstore.Config{}, 30)
-			p := store.JoinParams{Relay: "a", TTL: time.Hour, Grace: time.Millisecond, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}
+			p := store.JoinParams{Relay: "a", TTL: time.Hour, Grace: time.Millisecond, Destinations: []store.Destination{{Name: "d"}}}
 			ses, err := s.Join(ctx, p)
 			if err != nil {
 				t.Fatal(err)
@@ -258,7 +258,7 @@ func TestPartitionMissingForEachReading(t *testing.T) {
 func TestPartitionDetachedWhileAClaimWaits(t *testing.T) {
 	ctx := context.Background()
 	s, db := twoPartitions(t, pgstore.Config{}, 30)
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -301,7 +301,7 @@ func TestPartitionDetachedWhileAClaimWaits(t *testing.T) {
 func TestPartitionBeingDetachedConcurrently(t *testing.T) {
 	ctx := context.Background()
 	s, db := twoPartitions(t, pgstore.Config{}, 30)
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -337,7 +337,7 @@ func TestPartitionBeingDetachedConcurrently(t *testing.T) {
 func TestPartitionsMadeAheadStopNobody(t *testing.T) {
 	ctx := context.Background()
 	s, db := twoPartitions(t, pgstore.Config{}, 0)
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "a", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

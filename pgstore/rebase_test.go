@@ -31,7 +31,7 @@ func TestRebase(t *testing.T) {
 		}
 	}
 	p := store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{
-		{Name: "d", FromEarliest: true}, {Name: "behind", FromEarliest: true}}}
+		{Name: "d"}, {Name: "behind"}}}
 	ses, err := s.Join(ctx, p)
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +182,7 @@ func TestSweepAfterRebase(t *testing.T) {
 	ctx := context.Background()
 	s, db := open(t, pgstore.Config{})
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +234,7 @@ func TestSweepAfterRebase(t *testing.T) {
 // after the restore none counts as done for it.
 func TestRebaseBelowAFarID(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
-	p := store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}
+	p := store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Second, Destinations: []store.Destination{{Name: "d"}}}
 	ses, err := s.Join(t.Context(), p)
 	if err != nil {
 		t.Fatal(err)

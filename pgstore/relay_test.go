@@ -32,7 +32,7 @@ func relaying(t testing.TB, s store.Store, sk sink.Sink, cfg relay.Config) (r *r
 	if cfg.Destinations == nil {
 		cfg.Destinations = []relay.Destination{{}}
 	}
-	cfg.Destinations[0].Name, cfg.Destinations[0].Sink, cfg.Destinations[0].FromEarliest = "main", sk, true
+	cfg.Destinations[0].Name, cfg.Destinations[0].Sink = "main", sk
 	r, err := relay.New(patient.Relay(cfg))
 	if err != nil {
 		t.Fatal(err)

@@ -105,10 +105,9 @@ func (db *database) addDestination(ctx context.Context, d store.Destination) err
 			where not exists (select from outbox_leases where destination = $1)`, d.Name); err != nil {
 			return Explain(fmt.Errorf("pgstore: register destination %q: %w", d.Name, err))
 		}
-		base := `pg_current_snapshot()`
-		hi := `coalesce((select max(id) from outbox_events), 0)`
-		if d.FromEarliest {
-			base, hi = `'3:3:'::pg_snapshot`, `0`
+		base, hi := `'3:3:'::pg_snapshot`, `0`
+		if d.FromNow {
+			base, hi = `pg_current_snapshot()`, `coalesce((select max(id) from outbox_events), 0)`
 		}
 		tag, err := tx.Exec(ctx, `
 			insert into outbox_leases (destination, lanes, base, hi)
@@ -117,15 +116,10 @@ func (db *database) addDestination(ctx context.Context, d store.Destination) err
 		if err != nil {
 			return Explain(fmt.Errorf("pgstore: register destination %q: %w", d.Name, err))
 		}
-		if tag.RowsAffected() > 0 && !d.FromEarliest {
+		if tag.RowsAffected() > 0 && d.FromNow {
 			if _, err := tx.Exec(ctx, recordStartSQL, d.Name); err != nil {
 				return Explain(fmt.Errorf("pgstore: record the start of destination %q: %w", d.Name, err))
 			}
-			var passed int64
-			if err := tx.QueryRow(ctx, `select count(*) from (select from outbox_events limit 10000) e`).Scan(&passed); err != nil {
-				return Explain(fmt.Errorf("pgstore: register destination %q: %w", d.Name, err))
-			}
-			store.SayNew(db.cfg.Logger, d.Name, passed)
 		}
 		return nil
 	})

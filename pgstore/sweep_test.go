@@ -18,7 +18,7 @@ func TestSweepFindsWhatWasPassedOver(t *testing.T) {
 	defer cancel()
 	s, db := open(t, pgstore.Config{})
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -159,7 +159,7 @@ func TestRepeatedCommitBehindAFreshClaim(t *testing.T) {
 func TestReconnectBesideAnAcquire(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
 	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Nanosecond,
-		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

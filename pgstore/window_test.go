@@ -223,7 +223,7 @@ func readUntilDeath(t *testing.T, s *pgstore.Store, size int, r *rand.Rand, got 
 	t.Helper()
 	ctx := context.Background()
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "reader", TTL: time.Hour, Grace: time.Millisecond,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func (w *world) charge(attempts map[string]int) {
 	}
 	ctx := context.Background()
 	s, err := w.store.Join(ctx, store.JoinParams{Relay: "before", TTL: time.Hour, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "out", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "out"}}})
 	must(err)
 	l, err := s.Acquire(ctx, store.AcquireParams{Destination: "out", Lanes: outrider.Lanes})
 	must(err)

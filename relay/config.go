@@ -159,9 +159,9 @@ type Destination struct {
 	// lease's other events wait for it. See schema.Delivery. nil: no validation.
 	Validate func(r *outrider.Record, to string) (*outrider.Record, error)
 
-	// FromEarliest makes a new destination begin with the oldest event kept
-	// instead of the next one.
-	FromEarliest bool
+	// FromNow makes a new destination begin with the next event, and shows the stored
+	// ones as EXCLUDED. By default, it begins with the oldest stored event.
+	FromNow bool
 
 	// Retry says how often and when a message is tried again.
 	Retry Retry

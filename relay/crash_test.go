@@ -170,7 +170,7 @@ func TestSuspectIsAloneInTheProcess(t *testing.T) {
 		}})
 		change := func(c *Config) {
 			c.Destinations[0].PublishTimeout = 5 * time.Second
-			c.Destinations = append(c.Destinations, Destination{Name: "other", Sink: other, FromEarliest: true})
+			c.Destinations = append(c.Destinations, Destination{Name: "other", Sink: other})
 		}
 		w.add("killer")
 		for range 2 {

@@ -50,10 +50,9 @@ func Example_customSink() {
 	}
 
 	r, err := relay.New(relay.Config{Store: source, Destinations: []relay.Destination{{
-		Name:         "orders",
-		Sink:         received,
-		To:           func(*outrider.Record) (string, error) { return "order-events", nil },
-		FromEarliest: true,
+		Name: "orders",
+		Sink: received,
+		To:   func(*outrider.Record) (string, error) { return "order-events", nil },
 	}}})
 	if err != nil {
 		log.Fatal(err)

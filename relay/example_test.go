@@ -16,7 +16,7 @@ func Example() {
 	r, err := relay.New(relay.Config{
 		Store: st,
 		Destinations: []relay.Destination{{
-			Name: "orders", Sink: sk, FromEarliest: true,
+			Name: "orders", Sink: sk,
 			Match: func(rec *outrider.Record) bool { return rec.AggregateType == "order" },
 			To:    func(rec *outrider.Record) (string, error) { return "shop." + rec.Type, nil },
 		}},

@@ -161,7 +161,7 @@ func TestSuspectOfADeadDestinationMakesWay(t *testing.T) {
 			return memsink.Deliver
 		}})
 		change := func(c *Config) {
-			c.Destinations = append(c.Destinations, Destination{Name: "other", Sink: other, FromEarliest: true})
+			c.Destinations = append(c.Destinations, Destination{Name: "other", Sink: other})
 		}
 		hang.Store(true)
 		w.add(many(12, 12)...)

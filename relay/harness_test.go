@@ -91,7 +91,7 @@ func (w *world) config(change ...func(*Config)) Config {
 		Gate:   NewGate(),
 		Hooks:  w.events.hooks(),
 		Destinations: []Destination{{
-			Name: "out", Sink: w.sink, FromEarliest: true,
+			Name: "out", Sink: w.sink,
 		}},
 		random: w.random,
 	}

@@ -346,7 +346,7 @@ func TestShareIsOfThoseThatServe(t *testing.T) {
 	inWorld(t, memsink.Config{}, func(w *world) {
 		added := memsink.New(memsink.Config{})
 		both := func(c *Config) {
-			c.Destinations = append(c.Destinations, Destination{Name: "added", Sink: added, FromEarliest: true})
+			c.Destinations = append(c.Destinations, Destination{Name: "added", Sink: added})
 		}
 		lanes := func(want string, rs ...*running) {
 			t.Helper()

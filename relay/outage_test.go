@@ -149,7 +149,7 @@ func TestDestinationsAreIndependent(t *testing.T) {
 		down := memsink.New(memsink.Config{})
 		down.Break(nil)
 		r := w.start(func(c *Config) {
-			c.Destinations = append(c.Destinations, Destination{Name: "down", Sink: down, FromEarliest: true})
+			c.Destinations = append(c.Destinations, Destination{Name: "down", Sink: down})
 		})
 		time.Sleep(time.Second)
 		for range 20 {
@@ -287,7 +287,7 @@ func TestRecordsInHandAreBounded(t *testing.T) {
 		w.add(many(5000, 500)...)
 		r := w.start(func(c *Config) {
 			c.MaxRecords, c.MaxRecordsInFlight = 100, most
-			c.Destinations = append(c.Destinations, Destination{Name: "too", FromEarliest: true,
+			c.Destinations = append(c.Destinations, Destination{Name: "too",
 				Sink: memsink.New(memsink.Config{Discard: true, Decide: hang})})
 		})
 		highest := 0
@@ -322,7 +322,7 @@ func TestOutagesLeaveRoomForOthers(t *testing.T) {
 				s := memsink.New(memsink.Config{})
 				s.Break(nil)
 				down = append(down, s)
-				c.Destinations = append(c.Destinations, Destination{Name: fmt.Sprint("down", i), Sink: s, FromEarliest: true})
+				c.Destinations = append(c.Destinations, Destination{Name: fmt.Sprint("down", i), Sink: s})
 			}
 		})
 		time.Sleep(time.Second)
@@ -359,7 +359,7 @@ func TestSuspectsAndOutages(t *testing.T) {
 		other := memsink.New(memsink.Config{})
 		other.Break(nil)
 		change := func(c *Config) {
-			c.Destinations = append(c.Destinations, Destination{Name: "down", Sink: other, FromEarliest: true})
+			c.Destinations = append(c.Destinations, Destination{Name: "down", Sink: other})
 		}
 		hang.Store(true)
 		ids := w.add(many(12, 12)...)

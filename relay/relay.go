@@ -5,7 +5,7 @@
 //
 //	r, err := relay.New(relay.Config{
 //		Store:        st,
-//		Destinations: []relay.Destination{{Name: "kafka", Sink: k, To: rules.To, FromEarliest: true}},
+//		Destinations: []relay.Destination{{Name: "kafka", Sink: k, To: rules.To}},
 //	})
 //	...
 //	err = r.Run(ctx)

@@ -348,7 +348,7 @@ func TestPanicOfASinkEndsTheProcess(t *testing.T) {
 	if err := tx.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	r, err := New(Config{Store: s, Destinations: []Destination{{Name: "out", Sink: panics{}, FromEarliest: true}}})
+	r, err := New(Config{Store: s, Destinations: []Destination{{Name: "out", Sink: panics{}}}})
 	if err != nil {
 		t.Fatal(err)
 	}

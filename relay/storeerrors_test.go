@@ -54,7 +54,7 @@ func TestOneCauseIsSaidOnce(t *testing.T) {
 		s := &maintainedStore{Store: w.store}
 		r := w.start(func(c *Config) {
 			c.Logger, c.Store, c.MaintainEvery = log.logger(), s, time.Second
-			c.Destinations = append(c.Destinations, Destination{Name: "other", Sink: other, FromEarliest: true})
+			c.Destinations = append(c.Destinations, Destination{Name: "other", Sink: other})
 		})
 		keys := many(1000, 10)
 		ids := w.add(keys...)

@@ -82,7 +82,7 @@ func TestMetricsOfARelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := relay.New(patient.Relay(relay.Config{Store: st, Hooks: m.Hooks(), Gate: relay.NewGate(),
-			Destinations: []relay.Destination{{Name: "out", Sink: s, FromEarliest: true}}}))
+			Destinations: []relay.Destination{{Name: "out", Sink: s}}}))
 		if err != nil {
 			t.Fatal(err)
 		}

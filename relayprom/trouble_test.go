@@ -45,7 +45,7 @@ func TestMetricsOfTrouble(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := relay.New(patient.Relay(relay.Config{Store: st, Hooks: m.Hooks(), Gate: relay.NewGate(), SoftTimeout: -1,
-			Destinations: []relay.Destination{{Name: "out", Sink: s, FromEarliest: true,
+			Destinations: []relay.Destination{{Name: "out", Sink: s,
 				Retry: relay.Retry{Immediate: -1, Base: time.Hour}}}}))
 		if err != nil {
 			t.Fatal(err)

@@ -223,7 +223,7 @@ func TestFirstRelayOfALog(t *testing.T) {
 	onEach(t, `create table log (id varchar(9) primary key, payload varchar(9))`, func(t *testing.T, db *database) {
 		db.exec(t, `insert into log values ('a', 'old'), ('b', 'old')`)
 		sk := memsink.New(memsink.Config{})
-		now := func(c *relay.Config) { c.Destinations[0].FromEarliest = false }
+		now := func(c *relay.Config) { c.Destinations[0].FromNow = true }
 		for _, id := range []string{"c", "d"} {
 			stop := relays(t, db.open(t, rowstore.Table{Name: "log", Payload: "payload"}), sk, now)
 			db.until(t, "the relay is there", `select count(*) > 0 from outbox_row_relays`)

@@ -53,7 +53,7 @@ type manualRelay struct {
 
 func newManualRelay(t *testing.T, s store.Store) manualRelay {
 	t.Helper()
-	session, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	session, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
 	noError(t, err)
 	killable, ok := session.(interface{ Kill() })
 	if !ok {

@@ -26,7 +26,7 @@ func TestRowsBeforeStartAreExcluded(t *testing.T) {
 			db.exec(t, `create table log (id `+c.id+`, payload varchar(20))`)
 			db.exec(t, `insert into log (payload) values ('old')`)
 			s, sk := db.open(t, rowstore.Table{Name: "log", Payload: "payload"}), memsink.New(memsink.Config{})
-			fromNow := func(c *relay.Config) { c.Destinations[0].FromEarliest = false }
+			fromNow := func(c *relay.Config) { c.Destinations[0].FromNow = true }
 			want := func(old store.State, excluded int64) store.DestinationStatus {
 				t.Helper()
 				db.until(t, "both rows are recorded", `select count(*) = 2 from outbox_row_done`)

@@ -336,7 +336,7 @@ func TestExpressionOnUnmappedPayloadIsNotItsMapping(t *testing.T) {
 	db.exec(t, envelopesDDL)
 	db.addEnvelopes(t, 1, "a:1")
 	s := db.open(t, rowstore.Table{Name: "envelopes", Key: rowstore.SQL(db.member("content", "Value")), Status: &rowstore.Status{}})
-	_, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	_, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
 	if !strings.Contains(fmt.Sprint(err), "column content has content") {
 		t.Errorf("got %v", err)
 	}

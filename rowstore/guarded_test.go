@@ -74,7 +74,7 @@ type leaseOwner struct {
 
 func newLeaseOwner(t *testing.T, s store.Store) *leaseOwner {
 	t.Helper()
-	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
 	noError(t, err)
 	t.Cleanup(func() { _ = ses.Leave(context.WithoutCancel(t.Context())) })
 	leases, err := ses.Acquire(t.Context(), store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})

@@ -17,7 +17,7 @@ func TestUnmappedPayloadIsRefused(t *testing.T) {
 		table.Payload, table.PublishedAt = "", "sent_at"
 		join := func() (store.Session, error) {
 			ses, err := db.open(t, table).Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Minute, Grace: time.Second,
-				Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+				Destinations: []store.Destination{{Name: "main"}}})
 			if err == nil {
 				t.Cleanup(func() { _ = ses.Leave(context.Background()) })
 			}

@@ -182,7 +182,7 @@ func (x idleTable) run(t *testing.T, f func(idleProcess)) {
 		f(p)
 		return
 	}
-	p.session, err = p.store.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	p.session, err = p.store.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute, Destinations: []store.Destination{{Name: "main"}}})
 	noError(t, err)
 	defer func() { noError(t, p.session.Leave(ctx)) }()
 	leases, err := p.session.Acquire(ctx, store.AcquireParams{Destination: "main", Lanes: outrider.Lanes})

@@ -46,7 +46,7 @@ var ordersDDL = map[outrider.Dialect]string{
 func relays(t testing.TB, s store.Store, sk sink.Sink, change ...func(*relay.Config)) (stop func()) {
 	t.Helper()
 	cfg := relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler), Grace: 10 * time.Second,
-		MaintainEvery: 100 * time.Millisecond, Destinations: []relay.Destination{{Name: "main", Sink: sk, FromEarliest: true}}}
+		MaintainEvery: 100 * time.Millisecond, Destinations: []relay.Destination{{Name: "main", Sink: sk}}}
 	for _, f := range change {
 		f(&cfg)
 	}

@@ -18,8 +18,8 @@ import (
 
 // Destination receives events. Set exactly one of Func, Sink and URL.
 //
-// A new destination starts at the earliest stored event. For other settings, such as order
-// or source, give the file a destination of the same name without a sink block.
+// A new destination starts at the earliest stored event. For other settings, such as from,
+// order or source, give the file a destination of the same name without a sink block.
 type Destination struct {
 	// Name is the name under which delivery progress is stored, so renaming creates a new
 	// destination. Up to 63 lowercase letters, digits, - and _. Required.

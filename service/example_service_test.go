@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/task"
 )

@@ -76,7 +76,7 @@ func drainStore(b *testing.B, db *testDB, page int) {
 	b.Helper()
 	ctx := context.Background()
 	s := open(b, sqlitestore.Config{Path: db.path})
-	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour, Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func TestCountsStopAtACap(t *testing.T) {
 	db := makeDB(t)
 	s := open(t, sqlitestore.Config{Path: db.path})
 	if _, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Second,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}}); err != nil {
+		Destinations: []store.Destination{{Name: "d"}}}); err != nil {
 		t.Fatal(err)
 	}
 	db.exec(t, `with recursive n(n) as (select 1 union all select n + 1 from n where n < 12000)

@@ -225,7 +225,7 @@ func lockFiles(t *testing.T, db *testDB) []string {
 func join(t testing.TB, s store.Store, ttl time.Duration) store.Session {
 	t.Helper()
 	ses, err := s.Join(context.Background(), store.JoinParams{Relay: "r", TTL: ttl, Grace: time.Nanosecond,
-		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

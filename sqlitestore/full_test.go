@@ -57,7 +57,7 @@ func relaying(t *testing.T, s store.Store, sk sink.Sink, cfg relay.Config) *runn
 	t.Helper()
 	out := &running{}
 	cfg.Store, cfg.Logger, cfg.Gate = s, slog.New(slog.NewTextHandler(&out.log, nil)), relay.NewGate()
-	cfg.Destinations = []relay.Destination{{Name: "main", Sink: sk, FromEarliest: true}}
+	cfg.Destinations = []relay.Destination{{Name: "main", Sink: sk}}
 	cfg.Hooks.StoreError = func(string, string) { out.tries.Add(1) }
 	r, err := relay.New(patient.Relay(cfg))
 	if err != nil {

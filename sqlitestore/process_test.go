@@ -103,7 +103,7 @@ func carry(ctx context.Context, path, out string) error {
 	}
 	defer s.Close()
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: 30 * time.Second, Grace: 50 * time.Millisecond,
-		Destinations: []store.Destination{{Name: "main", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "main"}}})
 	if err != nil {
 		return quiet(ctx, err)
 	}

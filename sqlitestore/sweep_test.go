@@ -20,7 +20,7 @@ func TestSweepFindsWhatWasPassedOver(t *testing.T) {
 	db := makeDB(t)
 	s := open(t, sqlitestore.Config{Path: db.path})
 	ses, err := s.Join(ctx, store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Hour,
-		Destinations: []store.Destination{{Name: "d", FromEarliest: true}}})
+		Destinations: []store.Destination{{Name: "d"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

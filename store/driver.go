@@ -2,7 +2,6 @@ package store
 
 import (
 	"encoding/json"
-	"log/slog"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -70,15 +69,4 @@ func CutText(s string) string {
 // CleanText frees a text of what a database's cannot hold. For drivers.
 func CleanText(s string) string {
 	return strings.ReplaceAll(strings.ToValidUTF8(s, string(utf8.RuneError)), "\x00", string(utf8.RuneError))
-}
-
-// SayNew logs that a destination is new and begins with the next event, for drivers.
-// passed is how many are there already, counted up to 10,000.
-func SayNew(log *slog.Logger, destination string, passed int64) {
-	if passed == 0 {
-		log.Info("new destination starts at the next event", "destination", destination)
-		return
-	}
-	log.Warn("new destination starts at the next event; existing events are not sent to it", "destination", destination, "events", passed,
-		"hint", "unless that is intended, run the replay that outrider status prints")
 }

@@ -92,10 +92,9 @@ type JoinParams struct {
 // Destination is what a store has to know of one.
 type Destination struct {
 	Name string
-	// FromEarliest makes a new destination begin with the oldest event kept
-	// instead of the next one. Without FanOut it is always so, but for tables that say
-	// nothing of what was delivered.
-	FromEarliest bool
+	// FromNow makes a new destination begin with the next event instead of the oldest stored one.
+	// Without FanOut, it applies only to tables whose rows do not record their delivery.
+	FromNow bool
 }
 
 // Session is one relay's membership. Its methods may be called from many

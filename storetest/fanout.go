@@ -20,7 +20,7 @@ var fanOutTests = []test{
 }
 
 func both(earliest bool) []store.Destination {
-	return []store.Destination{{Name: mainDest, FromEarliest: true}, {Name: "second", FromEarliest: earliest}}
+	return []store.Destination{{Name: mainDest}, {Name: "second", FromNow: !earliest}}
 }
 
 // to makes a member of one destination's lanes.
@@ -56,7 +56,7 @@ func testOneAlone(b *bench) {
 	}
 	slices.Reverse(p.Destinations)
 	b.put(spread(5, 2)...)
-	m := b.to(mainDest, store.Destination{Name: mainDest})
+	m := b.to(mainDest, store.Destination{Name: mainDest, FromNow: true})
 	m.drain(5, nil)
 	m.idle()
 	p.Destinations = p.Destinations[1:]
@@ -71,7 +71,7 @@ func testIndependent(b *bench) {
 	if !b.caps.FanOut {
 		b.t.Skip("no FanOut")
 	}
-	dests := append(both(true), store.Destination{Name: "idle", FromEarliest: true})
+	dests := append(both(true), store.Destination{Name: "idle"})
 	one := b.to(mainDest, dests...)
 	two := b.to("second", dests...)
 	two.params.MaxRecords = 10
@@ -197,7 +197,7 @@ func testJoinTwice(b *bench) {
 	one.params.MaxRecords = 5
 	one.finish(one.hand())
 	for _, earliest := range []bool{true, false} {
-		b.joinAs(terms{dests: []store.Destination{{Name: mainDest, FromEarliest: earliest}}})
+		b.joinAs(terms{dests: []store.Destination{{Name: mainDest, FromNow: !earliest}}})
 	}
 	one.drain(5, nil)
 	one.idle()

@@ -368,7 +368,7 @@ func testConnectionEnds(b *bench) {
 	if !b.caps.FanOut {
 		other = mainDest
 	}
-	three := b.joinAs(terms{dests: []store.Destination{{Name: other, FromEarliest: true}}})
+	three := b.joinAs(terms{dests: []store.Destination{{Name: other}}})
 	if other == mainDest {
 		return // the only lease is taken
 	}

@@ -128,7 +128,7 @@ func (b *bench) tryJoin(m terms) (*member, error) {
 		p.Grace = b.short()
 	}
 	if p.Destinations == nil {
-		p.Destinations = []store.Destination{{Name: mainDest, FromEarliest: true}}
+		p.Destinations = []store.Destination{{Name: mainDest}}
 	}
 	s, err := b.Store.Join(b.ctx, p)
 	if err != nil {

@@ -212,7 +212,7 @@ func testRetireRaces(b *bench) {
 	}
 	for i := range 20 {
 		name := fmt.Sprintf("race-%d", i)
-		dests := []store.Destination{{Name: name, FromEarliest: true}}
+		dests := []store.Destination{{Name: name}}
 		if err := b.joinAs(terms{dests: dests}).s.Leave(b.ctx); err != nil {
 			b.t.Fatal(err)
 		}

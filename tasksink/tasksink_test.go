@@ -202,7 +202,7 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	r, err := relay.New(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{Name: "mails", Sink: handler, FromEarliest: true}}})
+	r, err := relay.New(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{Name: "mails", Sink: handler}}})
 	if err != nil {
 		panic(err)
 	}

@@ -90,7 +90,7 @@ func (d *database) write(ctx context.Context, rate float64, window time.Duration
 func (d *database) withRelay(ctx context.Context, decide func(sink.Message) sink.Result, work func(context.Context) error) error {
 	to := memsink.New(memsink.Config{Discard: true, Decide: func(_ context.Context, m sink.Message) sink.Result { return decide(m) }})
 	r, err := relay.New(relay.Config{Store: d.store, Logger: silent,
-		Destinations: []relay.Destination{{Name: "main", Sink: to, Order: relay.Skip, FromEarliest: true}}})
+		Destinations: []relay.Destination{{Name: "main", Sink: to, Order: relay.Skip}}})
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 func (h *history) deliver(s rowStore, events int) {
 	h.t.Helper()
 	ctx := h.t.Context()
-	session, err := s.Join(ctx, store.JoinParams{Relay: "test", TTL: time.Hour, Grace: time.Second, Destinations: []store.Destination{{Name: h.folder, FromEarliest: true}}})
+	session, err := s.Join(ctx, store.JoinParams{Relay: "test", TTL: time.Hour, Grace: time.Second, Destinations: []store.Destination{{Name: h.folder}}})
 	h.check(err)
 	leases, err := session.Acquire(ctx, store.AcquireParams{Destination: h.folder, Lanes: 64})
 	h.check(err)

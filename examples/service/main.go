@@ -14,7 +14,6 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/task"
 )

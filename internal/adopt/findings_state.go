@@ -94,7 +94,7 @@ func (rv *review) findHistory(rows int64) {
 	if rv.report.Rows > 0 {
 		evidence += " or more"
 	}
-	rv.add("history", "delivered and undelivered rows cannot be distinguished: from: earliest sends all existing rows, and any other setting skips them all", evidence,
+	rv.add("history", "delivered and undelivered rows cannot be distinguished: from: earliest sends all existing rows, and from: now skips them all", evidence,
 		"map the column that records delivery as status or published_at; if there is none, delete the delivered rows before starting the relay")
 }
 

@@ -74,7 +74,7 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 		if err := p.recordStart(ctx); err != nil {
 			return err
 		}
-		rows := Backfill{Skip: spec.Start == FromNow || spec.Start == FromSlot, Undelivered: spec.Start == FromUndelivered}
+		rows := Backfill{Skip: spec.Start == FromNow || spec.Start == FromSlot}
 		if p.Rows != nil {
 			r, err = a.installCopies(ctx, p, rows)
 			return err

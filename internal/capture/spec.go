@@ -31,8 +31,6 @@ const (
 	FromSnapshot Start = "snapshot" // copy the existing rows; the default
 	FromNow      Start = "now"      // ignore them
 	FromSlot     Start = "slot"     // continue from another program's replication slot
-	// FromUndelivered copies the rows of an adopted table that its first destination has not finished.
-	FromUndelivered Start = "undelivered"
 )
 
 // Spec describes what to capture.

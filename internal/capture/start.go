@@ -14,11 +14,9 @@ import (
 // that excluded existing rows, in microseconds since 1970.
 const startRow = `'started at'`
 
-func (s Start) excludesRows() bool { return s == FromNow || s == FromUndelivered }
-
 // recordStart lets a later resync distinguish the excluded rows from the missed ones.
 func (p *Plan) recordStart(ctx context.Context) error {
-	if !p.Start.excludesRows() {
+	if p.Start != FromNow {
 		return nil
 	}
 	row := ` into outbox_capture_namespaces (table_name, namespace) values (` + startRow + `, concat(` + sqldb.For(p.DB.Dialect).Now() + `))`
@@ -31,7 +29,7 @@ func (p *Plan) recordStart(ctx context.Context) error {
 func (p *Plan) readStart(ctx context.Context) (time.Time, error) {
 	var micros int64
 	err := p.DB.QueryRowContext(ctx, `select namespace from outbox_capture_namespaces where table_name = `+startRow).Scan(&micros)
-	if errors.Is(err, sql.ErrNoRows) && p.Start.excludesRows() {
+	if errors.Is(err, sql.ErrNoRows) && p.Start == FromNow {
 		applied := p.DB.choose(`(extract(epoch from applied_at) * 1000000)::bigint`, `cast(unix_timestamp(applied_at) * 1000000 as signed)`)
 		err = p.DB.QueryRowContext(ctx, `select `+applied+` from outbox_migrations where set_name = 'capture' and version = 1`).Scan(&micros)
 	}

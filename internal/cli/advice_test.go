@@ -12,12 +12,12 @@ import (
 func TestAdviceAboutFromFollowsTheMySQLLayout(t *testing.T) {
 	t.Parallel()
 	dsn := testdb.MySQL(t)
-	const fromNow, ineffective, unset = "{name: a, log: {}, from: now}", "from: has no effect", "does not set from"
+	const fromNow, ineffective = "{name: a, log: {}, from: now}", "from: has no effect"
 	wantWarning := func(layout, destinations, want string) {
 		t.Helper()
 		file := writeConfig(t, fmt.Sprintf("sources: [{name: shop, mysql: {dsn: %q, layout: %s}}]\ndestinations: [%s]", dsn, layout, destinations))
 		got := callWithin(t.Context(), nil, "config", "validate", "-c", file)
-		for _, warning := range []string{ineffective, unset, "error:"} {
+		for _, warning := range []string{ineffective, "error:"} {
 			if strings.Contains(got, warning) != (warning == want) {
 				t.Errorf("layout %s with %s: want the warning %q, got\n%s", layout, destinations, want, got)
 			}
@@ -27,7 +27,7 @@ func TestAdviceAboutFromFollowsTheMySQLLayout(t *testing.T) {
 	wantWarning("auto", fromNow, ineffective)
 	wantWarning("auto", "{name: b, log: {}}", "")
 	wantWarning("stream", fromNow, "")
-	wantWarning("auto", fromNow+", {name: b, log: {}}", unset)
+	wantWarning("auto", fromNow+", {name: b, log: {}}", "")
 	mustRun(t, "migrate", "up", "--db", dsn, "--set", "positions")
 	wantWarning("auto", fromNow, "")
 }

@@ -60,7 +60,7 @@ func relayOver(t *testing.T, dsn string, decide func(context.Context, sink.Messa
 		return "events", nil
 	}
 	r, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{
-		{Name: "orders", Sink: orders, FromEarliest: true}, {Name: "audit", Sink: audit, To: to, FromEarliest: true},
+		{Name: "orders", Sink: orders}, {Name: "audit", Sink: audit, To: to},
 	}}))
 	if err != nil {
 		t.Fatal(err)

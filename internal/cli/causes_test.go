@@ -41,7 +41,7 @@ func addWaiting(t *testing.T, r *retentionDB) {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget, Err: errors.New("no such topic")}
 	}})
 	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
-		{Name: "orders", Sink: missing, FromEarliest: true, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}}))
+		{Name: "orders", Sink: missing, Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}}}}))
 	if err != nil {
 		t.Fatal(err)
 	}

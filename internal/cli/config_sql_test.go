@@ -38,7 +38,7 @@ func TestCommandsReportMistakenSQLWithItsLine(t *testing.T) {
 
 func TestValidateWarnsIfItCannotCheckSQL(t *testing.T) {
 	t.Parallel()
-	file, database := writeCheckedConfig(t, `table: {name: outbox, payload: {sql: "lower(body)"}}`, "- {name: orders, log: {}}")
+	file, database := writeCheckedConfig(t, `table: {name: outbox, payload: {sql: "lower(body)"}, status: {}}`, "- {name: orders, log: {}}")
 	if code, stdout, stderr := runWithInput(t, "", "config", "validate", "-c", file); code != 0 || !strings.Contains(stdout, "the mapping was not fully checked") {
 		t.Errorf("exit code %d\n%s%s", code, stdout, stderr)
 	}

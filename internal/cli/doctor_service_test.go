@@ -99,7 +99,7 @@ destinations:
 	defer startRetentionRelay(t, file).stop(t)
 	testkit.Until(t, "the breaker is reported", func() bool { return strings.Contains(fmt.Sprint(doctorFindings(t, "--db", r.owner)), "breaker-open") })
 	mustRun(t, "pause", "late", "--reason", "maintenance", "-c", file)
-	wantFindings(t, "events-excluded destination-paused", "-c", file)
+	wantFindings(t, "destination-paused", "-c", file)
 }
 
 func TestDoctorByServer(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/cli/inspect"
-	"github.com/outrider-dev/outrider/internal/cli/setup"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
@@ -25,8 +24,7 @@ func runInto(t *testing.T, view any, args ...string) {
 	}
 }
 
-// Events written before the first run are reported on both schema versions, and
-// the advice from status sends them.
+// The events that from: now excludes are reported on both schema versions, and a replay sends them.
 func TestEventsBeforeFirstRunAreExcluded(t *testing.T) {
 	t.Parallel()
 	t.Run("PostgreSQL", func(t *testing.T) {
@@ -47,7 +45,7 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 		return writeConfig(t, "listen: \"off\"\nsources: [{name: shop, "+source+"}]\ndestinations: [{name: out, log: {}"+keys+"}]\n")
 	}
 	const filter = "state:excluded delivery:not_delivered"
-	omitted, now, earliest := configure(""), configure(", from: now"), configure(`, from: earliest, match: "header.tenant:acme"`)
+	now, earliest := configure(", from: now"), configure(`, match: "header.tenant:acme"`)
 	listed := func(file, state string) int {
 		var v inspect.ListView
 		runInto(t, &v, "list", "-c", file, "--state", state)
@@ -64,7 +62,7 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 		p.signal(t, os.Interrupt)
 		p.end(t)
 	}
-	mustRun(t, "migrate", "up", "--to", "1", "-c", omitted)
+	mustRun(t, "migrate", "up", "--to", "1", "-c", now)
 	db, err := sql.Open(driver, dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -74,9 +72,9 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 		values ('a', '1', 'T', '{"tenant":"acme"}'), ('a', '1', 'T', null)`); err != nil {
 		t.Fatal(err)
 	}
-	relayUntil(omitted, "excluded", 2)
+	relayUntil(now, "excluded", 2)
 
-	mustRun(t, "migrate", "up", "-c", omitted)
+	mustRun(t, "migrate", "up", "-c", now)
 	if driver == "sqlite" { // users trim this journal themselves
 		if _, err := db.Exec(`delete from outbox_journal`); err != nil {
 			t.Fatal(err)
@@ -86,17 +84,9 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	if err := db.QueryRow(`select count(*) from outbox_state where state = 'EXCLUDED' and reason = $1`, store.ReasonBeforeStart).Scan(&n); err != nil || n != 2 {
 		t.Errorf("outbox_state has %d excluded events: %v", n, err)
 	}
-	for _, file := range []string{omitted, now, earliest} {
-		var valid setup.ValidateView
-		if runInto(t, &valid, "config", "validate", "-c", file); (len(valid.Warnings) > 0) != (file == omitted) {
-			t.Errorf("config validate: %q", valid.Warnings)
-		}
-		var status inspect.StatusView
-		runInto(t, &status, "status", "-c", file)
-		s := status.Sources[0]
-		if advised := strings.Contains(fmt.Sprint(s.Warnings), "outrider replay --destination out --where '"+filter+"' --dry-run"); s.Destinations[0].Excluded.N != 2 || advised == (file == now) {
-			t.Errorf("status: %+v", s)
-		}
+	var status inspect.StatusView
+	if runInto(t, &status, "status", "-c", now); status.Sources[0].Destinations[0].Excluded.N != 2 {
+		t.Errorf("status: %+v", status.Sources[0])
 	}
 
 	mustRun(t, "migrate", "up", "--set", "ops", "-c", earliest)

@@ -47,7 +47,7 @@ func newPooledDatabase(t *testing.T) pooledDatabase {
 		}
 		defer s.Close()
 		ses, err := s.Join(t.Context(), store.JoinParams{Relay: "relay", TTL: time.Minute, Grace: time.Second,
-			Destinations: []store.Destination{{Name: "out", FromEarliest: true}}})
+			Destinations: []store.Destination{{Name: "out"}}})
 		if err == nil {
 			err = ses.Leave(t.Context())
 		}

@@ -67,7 +67,7 @@ func (r *redriveDB) startRelay() {
 	st, err := drivers.OpenStore(r.t.Context(), c.Sources[0], log)
 	r.check(err)
 	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
-		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: r.receive}), FromEarliest: true},
+		{Name: "orders", Sink: memsink.New(memsink.Config{Decide: r.receive})},
 	}}))
 	r.check(err)
 	ctx, cancel := context.WithCancel(r.t.Context())

@@ -100,7 +100,7 @@ func (r randomIDTable) settle(events int, prefix string, match func(*outrider.Re
 		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, Err: errors.New("invalid order")}
 	}})
 	engine, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log, Destinations: []relay.Destination{
-		{Name: "events", Sink: to, Match: match, FromEarliest: true}}}))
+		{Name: "events", Sink: to, Match: match}}}))
 	r.check(err)
 	ctx, cancel := context.WithCancel(r.Context())
 	var running sync.WaitGroup

@@ -65,7 +65,7 @@ func Adhoc(db, to string) (*Config, error) {
 	if err := d.setURL(to); err != nil {
 		return nil, err
 	}
-	d.Name, d.Source, d.From = Dev, s.Name, "earliest"
+	d.Name, d.Source = Dev, s.Name
 	c.Destinations = []Destination{d}
 	c.secrets = append(c.secrets, d.Sink().traits().password)
 	for _, p := range c.check(nil) {

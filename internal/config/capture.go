@@ -83,12 +83,3 @@ func (k *checker) captureOptions(path string, s *Source) {
 		k.bad(path+".publication", "exceeds 63 bytes")
 	}
 }
-
-// startCapturedAtEarliest changes the default of from, because capture begins before a relay registers the destinations.
-func (c *Config) startCapturedAtEarliest() {
-	for i, d := range c.Destinations {
-		if !c.HasFrom(d) && slices.ContainsFunc(c.Sources, func(s Source) bool { return s.Name == d.Source && s.Captured != nil }) {
-			c.Destinations[i].From = "earliest"
-		}
-	}
-}

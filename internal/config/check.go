@@ -41,7 +41,6 @@ func (c *Config) check(known []Problem) []Problem {
 	k.captures()
 	k.layouts()
 	k.schemas()
-	k.startCapturedAtEarliest()
 	k.monitoring()
 	return k.problems
 }

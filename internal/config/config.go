@@ -373,10 +373,9 @@ type Destination struct {
 
 	// Starting point of a new destination. `earliest` sends all stored events. `now` does not send
 	// events written before the first start, and shows them as EXCLUDED. It has no effect after
-	// the first start, or on tables that record delivery in their rows (MySQL's row layout, and
-	// adopted tables unless `delivered` is `note`). With `capture`, the default is `earliest`. For a further
-	// destination of an adopted table, the default sends the undelivered rows, and `earliest` also the delivered ones.
-	From string `yaml:"from" default:"now" enum:"earliest|now"`
+	// the first start, or on the destination that records delivery in the table's rows (MySQL's row layout, and
+	// adopted tables). Required for an adopted table with `delivered: note`, whose rows do not show whether they were sent.
+	From string `yaml:"from" default:"earliest" enum:"earliest|now"`
 
 	// What happens to later events of a key when an event becomes FAILED. With `block`, they wait
 	// for `outrider retry` or `outrider skip`. With `skip`, they are delivered. Changing this

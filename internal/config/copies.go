@@ -62,14 +62,8 @@ func (c *Config) SplitDestinations(registered func(Source) string) {
 
 // moveDestination gives d to a derived source. The earliest start among its destinations decides which existing rows are copied.
 func (c *Config) moveDestination(d *Destination, derived *Source) {
-	switch start := &derived.CaptureOptions.Start; {
-	case !c.HasFrom(*d):
-		d.From = "earliest" // copying begins before a relay registers the destination
-		if *start == "now" {
-			*start = "undelivered"
-		}
-	case d.From == "earliest":
-		*start = "snapshot"
+	if d.From == "earliest" {
+		derived.CaptureOptions.Start = "snapshot"
 	}
 	d.Source = derived.Name
 	derived.Copies.Destinations = append(derived.Copies.Destinations, *d)

@@ -30,9 +30,6 @@ func (m merger) destination(p ProgramDestination, inFile int) {
 	}
 	d, path := &m.c.Destinations[i], fmt.Sprintf("destinations[%d]", i)
 	d.Name = p.Name
-	if !m.given(path + ".from") { // the program can enqueue before the destination is registered
-		d.From = "earliest"
-	}
 	target := d.To
 	d.To = p.To
 	m.sink(d, p, path)

@@ -65,6 +65,7 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	}
 	for i := range c.Destinations {
 		k.fanOut(i)
+		k.startingPoint(i)
 		k.destinationDriver(fmt.Sprintf("destinations[%d]", i), c.Destinations[i], d.Destination)
 	}
 	for i, w := range c.Workers {

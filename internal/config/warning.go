@@ -146,7 +146,7 @@ func (a *advisor) adoptedRetentionAdvice(path string, s Source) {
 }
 
 func (a *advisor) destinationAdvice(path string, d Destination) {
-	if s := a.sourceNamed(d.Source); d.From == "now" && a.HasFrom(d) && !s.UsesFrom() && !s.IsTasks() && !(s.IsMySQLOutbox() && a.hasStreamLayout(*s)) {
+	if s := a.sourceNamed(d.Source); d.From == "now" && !s.UsesFrom() && !s.IsTasks() && !(s.IsMySQLOutbox() && a.hasStreamLayout(*s)) {
 		a.warn(CodeConflict, path+".from", "has no effect on a table that records delivery in its rows, so all pending events are sent",
 			"remove it; before the first start, mark the rows that must not be sent as delivered")
 	}

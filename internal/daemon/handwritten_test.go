@@ -158,7 +158,7 @@ func handWritten(t *testing.T, s store.Store, db *sql.DB, kind string, k sink.Si
 
 	ctx, cancel := context.WithCancel(t.Context())
 	r, err := relay.New(patient.Relay(relay.Config{Store: s, Logger: slog.New(slog.DiscardHandler), Grace: time.Minute, Gate: relay.NewGate(),
-		Destinations: []relay.Destination{{Name: "main", Sink: k, FromEarliest: true, To: func(*outrider.Record) (string, error) { return topic, nil }}}}))
+		Destinations: []relay.Destination{{Name: "main", Sink: k, To: func(*outrider.Record) (string, error) { return topic, nil }}}}))
 	if err != nil {
 		t.Fatal(err)
 	}

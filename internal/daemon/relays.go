@@ -42,7 +42,7 @@ func relayDestination(d config.Destination, sinks map[string]sink.Sink) relay.De
 		Name:           d.Name,
 		Sink:           sinks[d.Name],
 		Match:          d.Match.Match,
-		FromEarliest:   d.From == "earliest",
+		FromNow:        d.From == "now",
 		Retry:          relayRetry(d.Retry),
 		Breaker:        relay.Breaker(d.Breaker),
 		PublishTimeout: d.PublishTimeout,

@@ -93,7 +93,7 @@ func TestCheckWarns(t *testing.T) {
 		{sqliteSource + `, retention: {published: 7d, blackouts: [{from: "08:00", to: "20:00", zone: UTC}, {from: "19:00", to: "09:00", zone: UTC}]}`, oneLog, "cleanup never runs"},
 		{sqliteSource + ", table: {name: t, payload: p, delivered: delete}, retention: {published: 7d}", oneLog, "retention.published: has no effect"},
 		{sqliteSource + ", table: {name: t, payload: p, status: {}}, retention: {published: 7d}", oneLog, "cleanup cannot run: neither published_at nor created_at"},
-		{sqliteSource + ", table: {name: t, no_payload: true}, retention: {payloads: 7d}", oneLog, "cleanup cannot run: no payload column"},
+		{sqliteSource + ", table: {name: t, no_payload: true, status: {}}, retention: {payloads: 7d}", oneLog, "cleanup cannot run: no payload column"},
 		{sqliteSource + ", table: {name: t, payload: p, status: {}}", "- {name: a, log: {}, from: now}", "4: destinations[0].from: has no effect"},
 		{sqliteSource, "- {name: a, log: {}, to: x, dead_letter: x}", "dead_letter: is the same as to"},
 		{sqliteSource, "- {name: a, log: {}, routes: [{to: x}, {match: 'type:A', to: y}]}", "routes[1].to: is never used"},

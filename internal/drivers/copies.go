@@ -52,7 +52,7 @@ func register(ctx context.Context, copies *config.Copies) (capture.Registration,
 		return r, err
 	}
 	defer st.Close() //nolint:errcheck // the registration has committed or failed
-	first := store.Destination{Name: copies.First.Name, FromEarliest: copies.First.From == "earliest"}
+	first := store.Destination{Name: copies.First.Name, FromNow: copies.First.From == "now"}
 	session, err := st.Join(ctx, store.JoinParams{Relay: "migrate", Destinations: []store.Destination{first}, TTL: time.Second, Grace: time.Second})
 	if err == nil {
 		err = session.Leave(ctx)

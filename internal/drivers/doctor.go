@@ -129,7 +129,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 }
 
 func doctorDestination(c *config.Config, d config.Destination, log *slog.Logger) ops.DoctorDestination {
-	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).maxBytes, FromNow: d.From == "now" && c.HasFrom(d),
+	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).maxBytes,
 		Open: func() (sink.Sink, error) { return OpenSink(d, io.Discard, log) },
 		Check: func(ctx context.Context) error {
 			if err := reachDestination(ctx, d, log); err != nil || d.DeadLetter == nil {

@@ -88,12 +88,12 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 // firstDestination returns what the first relay or worker of c registers for an adopted table.
 func firstDestination(c *config.Config, src config.Source) store.Destination {
 	if workers := c.WorkersOf(src.Name); src.IsTasks() && len(workers) == 1 {
-		return store.Destination{Name: workers[0].Name, FromEarliest: true}
+		return store.Destination{Name: workers[0].Name}
 	} else if src.IsTasks() {
-		return store.Destination{Name: worker.SharedQueue, FromEarliest: true}
+		return store.Destination{Name: worker.SharedQueue}
 	}
 	if all := c.DestinationsOf(src.Name); len(all) > 0 {
-		return store.Destination{Name: all[0].Name, FromEarliest: all[0].From == "earliest"}
+		return store.Destination{Name: all[0].Name, FromNow: all[0].From == "now"}
 	}
 	return store.Destination{}
 }

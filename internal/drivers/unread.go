@@ -41,10 +41,10 @@ func UnreadEvents(ctx context.Context, db *sql.DB, src config.Source) ([]ops.Fin
 		return nil, err
 	}
 	f := ops.Finding{Code: "events-unread", Message: "outbox_events has events, but no destination, so they are not sent",
-		Fix: "run a relay with a destination for outbox_events, and set from: earliest"}
+		Fix: "run a relay with a destination for outbox_events"}
 	if TableSet(src) == migrate.Rows {
 		f.Message += "; this source reads only " + src.Table.Name + ", which Outrider's clients do not write"
-		f.Fix = "insert into " + src.Table.Name + " with the application's own SQL; to send these events, add a source without table, and a destination with from: earliest"
+		f.Fix = "insert into " + src.Table.Name + " with the application's own SQL; to send these events, add a source without table, and a destination"
 	}
 	return []ops.Finding{f}, nil
 }

@@ -189,14 +189,8 @@ func (c *configurer) otherProperties() error {
 
 // destinations gives the application's Kafka to those that have no other sink.
 func (c *configurer) destinations() error {
-	first, further := c.first.Text("name"), false
 	for _, d := range c.draft.Items("destinations") {
-		if d.Default("source", first); d.Text("source") == first {
-			if !further { // the application can commit events before the child first starts
-				d.Default("from", "earliest")
-			}
-			further = isAdopted(c.first) // earliest would resend the table's delivered rows
-		}
+		d.Default("source", c.first.Text("name"))
 		switch key := d.SinkKey(); {
 		case c.Mode == modeTest:
 			d.Remove(key, "wire_format")

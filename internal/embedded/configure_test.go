@@ -112,7 +112,6 @@ destinations:
       max_attempts: 7
     to: order-events
     source: main
-    from: earliest
     kafka:
       brokers: "a:9092,b:9092"
       key_format: int64

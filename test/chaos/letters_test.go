@@ -91,7 +91,7 @@ func letters(t *testing.T, dialect outrider.Dialect, dsn string, order relay.Ord
 		return memsink.Deliver
 	}})
 	r, err := relay.New(relay.Config{Store: st, Logger: slog.New(slog.DiscardHandler), MaxRecords: 50, SettleTimeout: patience / 2, Destinations: []relay.Destination{{
-		Name: "main", Sink: sk, FromEarliest: true, Order: order, DeadLetters: &relay.DeadLetters{Sink: dead},
+		Name: "main", Sink: sk, Order: order, DeadLetters: &relay.DeadLetters{Sink: dead},
 		Retry: relay.Retry{Base: time.Millisecond, Cap: 2 * time.Millisecond}}}})
 	if err != nil {
 		t.Fatal(err)

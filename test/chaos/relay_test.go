@@ -171,7 +171,7 @@ func runRelay(spec relaySpec) error {
 
 func (s relaySpec) destination(sk probedSink) relay.Destination {
 	return relay.Destination{
-		Name: sk.destination, Sink: sk, FromEarliest: true,
+		Name: sk.destination, Sink: sk,
 		To:      func(*outrider.Record) (string, error) { return s.Topic, nil },
 		Retry:   relay.Retry{Base: 100 * time.Millisecond, Cap: time.Second},
 		Breaker: relay.Breaker{Base: 100 * time.Millisecond, Cap: time.Second},

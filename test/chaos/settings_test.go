@@ -78,7 +78,7 @@ func (s *settings) run(ctx context.Context, name string, st store.Store, ttl, gr
 		if err != nil {
 			return err
 		}
-		out := relay.Destination{Name: d.Name, Sink: sk, FromEarliest: true, SlowAfter: d.SlowAfter, PublishTimeout: 3 * time.Second,
+		out := relay.Destination{Name: d.Name, Sink: sk, SlowAfter: d.SlowAfter, PublishTimeout: 3 * time.Second,
 			Retry:   relay.Retry{Immediate: d.Immediate, Base: 20 * time.Millisecond, Cap: 200 * time.Millisecond},
 			Breaker: relay.Breaker{Base: 10 * time.Millisecond, Cap: 50 * time.Millisecond},
 			Match:   func(r *outrider.Record) bool { return !d.Half || numberOf(r.Payload)%2 == 0 }}

@@ -98,7 +98,7 @@ func dies(t *testing.T, p place) { //nolint:thelper // the body of a test: its o
 	}
 	st := memstore.New(memstore.Config{})
 	r, err := relay.New(relay.Config{Store: st, Name: "relay", Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{
-		Name: "out", Sink: to, FromEarliest: true, To: func(*outrider.Record) (string, error) { return target(p.name, url), nil },
+		Name: "out", Sink: to, To: func(*outrider.Record) (string, error) { return target(p.name, url), nil },
 		Breaker: relay.Breaker{Cap: time.Second}, PublishTimeout: 10 * time.Second,
 	}}})
 	if err != nil {

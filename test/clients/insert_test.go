@@ -159,7 +159,7 @@ func consumeEvents(t *testing.T, db database) (next func(*testing.T) string) {
 	t.Cleanup(func() { _ = s.Close() })
 	sink := memsink.New(memsink.Config{})
 	r, err := relay.New(patient.Relay(relay.Config{Store: s, Gate: relay.NewGate(), Logger: slog.New(slog.DiscardHandler),
-		Destinations: []relay.Destination{{Name: "main", Sink: sink, FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: "main", Sink: sink}}}))
 	if err != nil {
 		t.Fatal(err)
 	}

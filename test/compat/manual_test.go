@@ -14,7 +14,7 @@ import (
 // upgradeSteps are the exceptions to the first promise: the edits that the previous release's examples
 // and manual need. Each is a step in the newest entry of the changelog, which contains its name.
 var upgradeSteps = []struct{ name, pattern, replacement string }{
-	{"`RequireTransaction`", `RequireTransaction: true`, ""},
+	{"`RequireTransaction`", `RequireTransaction: true,?`, ""},
 	{"`FromEarliest`", `FromEarliest: true,`, ""},
 }
 

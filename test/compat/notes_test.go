@@ -23,7 +23,7 @@ func TestUpgradeArchiveNotes(t *testing.T) {
 		d.check(stop(os.Interrupt))
 		names := storedArchives(d, released)
 
-		d.exec("update outbox_archives set created_at = created_at - 2 * 86400000000")
+		d.exec("update outbox_archive_records set archived_at = archived_at - 2 * 86400000000")
 		clone := filepath.Join(t.TempDir(), "staging.db")
 		d.exec("vacuum into '" + clone + "'")
 		d.config = d.configFile(archiving(fmt.Sprintf("dir: %q, keep: 1d", dir)), "sqlite:"+clone)

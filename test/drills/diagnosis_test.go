@@ -106,7 +106,7 @@ func destinationRenamed(d *drill) {
 	d.wantDelivered("1", "2")
 	d.relay.stop()
 	d.enqueue(shipped, "a", "b")
-	d.name, d.from = "billing", ""
+	d.name, d.from = "billing", "from: now, "
 	d.startDelivery()
 	d.awaitOutput("status", "may be the new name of orders")
 

@@ -131,7 +131,7 @@ func startRelay(t *testing.T, dsn, name string, to *receiver) (stop func()) {
 	// The grace also limits a renewal. After a timeout, the other relay could take over and repeat events.
 	r, err := relay.New(patient.Relay(relay.Config{Store: s, Name: name, Logger: logger, Gate: relay.NewGate(),
 		Grace:        4 * time.Second,
-		Destinations: []relay.Destination{{Name: destination, Sink: to, FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: destination, Sink: to}}}))
 	check(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)

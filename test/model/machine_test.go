@@ -270,7 +270,7 @@ func (m *machine) join() *relay {
 	r := &relay{m: m, name: fmt.Sprintf("relay-%d", m.joined)}
 	p := store.JoinParams{Relay: r.name, TTL: ttl, Grace: grace}
 	for _, d := range m.dests {
-		p.Destinations = append(p.Destinations, store.Destination{Name: d, FromEarliest: true})
+		p.Destinations = append(p.Destinations, store.Destination{Name: d})
 	}
 	var err error
 	if r.s, err = m.Join(m.ctx, p); err != nil {

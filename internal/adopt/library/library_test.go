@@ -162,7 +162,7 @@ func startRelay(t *testing.T, source config.Source) *memsink.Sink {
 	t.Cleanup(func() { st.Close() })
 	received := memsink.New(memsink.Config{})
 	r, err := relay.New(patient.Relay(relay.Config{Store: st, Logger: log,
-		Destinations: []relay.Destination{{Name: "out", Sink: received, FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: "out", Sink: received}}}))
 	if err != nil {
 		t.Fatal(err)
 	}

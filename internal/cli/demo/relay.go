@@ -51,13 +51,11 @@ destinations:
     nats: {urls: [%q], ack_timeout: 2s}
     to: "shop.{aggregate_type}"
     sla: {max_age: 30s}
-    from: earliest
     breaker: {base: 100ms, cap: 500ms}
   - name: billing
     http: {allow: [127.0.0.1/32]}
     to: %q
     sla: {max_age: 30s}
-    from: earliest
     retry: {immediate: 0, base: 100ms}
 `
 

@@ -178,7 +178,7 @@ func (c *Adopt) next(r *adopt.Report) string {
 	case c.To != "", c.Embedded:
 		return save + "; " + start
 	}
-	return save + " and add a destination with from: earliest; " + start
+	return save + " and add a destination; " + start
 }
 
 func (c *Adopt) report(t *selection.Table, src config.Source, r *adopt.Report, section config.Section, publisher publisherView) (_ *output.Result, err error) {

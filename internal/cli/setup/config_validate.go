@@ -103,7 +103,7 @@ func (c *validateCmd) Run(a *command.Invocation) (*output.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	view := ValidateView{OK: true, Listen: cfg.Listen, Warnings: fromWarnings(cfg)}
+	view := ValidateView{OK: true, Listen: cfg.Listen}
 	for _, w := range warnings {
 		view.Warnings = append(view.Warnings, w.String())
 	}
@@ -170,18 +170,4 @@ func writeNextRuns(w io.Writer, schedules []scheduleView) {
 			fmt.Fprintf(w, "    next runs: %s\n", strings.Join(s.NextRuns, ", "))
 		}
 	}
-}
-
-// fromWarnings reports the destinations that exclude existing events by default.
-func fromWarnings(cfg *config.Config) []string {
-	var out []string
-	for _, s := range cfg.Sources {
-		for _, d := range cfg.Destinations {
-			if d.Source == s.Name && s.UsesFrom() && d.From == "now" && !cfg.HasFrom(d) {
-				out = append(out, fmt.Sprintf("destination %s does not set from, so events written before its first run are not sent; "+
-					"set from: earliest to send them, or from: now to exclude them", d.Name))
-			}
-		}
-	}
-	return out
 }

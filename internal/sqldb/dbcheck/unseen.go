@@ -84,7 +84,7 @@ func (s Server) unservedTable(ctx context.Context, table string, configured []st
 			return store.Finding{Code: "table-unserved",
 				Message: fmt.Sprintf("no relay or worker has ever served %s.%s, which got a row %s ago, while this table got none",
 					schema, table, words.Age(time.Duration(seconds)*time.Second)),
-				Fix: "if its rows belong here, correct the application's schema, and serve " + schema + " as another source (events need from: earliest)"}, nil
+				Fix: "if its rows belong here, correct the application's schema, and serve " + schema + " as another source"}, nil
 		}
 	}
 	return store.Finding{}, errors.Join(err, sql.ErrNoRows)

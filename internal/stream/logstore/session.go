@@ -88,13 +88,8 @@ func (db *database) addDestination(ctx context.Context, d store.Destination) err
 		return err
 	}
 	var start int64
-	if !d.FromEarliest {
-		var excluded int64
-		err := db.row(ctx, []any{&excluded}, `select count(*) from (select 1 from outbox_events where id > 0 limit 10000) first_rows`)
-		if err != nil {
-			return err
-		}
-		store.SayNew(db.cfg.Logger, d.Name, excluded)
+	if d.FromNow {
+		var err error
 		if start, err = db.log.end(ctx); err != nil {
 			return err
 		}

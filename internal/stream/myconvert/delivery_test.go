@@ -52,7 +52,7 @@ func (o *outbox) open() (s layoutStore) {
 func (o *outbox) run(s store.Store, sinks map[string]*memsink.Sink) (stop func()) {
 	cfg := relay.Config{Store: s, Logger: slog.New(slog.DiscardHandler), DuePoll: 20 * time.Millisecond}
 	for name, to := range sinks {
-		cfg.Destinations = append(cfg.Destinations, relay.Destination{Name: name, Sink: to, FromEarliest: name != "first",
+		cfg.Destinations = append(cfg.Destinations, relay.Destination{Name: name, Sink: to, FromNow: name == "first",
 			Retry: relay.Retry{Immediate: -1, Base: time.Hour, Cap: time.Hour}})
 	}
 	r := must(relay.New(patient.Relay(cfg)))

@@ -35,7 +35,7 @@ func (o *outbox) startRelay(to *memsink.Sink, log *hintLog) (stop func() error) 
 	s, err := mystore.OpenStream(o.t.Context(), mystore.Config{DSN: faults.Distant(o.t, o.dsn), Logger: logger})
 	o.must(err)
 	r, err := relay.New(patient.Relay(relay.Config{Store: s, Logger: logger, Gate: relay.NewGate(),
-		Destinations: []relay.Destination{{Name: "main", Sink: to, FromEarliest: true}}}))
+		Destinations: []relay.Destination{{Name: "main", Sink: to}}}))
 	o.must(err)
 	ctx, cancel := context.WithCancel(o.t.Context())
 	done := make(chan error, 1)

@@ -22,7 +22,7 @@ func (p Page) Configurations() (files []string) {
 			file += "sources: [{name: shop, postgres: {dsn: {env: OUTRIDER_DB}}}]\n"
 		}
 		if !strings.Contains(file, "destinations:") && !strings.Contains(file, "workers:") {
-			file += "destinations: [{name: orders, log: {}}]\n"
+			file += "destinations: [{name: orders, log: {}, from: earliest}]\n" // some mappings require from
 		}
 		files = append(files, file)
 	}

@@ -49,7 +49,7 @@ func (in *Inspector) snapshot(ctx context.Context) (*snapshot, error) {
 		return nil, err
 	}
 	if expected := o.Sources.Expected; s.destination == "" && expected.Name != "" {
-		s.destination, s.excludesAll = expected.Name, o.Delivered == mapping.ByNote && !expected.FromEarliest
+		s.destination, s.excludesAll = expected.Name, o.Delivered == mapping.ByNote && expected.FromNow
 	}
 	if s.known = s.destination != ""; !s.known && o.HasWorkers() {
 		s.destination = state.DefaultTaskDestination

@@ -50,7 +50,7 @@ func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error)
 	case leases == 0:
 		_, err = t.Exec(`insert into {leases} (source, lanes) values (?, -1)`, source)
 	}
-	if err == nil && number == proposed && s.m.Delivered == mapping.ByNote && !d.FromEarliest { // nothing shows which rows were delivered before
+	if err == nil && number == proposed && s.m.Delivered == mapping.ByNote && d.FromNow { // nothing shows which rows were delivered before
 		err = s.done.excludeAll(t)
 	}
 	return number, err

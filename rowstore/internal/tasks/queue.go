@@ -61,7 +61,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 		}
 	}
 	err := o.DB.Write(ctx, func(t *state.Tx) error {
-		_, err := o.Sources.Register(t, store.Destination{Name: destination, FromEarliest: true})
+		_, err := o.Sources.Register(t, store.Destination{Name: destination})
 		return err
 	})
 	if err != nil {

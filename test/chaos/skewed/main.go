@@ -65,7 +65,7 @@ func run() error {
 		Name: spec.Name, Store: st, Logger: log, LeaseTTL: spec.TTL, Grace: spec.Grace, SettleTimeout: time.Minute,
 		MaxRecords: 20, MaxRecordsInFlight: spec.MaxRecordsInFlight,
 		Destinations: []relay.Destination{{
-			Name: "broker", Sink: &wire{spec: spec}, FromEarliest: true,
+			Name: "broker", Sink: &wire{spec: spec},
 			Retry: relay.Retry{Immediate: -1, Base: spec.RetryBase, Cap: spec.RetryBase},
 		}},
 	})
