@@ -28,13 +28,16 @@ func TestCloudEvents(t *testing.T) {
 	m.Headers = map[string]string{"tenant": "acme", "Not-One": "x"}
 	for _, format := range []string{"cloudevents", "cloudevents-json"} {
 		s := closeLater(t, open(t, Config{Brokers: brokers, Format: format, Source: "/shop"}))
+		colliding := message(topic, "2", "other")
+		colliding.Type, colliding.Headers = "Placed", map[string]string{"user_id": "1", "userId": "2"}
+		want(t, format, publish(s, colliding)[0], sink.Reject, sink.ClassInvalid)
 		want(t, format, publish(s, m)[0], sink.Delivered, sink.ClassNone)
 	}
 	rs := read(t, brokers, topic, 2)
 	h := headersOf(rs[0])
 	for name, want := range map[string]string{
 		"ce_specversion": "1.0", "ce_id": m.ID, "ce_source": "/shop", "ce_type": "Placed", "ce_subject": "order/7", "ce_partitionkey": "k",
-		"ce_tenant": "acme", "content-type": "application/json", "ce_datacontenttype": "", "id": "",
+		"ce_tenant": "acme", "ce_notone": "x", "content-type": "application/json", "ce_datacontenttype": "", "id": "",
 	} {
 		if h[name] != want {
 			t.Errorf("%s: got %q, want %q", name, h[name], want)
@@ -44,10 +47,10 @@ func TestCloudEvents(t *testing.T) {
 		t.Errorf("the value is %s", rs[0].Value)
 	}
 	var e struct {
-		ID, Source, Tenant string
-		Data               json.RawMessage
+		ID, Source, Tenant, NotOne string
+		Data                       json.RawMessage
 	}
-	if err := json.Unmarshal(rs[1].Value, &e); err != nil || e.ID != m.ID || e.Source != "/shop" || e.Tenant != "acme" || string(e.Data) != `{"n":1.50}` {
+	if err := json.Unmarshal(rs[1].Value, &e); err != nil || e.ID != m.ID || e.Source != "/shop" || e.Tenant != "acme" || e.NotOne != "x" || string(e.Data) != `{"n":1.50}` {
 		t.Errorf("got %s, %v", rs[1].Value, err)
 	}
 	if h := headersOf(rs[1]); len(h) != 1 || h["content-type"] != sink.CloudEventsJSON {

@@ -70,8 +70,12 @@ func (sl *slot) pinByHeader(name string) {
 	}
 }
 
-func (s *Sink) lacksCloudEventType(sl *slot) bool {
-	return sl.message().Type == "" && s.cfg.of(sl.rec.Topic).Format != "headers"
+// checkFormat returns the reason why a message cannot have the format of its topic.
+func (s *Sink) checkFormat(sl *slot) error {
+	if s.cfg.of(sl.rec.Topic).Format == "headers" {
+		return nil
+	}
+	return sink.CheckCloudEvent(sl.message())
 }
 
 // warmUp waits until the library has loaded the partitions of a topic whose
@@ -125,12 +129,12 @@ func (s *Sink) mayGo(cl *client, sl *slot, places map[string]*topicInfo) (alone,
 		s.refuse(sl, s.whyRefused(sl, ti))
 		return false, false
 	}
-	switch size, has := sl.size(), cl.batchLimit(topic); {
+	switch size, has, unfit := sl.size(), cl.batchLimit(topic), s.checkFormat(sl); {
 	case !sl.call.b.MaySend():
 		s.refuse(sl, sink.LeaseExpired())
 		return false, false
-	case s.lacksCloudEventType(sl):
-		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: sink.ErrCloudEventType})
+	case unfit != nil:
+		s.refuse(sl, sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: unfit})
 		return false, false
 	case s.refuseEncoded(sl, ti):
 		return false, false

@@ -106,8 +106,8 @@ func (s *Sink) record(m *sink.Message) (_ *kgo.Record, pinned int32, _ error) {
 	if pinned = readback.NoPartition; sl.pinned {
 		pinned = int32(sl.pin)
 	}
-	if s.lacksCloudEventType(sl) {
-		return nil, pinned, sink.ErrCloudEventType
+	if err := s.checkFormat(sl); err != nil {
+		return nil, pinned, err
 	}
 	return &sl.rec, pinned, errors.Join(checkName(m.To), sl.invalid)
 }

@@ -2,12 +2,16 @@ package sink
 
 import (
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"mime"
 	"net/url"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/outrider-dev/outrider"
 )
 
 // CloudEvent gives an event's attributes by CloudEvents 1.0, the same over all sinks:
@@ -24,9 +28,9 @@ import (
 //	traceparent      Event.Traceparent, if there is one
 //	sequence         Record.Sequence, if the store keeps one
 //
-// and then, in no order, the event's own headers as extensions, if their names are made of
-// small letters and digits, as those of attributes are, and none of the above. Others are
-// left out.
+// and then, in no order, the event's own headers as extensions. The name of an extension has only
+// lowercase letters and digits, so tenant_id becomes tenantid. A name that is then empty, data or
+// one of the above gets the prefix "header". Call CheckCloudEvent first.
 func CloudEvent(m *Message, source string, f func(name, value string)) {
 	f("specversion", "1.0")
 	f("id", m.ID)
@@ -51,22 +55,73 @@ func CloudEvent(m *Message, source string, f func(name, value string)) {
 	if !m.Sequence.IsZero() {
 		f("sequence", m.Sequence.String())
 	}
-	for name, value := range m.Headers {
-		if strings.HasPrefix(name, DeadLetterPrefix) {
-			name = strings.ReplaceAll(name, "_", "")
-		}
-		if !attributes[name] && name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789") == "" {
-			f(name, value)
-		}
+	own, _ := extensions(m) // CheckCloudEvent reports the error
+	for name, header := range own {
+		f(name, m.Headers[header])
 	}
 }
 
-// dataSchema returns an absolute URI that identifies the payload's schema, or "".
-func dataSchema(m *Message) string {
+// CheckCloudEvent returns the reason why a message cannot be sent as a CloudEvent: ErrCloudEventType,
+// or two headers with different values whose extensions have the same name.
+func CheckCloudEvent(m *Message) error {
+	if m.Type == "" {
+		return ErrCloudEventType
+	}
+	_, err := extensions(m)
+	return err
+}
+
+// extensions maps the name of each extension to that of its header.
+func extensions(m *Message) (headers map[string]string, err error) {
+	if len(m.Headers) == 0 {
+		return nil, nil
+	}
+	headers = make(map[string]string, len(m.Headers))
+	for header, value := range m.Headers {
+		if header == "dataschema" && ownDataSchema(m) != "" {
+			continue
+		}
+		name := extensionName(header)
+		if other, taken := headers[name]; taken && m.Headers[other] != value {
+			err = outrider.WithHint(fmt.Errorf("the headers %q and %q are both the CloudEvents extension %s", min(header, other), max(header, other), name),
+				"rename one of the headers, or use a format other than CloudEvents")
+		}
+		headers[name] = header
+	}
+	return headers, err
+}
+
+// extensionName writes bytes outside ASCII in hexadecimal, so that names in other scripts stay distinct.
+func extensionName(header string) string {
+	var name []byte
+	for _, c := range []byte(strings.ToLower(header)) {
+		switch {
+		case c >= utf8.RuneSelf:
+			name = hex.AppendEncode(name, []byte{c})
+		case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
+			name = append(name, c)
+		}
+	}
+	if len(name) == 0 || attributes[string(name)] {
+		return "header" + string(name)
+	}
+	return string(name)
+}
+
+// ownDataSchema returns the header dataschema if it is an absolute URI, or "".
+func ownDataSchema(m *Message) string {
 	if own := m.Headers["dataschema"]; own != "" {
 		if u, err := url.Parse(own); err == nil && u.IsAbs() {
 			return u.String()
 		}
+	}
+	return ""
+}
+
+// dataSchema returns an absolute URI that identifies the payload's schema, or "".
+func dataSchema(m *Message) string {
+	if own := ownDataSchema(m); own != "" {
+		return own
 	}
 	if version := m.SchemaVersion(); version != "" {
 		return "urn:outrider:schema:" + url.PathEscape(m.Type) + "/" + url.PathEscape(version)

@@ -28,6 +28,7 @@ func TestCloudEventJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := map[string]string{"specversion": `"1.0"`, "id": `"i"`, "source": `"/s"`, "type": `"t"`, "subject": `"order/7"`, "tenant": `"acme"`,
+			"headerid": `"theirs"`, "headerdata": `"theirs"`, "x": `"y"`,
 			"time": `"1970-01-01T00:00:00.000001Z"`, "datacontenttype": quoted(test.kind), test.field: test.want}
 		if test.kind == "" {
 			delete(want, "datacontenttype")
