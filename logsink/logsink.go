@@ -22,8 +22,9 @@
 //	payload_base64  the payload, if it is anything else, also if it is empty
 //
 // A line is written with one Write and not split. Delivered means that Write
-// returned without an error: whether the bytes are on a disk is the Writer's
-// affair. A Write that fails after a part of the line makes the message
+// returned without an error. If the Writer is a regular file, it also means that
+// the file was synced, which happens once for each batch. If the sync fails, the
+// messages of the batch are Unknown. A Write that fails after a part of the line makes the message
 // Unknown; the next line then begins after a line feed of its own, so that
 // the torn line stays alone.
 package logsink
@@ -44,7 +45,8 @@ import (
 
 // Config sets up a Sink.
 type Config struct {
-	// Writer takes the lines. Needed. It is not closed.
+	// Writer takes the lines. Needed. It is not closed. It is synced if it is a regular file with
+	// the methods Name, Stat and Sync of *os.File.
 	Writer io.Writer
 
 	// Rules fill in "to" for messages that come without a place. Empty: none.
@@ -56,6 +58,7 @@ type Sink struct {
 	cfg Config
 
 	mu   sync.Mutex
+	file *regularFile // nil if the Writer is none
 	buf  bytes.Buffer
 	torn bool // the last line is not complete
 }
@@ -65,7 +68,7 @@ func New(cfg Config) (*Sink, error) {
 	if cfg.Writer == nil {
 		return nil, errors.New("logsink: Writer is required")
 	}
-	return &Sink{cfg: cfg}, nil
+	return &Sink{cfg: cfg, file: asRegularFile(cfg.Writer)}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -82,6 +85,7 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var stopped map[string]bool
+	var unsynced []int
 	stale := b.Stale != nil && b.Stale()
 	for i := range b.Messages {
 		m := &b.Messages[i]
@@ -106,7 +110,21 @@ func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
 			}
 			stopped[m.Key] = true
 		}
-		b.Report(i, r)
+		if r.Status == sink.Delivered && s.file != nil {
+			unsynced = append(unsynced, i)
+		} else {
+			b.Report(i, r)
+		}
+	}
+	if len(unsynced) > 0 {
+		r := sink.Result{Status: sink.Delivered}
+		if err := s.file.sync(); err != nil {
+			s.torn = true // the end of the file may be lost
+			r = sink.Result{Status: sink.Unknown, Class: sink.ClassUnreachable, Err: err}
+		}
+		for _, i := range unsynced {
+			b.Report(i, r)
+		}
 	}
 	if b.Accepted != nil {
 		b.Accepted()
