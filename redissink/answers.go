@@ -21,7 +21,6 @@ const (
 	hintSetup  = "grant the user permission to run the command named in the error"
 	hintMemory = "free memory on the server or raise maxmemory; events wait in the outbox until then"
 	hintType   = "the Redis key exists but is not a stream; use a different stream name"
-	hintEvict  = "set maxmemory-policy to noeviction or a volatile-* policy; allkeys-* policies can evict entire streams, including unread entries"
 )
 
 var (
@@ -52,7 +51,9 @@ func verdict(ctx context.Context, err error) sink.Result {
 // setupFailure classifies an error that occurred before a message was written.
 func setupFailure(err error) sink.Result {
 	class, hint := sink.ClassUnreachable, hintReach
-	switch {
+	switch loss, loses := errors.AsType[lossError](err); {
+	case loses:
+		hint = loss.hint
 	case redis.IsAuthError(err), errors.Is(err, secret.ErrUnavailable):
 		class, hint = sink.ClassAuth, hintAuth
 	case redis.IsPermissionError(err):
@@ -81,8 +82,8 @@ func refusal(err error) sink.Result {
 	return sink.Result{Status: sink.Retry, Class: sink.ClassRefused, Err: err}
 }
 
-// Check implements sink.Checker: a server answers and takes the login, and does not delete
-// streams for want of memory. It sends nothing.
+// Check implements sink.Checker: a server answers and takes the login, and reports no
+// setting with which it loses entries. It sends nothing.
 func (s *Sink) Check(ctx context.Context) error {
 	client, err := s.connector.current(ctx)
 	if err == nil {
@@ -91,15 +92,6 @@ func (s *Sink) Check(ctx context.Context) error {
 	if err != nil {
 		s.connector.failed.Store(true)
 		return fmt.Errorf("redis: %w", setupFailure(err).Err)
-	}
-	info, err := client.Info(ctx, "memory").Result()
-	if err != nil {
-		return nil // the user may not ask, which is no fault
-	}
-	for line := range strings.Lines(info) {
-		if policy, ok := strings.CutPrefix(strings.TrimSpace(line), "maxmemory_policy:"); ok && strings.HasPrefix(policy, "allkeys-") {
-			return outrider.WithHint(fmt.Errorf("redis: maxmemory-policy is %s", policy), hintEvict)
-		}
 	}
 	return nil
 }

@@ -20,6 +20,8 @@ type connector struct {
 	cfg    Config
 	tls    *tlsfiles.Loader
 	failed atomic.Bool // a command failed since the last call of current
+	// onlyReads is set by OpenReader, for which the durability of the server does not matter.
+	onlyReads atomic.Bool
 
 	mu               sync.Mutex
 	client           redis.UniversalClient // nil before the first use
@@ -50,7 +52,7 @@ func (c *connector) current(ctx context.Context) (redis.UniversalClient, error) 
 	c.client = redis.NewUniversalClient(&redis.UniversalOptions{
 		Addrs: c.cfg.Addresses, IsClusterMode: c.cfg.Cluster, MasterName: c.cfg.Master, DB: c.cfg.Database,
 		SentinelUsername: c.cfg.SentinelUser, SentinelPassword: password,
-		Dialer: c.dial, CredentialsProviderContext: c.login, OnConnect: c.setName,
+		Dialer: c.dial, CredentialsProviderContext: c.login, OnConnect: c.setUp,
 		MaxRetries: -1, DialerRetries: 1, // the relay retries
 		ReadTimeout: c.cfg.Timeout, WriteTimeout: c.cfg.Timeout, ContextTimeoutEnabled: true,
 	})
@@ -75,12 +77,12 @@ func (c *connector) login(ctx context.Context) (user, password string, err error
 	return c.cfg.User, password, err
 }
 
-// setName ignores a refusal, because ACLs and managed services often forbid CLIENT.
-func (c *connector) setName(ctx context.Context, conn *redis.Conn) error {
-	if err := conn.ClientSetName(ctx, c.cfg.Name).Err(); !errors.As(err, new(redis.Error)) {
+// setUp ignores a refusal of the name, because ACLs and managed services often forbid CLIENT.
+func (c *connector) setUp(ctx context.Context, conn *redis.Conn) error {
+	if err := conn.ClientSetName(ctx, c.cfg.Name).Err(); err != nil && !errors.As(err, new(redis.Error)) {
 		return err
 	}
-	return nil
+	return c.checkDurability(ctx, conn)
 }
 
 func (c *connector) close() error {

@@ -33,7 +33,7 @@ func TestSmallestACL(t *testing.T) {
 }
 
 func TestRotation(t *testing.T) {
-	_, c := start(t, testdb.AssignedPort(t), "--user", "relay", "on", ">new", "~*", "+@all")
+	_, c := start(t, testdb.AssignedPort(t), "--appendonly", "yes", "--user", "relay", "on", ">new", "~*", "+@all")
 	a := testtls.NewAuthority(t)
 	files, renew := a.Outdated()
 	var password faults.Secret
@@ -53,7 +53,7 @@ func TestRotation(t *testing.T) {
 
 func TestSentinelPasswordRotation(t *testing.T) {
 	port, conf := testdb.AssignedPort(t), filepath.Join(t.TempDir(), "sentinel.conf")
-	start(t, port)
+	start(t, port, "--appendonly", "yes")
 	if err := os.WriteFile(conf, fmt.Appendf(nil, "sentinel monitor shop 127.0.0.1 %d 1\nuser relay on >new &* +@all\n", port), 0o600); err != nil {
 		t.Fatal(err)
 	}

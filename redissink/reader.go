@@ -39,6 +39,7 @@ type reader struct {
 
 // OpenReader lets `outrider adopt --verify` read streams. It is not for use by other modules.
 func (s *Sink) OpenReader(ctx context.Context, lookback int) (readback.Reader, error) {
+	s.connector.onlyReads.Store(true)
 	client, err := s.connector.current(ctx)
 	if err != nil {
 		return nil, readError("connect", err)

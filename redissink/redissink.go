@@ -14,8 +14,10 @@
 // replicas never got. Redis drops no copies: consumers go by the field id.
 //
 // A stream grows until somebody trims it. Config.MaxLen does, whether its entries were read
-// or not. An eviction policy of allkeys-* deletes whole streams when memory is full; Check
-// warns of it.
+// or not.
+//
+// Unless Config.AcceptLoss is set, the sink sends nothing to a server that reports a memory limit
+// with an allkeys-* eviction policy, or no append-only file while Config.Replicas is 0.
 //
 // # Order
 //
@@ -32,6 +34,7 @@
 //	not allowed to write               Retry   auth
 //	login refused                      NotSent auth
 //	no connection, or no master        NotSent unreachable
+//	the server would lose entries      NotSent unreachable
 //	connection lost on the way         Unknown unreachable
 //	no answer in time                  Unknown timeout
 //	any other no                       Retry   refused
@@ -96,6 +99,10 @@ type Config struct {
 	// Replicas is how many replicas must have a message before it counts as delivered.
 	// Not with a cluster.
 	Replicas int
+
+	// AcceptLoss permits a server that reports no append-only file, or that can evict streams.
+	// By default, messages for such a server are NotSent until it is corrected.
+	AcceptLoss bool
 
 	// Timeout is how long an answer may take. Default 5s.
 	Timeout time.Duration

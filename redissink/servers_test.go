@@ -33,10 +33,10 @@ func start(t *testing.T, port int, args ...string) (*exec.Cmd, *redis.Client) {
 }
 
 // A server whose memory is full refuses, and nothing is lost; one that makes room by deleting
-// streams is warned of.
+// streams gets nothing.
 func TestMemoryFull(t *testing.T) {
 	port := testdb.AssignedPort(t)
-	_, c := start(t, port, "--maxmemory", "4mb", "--maxmemory-policy", "noeviction")
+	_, c := start(t, port, "--appendonly", "yes", "--maxmemory", "4mb", "--maxmemory-policy", "noeviction")
 	s := opened(t, Config{Addresses: []string{c.Options().Addr}})
 	if err := s.Check(t.Context()); err != nil {
 		t.Errorf("noeviction: %v", err)
@@ -59,8 +59,47 @@ func TestMemoryFull(t *testing.T) {
 	if err := c.ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lru").Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Check(t.Context()); err == nil || outrider.Hint(err) != hintEvict {
+	s = opened(t, Config{Addresses: []string{c.Options().Addr}})
+	want(t, "allkeys-lru", publish(t, s, messages("evicted", 1))[0], sink.NotSent, sink.ClassUnreachable)
+	if err := s.Check(t.Context()); !strings.Contains(outrider.Hint(err), "noeviction") {
 		t.Errorf("allkeys-lru: %v", err)
+	}
+}
+
+// holdsUntilPersistent expects a server without an append-only file, and gives it one.
+func holdsUntilPersistent(t *testing.T, s *Sink, c *redis.Client) {
+	t.Helper()
+	for _, r := range publish(t, s, messages("held", 3)) {
+		want(t, "without persistence", r, sink.NotSent, sink.ClassUnreachable)
+		if !strings.Contains(outrider.Hint(r.Err), "replicas: 0") {
+			t.Errorf("the error %v has the hint %q", r.Err, outrider.Hint(r.Err))
+		}
+	}
+	if err := s.Check(t.Context()); !strings.Contains(outrider.Hint(err), "appendonly yes") {
+		t.Errorf("Check returned %v", err)
+	}
+	if n := c.XLen(t.Context(), "held").Val(); n != 0 {
+		t.Errorf("the stream has %d entries", n)
+	}
+	if err := c.ConfigSet(t.Context(), "appendonly", "yes").Err(); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Until(t, "the sink resumes", func() bool { return publish(t, s, messages("held", 1))[0].Status == sink.Delivered })
+	if n := c.XLen(t.Context(), "held").Val(); n != 1 {
+		t.Errorf("the stream has %d entries, want 1", n)
+	}
+}
+
+func TestServerWithoutPersistenceGetsNothing(t *testing.T) {
+	_, c := start(t, testdb.AssignedPort(t))
+	holdsUntilPersistent(t, opened(t, Config{Addresses: []string{c.Options().Addr}}), c)
+}
+
+func TestServerThatRefusesInfoGetsMessages(t *testing.T) {
+	_, c := start(t, testdb.AssignedPort(t), "--rename-command", "INFO", "")
+	want(t, "a message", publish(t, opened(t, Config{Addresses: []string{c.Options().Addr}}), messages("a", 1))[0], sink.Delivered, sink.ClassNone)
+	if n := c.XLen(t.Context(), "a").Val(); n != 1 {
+		t.Errorf("the stream has %d entries, want 1", n)
 	}
 }
 
@@ -71,6 +110,7 @@ func TestCluster(t *testing.T) {
 	}
 	testkit.Until(t, "the cluster is whole", func() bool { return strings.Contains(c.ClusterInfo(t.Context()).Val(), "cluster_state:ok") })
 	s := opened(t, Config{Addresses: []string{c.Options().Addr}, Cluster: true})
+	holdsUntilPersistent(t, s, c)
 	if err := s.Check(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +128,7 @@ func TestCluster(t *testing.T) {
 func TestSentinel(t *testing.T) {
 	first, second, watch := testdb.AssignedPort(t), testdb.AssignedPort(t), testdb.AssignedPort(t)
 	master, _ := start(t, first)
-	_, replica := start(t, second, "--replicaof", fmt.Sprint("127.0.0.1 ", first))
+	_, replica := start(t, second, "--appendonly", "yes", "--replicaof", fmt.Sprint("127.0.0.1 ", first))
 	testkit.Until(t, "the replica has caught up", func() bool {
 		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
 	})

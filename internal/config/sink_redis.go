@@ -1,8 +1,13 @@
 package config
 
 import (
+	"cmp"
+	"errors"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/outrider-dev/outrider"
 )
 
 // Redis configures delivery to a single server, a Redis Cluster, or a master managed by
@@ -44,8 +49,8 @@ type Redis struct {
 	MaxLen int `yaml:"max_len" default:"0" special:"0: streams are not trimmed" min:"0"`
 
 	// Number of replicas that must acknowledge a message before it counts as delivered. Not
-	// supported with Redis Cluster.
-	Replicas int `yaml:"replicas" default:"0" min:"0" max:"100"`
+	// supported with Redis Cluster. An explicit `0` accepts a server that [can lose events](../destinations/redis.md#durability).
+	Replicas *int `yaml:"replicas" means:"none, but the server must have an append-only file" min:"0" max:"100"`
 
 	// Maximum time to wait for a response.
 	Timeout time.Duration `yaml:"timeout" default:"5s" min:"10ms" max:"1h"`
@@ -54,11 +59,20 @@ type Redis struct {
 	MaxInFlight int `yaml:"max_in_flight" default:"1000" min:"1" max:"100000"`
 }
 
+// WaitsFor returns the number of replicas that must acknowledge a message.
+func (c *Redis) WaitsFor() int { return *cmp.Or(c.Replicas, new(0)) }
+
+// AcceptsLoss reports whether the user has stated that no replica protects the messages.
+func (c *Redis) AcceptsLoss() bool { return c.Replicas != nil && *c.Replicas == 0 }
+
 func (c *Redis) traits() sinkTraits {
 	return sinkTraits{
-		schemes: []string{"redis"}, urlForm: "redis://host:6379/stream",
+		schemes: []string{"redis"}, urlForm: "redis://host:6379/stream", hasQuery: true,
 		starter: `redis:
-      addresses: {{list .Addresses}}{{template "login" .}}`,
+      addresses: {{list .Addresses}}{{template "login" .}}
+{{- with .Replicas}}
+      replicas: {{.}}
+{{- end}}`,
 		tls: &c.TLS, password: c.Password, timeoutKey: "timeout", timeout: c.Timeout, advise: c.advise,
 		limits: inFlightLimit(c.MaxInFlight, 1),
 	}
@@ -79,8 +93,8 @@ func (c *Redis) check(k *checker, path string, _ *Destination) {
 		k.bad(path+".cluster", "cannot be combined with master; use either Redis Cluster or Sentinel")
 	case cluster && c.Database != 0:
 		k.bad(path+".database", "is %d; Redis Cluster supports only database 0", c.Database)
-	case cluster && c.Replicas != 0:
-		k.bad(path+".replicas", "is %d; waiting for replicas is not supported with Redis Cluster, so remove this key", c.Replicas)
+	case cluster && c.WaitsFor() != 0:
+		k.bad(path+".replicas", "is %d; waiting for replicas is not supported with Redis Cluster, so remove this key", c.WaitsFor())
 	}
 	k.tls(path+".tls", c.TLS)
 }
@@ -93,6 +107,13 @@ func (c *Redis) advise(a *advisor, path string, _ Destination) {
 }
 
 func (c *Redis) applyURL(u sinkURL) (err error) {
+	if u.query != "" {
+		n, err := strconv.ParseUint(strings.TrimPrefix(u.query, "replicas="), 10, 6)
+		if err != nil || !strings.HasPrefix(u.query, "replicas=") {
+			return outrider.WithHint(errors.New("the destination URL has an unknown or invalid option"), "its only option is replicas, as in redis://host:6379/stream?replicas=1")
+		}
+		c.Replicas = new(int(n))
+	}
 	c.Addresses, c.User, c.Password, err = u.servers("")
 	return err
 }
