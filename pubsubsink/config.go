@@ -30,6 +30,7 @@ type Config struct {
 
 	// Region selects a locational endpoint, such as that of us-east1. Endpoint is any other
 	// host:port. With neither, the Sink uses the global endpoint, which chooses a region for each request.
+	// That requires NoOrderingKeys, because Pub/Sub preserves order only within a region.
 	Region, Endpoint string
 
 	// Emulator is the host:port of an emulator. The connection has no encryption and no credentials.
@@ -84,6 +85,8 @@ func (c Config) validate() error {
 	require(count(c.Region != "", c.Endpoint != "", c.Emulator != "") <= 1, "Region, Endpoint and Emulator are mutually exclusive")
 	require(count(c.Credentials != nil, c.CredentialsFile != "", c.DefaultCredentials, c.Emulator != "") == 1,
 		"exactly one of Credentials, CredentialsFile, DefaultCredentials and Emulator is required")
+	require(c.NoOrderingKeys || c.address() != pubsubname.GlobalEndpoint,
+		`the global endpoint does not preserve the order of a key; set Region, such as "us-east1", or NoOrderingKeys`)
 	require(c.Emulator == "" || c.TLS == nil, "Emulator and TLS are mutually exclusive")
 	require(c.Timeout >= 10*time.Millisecond, "Timeout is %v; expected at least 10ms", c.Timeout)
 	require(c.MaxInFlight >= 1, "MaxInFlight is %d; expected at least 1", c.MaxInFlight)
@@ -110,7 +113,7 @@ func (c Config) address() string {
 	if c.Region != "" {
 		return c.Region + "-pubsub.googleapis.com:443"
 	}
-	return cmp.Or(c.Emulator, c.Endpoint, "pubsub.googleapis.com:443")
+	return cmp.Or(c.Emulator, c.Endpoint, pubsubname.GlobalEndpoint)
 }
 
 // resourceName returns the full name of a valid topic.

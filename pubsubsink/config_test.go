@@ -25,6 +25,7 @@ func TestInvalidConfig(t *testing.T) {
 	t.Parallel()
 	for problem, cfg := range map[string]Config{
 		"Project is":           {Project: "projects/shop", DefaultCredentials: true},
+		"global endpoint":      {Project: "shop", DefaultCredentials: true},
 		"exactly one of":       {Project: "shop"},
 		"Emulator is required": {Project: "shop", Emulator: "h:1", CredentialsFile: "key.json"},
 		"Region is":            {Project: "shop", DefaultCredentials: true, Region: "example.com/us-east1"},

@@ -19,7 +19,8 @@ type PubSub struct {
 	// ID of the project that contains the topics.
 	Project string `yaml:"project" needed:"true"`
 
-	// Region to publish in, such as `us-east1`. Pub/Sub preserves order only within one region.
+	// Region to publish in, such as `us-east1`. Pub/Sub preserves order only within one region, so ordering
+	// keys require `region`, `endpoint` or `emulator`.
 	Region string `yaml:"region" means:"the global endpoint"`
 
 	// `host:port` of another endpoint, such as a regional or private one. Not with `region`.
@@ -63,7 +64,7 @@ func (c *PubSub) traits() sinkTraits {
 {{- else}}
       default_credentials: true
 {{- end}}`,
-		traceName: "gcp_pubsub", tls: &c.TLS, timeoutKey: "timeout", timeout: c.Timeout, targetProblem: pubSubTopicProblem, advise: c.advise,
+		traceName: "gcp_pubsub", tls: &c.TLS, timeoutKey: "timeout", timeout: c.Timeout, targetProblem: pubSubTopicProblem,
 		limits: inFlightLimit(c.MaxInFlight, 1),
 		checkFiles: func(h hostChecker, path string) {
 			if info, err := os.Stat(string(c.CredentialsFile)); err == nil && !info.Mode().IsRegular() {
@@ -96,15 +97,11 @@ func (c *PubSub) check(k *checker, path string, _ *Destination) {
 		k.bad(path+".credentials_file", "cannot be combined with default_credentials; remove one of them")
 	case c.Emulator == "" && !hasLogin:
 		k.bad(path, "has no credentials; set default_credentials: true, credentials_file or emulator")
+	case c.OrderingKeys && cmp.Or(c.Region, c.Emulator, c.Endpoint, pubsubname.GlobalEndpoint) == pubsubname.GlobalEndpoint:
+		k.bad(path, `uses the global endpoint, which does not preserve the order of a key; add "region: us-east1" with the same region for all relays `+
+			`(in a URL, ?region=us-east1), or "ordering_keys: false" if no subscriber needs the order`)
 	}
 	k.tls(path+".tls", c.TLS)
-}
-
-func (c *PubSub) advise(a *advisor, path string, _ Destination) {
-	if c.OrderingKeys && cmp.Or(c.Region, c.Endpoint, c.Emulator) == "" {
-		a.warn(CodeConflict, path+".pubsub", "uses the global endpoint, so events of one key can be published in different regions and lose their order",
-			"set region, or set ordering_keys: false")
-	}
 }
 
 // applyURL reads pubsub://PROJECT/TOPIC?region=REGION, or ?emulator=HOST:PORT. Like Google's

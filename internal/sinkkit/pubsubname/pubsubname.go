@@ -48,3 +48,6 @@ func isID(s string) bool {
 }
 
 func isLetter(r rune) bool { return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' }
+
+// GlobalEndpoint chooses a region for each request, and Pub/Sub preserves order only within a region.
+const GlobalEndpoint = "pubsub.googleapis.com:443"
