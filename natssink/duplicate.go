@@ -15,9 +15,6 @@ import (
 // response to a user who lacks the privilege for the query.
 const lookupTimeout = 2 * time.Second
 
-// replayHeader has the ID of the bulk operation that has released an event.
-const replayHeader = "replay_id"
-
 var (
 	errLookupDenied = errors.New("the user lacks permission to publish to $JS.API.STREAM.INFO or $JS.API.STREAM.MSG.GET")
 	errConsumable   = errors.New("the original message may have been consumed or purged")
@@ -35,8 +32,6 @@ type duplicates struct {
 	// is the reason for the last of them.
 	unverified []string
 	cause      error
-	// replays has the IDs of the dropped events that a bulk operation has released, by operation.
-	replays map[string][]string
 }
 
 // streamLookup is the result of querying a stream's state.
@@ -52,9 +47,7 @@ func (c *call) handleDuplicate(e event) {
 	m, d := &c.b.Messages[e.i], &c.duplicates
 	if d.streams == nil {
 		d.streams, d.replaces = map[string]streamLookup{}, map[int]uint64{}
-		d.replays = map[string][]string{}
 	}
-	operation := m.Headers[replayHeader]
 	removed, err := c.wasRemoved(e.stream, e.seq)
 	switch {
 	case err != nil:
@@ -65,11 +58,8 @@ func (c *call) handleDuplicate(e event) {
 		d.replaces[e.i] = e.seq
 		c.send(e.i)
 		return
-	case !m.Redelivery && operation == "":
+	case !m.Redelivery:
 		c.s.tellCopy(m.ID, e.r.Receipt)
-	}
-	if operation != "" && e.r.Status == sink.Delivered {
-		d.replays[operation] = append(d.replays[operation], m.ID)
 	}
 	c.queue.Done(e.i, e.r)
 }
@@ -119,14 +109,9 @@ func (s *Sink) lookUpStream(ctx context.Context, name string) (jetstream.Stream,
 	return js.Stream(ctx, name)
 }
 
-// logDuplicates logs the dropped replays, and the duplicates whose original may not be in the stream.
+// logDuplicates logs the duplicates whose original may not be in the stream.
 func (c *call) logDuplicates() {
 	const maxLogged = 10
-	for operation, ids := range c.duplicates.replays {
-		c.s.cfg.Logger.Warn("JetStream dropped resent events as duplicates, so consumers do not receive them again",
-			"operation", operation, "count", len(ids), "events", ids[:min(len(ids), maxLogged)],
-			"hint", "to store them again, replay them after the stream's duplicate_window has passed")
-	}
 	ids := c.duplicates.unverified
 	if len(ids) == 0 {
 		return

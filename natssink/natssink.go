@@ -11,6 +11,9 @@
 // by the header id. One of the event's own headers that bears such a name, or begins with Nats-,
 // which commands the server, travels as header.NAME.
 //
+// A replay or redrive appends a slash and its header replay_id to Nats-Msg-Id, so the stream stores it
+// even within that window.
+//
 // NATS cannot carry every header: a name must be printable without colon, a
 // value must have no line break and no space at its ends. A message with
 // another one is rejected, and not sent changed.

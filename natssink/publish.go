@@ -132,6 +132,10 @@ func (c *call) send(i int) {
 	c.flight = append(c.flight, flight{msg.Reply, i, time.Now().Add(c.s.cfg.AckTimeout)})
 }
 
+// replayHeader has the ID of the bulk operation that has released an event. It is part of Nats-Msg-Id, so
+// that the stream stores each replay once.
+const replayHeader = "replay_id"
+
 // prepare fills in the headers and finds what NATS cannot carry.
 func (c *call) prepare(m *sink.Message, msg *nats.Msg) (sink.Result, bool) {
 	err := checkSubject(msg.Subject)
@@ -161,7 +165,11 @@ func (c *call) prepare(m *sink.Message, msg *nats.Msg) (sink.Result, bool) {
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}, false
 	}
-	msg.Header[nats.MsgIdHdr] = []string{c.s.msgID(m.ID, msg.Subject)}
+	id := c.s.msgID(m.ID, msg.Subject)
+	if operation := m.Headers[replayHeader]; operation != "" {
+		id += "/" + operation
+	}
+	msg.Header[nats.MsgIdHdr] = []string{id}
 	if c.s.cfg.Stream != "" {
 		msg.Header[nats.ExpectedStreamHdr] = []string{c.s.cfg.Stream}
 	}

@@ -163,9 +163,6 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if err := s.flush(reading); err != nil {
 		return p, err
 	}
-	if err := s.warnOfDuplicateWindows(ctx); err != nil {
-		return p, err
-	}
 	if err := s.describeCoverage(reading); err != nil {
 		return p, err
 	}

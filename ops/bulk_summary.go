@@ -19,8 +19,6 @@ type selectionSummary struct {
 	Selection
 	ineligible, destinations, types, classes, deliveries, verdicts, warnings tallies
 	first                                                                    []store.Scanned
-
-	repeated tallies // by destination, the events that may have been delivered
 }
 
 func (s *selectionSummary) add(e store.Scanned) {
@@ -50,11 +48,10 @@ func (s *selectionSummary) add(e store.Scanned) {
 	}
 }
 
-func (s *selectionSummary) addVerdict(destination string, r Resend) {
+func (s *selectionSummary) addVerdict(r Resend) {
 	s.verdicts.add(r.Verdict)
 	if r.Delivered != "no" || r.ReroutedTo != "" {
 		s.warnings.addBounded(r.Text)
-		s.repeated.add(destination)
 	}
 }
 

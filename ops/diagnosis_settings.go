@@ -25,8 +25,6 @@ type DeliverySettings struct {
 	Timeout string
 	// Match and Order are those of a destination.
 	Match, Order string
-	// DropsReplays reports that the destination is JetStream, which drops a replay within its duplicate window.
-	DropsReplays bool
 }
 
 // settingsInUse are the settings that running processes have reported, or else the configured ones.

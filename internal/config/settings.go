@@ -32,7 +32,6 @@ func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 				s.Timeout = fmt.Sprintf("%s.%s: %v", d.sinkKey(), t.timeoutKey, t.timeout)
 			}
 			s.Target = c.visibleTargets(d)
-			s.DropsReplays = sink.traits().dropsReplays
 		}
 		all = append(all, s)
 	}

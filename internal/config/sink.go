@@ -38,7 +38,6 @@ type sinkTraits struct {
 	timeoutKey     string                      // the key of a timeout that publish_timeout also limits
 	timeout        time.Duration               // its value
 	cloudEvents    bool                        // the block selects a CloudEvents format
-	dropsReplays   bool                        // see ops.DeliverySettings
 	optionalTarget bool                        // neither to nor routes is required
 	targetIsURL    bool                        // the target is the whole --to URL, not its path
 	hasQuery       bool                        // the --to URL can end with ?options

@@ -59,7 +59,7 @@ func (c *NATS) traits() sinkTraits {
 		starter: `nats:
       urls: {{list .URLs}}{{template "login" .}}`,
 		tls: &c.TLS, password: c.Password, timeoutKey: "ack_timeout", timeout: c.AckTimeout, targetProblem: natsSubjectProblem,
-		limits: inFlightLimit(c.MaxInFlight, 1), dropsReplays: true,
+		limits: inFlightLimit(c.MaxInFlight, 1),
 		checkFiles: func(h hostChecker, path string) {
 			h.readable(path+".nkey_file", c.NKeyFile)
 			h.readable(path+".creds_file", c.CredsFile)
