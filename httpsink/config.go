@@ -63,12 +63,13 @@ type Config struct {
 	// Success are the statuses that say that a message has arrived. Default: 200 to 299.
 	Success []int
 
-	// AnswerType is the content type that such an answer has, such as application/json: one who
-	// answers anything with a page to log in has another. Default: any. A 204 has none.
+	// AnswerType is the content type that a successful response must have, such as application/json.
+	// Status 204 is exempt. Default: any, but an HTML page, such as a login page, is a failed attempt.
+	// Set it to text/html for an endpoint that responds with pages.
 	AnswerType string
 
 	// Timeout is how long a request may take, from dialling to the end of the answer.
-	// Default 15s.
+	// Default 15s, and one hour for a TaskSink.
 	Timeout time.Duration
 
 	// MaxPerHost is how many requests a host gets at once. Default 64.

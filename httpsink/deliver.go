@@ -47,9 +47,6 @@ func (s *Sink) deliver(ctx context.Context, b *sink.Batch, m *sink.Message, brea
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: err}
 	}
-	if s.gone.rejects(to, m, s.now()) {
-		return sink.Result{Status: sink.Reject, Class: sink.ClassNoTarget, Err: errGone}
-	}
 	if err := s.refreshCredentials(ctx); err != nil {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
 	}
@@ -69,7 +66,6 @@ func (s *Sink) deliver(ctx context.Context, b *sink.Batch, m *sink.Message, brea
 	}
 	began := time.Now()
 	r := s.call(ctx, m, u)
-	s.gone.record(to, m.Row, r, s.now())
 	leave(r)
 	return s.placed(h, h.refusals.reclassify(r, m.Row, to, began, s.hasOneHost))
 }
@@ -121,8 +117,8 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 		h[name] = slices.Clip(values[len(values)-1:])
 	}
 	if s.cfg.Format != Webhook {
-		if m.Type == "" {
-			return nil, sink.ErrCloudEventType
+		if err := sink.CheckCloudEvent(m); err != nil {
+			return nil, err
 		}
 		sink.TraceHeaders(m, func(name, value string) {
 			if checkHeader(name, value) == nil { // the attribute can carry any value
@@ -237,12 +233,11 @@ var proxyErrors = []int{http.StatusBadGateway, http.StatusGatewayTimeout, 520, 5
 func (s *Sink) verdict(resp *http.Response) sink.Result {
 	code := resp.StatusCode
 	if code >= 200 && code < 300 && s.accepts(resp) {
-		receipt := strconv.Itoa(code)
-		if s.cfg.AnswerType == "" && isPage(resp) {
-			receipt += cause.HTMLPage
+		if !s.expectsPages() && isPage(resp) {
+			return s.rejectPage(resp)
 		}
 		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10) // so that the connection can be used again
-		return sink.Result{Status: sink.Delivered, Receipt: receipt}
+		return sink.Result{Status: sink.Delivered, Receipt: strconv.Itoa(code)}
 	}
 	r := sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: code < 300 || code == http.StatusRequestTimeout || code >= 500}
 	hint := ""

@@ -29,7 +29,8 @@
 // # Statuses
 //
 //	no rule, or not a URL              Reject  no_target
-//	410: nobody wants it any more      Reject  no_target  and so are new events, for an hour
+//	410                                Reject  no_target
+//	2xx with an HTML page              Retry   no_target  unless AnswerType is text/html
 //	404                                Retry   no_target
 //	3xx                                Retry   no_target
 //	401, 403, 407                      Retry   auth
@@ -85,10 +86,12 @@ type Sink struct {
 	hosts     map[string]*host
 	hostsMost int // of them, before some are forgotten
 
-	gone goneURLs
 	// keepsLines is set for tasks, whose errors can have a stack trace.
 	keepsLines bool
 }
+
+// maxConnectTimeout keeps an unreachable host from occupying a slot for the whole timeout of a task.
+const maxConnectTimeout = 30 * time.Second
 
 // New makes a Sink.
 func New(cfg Config) (*Sink, error) {
@@ -97,9 +100,10 @@ func New(cfg Config) (*Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	dialer := net.Dialer{Timeout: cfg.Timeout, Control: cfg.guard}
+	connectTimeout := min(cfg.Timeout, maxConnectTimeout)
+	dialer := net.Dialer{Timeout: connectTimeout, Control: cfg.guard}
 	t := &http.Transport{
-		DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: cfg.Timeout,
+		DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: connectTimeout,
 		MaxIdleConnsPerHost: cfg.MaxPerHost, IdleConnTimeout: 90 * time.Second, MaxResponseHeaderBytes: 64 << 10,
 	}
 	if cfg.dial != nil {
@@ -110,7 +114,7 @@ func New(cfg Config) (*Sink, error) {
 		return nil, fmt.Errorf("httpsink: config: %w", err)
 	}
 	files.Install(t)
-	s := &Sink{cfg: cfg, transport: t, now: time.Now, hosts: map[string]*host{}, several: severalHosts(cfg.URLs), gone: goneURLs{urls: map[string]suspension{}}}
+	s := &Sink{cfg: cfg, transport: t, now: time.Now, hosts: map[string]*host{}, several: severalHosts(cfg.URLs)}
 	s.credentials.Store(&credentials{keys: cfg.Secrets, signers: signers, headers: cfg.Headers, echoes: [2]*regexp.Regexp{valuesOf(cfg.Headers)}})
 	return s, nil
 }

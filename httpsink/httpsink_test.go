@@ -7,13 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -133,51 +131,6 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// After a 410, new events fail without a request, until an hour has passed or a resent event is delivered.
-func TestGone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var calls int
-		var status string
-		s := open(t, Config{dial: func(context.Context, string, string) (net.Conn, error) {
-			calls++
-			here, there := net.Pipe()
-			go func() {
-				_, _ = there.Read(make([]byte, 4096))
-				_, _ = io.WriteString(there, "HTTP/1.1 "+status+"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
-				_ = there.Close()
-			}()
-			return here, nil
-		}})
-		const gone, ok = "410 Gone", "200 OK"
-		for _, step := range []struct {
-			name, row, operation, status string
-			after                        time.Duration
-			calls                        int
-			want                         sink.Status
-		}{
-			{"the first event", "1", "", gone, 0, 1, sink.Reject},
-			{"a new event", "2", "", ok, 0, 0, sink.Reject},
-			{"a retry while the URL is gone", "1", "", gone, 0, 1, sink.Reject},
-			{"a new event after that retry", "3", "", ok, 0, 0, sink.Reject},
-			{"a retry of an event that was not sent", "2", "", ok, 0, 1, sink.Delivered},
-			{"a new event after a delivery", "4", "", gone, 0, 1, sink.Reject},
-			{"a redrive of an event that failed in another relay", "5", "op", ok, 0, 1, sink.Delivered},
-			{"a new event after the redrive", "6", "", gone, 0, 1, sink.Reject},
-			{"a new event an hour later", "7", "", ok, forgetGone, 1, sink.Delivered},
-		} {
-			time.Sleep(step.after)
-			m := message("http://x.test/a", "{}")
-			if m.Row, calls, status = step.row, 0, step.status; step.operation != "" {
-				m.Headers = map[string]string{replayHeader: step.operation}
-			}
-			r := publish(t, s, m)[0]
-			if calls != step.calls || r.Status != step.want || r.Status == sink.Reject && r.Class != sink.ClassNoTarget {
-				t.Errorf("%s: %d requests, %v %q: %v", step.name, calls, r.Status, r.Class, r.Err)
-			}
-		}
-	})
-}
-
 // Only public addresses are dialled, however they are written, and those that are allowed.
 func TestGuard(t *testing.T) {
 	for address, want := range map[string]bool{
@@ -286,7 +239,7 @@ func TestSuccess(t *testing.T) {
 		cfg  Config
 		want string // delivered of page, json and none
 	}{
-		{Config{}, "true true true"},
+		{Config{}, "false true true"},
 		{Config{AnswerType: "application/json"}, "false true true"},
 		{Config{Success: []int{204}}, "false false true"},
 		{Config{Success: []int{200}, AnswerType: "text/html"}, "true false false"},
@@ -325,25 +278,6 @@ func TestAnswersAreMasked(t *testing.T) {
 	} {
 		if got := secretForm.ReplaceAllString(text, "$1***"); got != want {
 			t.Errorf("%q is kept as %q, want %q", text, got, want)
-		}
-	}
-}
-
-func TestReceiptOfAnHTMLPage(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_, _ = io.Copy(w, r.Body)
-	}))
-	t.Cleanup(srv.Close)
-	for _, c := range []struct{ answerType, body, want string }{
-		{"", "\n<!DOCTYPE html><title>Sign in</title>", "200 with an HTML page"},
-		{"", "<html lang=en>", "200 with an HTML page"},
-		{"", "OK", "200"},
-		{"text/html", "<html>", "200"},
-	} {
-		r := publish(t, open(t, Config{Allow: loopback, AnswerType: c.answerType}), message(srv.URL, c.body))[0]
-		if r.Status != sink.Delivered || r.Receipt != c.want {
-			t.Errorf("%+v: got %+v", c, r)
 		}
 	}
 }

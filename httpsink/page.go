@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"regexp"
 	"strings"
@@ -13,26 +14,38 @@ import (
 	"github.com/outrider-dev/outrider/sink"
 )
 
-var pageStart = regexp.MustCompile(`(?i)<(!doctype )?html\b`)
+const htmlType = "text/html"
 
-// isPage reports whether a response is an HTML page. It also checks the start of the body, because
-// many frameworks label any response as HTML. The whole body can still be read afterward.
+// pageSearch is how much of a response is searched for pageElement.
+const pageSearch = 4 << 10
+
+// pageElement matches the start of a document, and the elements with which a fragment redirects to a login.
+var pageElement = regexp.MustCompile(`(?i)<(!doctype\s+html|html|meta|script|form)[\s>/]`)
+
+// isPage reports whether a response is an HTML page. The content type does not decide that, because
+// many frameworks label any response as HTML, even "OK" or JSON, and some proxies send no type.
+// The whole body can still be read afterward.
 func isPage(resp *http.Response) bool {
-	if !strings.HasPrefix(strings.ToLower(resp.Header.Get("Content-Type")), "text/html") {
+	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	if kind != "" && kind != htmlType && kind != "application/xhtml+xml" {
 		return false
 	}
-	start, _ := io.ReadAll(io.LimitReader(resp.Body, kept)) // the next read returns the same error
+	start, _ := io.ReadAll(io.LimitReader(resp.Body, pageSearch)) // the next read returns the same error
 	resp.Body = struct {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(start), resp.Body), resp.Body}
-	return pageStart.Match(start)
+	return pageElement.Match(start) && bytes.IndexAny(bytes.TrimSpace(start), `{["`) != 0 // JSON can quote a page
 }
+
+// expectsPages reports whether the endpoint itself responds with HTML pages.
+func (s *Sink) expectsPages() bool { return strings.EqualFold(s.cfg.AnswerType, htmlType) }
 
 // rejectPage returns the result for a successful status with an HTML page. It uses an attempt,
 // because a handler that responds with a page would otherwise run without a limit.
 func (s *Sink) rejectPage(resp *http.Response) sink.Result {
 	err := fmt.Errorf(cause.HTTPStatus+"%d"+cause.HTMLPage+"%s", resp.StatusCode, s.evidence(resp))
 	return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget, MayHaveArrived: true,
-		Err: outrider.WithHint(err, "check that the URL reaches the handler, and not a login page or a proxy's default page")}
+		Err: outrider.WithHint(err, "check that the URL reaches the handler, and not a login page or a proxy's default page; "+
+			"if the handler responds with pages, set http.answer_type to text/html")}
 }

@@ -68,12 +68,9 @@ type TaskConfig struct {
 	// their table among those that share the endpoint. Default: they are not unique keys.
 	UniqueIn string
 
-	// RejectPages makes a successful response a failed attempt if its body is an HTML page, such as
-	// a login page. An empty body, or other text that is labeled as HTML, still completes the task.
-	RejectPages bool
-	// OnPage is called, concurrently, for each task that such a page completes. It is not called if
-	// AnswerType is text/html. Default: none.
-	OnPage func(sink.Message)
+	// AcceptPages lets a successful response complete a task even if its body is an HTML page. By default
+	// that is a failed attempt, unless AnswerType is text/html, because a login page runs no handler.
+	AcceptPages bool
 }
 
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
@@ -95,19 +92,19 @@ type TaskConfig struct {
 //   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning. One with
 //     "Outrider-Refusal: interrupted" has ErrTaskInterrupted.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
-//     normally uses no attempt. 409 is Retry, and 410 affects only its own task.
+//     normally uses no attempt. 409 is Retry.
 type TaskSink struct {
 	webhook     *Sink
 	timeouts    map[string]time.Duration
 	unavailable []int
 	sendIDs     bool
 	uniqueIn    string
-	rejectPages bool
-	onPage      func(sink.Message)
+	acceptPages bool
 }
 
 // NewTaskSink returns a TaskSink. It does not connect.
 func NewTaskSink(c TaskConfig) (*TaskSink, error) {
+	c.Timeout = cmp.Or(c.Timeout, taskfail.DefaultTimeout)
 	webhook, err := New(c.Config)
 	if err != nil {
 		return nil, err
@@ -120,7 +117,7 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if c.Unavailable == nil {
 		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 525, 526, 530}
 	}
-	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.RejectPages, c.OnPage}, nil
+	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.AcceptPages || webhook.expectsPages()}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -196,7 +193,7 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
 	reportCost(ctx, resp)
-	return s.resultOf(m, resp, timeout)
+	return s.resultOf(resp, timeout)
 }
 
 // reportCost passes a response's reports to the worker, if there is one.
@@ -210,19 +207,14 @@ func reportCost(ctx context.Context, resp *http.Response) {
 	}
 }
 
-func (s *TaskSink) resultOf(m sink.Message, resp *http.Response, timeout time.Duration) sink.Result {
+func (s *TaskSink) resultOf(resp *http.Response, timeout time.Duration) sink.Result {
 	if resp.StatusCode/100 != 2 || !hasResultBody(resp) && !s.webhook.accepts(resp) {
 		return s.classify(resp)
 	}
-	page := !hasResultBody(resp) && isPage(resp)
-	if page && s.rejectPages {
+	if !s.acceptPages && !hasResultBody(resp) && isPage(resp) {
 		return s.webhook.rejectPage(resp)
 	}
-	r := s.readSuccess(resp, timeout)
-	if page && r.Status == sink.Delivered && s.onPage != nil && s.webhook.cfg.AnswerType == "" {
-		s.onPage(m)
-	}
-	return r
+	return s.readSuccess(resp, timeout)
 }
 
 func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request, err error) {

@@ -69,6 +69,7 @@ func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject str
 		return nil, fmt.Errorf("%w%s", ErrProbeRejected, s.webhook.evidence(resp))
 	}
 	response := taskfail.Response{Status: resp.StatusCode, Page: isPage(resp)}
+	response.CORS = response.Succeeded() && resp.Header.Get("Access-Control-Allow-Methods")+resp.Header.Get("Access-Control-Allow-Origin") != ""
 	if err = s.probeError(response); !recognized {
 		err = taskfail.ResponseError{Response: response, Err: err}
 	}
@@ -79,7 +80,7 @@ func (s *TaskSink) probeError(r taskfail.Response) error {
 	switch {
 	case r.Status == http.StatusNotFound, r.Status/100 == 3:
 		return fmt.Errorf("%w: status %d", ErrProbeNotFound, r.Status)
-	case r.MayRefuseHost(), r.Succeeded() && r.Page && !strings.EqualFold(s.webhook.cfg.AnswerType, "text/html"):
+	case r.MayRefuseHost(), r.Succeeded() && r.Page && !s.acceptPages:
 		return fmt.Errorf("%w: status %d"+cause.HTMLPage, ErrProbeNotFound, r.Status)
 	}
 	return fmt.Errorf("the endpoint does not recognize the probe: status %d", r.Status)

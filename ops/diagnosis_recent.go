@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sort"
-	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -22,12 +19,11 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 	if s.Workers || q.cfg.Tasks || s.NeedsRebase {
 		return nil, nil
 	}
-	settings, isHTTP := q.settings(ctx, s), func(p processSettings) bool { return strings.HasPrefix(p.Target, "http") }
+	settings := q.settings(ctx, s)
 	for _, d := range s.Destinations {
 		match := settings.match(d.Name)
 		byType := match != "" && isAboutTypes(match)
-		receipts := q.cfg.optional.historian != nil && slices.ContainsFunc(settings.of(d.Name, ""), isHTTP)
-		if !byType && !receipts && !q.cfg.mapped() {
+		if !byType && !q.cfg.mapped() {
 			continue
 		}
 		page, err := q.scan(ctx, store.ScanParams{Destination: d.Name, ByTime: true, Descending: true, Limit: recentRows})
@@ -36,9 +32,6 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 		}
 		if byType {
 			findings = append(findings, filteredTypes(d.Name, match, page.Events)...)
-		}
-		if receipts {
-			findings = append(findings, q.htmlResponses(ctx, d.Name, page)...)
 		}
 		if q.cfg.mapped() {
 			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events), heldByMinAge(d.Name, page))
@@ -50,34 +43,6 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 
 func withDelivery(events []store.Scanned, d store.Delivery) []store.Scanned {
 	return slices.DeleteFunc(slices.Clone(events), func(e store.Scanned) bool { return e.Delivery != d })
-}
-
-// gotPage reports whether the last batch that delivered an event has the receipt of an HTML page.
-func (q *Queries) gotPage(ctx context.Context, e store.Entry) (got bool) {
-	if q.cfg.optional.historian == nil || e.Delivery != store.DeliveryConfirmed {
-		return false
-	}
-	batches, _ := q.cfg.optional.historian.History(ctx, e.Row) // trace reports the error
-	for _, b := range batches {
-		if b.Destination == e.Destination && b.Published > 0 {
-			got = slices.ContainsFunc(b.Receipts, func(r string) bool { return strings.HasSuffix(r, cause.HTMLPage) })
-		}
-	}
-	return got
-}
-
-// htmlResponses reports a destination whose latest delivery got an HTML page.
-func (q *Queries) htmlResponses(ctx context.Context, destination string, page store.ScanPage) []Finding {
-	sent := withDelivery(page.Events, store.DeliveryConfirmed)
-	if len(sent) == 0 || !q.gotPage(ctx, sent[0].Entry) {
-		return nil
-	}
-	n := 1 + sort.Search(len(sent)-1, func(i int) bool { return !q.gotPage(ctx, sent[i+1].Entry) })
-	count := store.Count{N: int64(n), Estimate: n == len(sent) && page.Next != ""}
-	return []Finding{Finding{Code: "response-html", Destination: destination,
-		Message: rowsText(count, destination, false, "counts", "count") + " as delivered, but the response was an HTML page, such as a login page"}.
-		remedy("repair the route, set http.answer_type, and replay them; if pages are expected, set it to text/html; to replay",
-			previewCommand("replay"+commandOption("destination", destination), "state:published row:"+sent[n-1].Row+".."))}
 }
 
 // finishedElsewhere reports published rows without a delivery record that were created after a relay

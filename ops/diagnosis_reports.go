@@ -10,15 +10,12 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// checkReports returns what each process reports about itself: slow renewals, refused connections, unread schedules and HTML pages.
+// checkReports returns what each process reports about itself: slow renewals, refused connections and unread schedules.
 func (q *Queries) checkReports(ctx context.Context, status store.Status) (findings []Finding, _ error) {
 	processes, _ := q.service.processes(ctx, status.Relays) // without the ops tables there are no reports
 	for _, p := range processes {
 		if p.report == nil {
 			continue
-		}
-		if p.report.Pages.Tasks > 0 {
-			findings = append(findings, pageFinding(p.Name, p.report.Pages))
 		}
 		for _, worker := range p.report.SchedulesUnread {
 			message := cause.SchedulesUnread(worker)

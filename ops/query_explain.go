@@ -91,12 +91,6 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	if e.State == store.Scheduled && x.queries.cfg.mayHideSnooze(&e) {
 		reason.Text = "It was delayed or snoozed, and is due " + dueText(e) + ". An adopted table does not record which."
 	}
-	if e.State == store.Published && x.queries.gotPage(ctx, e) {
-		reason.Text = "It counts as delivered, but its batch got an HTML page, such as a login page. To reject such responses, set http.answer_type."
-	}
-	if x.queries.mayHaveGotPage(ctx, e) {
-		reason.Text = "It counts as completed, but a worker has been getting HTML pages, such as a login page. If its log names this task, the handler may not have run."
-	}
 	if row := blockingRow(e); row != "" {
 		heads, err := x.queries.blockersOf(ctx, []string{row})
 		if err != nil {

@@ -40,7 +40,7 @@ const Interrupted = "interrupted by a shutdown; this used no attempt"
 // NotAllowed ends the error for an address that a destination's allow setting does not include.
 const NotAllowed = "address is not public and not in the allow list"
 
-// HTMLPage follows the status in the receipt of a successful response whose body is an HTML page.
+// HTMLPage follows the status in the error for a 2xx response whose body is an HTML page. Stored receipts can also have it.
 const HTMLPage = " with an HTML page"
 
 // AlsoToProbe follows the status in the error of a task that has not reached its endpoint.

@@ -8,9 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -20,15 +18,11 @@ func TestWorkerBehindALoginPage(t *testing.T) {
 		_, _ = io.WriteString(w, "<!DOCTYPE html><title>Sign in</title>")
 	}))
 	t.Cleanup(proxy.Close)
-	if section, err := config.WorkerSection("db", proxy.URL, 3, time.Minute); err != nil || !strings.Contains(section.Text, "reject_pages: true") {
-		t.Errorf("adopt writes %s (%v)", section.Text, err)
-	}
-	for name, c := range map[string]struct {
-		remove, status, explain string
-		completed               string
-	}{
-		"new file":      {"", "200 with an HTML page", "Sign in", "0"},
-		"existing file": {"reject_pages: true", "1 task was completed by an HTML page", "the handler may not have run", "1"},
+	for name, c := range map[string]struct{ setting, completed string }{
+		"default":         {"", "0"},
+		"rejecting pages": {"reject_pages: true", "0"},
+		"accepting pages": {"reject_pages: false", "1"},
+		"expecting pages": {"answer_type: text/html", "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -40,14 +34,17 @@ func TestWorkerBehindALoginPage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			file = writeConfig(t, strings.Replace(strings.Replace(string(text), c.remove, "", 1), "127.0.0.1:9477", `"off"`, 1))
+			file = writeConfig(t, strings.Replace(strings.Replace(string(text), "    http:\n", "    http:\n      "+c.setting+"\n", 1), "127.0.0.1:9477", `"off"`, 1))
 			mustRun(t, "migrate", "up", "-c", file)
 			a.exec(t, insertTask)
 
 			p := start(t, "run", "-c", file)
-			p.wait(t, "an HTML page")
-			testkit.Until(t, "status names the page", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), c.status) })
-			wantOutput(t, mustRun(t, "explain", "1", "-c", file), c.explain)
+			if c.completed == "0" {
+				testkit.Until(t, "status names the page", func() bool { return strings.Contains(mustRun(t, "status", "-c", file), "200 with an HTML page") })
+				wantOutput(t, mustRun(t, "explain", "1", "-c", file), "Sign in")
+			} else {
+				testkit.Until(t, "the task completes", func() bool { return a.value(t, "select status from outbox_tasks") == "DONE" })
+			}
 			p.signal(t, os.Interrupt)
 			p.end(t)
 			if got := a.value(t, "select count(*) from outbox_tasks where status = 'DONE'"); got != c.completed {

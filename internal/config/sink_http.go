@@ -36,8 +36,8 @@ type HTTP struct {
 	// Status codes that count as a successful delivery, such as `[200, 202]`.
 	Success []int `yaml:"success" means:"200 to 299"`
 
-	// Content type required of a successful response, such as `application/json`. This prevents a
-	// login page from counting as a delivery. Status 204 is exempt.
+	// Content type required of a successful response, such as `application/json`. Status 204 is exempt.
+	// An HTML page, such as a login page, is a failed attempt unless this is `text/html`.
 	AnswerType string `yaml:"answer_type" means:"any"`
 
 	// TLS settings for `https://` URLs.

@@ -52,21 +52,12 @@ type Report struct {
 	Refused *Refusal `json:"refused,omitempty"`
 	// RenewalLimit is that of relay.Health.
 	RenewalLimit string `json:"renewal_limit,omitempty"`
-	// Pages is zero unless HTML pages have completed tasks of this process.
-	Pages Pages `json:"pages,omitzero"`
 	// SchedulesUnread names the workers whose probe for schedules is answered by middleware.
 	SchedulesUnread []string `json:"schedules_unread,omitempty"`
 
 	Age time.Duration `json:"-"`
 	// Refresh, if set, is called by Follow at each poll to update the fields that change.
 	Refresh func(*Report) `json:"-"`
-}
-
-// Pages counts the tasks that an HTML page has completed, with the times of the first and the last one.
-type Pages struct {
-	Tasks int64     `json:"tasks"`
-	First time.Time `json:"first"`
-	Last  time.Time `json:"last"`
 }
 
 // Refusal has the number of connections with which a process continues.
@@ -82,8 +73,6 @@ type Settings struct {
 	Timeout     string `json:"timeout,omitempty"`
 	Match       string `json:"match,omitempty"`
 	Order       string `json:"order,omitempty"`
-
-	DropsReplays bool `json:"drops_replays,omitempty"`
 }
 
 type settingsKey struct{}
