@@ -122,7 +122,7 @@ type Worker struct {
 	// are required; see task.ReportCost. Default: no limit.
 	Cost task.Cost
 
-	// Timeout limits one attempt. Default: 30 s.
+	// Timeout limits one attempt. Default: one hour; on an adopted table without ClaimedBy, just under StuckAfter.
 	Timeout time.Duration
 
 	// RetryDelay is the delay after a failed attempt. Default: 30 s.

@@ -34,7 +34,7 @@ func (l *lookahead) active() bool {
 // ahead returns how many claims beyond its slots the worker can hold after a claim of a kind: as many as
 // will probably start in half of maxSlotWait.
 func (r *round) ahead(k *kind) int {
-	if !k.lookahead.active() || r.refusals.Paced(k.name) {
+	if !k.lookahead.active() || r.inherited > 0 || r.refusals.Paced(k.name) {
 		return 0
 	}
 	slots := max(0, min(r.slotsForAhead()-r.keptFrom(k, true), k.Concurrency))

@@ -31,7 +31,10 @@ type scheduler struct {
 	// plus Config.Prefetch, unless a trigger silently ignores the update of a success.
 	busy int
 
-	working   int // tasks that have not been settled
+	inherited int // the part of busy that replaced workers run; see countReplaced
+
+	working   int            // tasks that have not been settled
+	held      map[string]int // the same, by type
 	suspects  suspects
 	costLater time.Time // like kind.later, for all charged kinds
 
@@ -73,7 +76,7 @@ type jobEvent struct {
 }
 
 func newScheduler(ctx context.Context, w *Worker) *scheduler {
-	s := &scheduler{Worker: w, polls: newIdlePolls(ctx, w), events: make(chan jobEvent, 2*min(w.cfg.Concurrency+w.cfg.Prefetch, maxQueuedEvents))}
+	s := &scheduler{Worker: w, held: map[string]int{}, polls: newIdlePolls(ctx, w), events: make(chan jobEvent, 2*min(w.cfg.Concurrency+w.cfg.Prefetch, maxQueuedEvents))}
 	s.queue = newStartQueue(w.cfg.Concurrency, func(jobs ...*job) { s.launch(ctx, jobs) }, func() func(*job) bool { return s.unwanted(ctx) })
 	s.batch.Unrecorded, s.batch.Singly = w.active.list, w.refusals.Paced
 	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
@@ -102,10 +105,15 @@ func (s *scheduler) run(ctx context.Context) {
 	s.claiming = claiming
 	s.waiting.Store(s.queue)
 	defer context.AfterFunc(ctx, s.queue.review)()
+	s.publishHolding(&holding{claiming: true})
+	defer s.publishHolding(nil)
 	stop := ctx.Done()
 	poll := time.NewTimer(0)
 	defer poll.Stop()
-	for stopping := false; !stopping || s.busy > 0 || s.working > 0; s.suspects.startIfAlone(s.working) {
+	for stopping := false; !stopping || s.busy > s.inherited || s.working > 0; s.suspects.startIfAlone(s.working) {
+		if stopping {
+			s.publishRemaining()
+		}
 		select {
 		case <-stop:
 			stop, stopping = nil, true
@@ -147,6 +155,9 @@ func (s *scheduler) apply(e jobEvent) bool {
 	}
 	if e.settled {
 		s.working--
+		if s.held[e.Task.Type]--; s.held[e.Task.Type] == 0 {
+			delete(s.held, e.Task.Type)
+		}
 		s.heldGroups.remove(e.job)
 		if s.suspects.settled(e.job) {
 			return true
@@ -164,7 +175,7 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 		if d := s.suspects.claimPause(); d > 0 {
 			return d
 		}
-		if !s.prefetches && s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
+		if !s.countReplaced() || !s.prefetches && s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
 			return s.cfg.Poll
 		}
 		if wait, claimed := s.claim(ctx); !claimed {
@@ -190,6 +201,7 @@ func (s *scheduler) enqueue(jobs []*job) {
 	for _, j := range jobs {
 		s.busy++
 		s.working++
+		s.held[j.Task.Type]++
 		j.busy++
 		if !j.unwanted {
 			s.suspects.admit(j)

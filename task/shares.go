@@ -68,7 +68,7 @@ func (r *round) keptFrom(k *kind, ahead bool) int {
 // These never take the kind's own equal share.
 func (r *round) freeFor(k *kind, ahead int) (free, kept int) {
 	free = r.cfg.Concurrency + ahead - r.busy
-	if ahead == 0 && r.prefetches {
+	if ahead == 0 && r.prefetches && r.inherited == 0 {
 		free = min(r.slotsForAhead(), r.queue.freeSlots(k), r.cfg.Concurrency+r.cfg.Prefetch-r.busy)
 	}
 	if slow := k.lookahead.took == 0 || k.lookahead.took > minClaimWindow; slow || ahead > 0 {

@@ -22,12 +22,14 @@ import (
 	"log/slog"
 	"math"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -123,7 +125,8 @@ type Config struct {
 	// Name separates SharedRate and Cost from those of the table's workers with another name. Default: none.
 	Name string
 
-	// Timeout is how long a task may take, and sets the deadline of its context. Default: 5 min.
+	// Timeout is how long a task may take, and sets the deadline of its context. Default: one hour.
+	// On an adopted table without ClaimedBy, the context ends shortly before StuckAfter at the latest.
 	Timeout time.Duration
 
 	// MaxAttempts is how often a task is tried before it is given up until a person has
@@ -143,6 +146,15 @@ type Config struct {
 	// has ended. A task that it interrupts uses no attempt, and is due at once. Default: 30 s.
 	Grace time.Duration
 
+	// Shutdown, if set, starts Grace when it ends. The end of the worker's context then only stops the
+	// claims, and Run returns when the running tasks have ended. Default: the worker's context.
+	Shutdown context.Context
+
+	// Replaces lists the workers of the same table that this one replaces, as in a reload. It claims nothing
+	// until their contexts have ended. Their remaining tasks of its types count toward its limits
+	// on concurrency. Default: none.
+	Replaces []*Worker
+
 	// Poll is how often the worker checks for tasks that have become due. If Tasks is a store.Watcher,
 	// new tasks start sooner; see also Wake. Default: 1 s.
 	Poll time.Duration
@@ -161,21 +173,21 @@ type Config struct {
 // kind is a type of tasks as one Run sees it.
 type kind struct {
 	Type
-	name   string
-	rates  []store.Rate
-	pacers []*pacer
-	busy   int       // how many of it are being done
-	later  time.Time // before when it is of no use to ask for one
-	idleAt time.Time // when its last claim found nothing; zero if it found a task
-	away   bool      // the store has given an error
+	name      string
+	rates     []store.Rate
+	pacers    []*pacer
+	busy      int       // how many of it are being done
+	inherited int       // the part of busy that replaced workers run
+	later     time.Time // before when it is of no use to ask for one
+	idleAt    time.Time // when its last claim found nothing; zero if it found a task
+	away      bool      // the store has given an error
 
 	sharedSlots []store.TaskConcurrency
 	cost        store.Rate
 	lookahead   lookahead
 
-	timedOut       error    // the cause with which Timeout ends a context
-	defaultTimeout bool     // neither the type nor Config has set Timeout
-	reached        *reached // shared by all copies
+	timedOut error    // the cause with which Timeout ends a context
+	reached  *reached // shared by all copies
 }
 
 // Worker does tasks.
@@ -194,8 +206,8 @@ type Worker struct {
 
 	active      activeTasks
 	adjustments adjustments
+	holding     atomic.Pointer[holding] // nil unless Run is running
 
-	timeoutWarning sync.Once
 }
 
 // New makes a Worker.
@@ -217,9 +229,8 @@ func New(cfg Config) (*Worker, error) {
 	if err := errors.Join(cfg.Backoff.validate(cfg.Tasks), cfg.Cost.validate()); err != nil {
 		return nil, err
 	}
-	defaultTimeout := cfg.Timeout == 0
 	orDefault(&cfg.Concurrency, 1)
-	orDefault(&cfg.Timeout, 5*time.Minute)
+	orDefault(&cfg.Timeout, taskfail.DefaultTimeout)
 	orDefault(&cfg.MaxAttempts, 5)
 	if orDefault(&cfg.MaxPostponements, 20); cfg.MaxPostponements < 0 {
 		cfg.MaxPostponements = math.MaxInt
@@ -229,6 +240,7 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
+	cfg.Replaces = slices.Clone(cfg.Replaces)
 	w := &Worker{cfg: cfg, wake: make(chan struct{}, 1), active: activeTasks{tasks: map[*store.Task]*progress{}}}
 	w.adjustments.added = make(chan struct{}, 1)
 	types := cfg.Types
@@ -248,7 +260,6 @@ func New(cfg Config) (*Worker, error) {
 		orDefault(&t.Timeout, cfg.Timeout)
 		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
 		k := kind{Type: t, name: name, reached: &reached{}, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
-		k.defaultTimeout = defaultTimeout && types[name].Timeout == 0
 		if err := k.setLimits(&cfg); err != nil {
 			return nil, fmt.Errorf("task: Config.Types: %s: %w", name, err)
 		}
@@ -308,6 +319,7 @@ func (w *Worker) Run(ctx context.Context) {
 	defer w.startAdjusting(ctx)()
 	defer w.reportTroubles(ctx)()
 	defer w.startSchedules(ctx)()
+	defer w.followReplaced(ctx)()
 	newScheduler(ctx, w).run(ctx)
 }
 

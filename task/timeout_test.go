@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/url"
 	"os"
 	"strings"
@@ -47,18 +46,17 @@ func TestResultAfterTimeout(t *testing.T) {
 	}
 }
 
-func TestDefaultTimeoutWarnsOnce(t *testing.T) {
+func TestLongTaskSucceedsByDefault(t *testing.T) {
 	t.Parallel()
-	for timeout, want := range map[time.Duration]int{0: 1, 5 * time.Minute: 0} {
-		var log strings.Builder
-		q := numbered(2, "a")
-		q.renew = func() (time.Time, error) { return time.Now().Add(time.Minute), nil }
-		runFor(t, q, time.Hour, func(ctx context.Context, _ *store.Task) error {
-			<-ctx.Done()
-			return ctx.Err()
-		}, func(c *Config) { c.Timeout, c.Logger = timeout, slog.New(slog.NewTextHandler(&log, nil)) })
-		if got := strings.Count(log.String(), "set Timeout in task.Config"); got != want {
-			t.Errorf("with the timeout %v, there are %d warnings", timeout, got)
+	q, finished := numbered(1, "a"), 0
+	q.renew = func() (time.Time, error) { return time.Now().Add(time.Minute), nil }
+	runFor(t, q, time.Hour, func(ctx context.Context, _ *store.Task) error {
+		if pause(ctx, 59*time.Minute) {
+			finished++
 		}
+		return ctx.Err()
+	}, func(c *Config) { c.Timeout = 0 })
+	if finished != 1 {
+		t.Errorf("the handler has finished %d times", finished)
 	}
 }

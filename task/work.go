@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -188,16 +189,13 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 	if err == nil || own.Err() == nil {
 		return err
 	}
-	if k.defaultTimeout && errors.Is(context.Cause(own), k.timedOut) {
-		w.timeoutWarning.Do(func() { taskfail.WarnOfDefaultTimeout(w.cfg.Logger, h.Type, k.Timeout, "Timeout in task.Config") })
-	}
 	return withCause(own, err)
 }
 
-// withGrace returns a context that ends Config.Grace after ctx, with the cause errStopped. The caller must call release.
+// withGrace returns a context that ends Config.Grace after ctx or Config.Shutdown, with the cause errStopped. The caller must call release.
 func (w *Worker) withGrace(ctx context.Context) (_ context.Context, cancel context.CancelCauseFunc, release func()) {
 	longer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(cmp.Or(w.cfg.Shutdown, ctx), func() {
 		if pause(longer, w.cfg.Grace) {
 			cancel(errStopped)
 		}

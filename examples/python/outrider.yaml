@@ -21,7 +21,6 @@ workers:
     url: http://127.0.0.1:${PORT:-8080}/tasks
     types: [WriteReceipt]
     concurrency: 4
-    timeout: 5m
     retry_delay: 5s
     http:
       allow: [127.0.0.1/32]

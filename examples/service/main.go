@@ -29,7 +29,7 @@ func main() {
 		Database:     os.Getenv("DATABASE_URL"),
 		Destinations: []service.Destination{{Name: "orders", URL: cmp.Or(os.Getenv("EVENTS_URL"), "log:")}},
 		Tasks:        task.Types(invoiceOrder.Handle(invoice(db))),
-		Worker:       service.Worker{Concurrency: 4, Timeout: 5 * time.Minute},
+		Worker:       service.Worker{Concurrency: 4},
 		Retention:    7 * 24 * time.Hour,
 		AdminToken:   os.Getenv("ADMIN_TOKEN"),
 	})

@@ -7,4 +7,4 @@ func SchedulesUnread(worker string) string {
 }
 
 // SchedulesUnreadFix is the remedy for SchedulesUnread.
-const SchedulesUnreadFix = "mount the endpoint before middleware that answers OPTIONS requests, such as CORS; if it declares no schedules, remove endpoint_schedules"
+const SchedulesUnreadFix = "mount the endpoint before middleware that answers OPTIONS requests, such as CORS; if it declares no schedules, set endpoint_schedules: false"

@@ -16,8 +16,6 @@ func (c *Config) AddWorker(taskURL, secret string) error {
 	}
 	w := defaults[Worker]()
 	w.Name, w.URL, w.HTTP.Allow = "tasks", url, networksOf(literals(url))
-	w.Timeout = starterTimeout
-	_, w.EndpointSchedules = url.Constant()
 	if secret != "" {
 		w.HTTP.Secrets = []Secret{NewSecret(secret)}
 		c.secrets = append(c.secrets, w.HTTP.Secrets...)

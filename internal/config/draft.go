@@ -8,16 +8,12 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider/secret"
 )
 
 // firstOriginLine exceeds the lines of any file. The line of an added key is an index into Draft.origins.
 const firstOriginLine = maxFile + 2
-
-// defaultsLine is the line of the keys that are added through the Draft's own Block, without an origin.
-const defaultsLine = firstOriginLine
 
 // Draft is a configuration file to which a program adds keys. Unlike a Program, it can be written as a file again.
 type Draft struct {
@@ -148,19 +144,6 @@ func (b Block) SinkKey() string {
 		}
 	}
 	return ""
-}
-
-// ClaimLimit returns how long a claim lasts in the table of a source, if it cannot be renewed
-// because claimed_by is not mapped. Otherwise it returns 0. Parse reports an invalid mapping.
-func (b Block) ClaimLimit() time.Duration {
-	d, n := newDecoder(b.draft.file, b.draft.lookup), child(b.n, "table")
-	if n == nil || d.variableBytes(n) > maxVariableBytes {
-		return 0
-	}
-	if t := d.table(new(converter).clone(n), "table"); t.ClaimedBy == "" {
-		return t.StuckAfter
-	}
-	return 0
 }
 
 // HasEndpoint reports whether a worker has a URL, and whether the variables and files that it and the

@@ -50,9 +50,10 @@ func (w Worker) Runs(taskType string) bool {
 }
 
 // DeclaresSchedules reports whether the worker can have recurring tasks of its own.
-func (w Worker) DeclaresSchedules() bool { return w.hasActiveSchedule() || w.EndpointSchedules }
+func (w Worker) DeclaresSchedules() bool { return w.HasActiveSchedule() || w.EndpointSchedules }
 
-func (w Worker) hasActiveSchedule() bool {
+// HasActiveSchedule reports whether Schedules has one that is not turned off.
+func (w Worker) HasActiveSchedule() bool {
 	return slices.ContainsFunc(w.Schedules, func(s Schedule) bool { return !s.Rule().Off() })
 }
 
@@ -62,24 +63,29 @@ type scheduleChecker struct {
 	names map[[2]string]bool // by source and name
 }
 
-func (k scheduleChecker) worker(path string, w Worker) {
+// worker also turns off the default of endpoint_schedules where the worker cannot ask.
+func (k scheduleChecker) worker(path string, w *Worker, adopted bool) {
 	const adoptedTable = "requires outbox_tasks, because an adopted table cannot store recurring tasks"
-	adopted := slices.ContainsFunc(k.Sources, func(s Source) bool { return s.Name == w.Source && s.Table != nil && s.Capture == "" })
-	_, oneURL := w.URL.Constant()
-	switch at := path + ".endpoint_schedules"; {
-	case !w.EndpointSchedules:
+	obstacle := ""
+	switch _, oneURL := w.URL.Constant(); {
 	case adopted:
-		k.bad(at, adoptedTable)
+		obstacle = adoptedTable
 	case w.Handlers != nil:
-		k.bad(at, "requires an endpoint; in a Go program, set task.Type.Schedule")
+		obstacle = "requires an endpoint; in a Go program, set task.Type.Schedule"
 	case !oneURL && len(w.Types) == 0:
-		k.bad(at, "requires types, because url contains a field")
+		obstacle = "requires types, because url contains a field"
 	}
-	if adopted && w.hasActiveSchedule() {
+	key := path + ".endpoint_schedules"
+	_, given := k.at[key]
+	if w.ExpectsSchedules = given && w.EndpointSchedules; w.ExpectsSchedules && obstacle != "" {
+		k.bad(key, "%s", obstacle)
+	}
+	w.EndpointSchedules = w.EndpointSchedules && obstacle == ""
+	if adopted && w.HasActiveSchedule() {
 		k.bad(path+".schedules", adoptedTable)
 	}
 	for i, s := range w.Schedules {
-		k.schedule(fmt.Sprintf("%s.schedules[%d]", path, i), w, s)
+		k.schedule(fmt.Sprintf("%s.schedules[%d]", path, i), *w, s)
 	}
 }
 

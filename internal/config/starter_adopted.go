@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 )
 
 // Section is a part of a configuration that adopt writes after the source.
@@ -36,7 +35,7 @@ func DestinationSection(to, keyFormat, partitioner string) (Section, error) {
 }
 
 // WorkerSection returns the workers section for an HTTP endpoint. If to is "", the URL is left empty.
-func WorkerSection(source, to string, maxAttempts int, timeout time.Duration) (Section, error) {
+func WorkerSection(source, to string, maxAttempts int) (Section, error) {
 	var section Section
 	url, allow := "# required: the endpoint that runs one task, such as http://127.0.0.1:8080/tasks", networksOf("http://localhost")
 	if to != "" {
@@ -60,17 +59,13 @@ func WorkerSection(source, to string, maxAttempts int, timeout time.Duration) (S
       allow: %s
       # The key that signs each request. Remove it only if the endpoint does not verify signatures.
       secrets: [{env: WEBHOOK_SECRET}]
-      reject_pages: true # an HTML page, such as a login page, completes no task
     concurrency: 1
-    # The limit for one attempt. Without claimed_by, it must be shorter than stuck_after.
-    # A shutdown waits only for relay.soft_timeout (20s), and repeats longer tasks.
-    timeout: %v
     # The delay between the end of one task and the start of the next.
     every: 1s
     # The delay after a failed attempt, and the attempts until a task is FAILED. Use your scheduler's values.
     retry_delay: 30s # for a delay that doubles, write backoff: {base: 30s, cap: 1h} instead
     max_attempts: %d
-`, source, url, yamlList(allow), timeout, maxAttempts)
+`, source, url, yamlList(allow), maxAttempts)
 	return section, nil
 }
 

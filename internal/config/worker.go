@@ -59,9 +59,8 @@ type Worker struct {
 	// Limits a quantity such as tokens across all instances. Handlers can report the real amount.
 	Cost *WorkerCost `yaml:"cost" means:"no limit"`
 
-	// Timeout for one attempt, from connecting to the end of the response. Embedded mode has
-	// [another default](tasks.md#timeouts).
-	Timeout time.Duration `yaml:"timeout" default:"30s" min:"10ms" max:"24h"`
+	// [Timeout](tasks.md#timeouts) for one attempt, from connecting to the end of the response.
+	Timeout time.Duration `yaml:"timeout" means:"1h; on an adopted table without claimed_by, just under stuck_after" min:"10ms" max:"24h"`
 
 	// Delay after a failed attempt, unless `backoff` is set, and after a deferral without
 	// `Retry-After`.
@@ -83,8 +82,12 @@ type Worker struct {
 	// Recurring tasks that the worker enqueues. They need `outbox_tasks` with all its migrations.
 	Schedules []Schedule `yaml:"schedules" means:"none"`
 
-	// Asks the endpoint every 30 seconds for the schedules that its handlers declare.
-	EndpointSchedules bool `yaml:"endpoint_schedules" default:"false"`
+	// Asks the endpoint every 30 seconds for the schedules that its handlers declare. The default does not
+	// apply to an adopted table, or to a `url` with a field if `types` is empty.
+	EndpointSchedules bool `yaml:"endpoint_schedules" default:"true"`
+
+	// ExpectsSchedules reports that EndpointSchedules is true in the file, and not only by default.
+	ExpectsSchedules bool `json:"-"`
 
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers `json:"-"`
@@ -179,11 +182,12 @@ type WorkerHTTP struct {
 	Unavailable []int `yaml:"unavailable" means:"502, 503, 521 to 523, 525, 526 and 530"`
 
 	// Content type required of a successful response, such as `application/json`. Status 204 is exempt.
+	// With `text/html`, an HTML page completes a task.
 	AnswerType string `yaml:"answer_type" means:"any"`
 
 	// Treat a successful response as a failed attempt if its body is an HTML page, such as a login
-	// page. `init` and `adopt` set it.
-	RejectPages bool `yaml:"reject_pages" default:"false"`
+	// page. It does not apply if `answer_type` is `text/html`.
+	RejectPages bool `yaml:"reject_pages" default:"true"`
 
 	// TLS settings for an `https://` URL.
 	TLS *TLS `yaml:"tls" means:"system CAs"`
@@ -247,13 +251,6 @@ func (c *Config) DestinationsOf(source string) []Destination {
 // WorkersOf returns the workers of a source.
 func (c *Config) WorkersOf(source string) []Worker {
 	return slices.DeleteFunc(slices.Clone(c.Workers), func(w Worker) bool { return w.Source != source })
-}
-
-// HasDefaultTimeout reports whether neither the file nor a Go program has changed a worker's timeout.
-func (c *Config) HasDefaultTimeout(w Worker) bool {
-	i := slices.IndexFunc(c.Workers, func(other Worker) bool { return other.Name == w.Name })
-	at, set := c.at[fmt.Sprintf("workers[%d].timeout", i)]
-	return at.line == defaultsLine || !set && w.Timeout == defaults[Worker]().Timeout
 }
 
 // WithTaskTables returns sources, and after each one that has both destinations and workers,

@@ -56,14 +56,19 @@ func (k *checker) workers(names map[string]bool) {
 	}
 	tasks := taskChecker{k.report, map[[2]string]string{}}
 	schedules := scheduleChecker{k.report, map[[2]string]bool{}}
-	for i, w := range k.Workers {
-		path := fmt.Sprintf("workers[%d]", i)
-		tasks.types(path, w)
-		schedules.worker(path, w)
+	for i := range k.Workers {
+		w, path := &k.Workers[i], fmt.Sprintf("workers[%d]", i)
+		var adopted *rowstore.Table
 		for _, s := range k.Sources {
-			if s.Name == w.Source && s.Table != nil && s.Capture == "" {
-				tasks.mapping(path, w, s.Table)
+			if s.Name == w.Source && s.Capture == "" {
+				adopted = s.Table
 			}
+		}
+		w.Timeout = cmp.Or(w.Timeout, defaultTimeout(adopted))
+		tasks.types(path, *w)
+		schedules.worker(path, w, adopted != nil)
+		if adopted != nil {
+			tasks.mapping(path, *w, adopted)
 		}
 	}
 }

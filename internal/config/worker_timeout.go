@@ -4,22 +4,18 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// starterTimeout is the timeout that init, adopt and dev set, because the default is too short for a slow API.
-const starterTimeout = 5 * time.Minute
-
-// TimeoutWithin returns the longest timeout for a claim that cannot be renewed. The attempt must end
-// before the worker gives up the claim, which it does up to a tenth of stuckAfter early.
-func TimeoutWithin(stuckAfter time.Duration) time.Duration {
-	return min(stuckAfter-min(stuckAfter/8, 10*time.Second), 24*time.Hour) // the maximum of timeout
-}
-
-// AdoptedTimeout returns the timeout that adopt writes for a table.
-func AdoptedTimeout(table rowstore.Table) time.Duration {
-	if table.ClaimedBy != "" {
-		return starterTimeout
+// defaultTimeout returns the timeout of a worker that sets none. adopted is nil for outbox_tasks.
+//
+// Without claimed_by, a claim cannot be renewed. The attempt must then end before the worker gives up
+// the claim, which it does up to a tenth of stuck_after early.
+func defaultTimeout(adopted *rowstore.Table) time.Duration {
+	if adopted == nil || adopted.ClaimedBy != "" {
+		return taskfail.DefaultTimeout
 	}
-	return TimeoutWithin(cmp.Or(table.StuckAfter, 5*time.Minute))
+	stuckAfter := cmp.Or(adopted.StuckAfter, 5*time.Minute)
+	return min(stuckAfter-min(stuckAfter/8, 10*time.Second), 24*time.Hour) // the maximum of timeout
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
@@ -66,7 +67,8 @@ type Options struct {
 	// address, as when several processes of a web server share one file. It takes the address once it is free.
 	AwaitAddresses bool
 
-	endpoints *endpoints // shared with the previous daemon
+	endpoints *endpoints      // shared with the previous daemon
+	process   *worker.Process // likewise
 }
 
 // Daemon is a relay process: a relay per source, and the HTTP endpoint.
@@ -93,6 +95,12 @@ type Daemon struct {
 	converted chan struct{}
 	options   Options
 
+	// retired is set if the process continues without this daemon. Its task handlers then finish, so it
+	// closes everything else before them, and then closes released. workerCleanups are for what they need.
+	retired        atomic.Bool
+	released       chan struct{}
+	workerCleanups cleanups
+
 	certificates *certificates
 	endpoints    *endpoints
 	activations  []func()
@@ -116,7 +124,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	o.Config = drivers.SharePools(o.Config) // a reload has new pools, so it does not wait for the limit
 	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact,
-		converted: make(chan struct{}), options: o, silences: newSilences(o.Config)}
+		converted: make(chan struct{}), released: make(chan struct{}), options: o, silences: newSilences(o.Config)}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
 		d.endpoints = newEndpoints()
 	}
@@ -174,7 +182,11 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 	for i, conf := range tables {
 		s := &source{conf: conf, log: d.log.With("source", conf.Label()), settings: c.DeliverySettings(conf), maxAttempts: c.MaxAttemptsOf(conf)}
 		d.sources = append(d.sources, s)
-		d.cleanups.add("source "+conf.Name, s.close)
+		if conf.IsTasks() {
+			d.workerCleanups.add("source "+conf.Name, s.close)
+		} else {
+			d.cleanups.add("source "+conf.Name, s.close)
+		}
 		wg.Go(func() { errs[i] = s.open(ctx) })
 	}
 	wg.Wait()
@@ -244,8 +256,8 @@ func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink
 func (d *Daemon) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	errs := make([]error, len(d.sources)+1)
-	var running sync.WaitGroup
+	errs := make([]error, len(d.sources))
+	var running, working sync.WaitGroup
 	for i, s := range d.sources {
 		ctx := idle.Fix(idle.With(ctx, d.silences[s.conf.Name]), d.options.Config.FixedPolls()...)
 		if s.gauges != nil {
@@ -254,7 +266,11 @@ func (d *Daemon) Run(ctx context.Context) error {
 		if s.conf.IsMySQLOutbox() {
 			running.Go(func() { s.watchLayout(ctx, d.converted) })
 		}
-		running.Go(func() {
+		group := &running
+		if s.conf.IsTasks() {
+			group = &working
+		}
+		group.Go(func() {
 			if errs[i] = s.run(ctx, d.idle); errs[i] != nil {
 				stop()
 			}
@@ -278,8 +294,13 @@ func (d *Daemon) Run(ctx context.Context) error {
 	running.Go(func() { d.certificates.run(ctx) })
 	running.Go(func() { d.watch(ctx) })
 	running.Wait()
-	errs[len(d.sources)] = d.Close(ctx)
-	return errors.Join(errs...)
+	var releaseErr error
+	if d.retired.Load() {
+		releaseErr = closeAll(ctx, &d.cleanups)
+	}
+	close(d.released)
+	working.Wait()
+	return errors.Join(append(errs, releaseErr, d.Close(ctx))...)
 }
 
 // idle reports whether none of the sources can be served.
@@ -340,9 +361,16 @@ func (d *Daemon) Cut() {
 
 // Close undoes New, even if ctx has ended. Run calls it before it returns.
 func (d *Daemon) Close(ctx context.Context) error {
+	return closeAll(ctx, &d.cleanups, &d.workerCleanups)
+}
+
+func closeAll(ctx context.Context, lists ...*cleanups) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	return d.cleanups.run(ctx)
+	for _, list := range lists {
+		err = errors.Join(err, list.run(ctx))
+	}
+	return err
 }
 
 // checkBeforeStart logs the warnings, unless the configuration is refused.

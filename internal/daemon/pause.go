@@ -27,10 +27,7 @@ func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
 // runPool is runRelay for task workers.
 func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 	self := pauses.Report{Name: s.engine.Name, Worker: true, Serves: []string{pool.Health().Destinations[0].Name}}
-	self.Refresh = func(report *pauses.Report) {
-		report.Pages = s.workers.pages.Total()
-		report.SchedulesUnread = pool.InterceptedWorkers()
-	}
+	self.Refresh = func(report *pauses.Report) { report.SchedulesUnread = pool.InterceptedWorkers() }
 	var limits []pauses.Limits
 	for _, e := range s.workers.config.Endpoints {
 		self.Serves = append(self.Serves, e.Name)
@@ -78,6 +75,11 @@ func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused f
 	}
 	stop := pauses.Table{DB: c.DB, Dialect: c.Dialect, Name: c.Table}.Follow(pauses.WithSettings(connpool.As(ctx, connpool.Delivery), settings), self, s.log, setPaused)
 	defer stop()
+	defer context.AfterFunc(ctx, func() {
+		if self.Worker && s.workers.retired.Load() { // its handlers can run for long, and its successor reports for the process
+			stop()
+		}
+	})()
 	if ctx.Err() != nil {
 		return nil // it was stopped before it could start
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/daemon/worker"
 )
 
 // reloadTimeout is how long a new configuration can take to start.
@@ -19,10 +20,12 @@ var errStopping = errors.New("the daemon is stopping")
 
 // Supervisor runs a Daemon and replaces it when the configuration is reloaded. A
 // reload works like a rolling deployment within the process: the new daemon joins
-// its sources, and only then does the old one stop gracefully.
+// its sources, and only then does the old one stop gracefully. Its running tasks
+// finish in the background; see worker.Process.
 type Supervisor struct {
 	load      func() (Options, error)
 	endpoints *endpoints
+	process   *worker.Process
 	current   atomic.Pointer[Daemon]
 	reloads   chan chan<- error
 	stopped   chan struct{}
@@ -42,7 +45,7 @@ type generation struct {
 // NewSupervisor opens the first daemon, as New does. load returns the options for
 // each reload; if it is nil, the daemon offers no reload.
 func NewSupervisor(ctx context.Context, o Options, load func() (Options, error)) (*Supervisor, error) {
-	s := &Supervisor{load: load, endpoints: newEndpoints(),
+	s := &Supervisor{load: load, endpoints: newEndpoints(), process: worker.NewProcess(),
 		reloads: make(chan chan<- error), stopped: make(chan struct{}), cut: make(chan struct{})}
 	first, err := s.open(ctx, o)
 	if err != nil {
@@ -56,7 +59,7 @@ func NewSupervisor(ctx context.Context, o Options, load func() (Options, error))
 func (s *Supervisor) Current() *Daemon { return s.current.Load() }
 
 func (s *Supervisor) open(ctx context.Context, o Options) (*Daemon, error) {
-	o.endpoints = s.endpoints
+	o.endpoints, o.process = s.endpoints, s.process
 	if s.load != nil {
 		o.Reload = s.Reload
 	}
@@ -67,6 +70,9 @@ func (s *Supervisor) open(ctx context.Context, o Options) (*Daemon, error) {
 func (s *Supervisor) Run(ctx context.Context) error {
 	defer s.running.Wait()
 	defer close(s.stopped)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(ctx, func() { s.process.Shutdown(s.Current().options.Config.Relay) })
 	current := s.start(ctx, s.Current())
 	var reloadErr error // the result of the last reload
 	for {
@@ -156,6 +162,7 @@ func (s *Supervisor) start(ctx context.Context, d *Daemon) *generation {
 // retire stops a daemon in the background, because it may be serving the request
 // that asked for the reload.
 func (s *Supervisor) retire(g *generation) {
+	g.retired.Store(true)
 	g.stop()
 	s.running.Go(func() {
 		if <-g.done; g.err != nil {
@@ -174,8 +181,9 @@ func (s *Supervisor) startSuccessor(ctx context.Context, current *generation, o 
 		if err = next.awaitJoined(starting, current.Daemon); err == nil {
 			return next, nil
 		}
+		next.retired.Store(true)
 		next.stop()
-		<-next.done
+		<-next.released
 	}
 	// The running daemon does not know the new configuration's secrets.
 	return nil, outrider.WithHint(errors.New(o.Config.Redact(err.Error())), o.Config.Redact(outrider.Hint(err)))

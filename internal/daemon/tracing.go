@@ -80,7 +80,7 @@ func (d *Daemon) newTracerProvider(ctx context.Context, t *config.Tracing) (*sdk
 		sdktrace.WithSampler(relayotel.LinkSampler(sdktrace.TraceIDRatioBased(float64(t.SamplePercent)/100))),
 		sdktrace.WithResource(resource.NewSchemaless(
 			attribute.String("service.name", name), attribute.String("service.version", d.version))))
-	d.cleanups.add("tracing", func(ctx context.Context) error {
+	d.workerCleanups.add("tracing", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, spanFlushTimeout)
 		defer cancel()
 		logged.report(provider.Shutdown(ctx))
@@ -109,7 +109,7 @@ func (d *Daemon) newSpanExporter(ctx context.Context, t *config.Tracing) (sdktra
 		if err != nil {
 			return nil, err
 		}
-		d.cleanups.add("tracing connections", func(context.Context) error {
+		d.workerCleanups.add("tracing connections", func(context.Context) error {
 			transport.Base.CloseIdleConnections()
 			return nil
 		})

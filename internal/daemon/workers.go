@@ -24,7 +24,8 @@ import (
 type sourceWorkers struct {
 	config worker.Config
 	pool   atomic.Pointer[worker.Pool] // nil until the table is open
-	pages  worker.PageCounter
+	// retired is that of the Daemon.
+	retired *atomic.Bool
 }
 
 // openWorkers creates the workers' HTTP clients and adds them to sinks.
@@ -33,23 +34,24 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		if !s.conf.IsTasks() {
 			continue
 		}
-		s.workers.config = worker.Config{Relay: o.Config.Relay, Stop: o.StopWorkers, Interrupt: o.InterruptHandlers, Logger: s.log}
+		s.workers.retired = &d.retired
+		s.workers.config = worker.Config{Relay: o.Config.Relay, Process: o.process, Stop: o.StopWorkers, Interrupt: o.InterruptHandlers, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
 			if w.Handlers != nil {
-				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w), DefaultTimeout: o.Config.HasDefaultTimeout(w)})
+				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w)})
 				continue
 			}
-			client, err := drivers.OpenTaskSink(w, s.conf.Table, func(m sink.Message) { s.workers.pages.Add(s.log.With("worker", w.Name), m) })
+			client, err := drivers.OpenTaskSink(w, s.conf.Table)
 			if err == nil && o.Strict {
 				err = drivers.CheckSink(ctx, client)
 			}
 			if err != nil {
 				return outrider.WithHint(&SourceError{w.Source, fmt.Errorf("worker %s: %w", w.Name, err)}, outrider.Hint(err))
 			}
-			d.cleanups.add("worker "+w.Name, client.Close)
+			d.workerCleanups.add("worker "+w.Name, client.Close)
 			sinks[w.Name] = client
 			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{
-				Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w), DefaultTimeout: o.Config.HasDefaultTimeout(w),
+				Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w),
 				Probe: client.Probe, HandledTypes: client.HandledTypes, DeclaredSchedules: client.Schedules, Cancel: client.Cancel,
 			})
 		}

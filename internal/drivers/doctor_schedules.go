@@ -16,7 +16,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/recurrence"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -31,7 +30,7 @@ func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
 		switch err := table.CheckSchedules(ctx); {
 		case outrider.Hint(err) == "":
 			return nil, err
-		case sqldb.IsTableDenied(err) && !s.mayRunWorkers(ctx):
+		case sqldb.IsTableDenied(err) && !s.mayRunWorkers(ctx), !s.usesSchedules(ctx):
 			return nil, nil
 		default:
 			return []ops.Finding{ops.ErrorFinding("schedules-unavailable", err)}, nil
@@ -39,12 +38,31 @@ func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
 	}}}
 }
 
+// usesSchedules reports whether the file or an endpoint declares a recurring task. Asking for them is the
+// default, so that alone does not show that the source needs their table.
+func (s sourceChecks) usesSchedules(ctx context.Context) bool {
+	return slices.ContainsFunc(s.config.WorkersOf(s.source.Name), func(w config.Worker) bool {
+		return w.HasActiveSchedule() || w.ExpectsSchedules || w.EndpointSchedules && endpointHasSchedule(ctx, w)
+	})
+}
+
+// endpointHasSchedule leaves errors to the checks of the endpoint.
+func endpointHasSchedule(ctx context.Context, w config.Worker) bool {
+	client, err := OpenTaskSink(w, nil)
+	if err != nil {
+		return false
+	}
+	defer client.Close(ctx) //nolint:errcheck // it only closes idle connections
+	schedules, _ := worker.Endpoint{Worker: w, DeclaredSchedules: client.Schedules}.AskSchedules(ctx)
+	return slices.ContainsFunc(schedules, func(s store.Schedule) bool { return !recurrence.Rule{Cron: s.Cron, Every: s.Every}.Off() })
+}
+
 // sharedOccurrenceIDs reports the other sources with schedules that have this outbox's number, as clones do.
 func (s sourceChecks) sharedOccurrenceIDs(ctx context.Context) ([]ops.Finding, error) {
 	others := slices.DeleteFunc(s.config.WithTaskTables(s.config.Sources...), func(other config.Source) bool {
 		return !canShareIDs(s.source, other) || !slices.ContainsFunc(s.config.WorkersOf(other.Name), config.Worker.DeclaresSchedules)
 	})
-	if len(others) == 0 {
+	if len(others) == 0 || !s.usesSchedules(ctx) {
 		return nil, nil
 	}
 	seed, err := readIDSeed(ctx, s.source)
@@ -66,11 +84,15 @@ func (s sourceChecks) mayRunWorkers(ctx context.Context) bool {
 // checkEndpointSchedules leaves an endpoint that does not answer to the other checks of the probe.
 func checkEndpointSchedules(ctx context.Context, w config.Worker, client *httpsink.TaskSink) (findings []ops.Finding) {
 	const fix = "correct the declaration of the handler"
-	schedules, err := worker.Endpoint{Worker: w, DeclaredSchedules: client.Schedules}.AskSchedules(ctx)
+	if !w.EndpointSchedules {
+		return nil
+	}
+	endpoint := worker.Endpoint{Worker: w, DeclaredSchedules: client.Schedules}
+	schedules, err := endpoint.AskSchedules(ctx)
 	if errors.Is(err, httpsink.ErrInvalidSchedules) {
 		return []ops.Finding{{Code: "endpoint-schedule-invalid", Message: err.Error(), Fix: fix}}
 	}
-	if w.EndpointSchedules && taskfail.ResponseOf(err).Succeeded() {
+	if endpoint.IsIntercepted(err) {
 		return []ops.Finding{{Code: "endpoint-schedules-unread", Message: cause.SchedulesUnread(w.Name), Fix: cause.SchedulesUnreadFix}}
 	}
 	for _, s := range schedules {
@@ -78,11 +100,6 @@ func checkEndpointSchedules(ctx context.Context, w config.Worker, client *httpsi
 			continue
 		}
 		rule := recurrence.Rule{Cron: s.Cron, Zone: s.Zone, Every: s.Every}
-		if !w.EndpointSchedules && !rule.Off() {
-			findings = append(findings, ops.Finding{Code: "endpoint-schedule-ignored", Type: s.Type,
-				Message: fmt.Sprintf("the endpoint declares a schedule for the type %q, and the worker does not ask for it", s.Type),
-				Fix:     "set endpoint_schedules: true on the worker"})
-		}
 		if a := rule.Ambiguity(); a != nil {
 			findings = append(findings, ops.Finding{Code: config.CodeAmbiguousSchedule, Type: s.Type,
 				Message: fmt.Sprintf("the endpoint's schedule for the type %q: %s", s.Type, a.Message), Fix: a.Fix})

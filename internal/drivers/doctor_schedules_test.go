@@ -39,6 +39,9 @@ func TestDoctorChecksSchedules(t *testing.T) {
 		if !strings.HasPrefix(r.URL.Path, "/cors") {
 			w.Header().Set("Outrider-Probe", "1")
 		}
+		if r.URL.Path == "/cors-headers" {
+			w.Header().Set("Access-Control-Allow-Origin", "*")
+		}
 		fmt.Fprint(w, bodies[r.URL.Path])
 	}))
 	defer server.Close()
@@ -51,14 +54,17 @@ func TestDoctorChecksSchedules(t *testing.T) {
 		{1, "/old", "", nil},
 		{1, "/old", "schedules: [{type: A, every: 1h}]", []string{"schedules-unavailable "}},
 		{0, "/valid", "endpoint_schedules: true", nil},
-		{0, "/valid", "", []string{"endpoint-schedule-ignored A"}},
+		{0, "/valid", "", nil},
 		{0, "/valid", "types: [B]", nil},
+		{1, "/valid", "", []string{"schedules-unavailable "}},
+		{1, "/valid", "endpoint_schedules: false", nil},
 		{0, "/cors", "", nil},
+		{0, "/cors-headers", "", []string{"endpoint-schedules-unread "}},
 		{0, "/cors", "endpoint_schedules: true", []string{"endpoint-schedules-unread "}},
 		{0, "/cors/{type}", "endpoint_schedules: true, types: [A]", []string{"endpoint-schedules-unread "}},
 		{0, "/off", "", nil},
-		{0, "/by/{type}", "types: [A, B]", []string{"endpoint-schedule-ignored A"}},
-		{0, "/invalid", "endpoint_schedules: true", []string{"endpoint-schedule-invalid A"}},
+		{0, "/by/{type}", "types: [A, B]", nil},
+		{0, "/invalid", "", []string{"endpoint-schedule-invalid A"}},
 		{0, "/twice", "endpoint_schedules: true", []string{"endpoint-schedule-invalid "}},
 	} {
 		path := filepath.Join(t.TempDir(), "shop.db")

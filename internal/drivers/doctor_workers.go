@@ -49,7 +49,7 @@ func pendingTypes(ctx context.Context, st store.Store, w config.Worker) (types [
 }
 
 func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (findings []ops.Finding) {
-	client, err := OpenTaskSink(w, nil, nil)
+	client, err := OpenTaskSink(w, nil)
 	if err == nil {
 		defer client.Close(ctx) //nolint:errcheck // it only closes idle connections
 		err = CheckSink(ctx, client)

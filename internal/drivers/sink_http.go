@@ -69,14 +69,13 @@ func httpConfig(c *config.HTTP, d config.Destination) (httpsink.Config, error) {
 
 // OpenTaskSink returns the HTTP client of a worker. It makes no connection. table is the mapping of
 // its source, and may be nil.
-func OpenTaskSink(w config.Worker, table *rowstore.Table, onPage func(sink.Message)) (*httpsink.TaskSink, error) {
+func OpenTaskSink(w config.Worker, table *rowstore.Table) (*httpsink.TaskSink, error) {
 	target := w.Endpoint()
 	base, err := httpConfig(target.HTTP, target)
 	if err != nil {
 		return nil, err
 	}
-	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable,
-		RejectPages: w.HTTP.RejectPages, OnPage: onPage}
+	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable, AcceptPages: !w.HTTP.RejectPages}
 	c.SendIDs = table != nil && table.Payload == "" && !table.NoPayload
 	if table != nil && table.Set() == rowstore.OutboxTasks.Set() {
 		c.UniqueIn = w.Source

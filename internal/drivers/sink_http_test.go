@@ -24,7 +24,7 @@ func TestOnlyUniqueKeysAreSentAsSuch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		client, err := OpenTaskSink(c.Workers[0], table, nil)
+		client, err := OpenTaskSink(c.Workers[0], table)
 		if err != nil {
 			t.Fatal(err)
 		}

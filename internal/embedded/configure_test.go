@@ -218,14 +218,6 @@ func TestDefaultTimeout(t *testing.T) {
 		if w := separateRelay(t, s).Workers; w[0].Timeout != c.want || w[1].Timeout != time.Hour {
 			t.Errorf("%+v: the timeouts are %v and %v", c, w[0].Timeout, w[1].Timeout)
 		}
-		files := &certificateFiles{onlyNames: true}
-		draft, err := configure(s, files, &login{files: files}, func(string) {})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if parsed, err := draft.Parse(); err != nil || parsed.HasDefaultTimeout(parsed.Workers[0]) != (c.worker == "") {
-			t.Errorf("%+v: HasDefaultTimeout is wrong (%v)", c, err)
-		}
 	}
 }
 

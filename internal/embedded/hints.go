@@ -49,6 +49,7 @@ func (c *child) adaptMessages(s Settings) {
 	for i, w := range c.config.Workers {
 		if s.Tasks != nil && w.URL.String() == s.Tasks.URL { // each instance has another port, which is no misconfiguration
 			c.config.Workers[i].ReportedTarget = "the application"
+			c.config.Workers[i].EndpointSchedules = false // the parent has sent them
 		}
 	}
 }

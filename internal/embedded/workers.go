@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
 )
@@ -46,22 +45,7 @@ func (c *configurer) workers() error {
 			w.Map("http").SetSecret("secrets", "WEBHOOK_SECRET", "the application's outrider.tasks.secrets", c.Tasks.Secret)
 		}
 	}
-	if err := c.workerProperties(); err != nil {
-		return err
-	}
-	for _, w := range c.draft.Items("workers") {
-		w.Default("timeout", defaultTimeout(c.sourceOf(w)).String())
-	}
-	return nil
-}
-
-// defaultTimeout is longer than that of a separate worker, because no proxy or network lies between
-// the worker and the handler.
-func defaultTimeout(source config.Block) time.Duration {
-	if limit := source.ClaimLimit(); limit > 0 && isAdopted(source) {
-		return config.TimeoutWithin(limit)
-	}
-	return time.Hour
+	return c.workerProperties()
 }
 
 func (c *configurer) addWorker(source config.Block) config.Block {

@@ -19,6 +19,7 @@ func (e ResponseError) Unwrap() error { return e.Err }
 type Response struct {
 	Status int
 	Page   bool // the body is an HTML page
+	CORS   bool // CORS middleware has answered a probe with a 2xx status
 }
 
 // ResponseOf returns the zero value unless err wraps a ResponseError.

@@ -1,12 +1,7 @@
 package taskfail
 
-import (
-	"log/slog"
-	"time"
-)
+import "time"
 
-// WarnOfDefaultTimeout logs that a task has exceeded a timeout which the user has not chosen.
-func WarnOfDefaultTimeout(log *slog.Logger, taskType string, timeout time.Duration, setting string) {
-	log.Warn("a task exceeded the default timeout; each retry repeats its work", "type", taskType, "timeout", timeout.String(),
-		"hint", "set "+setting+" above the longest run of a handler; on an adopted table without claimed_by, stuck_after must be longer still")
-}
+// DefaultTimeout limits an attempt of a task unless the user sets a limit. It is long, because a worker
+// cannot stop an HTTP handler: a timeout only discards the handler's result, and repeats its work.
+const DefaultTimeout = time.Hour

@@ -44,6 +44,9 @@ func onTaskBacklogs(t *testing.T, test func(*testing.T, *taskBacklog)) {
 }
 
 func (b *taskBacklog) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodPost { // a probe
+		return
+	}
 	b.starts.Add(1)
 	id, attempt := r.Header.Get("Outrider-Id"), r.Header.Get("Outrider-Attempt")
 	if _, again := b.started.LoadOrStore(id, true); (again || attempt != "1") && b.t.Context().Err() == nil {

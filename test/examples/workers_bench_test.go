@@ -24,7 +24,11 @@ type taskBench struct {
 func newTaskBench(b *testing.B, settings string) taskBench {
 	b.Helper()
 	arrivals, dir := make(chan time.Time, 100_000), workDir(b)
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrivals <- time.Now() }))
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			arrivals <- time.Now()
+		}
+	}))
 	b.Cleanup(server.Close)
 	text := fmt.Appendf(nil, `sources: [{name: shop, postgres: {dsn: {env: OUTRIDER_DB}}}]
 workers: [{name: tasks, url: %q, http: {allow: [127.0.0.1/32], secrets: [{env: WEBHOOK_SECRET}]}, concurrency: %d, %s}]

@@ -63,7 +63,11 @@ func prepare(t testing.TB, name string, s settings, ownServer bool) *process {
 	for i := range max(1, s.Schemas) {
 		p.Sources = append(p.Sources, fmt.Sprint("shop", i))
 	}
-	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { p.received <- time.Now() }))
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			p.received <- time.Now()
+		}
+	}))
 	t.Cleanup(receiver.Close)
 	p.Receiver = receiver.URL
 	p.createDatabase(ownServer || s.Capture == "log")

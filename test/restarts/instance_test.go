@@ -141,7 +141,6 @@ func (in *instance) hasExited() bool {
 func (in *instance) reload(hasty bool) {
 	const done = "configuration reloaded"
 	before := in.countOutput(done)
-	in.current.stopped.Store(new(time.Now()))
 	in.configure(hasty)
 	in.awaitOutput(done, before+1)
 }

@@ -161,7 +161,9 @@ func (s *scenario) deploy(name string) {
 		endTransaction()
 	} else {
 		endTransaction()
-		s.awaitInterruption(stopping, gated[0], replacement)
+		if !reloads { // a reload interrupts no handler
+			s.awaitInterruption(stopping, gated[0], replacement)
+		}
 		for _, id := range []string{s.db.add(s.db, "Mail", work{}), s.db.add(s.db, "Sync", work{Group: "other-" + name})} {
 			s.awaitCall("a task of another group and key", id, hasSucceeded)
 		}

@@ -1,7 +1,7 @@
 import { invalidOption } from "./config.js";
 
 /**
- * Makes a task recur, with an empty payload. A separate worker needs `endpoint_schedules: true`.
+ * Makes a task recur, with an empty payload.
  * `cron` has five fields, or six with seconds first; `zone` is its IANA time zone, by default UTC.
  * A `cron` of "-" turns the schedule off. `everyMs` is an interval of whole seconds.
  */

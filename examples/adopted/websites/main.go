@@ -68,7 +68,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		Database: *dsn,
 		Table:    &table,
 		Tasks:    task.Types(classify.Handle(send)),
-		Worker:   service.Worker{Name: "classifier", Concurrency: 1, Timeout: 290 * time.Second, Every: *every, RetryDelay: *rest},
+		Worker:   service.Worker{Name: "classifier", Concurrency: 1, Every: *every, RetryDelay: *rest},
 		YAML:     []byte("relay: {soft_timeout: 5m}"), // the wait at a shutdown
 	})
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 func (c *Adopt) section(r *adopt.Report) (section config.Section, err error) {
 	switch {
 	case r.Tasks:
-		section, err = config.WorkerSection(adoptedSource, c.To, r.MaxAttempts(), config.AdoptedTimeout(r.Table))
+		section, err = config.WorkerSection(adoptedSource, c.To, r.MaxAttempts())
 		if r.Table.StuckAfter == 0 {
 			r.Lines = append(r.Lines, adopt.Line{Key: "stuck_after", Value: "5m", Why: "when an abandoned task runs again; use your scheduler's processing timeout"})
 		}

@@ -46,10 +46,9 @@ func writeEmbedded(w io.Writer, src config.Source, r *adopt.Report) {
 	}
 	values := "your scheduler's delays and attempts"
 	if r.Tasks {
-		timeout := config.AdoptedTimeout(r.Table).String()
-		properties = append(properties, "worker.concurrency=1", "worker.timeout="+timeout)
+		properties = append(properties, "worker.concurrency=1")
 		properties = append(properties, "worker.every=1s", "worker.retry-delay=30s", fmt.Sprint("worker.max-attempts=", r.MaxAttempts()))
-		fields = append(fields, "Tasks", "Worker (with Concurrency 1 and Timeout "+timeout+")")
+		fields = append(fields, "Tasks", "Worker (with Concurrency 1)")
 	} else {
 		fields = append(fields, "Destinations")
 		values, properties = "your publisher's topic", append(properties, "destinations.events.to="+cmp.Or(r.Target.TemplateFor("kafka://"), "TOPIC"))

@@ -37,6 +37,8 @@ type queue struct {
 	table *rowstore.Store
 	// configure, if set, changes what start passes to the pool.
 	configure func(*worker.Config)
+	// declares is set if the endpoint expects the probe for schedules. Most take every request for a task.
+	declares bool
 }
 
 func newQueue(t *testing.T, types ...string) queue {
@@ -85,6 +87,7 @@ func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop fu
 	q.must(err)
 	c := worker.Config{Relay: file.Relay, Logger: slog.New(slog.NewTextHandler(q.Output(), nil)), Ended: func(string, *store.Task, store.Outcome, time.Duration) {}}
 	for _, w := range file.Workers {
+		w.EndpointSchedules = w.EndpointSchedules && q.declares
 		client, err := httpsink.NewTaskSink(httpsink.TaskConfig{Config: httpsink.Config{
 			URLs: route.Rules{{To: w.URL}}, Secrets: []string{"whsec_" + base64.StdEncoding.EncodeToString([]byte(signingKey))},
 			Timeout: w.Timeout, Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}})

@@ -29,9 +29,7 @@ type Endpoint struct {
 	config.Worker
 	// FixedPolls do not slow down while the source has no work.
 	FixedPolls []idle.Poll
-	// DefaultTimeout reports that the user has not chosen Timeout.
-	DefaultTimeout bool
-	Sink           sink.Sink
+	Sink       sink.Sink
 	// Probe checks that the application accepts connections. Sink and the functions are nil with Handlers.
 	Probe func(context.Context) error
 	// HandledTypes is httpsink.TaskSink.HandledTypes.
@@ -54,6 +52,8 @@ type Config struct {
 	Endpoints []Endpoint
 	// Relay supplies the shutdown timeouts.
 	Relay config.Relay
+	// Process, if set, connects the pool with those of the other configurations of its process.
+	Process *Process
 	// Stop, if set, is closed to stop the workers before the context of Run ends.
 	Stop <-chan struct{}
 	// Interrupt, if set, asks the application to interrupt its handlers at the end of Relay.SoftTimeout.
@@ -94,18 +94,18 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 		queue = cmp.Or(queue, c.Endpoints[0].Name)
 	}
 	p := &Pool{cfg: c, table: table, queue: cmp.Or(queue, SharedQueue), started: time.Now()}
+	p.canceled, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	for _, e := range c.Endpoints {
 		tasks, err := table.Tasks(ctx, p.queue, e.FirstRetryDelay())
 		if err != nil {
 			return nil, err
 		}
-		w, err := newWorker(p, e, tasks)
+		w, err := newWorker(p, e, tasks, c.Process.schedulersOf(e.Source))
 		if err != nil {
 			return nil, err
 		}
 		p.workers = append(p.workers, w)
 	}
-	p.canceled, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return p, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/idle"
 )
@@ -16,6 +17,9 @@ func InterruptWait() time.Duration { return ctxtime.Limit(3 * time.Second) }
 // Run runs tasks until ctx ends or Config.Stop is closed. The pool counts as running until ctx ends,
 // so that the rest of the process remains ready. Call it once.
 func (p *Pool) Run(ctx context.Context) {
+	if p.cfg.Process != nil {
+		defer p.cfg.Process.add(p)()
+	}
 	p.running.Store(true)
 	defer p.running.Store(false)
 	p.runWorkers(ctx)
@@ -46,6 +50,7 @@ func (p *Pool) runWorkers(ctx context.Context) {
 		running.Wait()
 		close(recorded)
 	}()
+	timeouts := p.awaitShutdown(recorded)
 	endsWithin := func(limit time.Duration, cut <-chan struct{}) bool {
 		select {
 		case <-recorded:
@@ -55,7 +60,7 @@ func (p *Pool) runWorkers(ctx context.Context) {
 		}
 		return false
 	}
-	if endsWithin(p.cfg.Relay.SoftTimeout, p.canceled.Done()) {
+	if endsWithin(timeouts.SoftTimeout, p.canceled.Done()) {
 		return
 	}
 	if p.cfg.Interrupt != nil && p.inFlight.Load() > 0 && p.cfg.Interrupt() {
@@ -66,9 +71,24 @@ func (p *Pool) runWorkers(ctx context.Context) {
 			p.cfg.Logger.Warn("handlers have ignored the interrupt; their tasks are released, and can run again while they continue", "tasks", n)
 		}
 	}
-	if p.Cut(); !endsWithin(p.cfg.Relay.SettleTimeout, nil) {
+	if p.Cut(); !endsWithin(timeouts.SettleTimeout, nil) {
 		p.cfg.Logger.Warn("stopping with unrecorded task outcomes; these tasks run again when their claims expire")
 	}
+}
+
+// awaitShutdown lets the handlers of a replaced pool run until their outcomes are recorded, or the
+// process shuts down. It returns the timeouts of the stop.
+func (p *Pool) awaitShutdown(recorded <-chan struct{}) config.Relay {
+	if process := p.cfg.Process; process != nil {
+		select {
+		case <-process.shutdown:
+			return process.timeouts
+		case <-recorded:
+		case <-p.cfg.Stop:
+		case <-p.canceled.Done():
+		}
+	}
+	return p.cfg.Relay
 }
 
 // Cut cancels the requests in flight during shutdown. They use no attempt.

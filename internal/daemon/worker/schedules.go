@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,8 @@ const (
 	// askSchedulesEvery applies once the endpoint has answered, and retrySchedulesAfter until then.
 	askSchedulesEvery   = 30 * time.Second
 	retrySchedulesAfter = 3 * time.Second
+	// maxSchedulesBackoff limits the interval for an endpoint that does not support the probe.
+	maxSchedulesBackoff = 5 * time.Minute
 )
 
 // declarations are the schedules of one worker, from its configuration and its endpoint.
@@ -93,16 +96,39 @@ func (d *declarations) followEndpoint(ctx context.Context, log *slog.Logger) {
 	var lastErr error
 	for wait, running := retrySchedulesAfter, true; running; running = ctxtime.Sleep(ctx, wait) {
 		schedules, err := d.endpoint.AskSchedules(ctx)
-		d.intercepted.Store(taskfail.ResponseOf(err).Succeeded())
-		invalid := errors.Is(err, httpsink.ErrInvalidSchedules)
-		if err == nil {
+		d.intercepted.Store(d.endpoint.IsIntercepted(err))
+		invalid, unsupported := errors.Is(err, httpsink.ErrInvalidSchedules), lacksProbe(err)
+		switch {
+		case err == nil:
 			d.answer.Store(&schedules)
 			wait = askSchedulesEvery
-		} else if ctx.Err() == nil && (lastErr == nil || invalid != errors.Is(lastErr, httpsink.ErrInvalidSchedules)) {
+		case unsupported && !d.endpoint.ExpectsSchedules && !d.intercepted.Load():
+			if d.answer.CompareAndSwap(nil, new([]store.Schedule)) { // schedules that have left the file can be pruned
+				log.Info("the endpoint does not answer the probe, so it declares no schedules", "error", err)
+			}
+		case ctx.Err() == nil && (lastErr == nil || invalid != errors.Is(lastErr, httpsink.ErrInvalidSchedules)):
 			log.Warn("cannot read the endpoint's schedules; retrying", "error", err)
+		}
+		if unsupported && lacksProbe(lastErr) {
+			wait = min(2*wait, maxSchedulesBackoff)
+		} else {
+			wait = min(wait, askSchedulesEvery)
 		}
 		lastErr = err
 	}
+}
+
+// lacksProbe reports whether a probe got a response that neither is an answer nor means that the application is down.
+func lacksProbe(err error) bool {
+	status := taskfail.ResponseOf(err).Status
+	return status != 0 && status < http.StatusBadGateway
+}
+
+// IsIntercepted reports whether the error of AskSchedules means that middleware has answered in place of the endpoint.
+// Frameworks answer OPTIONS for a route that has only POST, so by default a 2xx status alone does not show that.
+func (e Endpoint) IsIntercepted(err error) bool {
+	response := taskfail.ResponseOf(err)
+	return response.CORS || response.Succeeded() && e.ExpectsSchedules
 }
 
 // AskSchedules returns the schedules that the endpoint declares for the worker's types. If the URL

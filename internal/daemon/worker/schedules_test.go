@@ -22,6 +22,7 @@ func (q queue) awaitSchedules(want int, where string) {
 func TestEndpointDeclaresSchedules(t *testing.T) {
 	t.Parallel()
 	q := newQueue(t)
+	q.declares = true
 	var probes atomic.Int32
 	url := q.serve(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
@@ -41,7 +42,7 @@ func TestEndpointDeclaresSchedules(t *testing.T) {
 		_, _ = io.WriteString(w, `{"schedules":[{"type":"A","every_seconds":1},{"type":"B","cron":"0 3 * * *","zone":"Seoul\u0000"},
 			{"type":"C","every_seconds":1.5},{"type":"D","every_seconds":1},{"type":"Other","every_seconds":1}]}`)
 	})
-	q.start(url, `types: [A, B, C, D], endpoint_schedules: true, schedules: [{type: D, cron: "@yearly"}]`)
+	q.start(url, `types: [A, B, C, D], schedules: [{type: D, cron: "@yearly"}]`)
 	q.awaitSchedules(2, `name = 'B' and problem like 'zone is%' or name = 'C' and problem like 'every must%'`)
 	q.awaitSchedules(1, `name = 'D' and cron = '@yearly'`)
 	q.awaitSchedules(0, `name = 'Other'`)

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider/httpsink"
@@ -34,11 +33,9 @@ type worker struct {
 	claims    *claims
 	scheduler *task.Worker
 	log       *slog.Logger
-
-	timeoutWarning sync.Once
 }
 
-func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error) {
+func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Worker) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
 	w.claims = &claims{Tasks: tasks, retryDelay: e.RetryDelay, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.gateway = &gatewayErrors{concurrency: e.Concurrency, tasks: map[string]gatewayHistory{}}
@@ -50,7 +47,8 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks) (w *worker, err error
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
 		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
-		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: w.ended, Logger: w.log,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: p.ended, Logger: w.log,
+		Shutdown: p.canceled, Replaces: replaces,
 	}
 	if e.Backoff != nil {
 		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
@@ -173,25 +171,9 @@ func (w *worker) stillRunning(t *store.Task, err error) error {
 	return &taskfail.Failure{Kind: taskfail.Running, Err: err, After: delay, Timeout: w.timeoutOf(t)}
 }
 
-func (w *worker) timeoutOf(t *store.Task) time.Duration { return cmp.Or(w.typeTimeout(t), w.Timeout) }
-
-// typeTimeout returns 0 unless the task's type has a timeout of its own.
-func (w *worker) typeTimeout(t *store.Task) time.Duration {
+func (w *worker) timeoutOf(t *store.Task) time.Duration {
 	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
-		return w.Types[i].Timeout
+		return cmp.Or(w.Types[i].Timeout, w.Timeout)
 	}
-	return 0
-}
-
-// ended implements task.Config.Ended.
-func (w *worker) ended(t *store.Task, o store.Outcome, took time.Duration) {
-	timedOut := took >= w.Timeout && (o.Class == string(sink.ClassTimeout) || strings.HasPrefix(o.Message, cause.TaskTimedOut))
-	if timedOut && w.DefaultTimeout && w.typeTimeout(t) == 0 {
-		setting := "the worker's timeout"
-		if w.Handlers != nil {
-			setting = "Timeout in service.Worker"
-		}
-		w.timeoutWarning.Do(func() { taskfail.WarnOfDefaultTimeout(w.log, t.Type, w.Timeout, setting) })
-	}
-	w.pool.ended(t, o, took)
+	return w.Timeout
 }

@@ -50,7 +50,7 @@ class Tasks:
         Returning completes the task, and a returned string is stored as its result. Raise Retry, Snooze, Defer,
         HoldType or Fail for the other outcomes. Any other exception is a retry.
 
-        cron or every makes the task recur, with an empty payload. A separate worker needs endpoint_schedules: true.
+        cron or every makes the task recur, with an empty payload.
         cron has five fields, or six with seconds first. zone is its IANA time zone, by default UTC.
         A cron of "-" turns the schedule off.
 

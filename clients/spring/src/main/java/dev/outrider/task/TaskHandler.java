@@ -26,9 +26,8 @@ public @interface TaskHandler {
 
   /**
    * Returns the cron expression of a recurring task: five fields, or six with seconds first. Each
-   * occurrence has the payload {@code {}}. The worker enqueues them only if its configuration has
-   * {@code endpoint_schedules: true}. An empty value declares no schedule, and "-" turns it off.
-   * This attribute and the next two accept placeholders.
+   * occurrence has the payload {@code {}}. An empty value declares no schedule, and "-" turns it
+   * off. This attribute and the next two accept placeholders.
    */
   String cron() default "";
 

@@ -1,0 +1,80 @@
+package task
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// holding is what a running worker publishes for the workers that replace it; see Config.Replaces.
+// While it claims, its tasks change too often to be shared, so its successors wait. Afterward their
+// number only falls, so a successor that has counted them cannot exceed its concurrency.
+type holding struct {
+	claiming bool
+	tasks    map[string]int // by type
+	outdated chan struct{}  // closed when the worker has published another
+}
+
+// publishHolding replaces the worker's holding. h is nil at the end of Run.
+func (w *Worker) publishHolding(h *holding) {
+	if h != nil {
+		h.outdated = make(chan struct{})
+	}
+	if previous := w.holding.Swap(h); previous != nil {
+		close(previous.outdated)
+	}
+}
+
+// followReplaced wakes the worker when one that it replaces frees a slot, until ctx ends. wait returns after that.
+func (w *Worker) followReplaced(ctx context.Context) (wait func()) {
+	var following sync.WaitGroup
+	for _, old := range w.cfg.Replaces {
+		following.Go(func() {
+			for ctx.Err() == nil {
+				h := old.holding.Load()
+				if w.Wake(); h == nil {
+					return
+				}
+				select {
+				case <-h.outdated:
+				case <-ctx.Done():
+				}
+			}
+		})
+	}
+	return following.Wait
+}
+
+// publishRemaining tells the successors of a stopping scheduler which tasks it still has.
+func (s *scheduler) publishRemaining() { s.publishHolding(&holding{tasks: maps.Clone(s.held)}) }
+
+// countReplaced makes the tasks of replaced workers occupy slots. It reports false while one of them still claims.
+func (s *scheduler) countReplaced() (mayClaim bool) {
+	if len(s.cfg.Replaces) == 0 {
+		return true
+	}
+	mayClaim = true
+	tasks := map[string]int{}
+	s.cfg.Replaces = slices.DeleteFunc(s.cfg.Replaces, func(old *Worker) bool {
+		h := old.holding.Load()
+		if h == nil {
+			return true
+		}
+		mayClaim = mayClaim && !h.claiming
+		for taskType, n := range h.tasks {
+			if tasks[""] += n; taskType != "" { // the empty name stands for every type
+				tasks[taskType] += n
+			}
+		}
+		return false
+	})
+	for _, k := range s.kinds {
+		change := tasks[k.name] - k.inherited
+		k.inherited += change
+		k.busy += change
+		s.inherited += change
+		s.busy += change
+	}
+	return mayClaim
+}
