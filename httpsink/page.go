@@ -30,13 +30,22 @@ func isPage(resp *http.Response) bool {
 	if kind != "" && kind != htmlType && kind != "application/xhtml+xml" {
 		return false
 	}
-	start, _ := io.ReadAll(io.LimitReader(resp.Body, pageSearch)) // the next read returns the same error
+	start, err := io.ReadAll(io.LimitReader(resp.Body, pageSearch))
+	rest := io.Reader(resp.Body)
+	if err != nil {
+		rest = failingReader{err}
+	}
 	resp.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(start), resp.Body), resp.Body}
+	}{io.MultiReader(bytes.NewReader(start), rest), resp.Body}
 	return pageElement.Match(start) && bytes.IndexAny(bytes.TrimSpace(start), `{["`) != 0 // JSON can quote a page
 }
+
+// failingReader repeats the error of a body, which reports a timeout only once.
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
 // expectsPages reports whether the endpoint itself responds with HTML pages.
 func (s *Sink) expectsPages() bool { return strings.EqualFold(s.cfg.AnswerType, htmlType) }

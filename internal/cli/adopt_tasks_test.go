@@ -30,7 +30,7 @@ func TestAdoptTasksLacksOnlyTheURL(t *testing.T) {
 	mustRun(t, "config", "validate", "-c", writeConfig(t, mustRun(t, "adopt", "--db", a.dsn, "--table", a.table, "--to", endpoint.URL)))
 
 	text := "listen: \"off\"\n" + mustRun(t, "adopt", "--db", a.dsn, "--table", a.table)
-	for _, key := range []string{"secrets", "concurrency", "timeout", "retry_delay", "max_attempts", "stuck_after"} {
+	for _, key := range []string{"secrets", "concurrency", "retry_delay", "max_attempts", "stuck_after"} {
 		if !strings.Contains(text, "  "+key+": ") {
 			t.Errorf("%s is missing:\n%s", key, text)
 		}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -50,7 +49,10 @@ type Redis struct {
 
 	// Number of replicas that must acknowledge a message before it counts as delivered. Not
 	// supported with Redis Cluster. An explicit `0` accepts a server that [can lose events](../destinations/redis.md#durability).
-	Replicas *int `yaml:"replicas" means:"none, but the server must have an append-only file" min:"0" max:"100"`
+	Replicas int `yaml:"replicas" means:"none, but the server must have an append-only file" min:"0" max:"100"`
+
+	// HasReplicas reports that the file or the URL sets Replicas.
+	HasReplicas bool `json:"-"`
 
 	// Maximum time to wait for a response.
 	Timeout time.Duration `yaml:"timeout" default:"5s" min:"10ms" max:"1h"`
@@ -59,19 +61,13 @@ type Redis struct {
 	MaxInFlight int `yaml:"max_in_flight" default:"1000" min:"1" max:"100000"`
 }
 
-// WaitsFor returns the number of replicas that must acknowledge a message.
-func (c *Redis) WaitsFor() int { return *cmp.Or(c.Replicas, new(0)) }
-
-// AcceptsLoss reports whether the user has stated that no replica protects the messages.
-func (c *Redis) AcceptsLoss() bool { return c.Replicas != nil && *c.Replicas == 0 }
-
 func (c *Redis) traits() sinkTraits {
 	return sinkTraits{
 		schemes: []string{"redis"}, urlForm: "redis://host:6379/stream", hasQuery: true,
 		starter: `redis:
       addresses: {{list .Addresses}}{{template "login" .}}
-{{- with .Replicas}}
-      replicas: {{.}}
+{{- if .HasReplicas}}
+      replicas: {{.Replicas}}
 {{- end}}`,
 		tls: &c.TLS, password: c.Password, timeoutKey: "timeout", timeout: c.Timeout, advise: c.advise,
 		limits: inFlightLimit(c.MaxInFlight, 1),
@@ -81,6 +77,9 @@ func (c *Redis) traits() sinkTraits {
 func (c *Redis) check(k *checker, path string, _ *Destination) {
 	if !k.sound(path) {
 		return
+	}
+	if _, given := k.at[path+".replicas"]; given {
+		c.HasReplicas = true
 	}
 	k.addresses(path+".addresses", c.Addresses, "use the keys user and password")
 	cluster := c.Cluster || len(c.Addresses) > 1 && c.Master == ""
@@ -93,8 +92,8 @@ func (c *Redis) check(k *checker, path string, _ *Destination) {
 		k.bad(path+".cluster", "cannot be combined with master; use either Redis Cluster or Sentinel")
 	case cluster && c.Database != 0:
 		k.bad(path+".database", "is %d; Redis Cluster supports only database 0", c.Database)
-	case cluster && c.WaitsFor() != 0:
-		k.bad(path+".replicas", "is %d; waiting for replicas is not supported with Redis Cluster, so remove this key", c.WaitsFor())
+	case cluster && c.Replicas != 0:
+		k.bad(path+".replicas", "is %d; waiting for replicas is not supported with Redis Cluster, so remove this key", c.Replicas)
 	}
 	k.tls(path+".tls", c.TLS)
 }
@@ -112,7 +111,7 @@ func (c *Redis) applyURL(u sinkURL) (err error) {
 		if err != nil || !strings.HasPrefix(u.query, "replicas=") {
 			return outrider.WithHint(errors.New("the destination URL has an unknown or invalid option"), "its only option is replicas, as in redis://host:6379/stream?replicas=1")
 		}
-		c.Replicas = new(int(n))
+		c.Replicas, c.HasReplicas = int(n), true
 	}
 	c.Addresses, c.User, c.Password, err = u.servers("")
 	return err

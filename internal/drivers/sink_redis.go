@@ -14,7 +14,7 @@ func redisDriver(c *config.Redis, d config.Destination, log *slog.Logger) sinkDr
 		Addresses: c.Addresses, Cluster: c.Cluster, Master: c.Master, Database: c.Database, Name: c.Name,
 		User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source(),
 		SentinelUser: c.SentinelUser, SentinelPassword: c.SentinelPassword.Reveal(), SentinelPasswordSource: c.SentinelPassword.Source(),
-		Streams: d.Rules(), MaxLen: int64(c.MaxLen), Replicas: c.WaitsFor(), AcceptLoss: c.AcceptsLoss(),
+		Streams: d.Rules(), MaxLen: int64(c.MaxLen), Replicas: c.Replicas, AcceptLoss: c.HasReplicas && c.Replicas == 0,
 		Timeout: c.Timeout, MaxInFlight: c.MaxInFlight, TLS: TLS(c.TLS),
 	}
 	return sinkDriver{
