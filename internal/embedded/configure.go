@@ -207,7 +207,8 @@ func (c *configurer) destinations() error {
 // adaptToTest removes what would make a test wait, or change rows that the test has not written.
 func (c *configurer) adaptToTest() {
 	for _, w := range c.draft.Items("workers") {
-		w.Remove("every", "rate", "instance_rate", "cost", "schedules", "endpoint_schedules")
+		w.Remove("every", "rate", "instance_rate", "cost", "schedules")
+		w.Set("endpoint_schedules", "false")
 		w.Set("poll", "20ms")
 		for _, t := range w.Items("types") {
 			t.Remove("rate", "group_rate", "cost")

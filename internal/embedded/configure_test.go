@@ -139,7 +139,6 @@ workers:
       allow: "127.0.0.1/32, ::1/128"
       secrets: {env: WEBHOOK_SECRET}
     retry_delay: 10m
-    timeout: 1h0m0s
 listen: off
 relay:
   max_bytes: 2MiB

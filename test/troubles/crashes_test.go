@@ -96,7 +96,7 @@ func rollingDeployment(s *scene) {
 	var probes atomic.Int32
 	s.serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case s.callsOf("502") == 15, r.Method == http.MethodOptions && probes.Add(1)%4 != 0:
+		case s.callsOf("502") == 15, r.Header.Get("Outrider-Probe") == "schedules", r.Method == http.MethodOptions && probes.Add(1)%4 != 0:
 			running.ServeHTTP(w, r)
 			return
 		case r.Method != http.MethodOptions:
