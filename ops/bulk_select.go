@@ -204,7 +204,7 @@ func (s *selector) flush(ctx context.Context) error {
 			s.order.add(e.Entry)
 		}
 		if s.request.Verb.delivers() {
-			s.summary.addVerdict(e.Destination, s.ops.queries.verdict(found[n]))
+			s.summary.addVerdict(s.ops.queries.verdict(found[n]))
 		}
 	}
 	if s.summary.Events > MaxOperationEvents {

@@ -128,8 +128,8 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	text := mustRun(t, "adopt", "--embedded", "--db", a.dsn, "--table", a.table)
 	keys := strings.TrimSpace(regexp.MustCompile(`(?m)^ *#.*\n| *#.*`).ReplaceAllString(text, ""))
 	properties := regexp.MustCompile(`(?m)^#   outrider\.(\S+)=(.*)`).FindAllStringSubmatch(text, -1)
-	if strings.Count(keys, "\n") >= 17 || len(properties) != 8 || regexp.MustCompile(`(?i)dsn|url|secret|mysql://`).MatchString(keys) || strings.Contains(text, "WEBHOOK") {
-		t.Fatalf("want at most 17 lines without an address or a secret, and 8 properties:\n%s", text)
+	if strings.Count(keys, "\n") >= 17 || len(properties) != 7 || regexp.MustCompile(`(?i)dsn|url|secret|mysql://`).MatchString(keys) || strings.Contains(text, "WEBHOOK") {
+		t.Fatalf("want at most 17 lines without an address or a secret, and 7 properties:\n%s", text)
 	}
 	shown := doctest.Read(t, "docs/guides/task-queue.md").Blocks("yaml")[0].Code
 	for key := range strings.SplitSeq(keys, "\n") {
@@ -145,7 +145,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	if finding := doctest.Read(t, "docs/guides/task-queue.md").Blocks("text")[0].Code; !strings.Contains(checked.String(), finding) {
 		t.Errorf("the guide shows another finding:\n%s", &checked)
 	}
-	if !strings.Contains(text, "service.Config: Database, File, Tasks, Worker (with Concurrency 1 and Timeout 4m50s).") {
+	if !strings.Contains(text, "service.Config: Database, File, Tasks, Worker (with Concurrency 1).") {
 		t.Errorf("the file lacks the settings for Go:\n%s", text)
 	}
 	const verify = "adopt --verify --embedded --db DSN -c outrider.yaml"

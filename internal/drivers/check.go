@@ -22,7 +22,7 @@ func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Wa
 		Archive:     checkArchiveSettings,
 		Destination: func(d config.Destination) error { return checkSinkSettings(ctx, d) },
 		Worker: func(w config.Worker) error {
-			_, err := OpenTaskSink(w, nil, nil)
+			_, err := OpenTaskSink(w, nil)
 			return err
 		},
 		HasStreamLayout: func(s config.Source) bool {

@@ -23,7 +23,6 @@ workers:
     every: 1s # the pause after each task, in each instance
     rate: 30/m # across all instances
     concurrency: 1
-    timeout: 4m50s # must be shorter than stuck_after
     retry_delay: 10m
     max_attempts: 5
     sla: {max_age: 1h}
