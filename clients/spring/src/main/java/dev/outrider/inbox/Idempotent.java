@@ -13,7 +13,8 @@ import java.lang.annotation.Target;
  * <p>The method runs in a transaction, or joins that of its {@code @Transactional} annotation. Any
  * exception rolls it back, as does a task outcome other than complete. A message without an ID
  * causes an exception, unless {@link #allowMissingId} is set. Batch listeners, parameters for
- * manual acknowledgment and a listener's missing table are refused at startup.
+ * manual acknowledgment, a listener's missing table, and one name in two consumer groups of a
+ * topic are refused at startup.
  */
 @Documented
 @Target(ElementType.METHOD)

@@ -16,10 +16,12 @@ import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.listener.AbstractMessageListenerContainer;
 import org.springframework.kafka.listener.BatchMessageListener;
 import org.springframework.kafka.listener.CompositeRecordInterceptor;
+import org.springframework.kafka.listener.ContainerProperties;
 import org.springframework.kafka.listener.ContainerProperties.AckMode;
 import org.springframework.kafka.listener.DelegatingMessageListener;
 import org.springframework.kafka.listener.MessageListenerContainer;
 import org.springframework.kafka.listener.RecordInterceptor;
+import org.springframework.kafka.support.TopicPartitionOffset;
 import org.springframework.util.ReflectionUtils;
 
 /** Supplies the event IDs of Kafka records to listeners. */
@@ -67,7 +69,14 @@ public final class KafkaListenerSupport extends ListenerSupport {
     AckMode mode = container.getContainerProperties().getAckMode();
     boolean manual = mode == AckMode.MANUAL || mode == AckMode.MANUAL_IMMEDIATE;
     return new Subscription(container, listener, "group " + container.getGroupId(),
-        manual ? mode : null, refusal(container));
+        topicsOf(container.getContainerProperties()), manual ? mode : null, refusal(container));
+  }
+
+  private static Topics topicsOf(ContainerProperties properties) {
+    Stream<String> subscribed = Stream.ofNullable(properties.getTopics()).flatMap(Arrays::stream);
+    Stream<String> assigned = Stream.ofNullable(properties.getTopicPartitions())
+        .flatMap(Arrays::stream).map(TopicPartitionOffset::getTopic);
+    return new Topics(Stream.concat(subscribed, assigned).toList(), properties.getTopicPattern());
   }
 
   /** The record interceptor does not run in these containers. */

@@ -1,11 +1,9 @@
 package dev.outrider.inbox;
 
-import java.util.HashMap;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
-import java.util.TreeSet;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.BeanFactory;
@@ -80,25 +78,69 @@ public final class ListenerCheck implements SmartLifecycle {
   }
 
   private static void checkNames(List<Subscription> subscriptions) {
-    var groupsByConsumer = new HashMap<String, Map<HandlerMethod, Set<String>>>();
+    var listeners = new LinkedHashMap<HandlerMethod, List<Subscription>>();
     for (Subscription subscription : subscriptions) {
       for (HandlerMethod method : subscription.idempotentMethods()) {
-        String name = Objects.requireNonNull(method.getMethodAnnotation(Idempotent.class)).value();
-        var groupsByMethod = groupsByConsumer.computeIfAbsent(name, key -> new HashMap<>());
-        var groups = groupsByMethod.computeIfAbsent(method, key -> new TreeSet<>());
-        groups.add(subscription.group());
+        listeners.computeIfAbsent(method, key -> new ArrayList<>()).add(subscription);
       }
     }
-    groupsByConsumer.forEach(ListenerCheck::checkName);
+    var earlier = new ArrayList<Listener>();
+    listeners.forEach((method, containers) -> {
+      var listener = new Listener(method, containers);
+      earlier.forEach(other -> checkName(other, listener));
+      earlier.add(listener);
+    });
   }
 
-  /** One method can have several groups, as with retry topics, so only differences count. */
-  private static void checkName(String consumer, Map<HandlerMethod, Set<String>> groups) {
-    if (Set.copyOf(groups.values()).size() > 1) {
-      List<String> methods =
-          groups.keySet().stream().map(m -> nameOf(m) + " " + groups.get(m)).sorted().toList();
-      LOG.warn("@Idempotent(\"" + consumer + "\") is shared by " + String.join(" and ", methods)
+  /**
+   * Refuses one name in two groups of a topic, because each event would reach only the faster one.
+   * A method can have several groups, as with retry topics, so only differences count. Whether two
+   * queues or two patterns receive the same event is not known.
+   */
+  private static void checkName(Listener one, Listener other) {
+    if (!one.consumer().equals(other.consumer()) || one.groups().equals(other.groups())) {
+      return;
+    }
+    String shared =
+        "@Idempotent(\"%s\") is shared by %s and %s".formatted(one.consumer(), one, other);
+    boolean unknown = false;
+    for (Subscription a : one.containers()) {
+      for (Subscription b : other.containers()) {
+        if (a.topics() == null || b.topics() == null) {
+          unknown = true;
+        } else if (!a.group().equals(b.group())) {
+          a.topics().sharedWith(b.topics()).ifPresent(topic -> {
+            throw new IllegalStateException(shared + ", which both read " + topic
+                + ", so only one would handle each event; give one of them its own name, such as"
+                + " @Idempotent(\"%s-%s\")".formatted(one.consumer(), other.methodName()));
+          });
+          unknown |= a.topics().pattern() != null && b.topics().pattern() != null;
+        }
+      }
+    }
+    if (unknown) {
+      LOG.warn(shared
           + ". If they receive the same event, only one handles it; give each its own name");
+    }
+  }
+
+  /** A method and the containers that call it. */
+  private record Listener(HandlerMethod method, List<Subscription> containers) {
+    String consumer() {
+      return Objects.requireNonNull(method.getMethodAnnotation(Idempotent.class)).value();
+    }
+
+    String methodName() {
+      return method.getMethod().getName();
+    }
+
+    List<String> groups() {
+      return containers.stream().map(Subscription::group).distinct().sorted().toList();
+    }
+
+    @Override
+    public String toString() {
+      return nameOf(method) + " " + groups();
     }
   }
 

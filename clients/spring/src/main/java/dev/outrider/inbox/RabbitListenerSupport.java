@@ -45,12 +45,12 @@ public final class RabbitListenerSupport extends ListenerSupport {
   private static Subscription describe(MessageListenerContainer container) {
     Object listener = container.getMessageListener();
     if (!(container instanceof AbstractMessageListenerContainer standard)) {
-      return new Subscription(container, listener, "listener " + idOf(container), null,
+      return new Subscription(container, listener, "listener " + idOf(container), null, null,
           refusal(listener));
     }
     AcknowledgeMode mode = standard.getAcknowledgeMode();
     return new Subscription(container, listener,
-        "queue " + String.join(", ", standard.getQueueNames()),
+        "queue " + String.join(", ", standard.getQueueNames()), null,
         mode == AcknowledgeMode.AUTO ? null : mode,
         standard.isConsumerBatchEnabled() ? Subscription.BATCH_REFUSAL : null);
   }

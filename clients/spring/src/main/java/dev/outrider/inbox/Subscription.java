@@ -13,11 +13,12 @@ import org.springframework.messaging.handler.HandlerMethod;
  * A listener container of either broker.
  *
  * @param group describes its consumer group or queues
+ * @param topics its Kafka topics, or null on RabbitMQ, whose bindings only the broker knows
  * @param unsafeAckMode its acknowledgment mode, unless it acknowledges when the method has returned
  * @param refusal the reason and the remedy, if it cannot supply event IDs
  */
 record Subscription(
-    SmartLifecycle container, @Nullable Object listener, String group,
+    SmartLifecycle container, @Nullable Object listener, String group, @Nullable Topics topics,
     @Nullable Enum<?> unsafeAckMode, @Nullable String refusal) {
   static final String BATCH_REFUSAL = "it delivers batches; use a container factory that delivers"
       + " single messages, or call Inbox.once for each message";

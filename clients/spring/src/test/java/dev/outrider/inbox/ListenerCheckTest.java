@@ -41,6 +41,7 @@ import org.springframework.jdbc.datasource.lookup.IsolationLevelDataSourceRouter
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.kafka.annotation.KafkaHandler;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.annotation.TopicPartition;
 import org.springframework.kafka.listener.adapter.RecordFilterStrategy;
 import org.springframework.util.ClassUtils;
 
@@ -53,6 +54,18 @@ class ListenerCheckTest {
 
   static class OnKafka {
     @KafkaListener(topicPattern = "${name}", groupId = "${name}")
+    @Idempotent("shop")
+    void bill(String message) {}
+  }
+
+  static class ByName {
+    @KafkaListener(topics = {"refunds", "orders"}, groupId = "${name}")
+    @Idempotent("shop")
+    void bill(String message) {}
+  }
+
+  static class ByPartition {
+    @KafkaListener(topicPartitions = @TopicPartition(topic = "orders", partitions = "0"), groupId = "${name}")
     @Idempotent("shop")
     void bill(String message) {}
   }
@@ -201,11 +214,19 @@ class ListenerCheckTest {
     }
   }
 
-  @Test
-  void oneNameInTwoGroupsGetsAWarning(CapturedOutput output) {
+  @ParameterizedTest
+  @ValueSource(classes = {OnKafka.class, ByName.class, ByPartition.class})
+  void oneNameInTwoGroupsOfATopicStopsTheStart(Class<?> listener) {
     RecordFilterStrategy<Object, Object> filter = message -> false;
-    assertStarts(stopped(OnKafka.class, KafkaClass.class).withBean(RecordFilterStrategy.class, () -> filter).withPropertyValues("name=billing"));
-    assertThat(output).containsOnlyOnce("@Idempotent(\"shop\") is shared by").contains("OnKafka.bill [group billing]", "KafkaClass.send [group mail]");
+    stopped(listener, KafkaClass.class).withBean(RecordFilterStrategy.class, () -> filter).withPropertyValues("name=ord.*").run(context ->
+        assertThat(context).getFailure().rootCause().hasMessageContainingAll(listener.getSimpleName() + ".bill [group ord.*]", "[group mail]",
+            "which both read orders", "such as @Idempotent(\"shop-"));
+  }
+
+  @Test
+  void oneNameOnDifferentTopicsStarts(CapturedOutput output) {
+    assertStarts(stopped(OnKafka.class, KafkaClass.class).withPropertyValues("name=billing"));
+    assertThat(output).doesNotContain("@Idempotent");
   }
 
   @Test
