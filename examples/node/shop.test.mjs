@@ -1,4 +1,4 @@
-// Needs the database of OUTRIDER_DB with Outrider's tables.
+// TEST_DATABASE_URL and OUTRIDER_DB must both name a test database with Outrider's tables.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { record, runTask, startDelivery } from "@outrider-dev/client/testing";
@@ -22,7 +22,7 @@ test("an order gets one receipt", async (t) => {
 });
 
 test("an order is delivered", async (t) => {
-  const delivery = await startDelivery({ handlers });
+  const delivery = await startDelivery({ db: process.env.TEST_DATABASE_URL, handlers });
   t.after(() => delivery.stop());
   const customer = crypto.randomUUID();
   await placeOrder(customer);

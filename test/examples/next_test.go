@@ -51,7 +51,7 @@ func deployNext(t *testing.T, dir string) nextApplication {
 	t.Helper()
 	a := nextApplication{deploy(t, dir, testdb.Postgres), slowapi.NewProvider(t), t.TempDir()}
 	testdb.Script(t, a.db, "../../examples/next/schema.sql")
-	a.env = append(a.env, "DATABASE_URL="+a.dsn, "OUTRIDER_DB=", "OUTRIDER_BIN=", "API_URL="+a.api.URL(), "TMPDIR="+a.temporary,
+	a.env = append(a.env, "DATABASE_URL="+a.dsn, "TEST_DATABASE_URL="+a.dsn, "OUTRIDER_DB=", "OUTRIDER_BIN=", "API_URL="+a.api.URL(), "TMPDIR="+a.temporary,
 		fmt.Sprint("RETRY_DELAY_MS=", slowapi.RetryDelay.Milliseconds()), "NEXT_TELEMETRY_DISABLED=1", "HOSTNAME=127.0.0.1")
 	return a
 }

@@ -38,7 +38,7 @@ func TestNodeTestHelpers(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, installNode(t), testdb.Postgres)
 	d.migrate("--set", "all")
-	d.env = append(d.env, "OUTRIDER_BIN=")
+	d.env = append(d.env, "OUTRIDER_BIN=", "TEST_DATABASE_URL="+d.dsn)
 	d.expectExit(0, d.start("node", "--test", "shop.test.mjs"))
 }
 

@@ -81,6 +81,13 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       assert.deepEqual(second.events, []);
     });
 
+    test("the database of OUTRIDER_DB is not used", async (t) => {
+      t.after(() => delete process.env.OUTRIDER_DB);
+      process.env.OUTRIDER_DB = db.url;
+      const started = startDelivery({ db: undefined }).then((delivery) => delivery.stop());
+      await assert.rejects(started, /db is required; pass the URL of a database that only tests use/);
+    });
+
     test("the reason for a failed start is reported", () => assert.rejects(startDelivery({ db: db.url.replace(db.name, "absent") }), /has ended \(1\)\n.*absent/s));
   });
 }

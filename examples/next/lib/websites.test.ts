@@ -9,7 +9,7 @@ after(() => pool.end());
 test("a website is classified after more refusals than it has attempts", async (t) => {
   const statuses = [429, 503, 529, 200];
   t.mock.method(globalThis, "fetch", async () => new Response("news", { status: statuses.shift() }));
-  const delivery = await startDelivery({ db: process.env.DATABASE_URL, handlers });
+  const delivery = await startDelivery({ db: process.env.TEST_DATABASE_URL, handlers });
   t.after(() => delivery.stop());
 
   const site = `${crypto.randomUUID()}.example`;

@@ -10,8 +10,8 @@ import { assertOne, type Expected, storedEvent, type StoredEvent } from "./store
 const EARLIER_ROWS_MS = 2000;
 
 export interface DeliveryOptions<Tasks = AnyTasks> extends Pick<OutboxOptions, "schema" | "payloadColumn">, Pick<EndpointOptions, "onError"> {
-  /** The URL of the test's database. Default: the variable OUTRIDER_DB. */
-  db?: string | undefined;
+  /** The URL of a database that only tests use. All of its pending tasks go to `handlers`. */
+  db: string | undefined;
   handlers?: TaskHandlers<Tasks> | undefined;
 }
 
@@ -33,9 +33,9 @@ export interface TestDelivery {
  * Starts the binary that OUTRIDER_BIN names, or else the installed one, and creates missing tables for events and tasks.
  * Run one at a time on a database, and call `stop` after the test.
  */
-export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<Tasks> = {}): Promise<TestDelivery> {
-  const { db = process.env.OUTRIDER_DB, handlers = {}, schema, payloadColumn, onError } = options as DeliveryOptions;
-  if (!db) throw invalidOption("db", "is required, unless OUTRIDER_DB is set");
+export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<Tasks>): Promise<TestDelivery> {
+  const { db, handlers = {}, schema, payloadColumn, onError } = { ...options } as DeliveryOptions;
+  if (!db) throw invalidOption("db", "is required; pass the URL of a database that only tests use, as in startDelivery({ db: process.env.TEST_DATABASE_URL, handlers })");
   const listener = new Listener(handlers, { onError, maxBodyBytes: Infinity });
   const events: StoredEvent[] = [];
   const reported: string[] = [];
