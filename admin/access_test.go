@@ -14,14 +14,13 @@ import (
 )
 
 func TestWithoutAuthentication(t *testing.T) {
-	h := newHandler(Config{})
-	w := request{host: "[::1]:9478", peer: "[::1]"}.want(t, h, http.StatusOK, `"name":"local","role":"admin"`)
+	h := must(New(Config{Sources: []Source{unavailable("default")}}))
+	w := request{host: "[::1]:9478", peer: "[::1]"}.want(t, h, http.StatusForbidden, "set Access")
 	if csp := w.Header().Get("Content-Security-Policy"); !strings.Contains(csp, "default-src 'none'") || strings.Contains(csp, "unsafe") {
 		t.Errorf("the policy is not strict: %q", csp)
 	}
-	request{peer: "192.0.2.1"}.want(t, h, http.StatusForbidden, "loopback")
-	request{headers: header("X-Forwarded-For", "192.0.2.1")}.want(t, h, http.StatusForbidden, "loopback")
-	request{host: "other.example"}.want(t, h, http.StatusForbidden, "admin.hosts")
+	request{line: "GET /events"}.want(t, h, http.StatusForbidden, "set Access")
+	request{line: "POST /api/v1/destinations/orders/pause"}.want(t, h, http.StatusForbidden, "set Access")
 }
 
 func TestPassword(t *testing.T) {

@@ -29,7 +29,7 @@ type Config struct {
 	// It is not needed with http.StripPrefix.
 	Prefix string
 
-	// Access selects the authentication methods. Default: loopback clients only.
+	// Access selects the authentication methods. Without one, the handler refuses all clients.
 	Access access.Config
 
 	// Mask hides payload fields and headers even from principals who may view payloads.

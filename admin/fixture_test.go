@@ -97,8 +97,14 @@ func unavailable(name string) Source {
 	return Source{Name: name, Open: func(context.Context) (*ops.Service, error) { return nil, errors.New("connection refused") }}
 }
 
-// newHandler serves an unavailable source unless c has sources.
+// newHandler serves an unavailable source unless c has sources. Unless c has an authentication
+// method, every request is that of an administrator.
 func newHandler(c Config) *Handler {
+	if !c.Access.Enabled() {
+		c.Access.Authenticate = func(*http.Request) (access.Principal, bool) {
+			return access.Principal{Name: "admin", Role: access.Admin}, true
+		}
+	}
 	if c.Logger = quiet; c.Sources == nil {
 		c.Sources = []Source{unavailable("default")}
 	}

@@ -95,8 +95,7 @@ func (s *Service) Close() error {
 // Handler returns the console and the admin API. Mount it with http.StripPrefix, or set
 // Config.Prefix. Bulk operations progress while Run is running.
 //
-// Unless authentication is configured, it responds to every request with 403. That includes
-// loopback clients, because a reverse proxy makes all clients look local.
+// Unless authentication is configured, it responds to every request with 403.
 func (s *Service) Handler() http.Handler {
 	if s.config.Admin.Access().Enabled() {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.daemon.Current().Console().ServeHTTP(w, r) })

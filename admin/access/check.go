@@ -51,7 +51,6 @@ func (c Config) Check() []ConfigError {
 	for i, network := range c.TrustedProxies {
 		k.require(network.Bits() > 0, fmt.Sprintf("trusted_proxies[%d]", i), "expected an IP address, or a CIDR network other than /0")
 	}
-	k.require(len(c.Hosts) == 0 || c.Enabled(), "hosts", "requires authentication; set tokens, users, oidc or proxy")
 	for i, host := range c.Hosts {
 		k.require(hostName.MatchString(host), fmt.Sprintf("hosts[%d]", i), "expected a host name, without a scheme, path or wildcard")
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Config selects the authentication methods, which can be combined. With none,
-// only loopback clients are served, as the principal "local" with the Admin role.
+// all clients are refused.
 type Config struct {
 	// Tokens are accepted as bearer tokens and on the sign-in page.
 	Tokens []Credential
@@ -29,7 +29,7 @@ type Config struct {
 	// TrustedProxies may set X-Forwarded-For, X-Forwarded-Proto and the headers of Proxy.
 	TrustedProxies []netip.Prefix
 	// Hosts are the accepted names in the Host header, in addition to IP addresses and
-	// "localhost". Default: none with Proxy or without authentication, and otherwise all.
+	// "localhost". Default: none with Proxy, and otherwise all.
 	Hosts []string
 	// SessionTTL is the lifetime of a browser session. Default: 8 hours.
 	SessionTTL time.Duration

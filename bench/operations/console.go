@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -31,7 +32,10 @@ func newConsole(s *ops.Service) (*console, error) {
 	c := &console{}
 	c.service.Store(s)
 	open := func(context.Context) (*ops.Service, error) { return c.service.Load(), nil }
-	handler, err := admin.New(admin.Config{Sources: []admin.Source{{Name: "default", Open: open}}, Logger: silent})
+	handler, err := admin.New(admin.Config{Sources: []admin.Source{{Name: "default", Open: open}},
+		Access: access.Config{Authenticate: func(*http.Request) (access.Principal, bool) {
+			return access.Principal{Name: "admin", Role: access.Admin}, true
+		}}, Logger: silent})
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
@@ -171,7 +172,7 @@ func (h *history) page(path string) (body string) {
 	testkit.Eventually(h.t, func() error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 		h.check(err)
-		response, err := http.DefaultClient.Do(request)
+		response, err := private.Transport{Actor: "test"}.RoundTrip(request)
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
-// startDemo returns the address of a demo's console. The demo must end without losses.
+// startDemo returns the link to a demo's console. The demo must end without losses.
 func startDemo(t *testing.T) string {
 	t.Helper()
 	setenv(t, asProgram, "1")
@@ -47,8 +47,7 @@ func startDemo(t *testing.T) string {
 func TestDemoConsole(t *testing.T) {
 	testkit.Timed(t, "the demo")
 	t.Parallel()
-	console := startDemo(t)
-	defer http.DefaultClient.CloseIdleConnections()
+	console, browser := followLink(t, startDemo(t))
 	read := func(response *http.Response, err error) string {
 		t.Helper()
 		if err != nil {
@@ -64,7 +63,7 @@ func TestDemoConsole(t *testing.T) {
 	await := func(path, pattern string) (match string) {
 		t.Helper()
 		testkit.Until(t, pattern+" on "+path, func() bool {
-			match = regexp.MustCompile(pattern).FindString(read(http.Get(console + path)))
+			match = regexp.MustCompile(pattern).FindString(read(browser.Get(console + path)))
 			return match != ""
 		})
 		return match
@@ -80,11 +79,11 @@ func TestDemoConsole(t *testing.T) {
 	await("/retention", "from_archive")
 	await("/", "Throughput over time")
 	id := await("/operations?state=awaiting_approval", `op-\w{16}`)
-	read(http.PostForm(console+"/actions/approve", url.Values{"subject": {id}}))
+	read(browser.PostForm(console+"/actions/approve", url.Values{"subject": {id}}))
 	await("/operations/"+id, `Succeeded <b class="good">`)
 
 	// Neither a test message nor a pause may count as a violation when the demo ends.
-	read(http.PostForm(console+"/actions/test", url.Values{"subject": {"broker"}}))
-	read(http.PostForm(console+"/actions/pause", url.Values{"subject": {"broker"}}))
+	read(browser.PostForm(console+"/actions/test", url.Values{"subject": {"broker"}}))
+	read(browser.PostForm(console+"/actions/pause", url.Values{"subject": {"broker"}}))
 	await("/api/v1/events?limit=10&where=destination:broker+state:pending", "next_cursor")
 }

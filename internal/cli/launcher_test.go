@@ -233,8 +233,8 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 		t.Errorf("the payload is not masked: %s", out)
 	}
 	console := strings.TrimPrefix(first.await(t, `url=http\S+`), "url=")
-	if out, _ := launch(t, "OUTRIDER_TOKEN_FILE= "+ctl+" access whoami --server "+console); !strings.Contains(out, "local") {
-		t.Errorf("the console's access has changed: %s", out)
+	if out, _ := launch(t, "OUTRIDER_TOKEN_FILE= "+ctl+" access whoami --server "+console); !strings.Contains(out, "oncall") {
+		t.Errorf("the command did not find the console's token: %s", out)
 	}
 	file := addressFiles(t, ctl)[0]
 	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 {

@@ -27,11 +27,15 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/inspect"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
+
+// owner reaches a console without configured credentials as a command does.
+var owner = &http.Client{Transport: private.Transport{Actor: "oncall"}}
 
 // limit is when a test has hung. It measures nothing.
 const limit = testkit.Patience
@@ -226,7 +230,7 @@ func writeVerbatim(t *testing.T, text string) string {
 
 func get(t *testing.T, url string) (int, string) {
 	t.Helper()
-	resp, err := http.Get(url)
+	resp, err := owner.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

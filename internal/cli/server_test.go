@@ -126,7 +126,8 @@ func TestConsoleTLS(t *testing.T) {
 	cert, key := authority.Issue("localhost")
 	_, text := adminConfig(t, 1, fmt.Sprintf("tls: {cert_file: %q, key_file: %q}", cert, key))
 	server := startServer(t, "console", "-c", writeConfig(t, text))
-	wantFailure(t, exitFailed, "certificate", "status", "--server", server)
+	mustRun(t, "status", "--server", server)
+	wantFailure(t, exitFailed, "certificate", "status", "--server", server, "--token-file", writeVerbatim(t, "token"))
 
 	roots := x509.NewCertPool()
 	if pem, err := os.ReadFile(authority.File); err != nil || !roots.AppendCertsFromPEM(pem) {
@@ -134,7 +135,7 @@ func TestConsoleTLS(t *testing.T) {
 	}
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
 	resp, err := client.Get(server + "/api/v1/status")
-	if err != nil || resp.StatusCode != http.StatusOK {
+	if err != nil || resp.StatusCode != http.StatusUnauthorized {
 		t.Fatal(resp, err)
 	}
 	resp.Body.Close()

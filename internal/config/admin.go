@@ -15,6 +15,7 @@ import (
 // Admin configures the admin API and the web console. See [Access control](../guides/access.md).
 type Admin struct {
 	// Address to listen on. A non-loopback address requires `tokens`, `users`, `oidc` or `proxy`.
+	// Without them, the process generates a token, for which `outrider access link` prints a link.
 	// Port 0 selects a free port.
 	Listen string `yaml:"listen" default:"127.0.0.1:9478"`
 
@@ -43,7 +44,7 @@ type Admin struct {
 	TrustedProxies []string `yaml:"trusted_proxies" means:"none"`
 
 	// Accepted names in the `Host` header, in addition to IP addresses and `localhost`.
-	Hosts []string `yaml:"hosts" means:"none with proxy or without authentication; otherwise all"`
+	Hosts []string `yaml:"hosts" means:"none with proxy; otherwise all"`
 
 	// Lifetime of a browser session.
 	SessionTTL time.Duration `yaml:"session_ttl" default:"8h" min:"1m" max:"720h"`

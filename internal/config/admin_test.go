@@ -12,7 +12,6 @@ func TestInvalidAdmin(t *testing.T) {
 		`listen: ":9478"`:                             "requires authentication",
 		`listen: "0.0.0.0:9478", tokens: []`:          "requires authentication",
 		`listen: "127.0.0.1:9477"`:                    "must differ",
-		`hosts: [outbox.example]`:                     "requires authentication",
 		`tokens: [{name: oncall, hash: plain-value}]`: "outrider access token",
 		`users: [{name: oncall, hash: plain-value}]`:  "outrider access user",
 		`proxy: {user_header: X-User}`:                "requires trusted_proxies",

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
@@ -25,6 +26,7 @@ import (
 // queries are background work, which cannot exhaust the connections of the relays.
 func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	c := o.Config.Admin
+	d.activations = append(d.activations, func() { d.endpoints.signIn.Store(nil) }) // unless signInTokenFor keeps it
 	if c == nil {
 		d.activations = append(d.activations, func() { d.endpoints.admin.Store(nil) })
 		return nil
@@ -33,10 +35,25 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	handler, err := admin.New(admin.Config{
+	settings := admin.Config{
 		Sources: d.adminSources(ctx, o.Config), Prefix: c.Prefix, Access: c.Access(), Mask: c.Mask.Rules(),
 		Reload: o.Reload, Previous: d.endpoints.admin.Load(), Redact: o.Config.Redact, Version: o.Version, Logger: d.log,
-	})
+	}
+	announce := func(address string) { d.announceConsole(c, address) }
+	if !settings.Access.Enabled() && !c.Mounted() {
+		token := d.signInTokenFor(c.Listen)
+		settings.Access.Tokens = []access.Credential{token.credential()}
+		publish, err := d.admitOwner(ctx, settings, token)
+		if err != nil {
+			return err
+		}
+		announce = func(address string) {
+			url := consoleURL(c, address)
+			publish(url)
+			d.log.Info("serving the console", "url", url, "next", "to sign in, run: outrider access link")
+		}
+	}
+	handler, err := admin.New(settings)
 	if err != nil {
 		return err
 	}
@@ -45,7 +62,6 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 		d.cleanups.add("admin requests", requests.drain)
 		return nil
 	}
-	announce := func(address string) { d.announceConsole(c, address) }
 	address, err := d.serve(ctx, endpoint{name: "the admin endpoint", address: c.Listen, tls: secure, handler: requests, announce: announce})
 	d.cleanups.add("admin requests", requests.drain)
 	if err != nil {
@@ -55,7 +71,8 @@ func (d *Daemon) serveAdmin(ctx context.Context, o Options) error {
 	d.endpoints.admin.CompareAndSwap(nil, handler)
 	d.activations = append(d.activations, func() { d.endpoints.admin.Store(handler) })
 	if address != "" {
-		d.consoleURL = d.announceConsole(c, address)
+		d.consoleURL = consoleURL(c, address)
+		announce(address)
 	}
 	return nil
 }
@@ -86,16 +103,18 @@ func (d *Daemon) addPrivateAdmin(ctx context.Context, o Options) error {
 // PrivateAdmin returns the admin API of Options.AuthenticatePrivate, which the caller serves.
 func (d *Daemon) PrivateAdmin() http.Handler { return d.privateAdmin }
 
-func (d *Daemon) announceConsole(c *config.Admin, address string) (url string) {
-	scheme := "http://"
-	if c.TLS != nil {
-		scheme = "https://"
-	} else if host, _, _ := net.SplitHostPort(address); !access.IsLoopback(host) && len(c.TrustedProxies) == 0 {
+func (d *Daemon) announceConsole(c *config.Admin, address string) {
+	if host, _, _ := net.SplitHostPort(address); c.TLS == nil && !access.IsLoopback(host) && len(c.TrustedProxies) == 0 {
 		d.log.Warn("the console accepts credentials without encryption", "hint", "set admin.tls, or terminate TLS in a proxy and set admin.trusted_proxies")
 	}
-	url = scheme + path.Join(address, c.Prefix)
-	d.log.Info("serving the console", "url", url)
-	return url
+	d.log.Info("serving the console", "url", consoleURL(c, address))
+}
+
+func consoleURL(c *config.Admin, address string) string {
+	if c.TLS != nil {
+		return "https://" + path.Join(address, c.Prefix)
+	}
+	return "http://" + path.Join(address, c.Prefix)
 }
 
 func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
@@ -115,8 +134,9 @@ func adminTLS(c *config.AdminTLS) (*tls.Config, error) {
 }
 
 // ServeConsole serves o.Config.Admin and runs bulk operations until ctx ends. It
-// delivers no events. ready is called with the console's address.
-func ServeConsole(ctx context.Context, o Options, ready func(url string) error) (err error) {
+// delivers no events. ready is called with the console's address, and with a link for a browser,
+// which signs in if no credentials are configured.
+func ServeConsole(ctx context.Context, o Options, ready func(url, link string) error) (err error) {
 	o.Config = drivers.SharePools(o.Config)
 	d := &Daemon{log: o.Logger, endpoints: newEndpoints(), silences: newSilences(o.Config)}
 	defer func() { err = errors.Join(err, d.Close(ctx)) }()
@@ -126,7 +146,11 @@ func ServeConsole(ctx context.Context, o Options, ready func(url string) error) 
 	if err := d.serveAdmin(ctx, o); err != nil {
 		return err
 	}
-	if err := ready(d.consoleURL); err != nil {
+	link := d.consoleURL
+	if token := d.endpoints.signIn.Load(); token != nil {
+		link = private.Console{URL: d.consoleURL, SignInToken: token.value}.Link()
+	}
+	if err := ready(d.consoleURL, link); err != nil {
 		return err
 	}
 	var running sync.WaitGroup

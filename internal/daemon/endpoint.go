@@ -26,6 +26,8 @@ type endpoint struct {
 type endpoints struct {
 	// admin is the handler in use, whose browser sessions its successor takes over.
 	admin atomic.Pointer[admin.Handler]
+	// signIn is nil unless the console runs without configured credentials.
+	signIn atomic.Pointer[signInToken]
 
 	mu      sync.Mutex
 	servers map[[2]string]*httpServer // by name and configured address

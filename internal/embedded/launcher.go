@@ -2,28 +2,20 @@ package embedded
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 )
 
-const (
-	// launcherPrefix begins the file name of a launcher. The application's name follows.
-	launcherPrefix = "outriderctl-"
-	probeTimeout   = 5 * time.Second
-)
+// launcherPrefix begins the file name of a launcher. The application's name follows.
+const launcherPrefix = "outriderctl-"
 
 // Launcher is the path of a link to the binary. Beside it, each running child of its application has an address file.
 type Launcher string
@@ -42,11 +34,7 @@ func CurrentLauncher() Launcher {
 
 // Instance is the content of an address file.
 type Instance struct {
-	Address string `json:"address"`
-	Token   string `json:"token"`
-	// Certificate identifies the child, so that a later owner of its port does not receive the token.
-	Certificate []byte `json:"certificate"`
-	Host        string `json:"host"`
+	private.Endpoint
 	// Database is equal for children that serve the same tables.
 	Database string `json:"database"`
 	// TasksOnly and TasksAndEvents are the names of the sources that have workers. The API does not tell.
@@ -91,40 +79,11 @@ func (l Launcher) Connect(ctx context.Context) (Instance, error) {
 		return Instance{}, outrider.WithHint(err, "run this command as the application's user")
 	}
 	for _, i := range all {
-		if ready, _ := i.probe(ctx); ready {
+		if i.Ready(ctx) {
 			return i, nil
 		}
 	}
 	return Instance{}, outrider.WithHint(fmt.Errorf("no instance of the application answers for %s", l),
 		"check that the application has started and has logged this path; it logs none if its launcher is disabled, "+
 			"or if it has nothing to deliver; or use --db DSN or --config FILE")
-}
-
-// probe returns an error unless the child itself answers. It sends no token.
-func (i Instance) probe(ctx context.Context) (ready bool, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodHead, "https://"+i.Address, nil)
-	if err != nil {
-		return false, err
-	}
-	response, err := i.transport().RoundTrip(request)
-	if err != nil {
-		return false, err
-	}
-	return response.StatusCode != http.StatusServiceUnavailable, response.Body.Close()
-}
-
-// transport trusts only the child's certificate, and uses no proxy.
-func (i Instance) transport() *http.Transport {
-	roots := x509.NewCertPool()
-	if certificate, err := x509.ParseCertificate(i.Certificate); err == nil {
-		roots.AddCert(certificate)
-	}
-	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}, DisableKeepAlives: true}
-}
-
-// Client returns the settings of a client whose changes the audit log attributes to actor.
-func (i Instance) Client(actor string) admin.ClientConfig {
-	return admin.ClientConfig{URL: "https://" + i.Address, Token: i.Token + ":" + url.QueryEscape(actor), Transport: i.transport()}
 }

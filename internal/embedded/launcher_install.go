@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -31,14 +31,17 @@ type LauncherSettings struct {
 var notInFileName = regexp.MustCompile(`[^\w-]`)
 
 // openLauncher installs the launcher if the parent asks for one. Delivery does not depend on it, so a failure is only logged.
-func (c *child) openLauncher(ctx context.Context, s Settings, server *launcherServer) (closeLauncher func()) {
+func (c *child) openLauncher(ctx context.Context, s Settings, server *private.Server) (closeLauncher func()) {
 	if s.Launcher == nil || s.Mode != modeRun {
 		return func() {}
 	}
-	serving, stop := context.WithCancel(context.WithoutCancel(ctx)) // requests can finish during the shutdown
-	i, err := server.listen(serving)
+	endpoint, stop, err := server.Listen(ctx)
+	if err != nil {
+		stop = func() {}
+	}
+	i := Instance{Endpoint: endpoint}
 	if err == nil && s.Launcher.Directory == "" {
-		s.Launcher.Directory, err = privateDirectory()
+		s.Launcher.Directory, err = private.Directory(os.TempDir())
 	}
 	var launcher Launcher
 	if err == nil {
@@ -49,7 +52,7 @@ func (c *child) openLauncher(ctx context.Context, s Settings, server *launcherSe
 		stop()
 		c.log.Warn("cannot install the launcher; delivery is not affected", "error", err,
 			"hint", s.advice("set outrider.embedded.directory to a writable directory, or outrider.embedded.launcher=false", "set TMPDIR to a writable directory"))
-		return stop
+		return func() {}
 	}
 	c.out.hints = i.Hints
 	c.log.Info("commands are available on this host", "next", "outrider status")
@@ -62,18 +65,6 @@ func (c *child) openLauncher(ctx context.Context, s Settings, server *launcherSe
 	return func() { stop(); _ = os.Remove(i.file) } // the next child removes a file that remains
 }
 
-// privateDirectory returns the same directory at each start, so that the launcher keeps its path.
-func privateDirectory() (string, error) {
-	dir := filepath.Join(os.TempDir(), fmt.Sprint("outrider-", os.Geteuid()))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
-	}
-	if info, err := os.Lstat(dir); err != nil || !info.IsDir() || !isPrivate(info) {
-		return "", errors.Join(fmt.Errorf("%s is not a directory that only this user can access", dir), err)
-	}
-	return dir, nil
-}
-
 // describe adds what the launcher and other children must know about this one.
 func (c *child) describe(i *Instance) {
 	dsn, first := *c.login.dsn.Load(), c.config.Sources[0]
@@ -84,7 +75,6 @@ func (c *child) describe(i *Instance) {
 		identity += first.TableName()
 	}
 	i.Database, i.Hints = fmt.Sprintf("%.4x", sha256.Sum256([]byte(identity))), c.out.hints
-	i.Host, _ = os.Hostname() // empty if it is unknown
 	for _, table := range c.config.WithTaskTables(c.config.Sources...) {
 		if table.Secondary() {
 			i.TasksAndEvents = append(i.TasksAndEvents, table.Name)
@@ -138,7 +128,7 @@ func (i *Instance) inspectOthers(ctx context.Context, launcher Launcher) (confli
 		if other.file == i.file || other.Host != i.Host { // containers can share the directory
 			continue
 		}
-		if _, err := other.probe(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		if other.Ended(ctx) {
 			_ = os.Remove(other.file) // another child can remove it first
 		} else if other.Database != i.Database {
 			conflict = true

@@ -1,10 +1,7 @@
 package embedded
 
 import (
-	"errors"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -92,26 +89,6 @@ func TestHintsNameTheClientsOptions(t *testing.T) {
 	text := hints.Apply("raise the worker's timeout or max_conns; see outrider cleanup run --dry-run; add `retention: {published: 7d, discarded: 30d}` to the source")
 	if !strings.Contains(text, "raise the option timeoutMs or max_conns") || !strings.Contains(text, "add the option retentionMs") || springTerm.MatchString(text) {
 		t.Error(text)
-	}
-}
-
-func TestLauncherDirectoryMustBePrivate(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
-	dir, err := privateDirectory()
-	if err != nil {
-		t.Fatal(err)
-	}
-	moved := filepath.Join(os.TempDir(), "moved")
-	for _, change := range []func() error{
-		func() error { return os.Chmod(dir, 0o755) },
-		func() error { return errors.Join(os.Chmod(dir, 0o700), os.Rename(dir, moved), os.Symlink(moved, dir)) },
-	} {
-		if err := change(); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := privateDirectory(); err == nil {
-			t.Error("accepted a directory that another user could read or replace")
-		}
 	}
 }
 

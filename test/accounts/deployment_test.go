@@ -19,6 +19,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
@@ -61,7 +62,7 @@ type deployment struct {
 
 func newDeployment(t *testing.T, s settings) *deployment {
 	t.Helper()
-	d := &deployment{settings: s, t: t, dir: t.TempDir(), receiver: newReceiver(t), client: &http.Client{Transport: &http.Transport{}}}
+	d := &deployment{settings: s, t: t, dir: t.TempDir(), receiver: newReceiver(t), client: &http.Client{Transport: private.Transport{Actor: "test"}}}
 	d.Receiver = d.receiver.url
 	switch d.Dialect {
 	case "postgres":
@@ -194,7 +195,6 @@ func (d *deployment) startRelay() {
 		exited <- cli.Run(ctx, []string{"run", "-c", d.path("relay.yaml")}, strings.NewReader(""), log, log)
 	}()
 	d.stopRelay = sync.OnceFunc(func() {
-		d.client.CloseIdleConnections()
 		cancel()
 		if code := <-exited; code != 0 {
 			d.t.Errorf("the relay exited with code %d:\n%v", code, log)

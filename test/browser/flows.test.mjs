@@ -7,6 +7,16 @@ const error = "the endpoint returned 507 Insufficient Storage"; // visible witho
 await enqueue({ key: "a", error }, { key: "b", error }, { key: "c", error }, { key: "other", error: "access denied" });
 const page = await signIn(await newPage(), "approver");
 
+test("a link signs in, and leaves no token in the address", async () => {
+  const visitor = await newPage();
+  for (const step of ["signed out", "signed in"]) {
+    await visitor.goto(`${base}/#token=viewer`, { waitUntil: "commit" });
+    await visitor.getByRole("link", { name: "Failures 4" }).waitFor();
+    await visitor.waitForURL((url) => url.hash === "");
+    assert.equal(visitor.url(), `${base}/`, step);
+  }
+});
+
 test("a redrive takes three clicks and a second user, and changes only the previewed rows", async () => {
   await follow(page, "Failures 4");
   await follow(page, "Redrive", page.getByRole("article").filter({ hasText: error }));

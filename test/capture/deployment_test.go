@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin"
+	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
@@ -162,7 +163,10 @@ func (d *deployment) console() string {
 	check(d.t, err)
 	d.t.Cleanup(service.Close)
 	open := func(context.Context) (*ops.Service, error) { return service.Service, nil }
-	handler, err := admin.New(admin.Config{Sources: []admin.Source{{Name: "shop", Open: open}}})
+	handler, err := admin.New(admin.Config{Sources: []admin.Source{{Name: "shop", Open: open}},
+		Access: access.Config{Authenticate: func(*http.Request) (access.Principal, bool) {
+			return access.Principal{Name: "admin", Role: access.Admin}, true
+		}}})
 	check(d.t, err)
 	server := httptest.NewServer(handler)
 	d.t.Cleanup(server.Close)

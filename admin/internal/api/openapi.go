@@ -39,9 +39,6 @@ func (d *document) serve(w http.ResponseWriter, r *http.Request) {
 	if caller.Prefix != "" {
 		openAPI.Servers = []*huma.Server{{URL: caller.Prefix}}
 	}
-	if caller.Method == web.ByLoopback {
-		openAPI.Security = nil
-	}
 	if err := writeJSON(w, &openAPI); err != nil {
 		web.NewProblem(http.StatusInternalServerError, err.Error(), "").Write(w)
 	}

@@ -63,7 +63,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (caller web.Caller, err er
 
 func (a *Authenticator) identify(r *http.Request) (access.Principal, web.Method, error) {
 	if !a.cfg.Enabled() {
-		return access.Principal{Name: "local", Role: access.Admin}, web.ByLoopback, requireLoopback(r)
+		return access.Principal{}, "", web.NewProblem(http.StatusForbidden, "no authentication method is configured", "set Access in admin.Config")
 	}
 	if a.cfg.Authenticate != nil {
 		if p, ok := a.cfg.Authenticate(r); ok {

@@ -62,24 +62,16 @@ func (a *Authenticator) proxyUser(r *http.Request) (externalUser, bool) {
 	return externalUser{name: names[0], groups: headerList(r, a.cfg.Proxy.GroupsHeader)}, true
 }
 
-func requireLoopback(r *http.Request) error {
-	forwarded := r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != ""
-	if parseAddress(r.RemoteAddr).IsLoopback() && !forwarded {
-		return nil
-	}
-	return web.NewProblem(http.StatusForbidden, "without authentication, only direct loopback connections are served", "configure authentication; see docs/guides/access.md")
-}
-
 func hostname(host string) string {
 	return strings.ToLower(strings.TrimSuffix((&url.URL{Host: host}).Hostname(), "."))
 }
 
 // CheckHost prevents DNS rebinding, in which another site's name resolves to this server.
+// Only Proxy needs it by default, because such a site has neither a token nor the session cookie.
 func (a *Authenticator) CheckHost(r *http.Request) error {
 	host := hostname(r.Host)
-	trustsNetwork := !a.cfg.Enabled() || a.cfg.Proxy != nil
 	listed := slices.ContainsFunc(a.cfg.Hosts, func(h string) bool { return hostname(h) == host })
-	if listed || host == "localhost" || parseAddress(host).IsValid() || len(a.cfg.Hosts) == 0 && !trustsNetwork {
+	if listed || host == "localhost" || parseAddress(host).IsValid() || len(a.cfg.Hosts) == 0 && a.cfg.Proxy == nil {
 		return nil
 	}
 	return web.NewProblem(http.StatusForbidden, fmt.Sprintf("host %q is not allowed", host), "use the IP address, or add the name to admin.hosts")

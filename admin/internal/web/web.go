@@ -59,7 +59,6 @@ type Method string
 
 // The authentication methods. Only a session can sign out, with POST /logout.
 const (
-	ByLoopback    Method = "loopback"
 	ByToken       Method = "token"
 	ByPassword    Method = "basic"
 	ByJWT         Method = "jwt"

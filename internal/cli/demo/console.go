@@ -37,8 +37,8 @@ func (d *demo) startConsole(ctx context.Context) (stop func(), err error) {
 		})
 	}
 	start("the console", func(ctx context.Context) error {
-		return daemon.ServeConsole(ctx, daemon.Options{Config: cfg, Logger: silent, Version: d.Version}, func(url string) error {
-			d.board.showConsole(url)
+		return daemon.ServeConsole(ctx, daemon.Options{Config: cfg, Logger: silent, Version: d.Version}, func(_, link string) error {
+			d.board.showConsole(link)
 			return nil
 		})
 	})

@@ -29,7 +29,7 @@ func (f ServerFlags) Selection() Flags { return Flags{ServerFlags: f} }
 // users can read a process's arguments.
 type ServerFlags struct {
 	Server    string `env:"OUTRIDER_SERVER" placeholder:"URL" help:"Address of a console, to use instead of a database connection."`
-	TokenFile string `env:"OUTRIDER_TOKEN_FILE" placeholder:"FILE" help:"File with the access token for --server. Default: the token in OUTRIDER_TOKEN."`
+	TokenFile string `env:"OUTRIDER_TOKEN_FILE" placeholder:"FILE" help:"File with the access token for --server. Default: the token in OUTRIDER_TOKEN, or else the one that a process of this user has generated."`
 
 	launcher *launcher // replaces both flags
 }

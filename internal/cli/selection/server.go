@@ -14,6 +14,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -66,7 +67,11 @@ func (t *Table) client() (admin.ClientConfig, error) {
 		return t.launcher.client()
 	}
 	token, err := t.token()
-	return admin.ClientConfig{URL: t.Server, Token: token}, err
+	settings := admin.ClientConfig{URL: t.Server, Token: token}
+	if token == "" && t.TokenFile == "" {
+		settings.Transport = private.Transport{Actor: t.Actor().Name}
+	}
+	return settings, err
 }
 
 // Call runs action with a client for one of the server's tables.
@@ -84,7 +89,8 @@ func (t *Table) Call(source string, tasks bool, action func(*admin.Client) error
 		return command.AsUsage(err)
 	}
 	if err = action(client); errors.Is(err, admin.ErrUnauthenticated) {
-		return outrider.WithHint(err, "set OUTRIDER_TOKEN or --token-file; an administrator can create a token with: outrider access token NAME")
+		return outrider.WithHint(err, "set OUTRIDER_TOKEN or --token-file; an administrator can create a token with: outrider access token NAME; "+
+			"if the server has no configured credentials, run this command on its host and as its user, without a token")
 	}
 	return err
 }

@@ -30,7 +30,7 @@ func (c *Console) Selection() selection.Flags {
 func (*Console) Help() string {
 	return "The console runs bulk operations but delivers no events, so a relay must also be running. " +
 		"It is read-only until the ops tables exist: outrider migrate up --set ops. " +
-		"Without authentication, it listens only on loopback, and every local user is an administrator."
+		"Without configured credentials, it listens only on loopback, and prints a link that signs in as an administrator."
 }
 
 func (c *Console) Run(t *selection.Table) (*output.Result, error) {
@@ -43,7 +43,7 @@ func (c *Console) Run(t *selection.Table) (*output.Result, error) {
 	ctx, stop := signal.NotifyContext(t.Ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	options := daemon.Options{Config: t.Config, Logger: t.Logger(t.Config.Log), Version: buildinfo.Version()}
-	return nil, daemon.ServeConsole(ctx, options, func(url string) error {
-		return t.Print(t.Result(map[string]string{"url": url}, func(w io.Writer) { fmt.Fprintln(w, "console:", url) }, ""))
+	return nil, daemon.ServeConsole(ctx, options, func(url, link string) error {
+		return t.Print(t.Result(map[string]string{"url": url, "link": link}, func(w io.Writer) { fmt.Fprintln(w, "console:", link) }, ""))
 	})
 }

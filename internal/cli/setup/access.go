@@ -10,16 +10,19 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 )
 
 // Access is the command access.
 type Access struct {
 	Token  accessTokenCmd `cmd:"" help:"Generate a token and its configuration entry."`
 	User   accessUserCmd  `cmd:"" help:"Read a password from standard input and print a configuration entry."`
+	Link   accessLinkCmd  `cmd:"" help:"Print a link that signs in to each console that you run without configured credentials."`
 	Whoami whoamiCmd      `cmd:"" help:"Show your name and permissions on a server."`
 }
 
@@ -87,6 +90,31 @@ func readPassword(a *command.Invocation) (string, error) {
 	lines := bufio.NewScanner(io.LimitReader(a.In, 1024))
 	lines.Scan()
 	return strings.TrimPrefix(lines.Text(), "\uFEFF"), lines.Err()
+}
+
+// LinkView is one console in the result of access link.
+type LinkView struct {
+	URL   string `json:"url"`
+	Link  string `json:"link"`
+	Token string `json:"token"`
+}
+
+type accessLinkCmd struct{}
+
+func (*accessLinkCmd) Run(a *command.Invocation) (*output.Result, error) {
+	var consoles []LinkView
+	for _, c := range private.Consoles(a.Ctx) {
+		consoles = append(consoles, LinkView{URL: c.URL, Link: c.Link(), Token: c.SignInToken})
+	}
+	if len(consoles) == 0 {
+		return nil, outrider.WithHint(errors.New("no process of this user serves a console with a generated token"),
+			"run this command on the host of the process and as its user, or configure a token; see docs/guides/access.md")
+	}
+	return a.Result(map[string][]LinkView{"consoles": consoles}, func(w io.Writer) {
+		for _, c := range consoles {
+			fmt.Fprintln(w, c.Link)
+		}
+	}, ""), nil
 }
 
 type whoamiCmd struct{ selection.ServerFlags }

@@ -23,7 +23,7 @@ var layers = []layer{
 	{"embedding", `service(/cloud)?|internal/embedded`},
 	{"daemon", `internal/daemon`},
 	{"drivers", `internal/drivers(/cloud)?`},
-	{"program", `internal/(adopt(/.+)?|daemon/worker|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},
+	{"program", `internal/(adopt(/.+)?|daemon/(worker|private)|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},
 	{"configuration", `internal/config`},
 	{"admin", `admin(/.+)?`},
 	{"operate", `ops(/internal/.+)?|archive|relayprom|relayotel|outriderotel|internal/filter`},

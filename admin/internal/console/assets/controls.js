@@ -102,6 +102,20 @@ async function showSearchProgress(form) {
   }
 }
 
+// A sign-in link has its token in the fragment, which survives the redirect to the sign-in page.
+function followSignInLink() {
+  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (!token) return;
+  history.replaceState(null, "", location.pathname + location.search);
+  const field = find("[name=token][type=password]");
+  if (!(field instanceof HTMLInputElement)) return;
+  field.value = token;
+  field.form?.requestSubmit();
+}
+
+followSignInLink();
+addEventListener("hashchange", followSignInLink);
+
 // The Back button can restore a page with a submitted form.
 addEventListener("pageshow", () => {
   for (const form of document.forms) form.ariaBusy = null;
