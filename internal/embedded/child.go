@@ -3,20 +3,27 @@ package embedded
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/config/dburl"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/migrate"
@@ -61,6 +68,9 @@ func (c *child) runAndReport(ctx context.Context, in io.Reader) (ok bool) {
 // describeError returns an error with its fixes, and without secrets.
 func (c *child) describeError(err error) string {
 	text := err.Error()
+	if c.settings.Client == "node" && errors.As(err, new(*pgconn.ConnectError)) && errors.As(err, new(*tls.CertificateVerificationError)) {
+		err = outrider.WithHint(err, "as in pg, sslmode=require verifies the server; add sslrootcert=FILE to the URL for a private CA, or set sslmode=no-verify")
+	}
 	if hint := outrider.Hint(err); hint != "" {
 		text += "\nhint: " + hint
 	}
@@ -81,6 +91,9 @@ func (c *child) readSettings() error {
 	}
 	if err := decode(line, &c.settings); err != nil || !slices.Contains([]string{modeRun, modeWait, modePrint, modeTest}, c.settings.Mode) {
 		return errors.Join(fmt.Errorf("outrider %s cannot read the settings; use the binary of the client's version", c.version), err)
+	}
+	if c.settings.Client == "node" {
+		c.settings.DSN = dburl.VerifyAsNode(c.settings.DSN)
 	}
 	return nil
 }
@@ -140,11 +153,16 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 		c.adaptMessages(s)
 	}
 	c.warnOfOtherBrokers()
-	c.warnOfUnverifiedServer()
-	commands := new(launcherServer)
+	var running atomic.Pointer[daemon.Supervisor] // nil until the sources are open
+	commands := private.NewServer(func() http.Handler {
+		if supervisor := running.Load(); supervisor != nil {
+			return supervisor.Current().PrivateAdmin()
+		}
+		return nil
+	})
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
-	go func() { defer stop(); c.readRequests(ctx, awaits, commands.supervisor.Load) }()
+	go func() { defer stop(); c.readRequests(ctx, awaits, running.Load) }()
 	c.announceStoppable()
 	events := &recorder{out: c.out, log: c.log}
 	var supervisor *daemon.Supervisor
@@ -161,7 +179,7 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 	} else if err != nil {
 		return err
 	}
-	commands.supervisor.Store(supervisor)
+	running.Store(supervisor)
 	go func() {
 		if !c.awaitReady(ctx, supervisor) {
 			return
@@ -181,7 +199,7 @@ func (c *child) reportReady(stopLimit time.Duration) {
 }
 
 // start checks the connection, prepares the tables and opens the daemon.
-func (c *child) start(ctx context.Context, text string, events *recorder, commands *launcherServer) (*daemon.Supervisor, error) {
+func (c *child) start(ctx context.Context, text string, events *recorder, commands *private.Server) (*daemon.Supervisor, error) {
 	s := c.settings
 	if err := c.checkConnection(ctx, s); err != nil {
 		return nil, err
@@ -212,7 +230,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 		c.log.Info("no destination delivers "+s.advice("the events of Outbox.publish", "the enqueued events"), "hint", hint)
 	}
 	if s.Launcher != nil {
-		options.AuthenticatePrivate = commands.authenticate
+		options.AuthenticatePrivate = commands.Authenticate
 	}
 	supervisor, err := daemon.NewSupervisor(ctx, options, nil)
 	if err != nil {

@@ -114,23 +114,15 @@ func compareTLS(app Application, mode dburl.TLS, own View) (result verdict, prob
 	switch wanted := app.TLS(); {
 	case wanted > mode && wanted >= dburl.TLSRequired:
 		return inconclusive, fmt.Sprintf("outrider.embedded.url has weaker TLS (%s) than the application (%s)", mode, wanted)
-	case onlyApplication && mode == dburl.TLSDisabled && !app.Explicit && !pooled && app.View.server() == own.server():
-		// The known settings disable TLS, so another one asks for it.
-		return different, "the application requires TLS, but Outrider would not use it"
+	case encrypted && reported && mode == dburl.TLSDisabled && !app.Explicit && !pooled && app.View.server() == own.server():
+		// The known settings disable TLS, so another one asks for it, and perhaps for verification.
+		return different, "the application requires TLS, but Outrider would not require it"
 	case onlyApplication:
 		return inconclusive, "the server reports TLS for the application's connection, but not for Outrider's"
 	case app.HiddenProperties && !app.Explicit && (encrypted || pooled) && mode < dburl.TLSVerifyHost:
 		return inconclusive, fmt.Sprintf("cannot read the pool's driver properties, which may ask for stricter TLS than Outrider's (%s)", mode)
 	}
 	return same, ""
-}
-
-// warnOfUnverifiedServer is the counterpart of compareTLS for Node.js, whose parent sends only a URL.
-func (c *child) warnOfUnverifiedServer() {
-	if c.settings.Client == "node" && dburl.OnlyNodeVerifies(c.settings.DSN) {
-		c.log.Warn("with this URL, pg verifies the server's certificate and host name, but Outrider does not",
-			"hint", "set sslmode=verify-full, with sslrootcert=FILE for a private CA; if neither should verify them, set sslmode=no-verify")
-	}
 }
 
 // checkWrite logs a warning unless a source has the table to which the application has written.

@@ -109,6 +109,7 @@ func behindProxy(t *testing.T, dsn string) (*url.URL, *faults.Proxy) {
 	proxy := faults.NewProxy(t, u.Host)
 	proxy.SetDown(true)
 	u.Host = proxy.Addr()
+	faults.Plaintext(u)
 	return u, proxy
 }
 
@@ -281,7 +282,7 @@ func TestChildTakesAnAddressOnceItIsFree(t *testing.T) {
 	if stopped.stop(); !stopped.ok {
 		t.Error(stopped.text())
 	}
-	for i, path := range []string{"/metrics", "/"} {
+	for i, path := range []string{"/metrics", "/login"} {
 		_ = others[i].Close() // a failure shows below
 		p.await([]string{"address=", "url=http://"}[i] + addresses[i])
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addresses[i]+path, nil)
@@ -289,18 +290,6 @@ func TestChildTakesAnAddressOnceItIsFree(t *testing.T) {
 		if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
 			t.Errorf("GET %s: %v, %v", path, response, err)
 		}
-	}
-}
-
-func TestNodeIsWarnedOfAnUnverifiedServer(t *testing.T) {
-	t.Parallel()
-	const warning = "pg verifies the server's certificate"
-	dsn, _, _ := strings.Cut(testdb.Postgres(t), "?")
-	startChild(t, Settings{Mode: modeRun, Client: "node", DSN: dsn + "?sslmode=prefer"}, time.Hour).await(warning)
-	for client, query := range map[string]string{"node": "?sslmode=prefer&uselibpqcompat=true", "python": "?sslmode=prefer"} {
-		p := startChild(t, Settings{Mode: modeRun, Client: client, DSN: dsn + query}, time.Hour)
-		p.await(readyLine)
-		p.lacks(warning)
 	}
 }
 
@@ -317,7 +306,7 @@ func TestRejectionIsReportedWithoutAnEndpoint(t *testing.T) {
 	if _, err := db.ExecContext(t.Context(), insertInto["tasks"]); err != nil {
 		t.Fatal(err)
 	}
-	p.await(`error="the handler rejected the task: no such site`)
+	p.await(`error="the handler rejected the task: [masked]`)
 	testkit.Eventually(t, func() error {
 		const stored = "%the endpoint returned 422 %: the handler rejected the task: no such site%"
 		return db.QueryRowContext(t.Context(), "select 1 from outbox_tasks where status = 'FAILED' and error like $1", stored).Scan(new(int))

@@ -31,17 +31,21 @@ func (u *foreignURL) translateNodeSettings() {
 	}
 }
 
-// OnlyNodeVerifies reports whether pg 8 fully verifies the server's certificate with a URL, and Outrider does not.
-func OnlyNodeVerifies(dsn string) bool {
+// VerifyAsNode sets sslmode=verify-full in a URL with which pg 8 verifies the server's certificate and host name.
+func VerifyAsNode(dsn string) string {
 	u, ok := parse(dsn)
-	if !ok || !u.isPostgres() {
-		return false
+	if !ok || !u.isPostgres() || os.Getenv("NODE_TLS_REJECT_UNAUTHORIZED") == "0" {
+		return dsn
 	}
 	p := u.parameters
 	if p.Has("sslmode") && strings.EqualFold(p.Get(libpqCompat), "true") {
-		return false
+		return dsn
 	}
 	u.setDefault("sslmode", u.postgresSSLMode())
 	hasFiles := p.Has("sslrootcert") || p.Has("sslcert") || p.Has("sslkey") // any of them turns on verified TLS
-	return slices.Contains([]string{"prefer", "require", "verify-ca"}, u.sslMode()) || u.sslMode() == "" && hasFiles
+	if !slices.Contains([]string{"prefer", "require", "verify-ca"}, u.sslMode()) && (u.sslMode() != "" || !hasFiles) {
+		return dsn
+	}
+	p.Set("sslmode", "verify-full")
+	return u.String()
 }

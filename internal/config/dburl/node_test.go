@@ -1,6 +1,9 @@
 package dburl
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestNodeSettings(t *testing.T) {
 	const base = "postgres://app:secret@db/shop"
@@ -31,8 +34,8 @@ func TestNodeSettings(t *testing.T) {
 		if got := Translate(base+c.query, Options{}); got != base+c.want {
 			t.Errorf("%q with %q: got %q", c.query, c.env, got)
 		}
-		if got := OnlyNodeVerifies(base + c.query); got != c.onlyNodeVerifies {
-			t.Errorf("%q with %q: OnlyNodeVerifies is %t", c.query, c.env, got)
+		if got := VerifyAsNode(base + c.query); (got != base+c.query) != c.onlyNodeVerifies || c.onlyNodeVerifies && !strings.Contains(got, "sslmode=verify-full") {
+			t.Errorf("%q with %q: VerifyAsNode returns %q", c.query, c.env, got)
 		}
 	}
 	t.Setenv("PGSSLMODE", noVerify)

@@ -241,7 +241,7 @@ class ConnectionTest extends Applications {
       public Connection getConnection() throws SQLException {
         return real.getConnection();
       }
-    }), "the application requires TLS, but Outrider would not use it", db.name());
+    }), "the application requires TLS, but Outrider would not require it", db.name());
 
     working(real, "outrider.embedded.url=" + url(db).replace("127.0.0.1", "localhost")).run(ConnectionTest::deliver);
     assertThat(log).contains("outrider.embedded.url has weaker TLS (disabled) than the application (required)").doesNotContain("cannot co", PASSWORD);
