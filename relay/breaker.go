@@ -413,7 +413,7 @@ func (b *breaker) logOutage(starts bool) {
 	id := "open " + b.name
 	if !b.logged && (starts || b.log.wouldLog(id)) {
 		b.logged = b.log.rateLimited(id, "destination unavailable; events wait without using retry attempts",
-			"destination", b.name, "error", errtext.Logged(b.err))
+			"destination", b.name, "error", errtext.Logged(b.err), errtext.Unreachable(b.err))
 	}
 }
 

@@ -91,7 +91,7 @@ func (r *Relay) logCauses(ctx context.Context) {
 				message = "events wait for max_per_second without using retry attempts"
 			}
 			r.log.Warn(message, "destination", d.Name,
-				"class", s.Class, "error", errtext.Logged(s.Error), "events", s.Rows, "since", r.made.Add(s.First).UTC().Format(time.RFC3339), "hint", s.Hint)
+				"class", s.Class, "error", errtext.Logged(s.Error), errtext.Unreachable(s.Error), "events", s.Rows, "since", r.made.Add(s.First).UTC().Format(time.RFC3339), "hint", s.Hint)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
 // logger adds rate limiting to a slog.Logger.
@@ -29,7 +30,7 @@ const (
 )
 
 func newLogger(l *slog.Logger) *logger {
-	return &logger{Logger: l, entries: map[string]*logEntry{}}
+	return &logger{Logger: errtext.WithDetails(l), entries: map[string]*logEntry{}}
 }
 
 // rateLimited logs a warning at most once a minute for each ID, with the number of suppressed

@@ -105,7 +105,7 @@ func (b *ruleBreaker) observe(t *tally, callBegan, now time.Duration) {
 	}
 	b.open, b.openedAt, b.retryAt = true, now, now+b.random.Jitter(max(b.Breaker.Base, retryAfter))
 	b.logged = b.log.rateLimited("open "+b.destination+" "+b.Name, "circuit breaker opened; only matching events wait, without using retry attempts",
-		"destination", b.destination, "breaker", b.Name, "error", errtext.Logged(b.err))
+		"destination", b.destination, "breaker", b.Name, "error", errtext.Logged(b.err), errtext.Unreachable(b.err))
 }
 
 // record updates the history of an event. It reports whether the result is a failure that

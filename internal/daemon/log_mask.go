@@ -7,11 +7,11 @@ import (
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
-// maskedLog hides the text of delivery errors if there are masking rules. A log record
-// does not have the event, so the masked values cannot be removed individually.
+// maskedLog has whole delivery errors at the debug level, unless there are masking rules. A log
+// record does not have the event, so the masked values cannot be removed individually.
 func maskedLog(c *config.Config, log *slog.Logger) *slog.Logger {
 	if c.Admin == nil || len(c.Admin.Mask.Fields)+len(c.Admin.Mask.Headers) == 0 {
-		return log
+		return errtext.WithDetails(log)
 	}
-	return errtext.MaskLog(log)
+	return errtext.WithoutDetails(log)
 }

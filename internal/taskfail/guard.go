@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/outrider-dev/outrider/internal/text/errtext"
@@ -21,7 +22,11 @@ func Guard(log *slog.Logger, message, id string, handler func() error) (err erro
 		if err != nil {
 			p = fmt.Sprintf("cannot read the handler's error of type %T: %v", err, p)
 		}
-		log.Error(message, "id", id, "panic", errtext.Logged(fmt.Sprint(p)), "stack", string(debug.Stack()))
+		var logged any = errtext.Logged(fmt.Sprint(p))
+		if fault, ok := p.(runtime.Error); ok { // it names only types, indexes and lengths
+			logged = fault.Error()
+		}
+		errtext.WithDetails(log).Error(message, "id", id, "panic", logged, "stack", string(debug.Stack()))
 		err = fmt.Errorf("panic: %v", p)
 	}()
 	if err = handler(); err != nil {

@@ -91,7 +91,7 @@ func (b *breaker) record(r sink.Result) {
 
 func (b *breaker) open(err error) {
 	if b.down == nil {
-		b.log.Warn("the endpoint is unavailable; tasks wait and use no attempts", "error", errtext.Logged(err.Error()), "hint", outrider.Hint(err))
+		b.log.Warn("the endpoint is unavailable; tasks wait and use no attempts", "error", errtext.Logged(err.Error()), errtext.Unreachable(err.Error()), "hint", outrider.Hint(err))
 	}
 	b.down, b.retryAt = b.down.updated(err), time.Now().Add(probeInterval)
 }

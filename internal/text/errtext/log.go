@@ -3,35 +3,99 @@ package errtext
 import (
 	"context"
 	"log/slog"
+	"regexp"
+	"strings"
+
+	"github.com/outrider-dev/outrider/internal/cause"
 )
 
-// Logged marks the text of a delivery error in a log record. Handlers receive it as a string.
+// Logged marks the text of a delivery error in a log record. The text can quote a payload, and
+// erasure does not reach logs, so every handler receives only its summary. See WithDetails.
 type Logged string
 
+// loggedCauses are messages of Outrider itself that an operator needs in a log, besides the phrases of Summary.
+var loggedCauses = []string{cause.NotAllowed, strings.TrimSpace(cause.HTMLPage)}
+
+// ownStart matches the start of a message that names only settings: a timeout, a rate limit, or a template's field.
+var ownStart = regexp.MustCompile(`^(?:` +
+	`(?:` + cause.TaskTimedOut + `(?: without a response|, because its claim could not be extended)?|the response did not end in time)(?: \([Tt]imeout: [\d.hmsµ]+\))?|` +
+	cause.RateLimit + `[\d.]+ requests per second reached for this host|` +
+	cause.MissingField + `header\.[\w.-]+, which the template)`)
+
 // LogValue implements slog.LogValuer.
-func (l Logged) LogValue() slog.Value { return slog.StringValue(string(l)) }
+func (l Logged) LogValue() slog.Value { return slog.StringValue(logSummary(string(l))) }
 
-// MaskLog returns a logger that replaces each Logged attribute of a record with its
-// Summary. Other errors, such as those of the database, remain.
-func MaskLog(log *slog.Logger) *slog.Logger { return slog.New(maskingHandler{log.Handler()}) }
-
-type maskingHandler struct{ slog.Handler }
-
-func (h maskingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return maskingHandler{h.Handler.WithAttrs(attrs)}
-}
-
-func (h maskingHandler) WithGroup(name string) slog.Handler {
-	return maskingHandler{h.Handler.WithGroup(name)}
-}
-
-func (h maskingHandler) Handle(ctx context.Context, r slog.Record) error {
-	masked := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-	for attr := range r.Attrs {
-		if text, ok := attr.Value.Any().(Logged); ok {
-			attr.Value = slog.StringValue(Summary(string(text)))
-		}
-		masked.AddAttrs(attr)
+func logSummary(message string) string {
+	switch start := ownStart.FindString(message); {
+	case start == message:
+		return message
+	case start != "":
+		return strings.TrimSuffix(start, ", which the template") + ": " + Masked
 	}
-	return h.Handler.Handle(ctx, masked)
+	summary, masked := strings.CutSuffix(Summary(message), Masked)
+	if !masked {
+		return summary
+	}
+	for _, c := range loggedCauses {
+		if strings.Contains(message, c) {
+			summary += c + ": "
+		}
+	}
+	return summary + Masked
+}
+
+// dialed matches the address in an error of package net.
+var dialed = regexp.MustCompile(`\bdial tcp:? (?:lookup )?[\w.:\[\]-]*\w`)
+
+// Unreachable returns the attribute "address" for the error of an unavailable destination or endpoint. It is
+// empty, and handlers omit it, unless a connection failed. A response can have any text, so it is not searched.
+func Unreachable(message string) slog.Attr {
+	if words := strings.Fields(dialed.FindString(message)); len(words) > 0 && !strings.Contains(message, cause.HTTPStatus) {
+		return slog.String("address", words[len(words)-1])
+	}
+	return slog.Attr{}
+}
+
+// WithDetails returns a logger that repeats a record at the debug level, with the whole text of its
+// Logged attributes. It does not change a logger that is derived from WithDetails or WithoutDetails.
+func WithDetails(log *slog.Logger) *slog.Logger {
+	if _, decided := log.Handler().(detailHandler); decided {
+		return log
+	}
+	return slog.New(detailHandler{log.Handler(), true})
+}
+
+// WithoutDetails returns a logger that has only the summaries at every level.
+func WithoutDetails(log *slog.Logger) *slog.Logger {
+	return slog.New(detailHandler{log.Handler(), false})
+}
+
+type detailHandler struct {
+	slog.Handler
+	details bool
+}
+
+func (h detailHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return detailHandler{h.Handler.WithAttrs(attrs), h.details}
+}
+
+func (h detailHandler) WithGroup(name string) slog.Handler {
+	return detailHandler{h.Handler.WithGroup(name), h.details}
+}
+
+func (h detailHandler) Handle(ctx context.Context, r slog.Record) error {
+	if err := h.Handler.Handle(ctx, r); err != nil || !h.details || !h.Enabled(ctx, slog.LevelDebug) {
+		return err
+	}
+	whole, differs := slog.NewRecord(r.Time, slog.LevelDebug, "whole error of the previous record", r.PC), false
+	for attr := range r.Attrs {
+		if text, ok := attr.Value.Any().(Logged); ok && logSummary(string(text)) != string(text) {
+			attr.Value, differs = slog.StringValue(string(text)), true
+		}
+		whole.AddAttrs(attr)
+	}
+	if !differs {
+		return nil
+	}
+	return h.Handler.Handle(ctx, whole)
 }

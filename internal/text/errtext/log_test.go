@@ -1,0 +1,39 @@
+package errtext
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func TestLogged(t *testing.T) {
+	t.Parallel()
+	for message, want := range map[string]string{
+		"the task timed out without a response (timeout: 1m30s)":          `error="the task timed out without a response (timeout: 1m30s)"`,
+		"the task timed out: ann":                                         `error="the task timed out: [masked]"`,
+		"no user ann":                                                     `error=[masked]`,
+		"the endpoint returned 200 OK with an HTML page: ann":             `error="the endpoint returned 200 OK: with an HTML page: [masked]"`,
+		"the endpoint returned 502 Bad Gateway: dial tcp ann:80: timeout": `error="the endpoint returned 502 Bad Gateway: [masked]"`,
+		"dial tcp [::1]:9092: connect: connection refused":                `error="connection refused: [masked]" address=[::1]:9092`,
+		"dial tcp: lookup kafka.test on 10.0.0.2:53: no such host":        `error="no such host: [masked]" address=kafka.test`,
+		`the event has no header.tenant, which the template "a" requires`: `error="the event has no header.tenant: [masked]"`,
+	} {
+		var out strings.Builder
+		slog.New(slog.NewTextHandler(&out, nil)).Warn("failed", "error", Logged(message), Unreachable(message))
+		if !strings.HasSuffix(out.String(), want+"\n") {
+			t.Errorf("%q is logged as %s", message, &out)
+		}
+	}
+}
+
+func TestDetailsAreOnlyAtTheDebugLevel(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	WithDetails(WithDetails(log).With("id", 1)).Warn("failed", "error", Logged("no user ann"))
+	WithDetails(WithoutDetails(log).With("id", 2)).Warn("failed", "error", Logged("no user ann"))
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	if len(lines) != 3 || strings.Count(out.String(), "ann") != 1 || !strings.Contains(lines[1], "level=DEBUG") || !strings.Contains(lines[1], `id=1 error="no user ann"`) {
+		t.Error(&out)
+	}
+}
