@@ -128,6 +128,7 @@ func TestMySQLInterrupted(t *testing.T) {
 		}
 		proxy := faults.NewProxy(t, u.Host)
 		u.Host = proxy.Addr()
+		faults.Plaintext(u)
 		weak, db := openMySQL(t, u.String()), openMySQL(t, dsn)
 		interrupt := func(move func(context.Context, *sql.DB, migrate.Options) ([]migrate.Step, error), statement string) {
 			t.Helper()

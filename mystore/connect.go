@@ -17,7 +17,8 @@ import (
 //
 //   - socket: the path of a Unix socket to use instead of host and port.
 //   - ssl-mode: DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY, as in
-//     MySQL's client. With any parameter below, the default is VERIFY_IDENTITY.
+//     MySQL's client. The default is PREFERRED, or DISABLED with socket. With any
+//     parameter below, it is VERIFY_IDENTITY.
 //   - ssl-ca: a PEM file with the CAs to trust instead of the system's. It raises
 //     REQUIRED to VERIFY_CA.
 //   - ssl-cert and ssl-key: PEM files with a client certificate and its key.

@@ -235,6 +235,7 @@ func (db *testDB) openThroughProxy(t *testing.T) (*mystore.Stream, *faults.Proxy
 	}
 	proxy := faults.NewProxy(t, u.Host)
 	u.Host = proxy.Addr()
+	faults.Plaintext(u)
 	return (&testDB{dsn: u.String()}).openStream(t, mystore.Config{}), proxy
 }
 

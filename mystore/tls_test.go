@@ -57,6 +57,8 @@ func TestTLSModes(t *testing.T) {
 			{"root", "127.0.0.1", "ssl-mode=REQUIRED&ssl-ca=$other", "unknown CA"},
 			{"root", "127.0.0.1", "ssl-mode=REQUIRED", "encrypted"},
 			{"root", "127.0.0.1", "sslMode=PREFERRED", "encrypted"},
+			{"root", "127.0.0.1", "", "encrypted"},
+			{"root", "127.0.0.1", "timeout=30s", "encrypted"},
 			{certUser, "localhost", "ssl-ca=$ca", "denied"},
 			{certUser, "localhost", "ssl-ca=$ca&ssl-cert=$cert&ssl-key=$key", "encrypted"},
 			{certUser, "localhost", "tls=skip-verify&ssl-cert=$cert&ssl-key=$key", "encrypted"},

@@ -27,6 +27,7 @@ func proxied(f *fixture) (_ *fixture, few func(limit int, work func())) {
 	f.check(err)
 	proxy := faults.NewProxy(f, u.Host)
 	u.Host = proxy.Addr()
+	faults.Plaintext(u)
 	return open(f.T, f.dialect, u.String()), func(limit int, work func()) {
 		f.Helper()
 		before := proxy.RoundTrips()

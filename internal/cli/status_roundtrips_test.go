@@ -50,6 +50,7 @@ func newRandomIDTable(t *testing.T) randomIDTable {
 	r.host = dsn.Host
 	r.proxy = faults.NewProxy(t, dsn.Host)
 	dsn.Host = r.proxy.Addr()
+	faults.Plaintext(dsn)
 	r.file = writeConfig(t, fmt.Sprintf(`listen: off
 sources:
   - name: shop

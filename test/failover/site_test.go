@@ -163,6 +163,7 @@ func (s *site) proxy(config faults.Freeze) (*faults.Freezer, string) {
 	config.Target, config.MySQL = u.Host, s.Engine != postgres
 	f := faults.NewFreezer(s.t, config)
 	u.Host = f.Addr()
+	faults.Plaintext(u)
 	return f, u.String()
 }
 

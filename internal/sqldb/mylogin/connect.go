@@ -55,6 +55,9 @@ func ParseDSN(dsn string) (*mysql.Config, error) {
 	if err != nil {
 		return nil, outrider.WithHint(fmt.Errorf("mystore: invalid DSN parameters: %w", err), hintParameters)
 	}
+	if encryption == (tlsParameters{}) && c.TLSConfig == "" && socket == "" {
+		encryption.mode = "PREFERRED"
+	}
 	if err := encryption.apply(c, host); err != nil {
 		return nil, tlsSettingsError(err)
 	}

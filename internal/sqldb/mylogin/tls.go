@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 
@@ -159,6 +160,7 @@ func verifyChain(roots *x509.CertPool) func(tls.ConnectionState) error {
 
 // tlsHint returns advice for a failed TLS handshake, or "" for any other error.
 func tlsHint(err error) string {
+	alert, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case errors.As(err, new(x509.HostnameError)):
 		return "connect to a host name that the server's certificate lists, or set that name with ssl-server-name in the DSN or tls.server_name in the configuration file"
@@ -166,6 +168,8 @@ func tlsHint(err error) string {
 		return "name the CA that issued the server's certificate with ssl-ca=FILE in the DSN or tls.ca_file in the configuration file"
 	case errors.Is(err, mysql.ErrInvalidConn): // how TLS 1.3 reports a rejected client certificate
 		return "the server closed the connection during login: check the address, the server's log and the client certificate, if any"
+	case errors.As(err, new(tls.RecordHeaderError)), alert != nil && alert.Op == "remote error":
+		return "the server or a proxy offers TLS, but the handshake failed: correct its TLS settings, or add ssl-mode=DISABLED to the DSN to connect without encryption"
 	case errors.Is(err, mysql.ErrNoTLS):
 		return "enable TLS on the server, or remove the TLS settings to connect without encryption"
 	}

@@ -85,8 +85,6 @@ func (c *conversion) database() {
 		}
 		if mode := strings.ToLower(c.raw("database.ssl.mode")); mysqlTLSModes[mode] != "" {
 			query.Set("ssl-mode", mysqlTLSModes[mode])
-		} else if mode != "disabled" && mode != "disable" {
-			c.warn("Outrider does not encrypt MySQL connections unless the DSN has ?tls=true or ssl-mode")
 		}
 		if names := c.rest("database.ssl."); len(names) > 0 {
 			c.warn("%q cannot be converted; add PEM files under mysql.tls", names)
