@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config/dburl"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -58,6 +59,7 @@ func Adhoc(db, to string) (*Config, error) {
 		c.secrets = append(c.secrets, NewSecret(secret))
 	}
 	c.maskURLs(db, native, to)
+	c.webhooks = redact.WebhookReplacer(to)
 	if to == "" {
 		return &c, nil
 	}

@@ -59,6 +59,7 @@ type Config struct {
 	noLines   bool // the Program has no file
 	secrets   []Secret
 	urls      *strings.Replacer // masks the credentials of configured URLs
+	webhooks  *strings.Replacer // masks the paths and queries of webhooks; it is set with urls
 	at        map[string]position
 }
 
@@ -275,7 +276,7 @@ type MySQL struct {
 
 	// Enables TLS and verifies the server's certificate and host name. `tls: {}` uses the system's
 	// CA certificates.
-	TLS *TLS `yaml:"tls" means:"set by the DSN; otherwise no encryption"`
+	TLS *TLS `yaml:"tls" means:"set by the DSN; otherwise TLS without verification, if the server offers it"`
 
 	// Logs in to Amazon RDS or Aurora with IAM tokens. It requires TLS, and a DSN without a password.
 	AWS *AWSLogin `yaml:"aws" means:"no IAM authentication"`

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/secret"
 )
@@ -59,6 +60,7 @@ func (d *decoder) config(root *node, c *Config, amend func(*decoder, *Config)) (
 	}
 	c.secrets = d.secrets
 	c.maskURLs(append(d.values(root), d.programURLs...)...)
+	c.webhooks = redact.WebhookReplacer(append(d.webhooks(root), d.programURLs...)...)
 	d.problems = append(d.problems, c.check(d.problems)...)
 	if len(d.problems) > 0 {
 		return nil, c.invalid(d.problems)

@@ -3,7 +3,7 @@ package config
 // SetURL gives a destination the sink and the target of a --to URL, as init would write them.
 // The keys that the block already has remain, unless the URL has a value for them.
 func (b Block) SetURL(to string) error {
-	s := &starter{Source: &Source{}, Destination: new(defaults[Destination]())}
+	s := &starter{Source: &Source{}, Destination: new(defaults[Destination]()), others: b.draft.variables}
 	if err := s.Destination.setURL(to); err != nil {
 		return err
 	}

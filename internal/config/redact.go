@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/text/redact"
@@ -19,6 +20,18 @@ func (d *decoder) values(n *node) []string {
 	}
 	for _, item := range n.items {
 		all = append(all, d.values(item)...)
+	}
+	return all
+}
+
+// webhooks returns the values of the workers and of the HTTP destinations, among which are their URLs.
+func (d *decoder) webhooks(root *node) (all []string) {
+	for _, key := range []string{"workers", "destinations"} {
+		for _, item := range cmp.Or(child(root, key), &node{}).items {
+			if key == "workers" || child(item, "http") != nil {
+				all = append(all, d.values(item)...)
+			}
+		}
 	}
 	return all
 }

@@ -23,7 +23,7 @@ func settingsOf(t *testing.T, file string) *Config {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)
 	}
-	c.at, c.secrets, c.urls = nil, nil, nil
+	c.at, c.secrets, c.urls, c.webhooks = nil, nil, nil, nil
 	return c
 }
 

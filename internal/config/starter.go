@@ -8,9 +8,11 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 	texttemplate "text/template"
 
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/internal/text/yamltext"
 )
 
@@ -79,6 +81,7 @@ type starter struct {
 	HasEvents   bool
 	Worker      *Worker // nil without tasks
 	variables   []Variable
+	others      []Variable // of the file's other destinations
 }
 
 // adapt turns the settings for one command into those for a file.
@@ -153,13 +156,29 @@ func (s *starter) DSN() string {
 // Target returns the value of the key to.
 func (s *starter) Target() string {
 	target := s.Destination.To.String()
-	if !s.Destination.Sink().traits().targetIsURL || RedactDSN(target) == target {
+	if !s.Destination.Sink().traits().targetIsURL {
 		return yamltext.Quote(target)
 	}
-	return `"${` + s.variable("OUTRIDER_WEBHOOK_URL", "the webhook URL, with its credentials", NewSecret(target)) + `}"`
+	return s.url("OUTRIDER_WEBHOOK_URL", "the webhook URL, whose path or query can be a secret", target)
+}
+
+// WorkerURL returns the value of the key url.
+func (s *starter) WorkerURL() string {
+	return s.url("OUTRIDER_TASK_URL", "the task URL, whose path or query can be a secret", s.Worker.URL.String())
+}
+
+func (s *starter) url(variable, purpose, url string) string {
+	if redact.Webhook(url) == url {
+		return yamltext.Quote(url)
+	}
+	return `"${` + s.variable(variable, purpose, NewSecret(url)) + `}"`
 }
 
 func (s *starter) variable(name, purpose string, value Secret) string {
+	taken := func(v Variable) bool { return v.Name == name && v.value.Reveal() != value.Reveal() }
+	for first, n := name, 2; slices.ContainsFunc(s.others, taken); n++ {
+		name = fmt.Sprint(first, "_", n)
+	}
 	s.variables = append(s.variables, Variable{name, purpose, value})
 	return name
 }

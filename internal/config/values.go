@@ -103,7 +103,7 @@ func (c *Config) Redact(s string) string {
 		}
 	}
 	if c.urls != nil {
-		s = c.urls.Replace(s)
+		s = c.urls.Replace(c.webhooks.Replace(s))
 	}
 	return s
 }

@@ -14,14 +14,21 @@ var connectionString = regexp.MustCompile(`(?i)://|password\s*=|@(tcp|unix)\(`)
 // RedactArguments returns a function that masks the credentials in the arguments. It is
 // used until a configuration is loaded, since errors quote a misplaced argument.
 func RedactArguments(args []string) func(string) string {
-	var urls []string
+	var urls, webhooks []string
+	previous := ""
 	for _, arg := range append([]string{os.Getenv("OUTRIDER_CONFIG")}, args...) {
-		if _, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(arg, "--") {
-			arg = value
+		flag := previous
+		previous = arg
+		if name, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(arg, "--") {
+			flag, arg = name, value
 		}
 		if connectionString.MatchString(arg) {
 			urls = append(urls, arg)
 		}
+		if (flag == "--to" || flag == "--task-url") && strings.Contains(arg, "://") {
+			webhooks = append(webhooks, arg)
+		}
 	}
-	return redact.Replacer(urls...).Replace
+	credentials, paths := redact.Replacer(urls...), redact.WebhookReplacer(webhooks...)
+	return func(s string) string { return credentials.Replace(paths.Replace(s)) }
 }

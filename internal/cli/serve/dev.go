@@ -46,7 +46,8 @@ func (c *Dev) Run(t *selection.Table) (*output.Result, error) {
 	if err != nil {
 		return nil, command.AsUsage(err)
 	}
-	t.Redact = cfg.Redact
+	arguments := t.Redact // it also knows --task-url
+	t.Redact = func(s string) string { return cfg.Redact(arguments(s)) }
 	t.HintFlags = t.Args()
 	if err := c.prepare(t, cfg.Sources[0], migrate.Stream); err != nil {
 		return nil, err

@@ -63,10 +63,10 @@ type routeView struct {
 	To    string `json:"to"`
 }
 
-func viewPlace(d config.Destination) placeView {
-	v := placeView{Name: d.Name, Place: d.Address(), Match: d.Match.String()}
+func viewPlace(c *config.Config, d config.Destination) placeView {
+	v := placeView{Name: d.Name, Place: c.Redact(d.Address()), Match: d.Match.String()}
 	for _, r := range d.Routes {
-		v.Routes = append(v.Routes, routeView{r.Match.String(), config.RedactDSN(r.To.String())})
+		v.Routes = append(v.Routes, routeView{r.Match.String(), c.Redact(r.To.String())})
 	}
 	return v
 }
@@ -105,18 +105,18 @@ func (c *validateCmd) Run(a *command.Invocation) (*output.Result, error) {
 	}
 	view := ValidateView{OK: true, Listen: cfg.Listen}
 	for _, w := range warnings {
-		view.Warnings = append(view.Warnings, w.String())
+		view.Warnings = append(view.Warnings, cfg.Redact(w.String()))
 	}
 	for _, s := range cfg.Sources {
 		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String(), Destinations: []placeView{}}
 		for _, w := range cfg.WorkersOf(s.Name) {
-			place := viewPlace(w.Endpoint())
+			place := viewPlace(cfg, w.Endpoint())
 			place.Schedules = viewSchedules(w)
 			sp.Workers = append(sp.Workers, place)
 		}
 		for _, d := range cfg.Destinations {
 			if d.Source == s.Name {
-				sp.Destinations = append(sp.Destinations, viewPlace(d))
+				sp.Destinations = append(sp.Destinations, viewPlace(cfg, d))
 			}
 		}
 		for _, p := range s.Periods() {

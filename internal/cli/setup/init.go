@@ -52,7 +52,7 @@ func (c *Init) Run(a *command.Invocation) (*output.Result, error) {
 	if err := c.complete(a); err != nil {
 		return nil, err
 	}
-	a.Redact = output.RedactArguments([]string{c.DB, c.To, c.TaskURL, c.File})
+	a.Redact = output.RedactArguments([]string{c.DB, c.File, "--to", c.To, "--task-url", c.TaskURL})
 	text, variables, err := config.Starter(config.StarterOptions{File: c.File, DB: c.DB, Schema: c.Schema, To: c.To, TaskURL: c.TaskURL, Source: c.Source, Destination: c.Destination})
 	if err != nil {
 		return nil, command.AsUsage(err)

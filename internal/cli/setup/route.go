@@ -90,6 +90,7 @@ func (c *routeTestCmd) Run(t *selection.Table) (*output.Result, error) {
 				continue
 			}
 			v := routed(d, rec)
+			v.To, v.Reason = t.Config.Redact(v.To), t.Config.Redact(v.Reason)
 			v.ReroutedTo = stored.Resend[d.Name].ReroutedTo
 			if v.Reason != "" {
 				code = command.ExitFailed

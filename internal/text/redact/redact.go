@@ -13,8 +13,8 @@ import (
 const mask = "xxxxx"
 
 // URL returns a URL, DSN or address with its credentials masked: the password or token
-// before @, and parameters with names such as password and token. It does not recognize
-// a secret in a path.
+// before @, and parameters with names such as password and token. For a secret in a path,
+// see Webhook.
 func URL(s string) string {
 	var kept []string
 	from := 0
@@ -36,7 +36,11 @@ func Replacer(urls ...string) *strings.Replacer {
 			pairs = append(pairs, [2]string{text, masked}, [2]string{quoted[1 : len(quoted)-1], masked})
 		}
 	}
-	// One secret can be a prefix of another.
+	return longestFirst(pairs)
+}
+
+// longestFirst orders the pairs, because one secret can be a prefix of another.
+func longestFirst(pairs [][2]string) *strings.Replacer {
 	slices.SortFunc(pairs, func(a, b [2]string) int { return len(b[0]) - len(a[0]) })
 	var oldNew []string
 	for _, p := range pairs {
