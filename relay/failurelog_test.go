@@ -81,7 +81,7 @@ func TestFailuresAreNamed(t *testing.T) {
 		ids := map[any]bool{}
 		for _, m := range named {
 			ids[m["event"]] = true
-			if m["destination"] != "out" || m["event"] == "" || m["key"] == "" || m["error"] != "as scripted" || m["attempts"] != 1.0 {
+			if m["destination"] != "out" || m["event"] == "" || m["key"] == "" || m["error"] != "[masked]" || m["attempts"] != 1.0 {
 				t.Errorf("a line says %v", m)
 			}
 		}

@@ -46,5 +46,7 @@ destinations:
 	if strings.Contains(d.file("strict"), "deep-key") || !strings.Contains(d.file("lenient"), "deep-key") {
 		t.Errorf("only warn must deliver the event\nenforce: %s\nwarn: %s", d.file("strict"), d.file("lenient"))
 	}
-	testkit.Until(t, "both destinations log the cause", func() bool { return strings.Count(d.file("warnings"), "exceeds the work limit") >= 2 })
+	testkit.Until(t, "both destinations log the event", func() bool {
+		return strings.Contains(d.file("warnings"), "exceeds the work limit") && strings.Contains(d.file("warnings"), "event marked FAILED")
+	})
 }

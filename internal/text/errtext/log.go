@@ -22,6 +22,9 @@ var ownStart = regexp.MustCompile(`^(?:` +
 	cause.RateLimit + `[\d.]+ requests per second reached for this host|` +
 	cause.MissingField + `header\.[\w.-]+, which the template)`)
 
+// databaseCode matches the code in an error of PostgreSQL or MySQL.
+var databaseCode = regexp.MustCompile(`\bSQLSTATE [0-9A-Z]{5}\b|\bError \d{4} \([0-9A-Z]{5}\)`)
+
 // LogValue implements slog.LogValuer.
 func (l Logged) LogValue() slog.Value { return slog.StringValue(logSummary(string(l))) }
 
@@ -40,6 +43,9 @@ func logSummary(message string) string {
 		if strings.Contains(message, c) {
 			summary += c + ": "
 		}
+	}
+	if code := databaseCode.FindString(message); code != "" && !strings.Contains(message, cause.HTTPStatus) {
+		summary += code + ": "
 	}
 	return summary + Masked
 }

@@ -10,6 +10,8 @@ func TestLogged(t *testing.T) {
 	t.Parallel()
 	for message, want := range map[string]string{
 		"the task timed out without a response (timeout: 1m30s)":          `error="the task timed out without a response (timeout: 1m30s)"`,
+		"ERROR: no user ann (SQLSTATE 23514)":                             `error="SQLSTATE 23514: [masked]"`,
+		"Error 1062 (23000): Duplicate entry 'ann'":                       `error="Error 1062 (23000): [masked]"`,
 		"the task timed out: ann":                                         `error="the task timed out: [masked]"`,
 		"no user ann":                                                     `error=[masked]`,
 		"the endpoint returned 200 OK with an HTML page: ann":             `error="the endpoint returned 200 OK: with an HTML page: [masked]"`,
