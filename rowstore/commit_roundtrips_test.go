@@ -34,6 +34,7 @@ func newBacklog(t *testing.T, db *database, rows int) (b *backlog, dsn string) {
 	noError(t, err)
 	b = &backlog{proxiedLease: proxiedLease{t: t, db: db, proxy: faults.NewProxy(t, address.Host)}, rows: rows}
 	address.Host = b.proxy.Addr()
+	faults.Plaintext(address)
 	return b, address.String()
 }
 

@@ -175,8 +175,8 @@ func TestUnreadableRowIsIsolatedAndLogged(t *testing.T) {
 		o.expectDelivery("3")
 		maintainOnce(t, s)
 		expectFailed(t, s, "1:claim_rejected")
-		if got := log.String(); strings.Count(got, "row=1 ") != 1 || !strings.Contains(got, "attempts") {
-			t.Errorf("the log does not name the row once, with its column: %s", got)
+		if got := log.String(); strings.Count(got, "row=1 ") != 1 || !strings.Contains(got, "class=claim_rejected") || strings.Contains(got, "many") {
+			t.Errorf("the log does not name the row once, with its class and without its values: %s", got)
 		}
 		expectRetried(t, s, "1", 1)
 		o.expectDelivery("1 2")

@@ -41,6 +41,7 @@ func newProxiedLease(t *testing.T, db *database, table rowstore.Table) *proxiedL
 	}
 	l := &proxiedLease{t: t, db: db, proxy: faults.NewProxy(t, address.Host)}
 	address.Host = l.proxy.Addr()
+	faults.Plaintext(address)
 	l.join((&database{dialect: db.dialect, dsn: address.String()}).open(t, table))
 	return l
 }

@@ -174,6 +174,7 @@ func TestScheduleAfterALostResponse(t *testing.T) {
 		noError(t, err)
 		proxy := faults.NewProxy(t, address.Host)
 		address.Host = proxy.Addr()
+		faults.Plaintext(address)
 		q := (&database{db.DB, db.dialect, address.String()}).tasks(t, rowstore.OutboxTasks, time.Hour)
 		p := declare(store.Schedule{Name: "a", Type: "a", Every: decade})
 		runSchedules(t, q, p, 0)

@@ -58,6 +58,7 @@ func onProxiedTasks(t *testing.T, servers []string, f func(*testing.T, *proxiedT
 			}
 			proxy := faults.NewProxy(t, address.Host)
 			address.Host = proxy.Addr()
+			faults.Plaintext(address)
 			f(t, &proxiedTasks{db, proxy, &database{dialect: db.dialect, dsn: address.String()}})
 		})
 	}

@@ -240,6 +240,7 @@ func New(cfg Config) (*Worker, error) {
 		cfg.Logger = slog.Default()
 	}
 	cfg.Replaces = slices.Clone(cfg.Replaces)
+	cfg.Logger = errtext.WithDetails(cfg.Logger)
 	w := &Worker{cfg: cfg, wake: make(chan struct{}, 1), active: activeTasks{tasks: map[*store.Task]*progress{}}}
 	w.adjustments.added = make(chan struct{}, 1)
 	types := cfg.Types

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/text/redact"
@@ -50,29 +49,5 @@ func (c *Config) visibleTargets(d Destination) string {
 	return strings.Join(targets, ", ")
 }
 
-var (
-	// httpURL has groups for the origin, the path, and the start of a query or fragment.
-	httpURL = regexp.MustCompile(`(?i)^((?:https?://|\{)[^/?#]*)([^?#]*)([?#]?)`)
-	// plainSegment matches lowercase words, versions and template fields. Any other segment may be a token.
-	plainSegment = regexp.MustCompile(`^(?:(?:[a-z]{1,16}|v\d{1,2}|\{[^{}]*\})(?:[._-]|$))*$`)
-)
-
-// visibleTarget removes what may authorize requests, as the path of a chat webhook does.
-// Validation refuses credentials before the host.
-func (c *Config) visibleTarget(target string) string {
-	target = c.Redact(target)
-	url := httpURL.FindStringSubmatch(target)
-	if url == nil {
-		return target
-	}
-	path := strings.Split(url[2], "/")
-	for i, segment := range path {
-		if !plainSegment.MatchString(segment) {
-			path[i] = Redacted
-		}
-	}
-	if url[3] != "" {
-		url[3] += Redacted
-	}
-	return url[1] + strings.Join(path, "/") + url[3]
-}
+// visibleTarget removes what may authorize requests. Validation refuses credentials before the host.
+func (c *Config) visibleTarget(target string) string { return redact.Webhook(c.Redact(target)) }
