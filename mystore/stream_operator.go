@@ -189,6 +189,9 @@ func (s *Stream) PartitionsEnd(ctx context.Context) (time.Time, error) {
 // DiscardWrites implements store.DiscardDescriber. It is empty, because a discard changes no event row.
 func (s *Stream) DiscardWrites() string { return "" }
 
+// CheckDiscard implements store.DiscardDescriber. It refuses nothing.
+func (s *Stream) CheckDiscard(bool) error { return nil }
+
 // ReplicationLag implements store.LoadReporter. As in the row layout, the lag is unknown, because a
 // MySQL primary does not report it.
 func (s *Stream) ReplicationLag(context.Context) (time.Duration, error) { return 0, nil }

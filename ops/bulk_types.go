@@ -60,6 +60,8 @@ type PreviewRequest struct {
 	Target string `json:"target,omitempty"`
 	// Validate makes the events that do not pass schema validation ineligible.
 	Validate bool `json:"validate,omitempty"`
+	// AsPublished is ChangeRequest.AsPublished for VerbDiscard.
+	AsPublished bool `json:"as_published,omitempty"`
 	// Rate is the default for StartRequest.Rate, and the basis of the estimate.
 	Rate float64 `json:"rate,omitempty"`
 }

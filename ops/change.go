@@ -27,6 +27,8 @@ type ChangeRequest struct {
 	// Total is the size of the whole selection if Rows is one batch of it. The
 	// approval threshold applies to the total.
 	Total int `json:"total,omitempty"`
+	// AsPublished lets Skip write the published status to an adopted table whose mapping has no status.discarded.
+	AsPublished bool `json:"as_published,omitempty"`
 }
 
 // ChangeResult is the result of Retry or Skip.
@@ -55,6 +57,9 @@ func (s *Service) Retry(ctx context.Context, by Actor, r ChangeRequest) (ChangeR
 // running task, it requests the cancellation, or returns ErrConflict if the table
 // cannot store the request.
 func (s *Service) Skip(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
+	if err := s.cfg.optional.checkDiscard(r.AsPublished); err != nil {
+		return ChangeResult{}, err
+	}
 	result, err := directChange{s, by, r, "skip", VerbDiscard, store.Operator.Skip}.run(ctx)
 	if result.Changed > 0 {
 		result.Writes = s.cfg.optional.discardWrites()
@@ -74,7 +79,7 @@ type directChange struct {
 }
 
 func (c directChange) target() store.Target {
-	return store.Target{Destination: c.Destination, ID: c.ID, Key: c.Key, Rows: c.Rows, Scheduled: c.ID != ""}
+	return store.Target{Destination: c.Destination, ID: c.ID, Key: c.Key, Rows: c.Rows, Scheduled: c.ID != "", AsPublished: c.AsPublished}
 }
 
 func (c directChange) run(ctx context.Context) (ChangeResult, error) {
@@ -228,7 +233,8 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, policy O
 		rows[e.Destination] = append(rows[e.Destination], e.Row)
 	}
 	for _, destination := range slices.Sorted(maps.Keys(rows)) {
-		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Holds: holdsEntries(entries), Named: c.ID != "", Scheduled: c.ID != ""}
+		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Holds: holdsEntries(entries),
+			Named: c.ID != "", Scheduled: c.ID != "", AsPublished: c.AsPublished}
 		changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 			if len(changed) == 0 {
 				return nil

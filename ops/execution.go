@@ -26,6 +26,7 @@ type execution struct {
 	run        opsdb.Run
 	checkpoint opsdb.Checkpoint
 	kept       keptEvents // in the latest scan
+	undecided  error      // the store.SegmentPage.Undecided of the same pass
 	savedAt    time.Time
 	worked     time.Duration // database time since the last rest
 	backedOff  bool

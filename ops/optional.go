@@ -68,3 +68,14 @@ func (o optionalInterfaces) discardWrites() string {
 	}
 	return o.discardDescriber.DiscardWrites()
 }
+
+// checkDiscard returns ErrRefused if the store refuses every discard.
+func (o optionalInterfaces) checkDiscard(asPublished bool) error {
+	if o.discardDescriber == nil {
+		return nil
+	}
+	if err := o.discardDescriber.CheckDiscard(asPublished); err != nil {
+		return errorf(ErrRefused, "%w", err)
+	}
+	return nil
+}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -140,14 +141,17 @@ func (e *execution) completePass(ctx context.Context, p pass) error {
 			return err
 		}
 	}
-	return e.scan(ctx, p)
+	if err := e.scan(ctx, p); err != nil {
+		return err
+	}
+	return wrap("kept "+e.kept.String(), e.undecided)
 }
 
 // scan continues a pass at its cursor, which advances only past processed segments.
 func (e *execution) scan(ctx context.Context, p pass) error {
 	p.params.After, p.params.Limit = *p.cursor, e.cfg.Policy.Batch
 	e.run.Needed = 0 // each scan examines the same events
-	e.kept = keptEvents{}
+	e.kept, e.undecided = keptEvents{}, nil
 	var group []store.Segment
 	for first := true; ; first = false {
 		var page store.SegmentPage
@@ -174,6 +178,7 @@ func (e *execution) scan(ctx context.Context, p pass) error {
 		held := countEvents(page.Segments) - countEvents(free)
 		e.run.Needed += page.Needed + held
 		e.kept.add(page.Kept, held)
+		e.undecided = cmp.Or(e.undecided, page.Undecided)
 		for _, s := range free {
 			if group = append(group, s); countEvents(group) < p.groupSize {
 				continue

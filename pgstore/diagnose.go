@@ -1,6 +1,7 @@
 package pgstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,17 @@ func (v view) diagnoseTables(ctx context.Context, d *store.Diagnosis) error {
 	})
 	d.Findings = append(d.Findings, found...)
 	return err
+}
+
+// checkDurable refuses an unlogged table or partition, which a crash would empty.
+func (v view) checkDurable(ctx context.Context) error {
+	refusal, err := dbcheck.RequireDurable(dbcheck.PostgresTable(`'outbox_events'`), func(query string, message, fix *string) error {
+		return v.q.QueryRow(ctx, query).Scan(message, fix)
+	})
+	if err = cmp.Or(refusal, err); err != nil {
+		return fmt.Errorf("pgstore: %w", err)
+	}
+	return nil
 }
 
 func (v view) diagnoseCitus(ctx context.Context, d *store.Diagnosis) error {

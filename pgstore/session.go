@@ -41,6 +41,9 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 	if err := s.view().checkLocal(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.view().checkDurable(ctx); err != nil {
+		return nil, err
+	}
 	if err := s.view().checkSource(ctx, true); err != nil {
 		return nil, err
 	}

@@ -40,6 +40,35 @@ func Check(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table) er
 	return err
 }
 
+// Use is the work for which CheckUse checks a mapping.
+type Use struct {
+	// Relay means that a relay polls the table, and Workers that task workers claim its rows.
+	Relay, Workers bool
+	// Retention means that finished rows are deleted, or their payloads erased.
+	Retention bool
+}
+
+// CheckUse returns a *MismatchError if the mapping lacks a key that cannot be derived from the table's
+// definition, such as Zone or Order, or if the table is unlogged or has no transactions. Each mistake
+// includes its fix. It reads no rows. Join, Tasks and retention make the same check, but Open does not.
+func CheckUse(ctx context.Context, pool *sql.DB, kind outrider.Dialect, t Table, use Use) error {
+	return mapping.CheckUse(ctx, sqldb.New(pool, kind, sqldb.Options{}), t.spec(),
+		mapping.Use{Relay: use.Relay, Workers: use.Workers, Retention: use.Retention})
+}
+
+// CheckOrder is the part of CheckUse that concerns Order. columns is the result of Columns.
+func (t Table) CheckOrder(kind outrider.Dialect, columns []Column) error {
+	d := sqldb.For(kind)
+	if d == nil {
+		return fmt.Errorf("unknown dialect %v", kind)
+	}
+	table := mapping.Table{Spec: t.spec().WithDefaults(), Dialect: d, Quoted: d.QuoteTable(t.Name), Columns: map[string]*sqldb.Column{}}
+	for _, c := range columns {
+		table.Columns[c.Name] = c.definition
+	}
+	return table.CheckOrder()
+}
+
 // ErrRowSecurity reports that PostgreSQL row security policies can hide rows from
 // the current role or prevent it from changing them.
 var ErrRowSecurity = tablecheck.ErrRowSecurity

@@ -30,7 +30,8 @@ type Column struct {
 	// Touched means that the database sets the column to the time of each update.
 	Touched bool
 
-	class sqldb.Class
+	class      sqldb.Class
+	definition *sqldb.Column
 }
 
 var columnKinds = map[string]sqldb.Class{
@@ -54,7 +55,7 @@ func Columns(ctx context.Context, pool *sql.DB, kind outrider.Dialect, table str
 	var columns []Column
 	for _, c := range list {
 		columns = append(columns, Column{Name: c.Name, Type: c.Type, Null: c.Nullable, Length: c.Length, Words: c.EnumValues,
-			Key: c.PrimaryKey, Unique: c.Unique, Generated: c.Generated, Touched: c.AutoUpdated, class: c.Class})
+			Key: c.PrimaryKey, Unique: c.Unique, Generated: c.Generated, Touched: c.AutoUpdated, class: c.Class, definition: &c})
 	}
 	return columns, err
 }

@@ -116,6 +116,10 @@ func (s *Store) RegisteredName(ctx context.Context) (name string, err error) {
 // is empty for Outrider's own tables, and if the table is not changed.
 func (s *Store) DiscardWrites() string { return s.query.DiscardWrites() }
 
+// CheckDiscard implements store.DiscardDescriber. A table with a status column needs
+// Status.Discarded or asPublished, unless delivered rows are deleted.
+func (s *Store) CheckDiscard(asPublished bool) error { return s.outbox.CheckDiscard(asPublished) }
+
 // DeletesDelivered reports whether rows are deleted on delivery, which leaves no delivery record.
 func (s *Store) DeletesDelivered() bool { return s.outbox.Delivered == mapping.ByDelete }
 

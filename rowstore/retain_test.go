@@ -28,7 +28,7 @@ var (
 )
 
 func keptTable() rowstore.Table {
-	return rowstore.Table{Name: "kept", Payload: "payload", CreatedAt: "created", PublishedAt: "sent", Except: []string{"hold"},
+	return rowstore.Table{Name: "kept", Payload: "payload", CreatedAt: "created", PublishedAt: "sent", Unit: "ms", Except: []string{"hold"},
 		Status: &rowstore.Status{Publishing: "OUT", Failed: "FAILED", Discarded: "DISCARDED"}, IgnoreStatus: []string{"CANCELLED"}}
 }
 

@@ -1,12 +1,14 @@
 package rowstore_test
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -159,7 +161,31 @@ func (db *database) openTable(table rowstore.Table) (store.Store, error) {
 	}
 }
 
+// answered gives a mapping the required keys that it lacks, for the tests whose subject they are not.
+func (db *database) answered(t testing.TB, table rowstore.Table) rowstore.Table {
+	t.Helper()
+	table.Zone, table.Unit = cmp.Or(table.Zone, "UTC"), cmp.Or(table.Unit, "ms")
+	if table.Status != nil && table.Status.Discarded == "" {
+		status := *table.Status
+		status.Discarded = cmp.Or(status.Published, "PUBLISHED")
+		table.Status = &status
+	}
+	columns, err := rowstore.Columns(context.Background(), db.DB, db.dialect, table.Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if table.CheckOrder(db.dialect, columns) != nil {
+		table.Order = append(slices.Clip(table.Order), cmp.Or(table.ID, "id"))
+	}
+	return table
+}
+
 func (db *database) open(t testing.TB, table rowstore.Table) store.Store {
+	t.Helper()
+	return db.openAsGiven(t, db.answered(t, table))
+}
+
+func (db *database) openAsGiven(t testing.TB, table rowstore.Table) store.Store {
 	t.Helper()
 	s, err := db.openTable(table)
 	if err != nil {

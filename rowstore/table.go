@@ -21,8 +21,9 @@ type Table struct {
 	ID string `yaml:"id" default:"id"`
 
 	// List of columns that order the events of a key, such as `[created_at]`. The `id` column
-	// breaks ties.
-	Order []string `yaml:"order" means:"the id column"`
+	// breaks ties, and text is compared by its bytes. Events with a key require it unless `id` is an
+	// integer. If the columns are times that can be equal within a transaction, name `id` last to accept that.
+	Order []string `yaml:"order" means:"the id column, if it is an integer"`
 
 	// List of columns by which workers choose the next task, each with an optional direction, as in
 	// `[priority desc, run_at nulls first]`. `order` and the `id` column break ties. Without `nulls`,
@@ -89,8 +90,9 @@ type Table struct {
 	// is pending.
 	PublishedAt string `yaml:"published_at"`
 
-	// Time zone of timestamps stored without one, such as `UTC`, `+09:00` or `Asia/Seoul`.
-	Zone string `yaml:"zone" default:"UTC"`
+	// Time zone of timestamps stored without one, such as `UTC`, `+09:00` or `Asia/Seoul`. It is
+	// required if such a column decides when rows are sent, recovered or deleted.
+	Zone string `yaml:"zone" means:"UTC for times that decide nothing"`
 
 	// Time zone of MySQL TIMESTAMP columns into which the application writes its local time.
 	TimestampZone *TimestampZone `yaml:"timestamp_zone"`
@@ -99,16 +101,21 @@ type Table struct {
 	// as times. Use that of the application's sessions, or `server` for the server's default zone.
 	OnUpdateZone string `yaml:"on_update_zone" means:"zone if a mapped DATETIME defaults to the current time, otherwise server"`
 
-	// Unit of times stored as integers (Unix time).
-	Unit string `yaml:"unit" default:"ms" enum:"s|ms|us"`
+	// Unit of times stored as integers (Unix time). It is required if such a column decides when rows
+	// are sent, recovered or deleted.
+	Unit string `yaml:"unit" means:"ms for times that decide nothing" enum:"s|ms|us"`
 
 	// List of columns that exclude a row from delivery: a boolean column while it is true, any
 	// other column while it is not NULL.
 	Except []string `yaml:"except" means:"none"`
 
 	// SQL condition that a row must meet to be pending, such as `saga_status = 'CREATED'`. Other
-	// rows are not sent or marked, and do not block their key. Retention deletes those that are finished.
+	// rows are not sent or marked, and do not block their key.
 	Where string `yaml:"where" means:"none"`
+
+	// What retention does with finished rows that do not meet `where`: `delete` if they belong to this
+	// source, or `keep` if they belong to another program.
+	OutsideWhere string `yaml:"outside_where" means:"they are kept, and a cleanup that finds expired ones fails" enum:"delete|keep"`
 
 	// Column with a deadline. A row that is still pending after that time is counted as expired,
 	// and is not sent. If it is NULL, the row does not expire.
@@ -251,9 +258,9 @@ type Status struct {
 	// Value for FAILED rows, which an operator must retry or skip.
 	Failed string `yaml:"failed" means:"none"`
 
-	// Value for rows discarded with `outrider skip` or `outrider discard`. Without it, the
-	// application's queries cannot tell them from delivered rows.
-	Discarded string `yaml:"discarded" means:"same as published"`
+	// Value for rows discarded with `outrider skip` or `outrider discard`. It can be the value of
+	// `published`, but the application's queries then count these rows as delivered.
+	Discarded string `yaml:"discarded" means:"a discard requires --as-published"`
 }
 
 // TimestampZone describes MySQL TIMESTAMP columns that hold the application's local time as if it
@@ -275,7 +282,7 @@ func (t Table) spec() mapping.Spec {
 		ClaimedBy: t.ClaimedBy, ClaimedAt: t.ClaimedAt, Version: t.Version, Delivered: t.Delivered,
 		Order: t.Order, ClaimOrder: t.ClaimOrder, HeaderColumns: t.HeaderColumns, Except: t.Except, AlsoPending: t.AlsoPending, IgnoreStatus: t.IgnoreStatus,
 		Status: (*mapping.Status)(t.Status), StuckAfter: t.StuckAfter, Unordered: t.Unordered, NoPayload: t.NoPayload, Workers: t.Workers,
-		Where: t.Where, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery, OnFailure: t.OnFailure,
+		Where: t.Where, OutsideWhere: t.OutsideWhere, ExpiresAt: t.ExpiresAt, MinAge: t.MinAge, Topic: t.Topic, OnDelivery: t.OnDelivery, OnFailure: t.OnFailure,
 		MaxAttempts: t.MaxAttempts, MaxRetries: t.MaxRetries, TimestampZone: (*mapping.TimestampZone)(t.TimestampZone),
 		OnUpdateZone: t.OnUpdateZone, RetryDelays: t.RetryDelays, NativeTasks: t.prefix != "",
 	}

@@ -54,6 +54,8 @@ type ApplyParams struct {
 	Named bool
 	// Scheduled extends Redrive and Discard as Target.Scheduled does.
 	Scheduled bool
+	// AsPublished extends Discard as Target.AsPublished does.
+	AsPublished bool
 	// Overrides are stored for the changed rows, by row ID. Each replaces the row's
 	// previous override. They require the tables of the migration set migrate.Ops.
 	Overrides map[string]Override

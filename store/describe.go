@@ -30,6 +30,8 @@ type RowFinder interface {
 type DiscardDescriber interface {
 	// DiscardWrites describes the change for an operator. It is empty if there is none.
 	DiscardWrites() string
+	// CheckDiscard returns the reason why the store refuses every discard, or nil. See Target.AsPublished.
+	CheckDiscard(asPublished bool) error
 }
 
 // TimePartitioner is a store whose table can be partitioned by creation time. It is optional.

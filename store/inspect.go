@@ -348,6 +348,10 @@ type Target struct {
 
 	// KeepAttempts makes Retry keep the count of a waiting task in an adopted table, as it does elsewhere.
 	KeepAttempts bool
+
+	// AsPublished lets Skip write the status of a delivered row to an adopted table whose mapping has
+	// no value for a discarded one. Without it, Skip fails for such a table.
+	AsPublished bool
 }
 
 // MaxRows is how many rows a Target may have: so many are locked at once.

@@ -96,6 +96,9 @@ type SegmentPage struct {
 	// Kept counts the expired events that the store keeps, by reason. A reason can follow
 	// a number in a message, as "referenced by foreign key F of table T" does.
 	Kept map[string]int64
+	// Undecided is set if the store keeps some of them only because it lacks a setting. The
+	// caller should complete the pass, and then fail with this error.
+	Undecided error
 }
 
 // Segment is a set of expired events that are removed in one transaction: either

@@ -144,6 +144,7 @@ func JudgeWithState(ctx context.Context, db *sql.DB, dialect outrider.Dialect, t
 	if err := table.ReadRows(t.ID); err != nil {
 		return nil, fmt.Errorf("inspect table %s: %w", t.Name, err)
 	}
+	t.Zone = cmp.Or(t.Zone, "UTC") // as the store reads the times that decide nothing
 	r := &Report{table: table, Table: t, Tasks: t.Workers, facts: Facts{MaxAttempts: maxAttempts}}
 	e := newEvidence(table, &r.Table)
 	e.configured, e.stateSchema = true, stateSchema

@@ -54,7 +54,7 @@ type Facts struct {
 }
 
 // environmentKeys depend on the installation, so even exact facts can omit them.
-var environmentKeys = []string{"id", "zone", "timestamp_zone", "on_update_zone", "unit", "large_objects", "status.pending", "status.published"}
+var environmentKeys = []string{"id", "zone", "timestamp_zone", "on_update_zone", "unit", "large_objects", "status.pending", "status.published", "status.discarded"}
 
 // knows reports whether a key has a known value, or is known to have none.
 func (f *Facts) knows(key string) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -28,7 +29,7 @@ func reviewReport(r *Report, e *evidence, exclusions []exclusion) error {
 	if err := rv.run(); err != nil {
 		return fmt.Errorf("inspect table %s: %w", r.Table.Name, err)
 	}
-	r.Notes = slices.Concat(r.Notes, rv.afterChanges().notes(), rv.afterChanges().discardNote(), rv.renamedHeaderNote())
+	r.Notes = slices.Concat(r.Notes, rv.afterChanges().notes(), rv.renamedHeaderNote())
 	return nil
 }
 
@@ -90,6 +91,7 @@ func (rv *review) run() error {
 		return err
 	}
 	rv.findAmbiguousFailed()
+	rv.findNoDiscarded()
 	rv.findAbandoned()
 	rv.findExcept()
 	if missing := rv.report.Missing; len(missing) > 0 {
@@ -179,10 +181,6 @@ func (rv *review) findOrder() {
 	}
 	rv.findIDOrder()
 	if len(t.Order) == 0 {
-		if !slices.ContainsFunc(rv.table.Columns, func(c rowstore.Column) bool { return c.Name == t.ID && c.Is("number") }) {
-			rv.add("no-order", "no column defines the order, so events with the same key can be delivered out of order", t.ID+" is not a sequential number, and order is not set",
-				"add an identity or auto-increment column, and set order to it")
-		}
 		return
 	}
 	if evidence := rv.evidence.randomOrder(rv.table.Column(t.Order[0])); evidence != "" {
@@ -190,7 +188,10 @@ func (rv *review) findOrder() {
 			"set order to an auto-increment column, a per-aggregate version or the creation time")
 		return
 	}
-	evidence := ""
+	evidence, fix := "", "add an identity or auto-increment column, and set order to it"
+	if value := rv.table.Default(t.Order[0]); rv.db.Dialect == outrider.Postgres && currentTime.MatchString(value) {
+		fix = sqldb.SetClockDefault(rv.table.Quoted, rv.db.Quote(t.Order[0]), value)
+	}
 	if n := rv.db.Number(`select count(*) from (select k, o from ` + rv.table.Subquery(rv.db.Value(key)+" as k, "+rv.db.Quote(t.Order[0])+" as o") + ` group by k, o having count(*) > 1) x`); n > 0 {
 		if _, ok := rowstore.Expression(key); ok {
 			key = "key"
@@ -203,7 +204,7 @@ func (rv *review) findOrder() {
 		}
 	}
 	if evidence != "" {
-		rv.add("ties", "events with the same key can have equal order values; they are then delivered in id order, which may differ from insertion order", evidence, "add an identity or auto-increment column, and set order to it")
+		rv.add("ties", "events with the same key can have equal order values; they are then delivered in id order, which may differ from insertion order", evidence, fix)
 	}
 }
 

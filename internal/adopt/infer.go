@@ -77,11 +77,14 @@ func (in *inference) run() {
 	in.report.Columns = accountForColumns(in.evidence, in.draft, in.worker.wanted)
 	in.inferFallbackZone()
 	in.inferUnordered()
+	in.askForOrder()
 	in.draft.sortQuestions()
 	in.countExcluded()
 	in.report.Assumptions = in.assumptions()
 	in.inferTaskEnd()
 	in.planChanges()
+	in.inferTextZone()
+	in.inferDiscarded()
 	in.askForUnusedColumns()
 }
 

@@ -37,16 +37,6 @@ func (rv *review) notes() []string {
 	return append(notes, "During delivery, the relay renews "+renews+". It records the result only if it still holds its lease in outbox_row_leases and "+fence+".")
 }
 
-// discardNote points out that a discarded row looks delivered unless it has a status of its own.
-func (rv *review) discardNote() []string {
-	s := rv.mapping.Status
-	if s == nil || s.Published == "" || rv.mapping.Delivered == "delete" || s.Discarded != "" && s.Discarded != s.Published {
-		return nil
-	}
-	return []string{"outrider skip and discard set " + s.Column + " to " + s.Published + ", as if the row had been delivered. " +
-		"If the column accepts another value, map it as status.discarded."}
-}
-
 // taskNotes describe how a worker claims rows and records results.
 func (rv *review) taskNotes() []string {
 	t := rv.mapping

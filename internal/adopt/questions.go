@@ -96,6 +96,10 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 			answer = cmp.Or(answer, None)
 		case "where":
 			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table), None)
+		case "order", "status.discarded":
+			if answer == "" && len(q.Choices) > 0 {
+				answer = q.Choices[0].Answer
+			}
 		case IgnoreKey:
 			answer = q.Choices[len(q.Choices)-1].Answer
 		case "payload", "status.pending":

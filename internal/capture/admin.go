@@ -125,7 +125,7 @@ func (a Admin) update(ctx context.Context, p *Plan, status *Status) (r Result, e
 	return r, err
 }
 
-// prepareCopy warns about the order and the IDs of the rows to copy. If they reuse IDs, it switches to content IDs.
+// prepareCopy checks the order and the IDs of the rows to copy. If they reuse IDs, it switches to content IDs.
 func (a Admin) prepareCopy(ctx context.Context, p *Plan, rows Backfill) error {
 	if rows.Skip || p.Rows != nil {
 		return nil
@@ -134,8 +134,8 @@ func (a Admin) prepareCopy(ctx context.Context, p *Plan, rows Backfill) error {
 	if err != nil {
 		return err
 	}
-	if several {
-		a.warn(p.OrderWarning())
+	if err := p.CheckOrder(); err != nil && several {
+		return err
 	}
 	const differ = "rows that differ from the event with their ID, because they were updated or the ID was reused: %d; "
 	switch {

@@ -31,7 +31,11 @@ func (p *Plan) missingRows(rows Backfill, compareContent bool) (from, order stri
 	var keys []string
 	for i, name := range p.sortColumns() {
 		keys = append(keys, fmt.Sprint("f_order_", i))
-		list += ", " + fields.column(name) + " as " + keys[i]
+		value := fields.column(name)
+		if p.Columns[name].collated {
+			value = sqldb.AsBytes(p.DB.Dialect, value)
+		}
+		list += ", " + value + " as " + keys[i]
 	}
 	isCopy := "copied.event_id = " + event.plainID()
 	if compareContent {

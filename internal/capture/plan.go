@@ -43,6 +43,7 @@ type Column struct {
 	generated bool
 	sequence  bool // the server numbers the rows in this column
 	uuid      bool // its type holds UUIDs
+	collated  bool // a collation decides its order
 }
 
 // Plan is a Spec that has been checked against a database, with all defaults filled in.
@@ -110,7 +111,7 @@ func (p *Plan) own(object string) string { return p.DB.Quote(p.outboxSchema, obj
 const postgresColumns = `
 	select n.nspname, a.attname, a.attgenerated <> '',
 		a.attidentity <> '' or exists (select from pg_attrdef where adrelid = c.oid and adnum = a.attnum and pg_get_expr(adbin, adrelid) like 'nextval(%'),
-		pg_catalog.format_type(a.atttypid, a.atttypmod) in ('uuid', 'character(36)', 'character varying(36)'),
+		pg_catalog.format_type(a.atttypid, a.atttypmod) in ('uuid', 'character(36)', 'character varying(36)'), a.attcollation <> 0,
 		(with recursive chain as (select typname, typbasetype from pg_type where oid = a.atttypid
 			union all select t.typname, t.typbasetype from pg_type t join chain on t.oid = chain.typbasetype)
 		 select typname from chain where typbasetype = 0)
@@ -119,7 +120,8 @@ const postgresColumns = `
 
 const mysqlColumns = `
 	select table_schema, column_name, false, extra like '%auto_increment%',
-		column_type in ('uuid', 'binary(16)', 'varbinary(16)', 'char(36)', 'varchar(36)'), if(data_type = 'varbinary', column_type, data_type)
+		column_type in ('uuid', 'binary(16)', 'varbinary(16)', 'char(36)', 'varchar(36)'), collation_name is not null and data_type <> 'enum',
+		if(data_type = 'varbinary', column_type, data_type)
 	from information_schema.columns where table_schema = coalesce(nullif(?, ''), database()) and table_name = ?`
 
 var errNoColumns = errors.New("does not exist or is not accessible")
@@ -158,7 +160,7 @@ func (p *Plan) readColumns(ctx context.Context) error {
 	for rows.Next() {
 		var name, dataType string
 		var c Column
-		if err := rows.Scan(&p.Schema, &name, &c.generated, &c.sequence, &c.uuid, &dataType); err != nil {
+		if err := rows.Scan(&p.Schema, &name, &c.generated, &c.sequence, &c.uuid, &c.collated, &dataType); err != nil {
 			return err
 		}
 		c.Kind = kinds[dataType]

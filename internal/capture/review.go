@@ -173,18 +173,17 @@ func (p *Plan) orderProblem() (problem, fix string) {
 	if len(p.Order) > 0 || p.CreatedAt != "" || p.Columns[p.ID].Kind == integer || p.Unordered || p.Key == "" && p.AggregateID == p.ID {
 		return "", ""
 	}
+	fix = "if the IDs ascend, or the order of the existing rows does not matter, add to the mapping: order: [" + p.ID + "]"
 	if name := p.inferredOrder(); name != "" {
-		return fmt.Sprintf("no order is mapped, so existing rows are copied in the order of column %q", name),
-			"set table.order to that column, or to a better one"
+		fix = "add to the mapping: order: [" + name + "]"
 	}
-	return fmt.Sprintf("existing rows are copied in the order of column %q; if its values are random, the events of a key are sent out of order", p.ID),
-		"set table.order to columns that follow the order of insertion"
+	return fmt.Sprintf("existing rows cannot be copied without order, because the events have a key and %s is not a number", p.ID), fix
 }
 
-// OrderWarning returns why copied rows may be sent out of order, with the fix, or "".
-func (p *Plan) OrderWarning() string {
+// CheckOrder refuses to copy rows in an order that may be random.
+func (p *Plan) CheckOrder() error {
 	if problem, fix := p.orderProblem(); problem != "" {
-		return problem + "; " + fix
+		return outrider.WithHint(errors.New(problem), fix)
 	}
-	return ""
+	return nil
 }

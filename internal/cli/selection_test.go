@@ -101,9 +101,5 @@ func TestDoctorReportsOtherRowsOfLibrary(t *testing.T) {
 		insert into event_publication values ('a', 'Mails.on', 'E', '{}', '2020-01-01 00:00:00', null)`)
 	const mapping = "table: {name: event_publication, payload: serialized_event, published_at: completion_date"
 	wantFindings(t, "adopted-library-rows", "-c", r.ownerConfig(t, mapping+"}"))
-	p := startRetentionRelay(t, r.ownerConfig(t, mapping+"}"))
-	if p.stop(t); !strings.Contains(p.said(), "code=adopted-library-rows") {
-		t.Error("run logged no warning")
-	}
 	wantFindings(t, "-adopted-library-rows", "-c", r.ownerConfig(t, mapping+`, where: "listener_id like '%Externalizer%'"}`))
 }

@@ -27,7 +27,7 @@ var slotForm = regexp.MustCompile(`^[a-z0-9_]{0,63}$`)
 
 // pollingKeys are the keys of a mapping that only apply to a table that the relay polls.
 var pollingKeys = []string{"published_at", "except", "status", "ignore_status", "attempts", "attempts_count", "error", "result",
-	"next_attempt", "claimed_by", "claimed_at", "stuck_after", "version", "delivered", "where", "expires_at", "min_age", "on_delivery", "on_update_zone"}
+	"next_attempt", "claimed_by", "claimed_at", "stuck_after", "version", "delivered", "where", "outside_where", "expires_at", "min_age", "on_delivery", "on_update_zone"}
 
 // RequiresPolling reports whether a captured source refuses a key of a mapping, such as where.
 func RequiresPolling(key string) bool { return slices.Contains(pollingKeys, key) }

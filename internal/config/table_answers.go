@@ -27,6 +27,7 @@ var optionalAnswers = map[string]string{
 
 	"status.column":    "the column that holds a row's delivery status",
 	"status.published": "the status value of delivered rows",
+	"status.discarded": "the status value of rows that an operator discards",
 	"status.failed":    "the status value of rows that are no longer retried",
 }
 

@@ -51,9 +51,11 @@ func (s *source) open(ctx context.Context) error {
 	if err != nil {
 		return s.failed(err)
 	}
+	if err := drivers.StartRefusal(ctx, s.conf); err != nil { // the database may have been unreachable at startup
+		return s.failed(errors.Join(err, st.Close()))
+	}
 	s.store = st
 	s.rowLayout.Store(s.conf.IsMySQLOutbox() && !st.Capabilities().FanOut)
-	drivers.WarnOfLibraryRows(ctx, s.conf, s.log)
 	drivers.WarnOfUnfitColumns(ctx, s.conf, s.maxAttempts, s.log)
 	return nil
 }

@@ -94,7 +94,7 @@ func CaptureSpec(src config.Source) capture.Spec {
 	spec := capture.Spec{Mode: capture.Mode(src.Capture), Mapping: capture.Mapping{
 		ID: t.ID, EventID: t.EventID, AggregateType: t.AggregateType, AggregateID: t.AggregateID, Type: t.Type, Key: t.Key,
 		Payload: t.Payload, ContentType: t.ContentType, Headers: t.Headers, CreatedAt: t.CreatedAt, AvailableAt: t.AvailableAt,
-		Zone: t.Zone, Unit: t.Unit, Unordered: t.Unordered, Order: t.Order, TimestampZone: (*capture.TimestampZone)(t.TimestampZone),
+		Zone: cmp.Or(t.Zone, "UTC"), Unit: cmp.Or(t.Unit, "ms"), Unordered: t.Unordered, Order: t.Order, TimestampZone: (*capture.TimestampZone)(t.TimestampZone),
 	}}
 	spec.Schema, spec.Table = rowstore.CutName(t.Name)
 	for _, h := range t.HeaderColumns {

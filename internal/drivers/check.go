@@ -15,9 +15,23 @@ import (
 // Check is the check that config validate, doctor, migrate up, run and a reload share.
 // See config.Config.Check. It first applies SplitDestinations to c.
 func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Warning, error) {
+	warnings, err := check(ctx, c, p, p == config.ToValidate)
+	if err == nil && p == config.ToRun {
+		err = refuseSources(ctx, c.Sources)
+	}
+	return warnings, err
+}
+
+// check is Check. With refusals, it includes the StartRefusal of each table that it inspects.
+func check(ctx context.Context, c *config.Config, p config.Purpose, refusals bool) ([]config.Warning, error) {
 	SplitDestinations(ctx, c)
 	return c.Check(config.Drivers{
-		SQL:         func(s config.Source) error { return checkMapping(ctx, c, s) },
+		SQL: func(s config.Source) error {
+			if err := checkMapping(ctx, c, s); err != nil || !refusals {
+				return err
+			}
+			return StartRefusal(ctx, s)
+		},
 		DSN:         checkDSN,
 		Archive:     checkArchiveSettings,
 		Destination: func(d config.Destination) error { return checkSinkSettings(ctx, d) },
@@ -36,7 +50,7 @@ func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Wa
 
 // configFindings returns the errors of the file, and the warnings that concern a source.
 func configFindings(ctx context.Context, c *config.Config, source string) (findings []ops.Finding) {
-	warnings, err := Check(ctx, c, config.ToValidate)
+	warnings, err := check(ctx, c, config.ToValidate, false) // sourceChecks.start reports the refusals
 	if err != nil {
 		findings = append(findings, ConfigFinding(err))
 	}

@@ -52,6 +52,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(s.source.Postgres != nil, "pooler", s.pooler)
 	add(isPostgresStream(s.source) && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
 	add(storeOpen && (s.isRelay() || s.config.Partial()) && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
+	add(storeOpen && (s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks || s.source.Captured != nil), "start", s.start)
 	add(storeOpen, "event IDs", s.eventIDs)
 	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
 	add(s.hasFile() && !ReadsOutbox(s.config, s.source), "unread events", s.unreadEvents)
@@ -65,6 +66,14 @@ func (s sourceChecks) configuration(ctx context.Context) ([]ops.Finding, error) 
 		findings = append(findings, ops.Finding{Code: "age-unmonitored",
 			Message: "the age of the oldest pending event is not exported, so Prometheus cannot alert on it",
 			Fix:     "enable listen and metrics.database_every, or have your monitoring run outrider doctor --format nagios"})
+	}
+	return findings, nil
+}
+
+func (s sourceChecks) start(ctx context.Context) (findings []ops.Finding, _ error) {
+	for _, message := range StartRefusals(ctx, s.source) {
+		findings = append(findings, ops.Finding{Code: "config-invalid", Message: "the source does not start: " + message,
+			Fix: "make this change; see docs/reference/mappings.md"})
 	}
 	return findings, nil
 }

@@ -181,6 +181,9 @@ func (r *migrationRun) installCapture(ctx context.Context) error {
 	if !r.Capture || src.Captured == nil {
 		return nil
 	}
+	if err := StartRefusal(ctx, src); err != nil { // a trigger copies rows before any relay starts
+		return err
+	}
 	for _, set := range []migrate.Set{migrate.Capture, migrate.Ops} { // a resync requires the audit log
 		if _, err := r.applySet(ctx, migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}); err != nil {
 			return err

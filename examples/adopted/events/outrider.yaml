@@ -7,7 +7,7 @@ sources:
       dsn: {env: OUTRIDER_DB}
     table:
       name: outbox_events
-      order: [created_at]
+      order: [created_at, id] # id decides between equal times
       aggregate_type: aggregate_type
       aggregate_id: aggregate_id
       type: event_type
@@ -16,7 +16,7 @@ sources:
       created_at: created_at
       published_at: published_at
       zone: ${SHOP_ZONE:-UTC} # that of the applications' sessions: the columns have none
-      status: {publishing: PUBLISHING, failed: FAILED}
+      status: {publishing: PUBLISHING, failed: FAILED, discarded: DISCARDED}
       attempts: retry_count
       error: last_error
       claimed_by: locked_by
@@ -35,7 +35,6 @@ destinations:
     kafka:
       brokers: ["${KAFKA_BROKER:-127.0.0.1:9092}"]
     to: shop-events
-    from: earliest
     sla:
       max_age: 5m
       event_types:

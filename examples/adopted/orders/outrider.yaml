@@ -12,7 +12,7 @@ sources:
       payload: payload
       created_at: created_at
       published_at: published_at
-      status: {failed: FAILED} # and PENDING, PUBLISHED
+      status: {failed: FAILED, discarded: DISCARDED} # and PENDING, PUBLISHED
       attempts: retry_count
       next_attempt: next_retry_at
     retention:
@@ -22,6 +22,5 @@ destinations:
     kafka:
       brokers: ["${KAFKA_BROKER:-127.0.0.1:9092}"]
     to: order-events
-    from: earliest
     retry: {immediate: 3, base: 1s, cap: 5m, max_attempts: 10}
     sla: {max_age: 2m}

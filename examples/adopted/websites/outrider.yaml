@@ -6,7 +6,7 @@ sources:
       name: website_category_classification_outbox
       order: [created_at]
       aggregate_id: website_id
-      status: {publishing: PROCESSING, published: COMPLETED, failed: FAILED}
+      status: {publishing: PROCESSING, published: COMPLETED, failed: FAILED, discarded: COMPLETED} # the enum has no fifth value
       attempts: attempt_count
       attempts_count: claims
       claimed_at: attempted_at

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/knowntable"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -12,23 +13,19 @@ import (
 var (
 	// River 0.43.0: riverdriver/riverpgxv5/internal/dbsqlc/river_job.sql.
 	river = Library{
-		Name: "River", Jobs: true, describe: describeRiver,
-		columns: []string{"id", "kind", "args", "attempt", "maxattempts", "scheduledat", "finalizedat", "state", "queue"},
+		Name: knowntable.River.Name, Jobs: true, describe: describeRiver, columns: knowntable.River.Columns,
 	}
 	// delayed_job 4.2.0: lib/delayed/worker.rb. delayed_job_active_record 4.1.11: lib/delayed/backend/active_record.rb.
 	delayedJob = Library{
-		Name: "delayed_job", Jobs: true, describe: describeDelayedJob,
-		columns: []string{"id", "handler", "lasterror", "runat", "lockedat", "failedat", "lockedby"},
+		Name: knowntable.DelayedJob.Name, Jobs: true, describe: describeDelayedJob, columns: knowntable.DelayedJob.Columns,
 	}
 	// GoodJob 4.19.2: app/models/good_job/job.rb.
 	goodJob = Library{
-		Name: "GoodJob", Jobs: true, describe: describeGoodJob,
-		columns: []string{"id", "serializedparams", "scheduledat", "performedat", "finishedat", "queuename"},
+		Name: knowntable.GoodJob.Name, Jobs: true, describe: describeGoodJob, columns: knowntable.GoodJob.Columns,
 	}
 	// Solid Queue 1.5.0: ready_execution.rb, claimed_execution.rb and job/executable.rb in app/models/solid_queue.
 	solidQueue = Library{
-		Name: "Solid Queue", Jobs: true, describe: describeSolidQueue,
-		columns: []string{"id", "queuename", "classname", "arguments", "activejobid", "finishedat", "concurrencykey"},
+		Name: knowntable.SolidQueue.Name, Jobs: true, describe: describeSolidQueue, columns: knowntable.SolidQueue.Columns,
 	}
 )
 
@@ -47,6 +44,11 @@ func describeJobs(d *draft, library, queue, differences string) {
 	})
 }
 
+// askForJobs asks for the condition that a relay requires, if no column shows which jobs a worker has.
+func askForJobs(d *draft) {
+	d.ask("where", "Which jobs does the consumer run instead of the library's workers?", knowntable.AllRows, "a job that the relay has finished is not run by the workers")
+}
+
 func describeRiver(d *draft) {
 	describeJobs(d, "River", "queue", "paused queues and max_attempts; it does not write errors, or rescue jobs that a worker left running")
 	t := &d.Table
@@ -60,6 +62,7 @@ func describeRiver(d *draft) {
 			t.IgnoreStatus = append(t.IgnoreStatus, state)
 		}
 	}
+	askForJobs(d)
 	d.leave("only River's workers use it", "attempt", "attemptedat", "attemptedby", "errors", "maxattempts", "metadata", "tags", "uniquekey", "uniquestates")
 }
 
@@ -82,6 +85,8 @@ func describeGoodJob(d *draft) {
 	if d.has("lockedbyid") {
 		t.Where = d.ref("lockedbyid") + " is null"
 		d.Reasons["where"] = "a worker is running the other jobs"
+	} else {
+		askForJobs(d)
 	}
 	d.leave("only GoodJob's workers use it", "performedat", "error", "errorevent", "activejobid", "concurrencykey", "cronkey", "cronat", "retriedgoodjobid",
 		"batchid", "batchcallbackid", "isdiscrete", "executionscount", "labels", "lockedat", "locktype")

@@ -9,9 +9,9 @@ package library
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/outrider-dev/outrider/internal/adopt/sample"
+	"github.com/outrider-dev/outrider/internal/sqldb/knowntable"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -82,7 +82,7 @@ func (l *Library) Describe(t *sample.Table) (*Mapping, error) {
 // on the database and on the naming strategy of the application's ORM.
 func findColumn(columns []rowstore.Column, normalized string) *rowstore.Column {
 	for i, c := range columns {
-		if strings.ToLower(strings.ReplaceAll(c.Name, "_", "")) == normalized {
+		if knowntable.Normalize(c.Name) == normalized {
 			return &columns[i]
 		}
 	}

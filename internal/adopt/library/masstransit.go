@@ -1,13 +1,16 @@
 package library
 
-import "github.com/outrider-dev/outrider/rowstore"
+import (
+	"github.com/outrider-dev/outrider/internal/sqldb/knowntable"
+	"github.com/outrider-dev/outrider/rowstore"
+)
 
 // MassTransit 8.5.8: BusOutboxDeliveryService, EntityFrameworkOutboxExtensions, OutboxMessage,
 // OutboxState, OutboxMessageSendPipe, RabbitMqMessageSendContext and RabbitMqSendTransportContext.
 var massTransit = Library{
-	Name:     "MassTransit",
+	Name:     knowntable.MassTransit.Name,
 	Shared:   true,
-	columns:  []string{"sequencenumber", "outboxid", "messageid", "contenttype", "body", "headers", "properties", "destinationaddress", "senttime"},
+	columns:  knowntable.MassTransit.Columns,
 	describe: describeMassTransit,
 }
 
@@ -16,7 +19,7 @@ func describeMassTransit(d *draft) {
 	t.ID, t.EventID, t.Key, t.CreatedAt = d.name("sequencenumber"), d.name("messageid"), d.name("outboxid"), d.name("senttime")
 	t.Type, t.Payload, t.ContentType, t.Headers = d.name("messagetype"), d.name("body"), d.name("contenttype"), d.name("headers")
 	t.AvailableAt, t.Delivered = d.name("enqueuetime"), "delete"
-	t.Where = d.ref("outboxid") + " is not null and " + d.ref("destinationaddress") + " is not null"
+	t.Where = knowntable.MassTransit.BrokerRows(d.ref)
 	d.Reasons["key"] = "the messages of one outbox are sent in order"
 	d.Reasons["payload"] = "the complete envelope"
 	d.Reasons["available_at"] = "the relay delays the message, instead of the broker"

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/sqldb/knowntable"
 )
 
 // Spring Modulith 1.4.3 and 2.1.0: JdbcEventPublicationRepository, JdbcEventPublicationRepositoryV2,
@@ -11,17 +13,14 @@ import (
 // DelegatingEventExternalizer, EventExternalizerModuleListener, BrokerRouting, and the externalizer
 // configurations for Kafka and RabbitMQ.
 var modulith = Library{
-	Name:     "Spring Modulith",
+	Name:     knowntable.Modulith.Name,
 	Shared:   true,
-	columns:  []string{"id", "listenerid", "eventtype", "serializedevent", "publicationdate", "completiondate"},
+	columns:  knowntable.Modulith.Columns,
 	describe: describeModulith,
 	internal: func(value func(string) string) bool {
-		return !slices.ContainsFunc(modulithExternalizers, func(name string) bool { return strings.Contains(value("listenerid"), name) })
+		return !slices.ContainsFunc(knowntable.ModulithExternalizers, func(name string) bool { return strings.Contains(value("listenerid"), name) })
 	},
 }
-
-// modulithExternalizers are parts of the listener IDs under which events are sent to a broker.
-var modulithExternalizers = []string{"DelegatingEventExternalizer.externalize", "EventExternalizerModuleListener.externalize"}
 
 func describeModulith(d *draft) {
 	t := &d.Table
@@ -31,7 +30,7 @@ func describeModulith(d *draft) {
 	d.addHeader("__TypeId__", t.Type)
 	d.Reasons["header_columns"] = "Spring's JSON message converter sends the event's class, from which consumers choose the type"
 
-	t.Where = d.sql.containsAny(d.ref("listenerid"), modulithExternalizers...)
+	t.Where = knowntable.Modulith.BrokerRows(d.ref)
 	d.Reasons["where"] = "each listener has its own row, and only the externalizer's row is for the broker"
 	types := d.distinct(d.ref("eventtype"), t.Where)
 	if listeners := d.distinct(d.ref("listenerid"), ""); len(types) == 0 && len(listeners) > 0 {

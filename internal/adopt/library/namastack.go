@@ -4,24 +4,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/knowntable"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // namastack-outbox 1.8.0: JdbcOutboxRecordRepository, OutboxService, the record processors,
 // BaseHandlerMethod, OutboxRoute, KafkaOutboxHandler and OutboxCoreSchedulingAutoConfiguration.
 var namastack = Library{
-	Name:     "namastack-outbox",
+	Name:     knowntable.Namastack.Name,
 	Shared:   true,
-	columns:  []string{"id", "recordkey", "recordtype", "payload", "status", "createdat", "completedat", "failurecount", "nextretryat", "partitionno"},
+	columns:  knowntable.Namastack.Columns[:len(knowntable.Namastack.Columns)-1], // handlerid is optional
 	describe: describeNamastack,
 	internal: func(value func(string) string) bool {
 		handler := value("handlerid")
-		return handler != "" && !slices.ContainsFunc(namastackSenders, func(name string) bool { return strings.Contains(handler, name) })
+		return handler != "" && !slices.ContainsFunc(knowntable.NamastackSenders, func(name string) bool { return strings.Contains(handler, name) })
 	},
 }
-
-// namastackSenders are parts of the IDs of the handlers that send to a broker.
-var namastackSenders = []string{".KafkaOutboxHandler#", ".RabbitOutboxHandler#"}
 
 func describeNamastack(d *draft) {
 	t := &d.Table
@@ -48,7 +46,7 @@ func describeNamastack(d *draft) {
 // selectNamastackHandler selects the rows of the handler that sends to a broker.
 func selectNamastackHandler(d *draft) {
 	t, handler := &d.Table, d.ref("handlerid")
-	t.Where = d.sql.containsAny(handler, namastackSenders...)
+	t.Where = knowntable.Namastack.BrokerRows(d.ref)
 	d.Reasons["where"] = "each handler has its own row, and only this handler's row is for the broker"
 	all, senders := d.distinct(handler, ""), d.distinct(handler, t.Where)
 	switch {

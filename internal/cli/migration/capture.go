@@ -67,8 +67,7 @@ type captureResyncView struct {
 	Rows     int64           `json:"rows"`
 	Resynced bool            `json:"resynced"`
 	// ReusedIDs is the number of events that are copied again, because an earlier event has their ID.
-	ReusedIDs int64  `json:"reused_ids,omitempty"`
-	Warning   string `json:"warning,omitempty"`
+	ReusedIDs int64 `json:"reused_ids,omitempty"`
 	// OlderRows is how many of a preview's Rows were created before StartedAt, when capture was installed without them.
 	OlderRows int64           `json:"older_rows,omitempty"`
 	StartedAt *output.Instant `json:"started_at,omitempty"`
@@ -100,8 +99,8 @@ func (c *captureResyncCmd) Run(t *selection.Table) (*output.Result, error) {
 		if !repair.KeepsSlot {
 			view.GapStart = output.TimeOrNil(target.status.CapturedUntil)
 		}
-		if repair.Rows > 1 {
-			view.Warning = repair.OrderWarning()
+		if err := repair.CheckOrder(); err != nil && repair.Rows > 1 {
+			return nil, err
 		}
 		if !c.Yes {
 			older, err := repair.OlderRows(t.Ctx, rows)
@@ -110,7 +109,7 @@ func (c *captureResyncCmd) Run(t *selection.Table) (*output.Result, error) {
 			}
 			view.OlderRows, view.StartedAt = older.Count, output.TimeOrNil(older.Before)
 			next := c.afterPreview(t, target.status, repair, older)
-			return t.Result(view, func(w io.Writer) { writeResyncPreview(w, target.status, repair, older, view.Warning) }, next), nil
+			return t.Result(view, func(w io.Writer) { writeResyncPreview(w, target.status, repair, older) }, next), nil
 		}
 		done, err := c.resync(t, target, spec, rows, repair)
 		if err != nil {
@@ -175,7 +174,7 @@ func describeGap(s *capture.Status) string {
 	return s.Problem + "; the last checkpoint was at " + output.Stamp(s.CapturedUntil)
 }
 
-func writeResyncPreview(w io.Writer, s *capture.Status, r *capture.Repair, older capture.OlderRows, warning string) {
+func writeResyncPreview(w io.Writer, s *capture.Status, r *capture.Repair, older capture.OlderRows) {
 	fmt.Fprintln(w, output.Printable(describeGap(s)))
 	fmt.Fprintf(w, "a resync would copy %s without an event in the outbox; messages and deleted rows cannot be recovered\n", output.Plural(int(r.Rows), "row", "rows"))
 	if older.Count > 0 {
@@ -190,9 +189,6 @@ func writeResyncPreview(w io.Writer, s *capture.Status, r *capture.Repair, older
 	}
 	if r.NeedsRelay {
 		fmt.Fprintln(w, "no relay reads the slot, which may still supply these rows; start one, then repeat this command")
-	}
-	if warning != "" {
-		fmt.Fprintln(w, "warning:", output.Printable(warning))
 	}
 }
 

@@ -79,11 +79,17 @@ func (c *Retry) Run(t *selection.Table) (*output.Result, error) {
 	return operate(t, &c.target, selection.OpenTimeout, selection.Service.Retry, dueNow)
 }
 
+// asPublishedFlag is shared by the commands that discard.
+type asPublishedFlag struct {
+	AsPublished bool `help:"Write the published status to an adopted table whose mapping has no status.discarded. The application then counts the rows as delivered."`
+}
+
 // Skip is the command skip.
 type Skip struct {
 	selection.Flags
 	target
 	wide
+	asPublishedFlag
 	Wait time.Duration `default:"2m" placeholder:"DURATION" help:"How long to wait for the current attempt of a PUBLISHING event to end (default 2m)."`
 }
 
@@ -103,9 +109,10 @@ func (c *Skip) Run(t *selection.Table) (*output.Result, error) {
 		return nil, command.Usagef("skip --all requires --class or --destination")
 	}
 	if c.All {
-		return (&bulk{wide: &c.wide, target: &c.target, table: t, deed: skipAll}).run()
+		return (&bulk{wide: &c.wide, target: &c.target, table: t, deed: skipAll, asPublished: c.AsPublished}).run()
 	}
 	skip := func(svc selection.Service, ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+		r.AsPublished = c.AsPublished
 		return c.skip(ctx, t, svc, by, r)
 	}
 	return operate(t, &c.target, selection.OpenTimeout+max(0, c.Wait), skip, discarded)

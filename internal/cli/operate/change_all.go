@@ -76,7 +76,8 @@ type bulk struct {
 	*wide
 	*target
 	deed
-	table *selection.Table
+	table       *selection.Table
+	asPublished bool
 
 	found   failedSet
 	classes map[string]bool // of all that have FAILED
@@ -136,6 +137,7 @@ func (b *bulk) apply(ctx context.Context, svc selection.Service) error {
 	var rejected []error
 	notices := changeNotices{reason: b.Reason}
 	for _, batch := range b.found.batches(b.Reason) {
+		batch.AsPublished = b.asPublished
 		r, err := b.do(svc, ctx, b.table.Actor(), batch)
 		notices.print(b.table, r)
 		b.done.Changed += r.Changed
@@ -181,6 +183,9 @@ func (b *bulk) same() string {
 	}
 	if b.Class != "" {
 		s += " --class " + output.Quote(b.Class)
+	}
+	if b.asPublished {
+		s += " --as-published"
 	}
 	return s + output.OptionIfSet("reason", b.Reason) + b.table.Args()
 }

@@ -47,12 +47,15 @@ func (c *Redrive) Run(t *selection.Table) (_ *output.Result, err error) {
 }
 
 // Discard is the command discard.
-type Discard struct{ operationFlags }
+type Discard struct {
+	operationFlags
+	asPublishedFlag
+}
 
 func (c *Discard) Scope() selection.Scope { return c.scopeOf(false) }
 
 func (c *Discard) Run(t *selection.Table) (*output.Result, error) {
-	return c.run(t, ops.PreviewRequest{Verb: ops.VerbDiscard})
+	return c.run(t, ops.PreviewRequest{Verb: ops.VerbDiscard, AsPublished: c.AsPublished})
 }
 
 // Restore is the command restore.

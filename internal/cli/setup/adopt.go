@@ -99,6 +99,11 @@ func (c *Adopt) Run(t *selection.Table) (*output.Result, error) {
 	if r.Configured() { // doctor reports them, because it also knows the destinations
 		r.Finding = slices.DeleteFunc(r.Finding, func(f adopt.Finding) bool { return f.Name == adopt.NullPayloads })
 	}
+	if r.Configured() {
+		for _, message := range drivers.StartRefusals(t.Ctx, src) {
+			r.Finding = slices.Insert(r.Finding, 0, adopt.Finding{Name: "refused", What: "the source does not start", Evidence: "the definition of " + r.Table.Name, Fix: message})
+		}
+	}
 	for i, f := range r.Finding {
 		if src.Captured != nil && r.Configured() && (f.Name == "not-except" || f.Name == "library-rows") {
 			r.Finding[i].Fix += "; " + withoutCapture

@@ -53,6 +53,29 @@ func Apply(rules []Rule, queryRow func(query string, message, fix *string) error
 	return findings, failures
 }
 
+// TableRules returns the rules for a table, and the arguments of their queries. SQLite has none.
+func TableRules(d sqldb.Dialect, table string) (rules []Rule, args []any) {
+	switch schema, name := sqldb.SplitName(table); d.Kind() {
+	case outrider.Postgres:
+		return PostgresTable(`?`), []any{d.QuoteTable(table)}
+	case outrider.MySQL:
+		return MySQLTable(), []any{schema, name}
+	}
+	return nil, nil
+}
+
+const notDurable = "table-not-durable"
+
+// RequireDurable returns a refusal if a table can keep a row that was rolled back, or lose one that was
+// committed. Its arguments are those of Apply for the table's rules, and err reports that a query failed.
+func RequireDurable(rules []Rule, queryRow func(query string, message, fix *string) error) (refusal, err error) {
+	found, err := Apply(slices.DeleteFunc(rules, func(r Rule) bool { return r.Code != notDurable }), queryRow)
+	if len(found) > 0 {
+		refusal = fmt.Errorf("%s; run: %s", found[0].Message, found[0].Fix)
+	}
+	return refusal, err
+}
+
 // FromError describes an error, with its hint as the fix.
 func FromError(code string, err error) store.Finding {
 	return store.Finding{Code: code, Message: err.Error(), Fix: outrider.Hint(err)}

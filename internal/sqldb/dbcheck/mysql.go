@@ -58,8 +58,8 @@ func (s Server) mysqlRules(ctx context.Context) []Rule {
 // MySQLTable returns the rules for a table. Their arguments are its schema, which can be
 // empty, and its name.
 func MySQLTable() []Rule {
-	return []Rule{{"table-not-durable", `select concat('the table uses the engine ', engine, ', so events are not committed or rolled back with their transaction'),
-		'convert the table with ALTER TABLE ... ENGINE = InnoDB'
+	return []Rule{{notDurable, `select concat('the table uses the engine ', engine, ', so events are not committed or rolled back with their transaction'),
+		concat('alter table ` + "`', table_schema, '`.`', table_name, '`" + ` engine = InnoDB')
 		from information_schema.tables join information_schema.engines using (engine)
 		where table_schema = coalesce(nullif(?, ''), database()) and table_name = ? and transactions <> 'YES'`}}
 }

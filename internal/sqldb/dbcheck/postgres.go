@@ -53,7 +53,7 @@ func PostgresTable(name string) []Rule {
 		from pg_class c, to_regclass(` + name + `) root
 		where c.oid = root or c.oid in (select inhrelid from pg_inherits where inhparent = root)) `
 	return []Rule{
-		{"table-not-durable", tables + `select 'table ' || oid::regclass || ' is unlogged, so a crash empties it', 'alter table ' || qualified || ' set logged'
+		{notDurable, tables + `select 'table ' || oid::regclass || ' is unlogged, so a crash empties it', 'alter table ' || qualified || ' set logged'
 			from tables where relpersistence = 'u' and relkind = 'r' limit 1`},
 		{"autovacuum-off", tables + `select 'autovacuum is off for table ' || oid::regclass || ', so dead rows accumulate',
 			'set autovacuum = on, and run: alter table ' || qualified || ' reset (autovacuum_enabled)'

@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 	"github.com/outrider-dev/outrider/rowstore/internal/watch"
@@ -69,6 +70,9 @@ func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, 
 			"configure one destination; each row has a single delivery status")
 	case o.TaskOnlyKey() != "":
 		return nil, fmt.Errorf("rowstore: table %s: %s applies only to tasks; remove it for a relay", o.Name, o.TaskOnlyKey())
+	}
+	if err := o.CheckUse(ctx, o.DB.DB, mapping.Use{Relay: true}); err != nil {
+		return nil, fmt.Errorf("rowstore: table %s: %w", o.Name, err)
 	}
 	if err := tablecheck.MayWrite(ctx, o); err != nil {
 		return nil, fmt.Errorf("rowstore: join: %w", err)

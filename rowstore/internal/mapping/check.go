@@ -322,6 +322,10 @@ func (c checker) combinations() error {
 		return errors.New("max_retries: cannot be combined with max_attempts")
 	case c.OnUpdateZone != "" && c.Kind() != outrider.MySQL:
 		return errors.New("on_update_zone: applies only to MySQL and MariaDB; remove it")
+	case !slices.Contains([]string{"", deleteOutside, keepOutside}, c.OutsideWhere):
+		return fmt.Errorf("outside_where: %q is not delete or keep", c.OutsideWhere)
+	case c.OutsideWhere != "" && c.Where == "":
+		return errors.New("outside_where: has no effect without where; remove it")
 	case c.MinAge < 0:
 		return errors.New("min_age: cannot be negative")
 	case c.MinAge > 0 && c.CreatedAt == "":

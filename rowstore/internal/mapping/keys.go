@@ -97,7 +97,7 @@ func (k *Keys) OrderTerms() (terms []string) {
 	for _, c := range k.table.OrderColumns {
 		terms = append(terms, k.times.SortTerms(c, k.table.Qualified(c.Name))...)
 	}
-	return append(terms, k.table.Qualified(k.table.ID))
+	return append(terms, k.times.SortBy(k.table.ID))
 }
 
 // Precedes reports whether row a is sent before row b.

@@ -32,6 +32,7 @@ type Spec struct {
 	Attempts, AttemptsCount, Error, Result, NextAttempt      string
 	ClaimedBy, ClaimedAt, Version, Delivered, OnUpdateZone   string
 	Where, ExpiresAt, Topic, MaxAttempts, MaxRetries         string
+	OutsideWhere                                             string
 
 	Order, ClaimOrder, HeaderColumns, Except, AlsoPending, IgnoreStatus []string
 
@@ -44,6 +45,9 @@ type Spec struct {
 
 	// NativeTasks is true for the task table that Outrider's migrations create.
 	NativeTasks bool
+
+	// These record which keys were set before WithDefaults filled them in; see Use.
+	statesZone, statesUnit, statesDiscarded bool
 }
 
 // Status is the status column and its values. rowstore.Status documents the fields.
@@ -62,6 +66,7 @@ func (s Spec) WithDefaults() *Spec {
 	s.ID = cmp.Or(s.ID, "id")
 	s.AggregateID = cmp.Or(s.AggregateID, s.ID)
 	s.ContentType = cmp.Or(s.ContentType, "=application/json")
+	s.statesZone, s.statesUnit, s.statesDiscarded = s.Zone != "", s.Unit != "", s.Status != nil && s.Status.Discarded != ""
 	s.Zone, s.Unit = cmp.Or(s.Zone, "UTC"), cmp.Or(s.Unit, "ms")
 	s.AttemptsCount = cmp.Or(s.AttemptsCount, "failures")
 	s.StuckAfter = cmp.Or(s.StuckAfter, 5*time.Minute)

@@ -22,6 +22,7 @@ type Times struct {
 	// timestamps is nil without timestamp_zone. Sort keys ignore it, so that adding the key does not change them.
 	timestamps *sqldb.TimestampZone
 	loose      map[string]bool // SQLite columns that can hold times in any format
+	collated   map[string]bool // see findCollated
 	// onUpdateZone is the SQL for the zone of MySQL's unmapped DATETIME ... ON UPDATE columns.
 	onUpdateZone string
 }
@@ -39,7 +40,7 @@ func newTimes(ctx context.Context, db *sqldb.DB, t *Table) (*Times, error) {
 	if err != nil {
 		return nil, err
 	}
-	times := &Times{table: t, zone: z, loose: map[string]bool{}}
+	times := &Times{table: t, zone: z, loose: map[string]bool{}, collated: map[string]bool{}}
 	if times.timestamps, err = t.TimestampConversion(t.Kind()); err == nil && t.TimestampZone != nil {
 		if i := slices.IndexFunc(t.TimestampZone.Columns, func(name string) bool { return t.Columns[name].Class != sqldb.Instant }); i >= 0 {
 			err = sqldb.NotTimestamp(t.TimestampZone.Columns[i])
@@ -52,7 +53,10 @@ func newTimes(ctx context.Context, db *sqldb.DB, t *Table) (*Times, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, err)
 	}
-	return times, times.findLoose(ctx, db)
+	if err := times.findLoose(ctx, db); err != nil {
+		return nil, err
+	}
+	return times, times.findCollated(ctx, db)
 }
 
 // TimeColumns returns the columns that are mapped as times. A key that is not mapped yields "".

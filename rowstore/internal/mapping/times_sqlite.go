@@ -88,6 +88,9 @@ func (s *Times) ReordersRows() bool {
 // SortTerms returns the ORDER BY terms for column c, which the query spells col. SQLite's date
 // functions round to milliseconds, so the fraction of the second breaks ties.
 func (s *Times) SortTerms(c *sqldb.Column, col string) []string {
+	if s.collated[c.Name] {
+		return []string{sqldb.AsBytes(s.table.Kind(), col)}
+	}
 	if !s.sortsAsInstant(c) {
 		return []string{col}
 	}

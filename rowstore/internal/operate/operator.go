@@ -54,7 +54,8 @@ func (p *Operator) applyToTarget(ctx context.Context, command string, action sto
 		return 0, fmt.Errorf("rowstore: %s: %w", command, err)
 	}
 	op := &operation{o: p.outbox, keepAttempts: target.KeepAttempts, ApplyParams: store.ApplyParams{
-		Action: action, Destination: target.Destination, Rows: target.Rows, Named: target.ID != "", Scheduled: target.Scheduled && target.ID != "",
+		Action: action, Destination: target.Destination, Rows: target.Rows, AsPublished: target.AsPublished,
+		Named: target.ID != "", Scheduled: target.Scheduled && target.ID != "",
 	}}
 	if err := op.findTarget(ctx, target); err != nil {
 		return 0, fmt.Errorf("rowstore: find %s: %w", target.ID, p.outbox.DB.Explain(err))
@@ -164,6 +165,12 @@ func (op *operation) selectRows(keys []mapping.SortKey) {
 // run performs the operation in one transaction and returns the IDs of the changed rows.
 func (op *operation) run(ctx context.Context) ([]string, error) {
 	o := op.o
+	if err := o.CheckTimes(false); err != nil { // the actions compare and write these times
+		return nil, err
+	}
+	if err := o.CheckDiscard(op.AsPublished); err != nil && op.Action == store.Discard {
+		return nil, err
+	}
 	held, err := op.heldTypes(ctx)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
 	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -88,14 +87,7 @@ func addWarnings(status *store.Status, code string, warnings ...string) {
 type tableChecks struct{ o *state.Outbox }
 
 func (t tableChecks) checkSettings(ctx context.Context) ([]store.Finding, error) {
-	var rules []dbcheck.Rule
-	var args []any
-	switch schema, name := sqldb.SplitName(t.o.Name); t.o.Kind() {
-	case outrider.Postgres:
-		rules, args = dbcheck.PostgresTable(`?`), []any{t.o.Quoted}
-	case outrider.MySQL:
-		rules, args = dbcheck.MySQLTable(), []any{schema, name}
-	}
+	rules, args := dbcheck.TableRules(t.o.Dialect, t.o.Name)
 	return dbcheck.Apply(rules, func(query string, message, fix *string) error {
 		return t.o.DB.Row(ctx, []any{message, fix}, query, args...)
 	})

@@ -163,10 +163,10 @@ func (in *Inspector) DiscardWrites() string {
 	}
 	text := "a discard sets " + strings.Join(writes, " and ") + " in table " + t.Name
 	switch {
-	case t.HasDiscardedStatus():
-		return text
+	case t.DiscardNeedsConsent():
+		return "the mapping has no status.discarded, so only with --as-published, " + text
 	case t.Status == nil:
 		return text + ", so the application's queries count the row as delivered; to prevent that, map a status column with status.discarded"
 	}
-	return text + ", so the application's queries count the row as delivered; to prevent that, set status.discarded in the mapping"
+	return text
 }

@@ -14,6 +14,9 @@ type keepRule struct {
 	reads  string // the referencing table, if the rule is that of a foreign key
 }
 
+// outsideWhere is the reason for keeping rows that do not meet the mapping's condition.
+const outsideWhere = "outside where"
+
 type keepRules []keepRule
 
 // firstMatch returns an expression for the index of the first rule that selects a row, or -1.

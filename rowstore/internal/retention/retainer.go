@@ -47,7 +47,7 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 		command = "UPDATE"
 	}
 	// The policies for UPDATE also apply to SELECT FOR UPDATE.
-	if err := errors.Join(o.ValidateRetention(false), r.rowSecurity.Check(ctx, "UPDATE", command)); err != nil {
+	if err := errors.Join(o.ValidateRetention(false), o.CheckTimes(true), r.rowSecurity.Check(ctx, "UPDATE", command)); err != nil {
 		return nil, err
 	}
 	keys, err := r.catalog.read(ctx)
@@ -57,6 +57,9 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 	x := &expiry{Outbox: o, periods: periods, from: o.Quoted + keys.hint}
 	for _, name := range o.Except {
 		x.keep = append(x.keep, keepRule{where: `not (` + o.Where.Unset(name) + `)`, reason: "excluded by column " + name})
+	}
+	if retainable := o.Retainable(); retainable != `` {
+		x.keep = append(x.keep, keepRule{where: mapping.Unless(retainable), reason: outsideWhere})
 	}
 	if column := o.Content.Unresolved(); column != `null` { // the content could not be archived
 		x.keep = append(x.keep, keepRule{where: column + ` is not null`, reason: "with a value that may refer to a large object"})

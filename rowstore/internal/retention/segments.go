@@ -111,6 +111,9 @@ func (x *expiry) newPage(rows []agedRow, next string, limit int) store.SegmentPa
 			page.Kept[r.keptBy]++
 		}
 	}
+	if page.Kept[outsideWhere] > 0 && x.OutsideWhere == "" {
+		page.Undecided = mapping.ErrOutsideWhere
+	}
 	if limit <= 0 || limit > store.MaxRows {
 		limit = store.MaxRows
 	}

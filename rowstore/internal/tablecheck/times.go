@@ -4,9 +4,11 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -62,6 +64,9 @@ func SortWarning(ctx context.Context, o *state.Outbox, unset string) (string, er
 	if o.OldestFirst() && o.Delivered != mapping.ByNote {
 		return ageIndexWarning(ctx, o)
 	}
+	if warning, err := collationWarning(ctx, o, unset); warning != "" || err != nil {
+		return warning, err
+	}
 	if !o.Times.ReordersRows() || len(o.ClaimOrder) > 0 || o.Delivered == mapping.ByNote {
 		return "", nil
 	}
@@ -73,6 +78,33 @@ func SortWarning(ctx context.Context, o *state.Outbox, unset string) (string, er
 	if err != nil || !slow {
 		return "", err
 	}
+	return fmt.Sprintf("table %s: every claim sorts the backlog by time; to avoid this, run: create index %s on %s (%s)",
+		o.Name, o.Quote(index), o.Quote(table), sortIndexTerms(o, unset)), nil
+}
+
+// collationWarning is SortWarning for a table in which no index has a text column in the order of its
+// bytes. PostgreSQL needs an index only for the first column of the order.
+func collationWarning(ctx context.Context, o *state.Outbox, unset string) (string, error) {
+	i := slices.IndexFunc(o.Order, o.Times.Collated)
+	if i < 0 || o.Kind() == outrider.SQLite || o.Kind() == outrider.Postgres && i > 0 || o.Delivered == mapping.ByNote {
+		return "", nil
+	}
+	_, table := sqldb.SplitName(o.Name)
+	index, fix := table+"_bytes_idx", "give that column a binary collation, such as utf8mb4_bin, and restart the relays"
+	query := `select exists (select 1 from ` + o.Quoted + ` where ` + o.Where.Pending + ` limit 1 offset ?)`
+	if o.Kind() == outrider.Postgres {
+		fix = fmt.Sprintf("run: create index concurrently %s on %s (%s)", o.Quote(index), o.Quoted, sortIndexTerms(o, unset))
+		query += ` and not exists (select from pg_class where relname = ` + o.Literal(index) + `::name and relnamespace = (select relnamespace from pg_class where oid = to_regclass(` + o.Literal(o.Quoted) + `)))`
+	}
+	var slow bool
+	if err := o.Background.Row(ctx, []any{&slow}, query, sortedBacklog); err != nil || !slow {
+		return "", err
+	}
+	return fmt.Sprintf("table %s: every claim sorts the backlog, because the collation of %s does not compare bytes; to avoid this, %s", o.Name, o.Order[i], fix), nil
+}
+
+// sortIndexTerms returns the terms of an index that has the pending rows in the order of delivery.
+func sortIndexTerms(o *state.Outbox, unset string) string {
 	var terms []string
 	if o.Status != nil {
 		terms = append(terms, o.Quote(o.Status.Column))
@@ -82,9 +114,12 @@ func SortWarning(ctx context.Context, o *state.Outbox, unset string) (string, er
 	if unset != "" {
 		terms = append(terms, o.Quote(unset))
 	}
-	for _, c := range o.OrderColumns {
-		terms = append(terms, o.Times.SortTerms(c, o.Quote(c.Name))...)
+	for _, c := range append(slices.Clip(o.OrderColumns), o.IDColumn) {
+		if o.Kind() == outrider.Postgres && o.Times.Collated(c.Name) {
+			terms = append(terms, `(`+sqldb.AsBytes(o.Kind(), o.Quote(c.Name))+`)`)
+		} else {
+			terms = append(terms, o.Times.SortTerms(c, o.Quote(c.Name))...)
+		}
 	}
-	return fmt.Sprintf("table %s: every claim sorts the backlog by time; to avoid this, run: create index %s on %s (%s, %s)",
-		o.Name, o.Quote(index), o.Quote(table), strings.Join(terms, `, `), o.Quote(o.ID)), nil
+	return strings.Join(terms, `, `)
 }

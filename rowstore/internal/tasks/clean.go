@@ -2,12 +2,14 @@ package tasks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tablecheck"
 )
@@ -25,13 +27,14 @@ func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
 		return 0, outrider.WithHint(fmt.Errorf("rowstore: table %s: cannot remove finished tasks because no column is mapped for the completion time", o.Name),
 			"map that column as published_at, or delete finished tasks with your own job")
 	}
-	if err := c.security.Check(ctx, "DELETE"); err != nil {
+	if err := errors.Join(o.CheckTimes(true), c.security.Check(ctx, "DELETE")); err != nil {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
 	}
+	finished := o.Quoted + ` where (` + o.Where.StatusIs(o.Status.Published) + ` or ` + o.Where.StatusIs(o.Status.Discarded) + `)`
+	expired, retainable := ` and `+o.Times.OldestBefore(o.PublishedAt, keep), o.Retainable()
 	var n int
 	rejected, err := o.DB.WriteRows(connpool.As(ctx, connpool.Background), func(t *state.Tx) error {
-		keys, err := o.Keys.Select(t, o.Quoted+` where (`+o.Where.StatusIs(o.Status.Published)+` or `+o.Where.StatusIs(o.Status.Discarded)+`)
-			and `+o.Times.OldestBefore(o.PublishedAt, keep)+` limit `+strconv.Itoa(state.MaintenanceBatch)+o.SkipLocked())
+		keys, err := o.Keys.Select(t, finished+retainable+expired+` limit `+strconv.Itoa(state.MaintenanceBatch)+o.SkipLocked())
 		if n = len(keys); err != nil || n == 0 {
 			return err
 		}
@@ -42,6 +45,12 @@ func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	})
 	if n -= len(rejected.Rows); err == nil && n <= 0 {
 		err = rejected.Err(o.Mapping)
+	}
+	if err == nil && n <= 0 && retainable != `` && o.OutsideWhere == "" {
+		var kept []mapping.SortKey
+		if kept, err = o.Keys.Select(o.DB.With(ctx), finished+` and `+mapping.Unless(retainable)+expired+` limit 1`); len(kept) > 0 {
+			err = mapping.ErrOutsideWhere
+		}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)

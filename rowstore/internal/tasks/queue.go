@@ -55,6 +55,9 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	if err := checkMapping(o.Spec); err != nil {
 		return nil, err
 	}
+	if err := o.CheckUse(ctx, o.DB.DB, mapping.Use{Workers: true}); err != nil {
+		return nil, fmt.Errorf("rowstore: table %s: %w", o.Name, err)
+	}
 	if len(o.OnDelivery)+len(o.OnFailure) > 0 {
 		if err := tablecheck.MayWrite(ctx, o); err != nil {
 			return nil, fmt.Errorf("rowstore: tasks: %w", err)

@@ -1,0 +1,48 @@
+package cli
+
+import "testing"
+
+func TestMissingKeysAreReportedAndStopTheStart(t *testing.T) {
+	t.Parallel()
+	r := &redriveDB{retentionDB: newRetentionDB(t, "sqlite"), t: t}
+	r.migrate(t, "rows", "ops")
+	r.exec(t, `create table events (id text primary key, ref text, payload text, status text, created_at timestamp);
+		insert into events values ('a', 'k', 'x', 'PENDING', '2020-01-01 00:00:00')`)
+	r.destinations = `{name: orders, log: {}}`
+	r.mapping = `table: {name: events, aggregate_id: ref, payload: payload, created_at: created_at, status: {}, where: "ref <> ''"}`
+	r.on = []string{"-c", r.config(t, "published: 7d")}
+	for _, line := range []string{"add to the mapping: zone: UTC", "order: [created_at]"} {
+		r.expect(exitFailed, line, "run")
+		r.expect(exitFailed, line, "config", "validate")
+		r.expect(exitFailed, line, "adopt", "--check", "--table", "events")
+	}
+	wantFindings(t, "config-invalid adopted-no-discarded", r.on...)
+	r.expect(exitOK, "PENDING", "list", "--state", "pending")
+	r.wantCount(t, "events where status = 'PENDING'", 1)
+}
+
+func TestDiscardWritesPublishedOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	r := &redriveDB{retentionDB: newRetentionDB(t, "sqlite"), t: t}
+	r.migrate(t, "rows", "ops")
+	r.exec(t, `create table events (id integer primary key autoincrement, payload text, status text default 'FAILED');
+		insert into events (id) values (1), (2), (3), (4)`)
+	r.destinations = `{name: orders, log: {}}`
+	r.mapping = `table: {name: events, payload: payload, status: {failed: FAILED}}`
+	unanswered := []string{"-c", r.config(t, "")}
+	r.on = unanswered
+	all := []string{"skip", "--all", "--destination", "orders", "--yes"}
+	for _, command := range [][]string{{"skip", "1"}, all, {"discard", "--all", "--dry-run"}} {
+		r.expect(exitRefused, "--as-published", command...)
+	}
+	r.wantCount(t, "events where status = 'FAILED'", 4)
+
+	r.run(exitOK, "skip", "1", "--as-published")
+	r.run(exitOK, "discard", "--reason", "test", "--token", r.token("discard", "--where", "row:2", "--as-published"))
+	r.mapping = `table: {name: events, payload: payload, status: {failed: FAILED, discarded: PUBLISHED}}`
+	r.on = []string{"-c", r.config(t, "")}
+	r.run(exitOK, "skip", "3")
+	r.on = unanswered
+	r.run(exitOK, append(all, "--as-published")...)
+	r.wantCount(t, "events where status = 'PUBLISHED'", 4)
+}
