@@ -164,7 +164,7 @@ func fillWith(ctx context.Context, o *outrider.Outbox, db *sql.DB, n int) error 
 
 // teamTable is a table as teams make it, whose rows are marked while they are in hand.
 var teamTable = rowstore.Table{
-	Name: "events", Order: []string{"created_at"}, AggregateType: "aggregate_type", AggregateID: "aggregate_id", Type: "event_type",
+	Name: "events", Order: []string{"created_at", "id"}, AggregateType: "aggregate_type", AggregateID: "aggregate_id", Type: "event_type",
 	Key: "event_key", Payload: "payload", CreatedAt: "created_at", PublishedAt: "published_at", Zone: "UTC",
 	Status:   &rowstore.Status{Column: "status", Publishing: "PUBLISHING", Failed: "FAILED"},
 	Attempts: "retry_count", Error: "last_error", ClaimedBy: "locked_by", ClaimedAt: "locked_at", StuckAfter: 5 * time.Minute,

@@ -95,7 +95,7 @@ func (b *bulkFixture) adopt() (s store.Store) {
 	id := map[outrider.Dialect]string{outrider.Postgres: "bigserial", outrider.MySQL: "bigint auto_increment", outrider.SQLite: "integer"}
 	b.exec(`create table adopted (id ` + id[b.dialect] + ` primary key, aggregate_type text, aggregate_id varchar(50), event_type text,
 		payload text, status varchar(20) not null default 'PENDING')`)
-	table := rowstore.Table{Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", Status: &rowstore.Status{Failed: "FAILED"}}
+	table := rowstore.Table{Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", Status: &rowstore.Status{Failed: "FAILED", Discarded: "PUBLISHED"}}
 	var err error
 	switch b.dialect {
 	case outrider.Postgres:

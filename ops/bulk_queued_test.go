@@ -103,7 +103,7 @@ func TestScheduledEventsInAdoptedTables(t *testing.T) {
 			f.migrate(migrate.Rows)
 			f.exec(`create table adopted (id integer primary key autoincrement, aggregate_id text, event_type text, payload text, send_at integer, sent_at integer)`)
 			f.exec(`insert into adopted values (1, 'k', 'Placed', '1', 4000000000000, null), (2, 'k', 'Placed', '2', 4000000000000, null), (3, 'k', 'Placed', '3', null, null)`)
-			table := rowstore.Table{Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", AvailableAt: "send_at", Delivered: delivered}
+			table := rowstore.Table{Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", AvailableAt: "send_at", Unit: "ms", Delivered: delivered}
 			if delivered == "mark" {
 				table.PublishedAt = "sent_at"
 			}

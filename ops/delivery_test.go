@@ -70,7 +70,7 @@ func (l *ledgerFixture) adopt(kind string) {
 	l.exec(`create table adopted (id ` + id + ` not null primary key, aggregate_id varchar(50), event_type text, payload text,
 		status varchar(20) not null default 'PENDING', created_at ` + created + `)`)
 	table := rowstore.Table{
-		Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", CreatedAt: "created_at",
+		Name: "adopted", AggregateID: "aggregate_id", Type: "event_type", Payload: "payload", CreatedAt: "created_at", Zone: "UTC", Order: []string{"id"},
 		Status: &rowstore.Status{Failed: "FAILED", Discarded: "DISCARDED"},
 	}
 	if kind == "deleting" {

@@ -74,7 +74,7 @@ func TestLongRunningTaskThatCannotBeCanceled(t *testing.T) {
 	t.Parallel()
 	adopted := func(claimedBy string) rowstore.Table {
 		return rowstore.Table{Name: "jobs", Type: "task_type", Payload: "payload", Unordered: true, Workers: true, Unit: "us", Attempts: "attempts", CreatedAt: "created_at",
-			ClaimedBy: claimedBy, ClaimedAt: "claimed_at", StuckAfter: time.Hour, Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"}}
+			ClaimedBy: claimedBy, ClaimedAt: "claimed_at", StuckAfter: time.Hour, Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED", Discarded: "DISCARDED"}}
 	}
 	const unknownStart = "info: task 1 of type mail is claimed, and became due 30m"
 	for name, c := range map[string]struct {

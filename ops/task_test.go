@@ -160,7 +160,7 @@ func TestTasksWithoutTheSteeringColumns(t *testing.T) {
 				f.migrate(migrate.Rows)
 				f.exec(`create table jobs (id integer primary key, task_type text, payload text, status text, attempts integer, result text, claimed_by text, claimed_at integer)`)
 				mapping = rowstore.Table{Name: table, Type: "task_type", Payload: "payload", Unordered: true, Workers: true, Unit: "us", Attempts: "attempts",
-					Result: "result", ClaimedBy: "claimed_by", ClaimedAt: "claimed_at", Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"}}
+					Result: "result", ClaimedBy: "claimed_by", ClaimedAt: "claimed_at", Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED", Discarded: "DISCARDED"}}
 			}
 			s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, mapping)
 			f.check(err)

@@ -168,7 +168,7 @@ func TestUnreadableRowIsIsolatedAndLogged(t *testing.T) {
 		db.exec(t, guardedDDL)
 		db.exec(t, `insert into guarded (id, k, attempts) values (1, 'a', 'many'), (2, 'a', 0), (3, 'b', 0)`)
 		var log bytes.Buffer
-		s, err := sqlitestore.OpenTable(t.Context(), sqlitestore.Config{Path: db.dsn, Logger: slog.New(slog.NewTextHandler(&log, nil))}, guarded(marks))
+		s, err := sqlitestore.OpenTable(t.Context(), sqlitestore.Config{Path: db.dsn, Logger: slog.New(slog.NewTextHandler(&log, nil))}, db.answered(t, guarded(marks)))
 		noError(t, err)
 		t.Cleanup(func() { _ = s.Close() })
 		o := newLeaseOwner(t, s)

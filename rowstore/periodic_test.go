@@ -162,7 +162,7 @@ func (x idleTable) run(t *testing.T, f func(idleProcess)) {
 	var err error
 	switch {
 	case x.table != nil:
-		p.store, err = x.openTable(*x.table)
+		p.store, err = x.openTable(x.answered(t, *x.table))
 	case x.dialect == outrider.Postgres:
 		p.store, err = pgstore.Open(ctx, pgstore.Config{DSN: x.dsn})
 	case len(x.sets) > 1:

@@ -22,6 +22,7 @@ func (db *database) drainLog(t *testing.T, table rowstore.Table) string {
 	var log bytes.Buffer
 	var s store.Store
 	var err error
+	table = db.answered(t, table)
 	switch logger := slog.New(slog.NewTextHandler(&log, nil)); db.dialect {
 	case outrider.Postgres:
 		s, err = pgstore.OpenTable(t.Context(), pgstore.Config{DSN: db.dsn, Logger: logger}, table)

@@ -44,7 +44,7 @@ func (db *database) cleaner(t *testing.T, table rowstore.Table) *cleaner {
 	if db.dialect != outrider.Postgres {
 		return &cleaner{Retainer: db.open(t, table).(store.Retainer), t: t}
 	}
-	s, err := pgstore.OpenTable(t.Context(), pgstore.Config{DSN: db.dsn, Inspect: true, MaxConns: 2}, table)
+	s, err := pgstore.OpenTable(t.Context(), pgstore.Config{DSN: db.dsn, Inspect: true, MaxConns: 2}, db.answered(t, table))
 	noError(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return &cleaner{Retainer: s, t: t}

@@ -170,6 +170,9 @@ func (db *database) answered(t testing.TB, table rowstore.Table) rowstore.Table 
 		status.Discarded = cmp.Or(status.Published, "PUBLISHED")
 		table.Status = &status
 	}
+	if db.DB == nil { // it has only a DSN
+		return table
+	}
 	columns, err := rowstore.Columns(context.Background(), db.DB, db.dialect, table.Name)
 	if err != nil {
 		t.Fatal(err)

@@ -143,7 +143,7 @@ func TestOrders(t *testing.T) {
 // events is one whose publishers mark what they have in hand, with times that have no zone.
 func eventsIn(zone string) rowstore.Table {
 	return rowstore.Table{
-		Name: "outbox_events", Order: []string{"created_at"}, AggregateType: "aggregate_type", AggregateID: "aggregate_id", Type: "event_type", Key: "event_key",
+		Name: "outbox_events", Order: []string{"created_at", "id"}, AggregateType: "aggregate_type", AggregateID: "aggregate_id", Type: "event_type", Key: "event_key",
 		Payload: "payload", CreatedAt: "created_at", PublishedAt: "published_at", Zone: zone,
 		Status: &rowstore.Status{Publishing: "PUBLISHING", Failed: "FAILED"}, Attempts: "retry_count", Error: "last_error",
 		ClaimedBy: "locked_by", ClaimedAt: "locked_at", StuckAfter: 50 * time.Second,

@@ -28,7 +28,7 @@ type proxiedTasks struct {
 func jobTable(change ...func(*rowstore.Table)) rowstore.Table {
 	table := rowstore.Table{Name: "jobs", Type: "task_type", Payload: "payload", Unordered: true, Attempts: "attempts", AttemptsCount: "claims",
 		Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"}, Error: "error", Result: "result",
-		ClaimedBy: "claimed_by", ClaimedAt: "claimed_at", NextAttempt: "available_at", StuckAfter: time.Hour, Zone: "UTC"}
+		ClaimedBy: "claimed_by", ClaimedAt: "claimed_at", NextAttempt: "available_at", StuckAfter: time.Hour, Zone: "UTC", Unit: "ms"}
 	for _, f := range change {
 		f(&table)
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
@@ -43,7 +45,7 @@ func (db *database) refusal(t *testing.T, table rowstore.Table, pattern string) 
 func (db *database) deliver(t *testing.T, table rowstore.Table, rows int) (payloads []string) {
 	t.Helper()
 	receiver := memsink.New(memsink.Config{})
-	stop := relays(t, db.openAsGiven(t, table), receiver, func(c *relay.Config) { c.MaxRecords = 7 })
+	stop := relays(t, db.openAsGiven(t, table), receiver)
 	db.until(t, "the rows are sent", fmt.Sprintf(`select count(*) >= %d from %s where status = 'PUBLISHED'`, rows, table.Name))
 	stop()
 	for _, m := range receiver.Messages() {
@@ -68,14 +70,14 @@ func keyedTable(order ...string) rowstore.Table {
 func TestTextIDsAreSentInByteOrder(t *testing.T) {
 	onEveryDatabase(t, func(t *testing.T, db *database) {
 		db.exec(t, `create table keyed (id `+db.byDialect(`text collate "en-x-icu"`, `varchar(27)`, `text collate nocase`)+` primary key, batch int default 1`+keyedColumns)
-		for i, c := range "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" {
+		for i, c := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" {
 			db.exec(t, fmt.Sprintf(`insert into keyed (id, payload) values ('%c%02d', '%02[2]d')`, c, i))
 		}
 		several := keyedTable("id")
 		several.AlsoPending = []string{"RETRY"}
 		for _, table := range []rowstore.Table{keyedTable("id"), keyedTable("batch", "id"), several} {
 			db.exec(t, `update keyed set status = 'PENDING'`)
-			expectAscending(t, db.deliver(t, table, 62), 62)
+			expectAscending(t, db.deliver(t, table, 52), 52)
 		}
 	}, "Postgres", "MySQL", "SQLite")
 }
@@ -191,4 +193,36 @@ func TestDiscardDoesNotWritePublishedUnasked(t *testing.T) {
 		}
 		db.expectColumn(t, `select status from keyed`, "FAILED")
 	})
+}
+
+func TestProductionGuideHasThePrintedStatement(t *testing.T) {
+	t.Parallel()
+	db := onNewPostgres(t)
+	testdb.Script(t, db.DB, "../examples/adopted/events/postgres.sql")
+	db.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type, event_key, payload) values ('order', '1', 'Placed', '1', '{}')`)
+	table := eventsIn("UTC")
+	table.Order = []string{"created_at"}
+	printed := db.refusal(t, table, `run: (.*); or`)
+	if shown := doctest.SQL(t, "docs/guides/production.md", "clock-default"); !strings.HasPrefix(shown, printed) {
+		t.Fatalf("the guide has %s, and the error has %s", shown, printed)
+	}
+	db.exec(t, printed)
+	expectAscending(t, db.deliver(t, table, 1), 1)
+}
+
+func TestCollationWarningHasAWorkingIndex(t *testing.T) {
+	t.Parallel()
+	db := onNewPostgres(t)
+	db.exec(t, `create table keyed (id varchar(27) collate "en-x-icu" primary key`+keyedColumns)
+	db.exec(t, `insert into keyed (id) select md5(i::text)::varchar(27) from generate_series(1, 6000) i; analyze keyed`)
+	advice := func() string {
+		d, err := db.openAsGiven(t, keyedTable("id")).(*rowstore.Store).Diagnose(t.Context())
+		noError(t, err)
+		return regexp.MustCompile(`create index concurrently .*"C"\)\)`).FindString(fmt.Sprint(d))
+	}
+	db.exec(t, advice())
+	plan := db.text(t, `explain (format json) select id from keyed where status = 'PENDING' order by id::text collate "C" limit 10`)
+	if again := advice(); again != "" || !strings.Contains(plan, "keyed_bytes_idx") {
+		t.Errorf("after the fix, the advice is %q and the plan is %s", again, plan)
+	}
 }

@@ -137,7 +137,7 @@ func TestUnmappedStatusIsLogged(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *testing.T, *database, *slog.Logger){
 		"relay": func(ctx context.Context, t *testing.T, db *database, log *slog.Logger) {
 			t.Helper()
-			s, err := sqlitestore.OpenTable(t.Context(), sqlitestore.Config{Path: db.dsn, Logger: log}, refunds())
+			s, err := sqlitestore.OpenTable(t.Context(), sqlitestore.Config{Path: db.dsn, Logger: log}, db.answered(t, refunds()))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -90,7 +90,7 @@ func TestCompleteAdoptedTaskFromAnotherDatabase(t *testing.T) {
 			check(t, err)
 			run(t, open(t, service.Config{
 				Database: dsn, Tasks: map[string]task.Type{service.AnyTask: {Do: completeIn(app, results)}},
-				Table: &rowstore.Table{Name: "jobs", Payload: "payload", ClaimedAt: "claimed_at", Attempts: "attempts", Delivered: delivered,
+				Table: &rowstore.Table{Name: "jobs", Payload: "payload", ClaimedAt: "claimed_at", Zone: "UTC", Attempts: "attempts", Delivered: delivered,
 					Status: &rowstore.Status{Publishing: "RUNNING", Failed: "FAILED"}},
 			}))
 			check(t, receive(t, results))

@@ -30,7 +30,7 @@ var schema = []string{
 // ownTable says which column of the application's own table is what.
 var ownTable = rowstore.Table{
 	Name: "website_category_classification_outbox", Order: []string{"created_at"}, AggregateType: "=website", AggregateID: "website_id", Type: "=Classify",
-	CreatedAt: "created_at", Status: &rowstore.Status{Publishing: "PROCESSING", Published: "COMPLETED", Failed: "FAILED"},
+	CreatedAt: "created_at", Status: &rowstore.Status{Publishing: "PROCESSING", Published: "COMPLETED", Failed: "FAILED", Discarded: "COMPLETED"},
 	Attempts: "attempt_count", AttemptsCount: "claims", Error: "last_error_message", ClaimedAt: "attempted_at", Version: "version",
 }
 

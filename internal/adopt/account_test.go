@@ -287,12 +287,12 @@ func TestConventionalTableListsAssumptions(t *testing.T) {
 	}
 }
 
-func TestExampleTablesNeedNoAnswers(t *testing.T) {
+func TestExampleTablesNeedOnlyAnOrder(t *testing.T) {
 	t.Parallel()
 	for _, x := range [][3]string{{"orders", "postgres", "order_outbox"}, {"orders", "mysql", "order_outbox"}, {"events", "postgres", "outbox_events"}} {
 		db, dialect := open(t, x[1])
 		testdb.Script(t, db, filepath.Join("../../examples/adopted", x[0], x[1]+".sql"))
-		if r, err := Look(t.Context(), db, dialect, x[2]); err != nil || len(r.Questions()) > 0 {
+		if r, err := Look(t.Context(), db, dialect, x[2]); err != nil || r.asks("order") != (x[0] == "events") || slices.ContainsFunc(r.Questions(), func(q Question) bool { return q.Key != "order" }) {
 			t.Errorf("%v: %+v, %v", x, r, err)
 		}
 	}

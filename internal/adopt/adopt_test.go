@@ -65,6 +65,9 @@ func TestPublishedTables(t *testing.T) {
 				if err := rowstore.Check(t.Context(), db, dialect, r.Table); err != nil {
 					t.Errorf("the store refuses the mapping: %v", err)
 				}
+				if err := rowstore.CheckUse(t.Context(), db, dialect, r.Table, rowstore.Use{Relay: !r.Tasks, Retention: true}); err != nil {
+					t.Errorf("a relay does not start with the mapping: %v", err)
+				}
 				if again := judge(t, dialect, db, r); !slices.Equal(again, names(r.Finding)) {
 					t.Errorf("of the mapping as it is written %v is found, before it was %v", again, names(r.Finding))
 				}

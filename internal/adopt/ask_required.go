@@ -19,15 +19,16 @@ func (in *inference) askForOrder() {
 		return
 	}
 	q := Question{Key: "order", Text: "Which columns order the events of a key?", Evidence: []string{refusal.Error()}}
-	q.offer(Choice{Answer: flowList(append(slices.Clip(t.Order), t.ID)...), Label: "if " + t.ID + " is random, so is the order that it decides"})
 	if len(t.Order) > 0 && in.db.Dialect == outrider.Postgres {
 		q.offer(Choice{Answer: flowList(t.Order...), Label: "after you have changed the table"})
 	}
+	q.offer(Choice{Answer: flowList(append(slices.Clip(t.Order), t.ID)...), Label: "if " + t.ID + " is random, so is the order that it decides"})
 	in.draft.add(q)
 }
 
 // inferDiscarded gives discarded rows a status value of their own if the column accepts any text.
-// Otherwise it asks.
+// Otherwise it offers the published value among the assumptions. That question is not required,
+// because its only usual answer is less safe than none.
 func (in *inference) inferDiscarded() {
 	const key = "status.discarded"
 	t, s := in.mapping, in.mapping.Status
@@ -45,9 +46,9 @@ func (in *inference) inferDiscarded() {
 		s.Discarded = value
 		in.draft.explain(key, "written only by outrider skip and discard; the application must accept it")
 	case s.Published != "":
-		in.draft.ask(Question{Key: key, Text: "Which status does a row get when an operator discards it?", Default: yamlValue(s.Published),
-			Evidence: []string{"no value of " + s.Column + " is known to mean that; without this key, a discard requires --as-published"},
-			Choices:  []Choice{{Answer: yamlValue(s.Published), Label: "the application's queries count the row as delivered"}}})
+		in.draft.ask(Question{Key: key, Text: "Which status does a row get when an operator discards it?", routine: true,
+			Choices: []Choice{{Answer: yamlValue(s.Published), Label: "the application's queries count the row as delivered"}}})
+		in.report.Assumptions = append(in.report.Assumptions, in.draft.assume(key, "no value of "+s.Column+" marks a discarded row, so a discard requires --as-published", None))
 	}
 }
 
@@ -58,13 +59,5 @@ func (in *inference) inferTextZone() {
 	if in.db.Dialect == outrider.SQLite && texts && t.Zone == "" && in.draft.open("zone") {
 		t.Zone = "UTC"
 		in.draft.explain("zone", "assumed for times without an offset, as SQLite's date functions write them")
-	}
-}
-
-// findNoDiscarded reports a configured mapping with which an operator cannot discard a row.
-func (rv *review) findNoDiscarded() {
-	if s := rv.mapping.Status; rv.evidence.configured && s != nil && s.Discarded == "" && rv.mapping.Delivered != "delete" {
-		rv.add("no-discarded", "outrider skip and discard are refused without --as-published", "status.discarded is not set",
-			"set status.discarded to a value that the application accepts; with "+yamlValue(s.Published)+", its queries count discarded rows as delivered")
 	}
 }

@@ -31,6 +31,9 @@ func checkMappings(t *testing.T, kind string, cases []mappingCase) {
 			for want := range strings.FieldsSeq(x.want) {
 				key, value, present := strings.Cut(strings.TrimPrefix(want, "-"), "=")
 				i := slices.IndexFunc(r.Lines, func(l Line) bool { return strings.TrimSpace(l.Key) == key })
+				if key == "order" && r.asks(key) { // none was inferred
+					i = -1
+				}
 				if likely, asked := strings.CutPrefix(value, "?"); asked {
 					if !slices.ContainsFunc(r.Questions(), func(q Question) bool {
 						return strings.TrimPrefix(q.Key, "status.") == key && strings.ReplaceAll(strings.Trim(q.Default, `"`), ", ", ",") == likely

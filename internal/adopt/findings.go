@@ -91,7 +91,6 @@ func (rv *review) run() error {
 		return err
 	}
 	rv.findAmbiguousFailed()
-	rv.findNoDiscarded()
 	rv.findAbandoned()
 	rv.findExcept()
 	if missing := rv.report.Missing; len(missing) > 0 {

@@ -168,7 +168,7 @@ func (si *statusInference) setStatus(s *rowstore.Status, why string, remarks map
 	facts := si.draft.facts
 	known := facts.Table.AlsoPending
 	for _, x := range settings {
-		if x.status != nil && x.key != "status.column" && facts.knows(x.key) {
+		if x.status != nil && x.key != "status.column" && x.key != "status.discarded" && facts.knows(x.key) { // that can equal the published value
 			known = append(slices.Clone(known), x.scalar(&facts.Table))
 		}
 	}

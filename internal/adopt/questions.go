@@ -96,9 +96,9 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 			answer = cmp.Or(answer, None)
 		case "where":
 			answer = cmp.Or(answer, settingOf(q.Key).format(&r.Table), None)
-		case "order", "status.discarded":
+		case "order":
 			if answer == "" && len(q.Choices) > 0 {
-				answer = q.Choices[0].Answer
+				answer = q.Choices[len(q.Choices)-1].Answer
 			}
 		case IgnoreKey:
 			answer = q.Choices[len(q.Choices)-1].Answer

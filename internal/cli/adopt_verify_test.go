@@ -380,7 +380,7 @@ func TestVerifyWithoutPublisher(t *testing.T) {
 
 func TestVerifyNoticesRelay(t *testing.T) {
 	t.Parallel()
-	s := newOldSystem(t, "postgres", verifyCase{where: `1 = 0`, config: `listen: "off"`})
+	s := newOldSystem(t, "postgres", verifyCase{where: `1 = 0`, mapping: `, order: [created_at, id]`, config: `listen: "off"`})
 	file := s.configFile(t, s.dsn)
 	mustRun(t, "migrate", "up", "-c", file)
 	relay := start(t, "run", "-c", file)

@@ -62,7 +62,7 @@ func TestDiscardSaysWhatItWrites(t *testing.T) {
 		{"discard", "--where", "type:Paid", "--dry-run"},
 		{"skip", "1"},
 	} {
-		said := callOutput(t, append(args, "-c", file)...)
+		said := callOutput(t, append(args, "--as-published", "-c", file)...)
 		if !strings.Contains(said, "sets status to PUBLISHED and published_at to the current time") || !strings.Contains(said, "status.discarded") {
 			t.Errorf("%v printed:\n%s", args, said)
 		}
@@ -73,7 +73,7 @@ func TestAdoptPointsOutDiscardsAndDeletions(t *testing.T) {
 	t.Parallel()
 	path, _ := adoptedOrders(t, ", payload: payload")
 	said := mustRun(t, "adopt", "--db", "sqlite:"+path, "--table", "orders")
-	for _, want := range []string{"status.discarded", "are these rows deletions?", `"type:Deleted"`} {
+	for _, want := range []string{"discarded: DISCARDED", "are these rows deletions?", `"type:Deleted"`} {
 		if !strings.Contains(said, want) {
 			t.Errorf("adopt does not mention %s:\n%s", want, said)
 		}

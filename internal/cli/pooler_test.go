@@ -61,7 +61,7 @@ func newPooledDatabase(t *testing.T) pooledDatabase {
 sources:
   - name: shop
     postgres: {dsn: "`+dsn+`"}
-    table: {name: orders_outbox, payload: payload, status: {failed: FAILED}}
+    table: {name: orders_outbox, payload: payload, status: {failed: FAILED, discarded: PUBLISHED}}
 destinations: [{name: out, log: {}}]
 `)}
 }

@@ -65,8 +65,8 @@ func TestDiagnoseAdopted(t *testing.T) {
 	const row = "0190a6e2-7c3b-7def-8abc-0123456789ab"
 	dsn := testdb.Postgres(t)
 	r := &retentionDB{dialect: "postgres", owner: dsn, relay: dsn, destinations: "{name: orders, log: {}, from: earliest}",
-		mapping: `table: {name: mail, order: [created_at], aggregate_id: recipient, type: kind, payload: payload, created_at: created_at,
-    attempts: attempts, error: last_error, status: {column: status, pending: NEW, published: SENT, failed: FAILED}}`}
+		mapping: `table: {name: mail, order: [created_at, id], aggregate_id: recipient, type: kind, payload: payload, created_at: created_at,
+    attempts: attempts, error: last_error, status: {column: status, pending: NEW, published: SENT, failed: FAILED, discarded: DROPPED}}`}
 	r.connect(t, dsn)
 	r.migrate(t, "rows")
 	r.exec(t, `create table mail (id uuid primary key, recipient text not null default 'a', kind text not null default 'mail',

@@ -55,7 +55,7 @@ func TestSkipOfUnsentRowNamesTheMappingKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "outrider.yaml")
-	text := "sources:\n- name: refunds\n  sqlite: {path: " + path + "}\n  table: {name: refunds, status: {column: status}, except: [paused]}\ndestinations: [{name: main, log: {}}]\n"
+	text := "sources:\n- name: refunds\n  sqlite: {path: " + path + "}\n  table: {name: refunds, status: {column: status, discarded: DISCARDED}, except: [paused]}\ndestinations: [{name: main, log: {}}]\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func newSagaDB(t *testing.T, mappingKeys, retention string) (*redriveDB, string)
 	r.exec(t, `create table sagas (id integer primary key autoincrement, payload text default 'x', status text not null default 'PENDING',
 		saga text default 'CREATED', created_at bigint default 1000000000000, expires_at bigint)`)
 	r.destinations = `{name: orders, log: {}}`
-	r.mapping = `table: {name: sagas, payload: payload, created_at: created_at, status: {failed: FAILED, discarded: DROPPED}, ` +
+	r.mapping = `table: {name: sagas, payload: payload, created_at: created_at, unit: ms, status: {failed: FAILED, discarded: DROPPED}, ` +
 		`where: "saga = 'CREATED'", expires_at: expires_at, ` + mappingKeys + `}`
 	file := r.config(t, retention)
 	r.on = []string{"-c", file}

@@ -22,7 +22,7 @@ func claimedTable(t *testing.T, script string) (a *adoption, text string) {
 sources:
   - name: shop
     postgres: {dsn: %q}
-    table: {name: outbox_events, order: [created_at], key: event_key, payload: payload, created_at: created_at, published_at: published_at, zone: UTC,
+    table: {name: outbox_events, order: [created_at, id], key: event_key, payload: payload, created_at: created_at, published_at: published_at, zone: UTC,
       status: {publishing: PUBLISHING, failed: FAILED}, claimed_by: locked_by, claimed_at: locked_at, stuck_after: 30m}
 destinations: [{name: events, log: {}}]
 `, a.dsn)

@@ -30,7 +30,7 @@ func TestTaskBodyWithoutPayloadColumn(t *testing.T) {
 			t.Cleanup(app.Close)
 			dsn := emptySQLite(t)
 			file := writeConfig(t, fmt.Sprintf(`listen: 127.0.0.1:0
-sources: [{name: shop, sqlite: {path: %q}, table: {name: jobs, aggregate_id: site, attempts: tries, claimed_at: tried_at,
+sources: [{name: shop, sqlite: {path: %q}, table: {name: jobs, aggregate_id: site, attempts: tries, claimed_at: tried_at, zone: UTC,
   status: {publishing: RUNNING, failed: FAILED}, %s}}]
 workers: [{name: classify, url: %q, http: {allow: [127.0.0.1/32]}}]`, strings.TrimPrefix(dsn, "sqlite:"), setting, app.URL))
 			var db retentionDB

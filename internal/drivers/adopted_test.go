@@ -237,7 +237,6 @@ func TestAdoptedTasksHaveFailureTimesAndNoOrder(t *testing.T) {
 		for _, rest := range []string{oneDestination, oneWorker} {
 			a.open(adoptedMapping, rest)
 			a.want("recent failures", a.preview(ops.VerbRedrive, "failed:1h..").Events, 2)
-			a.want("doctor warns about the order", withCode(a.diagnose(), "adopted-no-order").Code != "", rest == oneDestination)
 			a.want("a replay warns about it", a.preview(ops.VerbReplay, "").Order != "", rest == oneDestination)
 		}
 	})

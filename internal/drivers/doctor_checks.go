@@ -189,6 +189,11 @@ func (s sourceChecks) mapping(ctx context.Context) (findings []ops.Finding, _ er
 	if err != nil {
 		return nil, err
 	}
+	if t := s.source.Table; t.Status != nil && t.Status.Discarded == "" && t.Delivered != "delete" {
+		findings = append(findings, ops.Finding{Code: "adopted-no-discarded",
+			Message: "the mapping has no status.discarded, so skip and discard are refused without --as-published",
+			Fix:     "set status.discarded to a value that the application accepts; with " + t.Status.Published + ", its queries count discarded rows as delivered"})
+	}
 	for _, sign := range report.Finding {
 		f := ops.Finding{Code: "adopted-" + sign.Name, Message: sign.What + " (" + sign.Evidence + ")", Fix: sign.Fix}
 		switch {

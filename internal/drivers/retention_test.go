@@ -29,7 +29,7 @@ func TestCleanupRefusesSharedTable(t *testing.T) {
 			job := func(other string) CleanupJob {
 				c, err := config.Parse("outrider.yaml", fmt.Appendf(nil, `
 sources:
-  - {name: mail, %s, table: {name: events, published_at: mailed_at}, retention: {published: 1d}}
+  - {name: mail, %s, table: {name: events, published_at: mailed_at, zone: UTC, unit: ms}, retention: {published: 1d}}
   - {name: search, %s, table: {name: events, published_at: indexed_at}}
 destinations:
   - {name: mail, source: mail, log: {}}

@@ -3,6 +3,7 @@
 package capture
 
 import (
+	"bytes"
 	"crypto/rand"
 	"os"
 	"strings"
@@ -64,7 +65,11 @@ func TestTableWarnings(t *testing.T) {
 	d.Run(`drop table app; create table app (id text, k text, body text) partition by list (k); create table part partition of app default`,
 		`insert into app values ('x', 'a', '1'), ('y', 'a', '2')`)
 	d.expect("doctor", "capture-no-order", "capture-id-not-unique")
-	d.expect("migrate up", "sent out of order; set table.order", "is not unique", "exit 0")
+	d.expect("migrate up", "add to the mapping: order: [id]", "exit 1")
+	file, err := os.ReadFile(d.path("outrider.yaml"))
+	check(t, err)
+	check(t, os.WriteFile(d.path("outrider.yaml"), bytes.Replace(file, []byte("name: app,"), []byte("name: app, order: [id],"), 1), 0o600))
+	d.expect("migrate up", "is not unique", "exit 0")
 
 	d.Run(`create role successor; alter table app owner to successor`)
 	d.expect("doctor", "capture-owner-denied")

@@ -49,7 +49,7 @@ var copiedMappings = map[string]struct {
 		}},
 	"text IDs, deleted after delivery": {
 		"id varchar(40) primary key, ref «bytea|varbinary(16)», body «bytea|blob», made bigint, due bigint",
-		"delivered: delete, aggregate_id: ref, payload: body, content_type: =application/octet-stream, created_at: made, available_at: due, order: [made]",
+		"delivered: delete, aggregate_id: ref, payload: body, content_type: =application/octet-stream, created_at: made, available_at: due, zone: UTC, unit: ms, order: [made, id]",
 		"id, ref, body, made, due",
 		[]bothDialects{
 			`'01ARZ3NDEKTSV4RRFFQ69G5FA$', «'\x00ff'|x'00ff'», «'\x00ff80'|x'00ff80'», 1700000000000, null`,

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	orderMapping = "status: {publishing: BUSY, failed: FAILED}, claimed_at: claimed_at, published_at: published_at, created_at: created_at, " +
+	orderMapping = "status: {publishing: BUSY, failed: FAILED, discarded: DROPPED}, claimed_at: claimed_at, zone: UTC, published_at: published_at, created_at: created_at, " +
 		"aggregate_id: aggregate_id, key: event_key, type: event_type, payload: payload"
 	orderColumns = eventColumns + ", status varchar(20) not null default 'PENDING'"
 	insertOrder  = "insert into shop_outbox (aggregate_id, event_key, event_type, payload) values ('%v', '%v', 'Placed', '{\"email\": \"" + email + "\"}')"

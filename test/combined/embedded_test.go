@@ -116,7 +116,7 @@ func (e *embedded) configuration() []byte {
 	}
 	if e.table() == "shop_outbox" {
 		database += `, table: {name: shop_outbox, aggregate_type: aggregate_type, aggregate_id: aggregate_id, type: event_type, payload: payload, created_at: created_at,` +
-			` published_at: published_at, claimed_at: claimed_at, attempts: attempts, error: last_error, status: {publishing: SENDING, failed: FAILED}}`
+			` published_at: published_at, claimed_at: claimed_at, zone: UTC, attempts: attempts, error: last_error, status: {publishing: SENDING, failed: FAILED}}`
 	}
 	period := "published: 1s"
 	if e.runsTasks() {

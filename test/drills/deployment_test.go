@@ -25,7 +25,7 @@ import (
 )
 
 const adoptedMapping = `table: {name: shop_outbox, aggregate_type: aggregate_type, aggregate_id: aggregate_id, type: event_type,
-    payload: payload, created_at: created_at, claimed_at: claimed_at, status: {publishing: SENDING, failed: FAILED, discarded: DROPPED}}`
+    payload: payload, created_at: created_at, claimed_at: claimed_at, zone: UTC, status: {publishing: SENDING, failed: FAILED, discarded: DROPPED}}`
 
 const adoptedColumns = `aggregate_type varchar(50), aggregate_id varchar(50), event_type varchar(50), payload text,
 	status varchar(20) not null default 'PENDING'`

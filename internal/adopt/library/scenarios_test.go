@@ -190,6 +190,7 @@ var jvmScenarios = []scenario{{
 	name: "debezium", library: "Debezium's outbox event router", servers: "postgres mysql", table: "outboxevent",
 	script: `create table outboxevent (id $UUID primary key, aggregatetype varchar(255), aggregateid varchar(255), type varchar(255), payload text);
 		insert into outboxevent values (` + id(1) + `, 'Order', '42', 'Placed', '{}')`,
+	answers:     map[string]string{"order": "[id]"},
 	differences: []string{"reads-log", "converters"},
 	messages:    []message{{uuid(1), "42", "{}", topic("outbox.event.Order")}},
 	state:       `select payload from outboxevent`, want: "{}",
@@ -257,6 +258,7 @@ var (
 
 var jobScenarios = []scenario{{
 	name: "river", library: "River", servers: "postgres", table: "river_job",
+	answers: map[string]string{"where": ""},
 	script: `create type river_job_state as enum ('available', 'completed', 'discarded', 'pending', 'retryable', 'running', 'scheduled');
 		create table river_job (id bigserial primary key, args jsonb, state river_job_state, scheduled_at timestamptz, finalized_at timestamptz, kind text default 'mail',
 		queue text default 'default', attempt smallint default 0, max_attempts smallint default 25, check ((finalized_at is null) = (state not in ('completed', 'discarded'))));

@@ -20,7 +20,7 @@ func TestJobTableFromConfiguration(t *testing.T) {
 sources:
 - name: s
   sqlite: {path: x}
-  table: {name: jobs, order: [created_at], claim_order: [priority desc], max_retries: retries, attempts: attempts, claimed_at: locked_at, result: result,
+  table: {name: jobs, order: [created_at], claim_order: [priority desc], max_retries: retries, attempts: attempts, claimed_at: locked_at, unit: ms, result: result,
     status: {publishing: RUNNING, published: DONE, failed: FAILED}}
 workers: [{name: w, url: "http://127.0.0.1/", http: {allow: [127.0.0.1/32]}}]`), os.LookupEnv)
 	q := newQueue(t)

@@ -11,6 +11,7 @@ sources:
       payload: payload
       topic: {sql: "{{.TopicSQL}}"}
       created_at: created_at
+      zone: UTC
       published_at: published_at
       claimed_at: claimed_at
       {{- if eq .Dialect "mysql"}}
@@ -18,6 +19,7 @@ sources:
       on_update_zone: "+09:00"
       {{- end}}
       where: "approved and attempts < 100"
+      outside_where: delete
       expires_at: expires_at
       min_age: 10ms
       on_delivery: {saga: STARTED, handled: {sql: "handled + cast(step as {{if eq .Dialect "mysql"}}signed{{else}}integer{{end}})"}}

@@ -28,6 +28,7 @@ sources:
       type: event_type
       payload: payload
       created_at: created_at
+      zone: UTC
       published_at: published_at
       error: last_error
       status: {failed: FAILED, discarded: DROPPED}

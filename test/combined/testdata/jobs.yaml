@@ -8,11 +8,12 @@ sources:
       type: event_type
       payload: payload
       created_at: created_at
+      zone: UTC
       published_at: published_at
       claimed_at: claimed_at
       attempts: attempts
       error: last_error
-      status: {publishing: PUBLISHING, failed: FAILED}
+      status: {publishing: PUBLISHING, failed: FAILED, discarded: DROPPED}
 workers:
   - name: orders
 {{- template "worker" .}}

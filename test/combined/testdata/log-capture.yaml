@@ -12,6 +12,7 @@ sources:
       type: event_type
       payload: payload
       created_at: created_at
+      zone: UTC
       header_columns: [kind=event_type]
     heartbeat: {every: 1h}
     retention:

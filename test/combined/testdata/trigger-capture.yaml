@@ -12,6 +12,7 @@ sources:
       type: event_type
       payload: payload
       created_at: created_at
+      zone: UTC
     heartbeat: {every: 1h}
     retention:
       published: 1s

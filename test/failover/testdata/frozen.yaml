@@ -10,6 +10,7 @@ sources:
       type: event_type
       payload: payload
       created_at: created_at
+      zone: UTC
       attempts: attempts
       {{- if eq .Kind "adopted-tasks"}}
       status: {publishing: RUNNING, failed: FAILED}

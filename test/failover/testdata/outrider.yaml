@@ -15,6 +15,7 @@ sources:
       type: event_type
       payload: payload
       created_at: created_at
+      zone: UTC
       {{- if ne .Kind "capture"}}
       status: {column: status}
       {{- end}}

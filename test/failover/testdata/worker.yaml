@@ -10,6 +10,7 @@ sources:
       payload: payload
       attempts: attempts
       claimed_at: claimed_at
+      zone: UTC
       status: {publishing: RUNNING, failed: FAILED}
     {{- end}}
 workers:

@@ -17,7 +17,7 @@ sources:
       {{if ne $.Table "websites"}}type: kind{{end}}
       {{if $.Events}}payload: payload{{end}}
       {{- if not $.Capture}}
-      order: [created_at]
+      order: [created_at, id]
       status: {publishing: PROCESSING, published: COMPLETED, failed: FAILED}
       attempts: attempts
       claimed_at: claimed_at
