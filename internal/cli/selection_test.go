@@ -18,7 +18,7 @@ func newSagaDB(t *testing.T, mappingKeys, retention string) (*redriveDB, string)
 		saga text default 'CREATED', created_at bigint default 1000000000000, expires_at bigint)`)
 	r.destinations = `{name: orders, log: {}}`
 	r.mapping = `table: {name: sagas, payload: payload, created_at: created_at, unit: ms, status: {failed: FAILED, discarded: DROPPED}, ` +
-		`where: "saga = 'CREATED'", expires_at: expires_at, ` + mappingKeys + `}`
+		`where: "saga = 'CREATED'", outside_where: delete, expires_at: expires_at, ` + mappingKeys + `}`
 	file := r.config(t, retention)
 	r.on = []string{"-c", file}
 	return r, file

@@ -1,6 +1,10 @@
 package cli
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
 
 func TestMissingKeysAreReportedAndStopTheStart(t *testing.T) {
 	t.Parallel()
@@ -45,4 +49,34 @@ func TestDiscardWritesPublishedOnlyIfAsked(t *testing.T) {
 	r.on = unanswered
 	r.run(exitOK, append(all, "--as-published")...)
 	r.wantCount(t, "events where status = 'PUBLISHED'", 4)
+}
+
+func TestCaptureRequiresZoneAndOrder(t *testing.T) {
+	t.Parallel()
+	for dialect, x := range map[string]struct {
+		create  func(testing.TB) string
+		columns string
+	}{
+		"postgres": {testdb.Postgres, `id text collate "en-x-icu" primary key, due timestamp`},
+		"mysql":    {testdb.MySQL, `id varchar(27) primary key, due datetime`},
+	} {
+		t.Run(dialect, func(t *testing.T) {
+			t.Parallel()
+			dsn := x.create(t)
+			r := &redriveDB{retentionDB: &retentionDB{dialect: dialect, owner: dsn, relay: dsn, destinations: `{name: orders, log: {}}`}, t: t}
+			r.connect(t, dsn)
+			r.exec(t, `create table app (`+x.columns+`, ref varchar(9) default 'k', body text)`)
+			r.exec(t, `insert into app (id) values ('a'), ('B')`)
+			migrateUp := func(keys string, code int, want string) {
+				r.mapping = "capture: trigger\n  table: {name: app, aggregate_id: ref, type: id, payload: body, available_at: due" + keys + "}"
+				r.on = []string{"-c", r.config(t, "")}
+				r.expect(code, want, "migrate", "up")
+			}
+			migrateUp("", exitFailed, "add to the mapping: zone: UTC")
+			migrateUp(", zone: UTC", exitFailed, "order: [id]")
+			r.wantCount(t, "outbox_events", 0)
+			migrateUp(", zone: UTC, order: [id]", exitOK, "copied 2")
+			r.wantCount(t, "outbox_events one, outbox_events two where one.event_type = 'B' and two.event_type = 'a' and one.id < two.id", 1)
+		})
+	}
 }

@@ -190,7 +190,7 @@ var jvmScenarios = []scenario{{
 	name: "debezium", library: "Debezium's outbox event router", servers: "postgres mysql", table: "outboxevent",
 	script: `create table outboxevent (id $UUID primary key, aggregatetype varchar(255), aggregateid varchar(255), type varchar(255), payload text);
 		insert into outboxevent values (` + id(1) + `, 'Order', '42', 'Placed', '{}')`,
-	answers:     map[string]string{"order": "[id]"},
+	answers:     map[string]string{"order": "id"},
 	differences: []string{"reads-log", "converters"},
 	messages:    []message{{uuid(1), "42", "{}", topic("outbox.event.Order")}},
 	state:       `select payload from outboxevent`, want: "{}",

@@ -1,6 +1,7 @@
 -- source: https://github.com/mauriciob-dev/order-orchestrator
 -- publisher: Handles rows without a processing time.
 -- table: OutboxEvent
+-- asks: order
 -- sends: 13 14 15
 -- marks: processedAt
 -- type: Placed

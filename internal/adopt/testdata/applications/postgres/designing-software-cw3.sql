@@ -4,7 +4,7 @@
 -- sends: 13 14 15
 -- marks: processed=true
 -- key: 7
--- asks: key
+-- asks: key order
 -- answer: key: {sql: "payload ->> 'user_id'"}
 create table outbox (id uuid primary key default gen_random_uuid(), payload jsonb not null, created_at timestamp not null default
     now(), processed boolean not null default false);

@@ -1,7 +1,7 @@
 -- source: https://github.com/aabelikoff/e-commerce-order-platform
 -- publisher: Sends pending and failed rows with fewer than three attempts. The event type decides the topic and the key.
 -- table: outbox_events
--- asks: status.pending where on_delivery topic
+-- asks: status.pending where on_delivery topic order
 -- to: kafka://localhost:9092
 -- answer: status.pending: [pending, failed]
 -- answer: where: attempts < 3

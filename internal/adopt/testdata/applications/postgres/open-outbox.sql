@@ -6,7 +6,7 @@
 -- type: Placed
 -- key: 7
 -- origin: shop
--- asks: on_delivery
+-- asks: on_delivery order
 create table openoutbox_events (event_id uuid primary key, event_type text not null, partition_key text, payload bytea not null,
     headers jsonb not null default '{}', status text not null default 'PENDING' check (status in ('PENDING', 'DELIVERING',
     'DELIVERED', 'DEAD')), attempts int not null default 0, last_error text, available_at timestamptz not null default now(),

@@ -5,7 +5,7 @@
 -- marks: processed_at
 -- key: 00000000-0000-0000-0000-000000000007
 -- origin: shop
--- asks: where on_delivery
+-- asks: where on_delivery order
 create table outbox (idempotent_key uuid primary key, partition_key uuid not null, destinations jsonb not null, headers jsonb,
     payload text not null, attempts int not null default 0, created_at timestamptz not null default now(), process_after timestamptz
     not null default now(), processed_at timestamptz);

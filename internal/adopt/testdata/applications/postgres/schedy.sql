@@ -1,7 +1,7 @@
 -- source: https://github.com/yyykkk32093/schedy
 -- publisher: Dispatches due PENDING rows by routing key. FAILED is final.
 -- table: outbox_events
--- asks: status.pending type
+-- asks: status.pending type order
 -- sends: 14 15
 -- marks: status=PUBLISHED
 -- type: Placed
