@@ -90,7 +90,7 @@ func TestPartitionsWithUnselectedRowsAreKept(t *testing.T) {
 	onPartitioning(t, func(t *testing.T, db *database) {
 		m := newMonthly(t, db, "bigint", "")
 		db.exec(t, `alter table monthly add saga varchar(20), add expires_at bigint`)
-		m.cleaner = db.cleaner(t, rowstore.Table{Name: "monthly", CreatedAt: "created", Status: &rowstore.Status{}, Where: "saga = 'CREATED'", ExpiresAt: "expires_at"})
+		m.cleaner = db.cleaner(t, rowstore.Table{Name: "monthly", CreatedAt: "created", Status: &rowstore.Status{}, Where: "saga = 'CREATED'", OutsideWhere: "delete", ExpiresAt: "expires_at"})
 		db.exec(t, fmt.Sprintf(`insert into monthly (status, created, saga, expires_at) values ('PUBLISHED', %[1]s, 'STARTED', 1),
 			('PENDING', %[2]s, 'DRAFT', null), ('PENDING', %[2]s, null, null), ('PUBLISHED', %[2]s, 'CREATED', null), ('PENDING', %[3]s, 'CREATED', 1)`,
 			m.start(-8), m.start(-7), m.start(-6)))

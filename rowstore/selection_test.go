@@ -345,6 +345,7 @@ func testSelectedTasks(t *testing.T, s *sagas) { //nolint:thelper // the body of
 
 func testRetentionKeepsUnselectedRows(t *testing.T, s *sagas) { //nolint:thelper // the body of a subtest
 	s.table.Status, s.table.PublishedAt, s.table.Where, s.table.ExpiresAt = nil, "done_at", "saga = 'CREATED'", "expires_at"
+	s.table.OutsideWhere = "delete"
 	s.run(`insert into TABLE (id, saga, expires_at, done_at) values (1, 'OTHER', null, null), (2, null, null, null), (3, 'CREATED', 1, null),
 		(0, 'STARTED', 1, 1000000000000)`)
 	opened, _ := s.start()

@@ -71,7 +71,7 @@ func TestReportsOnAGoServiceWithItsOwnTable(t *testing.T) {
 	testdb.Script(t, a.db, "../../examples/adopted/websites/mysql.sql")
 	mapping := mustRun(t, "adopt", "--embedded", "--tasks", "--table", a.table, "--db", a.dsn)
 	mapping = strings.Replace(mapping, "    table:\n", "    table:\n      type: =Classify\n", 1)
-	mapping = strings.Replace(mapping, "column: status\n", "column: status\n        discarded: COMPLETED\n", 1)
+	mapping = strings.Replace(mapping, "failed: FAILED}", "failed: FAILED, discarded: COMPLETED}", 1)
 	file := writeConfig(t, mapping+"workers: [{name: tasks, retry_delay: 1h}]\n")
 	runFailingService(t, a.dsn, file)
 	a.exec(t, "insert into "+a.table+" values (random_bytes(16), random_bytes(16), 'PENDING', 1, now() - interval 10 minute, 'other: invalid_api_key', now() - interval 20 minute, 0)")

@@ -49,7 +49,7 @@ func TestSpringKeepsItsOwnTable(t *testing.T) {
 	d.copyProject("websites-adopted")
 	testdb.Script(t, d.db, "../../examples/adopted/websites/mysql.sql")
 	mapping := d.output(os.Getenv("OUTRIDER_BIN"), "adopt", "--embedded", "--db", d.dsn, "--table", table)
-	mapping = bytes.Replace(mapping, []byte("column: status\n"), []byte("column: status\n        discarded: COMPLETED\n"), 1)
+	mapping = bytes.Replace(mapping, []byte("failed: FAILED}"), []byte("failed: FAILED, discarded: COMPLETED}"), 1)
 	d.must(os.WriteFile(filepath.Join(d.dir, "src/main/resources/outrider.yaml"), mapping, 0o600))
 	d.leaveDDLToFlyway()
 	d.buildWithGradle()
