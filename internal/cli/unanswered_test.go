@@ -80,3 +80,15 @@ func TestCaptureRequiresZoneAndOrder(t *testing.T) {
 		})
 	}
 }
+
+func TestUnloggedNativeOutboxStopsTheStart(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.Postgres(t)
+	r := &redriveDB{retentionDB: &retentionDB{dialect: "postgres", owner: dsn, relay: dsn, destinations: `{name: orders, log: {}}`}, t: t}
+	r.connect(t, dsn)
+	r.on = []string{"-c", r.config(t, "")}
+	r.run(exitOK, "migrate", "up")
+	r.exec(t, `do $$ begin execute format('alter table %s set unlogged', coalesce(
+		(select min(inhrelid::regclass::text) from pg_inherits where inhparent = 'outbox_events'::regclass), 'outbox_events')); end $$`)
+	r.expect(exitFailed, "set logged", "run")
+}
