@@ -46,6 +46,9 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	if o.cfg.optional.applier == nil {
 		return Preview{}, errNoBulkSupport
 	}
+	if err := o.cfg.optional.checkDiscard(r.AsPublished); err != nil && r.Verb == VerbDiscard {
+		return Preview{}, err
+	}
 	policy, err := o.adoptPolicy(ctx, actor)
 	if err != nil {
 		return Preview{}, err

@@ -42,7 +42,7 @@ var findingCodes = map[Severity][]string{
 		"archives-unprotected", "archive-expiry-delayed", "archive-leftovers",
 		"capture-lag", "capture-no-failover", "capture-synchronous", "capture-publication-filter",
 		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table", "copies-unused", "events-unread",
-		"adopted-no-state", "adopted-history", "adopted-no-order", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
+		"adopted-no-state", "adopted-history", "adopted-no-discarded", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
 		"adopted-delivered-pending", "adopted-new-tasks-delayed", "adopted-retries-excluded",
 		"aws-refresh-failing", "outcome-unrecorded", "handler-overdue", "task-suspected",

@@ -23,7 +23,7 @@ import (
 // table says which column is what.
 var table = rowstore.Table{
 	Name: "website_category_classification_outbox", Order: []string{"created_at"}, AggregateType: "=website", AggregateID: "website_id", Type: "=Classify",
-	CreatedAt: "created_at", Status: &rowstore.Status{Publishing: "PROCESSING", Published: "COMPLETED", Failed: "FAILED"},
+	CreatedAt: "created_at", Status: &rowstore.Status{Publishing: "PROCESSING", Published: "COMPLETED", Failed: "FAILED", Discarded: "COMPLETED"},
 	Attempts: "attempt_count", AttemptsCount: "claims", Error: "last_error_message",
 	ClaimedAt: "attempted_at", StuckAfter: 5 * time.Minute, // a worker that needs longer is taken for dead
 	Version: "version",
