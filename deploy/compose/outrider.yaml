@@ -13,4 +13,3 @@ destinations:
   - name: orders
     kafka: {brokers: "${KAFKA_BROKERS}"}
     to: order-events
-    from: earliest

@@ -7,7 +7,6 @@ sources:
 destinations:
   - name: billing
     to: http://127.0.0.1:${PORT:-8080}/events
-    from: earliest
     http:
       allow: [127.0.0.1/32]
       secrets: [{env: WEBHOOK_SECRET}]

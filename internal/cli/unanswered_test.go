@@ -92,3 +92,18 @@ func TestUnloggedNativeOutboxStopsTheStart(t *testing.T) {
 		(select min(inhrelid::regclass::text) from pg_inherits where inhparent = 'outbox_events'::regclass), 'outbox_events')); end $$`)
 	r.expect(exitFailed, "set logged", "run")
 }
+
+func TestMySQLOutboxWithoutTransactionsStopsTheStart(t *testing.T) {
+	t.Parallel()
+	for _, sets := range []string{"stream", "stream,positions"} {
+		dsn := testdb.MySQL(t)
+		r := &redriveDB{retentionDB: &retentionDB{dialect: "mysql", owner: dsn, relay: dsn, destinations: `{name: orders, log: {}}`}, t: t}
+		r.connect(t, dsn)
+		for set := range strings.SplitSeq(sets, ",") {
+			mustRun(t, "migrate", "up", "--db", dsn, "--set", set)
+		}
+		r.on = []string{"-c", r.config(t, "")}
+		r.exec(t, `alter table outbox_events engine = MyISAM`)
+		r.expect(exitFailed, "engine = InnoDB", "run")
+	}
+}

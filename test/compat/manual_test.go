@@ -16,6 +16,7 @@ import (
 var upgradeSteps = []struct{ name, pattern, replacement string }{
 	{"`RequireTransaction`", `RequireTransaction: true,?`, ""},
 	{"`FromEarliest`", `FromEarliest: true,`, ""},
+	{"`startDelivery`", `startDelivery\(\{ handlers`, "startDelivery({ db: process.env.TEST_DATABASE_URL, handlers"},
 }
 
 // The examples of the previous release, and the programs and configurations of its manual, compile and load with this tree.

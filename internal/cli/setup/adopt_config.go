@@ -31,6 +31,7 @@ func (c *Adopt) section(r *adopt.Report) (section config.Section, err error) {
 		to := r.Target.Complete(c.To)
 		kafka := r.KafkaSettings()
 		section, err = config.DestinationSection(to, kafka.KeyFormat, kafka.Partitioner)
+		section.Text += fromSetting(r)
 		if section.Destination.Kafka != nil {
 			const block = "    kafka:\n"
 			var lines strings.Builder
@@ -51,6 +52,14 @@ func (c *Adopt) section(r *adopt.Report) (section config.Section, err error) {
 		return section, command.AsUsage(err)
 	}
 	return section, nil
+}
+
+// fromSetting returns the lines that the destination needs if the table does not record delivery.
+func fromSetting(r *adopt.Report) string {
+	if source := (config.Source{Table: &r.Table}); r.Tasks || !source.NeedsFrom() {
+		return ""
+	}
+	return "    # The rows do not show whether they were sent. earliest sends the existing ones, and now skips them.\n    from: earliest\n"
 }
 
 // writeAdopted writes the configuration for a table. If the rows are neither messages nor tasks,

@@ -53,8 +53,12 @@ func writeEmbedded(w io.Writer, src config.Source, r *adopt.Report) {
 		fields = append(fields, "Destinations")
 		values, properties = "your publisher's topic", append(properties, "destinations.events.to="+cmp.Or(r.Target.TemplateFor("kafka://"), "TOPIC"))
 	}
-	if lines := r.KafkaLines(); len(lines) > 0 && !r.Tasks {
-		fmt.Fprint(w, "destinations:\n  - name: events\n    kafka:\n")
+	lines, from := r.KafkaLines(), fromSetting(r)
+	if !r.Tasks && (len(lines) > 0 || from != "") {
+		fmt.Fprint(w, "destinations:\n  - name: events\n", from)
+	}
+	if len(lines) > 0 && !r.Tasks {
+		fmt.Fprint(w, "    kafka:\n")
 		adopt.WriteLines(w, "    ", lines)
 	}
 	fmt.Fprintf(w, "# The application sets the rest, including %s.\n", values)

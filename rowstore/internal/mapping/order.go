@@ -29,7 +29,7 @@ func (t *Table) CheckOrder() error {
 	if len(t.Order) == 0 {
 		return fmt.Errorf("order: is required, because the events have a key and %s is not a number; %s", t.ID, t.orderAdvice())
 	}
-	if slices.ContainsFunc(t.Order, func(name string) bool { return !t.ties(name) }) {
+	if !t.allTie(t.Order) {
 		return nil
 	}
 	return fmt.Errorf("order: the events of one transaction can have the same %s, and %s then decides their order; %s",
@@ -55,6 +55,10 @@ func (t *Table) ties(name string) bool {
 	default:
 		return coarseTime.MatchString(c.Type) || t.Kind() == outrider.MySQL && c.Class.IsTime() && !strings.Contains(c.Type, "(")
 	}
+}
+
+func (t *Table) allTie(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return !t.ties(name) })
 }
 
 // orderAdvice returns the line to add to a mapping that has no order.
@@ -90,14 +94,17 @@ func orderLine(columns ...string) string { return "order: [" + strings.Join(colu
 // findCollated fills Times.collated with the text columns whose collation would reorder the events
 // of a key. It asks the server how each compares two constants, and reads no rows.
 //
-// MySQL cannot read a part of an order from an index, so there the ID counts only if order names it.
+// MySQL cannot read a part of an order from an index, so there the ID counts only if order names it for
+// another reason than to accept ties. Otherwise each claim would sort the backlog by IDs that are random.
 func (s *Times) findCollated(ctx context.Context, db *sqldb.DB) error {
 	t, names := s.table, s.table.Order
 	if !t.ordersKeys() {
 		return nil
 	}
-	if t.Kind() != outrider.MySQL {
+	if last := len(names) - 1; t.Kind() != outrider.MySQL {
 		names = append(slices.Clip(names), t.ID)
+	} else if last > 0 && names[last] == t.ID && t.allTie(names[:last]) {
+		names = names[:last]
 	}
 	for _, name := range names {
 		if c := t.Columns[name]; c.Class != sqldb.Text || len(c.EnumValues) > 0 || c.IsJSON() || s.loose[name] {
