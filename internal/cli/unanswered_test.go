@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
