@@ -50,7 +50,7 @@ func syncDirectoryOf(name string) error {
 	}
 	dir, err := os.Open(filepath.Dir(name))
 	if err != nil {
-		return nil //nolint:nilerr // the lines themselves are synced
+		return nil // the lines themselves are synced
 	}
 	defer dir.Close() //nolint:errcheck // it was not written
 	if runtime.GOOS == "windows" {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/ops"
@@ -31,7 +32,7 @@ func (db *database) refusal(t *testing.T, table rowstore.Table, pattern string) 
 		cancel()
 		return sink.Result{}
 	}})
-	r, err := relay.New(relay.Config{Store: db.openAsGiven(t, table), Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{Name: "main", Sink: receiver}}})
+	r, err := relay.New(patient.Relay(relay.Config{Store: db.openAsGiven(t, table), Logger: slog.New(slog.DiscardHandler), Destinations: []relay.Destination{{Name: "main", Sink: receiver}}}))
 	noError(t, err)
 	err = r.Run(ctx)
 	found := regexp.MustCompile(pattern).FindStringSubmatch(fmt.Sprint(err))

@@ -97,8 +97,8 @@ test-race: servers ## run the tests of the relay, task workers and in-memory dri
 	@eval "$$(scripts/servers env)" && scripts/test race $(GO_TEST)
 
 .PHONY: test-previous-release
-test-previous-release: client-tools ## check that the previous release's examples and manual compile and load, and that no released migration has changed
-	@OUTRIDER_REPORT= AFTER_CORE= scripts/test go -timeout=$(TIMEOUT) -run '^Test(PreviousManual|ReleasedMigrationsAreUnchanged)$$' -- ./test/compat
+test-previous-release: servers client-tools ## check that the previous release's examples and manual compile and load, and that no released migration has changed
+	@eval "$$(scripts/servers env)" && OUTRIDER_REPORT= AFTER_CORE= scripts/test go -timeout=$(TIMEOUT) -run '^Test(PreviousManual|ReleasedMigrationsAreUnchanged)$$' -- ./test/compat
 
 .PHONY: test-client-delivery
 test-client-delivery: servers client-tools ## lint and type-check each client, and deliver a task with it

@@ -300,7 +300,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	close(d.released)
 	working.Wait()
-	return errors.Join(append(errs, releaseErr, d.Close(ctx))...)
+	return errors.Join(errors.Join(errs...), releaseErr, d.Close(ctx))
 }
 
 // idle reports whether none of the sources can be served.

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // upgradeSteps are the exceptions to the first promise: the edits that the previous release's examples
@@ -17,6 +19,7 @@ var upgradeSteps = []struct{ name, pattern, replacement string }{
 	{"`RequireTransaction`", `RequireTransaction: true,?`, ""},
 	{"`FromEarliest`", `FromEarliest: true,`, ""},
 	{"`startDelivery`", `startDelivery\(\{ handlers`, "startDelivery({ db: process.env.TEST_DATABASE_URL, handlers"},
+	{"`order: [created_at, id]`", `(name: outbox_events\s+order: \[created_at)\]`, "$1, id]"},
 }
 
 // The examples of the previous release, and the programs and configurations of its manual, compile and load with this tree.
@@ -42,7 +45,13 @@ func TestPreviousManual(t *testing.T) {
 			}
 		}
 		for _, file := range doctest.Glob(t, dir, "*/*/outrider.yaml", "examples/*/*/outrider.yaml") {
-			requireLoads(t, file.Path, strings.ReplaceAll(file.Text, "mysql: {dsn: {env: OUTRIDER_DB}}", "mysql: {dsn: {env: MYSQL_DSN}}"))
+			requireLoads(t, file.Path, withMySQLVariable(file.Text))
+		}
+	})
+	t.Run("Mappings", func(t *testing.T) {
+		t.Parallel()
+		for _, table := range doctest.Glob(t, dir, "examples/adopted/*/*.sql") {
+			requireAccepted(t, table, readFile(t, filepath.Join(dir, filepath.Dir(table.Path), "outrider.yaml")))
 		}
 	})
 	for _, client := range []string{"spring", "node", "python"} {
@@ -113,4 +122,28 @@ func requireLoads(t *testing.T, origin, file string) {
 	if err != nil {
 		t.Errorf("%s: %v\n%s", origin, err, file)
 	}
+}
+
+// requireAccepted creates the table of an example, and applies the checks of a start that depend on its definition.
+func requireAccepted(t *testing.T, table doctest.Page, file string) {
+	t.Helper()
+	database, dialect := "Postgres", outrider.Postgres
+	if strings.HasSuffix(table.Path, "mysql.sql") {
+		database, dialect = "MySQL", outrider.MySQL
+	}
+	d := newDeployment(t, database)
+	for _, statement := range doctest.Statements(table.Text) {
+		d.exec(statement)
+	}
+	c, err := config.Parse("outrider.yaml", []byte(withMySQLVariable(file)), doctest.LookupEnv)
+	d.check(err)
+	use := rowstore.Use{Relay: len(c.Destinations) > 0, Workers: len(c.Workers) > 0, Retention: c.Sources[0].Retention != nil}
+	if err := rowstore.CheckUse(t.Context(), d.db, dialect, *c.Sources[0].Table, use); err != nil {
+		t.Errorf("%s: %v", table.Path, err)
+	}
+}
+
+// withMySQLVariable gives a MySQL source the variable of doctest.LookupEnv that has such a URL.
+func withMySQLVariable(file string) string {
+	return strings.ReplaceAll(file, "mysql: {dsn: {env: OUTRIDER_DB}}", "mysql: {dsn: {env: MYSQL_DSN}}")
 }

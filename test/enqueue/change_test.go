@@ -111,7 +111,9 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			testTransitions(t, db, map[string]func() (bool, error){
 				"cancel": func() (bool, error) { return db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", "k") },
 				"stop":   func() (bool, error) { return db.StopTaskByKey(ctx, outrider.WithoutTransaction(db.app), "T", "k") },
-				"move":   func() (bool, error) { return db.MoveTask(ctx, outrider.WithoutTransaction(db.app), "T", "k", outrider.Due{}) },
+				"move": func() (bool, error) {
+					return db.MoveTask(ctx, outrider.WithoutTransaction(db.app), "T", "k", outrider.Due{})
+				},
 				"replace": func() (bool, error) {
 					return db.ReplaceTask(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Unique: "k"})
 				},

@@ -53,7 +53,9 @@ func (m *taskModel) addTask(t outrider.Task) {
 
 func (m *taskModel) replaceTask(t outrider.Task) {
 	t.ID = m.newID()
-	due := m.change("replace", t, true, func() (bool, error) { return m.db.outbox.ReplaceTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t) }).plus(t.Delay)
+	due := m.change("replace", t, true, func() (bool, error) {
+		return m.db.outbox.ReplaceTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t)
+	}).plus(t.Delay)
 	stored := m.read()
 	if r := m.holder(t); r == nil {
 		m.adopt(stored, t, due)
@@ -68,7 +70,9 @@ func (m *taskModel) replaceTask(t outrider.Task) {
 func (m *taskModel) cancelTask(t outrider.Task) {
 	r := m.holder(t)
 	cancels := r != nil && (r.claim == nil || r.replaced())
-	at := m.change("cancel", t, cancels, func() (bool, error) { return m.db.outbox.CancelTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t.Type, t.Unique) })
+	at := m.change("cancel", t, cancels, func() (bool, error) {
+		return m.db.outbox.CancelTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t.Type, t.Unique)
+	})
 	if cancels {
 		r.cancel(at)
 	}
