@@ -21,6 +21,9 @@ type startLog struct {
 }
 
 func (l *startLog) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodPost { // the probe for schedules
+		return
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.times = append(l.times, time.Now())

@@ -20,6 +20,9 @@ type taskEndpoint struct {
 }
 
 func (e *taskEndpoint) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodPost { // the probe for schedules
+		return
+	}
 	e.mu.Lock()
 	e.calls[r.Header.Get("Webhook-Id")]++
 	e.mu.Unlock()

@@ -124,7 +124,7 @@ func redrive(d *deployment, b *build) {
 	entries := d.list(b)
 	for _, source := range []string{"native", "adopted"} {
 		d.operate(b, source, "retry", "--key", "b")
-		d.operate(b, source, "skip", entries[source+"-waiting"].Row)
+		d.operate(b, source, "skip", "--as-published", entries[source+"-waiting"].Row)
 	}
 	d.operate(b, "task", "retry", "--all", "--yes")
 	requireOutput(d, b, "task-failed", "work", "1")
