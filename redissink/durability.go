@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/outrider-dev/outrider/internal/cause"
 )
 
 const acceptLoss = `to accept the loss, add "replicas: 0" under redis (in a URL, ?replicas=0; in package redissink, AcceptLoss)`
@@ -17,9 +19,9 @@ type lossError struct{ message, hint string }
 func (e lossError) Error() string { return e.message }
 
 var (
-	errNoPersistence = lossError{"the server has no append-only file, so a crash would lose delivered events",
+	errNoPersistence = lossError{cause.NoPersistence,
 		`set "appendonly yes" on the server, or set replicas to the number of its replicas; ` + acceptLoss}
-	errEviction = lossError{"the server has an allkeys-* maxmemory-policy, so it can delete streams with unread events",
+	errEviction = lossError{cause.Eviction,
 		"set maxmemory-policy to noeviction or a volatile-* policy; " + acceptLoss}
 )
 

@@ -40,6 +40,12 @@ const Interrupted = "interrupted by a shutdown; this used no attempt"
 // NotAllowed ends the error for an address that a destination's allow setting does not include.
 const NotAllowed = "address is not public and not in the allow list"
 
+// These are the errors for a Redis server that can lose what it has acknowledged.
+const (
+	NoPersistence = "the server has no append-only file, so a crash would lose delivered events"
+	Eviction      = "the server has an allkeys-* maxmemory-policy, so it can delete streams with unread events"
+)
+
 // HTMLPage follows the status in the error for a 2xx response whose body is an HTML page. Stored receipts can also have it.
 const HTMLPage = " with an HTML page"
 

@@ -2,19 +2,25 @@ package errtext
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"regexp"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/route"
 )
 
 // Logged marks the text of a delivery error in a log record. The text can quote a payload, and
 // erasure does not reach logs, so every handler receives only its summary. See WithDetails.
 type Logged string
 
-// loggedCauses are messages of Outrider itself that an operator needs in a log, besides the phrases of Summary.
-var loggedCauses = []string{cause.NotAllowed, strings.TrimSpace(cause.HTMLPage)}
+// loggedCauses are fixed texts that an operator needs in a log, besides the phrases of Summary.
+var loggedCauses = []string{
+	cause.NotAllowed, route.ErrNoRule.Error(), cause.NoPersistence, cause.Eviction,
+	"tls: first record does not look like a TLS handshake", "tls: failed to verify certificate", "tls: bad certificate",
+	"tls: protocol version not supported", "tls: unrecognized name", "x509: certificate is valid for", "x509: cannot validate certificate",
+}
 
 // ownStart matches the start of a message that names only settings: a timeout, a rate limit, or a template's field.
 var ownStart = regexp.MustCompile(`^(?:` +
@@ -39,10 +45,19 @@ func logSummary(message string) string {
 	if !masked {
 		return summary
 	}
+	if status := Status(message); status != "" && strings.HasPrefix(message[len(status):], cause.HTMLPage) {
+		summary = status + cause.HTMLPage + ": "
+	}
 	for _, c := range loggedCauses {
+		if c == message {
+			return message
+		}
 		if strings.Contains(message, c) {
 			summary += c + ": "
 		}
+	}
+	if message == "EOF" || strings.HasSuffix(message, ": EOF") {
+		return summary + "EOF"
 	}
 	if code := databaseCode.FindString(message); code != "" && !strings.Contains(message, cause.HTTPStatus) {
 		summary += code + ": "
@@ -63,7 +78,8 @@ func Unreachable(message string) slog.Attr {
 }
 
 // WithDetails returns a logger that repeats a record at the debug level, with the whole text of its
-// Logged attributes. It does not change a logger that is derived from WithDetails or WithoutDetails.
+// Logged attributes. If that level is disabled, the record says where to find the text. It does not
+// change a logger that is derived from WithDetails or WithoutDetails.
 func WithDetails(log *slog.Logger) *slog.Logger {
 	if _, decided := log.Handler().(detailHandler); decided {
 		return log
@@ -90,8 +106,8 @@ func (h detailHandler) WithGroup(name string) slog.Handler {
 }
 
 func (h detailHandler) Handle(ctx context.Context, r slog.Record) error {
-	if err := h.Handler.Handle(ctx, r); err != nil || !h.details || !h.Enabled(ctx, slog.LevelDebug) {
-		return err
+	if !h.details {
+		return h.Handler.Handle(ctx, r)
 	}
 	whole, differs := slog.NewRecord(r.Time, slog.LevelDebug, "whole error of the previous record", r.PC), false
 	for attr := range r.Attrs {
@@ -100,8 +116,13 @@ func (h detailHandler) Handle(ctx context.Context, r slog.Record) error {
 		}
 		whole.AddAttrs(attr)
 	}
-	if !differs {
-		return nil
+	switch {
+	case !differs:
+		return h.Handler.Handle(ctx, r)
+	case !h.Enabled(ctx, slog.LevelDebug):
+		r = r.Clone()
+		r.Add("whole_error", "see outrider explain or status, or the debug level")
+		return h.Handler.Handle(ctx, r)
 	}
-	return h.Handler.Handle(ctx, whole)
+	return errors.Join(h.Handler.Handle(ctx, r), h.Handler.Handle(ctx, whole))
 }

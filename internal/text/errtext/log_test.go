@@ -14,7 +14,11 @@ func TestLogged(t *testing.T) {
 		"Error 1062 (23000): Duplicate entry 'ann'":                       `error="Error 1062 (23000): [masked]"`,
 		"the task timed out: ann":                                         `error="the task timed out: [masked]"`,
 		"no user ann":                                                     `error=[masked]`,
-		"the endpoint returned 200 OK with an HTML page: ann":             `error="the endpoint returned 200 OK: with an HTML page: [masked]"`,
+		"the endpoint returned 200 OK with an HTML page: ann":             `error="the endpoint returned 200 OK with an HTML page: [masked]"`,
+		"no rule matches the event":                                       `error="no rule matches the event"`,
+		"tls: first record does not look like a TLS handshake":            `error="tls: first record does not look like a TLS handshake"`,
+		"connection lost before the response: EOF":                        `error="connection lost before the response: EOF"`,
+		"no user ann: EOF":                                                `error=EOF`,
 		"the endpoint returned 502 Bad Gateway: dial tcp ann:80: timeout": `error="the endpoint returned 502 Bad Gateway: [masked]"`,
 		"dial tcp [::1]:9092: connect: connection refused":                `error="connection refused: [masked]" address=[::1]:9092`,
 		"dial tcp: lookup kafka.test on 10.0.0.2:53: no such host":        `error="no such host: [masked]" address=kafka.test`,
@@ -37,5 +41,16 @@ func TestDetailsAreOnlyAtTheDebugLevel(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if len(lines) != 3 || strings.Count(out.String(), "ann") != 1 || !strings.Contains(lines[1], "level=DEBUG") || !strings.Contains(lines[1], `id=1 error="no user ann"`) {
 		t.Error(&out)
+	}
+}
+
+func TestSummarySaysWhereTheWholeErrorIs(t *testing.T) {
+	t.Parallel()
+	for message, masked := range map[Logged]bool{"no user ann": true, "connection refused": false} {
+		var out strings.Builder
+		WithDetails(slog.New(slog.NewTextHandler(&out, nil))).Warn("failed", "error", message)
+		if strings.Contains(out.String(), "outrider explain") != masked || strings.Contains(out.String(), "ann") {
+			t.Error(&out)
+		}
 	}
 }
