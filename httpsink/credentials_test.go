@@ -1,8 +1,10 @@
 package httpsink
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -81,5 +83,32 @@ func TestTaskRequestsUseCurrentCredentials(t *testing.T) {
 	s.call(t.Context(), m)
 	if h := r.read(t, m.To, 1)[0].Headers; h["x-access"] != "current" {
 		t.Errorf("headers %v", h)
+	}
+}
+
+func TestResponseDoesNotRepeatASecretPath(t *testing.T) {
+	const token = "Xk29fjQ81mZp"
+	for name, respond := range map[string]func(http.ResponseWriter, *http.Request){
+		"not found": func(w http.ResponseWriter, r *http.Request) {
+			http.Error(w, "Cannot POST "+r.URL.Path, http.StatusNotFound)
+		},
+		"redirect": func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, "https://example.com"+r.URL.Path+"/", http.StatusFound)
+		},
+		"login page": func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.WriteString(w, `<html><form action="/login?next=`+url.QueryEscape(r.URL.Path)+`">`)
+		},
+		"JSON": func(w http.ResponseWriter, r *http.Request) {
+			http.Error(w, `{"path":"`+strings.ReplaceAll(r.URL.Path, "/", `\/`)+`"}`, http.StatusInternalServerError)
+		},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(respond))
+		m := message(server.URL+"/hooks/s3/"+token, "{}")
+		for _, r := range []sink.Result{publish(t, open(t, Config{Allow: loopback}), m)[0], sendTask(t, pageSink(t, server.URL, ""), m)} {
+			if text := r.Err.Error(); strings.Contains(text, token) || !strings.Contains(text, "s3") || !strings.Contains(text, "[redacted]") {
+				t.Errorf("%s: %s", name, text)
+			}
+		}
+		server.Close()
 	}
 }

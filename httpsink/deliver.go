@@ -23,6 +23,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -329,6 +330,9 @@ func (s *Sink) evidence(resp *http.Response) string {
 	}
 	if text == "" {
 		return ""
+	}
+	if resp.Request != nil { // a 404 or a redirect often repeats the path, which can be a secret
+		text = redact.WebhookReplacer(resp.Request.URL.String()).Replace(text)
 	}
 	return ": " + text
 }
