@@ -52,6 +52,9 @@ func (w Worker) Runs(taskType string) bool {
 // DeclaresSchedules reports whether the worker can have recurring tasks of its own.
 func (w Worker) DeclaresSchedules() bool { return w.HasActiveSchedule() || w.EndpointSchedules }
 
+// StatesSchedules reports whether the file says that the worker has recurring tasks.
+func (w Worker) StatesSchedules() bool { return w.HasActiveSchedule() || w.ExpectsSchedules }
+
 // HasActiveSchedule reports whether Schedules has one that is not turned off.
 func (w Worker) HasActiveSchedule() bool {
 	return slices.ContainsFunc(w.Schedules, func(s Schedule) bool { return !s.Rule().Off() })

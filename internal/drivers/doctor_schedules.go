@@ -42,7 +42,7 @@ func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
 // default, so that alone does not show that the source needs their table.
 func (s sourceChecks) usesSchedules(ctx context.Context) bool {
 	return slices.ContainsFunc(s.config.WorkersOf(s.source.Name), func(w config.Worker) bool {
-		return w.HasActiveSchedule() || w.ExpectsSchedules || w.EndpointSchedules && endpointHasSchedule(ctx, w)
+		return w.StatesSchedules() || w.EndpointSchedules && endpointHasSchedule(ctx, w)
 	})
 }
 

@@ -33,8 +33,9 @@ const (
 	Outbox     Feature = "outbox" // the native outbox or an adopted table
 	Ops        Feature = "ops"
 	Tasks      Feature = "tasks"
-	Schedules  Feature = "schedules"   // recurring tasks, in addition to Tasks
-	TaskLookup Feature = "task-lookup" // the application reads its tasks, in addition to Tasks
+	Schedules  Feature = "schedules"          // recurring tasks, in addition to Tasks
+	Declared   Feature = "endpoint-schedules" // the part of Schedules that workers need for their handlers' declarations
+	TaskLookup Feature = "task-lookup"        // the application reads its tasks, in addition to Tasks
 	Inbox      Feature = "inbox"
 	Retention  Feature = "retention" // implies Ops
 	Insert     Feature = "insert"    // Outrider itself adds events

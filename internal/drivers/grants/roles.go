@@ -100,7 +100,9 @@ func (p *plan) copier() {
 }
 
 func (p *plan) app() {
-	p.onSchedules(readWrite)
+	if p.Features[Schedules] {
+		p.onSchedules(readWrite)
+	}
 	p.onEvents("insert")
 	if p.stream() {
 		p.onSequence("usage", "outbox_events_id_seq")
@@ -269,15 +271,17 @@ func (p *plan) worker() {
 
 // onSchedules needs its own feature, because the table does not exist before the steering migration.
 func (p *plan) onSchedules(privileges string) {
-	if p.Features[Schedules] {
+	if p.hasSchedules() {
 		p.onTables(privileges, "outbox_task_schedules")
 	}
 }
 
+func (p *plan) hasSchedules() bool { return p.Features[Schedules] || p.Features[Declared] }
+
 func (p *plan) runSchedules() { p.writeSchedules(readWrite) }
 
 func (p *plan) writeSchedules(privileges string) {
-	if p.onSchedules(privileges); p.Features[Schedules] {
+	if p.onSchedules(privileges); p.hasSchedules() {
 		p.onTables("insert", "outbox_tasks")
 	}
 }
