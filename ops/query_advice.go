@@ -141,7 +141,8 @@ func adviceFor(e *store.Entry) Advice {
 		return advise("environment", "correct the producer, and add a route for events without that field", "The route needs a field that the event lacks, so a retry fails again. "+
 			"Correct the producer. Add a route that matches the existing events"+then)
 	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.HTTPStatus+"2"):
-		return advise("environment", "make the URL reach the receiver", "The response was not the expected one, and may come from a proxy or a login page. Make the URL reach the receiver"+then)
+		return advise("environment", "make the URL reach the receiver", "The response was not the expected one, and may come from a proxy or a login page. "+
+			"Make the URL reach the receiver, or set http.answer_type to the type of its responses, such as text/html"+then)
 	case class == sink.ClassNoTarget && strings.HasPrefix(e.Message, cause.HTTPStatus):
 		return advise("environment", "correct the URL, or restore its endpoint", "The URL does not exist. Correct it, or restore its endpoint"+then)
 	case class == sink.ClassNoTarget:

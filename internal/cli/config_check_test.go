@@ -33,12 +33,17 @@ func TestCommandsRefuseTheSameConfiguration(t *testing.T) {
 	}
 }
 
-func TestValidateSaysThatRetentionIgnoresWhere(t *testing.T) {
+func TestValidateSaysWhatRetentionDoesOutsideWhere(t *testing.T) {
 	t.Parallel()
-	file, _ := writeCheckedConfig(t, `table: {name: outbox, payload: body, published_at: sent_at, where: "channel = 'KAFKA'"}, retention: {published: 7d}`, "- {name: orders, log: {}}")
-	const want = "deleted after 7 days, without an archive; this includes the finished rows that table.where excludes"
-	if _, stdout, stderr := runWithInput(t, "", "config", "validate", "-c", file); !strings.Contains(stdout, want) {
-		t.Errorf("got %s%s\nwant %s", stdout, stderr, want)
+	for key, effect := range map[string]string{
+		"":                        "are kept, and cleanup fails if some have expired",
+		", outside_where: keep":   "the rows that table.where excludes are kept\n",
+		", outside_where: delete": "this includes the finished rows that table.where excludes",
+	} {
+		file, _ := writeCheckedConfig(t, `table: {name: outbox, payload: body, published_at: sent_at, where: "channel = 'KAFKA'"`+key+`}, retention: {published: 7d}`, "- {name: orders, log: {}}")
+		if _, stdout, stderr := runWithInput(t, "", "config", "validate", "-c", file); !strings.Contains(stdout, effect) {
+			t.Errorf("got %s%s\nwant %s", stdout, stderr, effect)
+		}
 	}
 }
 

@@ -19,6 +19,13 @@ const (
 // minutesForm matches a duration whose author may have meant months.
 var minutesForm = regexp.MustCompile(`^\d+m$`)
 
+// outsideWhere has the effect of each value of table.outside_where.
+var outsideWhere = map[string]string{
+	"delete": "; this includes the finished rows that table.where excludes",
+	"keep":   "; the rows that table.where excludes are kept",
+	"":       "; the rows that table.where excludes are kept, and cleanup fails if some have expired, until table.outside_where is delete or keep",
+}
+
 // Period is a configured time after which data is deleted.
 type Period struct {
 	// Key is relative to the source, such as retention.published.
@@ -44,7 +51,7 @@ func (s *Source) Periods() (periods []Period) {
 		deleted = " are archived and deleted after %s"
 	}
 	if s.Table != nil && s.Table.Where != "" {
-		deleted += "; this includes the finished rows that table.where excludes"
+		deleted += outsideWhere[s.Table.OutsideWhere]
 	}
 	add("published", r.Published, "published events"+deleted)
 	add("discarded", r.Discarded, "discarded events"+deleted)

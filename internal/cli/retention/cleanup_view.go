@@ -17,8 +17,13 @@ type CleanupView struct {
 func (v *CleanupView) writePreview(w io.Writer) {
 	rows := [][]string{{"SOURCE", "TABLE", "TO DELETE", "TO ARCHIVE", "TO ERASE", "NEEDED"}}
 	for _, r := range v.Runs {
-		if r.Outcome == ops.Completed { // partial counts would understate the deletion
-			rows = append(rows, []string{r.Source, output.Printable(r.Table), fmt.Sprint(r.Deleted), fmt.Sprint(r.Archived), fmt.Sprint(r.Erased), fmt.Sprint(r.Needed)})
+		format := "%d"
+		if r.Outcome != ops.Completed { // the counts may be partial
+			format = "%d or more"
+		}
+		if r.Outcome == ops.Completed || r.Outcome == ops.Failed && r.Deleted+r.Erased > 0 {
+			count := func(n int64) string { return fmt.Sprintf(format, n) }
+			rows = append(rows, []string{r.Source, output.Printable(r.Table), count(r.Deleted), count(r.Archived), count(r.Erased), count(r.Needed)})
 		}
 	}
 	if len(rows) > 1 {

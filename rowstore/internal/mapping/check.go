@@ -62,7 +62,14 @@ type checker struct{ *Table }
 // MismatchError reports settings that do not suit a table. Each mistake begins with its key, if it has one.
 type MismatchError struct{ Mistakes []error }
 
-func (e *MismatchError) Error() string   { return errors.Join(e.Mistakes...).Error() }
+func (e *MismatchError) Error() string {
+	messages := make([]string, len(e.Mistakes))
+	for i, mistake := range e.Mistakes {
+		messages[i] = mistake.Error()
+	}
+	return strings.Join(messages, ";\n") // logs and commands show it on one line
+}
+
 func (e *MismatchError) Unwrap() []error { return e.Mistakes }
 
 // mismatch returns a *MismatchError with the errors that are not nil, or nil if there are none.
