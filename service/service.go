@@ -13,7 +13,7 @@
 //	mux.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler()))
 //	return svc.Run(ctx)
 //
-// The package links the drivers of all databases and brokers. A program that needs only some of
+// The package links the drivers of all databases and of most brokers. A program that needs only some of
 // them can combine packages relay, task, ops and admin itself. Its dependencies register the SQL
 // drivers pgx, mysql and sqlite, and pages under /debug/ on http.DefaultServeMux, so do not serve that mux.
 package service
