@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -58,9 +57,6 @@ func (s *Stream) Capabilities() store.Capabilities {
 
 // Join implements store.Store.
 func (s *Stream) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
-	if err := s.outbox.Health().RequireDurable(ctx); err != nil {
-		return nil, fmt.Errorf("mystore: %w", err)
-	}
 	return s.engine.Join(ctx, p)
 }
 

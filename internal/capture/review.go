@@ -170,13 +170,10 @@ func (p *Plan) orderProblem() (problem, fix string) {
 	if p.CompileRows != nil { // the rows are sorted as for the table's first destination
 		return "", ""
 	}
-	if len(p.Order) > 0 || p.CreatedAt != "" || p.Columns[p.ID].Kind == integer || p.Unordered || p.Key == "" && p.AggregateID == p.ID {
+	if len(p.Order) > 0 || p.CreatedAt != "" || p.inferredOrder() != "" || p.Columns[p.ID].Kind == integer || p.Unordered || p.Key == "" && p.AggregateID == p.ID {
 		return "", ""
 	}
 	fix = "if the IDs ascend, or the order of the existing rows does not matter, add to the mapping: order: [" + p.ID + "]"
-	if name := p.inferredOrder(); name != "" {
-		fix = "add to the mapping: order: [" + name + "]"
-	}
 	return fmt.Sprintf("existing rows cannot be copied without order, because the events have a key and %s is not a number", p.ID), fix
 }
 

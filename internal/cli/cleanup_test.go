@@ -311,7 +311,7 @@ func TestCleanupKeepsExcluded(t *testing.T) {
 			r.allowRetention(t)
 			enqueue(t, r.owner, 3)
 			r.exec(t, "update outbox_events set created_at = "+longAgo)
-			r.destinations = "{name: orders, log: {}}"
+			r.destinations = "{name: orders, log: {}, from: now}"
 			startRetentionRelay(t, r.config(t, "")).stop(t)
 
 			file := r.config(t, "published: 14d")

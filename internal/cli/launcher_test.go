@@ -133,7 +133,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	}
 	shown := doctest.Read(t, "docs/guides/task-queue.md").Blocks("yaml")[0].Code
 	for key := range strings.SplitSeq(keys, "\n") {
-		if !strings.Contains(shown, key) {
+		if !strings.Contains(shown, strings.TrimSuffix(key, "}")) { // the guide adds status.discarded
 			t.Errorf("the guide's mapping lacks %q", key)
 		}
 	}

@@ -55,12 +55,12 @@ func newRandomIDTable(t *testing.T) randomIDTable {
 sources:
   - name: shop
     postgres: {dsn: %q}
-    table: {name: outbox_events, order: [created_at, id], aggregate_type: aggregate_type, aggregate_id: aggregate_id, type: event_type,
+    table: {name: outbox_events, order: [created_at, id], zone: UTC, aggregate_type: aggregate_type, aggregate_id: aggregate_id, type: event_type,
       key: event_key, payload: payload, created_at: created_at, published_at: published_at, attempts: retry_count, error: last_error,
       status: {publishing: PUBLISHING, failed: FAILED}, claimed_by: locked_by, claimed_at: locked_at, stuck_after: 5m}
     operations: {approval: {above: 100}}
     retention: {published: 14d, archive: {dir: %q}}
-destinations: [{name: events, log: {}, from: earliest, sla: {max_age: 5m}}]`, dsn, t.TempDir()))
+destinations: [{name: events, log: {}, sla: {max_age: 5m}}]`, dsn, t.TempDir()))
 	mustRun(t, "migrate", "up", "-c", r.file)
 	return r
 }

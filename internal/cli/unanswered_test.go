@@ -97,7 +97,7 @@ func TestUnloggedNativeOutboxStopsTheStart(t *testing.T) {
 func TestMySQLOutboxWithoutTransactionsStopsTheStart(t *testing.T) {
 	t.Parallel()
 	for _, sets := range []string{"stream", "stream,positions"} {
-		dsn := testdb.MySQL(t)
+		dsn := testdb.MariaDB(t) // MySQL itself refuses MyISAM for this table
 		r := &redriveDB{retentionDB: &retentionDB{dialect: "mysql", owner: dsn, relay: dsn, destinations: `{name: orders, log: {}}`}, t: t}
 		r.connect(t, dsn)
 		for set := range strings.SplitSeq(sets, ",") {
@@ -105,6 +105,6 @@ func TestMySQLOutboxWithoutTransactionsStopsTheStart(t *testing.T) {
 		}
 		r.on = []string{"-c", r.config(t, "")}
 		r.exec(t, `alter table outbox_events engine = MyISAM`)
-		r.expect(exitFailed, "engine = InnoDB", "run")
+		r.expect(exitFailed, "from: innodb; to: myisam", "run")
 	}
 }

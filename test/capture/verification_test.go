@@ -78,7 +78,7 @@ func TestTableWarnings(t *testing.T) {
 	d.expect("capture remove --yes", "exit 0")
 	d.Run(`update app set body = '3'`)
 	d.expect("migrate up", "the ID was reused: 2; they are omitted", "copied 0 existing rows")
-	d.expect("capture resync", "would copy 2 rows", "set table.order")
+	d.expect("capture resync", "would copy 2 rows")
 
 	d.expect("capture remove --yes", "exit 0")
 	d.Run(`drop table app; create table app (id serial primary key, k text, body text); create table child () inherits (app)`)

@@ -144,7 +144,7 @@ func TestAdviceAfterARenamedColumn(t *testing.T) {
 			c := newOrders(t, server)
 			c.db.exec(superuser, insertOrder, "old", "a")
 			c.db.exec(superuser, "update shop_outbox set status = 'PUBLISHED'")
-			c.configure("first", "second")
+			c.configure("first", "second, from: now")
 			c.run(superuser, "migrate", "up")
 			c.db.exec(superuser, "alter table shop_outbox rename column payload to body")
 			for i, key := range []string{"a", "a", "b", "deleted"} {
@@ -152,7 +152,7 @@ func TestAdviceAfterARenamedColumn(t *testing.T) {
 			}
 			c.db.exec(superuser, "delete from shop_outbox where event_key = 'deleted'")
 			c.mapping = strings.Replace(orderMapping, "payload: payload", "payload: body", 1)
-			c.configure("first", "second")
+			c.configure("first", "second, from: now")
 			wantText(t, c.local(superuser, "capture", "resync", "--failed").stderr, "migrate up")
 			c.run(superuser, "migrate", "up")
 			c.db.exec(superuser, strings.Replace(insertOrder, "payload", "body", 1), "later", "a")

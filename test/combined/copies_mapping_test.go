@@ -135,23 +135,23 @@ func TestCopiesFollowUpdates(t *testing.T) {
 				statement    bothDialects
 				good, failed int
 			}{
-				{`insert into shop_outbox (id, status, body) values (3, 'PUBLISHED', '{"a": 3}'), (4, 'DRAFT', '{"a": 4}')`, 0, 0},
-				{`update shop_outbox set approved = true where id = 2`, 1, 0},
-				{`update shop_outbox set status = 'PENDING' where id = 4`, 2, 0},
-				{`update shop_outbox set approved = false`, 2, 0},
-				{`update shop_outbox set approved = true`, 2, 0},
-				{`update shop_outbox set status = 'BUSY' where id = 2`, 2, 0},
-				{`update shop_outbox set status = 'FAILED' where id = 2`, 2, 0},
-				{`update shop_outbox set status = 'PENDING'`, 2, 0}, // a retry or replay for the first destination
-				{`update shop_outbox set body = '{"a": 5}' where id = 4`, 3, 0},
-				{`insert into shop_outbox (id, body) values (6, 'secret')`, 3, 1},
-				{`update shop_outbox set status = 'FAILED' where id = 6`, 3, 1},
-				{`delete from shop_outbox`, 3, 1},
-				{`alter table shop_outbox «alter column kind type text|modify kind text»`, 3, 1},
-				{`insert into shop_outbox (id, body, kind) values (7, '{"a": 7}', 'x')`, 4, 1},
-				{`alter table shop_outbox drop column kind`, 4, 1},
-				{`insert into shop_outbox (id, body) values (8, '{"a": 8}')`, 4, 2},
-				{`update shop_outbox set status = 'BUSY'`, 4, 2},
+				{`insert into shop_outbox (id, status, body) values (3, 'PUBLISHED', '{"a": 3}'), (4, 'DRAFT', '{"a": 4}')`, 1, 0}, // the copy of row 1, which existed before
+				{`update shop_outbox set approved = true where id = 2`, 2, 0},
+				{`update shop_outbox set status = 'PENDING' where id = 4`, 3, 0},
+				{`update shop_outbox set approved = false`, 3, 0},
+				{`update shop_outbox set approved = true`, 3, 0},
+				{`update shop_outbox set status = 'BUSY' where id = 2`, 3, 0},
+				{`update shop_outbox set status = 'FAILED' where id = 2`, 3, 0},
+				{`update shop_outbox set status = 'PENDING'`, 3, 0}, // a retry or replay for the first destination
+				{`update shop_outbox set body = '{"a": 5}' where id = 4`, 4, 0},
+				{`insert into shop_outbox (id, body) values (6, 'secret')`, 4, 1},
+				{`update shop_outbox set status = 'FAILED' where id = 6`, 4, 1},
+				{`delete from shop_outbox`, 4, 1},
+				{`alter table shop_outbox «alter column kind type text|modify kind text»`, 4, 1},
+				{`insert into shop_outbox (id, body, kind) values (7, '{"a": 7}', 'x')`, 5, 1},
+				{`alter table shop_outbox drop column kind`, 5, 1},
+				{`insert into shop_outbox (id, body) values (8, '{"a": 8}')`, 5, 2},
+				{`update shop_outbox set status = 'BUSY'`, 5, 2},
 			} {
 				c.db.exec(superuser, "%s", step.statement.on(server))
 				if good, failed := c.copyCount(good), c.copyCount("not "+good); good != step.good || failed != step.failed {

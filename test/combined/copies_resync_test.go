@@ -14,9 +14,9 @@ func TestSuggestedResyncOmitsExcludedRows(t *testing.T) {
 			t.Parallel()
 			server, kind, _ := strings.Cut(name, "/")
 			c := newOrders(t, server)
-			destinations, outbox := []string{"first", "second"}, "outrider_shop_outbox_copies."
+			destinations, outbox := []string{"first", "second, from: now"}, "outrider_shop_outbox_copies."
 			if kind == "capture" {
-				destinations, outbox = destinations[1:], ""
+				destinations, outbox = []string{"second"}, ""
 				c.mapping = "created_at: created_at, aggregate_id: aggregate_id, key: event_key, type: event_type, payload: payload"
 				c.source = "capture: trigger\n    capture_options: {start: now}"
 			} else if server != "postgres" {

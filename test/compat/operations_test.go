@@ -123,7 +123,7 @@ func operationRecords(d *deployment, b *build, operations map[string]string) (fa
 // consoleRecords lists what only the admin API reads. A console also continues operations.
 func consoleRecords(d *deployment, b *build) (facts []string) {
 	config := filepath.Join(d.t.TempDir(), "console.yaml")
-	writeFile(d.t, config, readFile(d.t, d.config)+fmt.Sprintf("\nadmin: {listen: %q, tokens: [{name: test, role: admin, sha256: %x}]}\n",
+	writeFile(d.t, config, readFile(d.t, d.config)+fmt.Sprintf("\nadmin: {listen: %q, tokens: [{name: test, role: admin, hash: \"sha256:%x\"}]}\n",
 		d.newAddress(), sha256.Sum256([]byte(apiToken))))
 	stop := d.start(b, "console", "-c", config, "--listen", d.listen)
 	for _, route := range []string{"failures/notes?source=native", "destinations/pauses?source=adopted", "policy?source=native"} {

@@ -1,7 +1,6 @@
 package mystream
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -128,19 +127,9 @@ func (h Health) checkWrites(ctx context.Context) ([]store.Finding, error) {
 }
 
 func (h Health) checkEngine(ctx context.Context) ([]store.Finding, error) {
-	return dbcheck.Apply(dbcheck.MySQLTable(), h.queryTableRule(ctx))
-}
-
-// RequireDurable refuses a table without transactions, which keeps the events that were rolled back.
-func (h Health) RequireDurable(ctx context.Context) error {
-	refusal, err := dbcheck.RequireDurable(dbcheck.MySQLTable(), h.queryTableRule(ctx))
-	return cmp.Or(refusal, err)
-}
-
-func (h Health) queryTableRule(ctx context.Context) func(query string, message, fix *string) error {
-	return func(query string, message, fix *string) error {
+	return dbcheck.Apply(dbcheck.MySQLTable(), func(query string, message, fix *string) error {
 		return h.db.Row(ctx, []any{message, fix}, query, "", "outbox_events")
-	}
+	})
 }
 
 // checkKeyIndex reports a conversion that could not lock the table to extend the index.
