@@ -163,7 +163,7 @@ func (g *generator) source(name, dialect, schemas string) string {
 		"sqlite": block[config.SQLite], "postgres": block[config.Postgres], "mysql": block[config.MySQL],
 	}[dialect](g, dialect, g.databases[dialect])
 	mapping := []string{"name: " + g.table, "payload: payload", g.maybe(50, "type: kind"), g.maybe(50, "key: k"), g.maybe(70, "created_at: created_at"),
-		g.maybe(10, "unordered: true"), g.maybe(20, "zone: "+g.pick("'+09:00'", "'-03:30'")), g.maybe(20, "header_columns: ["+g.usually("k", "'k='")+"]"),
+		g.maybe(10, "unordered: true"), "unit: ms", "zone: " + g.pick("UTC", "'+09:00'", "'-03:30'"), g.maybe(20, "header_columns: ["+g.usually("k", "'k='")+"]"),
 		g.maybe(20, "available_at: due, timestamp_zone: {zone: "+g.usually("America/New_York", "Mars/Olympus")+", columns: [due]}")}
 	var table string
 	switch g.IntN(5) {

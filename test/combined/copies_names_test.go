@@ -43,7 +43,7 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 			token, port := access.NewToken(), testdb.AssignedPort(t)
 			c.top = fmt.Sprintf("admin: {listen: '127.0.0.1:%d', tokens: [{name: test, role: operator, payloads: true, hash: %q}]}", port, access.HashToken(token))
 			c.writeFile("token", token)
-			destinations := []string{"orders", fmt.Sprintf("billing, to: %q, http: {allow: [127.0.0.1/32]}", billing.URL)}
+			destinations := []string{"orders", fmt.Sprintf("billing, from: now, to: %q, http: {allow: [127.0.0.1/32]}", billing.URL)}
 			c.configure(destinations...)
 			for row := 1; row <= 13; row++ {
 				if row == 5 {

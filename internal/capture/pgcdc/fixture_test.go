@@ -50,7 +50,7 @@ func onMySQL(t testing.TB, url string) *fixture {
 
 func newFixture(t testing.TB, dialect outrider.Dialect, dsn string, mode capture.Mode) *fixture {
 	t.Helper()
-	f := &fixture{t: t, dsn: dsn, spec: capture.Spec{Mode: mode, Table: "app", Mapping: capture.Mapping{AggregateID: "k", Payload: "body"}}}
+	f := &fixture{t: t, dsn: dsn, spec: capture.Spec{Mode: mode, Table: "app", Mapping: capture.Mapping{AggregateID: "k", Payload: "body", Order: []string{"id"}}}}
 	f.admin = capture.Admin{DB: capture.DB{Dialect: dialect}, Log: pgcdc.Mechanism{}}
 	f.DB = capturetest.Open(t, f.choose("pgx", "mysql"), dsn)
 	f.admin.DB.DB = f.DB.DB

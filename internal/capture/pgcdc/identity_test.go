@@ -100,6 +100,7 @@ func compositeKey(f *fixture) {
 }
 
 func randomIDs(f *fixture) {
+	f.spec.Order = nil
 	f.Run(`alter table app add created_at timestamp`,
 		`insert into app values ('c', 'k', '1', '2026-01-01'), ('a', 'k', '2', '2026-01-02'), ('b', 'k', '3', '2026-01-03')`)
 	f.install()
