@@ -28,7 +28,7 @@ const (
 	// The table has the name of the native outbox.
 	adoptedMapping = `name: outbox_events, aggregate_id: k, type: kind, payload: payload, created_at: created_at, unit: ms, error: error, attempts: attempts,
       status: {publishing: PUBLISHING, failed: FAILED, discarded: PUBLISHED}, claimed_by: locked_by, claimed_at: locked_at`
-	orderedMapping = adoptedMapping + `, order: [created_at]`
+	orderedMapping = adoptedMapping + `, order: [created_at, id]`
 	oneDestination = `destinations: [{name: hook, log: {}}]`
 	oneWorker      = `workers: [{name: classify, url: "http://worker.invalid/tasks"}]`
 )

@@ -14,7 +14,7 @@ import (
 // sinkExamples has a valid value for each variable that holds the address of a sink.
 var sinkExamples = map[string]string{
 	"NATS_URL": "nats://placeholder:1", "REDIS_ADDRESS": "placeholder:1", "RABBITMQ_URL": "amqp://placeholder:1/", "WEBHOOK_URL": "https://placeholder/",
-	"PUBSUB_EMULATOR": "placeholder:1", "SINK_REGION": "eu-west-1", "SINK_ENDPOINT": "https://placeholder/",
+	"PUBSUB_EMULATOR": "placeholder:1", "PUBSUB_REGION": "us-east1", "SINK_REGION": "eu-west-1", "SINK_ENDPOINT": "https://placeholder/",
 	"SQS_QUEUE_URL": "https://sqs.eu-west-1.amazonaws.com/123456789012/placeholder",
 	"SNS_TOPIC_ARN": "arn:aws:sns:eu-west-1:123456789012:placeholder", "SNS_TOPIC_PREFIX": "arn:aws:sns:eu-west-1:123456789012:",
 }
@@ -209,12 +209,15 @@ func (s serverSink) pubSub() {
 		project = s.variable("PUBSUB_PROJECT", "the ID of the Google Cloud project")
 	}
 	s.add("pubsub:", "  project: "+quote(project))
+	ordered := s.flag(s.prefix+"ordering.enabled", true)
 	if s.raw(s.prefix+"address") != "" { // Debezium Server connects to it without encryption or credentials
 		s.add("  emulator: " + quote(s.address("address", "PUBSUB_EMULATOR")))
 	} else if s.add("  default_credentials: true"); s.raw(s.prefix+"region") != "" {
 		s.add("  region: " + quote(s.text(s.prefix+"region", "")))
+	} else if ordered {
+		s.add("  region: " + quote(s.variable("PUBSUB_REGION", "a Google Cloud region, the same for all relays, because only one region keeps a key's order")))
 	}
-	if !s.flag(s.prefix+"ordering.enabled", true) {
+	if !ordered {
 		s.add("  ordering_keys: false")
 	} else if option := s.prefix + "ordering.key"; s.isSet(option) {
 		s.differs(option, "the ordering key is the event's key, so events with different keys can overtake each other")
