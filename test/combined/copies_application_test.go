@@ -152,7 +152,7 @@ func TestAdviceAfterARenamedColumn(t *testing.T) {
 			}
 			c.db.exec(superuser, "delete from shop_outbox where event_key = 'deleted'")
 			c.mapping = strings.Replace(orderMapping, "payload: payload", "payload: body", 1)
-			c.configure("first", "second, from: now")
+			c.configure("first", "second")
 			wantText(t, c.local(superuser, "capture", "resync", "--failed").stderr, "migrate up")
 			c.run(superuser, "migrate", "up")
 			c.db.exec(superuser, strings.Replace(insertOrder, "payload", "body", 1), "later", "a")

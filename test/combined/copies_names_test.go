@@ -52,6 +52,7 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				}
 				c.db.exec(superuser, `insert into shop_outbox (aggregate_id, event_key, event_type, payload) values ('a', 'key-%d', 'Placed', '{"name": "order-%d"}')`, row/2, row)
 			}
+			c.configure("orders", strings.Replace(destinations[1], "from: now, ", "", 1)) // the relay's first start excludes no copy
 			c.start(superuser)
 			eventID := ""
 			for _, m := range c.awaitIDs("orders", 9) {

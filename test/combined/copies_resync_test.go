@@ -47,7 +47,7 @@ func TestSuggestedResyncOmitsExcludedRows(t *testing.T) {
 			c.mapping = strings.Replace(mapping, "created_at: created_at, ", "", 1)
 			c.configure(destinations...)
 			wantText(t, c.run(superuser, "capture", "resync"), "map table.created_at")
-			c.mapping = mapping
+			c.mapping, destinations[len(destinations)-1] = mapping, "second" // the relay's first start excludes no copy
 			c.configure(destinations...)
 
 			_, next, _ := strings.Cut(preview, "next: outrider ")
