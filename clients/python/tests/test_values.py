@@ -1,5 +1,6 @@
 """Payloads, IDs, trace context and the fakes. These tests need no database."""
 
+import asyncio
 import enum
 import os
 import signal
@@ -9,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, timezone
 from decimal import Decimal
 from pathlib import Path
+from typing import Any
 from uuid import UUID
 
 import pydantic
@@ -172,3 +174,43 @@ async def test_fake_inboxes():
         inbox.once(None, "c", "1", lambda: 1 / 0)
     assert [inbox.once(None, "c", "1", lambda: None) for _ in range(2)] == [True, False]
     assert [await async_inbox.once(None, "c", "1", lambda: None) for _ in range(2)] == [True, False]
+
+
+@dataclass
+class Payout:
+    amounts: list[Decimal | None]
+    rate: float
+    extra: Any
+
+
+def test_decimal_has_the_stored_digits():
+    tasks, received = Tasks(SECRET), []
+
+    @tasks.handler("T")
+    def pay(payout: Payout):
+        received.append(payout)
+
+    amounts = ["19.90", "1.234567890123456789", "98765432109876543.21", "1E+400", "7"]
+    body = f'{{"amounts": [{", ".join(amounts)}], "rate": 0.10, "extra": {{"a": [0.5]}}}}'
+    assert run_task(tasks, Task("T", body)).kind == "complete"
+    [payout] = received
+    assert [str(amount) for amount in payout.amounts] == amounts
+    assert [(type(v), v) for v in (payout.rate, payout.extra["a"][0])] == [(float, 0.1), (float, 0.5)]
+
+
+@pytest.mark.parametrize("code", ["the month is not closed", 0])
+def test_system_exit_is_an_ordinary_failure(code, caplog):
+    tasks = Tasks(SECRET)
+
+    @tasks.handler("T")
+    def close():
+        sys.exit(code)
+
+    @tasks.handler("Async")
+    async def close_later():
+        sys.exit(code)
+
+    for task in Task("T"), Task("Async"):
+        for outcome in run_task(tasks, task), asyncio.run(run_task_async(tasks, task)):
+            assert (outcome.kind, outcome.message) == ("retry", f"SystemExit: {code}")
+    assert caplog.text.count("sys.exit(code)") == 4

@@ -142,7 +142,7 @@ class Outcome:
     """The result of a completed task, or else the error message."""
     retry_after: int | None = None
     """In seconds."""
-    error: Exception | None = None
+    error: Exception | SystemExit | None = None
     retry_after_header: str | None = None
     """The Retry-After value that the handler has passed on. It replaces retry_after."""
     wait: Literal["task", "type"] | None = None
@@ -151,7 +151,7 @@ class Outcome:
     """The sum of the valid reports, if there was one."""
 
 
-def _describe(error: Exception) -> str:
+def _describe(error: Exception | SystemExit) -> str:
     return f"{type(error).__name__}: {error}".removesuffix(": ")
 
 
@@ -169,7 +169,7 @@ def _interpret(request: TaskRequest, result: object) -> Outcome:
         return Outcome("fail", str(result), None, result)
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         result = TypeError("the handler returned a generator, so its code has not run")
-    if isinstance(result, Exception):
+    if isinstance(result, Exception | SystemExit):
         _log.error("task %s of type %s raised an exception", request.id, request.type, exc_info=result)
         return Outcome("retry", _describe(result), None, result)
     return Outcome("complete", str.__str__(result) if isinstance(result, str) else "")
@@ -224,7 +224,7 @@ class Handler:
                 result = self._call(request)
                 while inspect.isawaitable(result):
                     result = wait(result)
-            except Exception as error:
+            except (Exception, SystemExit) as error:
                 result = error
             return _outcome(request, result)
 
@@ -242,7 +242,7 @@ class Handler:
                 result = call() if self.is_async else await in_thread(call)
                 while inspect.isawaitable(result):
                     result = await result
-            except Exception as error:
+            except (Exception, SystemExit) as error:
                 result = error
             return _outcome(request, result)
 

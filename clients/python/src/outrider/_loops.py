@@ -48,7 +48,9 @@ class Interrupter:
             task.cancel()
         try:
             return await handler
-        except (asyncio.CancelledError, SystemExit) as error:  # SystemExit would end the loop
+        except SystemExit as error:
+            return error  # raising it would end the loop; Handler.run records it as a failure
+        except asyncio.CancelledError as error:
             raise Retry(f"the handler ended with {type(error).__name__}") from error
         finally:
             timer.cancel()

@@ -96,8 +96,27 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON")
 
 
-def from_json(body: bytes) -> Any:
-    return json.loads(body.decode(), parse_constant=_refuse_constant)
+class _Number(float):
+    """A JSON number that keeps its digits, for a Decimal."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _plain(member) for key, member in value.items()}
+    if isinstance(value, list):
+        return [_plain(item) for item in value]
+    return float(value) if isinstance(value, _Number) else value
+
+
+def _decimal(value: Any) -> Decimal:
+    return Decimal(value.text if isinstance(value, _Number) else str(_expect(value, str, int, float)))
+
+
+def from_json(body: bytes, number: type[float] = float) -> Any:
+    return json.loads(body.decode(), parse_constant=_refuse_constant, parse_float=number)
 
 
 def is_json(body: bytes) -> bool:
@@ -108,9 +127,9 @@ def is_json(body: bytes) -> bool:
     return True
 
 
-def _require_json(body: bytes, content_type: str) -> Any:
+def _require_json(body: bytes, content_type: str, number: type[float] = float) -> Any:
     try:
-        return from_json(body)
+        return from_json(body, number)
     except ValueError as error:
         if not _JSON_TYPE.match(content_type):
             raise ValueError(
@@ -146,11 +165,13 @@ def decoder(annotation: Any) -> Decoder:
                 raise
 
         return validate
-    convert = _converter(annotation, {})
+    known: dict[type, _Converter] = {}
+    convert = _converter(annotation, known)
+    number = _Number if Decimal in known else float
 
     def decode(body: bytes, content_type: str) -> Any:
         is_text = content_type.lower().startswith("text/") and not is_json(body)  # such as a member of a str Enum
-        return convert(body.decode() if is_text else _require_json(body, content_type))
+        return convert(body.decode() if is_text else _require_json(body, content_type, number))
 
     return decode
 
@@ -159,18 +180,22 @@ _Converter = Callable[[Any], Any]
 
 
 def _expect(value: Any, *kinds: type) -> Any:
-    if type(value) not in kinds:
-        raise ValueError(f"expected {kinds[0].__name__}, found {type(value).__name__}")
+    found = float if isinstance(value, _Number) else type(value)
+    if found not in kinds:
+        raise ValueError(f"expected {kinds[0].__name__}, found {found.__name__}")
     return value
 
 
 def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
-    """Return the inverse of _json_value for one type. known has the dataclasses seen so far, which may be recursive."""
+    """Return the inverse of _json_value for one type.
+
+    known has the dataclasses seen so far, which may be recursive. It also has Decimal if the payload needs _Number.
+    """
     if isinstance(kind, str):  # Python 3.10 does not resolve the name in list["Order"]
         kind = next((seen for seen in known if seen.__name__ == kind), kind)
     origin, args = typing.get_origin(kind) or kind, typing.get_args(kind)
     if kind in (Any, object):
-        return lambda value: value
+        return lambda value: _plain(value) if Decimal in known else value
     if hasattr(kind, "__supertype__"):  # NewType
         return _converter(kind.__supertype__, known)
     if kind in (str, int, bool, types.NoneType):
@@ -179,8 +204,10 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
         return lambda value: float(_expect(value, float, int))
     if kind in (datetime, date, time):
         return lambda value: kind.fromisoformat(_expect(value, str).replace("Z", "+00:00"))
-    if kind in (UUID, Decimal):
-        return lambda value: kind(str(_expect(value, str, int, float)))
+    if kind is Decimal:
+        return known.setdefault(Decimal, _decimal)
+    if kind is UUID:
+        return lambda value: UUID(str(_expect(value, str, int, float)))
     if origin is typing.Literal:
         return lambda value: args[args.index(value)]
     if origin in (typing.Union, types.UnionType):
