@@ -71,10 +71,10 @@ public final class JdbcOutbox implements Outbox {
   @Override
   public List<UUID> publishAll(Collection<Event> events) {
     database.requireTransaction("Outbox.publish");
-    List<Row<Event>> rows = encoder.events(events);
     if (JPA && options.flushJpa() && anyOrdered(events)) {
-      JpaFlush.flush();
+      JpaFlush.flush(); // it sets the versions and generated IDs that a payload can contain
     }
+    List<Row<Event>> rows = encoder.events(events);
     insert(Table.EVENTS, rows);
     var ids = new UUID[rows.size()];
     for (int i = 0; i < ids.length; i++) {
@@ -150,7 +150,7 @@ public final class JdbcOutbox implements Outbox {
 
   private static boolean anyOrdered(Collection<Event> events) {
     for (Event event : events) {
-      if (!event.isUnordered()) {
+      if (event != null && !event.isUnordered()) { // the encoder refuses null
         return true;
       }
     }

@@ -133,6 +133,30 @@ class ApplicationTest {
     });
   }
 
+  /** Reads the entity when it is serialized. */
+  static class Versioned {
+    private final Purchase purchase;
+
+    Versioned(Purchase purchase) {
+      this.purchase = purchase;
+    }
+
+    public int getVersion() {
+      return purchase.version;
+    }
+  }
+
+  @Test
+  void storesTheValuesOfItsOwnFlush() {
+    transactions.executeWithoutResult(status -> entities.persist(new Purchase(72, 7)));
+    transactions.executeWithoutResult(status -> {
+      Purchase purchase = entities.find(Purchase.class, 72L);
+      purchase.state = "paid";
+      outbox.publish("order", 72, new Versioned(purchase));
+    });
+    assertThat(messages).hasEvent("order", 72, "Versioned", "{\"version\":1}");
+  }
+
   @Test
   void translatesAConflictInTheFlush() {
     transactions.executeWithoutResult(status -> entities.persist(new Purchase(4, 7)));
