@@ -2,6 +2,7 @@ package dev.outrider.inbox;
 
 import java.lang.reflect.Method;
 import java.util.Objects;
+import javax.sql.DataSource;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -13,15 +14,18 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.interceptor.TransactionAspectSupport;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.function.SingletonSupplier;
 
 /** Runs an {@link Idempotent} method and its inbox entry in one transaction. */
 final class IdempotentInterceptor implements MethodInterceptor {
+  private final BeanFactory beans;
   private final SingletonSupplier<Inbox> inbox;
   private final SingletonSupplier<PlatformTransactionManager> transactions;
 
   IdempotentInterceptor(BeanFactory beans) {
+    this.beans = beans;
     inbox = SingletonSupplier.of(() -> beans.getBean(Inbox.class));
     // With Kafka transactions there are two managers, and the database's has the default name.
     transactions = SingletonSupplier.of(() -> beans
@@ -29,10 +33,11 @@ final class IdempotentInterceptor implements MethodInterceptor {
         .getIfUnique(() -> beans.getBean("transactionManager", PlatformTransactionManager.class)));
   }
 
-  /** Fails if a required bean is missing. */
-  void resolveBeans() {
-    inbox.obtain();
-    transactions.obtain();
+  /** Fails if a bean is missing, or if the method's transaction cannot include the inbox. */
+  void check(Class<?> beanClass, Method method) {
+    DataSource own = inbox.obtain().database().dataSource();
+    PlatformTransactionManager usual = transactions.obtain();
+    IdempotentTransactions.requireSameDataSource(beans, beanClass, method, usual, own);
   }
 
   @Override
@@ -50,6 +55,12 @@ final class IdempotentInterceptor implements MethodInterceptor {
     }
     String id = idOf(message, annotation);
 
+    // Inside a transaction of another data source, the record would commit before the work.
+    boolean nested = TransactionSynchronizationManager.isActualTransactionActive();
+    if (nested) {
+      inbox.obtain().database()
+          .requireTransaction("@Idempotent " + ClassUtils.getQualifiedMethodName(method));
+    }
     TransactionStatus transaction =
         transactions.obtain().getTransaction(TransactionDefinition.withDefaults());
     Object result;
@@ -61,7 +72,7 @@ final class IdempotentInterceptor implements MethodInterceptor {
       }
     } catch (Throwable failure) {
       try {
-        rollBack(transaction);
+        rollBack(transaction, nested);
       } catch (RuntimeException e) {
         failure.addSuppressed(e);
       }
@@ -70,7 +81,7 @@ final class IdempotentInterceptor implements MethodInterceptor {
     if (message.isHandled(result)) {
       transactions.obtain().commit(transaction);
     } else {
-      rollBack(transaction);
+      rollBack(transaction, nested);
     }
     return result;
   }
@@ -86,9 +97,9 @@ final class IdempotentInterceptor implements MethodInterceptor {
     }
   }
 
-  private void rollBack(TransactionStatus transaction) {
+  private void rollBack(TransactionStatus transaction, boolean nested) {
     transactions.obtain().rollback(transaction);
-    if (transaction.isNewTransaction()) {
+    if (!nested && transaction.isNewTransaction()) {
       return;
     }
     // Otherwise @Transactional would try to commit after a checked exception or a returned outcome,

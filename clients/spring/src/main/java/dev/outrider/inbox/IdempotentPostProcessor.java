@@ -1,7 +1,9 @@
 package dev.outrider.inbox;
 
 import java.lang.reflect.Method;
+import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.autoproxy.AbstractBeanFactoryAwareAdvisingPostProcessor;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
@@ -21,7 +23,8 @@ import org.springframework.util.ReflectionUtils.MethodFilter;
 public final class IdempotentPostProcessor extends AbstractBeanFactoryAwareAdvisingPostProcessor
     implements SmartInitializingSingleton {
   private final IdempotentInterceptor interceptor;
-  private volatile boolean used;
+  private final Queue<Runnable> checks = new ConcurrentLinkedQueue<>();
+  private volatile boolean started;
   private volatile boolean usedByListeners;
 
   /** Creates an instance that finds the inbox and the transaction manager among the beans. */
@@ -44,7 +47,9 @@ public final class IdempotentPostProcessor extends AbstractBeanFactoryAwareAdvis
         method -> AnnotatedElementUtils.hasAnnotation(method, Idempotent.class);
     Set<Method> methods = MethodIntrospector.selectMethods(beanClass, annotated);
     for (Method method : methods) {
-      used = true;
+      if (!started) { // a later bean is checked at each call
+        checks.add(() -> interceptor.check(beanClass, method));
+      }
       if (IdempotentMethods.validate(beanClass, method)) {
         usedByListeners = true;
       }
@@ -54,9 +59,9 @@ public final class IdempotentPostProcessor extends AbstractBeanFactoryAwareAdvis
 
   @Override
   public void afterSingletonsInstantiated() {
-    if (used) {
-      interceptor.resolveBeans();
-    }
+    started = true;
+    checks.forEach(Runnable::run);
+    checks.clear();
   }
 
   boolean isUsedByListeners() {
