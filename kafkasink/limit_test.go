@@ -2,6 +2,7 @@ package kafkasink
 
 import (
 	"log/slog"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -80,5 +81,22 @@ func TestFailedRefreshKeepsTheLimit(t *testing.T) {
 	s.refresh(s.client, topic)
 	if got := s.topics.limit(topic); got != 3_000_000 {
 		t.Errorf("limit %d", got)
+	}
+}
+
+func TestBrokerDecidesOnACompressedRecord(t *testing.T) {
+	brokers := []string{testdb.Kafka(t)}
+	topic := newTopic(t, brokers, 1, map[string]string{"max.message.bytes": "1000000"})
+	s := closeLater(t, open(t, Config{Brokers: brokers, Compression: "lz4", MaxMessageBytes: 3_000_000}))
+	wantDelivered(t, publish(s, sized(topic, "1", 10), sized(topic, "2", 2_500_000), sized(topic, "3", 10)))
+	noise := sized(topic, "4", 1_500_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise.Payload)
+	want(t, "incompressible", publish(s, noise)[0], sink.Reject, sink.ClassOversize)
+	want(t, "above the setting", publish(s, sized(topic, "5", 3_100_000))[0], sink.Reject, sink.ClassOversize)
+	wantDelivered(t, publish(s, sized(topic, "6", 10)))
+	for i, record := range read(t, brokers, topic, 4) {
+		if got, id := headersOf(record)["id"], "1236"[i:i+1]; got != id {
+			t.Errorf("record %d is event %s, want %s", i, got, id)
+		}
 	}
 }

@@ -41,7 +41,7 @@ const (
 // topicInfo is what is known of a topic.
 type topicInfo struct {
 	limit  int          // larger records are rejected; in bytes, with the batch overhead
-	batch  int          // larger records are sent individually; equals limit if that was read
+	batch  int          // larger records are sent individually; equals limit if that was read, and nothing is compressed
 	refuse *sink.Result // why nothing can be sent to it, nil if it can
 	until  time.Time    // when to look again
 
@@ -225,7 +225,10 @@ func (t *topics) limits(ctx context.Context, kc *kgo.Client, names []string, fou
 			}
 		}
 		if limit > 0 {
-			ti.limit, ti.batch = t.cap(limit), t.cap(limit)
+			// Kafka applies the limit after compression, so only the broker knows whether a larger record fits.
+			if ti.batch = t.cap(limit); t.cfg.Compression == "none" {
+				ti.limit = ti.batch
+			}
 		}
 	}
 }

@@ -131,6 +131,7 @@ func TestServer(t *testing.T) {
 		"rabbitmq\ndebezium.sink.rabbitmq.connection.host=q\ndebezium.sink.rabbitmq.exchange=shop\ndebezium.sink.rabbitmq.routingKey.source=topic": {
 			"amqp://q:5672/%2F", `"shop/events.{aggregate_type}"`},
 		"pubsub\ndebezium.sink.pubsub.project.id=shop-project\ndebezium.sink.pubsub.ordering.key=one": {`project: "shop-project"`, "default_credentials: true", `region: "${PUBSUB_REGION}"`, "can overtake"},
+		"kafka\ndebezium.sink.kafka.producer.max.request.size=10485760":                               {"max_message_bytes: 10MiB"},
 		"pubsub\ndebezium.sink.pubsub.address=${EMULATOR}":                                            {"${PUBSUB_PROJECT}", `emulator: "${PUBSUB_EMULATOR}"`},
 		"sqs\ndebezium.sink.sqs.region=eu-west-1\ndebezium.sink.sqs.queue.url=https://sqs.eu-west-1.amazonaws.com/123456789012/a.fifo\ndebezium.sink.sqs.credentials.profile=p": {
 			`to: "https://sqs.eu-west-1.amazonaws.com/123456789012/a.fifo"`, `{profile: "p"}`, "can overtake", "wraps it in"},

@@ -2,6 +2,7 @@ package connector
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/config"
@@ -23,6 +24,13 @@ func (c *conversion) producer() {
 		c.variable("KAFKA_BROKER", "the host:port of a broker")
 	}
 	k.Compression = c.choice(producer+"compression.type", "none", "gzip", "snappy", "lz4", "zstd")
+	if value := c.resolved(producer + "max.request.size"); value != "" {
+		if size, err := strconv.Atoi(value); err == nil {
+			k.MaxMessageBytes = config.Size(min(max(size, 512), 1<<30))
+		} else {
+			c.warn("max.request.size is not a number; to limit the size of events, set kafka.max_message_bytes")
+		}
+	}
 	c.choice(producer+"partitioner.class", "org.apache.kafka.clients.producer.internals.DefaultPartitioner")
 	c.choice(producer+"partitioner.ignore.keys", "false")
 	c.choice("exactly.once.source.support", "disabled", "preparing")
