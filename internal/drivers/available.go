@@ -34,21 +34,31 @@ func CheckAvailable(ctx context.Context, s config.Source) error {
 	return Explain(err)
 }
 
-// mysqlUnavailable has the errors of a full server, of a Galera node that is not ready, of a
-// shutdown, and of a proxy that cannot reach its server.
-var mysqlUnavailable = []uint16{1040, 1203, 1047, 1053, 2002, 2003, 2006, 2013, 9001, 9002}
-
-// poolerUnavailable matches messages, because PgBouncer has one SQLSTATE for an outage and a wrong password.
-var poolerUnavailable = regexp.MustCompile(`server down|try again later|cannot connect|connect failed|conn crashed|wait_timeout|no more connections|starting up|shutting down`)
+// The following errors of a login need another setting, so waiting does not help. Any other error of a server
+// or a pooler counts as an outage, because poolers add and reword their messages with each release.
+var (
+	// mysqlRefusals concern the account, the database, TLS, and the parameters of the DSN.
+	mysqlRefusals = []uint16{1044, 1045, 1130, 1227, 1251, 1524, 1698, 1820, 1862, 3118, 3955, 4151, 1049, 1102, 3159,
+		1054, 1064, 1115, 1193, 1229, 1231, 1232, 1238, 1253, 1273, 1298}
+	// postgresRefusals are the classes of SQLSTATE for authorization, the database, and invalid parameters.
+	postgresRefusals = []string{"28", "3D", "0A", "22", "42"}
+	// poolerRefusal matches messages, because PgBouncer has one SQLSTATE for an outage and a wrong password.
+	poolerRefusal = regexp.MustCompile(`(?i)authentication failed|wrong password|login rejected|no such (user|database)|does not exist|` +
+		`user not found|not permitted to log in|permission denied|pg_hba|unsupported startup parameter|(ssl|tls)[a-z ]* required`)
+)
 
 // isUnavailable examines the server's response first. An error can also include the failures
 // of other addresses, as for localhost if nothing listens on IPv6.
 func isUnavailable(err error) bool {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return strings.HasPrefix(e.Code, "57P") || e.Code == "53300" || pglogin.FromPooler(e) && poolerUnavailable.MatchString(e.Message)
+		refused := slices.ContainsFunc(postgresRefusals, func(class string) bool { return strings.HasPrefix(e.Code, class) })
+		if pglogin.FromPooler(e) {
+			return !refused && !poolerRefusal.MatchString(e.Message)
+		}
+		return !refused && e.Code != "55P02" && e.Code != "08P01" // a parameter that cannot be changed, or a protocol error
 	}
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		return slices.Contains(mysqlUnavailable, e.Number)
+		return !slices.Contains(mysqlRefusals, e.Number)
 	}
 	if tlsRefusal.MatchString(err.Error()) {
 		return false
