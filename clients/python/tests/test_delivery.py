@@ -85,6 +85,23 @@ def test_events_are_recorded_as_enqueued(database: Database) -> None:
     assert sorted(delivery.events, key=lambda event: event.id) == expected.events
 
 
+def test_system_exit_fails_only_its_task(database: Database) -> None:
+    tasks = Tasks(SECRET)
+
+    @tasks.handler("Close")
+    def close() -> None:
+        raise SystemExit("the month is open")
+
+    @tasks.handler("Export")
+    async def export() -> None:
+        raise SystemExit("the disk is full")
+
+    with Delivery(database.url, tasks, properties={"worker.max-attempts": "2"}) as delivery:
+        commit(database, Task("Close"), Task("Export"))
+        with pytest.raises(AssertionError, match=r"(?s)SystemExit: the month is open.*SystemExit: the disk is full"):
+            delivery.wait()
+
+
 def test_failed_and_remaining_tasks_are_named(database: Database) -> None:
     tasks = Tasks(SECRET)
     tasks.handler("Broken")(lambda: 1 / 0)
