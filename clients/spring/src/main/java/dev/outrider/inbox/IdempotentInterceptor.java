@@ -36,8 +36,8 @@ final class IdempotentInterceptor implements MethodInterceptor {
   /** Fails if a bean is missing, or if the method's transaction cannot include the inbox. */
   void check(Class<?> beanClass, Method method) {
     DataSource own = inbox.obtain().database().dataSource();
-    PlatformTransactionManager usual = transactions.obtain();
-    IdempotentTransactions.requireSameDataSource(beans, beanClass, method, usual, own);
+    transactions.obtain();
+    IdempotentTransactions.requireSameDataSource(beans, beanClass, method, own);
   }
 
   @Override

@@ -16,21 +16,23 @@ import org.springframework.util.StringUtils;
 /**
  * Refuses an {@link Idempotent} method whose transaction manager has another data source than the
  * inbox. If that transaction failed to commit, the inbox would skip the retry as a duplicate. A
- * manager that does not name its data source is checked at each call instead.
+ * method that names no manager is checked at each call instead, because its caller can begin the
+ * transaction. So is one whose manager does not name its data source.
  */
 final class IdempotentTransactions {
   private IdempotentTransactions() {}
 
   static void requireSameDataSource(
-      BeanFactory beans, Class<?> beanClass, Method method, TransactionManager usual,
-      DataSource own) {
+      BeanFactory beans, Class<?> beanClass, Method method, DataSource own) {
     var attributes = beans.getBeanProvider(TransactionAttributeSource.class).getIfUnique();
     TransactionAttribute declared =
         attributes == null ? null : attributes.getTransactionAttribute(method, beanClass);
     String name = declared == null ? null : declared.getQualifier();
-    TransactionManager manager = StringUtils.hasText(name)
-        ? BeanFactoryAnnotationUtils.qualifiedBeanOfType(beans, TransactionManager.class, name)
-        : usual;
+    if (!StringUtils.hasText(name)) {
+      return;
+    }
+    TransactionManager manager =
+        BeanFactoryAnnotationUtils.qualifiedBeanOfType(beans, TransactionManager.class, name);
     // The managers of JDBC and JPA have no common type with this method.
     Method getter = ReflectionUtils.findMethod(manager.getClass(), "getDataSource");
     if (getter != null

@@ -63,7 +63,17 @@ class SecondDataSourceTest {
   @Test
   void refusesToStartWithAnotherManager() {
     application(primary, Named.class).run(context -> assertThat(context).getFailure().hasMessageContaining("another DataSource"));
-    application(billing, Plain.class).run(context -> assertThat(context).getFailure().hasMessageContaining("another DataSource"));
+  }
+
+  @Test
+  void acceptsTheCallersTransactionOnTheInbox() {
+    application(billing, Plain.class).run(context -> {
+      Runnable deliver = () -> CurrentMessage.run(id, context.getBean(Plain.class)::credit);
+      assertThatThrownBy(deliver::run).hasMessageContaining("does not include Outrider's DataSource");
+      assertThat(records(billing)).isZero();
+      billing.transactions().executeWithoutResult(status -> deliver.run());
+      assertThat(records(billing)).isOne();
+    });
   }
 
   @Test
