@@ -52,7 +52,7 @@ type Config struct {
 	// MaxMessageBytes is the largest record, with its key and headers and the
 	// overhead of its batch, before compression. Default 0: what the topic's
 	// max.message.bytes and segment.bytes allow; those two hold in any case.
-	// If they cannot be read, the broker decides.
+	// With Compression, or if they cannot be read, the broker decides whether a record fits.
 	MaxMessageBytes int
 
 	// TopicRefresh is how old what is known of a topic may become before it

@@ -54,7 +54,9 @@
 // used, again every TopicRefresh, and before a record is rejected for its size;
 // reading them takes the ACL operation
 // DescribeConfigs on the topic, without which the broker decides. With compression, the broker also
-// decides on a record above that limit, up to MaxMessageBytes. If a batch is refused for the fault of one of its records (too
+// decides on a record above that limit, up to MaxMessageBytes.
+//
+// If a batch is refused for the fault of one of its records (too
 // old, without a key in a compacted topic, against a policy), all are answered
 // NotSent and each is sent alone when it comes again; the one that is refused
 // alone is rejected, or tried again if the reason may lie elsewhere and pass.

@@ -28,7 +28,7 @@ type Kafka struct {
 	DeliveryTimeout time.Duration `yaml:"delivery_timeout" default:"30s" min:"100ms" max:"1h"`
 
 	// Maximum uncompressed size of a record, including its key and headers.
-	MaxMessageBytes Size `yaml:"max_message_bytes" means:"the topic's limit" min:"512" max:"1GiB"`
+	MaxMessageBytes Size `yaml:"max_message_bytes" means:"the topic's limit; with compression, the broker decides" min:"512" max:"1GiB"`
 
 	// Maximum age of cached topic metadata.
 	TopicRefresh time.Duration `yaml:"topic_refresh" default:"1m" min:"1s" max:"24h"`
