@@ -18,7 +18,7 @@ type Due struct {
 // CancelTask discards the waiting or failed task with a type and unique key, and frees the key. It
 // returns false if there is none. A running task is left alone, unless ReplaceTask has given it a
 // replacement: then the worker asks the handler to stop, and discards the replacement. To stop any
-// running task, use StopTaskByKey.
+// running task, use StopTaskByKey. A failed task is found only with the privilege of FindTaskByKey.
 //
 // CancelTask, MoveTask and ReplaceTask need the latest migration of the set tasks, and the privileges
 // that outrider migrate grants prints. They lock the task until the transaction ends. On MySQL, tx
@@ -29,7 +29,7 @@ func (o *Outbox) CancelTask(ctx context.Context, tx Execer, taskType, unique str
 	if err != nil {
 		return false, err
 	}
-	return o.tasks.change(ctx, tx, r, o.tasks.cancellation("status <> 'RUNNING' OR "+replaced))
+	return o.tasks.cancel(ctx, tx, r, "status <> 'RUNNING' OR "+replaced)
 }
 
 // MoveTask sets the time of the waiting task with a type and unique key, or of the replacement of a
@@ -42,7 +42,7 @@ func (o *Outbox) MoveTask(ctx context.Context, tx Execer, taskType, unique strin
 	return o.tasks.change(ctx, tx, r, o.tasks.move(r))
 }
 
-// ReplaceTask adds a task, in place of the waiting or failed one with the same Type and Unique. If
+// ReplaceTask adds a task, in place of the waiting one with the same Type and Unique. If
 // that one is running, the new task runs once the attempt has ended. Unique is required, and Once is
 // refused. It returns false only if a finished task with Once holds the key.
 //

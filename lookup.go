@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -35,9 +36,15 @@ type TaskStatus struct {
 	DueAt time.Time
 	// LastError is empty once the task is completed. It is not masked, and can contain personal data.
 	LastError string
-	// Result is what the handler of a completed task returned, truncated to 1,000 characters.
+	// Result is what the handler of a completed task returned.
 	Result string
+	// ResultTruncated reports that Result is only the start of the result, followed by TruncatedMark.
+	// The limit is 1 MiB, or 1,000 characters on MySQL without the migration outcomes.
+	ResultTruncated bool
 }
+
+// TruncatedMark ends a stored result of which only the start could be kept.
+const TruncatedMark = " [truncated]"
 
 // RowScanner is an Execer that can run a query, but cannot return *sql.Rows. The adapter of package
 // outriderpgx and outridertest.Recorder implement it.
@@ -80,22 +87,41 @@ func (s *statement) writeTaskID(id string) {
 }
 
 // FindTaskByKey is like FindTask, for the task that holds a type and unique key. A task holds its key
-// until it is completed or canceled, and with Once also after it is completed.
+// while it waits or runs, and with Once also afterwards. If no task holds the key, and the newest
+// task that had it has failed, FindTaskByKey returns that task.
 func (o *Outbox) FindTaskByKey(ctx context.Context, db Execer, taskType, unique string) (status TaskStatus, found bool, err error) {
 	r, err := o.checkKeyed(ctx, "FindTaskByKey", &Task{Type: taskType, Unique: unique})
 	if err != nil {
 		return TaskStatus{}, false, err
 	}
-	s := o.tasks.selectStatus()
+	return o.tasks.readStatus(ctx, db, o.tasks.selectByKey(r))
+}
+
+// selectByKey returns the query of FindTaskByKey. A failed task has moved its key to failed_key,
+// if the table has that column. The lengths are compared because MySQL ignores trailing spaces.
+func (o *Outbox) selectByKey(r *row) *statement {
+	s := o.selectStatus()
+	s.WriteString("id = coalesce((SELECT id FROM " + o.table + " WHERE ")
 	s.writeKey(r)
 	if s.dialect != MySQL { // the predicate of the unique index
 		s.WriteString(" AND (unique_kept OR " + unfinished + ")")
 	}
-	return o.tasks.readStatus(ctx, db, s)
+	s.WriteString("), (SELECT max(id) FROM " + o.table + " AS f NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent WHERE task_type = ")
+	s.param(r.Type, "")
+	s.WriteString(" AND failed_key = ")
+	s.param(r.task.Unique, "")
+	s.WriteString(" AND length(failed_key) = length(")
+	s.param(r.task.Unique, "")
+	s.WriteString(") AND status = 'FAILED' AND NOT superseded AND NOT EXISTS (SELECT 1 FROM " + o.table + " AS n WHERE n.unique_key = ")
+	s.param(r.task.Unique, "")
+	s.WriteString(" AND length(n.unique_key) = length(")
+	s.param(r.task.Unique, "")
+	s.WriteString(") AND n.task_type = f.task_type AND n.id > f.id)))")
+	return s
 }
 
 // selectStatus returns the query of a TaskStatus, up to its condition. The states follow
-// rowstore/internal/query. The join supplies the column that a table without the steering migration lacks.
+// rowstore/internal/query. The join supplies the columns that a table without the later migrations lacks.
 func (o *Outbox) selectStatus() *statement {
 	id, now, due, lastError, result, null := "task_id", sqliteNow, "available_at", "error", "result", "NULL"
 	switch o.config.Dialect {
@@ -103,7 +129,8 @@ func (o *Outbox) selectStatus() *statement {
 		id, now, due, null = "task_id::text", "clock_timestamp()", "(extract(epoch from available_at) * 1000000)::bigint", "NULL::timestamptz"
 	case MySQL: // bytes do not depend on the connection's character set
 		id = "lower(insert(insert(insert(insert(hex(task_id), 9, 0, '-'), 14, 0, '-'), 19, 0, '-'), 24, 0, '-'))"
-		now, lastError, result = mysqlNow, "CAST(error AS BINARY)", "CAST(result AS BINARY)"
+		now, lastError, result = mysqlNow, "CAST(error AS BINARY)", "CAST(coalesce(long_result, result) AS BINARY)"
+		null = "NULL AS long_result, NULL"
 	}
 	s := &statement{dialect: o.config.Dialect}
 	s.WriteString("SELECT " + id + " AS task_id, CASE" +
@@ -128,6 +155,7 @@ func (o *Outbox) readStatus(ctx context.Context, db Execer, s *statement) (TaskS
 		return TaskStatus{}, false, o.explainLookup(fmt.Errorf("outrider: find a task in %s: %w", o.table, err))
 	}
 	status := TaskStatus{ID: id.String, State: TaskState(state.String), Attempts: int(attempts.Int64), LastError: lastError.String, Result: result.String}
+	status.ResultTruncated = strings.HasSuffix(status.Result, TruncatedMark)
 	if due.Valid {
 		status.DueAt = time.UnixMicro(due.Int64).UTC()
 	}

@@ -18,7 +18,47 @@ func (o *Outbox) StopTaskByKey(ctx context.Context, tx Execer, taskType, unique 
 	if err != nil {
 		return false, err
 	}
-	return o.tasks.change(ctx, tx, r, o.tasks.cancellation(""))
+	return o.tasks.cancel(ctx, tx, r, "")
+}
+
+// cancel cancels the task that holds the key of r, if it satisfies a condition. Otherwise, it discards
+// the failed task that has freed the key, which an operator could still redrive.
+func (o *Outbox) cancel(ctx context.Context, tx Execer, r *row, only string) (bool, error) {
+	changed, err := o.change(ctx, tx, r, o.cancellation(only))
+	if _, recorder := tx.(lockless); changed || recorder || err != nil {
+		return changed, err
+	}
+	if allowed, err := o.mayLookUp(ctx, tx); !allowed {
+		return false, err
+	}
+	status, _, err := o.readStatus(ctx, tx, o.selectByKey(r))
+	if err != nil && !selectDenied(err) {
+		return false, err
+	}
+	if status.State != TaskFailed || status.ID == "" {
+		return false, nil
+	}
+	return o.stopByID(ctx, tx, status.ID)
+}
+
+// mayLookUp reports whether a lookup can be tried. On PostgreSQL, a denied query would abort the transaction.
+func (o *Outbox) mayLookUp(ctx context.Context, tx Execer) (allowed bool, err error) {
+	switch unwrap(tx).(type) {
+	case RowScanner, querier:
+	default:
+		return false, nil
+	}
+	if o.config.Dialect != Postgres {
+		return true, nil
+	}
+	s := &statement{dialect: Postgres}
+	s.WriteString("SELECT has_table_privilege(")
+	s.param(o.table, "::text")
+	s.WriteString(", 'SELECT')")
+	if err := scanRow(ctx, tx, []any{&allowed}, s); err != nil {
+		return false, o.explain(fmt.Errorf("outrider: find a task in %s: %w", o.table, err))
+	}
+	return allowed, nil
 }
 
 // StopTask is like StopTaskByKey, for the task that FindTask returns. It returns false if id is not

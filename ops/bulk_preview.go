@@ -171,6 +171,7 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	}
 	p = Preview{Verb: r.Verb, Selection: s.summary.result(), Unmatched: s.unmatched, Rate: cmp.Or(r.Rate, s.policy.Rate)}
 	p.Where, p.Target, p.FromArchive, p.Archives = s.filter.String(), r.Target, r.FromArchive, r.Archives
+	p.ByID = s.ops.cfg.Tasks && s.byID()
 	if p.Events == 0 {
 		return p, nil
 	}

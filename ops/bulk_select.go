@@ -86,6 +86,9 @@ func (s *selector) readTable(ctx context.Context) error {
 	return s.countUnmatchedIDs(ctx)
 }
 
+// byID reports whether the request names each event by its ID.
+func (s *selector) byID() bool { return len(s.listed)+len(s.filterIDs) > 0 }
+
 // isListed reports whether the request lists an event, or has no list.
 func (s *selector) isListed(e store.Entry) bool {
 	_, row := s.listed[fold(e.Row)]
@@ -110,6 +113,10 @@ func (s *selector) markListed(e store.Entry) bool {
 func (s *selector) add(ctx context.Context, e selectedEvent) error {
 	if reason := ineligibility(s.request.Verb, e.Scanned, s.ops.cfg.Matches[e.Destination], s.queued); reason != "" {
 		s.summary.ineligible.add(reason)
+		return nil
+	}
+	if s.request.Verb.delivers() && isSuperseded(e.Entry) && !s.byID() {
+		s.summary.ineligible.add(supersededReason)
 		return nil
 	}
 	if s.request.Verb == VerbEdit {

@@ -123,6 +123,8 @@ type Selection struct {
 	PayloadSHA256 string `json:"payload_sha256,omitempty"`
 	// Writes describes what a discard changes in an adopted table.
 	Writes string `json:"writes,omitempty"`
+	// ByID reports that tasks were selected by their IDs. A redrive then includes those whose unique keys newer tasks have taken.
+	ByID bool `json:"by_id,omitempty"`
 	// Queued reports that the selection has scheduled events, or tasks that have not failed. A redrive
 	// runs them now, and a discard cancels them. Effect describes that.
 	Queued bool   `json:"queued,omitempty"`

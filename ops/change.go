@@ -234,7 +234,7 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, policy O
 	}
 	for _, destination := range slices.Sorted(maps.Keys(rows)) {
 		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Holds: holdsEntries(entries),
-			Named: c.ID != "", Scheduled: c.ID != "", AsPublished: c.AsPublished}
+			Named: c.ID != "", Superseded: c.ID != "", Scheduled: c.ID != "", AsPublished: c.AsPublished}
 		changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 			if len(changed) == 0 {
 				return nil

@@ -19,7 +19,9 @@ func taskStateText(e store.Entry) string {
 		return "It is finished, but whether it ran is not recorded."
 	case e.State == store.Discarded:
 		return "It was canceled." + lastErrorText(e)
-	case e.State == store.Failed && t.UniqueKey != "":
+	case t.Superseded:
+		return "It will not be retried automatically. A newer task has taken its unique key, so a redrive skips it unless you select it by its ID." + lastErrorText(e)
+	case e.State == store.Failed && t.UniqueKey != "" && !t.KeyFreed:
 		return "It will not be retried automatically, and no other task with its type and unique key is added." + lastErrorText(e)
 	case e.State == store.Pending && hasRun(e):
 		return "It is due, and waits for a worker." + snoozeSentence(t) + lastErrorText(e)

@@ -176,7 +176,7 @@ func (r *operationRun) overrides(ctx context.Context, batch []opsdb.Item) (map[s
 // apply changes the events of a batch, and settles the items of those that stay unchanged.
 func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
 	// A discard exists only if its preview has passed checkDiscard.
-	p := store.ApplyParams{Action: r.op.verb().action(), Named: r.op.Queued, Scheduled: r.op.Queued, AsPublished: true, Overrides: overrides}
+	p := store.ApplyParams{Action: r.op.verb().action(), Named: r.op.Queued, Scheduled: r.op.Queued, Superseded: r.op.ByID, AsPublished: true, Overrides: overrides}
 	unchanged, err := r.applyAction(ctx, batch, p)
 	if err == nil && r.op.Running {
 		unchanged, err = r.applyAction(ctx, unchanged, store.ApplyParams{Action: store.RequestCancel})

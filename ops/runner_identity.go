@@ -42,9 +42,12 @@ func (r *operationRun) skipUnchanged(ctx context.Context, items []opsdb.Item) er
 	}
 	changes := opsdb.ItemChanges{}
 	for _, i := range items {
-		if e := entries[i.Row]; isReplaced(i, e) {
+		switch e := entries[i.Row]; {
+		case isReplaced(i, e):
 			changes.Add(i, opsdb.ItemSkipped, replacedBy(e))
-		} else {
+		case isSuperseded(e):
+			changes.Add(i, opsdb.ItemSkipped, supersededReason)
+		default:
 			changes.Add(i, opsdb.ItemSkipped, "the event changed after the operation started")
 		}
 	}

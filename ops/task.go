@@ -29,6 +29,9 @@ type TaskDetails struct {
 	Priority    int       `json:"priority,omitempty"`
 	Replaced    bool      `json:"replaced,omitempty"`
 
+	KeyFreed   bool `json:"key_freed,omitempty"`
+	Superseded bool `json:"superseded,omitempty"`
+
 	CancelRequestedAt time.Time `json:"cancel_requested_at,omitzero"`
 
 	Snooze *store.Snooze `json:"snooze,omitempty"`
@@ -48,7 +51,7 @@ func newTaskDetails(e store.Entry) *TaskDetails {
 		State: displayState(e), Attempt: t.Attempt, MaxAttempts: t.MaxAttempts, Worker: t.Worker, ClaimedBy: t.ClaimedBy,
 		ClaimedAt: jsonTime(t.ClaimedAt), DueAt: jsonTime(t.DueAt), StartedAt: jsonTime(t.StartedAt), FinishedAt: jsonTime(t.FinishedAt),
 		Group: t.Group, Priority: t.Priority, Replaced: t.Replaced, CancelRequestedAt: jsonTime(t.CancelRequestedAt),
-		UnreadableErrors: t.UnreadableErrors, UniqueKey: t.UniqueKey,
+		UnreadableErrors: t.UnreadableErrors, UniqueKey: t.UniqueKey, KeyFreed: t.KeyFreed, Superseded: t.Superseded,
 	}
 	if e.State == store.Published {
 		d.Result = e.Reason
@@ -71,7 +74,7 @@ func (d *TaskDetails) stored() *store.TaskDetails {
 		Attempt: d.Attempt, MaxAttempts: d.MaxAttempts, Worker: d.Worker, ClaimedBy: d.ClaimedBy, ClaimedAt: d.ClaimedAt,
 		DueAt: d.DueAt, StartedAt: d.StartedAt, FinishedAt: d.FinishedAt, Group: d.Group, Priority: d.Priority,
 		Replaced: d.Replaced, CancelRequestedAt: d.CancelRequestedAt, Errors: d.Errors, UnreadableErrors: d.UnreadableErrors, UniqueKey: d.UniqueKey,
-		Snooze: d.Snooze,
+		Snooze: d.Snooze, KeyFreed: d.KeyFreed, Superseded: d.Superseded,
 	}
 }
 
@@ -116,6 +119,11 @@ func describeState(e store.Entry) string {
 	}
 	return "the task is " + displayState(e)
 }
+
+// supersededReason says why a redrive leaves out a task for which isSuperseded is true.
+const supersededReason = "a newer task has taken its unique key; to run it anyway, select it by its ID"
+
+func isSuperseded(e store.Entry) bool { return e.Task != nil && e.Task.Superseded }
 
 func cancelRequested(e store.Entry) bool {
 	return e.State == store.InHand && e.Task != nil && !e.Task.CancelRequestedAt.IsZero()

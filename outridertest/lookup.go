@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
 )
 
-var lookupStatement = regexp.MustCompile(`^SELECT .+ AS fallback WHERE (?:task_type = \S+ AND )?(task_id|unique_key|unique_now) = `)
+var lookupStatement = regexp.MustCompile(`^SELECT .+ AS fallback WHERE (?:id = coalesce\(\(SELECT id FROM .+? WHERE task_type = \S+ AND )?(task_id|unique_key|unique_now) = `)
 
 // ScanRow answers the query of Outbox.FindTask or Outbox.FindTaskByKey. Any other query is an error.
 // A task's Delay counts from this call.
@@ -26,9 +25,6 @@ func (r *Recorder) ScanRow(ctx context.Context, dest []any, query string, args .
 		return fmt.Errorf("outridertest: %w", foreignStatement(query))
 	}
 	value := fmt.Sprint(args[len(args)-1])
-	if m[1] == "unique_now" {
-		value = strings.TrimSuffix(value, ".")
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range slices.Backward(r.tasks) {

@@ -52,6 +52,8 @@ type ApplyParams struct {
 	// Named extends Redrive and Discard to all states that Operator.Retry and
 	// Operator.Skip accept for a Target.ID, with the same effect.
 	Named bool
+	// Superseded extends Redrive to failed tasks with TaskDetails.Superseded.
+	Superseded bool
 	// Scheduled extends Redrive and Discard as Target.Scheduled does.
 	Scheduled bool
 	// AsPublished extends Discard as Target.AsPublished does.

@@ -59,6 +59,9 @@ type TaskDetails struct {
 
 	// UniqueKey is set only in outbox_tasks. The aggregate ID of an adopted table is not such a key.
 	UniqueKey string
+	// KeyFreed reports that the task has failed and no longer holds UniqueKey. Superseded reports
+	// that a newer task has taken the key since then, so that running this one could repeat its work.
+	KeyFreed, Superseded bool
 
 	Group    string
 	Priority int

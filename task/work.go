@@ -83,7 +83,7 @@ func Complete(ctx context.Context, tx outrider.Execer) error {
 
 // Result keeps what came of a task, for people: that there was nothing to do, say, which is
 // something else than a failure. It is kept once the task is done, by tables with a column for
-// it. Call it before Complete. The worker truncates a text that is too long, and logs a warning.
+// it. Call it before Complete. A text that exceeds 1 MiB or its column is stored with outrider.TruncatedMark at its end.
 func Result(ctx context.Context, text string) error {
 	h, err := of(ctx)
 	if err != nil {

@@ -1,11 +1,12 @@
-import { hasId, NEWEST, UNFINISHED } from "./change.js";
+import { hasId, NEWEST, stopById, UNFINISHED } from "./change.js";
 import { type Config, qualifier, quote } from "./config.js";
 import { ValidationError } from "./errors.js";
 import { isId } from "./id.js";
+import { TRUNCATED_MARK } from "./outcome.js";
 import type { TaskRow } from "./row.js";
 import type { Session } from "./session.js";
 import { MYSQL_NOW, TABLES } from "./statement.js";
-import { indexKey } from "./unique.js";
+import { indexKey, selectDenied } from "./unique.js";
 
 /** The state of a task, as `outrider show` displays it. */
 export type TaskState = "Queued" | "Scheduled" | "Retrying" | "Running" | "Cancel requested" | "Completed" | "Failed" | "Canceled";
@@ -21,8 +22,10 @@ export interface TaskStatus {
   dueAt: Date | undefined;
   /** Undefined once the task is completed. It is not masked, and can contain personal data. */
   lastError: string | undefined;
-  /** What the handler of a completed task returned, truncated to 1,000 characters. */
+  /** What the handler of a completed task returned. */
   result: string | undefined;
+  /** Present if `result` is only the start of the result. The limit is 1 MiB, or 1,000 characters on MySQL without the `outcomes` migration. */
+  resultTruncated?: true;
 }
 
 /** A checked ID, or a row with a type and unique key. */
@@ -45,25 +48,26 @@ const EXPRESSIONS = {
     due: "(extract(epoch from available_at) * 1000000)::bigint",
     error: "error",
     result: "result",
-    noTime: "NULL::timestamptz",
-    byKey: `task_type = $1 AND unique_key = $2 AND (unique_kept OR ${UNFINISHED})`,
+    absent: "NULL::timestamptz AS cancel_requested_at",
+    holder: `task_type = $1 AND unique_key = $2 AND (unique_kept OR ${UNFINISHED})`,
   },
   mysql: {
     id: "lower(insert(insert(insert(insert(hex(task_id), 9, 0, '-'), 14, 0, '-'), 19, 0, '-'), 24, 0, '-'))",
     now: MYSQL_NOW,
     due: "available_at",
     error: "CAST(error AS BINARY)",
-    result: "CAST(result AS BINARY)",
-    noTime: "NULL",
-    byKey: "task_type = ? AND unique_now = ?",
+    result: "CAST(coalesce(long_result, result) AS BINARY)",
+    absent: "NULL AS long_result, NULL AS cancel_requested_at",
+    holder: "task_type = ? AND unique_now = ?",
   },
 };
 
 /** Reads a task with one query. */
 export async function readStatus(config: Config, session: Session, lookup: Lookup): Promise<TaskStatus | undefined> {
   const { dialect } = session;
-  const { id, now, due, error, result, noTime, byKey } = EXPRESSIONS[dialect];
-  // The join supplies the column that a table without the steering migration lacks.
+  const { id, now, due, error, result, absent, holder } = EXPRESSIONS[dialect];
+  const table = qualifier(dialect, config.schema) + quote(dialect, TABLES.task);
+  // The join supplies the columns that a table without the later migrations lacks.
   const select =
     `SELECT ${id} AS task_id, CASE` +
     " WHEN status = 'DONE' THEN 'Completed' WHEN status = 'FAILED' THEN 'Failed' WHEN status = 'DISCARDED' THEN 'Canceled'" +
@@ -71,23 +75,59 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
     ` WHEN available_at IS NULL OR available_at <= ${now} THEN 'Queued'` +
     " WHEN attempts > 0 OR substr(error, 1, 10) = 'deferred: ' THEN 'Retrying' ELSE 'Scheduled' END AS state" +
     `, attempts, ${due} AS due, CASE WHEN status <> 'DONE' THEN ${error} END AS error, CASE WHEN status = 'DONE' THEN ${result} END AS result` +
-    ` FROM ${qualifier(dialect, config.schema)}${quote(dialect, TABLES.task)} NATURAL LEFT JOIN (SELECT ${noTime} AS cancel_requested_at) AS fallback WHERE `;
-  const [row] = await (typeof lookup === "string"
-    ? session.select(`${select}${hasId(session, 1)} ${NEWEST}`, [lookup])
-    : session.select(select + byKey, dialect === "mysql" ? indexKey(lookup) : [lookup.content.type, lookup.uniqueKey]));
-  return row === undefined ? undefined : toStatus(row as StatusRow);
+    ` FROM ${table} NATURAL LEFT JOIN (SELECT ${absent}) AS fallback WHERE `;
+  let rows: unknown[];
+  if (typeof lookup === "string") {
+    rows = await session.select(`${select}${hasId(session, 1)} ${NEWEST}`, [lookup]);
+  } else {
+    const { content, uniqueKey: key } = lookup;
+    const mysql = dialect === "mysql";
+    const where = `id = coalesce((SELECT id FROM ${table} WHERE ${holder}), (${selectFailed(table, mysql)}))`;
+    rows = await session.select(select + where, mysql ? [...indexKey(lookup), content.type, key, key, key, key] : [content.type, key]);
+  }
+  return rows[0] === undefined ? undefined : toStatus(rows[0] as StatusRow);
+}
+
+/**
+ * Selects the failed task that has freed a key, unless a newer task has taken the key since then.
+ * The lengths are compared because MySQL ignores trailing spaces.
+ */
+function selectFailed(table: string, mysql: boolean): string {
+  const [type, key] = mysql ? ["?", "?"] : ["$1", "$2"];
+  return (
+    `SELECT max(id) FROM ${table} AS f NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent` +
+    ` WHERE task_type = ${type} AND failed_key = ${key} AND length(failed_key) = length(${key}) AND status = 'FAILED' AND NOT superseded` +
+    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${key} AND length(n.unique_key) = length(${key}) AND n.task_type = f.task_type AND n.id > f.id)`
+  );
+}
+
+/** Discards the failed task that has freed a key, which an operator could still redrive. Returns false without the privilege for lookups. */
+export async function cancelFailed(config: Config, session: Session, row: TaskRow): Promise<boolean> {
+  session.requireTransaction();
+  if (session.dialect === "postgres") {
+    // A denied query would abort the transaction.
+    const table = qualifier("postgres", config.schema) + quote("postgres", TABLES.task);
+    if ((await session.select("SELECT 1 AS allowed WHERE has_table_privilege($1::text, 'SELECT')", [table])).length === 0) return false;
+  }
+  const status = await readStatus(config, session, row).catch((error: unknown) => {
+    if (!selectDenied(error)) throw error;
+    return undefined;
+  });
+  return status?.state === "Failed" && status.id !== undefined && stopById(config, session, status.id);
 }
 
 type StatusRow = Record<"task_id" | "state" | "attempts" | "due" | "error" | "result", Value>;
 
 function toStatus(row: StatusRow): TaskStatus {
+  const result = text(row.result);
   return {
     id: text(row.task_id),
     state: text(row.state) as TaskState,
     attempts: Number(row.attempts),
     dueAt: row.due === null ? undefined : new Date(Math.round(Number(row.due) / 1000)),
     lastError: text(row.error),
-    result: text(row.result),
+    result,
+    ...(result?.endsWith(TRUNCATED_MARK) && { resultTruncated: true }),
   };
 }
 

@@ -4,7 +4,7 @@ import { checkDialect, type Config, configure, type OutboxOptions } from "./conf
 import { type Queryable, sessionOf, type Transaction } from "./drivers/index.js";
 import { OutriderError } from "./errors.js";
 import { explain } from "./explain.js";
-import { type Lookup, lookupId, readStatus, type TaskStatus } from "./lookup.js";
+import { cancelFailed, type Lookup, lookupId, readStatus, type TaskStatus } from "./lookup.js";
 import type { AnyTasks, Due, NewEvent, NewTask } from "./message.js";
 import { type Row, RowBuilder, type TaskRow } from "./row.js";
 import { Insert, TABLES } from "./statement.js";
@@ -72,6 +72,7 @@ export class Outbox<Tasks = AnyTasks> {
   /**
    * Discards a waiting or failed task, and frees its key. Returns false if there is none. A running task is left alone,
    * unless it has a replacement: then the worker asks the handler to stop, and discards the replacement.
+   * A failed task is found only with the privilege of `findTaskByKey`.
    */
   async cancelTask(tx: Transaction, type: keyof Tasks & string, uniqueKey: string): Promise<boolean> {
     return this.change(tx, "cancel", new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
@@ -121,7 +122,7 @@ export class Outbox<Tasks = AnyTasks> {
     return checked === undefined ? undefined : this.lookUp(db, checked);
   }
 
-  /** Like `findTask`, for the task that holds a key: until it is completed or canceled, and with `once` also after it is completed. */
+  /** Like `findTask`, for the task that holds a key: while it waits or runs, and with `once` also afterwards. Otherwise, for the newest task that had the key, if it has failed. */
   async findTaskByKey(db: Queryable, type: keyof Tasks & string, uniqueKey: string): Promise<TaskStatus | undefined> {
     return this.lookUp(db, new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
   }
@@ -145,6 +146,7 @@ export class Outbox<Tasks = AnyTasks> {
     let changed: boolean;
     try {
       changed = await new Change(config, session, call, row).run();
+      if (!changed && (call === "cancel" || call === "stop")) changed = await cancelFailed(config, session, row);
     } catch (error) {
       if (error instanceof OutriderError) throw error;
       throw explain(`${call} a task in`, { set: "tasks", name: TABLES.task, schema: config.schema }, error);

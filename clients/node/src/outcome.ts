@@ -82,6 +82,9 @@ export class Fail extends Error {
 
 const MAX_RESULT_BYTES = 1 << 20; // the worker refuses a longer response
 
+/** Ends a result of which only the start could be kept. */
+export const TRUNCATED_MARK = " [truncated]";
+
 /** Returns a response whose body Outrider stores as the error message or the result. */
 export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Reply {
   return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body: message };
@@ -90,8 +93,13 @@ export function textResponse(status: number, message: string, headers: Record<st
 /** Returns the response for a handler's return value. A string is the task's result. */
 export function completion(result: unknown): Reply {
   if (typeof result !== "string" || result === "") return { status: 204, headers: {} };
-  const { read } = new TextEncoder().encodeInto(result, new Uint8Array(Math.min(3 * result.length, MAX_RESULT_BYTES)));
-  return textResponse(200, result.slice(0, read), { "outrider-result-in": "body" });
+  return textResponse(200, fitResult(result), { "outrider-result-in": "body" });
+}
+
+function fitResult(result: string): string {
+  if (Buffer.byteLength(result) <= MAX_RESULT_BYTES) return result;
+  const { read } = new TextEncoder().encodeInto(result, new Uint8Array(MAX_RESULT_BYTES - TRUNCATED_MARK.length));
+  return result.slice(0, read) + TRUNCATED_MARK;
 }
 
 export function isOutcome(error: unknown): error is Retry | Defer | Fail {

@@ -69,7 +69,12 @@ async function find(session: Session, table: string, rows: readonly Row[]): Prom
     const found = (await session.select(sql, rows.flatMap(indexKey))) as Record<"n" | "id", number | string | bigint>[];
     return found.map(({ n, id }) => ({ position: Number(n), id: BigInt(id) })).sort((a, b) => a.position - b.position);
   } catch (error) {
-    if (["1142", "1143"].includes(errorCode(error) ?? "")) return []; // the user lacks SELECT; the transaction remains usable
+    if (selectDenied(error)) return [];
     throw error;
   }
+}
+
+/** Reports whether a user of MySQL lacks SELECT. The transaction remains usable. */
+export function selectDenied(error: unknown): boolean {
+  return ["1142", "1143"].includes(errorCode(error) ?? "");
 }

@@ -82,6 +82,8 @@ type bulk struct {
 	found   failedSet
 	classes map[string]bool // of all that have FAILED
 	done    OperatedAll
+
+	superseded int // failed tasks that retry leaves out, because newer tasks have taken their keys
 }
 
 func (b *bulk) run() (*output.Result, error) {
@@ -95,6 +97,8 @@ func (b *bulk) run() (*output.Result, error) {
 		switch err := b.freeze(ctx, svc); {
 		case err != nil:
 			return nil, err
+		case len(b.found) == 0 && b.superseded > 0:
+			return nil, outrider.WithHint(errors.New("no FAILED tasks to retry"+b.leftOut()), "list them: outrider list --state failed"+b.table.Args())
 		case len(b.found) == 0:
 			return nil, b.nothing(ctx, svc)
 		case !b.Yes:
@@ -118,7 +122,11 @@ func (b *bulk) freeze(ctx context.Context, svc selection.Service) error {
 		}
 		for _, e := range page.Events {
 			b.classes[e.Class] = true
-			if b.Class == "" || b.Class == e.Class {
+			switch {
+			case b.Class != "" && b.Class != e.Class:
+			case b.name == retryAll.name && e.Task != nil && e.Task.Superseded:
+				b.superseded++
+			default:
 				b.found = append(b.found, failedRow{e.Destination, e.Row})
 			}
 		}
@@ -171,8 +179,17 @@ func (b *bulk) ask(ctx context.Context, svc selection.Service) error {
 			effect += "; " + s.DiscardWrites
 		}
 	}
-	return outrider.WithHint(fmt.Errorf("%s would be %s", events, effect),
+	return outrider.WithHint(fmt.Errorf("%s would be %s%s", events, effect, b.leftOut()),
 		b.same()+" --yes --previewed "+b.found.token()+", or list them first: "+list)
+}
+
+// leftOut returns a clause about the superseded tasks, or "".
+func (b *bulk) leftOut() string {
+	if b.superseded == 0 {
+		return ""
+	}
+	return "; " + output.Plural(b.superseded, "task is left out, because a newer task has taken its unique key",
+		"tasks are left out, because newer tasks have taken their unique keys") + " (to run one anyway: outrider retry ID)"
 }
 
 // same is this command once more.
@@ -232,7 +249,7 @@ func (b *bulk) write(ctx context.Context, w io.Writer, svc selection.Service) {
 		fmt.Fprintln(w, "0 "+b.table.Noun()+"s changed: another process changed them first")
 		return
 	}
-	fmt.Fprintf(w, "%s: %s\n", b.changed(b.done.Changed), b.said(ctx, svc))
+	fmt.Fprintf(w, "%s: %s%s\n", b.changed(b.done.Changed), b.said(ctx, svc), b.leftOut())
 	if len(b.done.Destinations) > 1 {
 		for _, name := range slices.Sorted(maps.Keys(b.done.Destinations)) {
 			fmt.Fprintf(w, "%s: %s\n", name, b.changed(b.done.Destinations[name]))

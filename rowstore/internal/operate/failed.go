@@ -66,6 +66,16 @@ func (op *operation) redrive(t *state.Tx) ([]mapping.SortKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !op.Superseded {
+		superseded, err := op.o.FailedKeys.Superseded(t, keys)
+		if err != nil {
+			return nil, err
+		}
+		keys = mapping.Without(keys, superseded)
+	}
+	if err := op.o.FailedKeys.TakeBack(t, keys); err != nil {
+		return nil, err
+	}
 	if err := resetStranded(t, op.o, stranded); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,9 @@ func (op *operation) restore(t *state.Tx) ([]mapping.SortKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.FailedKeys.Free(t, state.KeysOf(rows)); err != nil {
+		return nil, err
+	}
 	if err = o.States.Put(t, restoredStates(o.Spec, rows)); err == nil && status == store.Pending {
 		err = o.Flags.Put(t, state.FlagRestored, rows)
 	}

@@ -55,7 +55,7 @@ func (p *Operator) applyToTarget(ctx context.Context, command string, action sto
 	}
 	op := &operation{o: p.outbox, keepAttempts: target.KeepAttempts, ApplyParams: store.ApplyParams{
 		Action: action, Destination: target.Destination, Rows: target.Rows, AsPublished: target.AsPublished,
-		Named: target.ID != "", Scheduled: target.Scheduled && target.ID != "",
+		Named: target.ID != "", Superseded: target.ID != "", Scheduled: target.Scheduled && target.ID != "",
 	}}
 	if err := op.findTarget(ctx, target); err != nil {
 		return 0, fmt.Errorf("rowstore: find %s: %w", target.ID, p.outbox.DB.Explain(err))
@@ -169,6 +169,9 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	if err := o.CheckDiscard(op.AsPublished); err != nil && op.Action == store.Discard {
+		return nil, err
+	}
+	if err := o.Steering.Refresh(ctx); err != nil {
 		return nil, err
 	}
 	held, err := op.heldTypes(ctx)

@@ -1,7 +1,10 @@
 package query
 
 import (
+	"cmp"
 	"database/sql"
+	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -23,9 +26,22 @@ type rowStatus struct {
 	task              taskRow
 }
 
-// statusColumns returns the select list of a rowStatus.
-func statusColumns(m *mapping.Mapping) string {
-	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + m.Text(m.Result) + `, ` + m.Text(m.ClaimedBy) + `, ` + m.Times.WaitMicros(m.ClaimedAt)
+// statusColumns returns the select list of a rowStatus. A list of many rows reads only the start of each result.
+func statusColumns(m *mapping.Mapping, wholeResult bool) string {
+	result := m.Text(m.Result)
+	if !wholeResult && m.Result != "" && !m.Columns[m.Result].IsJSON() {
+		result = fmt.Sprintf(`substr(%s, 1, %d)`, result, store.MaxMessage+1)
+	}
+	return m.Where.ShownState + `, ` + m.Text(m.Error) + `, ` + result + `, ` + m.Text(m.ClaimedBy) + `, ` + m.Times.WaitMicros(m.ClaimedAt)
+}
+
+// result returns the stored result of a task.
+func (s *snapshot) result(status *rowStatus) string {
+	text := state.StoredText(s.o.Mapping, s.o.Result, cmp.Or(status.task.longResult.String, status.result.String))
+	if s.taskColumns.wholeResult {
+		return text
+	}
+	return state.CutResult(text, store.MaxMessage, math.MaxInt)
 }
 
 // splitError splits a stored error of the form "class: message". An error that another program
@@ -86,7 +102,7 @@ func (s *snapshot) setState(e *store.Entry, r *mapping.Row, status *rowStatus, x
 	case shown == mapping.Excluded, s.excludesAll && open:
 		e.State, e.Reason = store.Excluded, store.ReasonBeforeStart
 	case shown == mapping.Published:
-		e.State, e.Reason = store.Published, state.StoredText(s.o.Mapping, s.o.Result, status.result.String)
+		e.State, e.Reason = store.Published, s.result(status)
 	case shown == mapping.Failed, x.Is(state.Failed) && open, x.Isolated():
 		e.State = store.Failed
 	case shown == mapping.Held:

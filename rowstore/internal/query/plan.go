@@ -207,7 +207,7 @@ func (p *plan) addWithTime(ranges []mapping.Range, column string) {
 // addRange adds a range, narrowed to the key and the creation times.
 func (p *plan) addRange(r mapping.Range) {
 	o := p.o
-	if key, args := keyCondition(o.Table, p.params.Key); key != "" {
+	if key, args := keyCondition(o, p.params.Key); key != "" {
 		r = r.And(` and `+key, args...)
 		r.Table = o.Quoted
 	}
@@ -228,8 +228,12 @@ func (p *plan) addListed(ctx context.Context, where string) error {
 }
 
 // keyCondition selects at least the rows of an ordering key. It is "" if SQL cannot narrow them.
-func keyCondition(t *mapping.Table, key string) (string, []any) {
+func keyCondition(o *state.Outbox, key string) (string, []any) {
+	t := o.Table
 	aggregate, args := columnEquals(t, t.AggregateID, key)
+	if len(args) == 1 && o.Steering.HasOutcomes() {
+		return `(` + aggregate + ` or ` + state.FailedKeyColumn + ` = ?)`, []any{args[0], args[0]}
+	}
 	if aggregate == "" || t.Key == "" || t.Unordered {
 		return aggregate, args
 	}

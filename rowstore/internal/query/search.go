@@ -87,7 +87,7 @@ func (q *search) chooseOrder(ctx context.Context) error {
 	if !q.params.InKeyOrder || q.params.Key == "" || len(o.OrderColumns) == 0 {
 		return nil
 	}
-	key, args := keyCondition(o.Table, q.params.Key)
+	key, args := keyCondition(o, q.params.Key)
 	for _, c := range o.OrderColumns {
 		if !c.Nullable {
 			continue

@@ -146,12 +146,15 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 		}
 		rows = append(rows, entryRow{})
 		err := reader.Scan(r, &rows[len(rows)-1].Row)
+		if key := status.task.failedKey; key.Valid {
+			rows[len(rows)-1].Record.AggregateID = key.String
+		}
 		statuses = append(statuses, status)
 		return err
 	}
 	err := sqldb.Repeat(func() error {
 		rows, statuses = nil, nil
-		return o.DB.Rows(ctx, scan, `select `+columns+`, `+o.Flags.Last()+`, `+statusColumns(o.Mapping)+taskList+` from `+from, args...)
+		return o.DB.Rows(ctx, scan, `select `+columns+`, `+o.Flags.Last()+`, `+statusColumns(o.Mapping, s.taskColumns.wholeResult)+taskList+` from `+from, args...)
 	})
 	if err != nil {
 		o.Steering.Forget()

@@ -15,18 +15,28 @@ import (
 )
 
 // taskColumns selects the columns of store.TaskDetails that a table has. The zero value selects none.
-type taskColumns struct{ tasks, steering, errors bool }
+type taskColumns struct {
+	tasks, steering, errors bool
+	superseded              string // the condition of state.FailedKeys, if the table has its columns
+	wholeResult, longResult bool   // a list has only the start of a result
+}
 
 // taskRow has the values of taskColumns. Times are in microseconds.
 type taskRow struct {
 	worker, group, errors                    sql.NullString
 	finishedAt, startedAt, cancelRequestedAt sql.NullInt64
 	maxAttempts, priority                    sql.NullInt64
+	failedKey, longResult                    sql.NullString
+	superseded                               bool
 }
 
-func findTaskColumns(ctx context.Context, o *state.Outbox, withErrors bool) (taskColumns, error) {
+func findTaskColumns(ctx context.Context, o *state.Outbox, whole bool) (taskColumns, error) {
 	steering, err := o.Steering.Present(ctx)
-	return taskColumns{tasks: o.HasWorkers(), steering: steering, errors: steering && withErrors}, err
+	c := taskColumns{tasks: o.HasWorkers(), steering: steering, errors: steering && whole, wholeResult: whole, longResult: whole && o.Rows.HasLongResults()}
+	if o.Steering.HasOutcomes() {
+		c.superseded = o.FailedKeys.SupersededSQL()
+	}
+	return c, err
 }
 
 // selectInto returns a select list that is empty or begins with a comma, and its destinations in r.
@@ -49,6 +59,13 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 		add(micros("started_at"), &r.startedAt)
 		add(micros("cancel_requested_at"), &r.cancelRequestedAt)
 	}
+	if c.superseded != "" {
+		add(m.Qualified(state.FailedKeyColumn), &r.failedKey)
+		add(c.superseded, &r.superseded)
+	}
+	if c.longResult {
+		add(m.Qualified(state.LongResultColumn), &r.longResult)
+	}
 	if c.errors {
 		add(m.Qualified("errors"), &r.errors)
 	} else if c.steering {
@@ -66,7 +83,7 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
 	}
 	if s.o.NativeTasks {
-		d.UniqueKey = e.AggregateID
+		d.UniqueKey, d.KeyFreed, d.Superseded = e.AggregateID, stored.failedKey.Valid && e.State == store.Failed, stored.superseded
 	}
 	if s.taskColumns.errors {
 		_, attempts := state.CutSnoozeLine(stored.errors.String)

@@ -168,6 +168,9 @@ func (x *expiry) deleteRows(t *state.Tx, keys []mapping.SortKey) error {
 	if x.Kind() == outrider.MySQL { // only this form takes a hint; a table scan would wait for uncommitted inserts
 		deleteEvents, deleteDone = `delete `+x.Quoted+` from `+x.from, `delete {done} from {done} force index (primary)`
 	}
+	if err := x.FailedKeys.RecordSuccessors(t, keys); err != nil {
+		return err
+	}
 	in, args := x.Keys.In(keys)
 	n, err := t.Exec(deleteEvents+` where `+in, args...)
 	if err != nil {

@@ -64,6 +64,9 @@ func (r segmentReader) each(ctx context.Context, batch []listedRow, yield func(s
 		if i == 0 || listed.state != batch[i-1].state {
 			states = map[string]store.State{r.destination: listed.state}
 		}
+		if key := row.columns[state.FailedKeyColumn]; key != nil && r.NativeTasks {
+			row.Record.AggregateID = *key
+		}
 		if err := yield(store.Retained{Record: row.Record, States: states, Columns: row.columns}); err != nil {
 			return err
 		}

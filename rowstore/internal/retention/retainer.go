@@ -135,6 +135,9 @@ func (r *Retainer) Drop(ctx context.Context, segment store.Segment, record store
 	}
 	x, err := r.newExpiry(ctx, segment.Periods, false)
 	if err == nil {
+		err = r.o.Steering.Refresh(ctx)
+	}
+	if err == nil {
 		err = r.changeSegment(ctx, x, segment, x.deleteRows, record)
 	}
 	return r.wrap("delete expired events", err)

@@ -73,6 +73,9 @@ func (f *Finisher) Reopen(t *Tx, keys []mapping.SortKey, c *Change) ([]mapping.S
 	if !byNote {
 		c.Clear(f.m.PublishedAt, f.m.Result)
 	}
+	if f.rows.HasLongResults() {
+		c.Set(LongResultColumn, `null`)
+	}
 	if !c.Empty() {
 		if err := f.rows.Update(t, keys, c, `1 = 1`); err != nil {
 			return nil, err

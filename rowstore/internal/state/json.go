@@ -17,7 +17,6 @@ import (
 
 // The limits of a result in a JSON column.
 const (
-	maxJSONBytes  = 1 << 20 // as for a handler's response
 	maxJSONKey    = 1<<16 - 1
 	maxJSONNumber = 300 // characters
 )
@@ -25,37 +24,11 @@ const (
 // jsonEscape matches an escape sequence or a surrogate pair. Its group is \u0000 or a lone surrogate.
 var jsonEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\u0000|\\ud[89a-f]..)|\\.`)
 
-// Result sets the result of a task. A JSON column receives valid JSON unchanged, and any other
-// text as a JSON string. If that is too large, it receives an object with the start of the text.
-func (c *Change) Result(text string) *Change {
-	column := c.m.Columns[c.m.Result]
-	if column == nil || !column.IsJSON() {
-		return c.Text(c.m.Result, text)
-	}
-	value := jsonResult(c.m, text)
-	if len(value) > maxJSONBytes {
-		value = `{"truncated":true,"start":` + FitText(column, text) + `}`
-	}
-	return c.Set(column.Name, `?`, c.m.FitCharset(column.Name, value))
-}
-
 func jsonResult(m *mapping.Mapping, text string) string {
-	if len(text) > maxJSONBytes || isStorableJSON(text, maxJSONDepth(m.Kind(), m.Columns[m.Result])) {
+	if len(text) > maxResultBytes || isStorableJSON(text, maxJSONDepth(m.Kind(), m.Columns[m.Result])) {
 		return text
 	}
 	return jsonString(store.CleanText(text))
-}
-
-// CutsResult reports whether Change.Result stores only the start of a text.
-func CutsResult(m *mapping.Mapping, text string) bool {
-	if text == "" || !storesResults(m) {
-		return false
-	}
-	if column := m.Columns[m.Result]; !column.IsJSON() {
-		return FitText(column, text) != store.CleanText(text)
-	}
-	const maxGrowth = 7 // a byte can become \u0001
-	return len(text)*maxGrowth > maxJSONBytes && len(jsonResult(m, text)) > maxJSONBytes
 }
 
 // StoredText returns the message or result that was read from a column, without the quotes of a JSON string.

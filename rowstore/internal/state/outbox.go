@@ -40,6 +40,7 @@ type Outbox struct {
 	GroupRates Holds           // the next start of each group under its rate, by GroupName
 	Costs      Costs           // {rates} under two more sources
 	Steering   *Steering
+	FailedKeys *FailedKeys
 	Finisher   *Finisher
 	Revisions  *Revisions
 	Isolation  *Isolation
@@ -55,6 +56,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.GroupRates, o.Costs = Holds{"group rates of " + m.Source}, Costs{Holds{"costs of " + m.Source}, Holds{"cost types of " + m.Source}}
+	o.Rows.schema, o.FailedKeys = o.Steering, &FailedKeys{m, o.Rows, o.Steering}
 	o.Flags = newFlags(m, o.States)
 	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}
 	o.Deletions = Deletions{&recordTable[DeletionCount]{m: m, source: "deletions of " + m.Source}}

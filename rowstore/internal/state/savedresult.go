@@ -11,11 +11,7 @@ func (x *DeliveryState) saveResult(m *mapping.Mapping, why *Rejection) {
 	if !why.ofTask || why.Class != ClassCompletionRejected || result == "" || !storesResults(m) {
 		return
 	}
-	length := store.MaxMessage
-	if m.Columns[m.Result].IsJSON() {
-		length = maxJSONBytes + 1 // Change.Result must still see that it is too long
-	}
-	x.refusedResult = Truncate(result, length)
+	x.refusedResult = Truncate(result, maxResultBytes+1) // EventRows.Success must still see that it is too long
 }
 
 func storesResults(m *mapping.Mapping) bool { return m.Result != "" && m.Delivered == mapping.ByMark }
@@ -30,7 +26,7 @@ func (s *Isolation) complete(t *Tx, keys []mapping.SortKey) error {
 	var changes []RowChange
 	for _, key := range keys {
 		if x := states[key]; x != nil && x.refusedResult != "" && storesResults(s.m) {
-			changes = append(changes, RowChange{key, s.rows.Change().Finish(store.Published).Result(x.refusedResult)})
+			changes = append(changes, RowChange{key, s.rows.Success(x.refusedResult)})
 		}
 	}
 	if err := s.rows.UpdateEach(t, changes, s.completable()); err != nil {

@@ -16,14 +16,16 @@ import (
 const steeringRecheck = time.Second
 
 // Steering detects the optional migration "steering" of outbox_tasks. It adds groups, priorities,
-// the details of attempts, cancellation of running tasks and the table of schedules.
+// the details of attempts, cancellation of running tasks and the table of schedules. It also detects
+// the next migration, "outcomes", which adds the columns of FailedKeys and of long results.
 type Steering struct {
 	m  *mapping.Mapping
 	db *DB
 
-	mu      sync.Mutex
-	present bool
-	checked time.Time // zero if present must be checked again
+	mu       sync.Mutex
+	present  bool
+	outcomes bool
+	checked  time.Time // zero if present must be checked again
 }
 
 // Present reports whether the table has the migration. It is false for an adopted table. Call it
@@ -33,9 +35,9 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	s.mu.Lock()
-	present, checked := s.present, s.checked
+	present, outcomes, checked := s.present, s.outcomes, s.checked
 	s.mu.Unlock()
-	if present && !checked.IsZero() || time.Since(checked) < steeringRecheck {
+	if outcomes && !checked.IsZero() || time.Since(checked) < steeringRecheck {
 		return present, nil
 	}
 	indexes, err := sqldb.Indexes(s.db.With(ctx), s.m.Dialect, s.m.Name)
@@ -44,17 +46,21 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 	}
 	// On MySQL, the migration is not atomic, and this index is its last change.
 	indexed := slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == ReadyIndex || slices.Contains(x.Columns, waitUntil) })
-	if present && !indexed { // groups and schedules must continue if only the index was dropped
+	keysIndexed := slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == keyIndex || slices.Contains(x.Columns, FailedKeyColumn) })
+	if present && !indexed || outcomes && !keysIndexed { // the features must continue if only an index was dropped
 		columns, err := s.db.Columns(ctx, s.m.Name)
 		if err != nil {
 			return false, fmt.Errorf("read the columns of %s: %w", s.m.Name, err)
 		}
-		present = slices.ContainsFunc(columns, func(c sqldb.Column) bool { return c.Name == waitUntil })
+		has := func(name string) bool {
+			return slices.ContainsFunc(columns, func(c sqldb.Column) bool { return c.Name == name })
+		}
+		present, outcomes = has(waitUntil), has(FailedKeyColumn)
 	}
-	present = present || indexed
+	present, outcomes = present || indexed, outcomes || keysIndexed
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.present, s.checked = present, time.Now()
+	s.present, s.outcomes, s.checked = present, outcomes, time.Now()
 	return present, nil
 }
 
@@ -64,6 +70,16 @@ func (s *Steering) Detected() bool {
 	defer s.mu.Unlock()
 	return s.present
 }
+
+// HasOutcomes reports whether the last call of Present found the migration "outcomes".
+func (s *Steering) HasOutcomes() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outcomes
+}
+
+// keyIndex is an index of the migration "outcomes".
+const keyIndex = "outbox_tasks_key_idx"
 
 // waitUntil is a column of ReadyIndex that only MySQL has.
 const waitUntil = "wait_until"
@@ -77,6 +93,16 @@ func (s *Steering) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.checked = time.Time{}
+}
+
+// Refresh is for a change that a stale answer would make wrong. It checks again, unless the table
+// is known to have both migrations.
+func (s *Steering) Refresh(ctx context.Context) error {
+	if !s.HasOutcomes() {
+		s.Forget()
+	}
+	_, err := s.Present(ctx)
+	return err
 }
 
 // Require returns an error that names a feature, unless the table has the migration.

@@ -30,12 +30,18 @@ func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	if err := errors.Join(o.CheckTimes(true), c.security.Check(ctx, "DELETE")); err != nil {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
 	}
+	if err := o.Steering.Refresh(ctx); err != nil {
+		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
+	}
 	finished := o.Quoted + ` where (` + o.Where.StatusIs(o.Status.Published) + ` or ` + o.Where.StatusIs(o.Status.Discarded) + `)`
 	expired, retainable := ` and `+o.Times.OldestBefore(o.PublishedAt, keep), o.Retainable()
 	var n int
 	rejected, err := o.DB.WriteRows(connpool.As(ctx, connpool.Background), func(t *state.Tx) error {
 		keys, err := o.Keys.Select(t, finished+retainable+expired+` limit `+strconv.Itoa(state.MaintenanceBatch)+o.SkipLocked())
 		if n = len(keys); err != nil || n == 0 {
+			return err
+		}
+		if err := o.FailedKeys.RecordSuccessors(t, keys); err != nil {
 			return err
 		}
 		if err := o.Rows.Delete(t, keys, `1 = 1`); err != nil {

@@ -64,15 +64,7 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 		return fmt.Errorf("rowstore: complete task %s: %w", task.Row, err)
 	}
 	c.completing.Store(true)
-	r.warnOfCutResult(c, result)
 	return nil
-}
-
-func (r *recorder) warnOfCutResult(c *claim, result string) {
-	if state.CutsResult(r.o.Mapping, result) {
-		r.o.Log.Warn("task result truncated because it is too long", "id", c.row.Record.ID, "row", c.row.Record.Row, "bytes", len(result),
-			"hint", "store a long result in your own table, and return its key")
-	}
 }
 
 // deferral returns the stored form of an outcome with Deferred, which is the same for all kinds of handlers.
@@ -105,7 +97,11 @@ func (r *recorder) write(t *state.Tx, all []*settlement) error {
 	if err := r.o.Rows.UpdateEach(t, others, r.o.Where.Claimed); err != nil {
 		return err
 	}
-	return r.writeSuccesses(t, successes)
+	if err := r.writeSuccesses(t, successes); err != nil {
+		return err
+	}
+	failed := claimsOf(all, func(s *settlement) bool { return s.outcomeOfRow().State == store.Failed })
+	return r.o.FailedKeys.Free(t, keysOf(failed))
 }
 
 // changeOf returns the change for an outcome that does not complete the row.
@@ -286,8 +282,7 @@ func (r *recorder) finish(t *state.Tx, rows *state.EventRows, keys []mapping.Sor
 		if result := results[key]; o.Result == "" || result == "" {
 			plain = append(plain, key)
 		} else {
-			change := rows.Change().Finish(store.Published).Result(result)
-			withResult = append(withResult, state.RowChange{Key: key, Change: change})
+			withResult = append(withResult, state.RowChange{Key: key, Change: rows.Success(result)})
 		}
 	}
 	if err := rows.Update(t, plain, rows.Change().Finish(store.Published), where, args...); err != nil {

@@ -23,6 +23,7 @@ type taskReader struct {
 	group     string
 	priority  int
 	lastError sql.NullString
+	failedKey sql.NullString // of a task that runs while another one holds its key
 }
 
 func newTaskReader(o *state.Outbox) *taskReader {
@@ -30,6 +31,9 @@ func newTaskReader(o *state.Outbox) *taskReader {
 	r.Also(`, `+o.Text(o.Error), &r.lastError)
 	if o.Steering.Detected() {
 		r.Also(`, group_key, priority`, &r.group, &r.priority)
+	}
+	if o.Steering.HasOutcomes() {
+		r.Also(`, `+state.FailedKeyColumn, &r.failedKey)
 	}
 	return r
 }
@@ -39,6 +43,9 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	err := r.Scan(rows, &c.row)
 	lastError := state.StoredText(r.m, r.m.Error, r.lastError.String)
 	c.storedType, c.group, c.priority = c.row.Record.Type, r.group, r.priority
+	if r.failedKey.Valid {
+		c.row.Record.AggregateID = r.failedKey.String
+	}
 	c.lostConnection = strings.HasPrefix(lastError, lostConnectionError)
 	c.deferred = strings.HasPrefix(lastError, state.ClassDeferred+": ")
 	return c, err
@@ -46,6 +53,9 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 
 // lockedColumns lists the columns of outbox_tasks that a subquery must provide for a taskReader.
 func lockedColumns(o *state.Outbox) string {
+	if o.Steering.HasOutcomes() {
+		return o.Records.Inputs + `, error, group_key, priority, ` + state.FailedKeyColumn
+	}
 	if o.Steering.Detected() {
 		return o.Records.Inputs + `, error, group_key, priority`
 	}

@@ -220,9 +220,6 @@ func (r *recorder) report(ctx context.Context, all []*settlement) {
 			changed = append(changed, s.changed...)
 		case s.err == nil && s.outcome.State == store.Published, errors.Is(s.err, store.ErrCompleted):
 			finished = append(finished, &s.row)
-			if s.err == nil { // otherwise Complete has written the result
-				r.warnOfCutResult(s.claim, s.outcome.Message)
-			}
 		}
 	}
 	r.o.Revisions.Report(changed)

@@ -4,16 +4,17 @@ A + at the end of claimed_by marks a running task whose row holds a replacement.
 """
 
 from collections.abc import Generator, Sequence
+from contextlib import nullcontext
 from typing import Any, Literal, NamedTuple
 
 from ._drivers.base import AsyncDriver, Driver
+from ._lookup import NEWEST, UNFINISHED, has_id, status_query, to_status
 from ._rows import Row
 from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, id_argument, time_argument
+from ._unique import unless_denied
 
 Call = Literal["cancel", "stop", "move", "replace"]
 
-UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')"
-NEWEST = " ORDER BY id + 0 DESC LIMIT 1"  # the addition prevents a scan of the primary key
 _REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'"
 _CONDITIONS = {
     "cancel": f"{UNFINISHED} AND (status <> 'RUNNING' OR {_REPLACED})",
@@ -31,6 +32,8 @@ class _Statement(NamedTuple):
     sql: str
     args: Sequence[object]
     is_query: bool = False
+    optional: bool = False
+    """True for a query that returns no rows if MySQL denies it."""
 
 
 # Yields statements, and receives their rows or their numbers of affected rows.
@@ -50,15 +53,21 @@ class Change:
         self._builder.table.explain_change(error)
 
     def run(self, db: Driver) -> bool:
-        steps, result = self._steps(db.syntax), None
+        steps = self._steps(db.syntax)
+        result: object = None
         while not isinstance(step := _advance(steps, result), bool):
-            result = (db.query if step.is_query else db.execute)(step.sql, step.args)
+            result = ()
+            with unless_denied() if step.optional else nullcontext():
+                result = (db.query if step.is_query else db.execute)(step.sql, step.args)
         return step
 
     async def run_async(self, db: AsyncDriver) -> bool:
-        steps, result = self._steps(db.syntax), None
+        steps = self._steps(db.syntax)
+        result: object = None
         while not isinstance(step := _advance(steps, result), bool):
-            result = await (db.query if step.is_query else db.execute)(step.sql, step.args)
+            result = ()
+            with unless_denied() if step.optional else nullcontext():
+                result = await (db.query if step.is_query else db.execute)(step.sql, step.args)
         return step
 
     def _steps(self, syntax: Syntax) -> _Steps:
@@ -78,14 +87,28 @@ class Change:
         else:
             where, key = "task_type = ? AND unique_key = ?", (row.type, f"{row.unique_key}")
             changed = (yield update(where, *key)) > 0
-        if changed or self.call != "replace":
+        if changed or self.call == "move":
             return changed
+        if self.call != "replace":
+            return (yield from self._cancel_failed(syntax, row))
         [insert] = self._builder.statements(syntax, [row])
         sql = insert.sql if syntax is Syntax.MYSQL else insert.sql.removesuffix(DO_NOTHING) + _LOCK_DUPLICATE
         if insert.added((yield _Statement(sql, insert.args))):
             return True
         # The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
         return bool((yield update(where, *key)))
+
+    def _cancel_failed(self, syntax: Syntax, row: Row) -> _Steps:
+        """Discard the failed task that has freed a key, which an operator could still redrive."""
+        table = self._builder.table
+        if syntax is not Syntax.MYSQL:  # a denied query would abort the transaction
+            check = table.statement(syntax, "SELECT 1 WHERE has_table_privilege(?::text, 'SELECT')")
+            if not (yield _Statement(check, [table.qualified(syntax)], is_query=True)):
+                return False
+        status = to_status((yield _Statement(*status_query(table, syntax, row), is_query=True, optional=True)))
+        if status is None or status.state != "Failed" or status.id is None:
+            return False
+        return (yield from self._stop_by_id(syntax, status.id))
 
     def _stop_by_id(self, syntax: Syntax, task_id: str) -> _Steps:
         table, mysql = self._builder.table, syntax is Syntax.MYSQL
@@ -121,10 +144,6 @@ class Change:
             )
         bound = ", ".join(f"{name} = {builder.placeholder(name, mysql, row.delay > 0)}" for name in values)
         return bound + rest, list(values.values())
-
-
-def has_id(mysql: bool) -> str:
-    return "task_id = unhex(replace(?, '-', ''))" if mysql else "task_id = ?::uuid"
 
 
 def _cancellation(mysql: bool) -> str:

@@ -9,6 +9,7 @@ from urllib.parse import unquote
 
 from ._errors import SignatureError
 from ._handlers import Handler, Outcome, Retry, TaskRequest
+from ._lookup import TRUNCATED_MARK
 from ._running import RunningTasks
 from ._signatures import Keys
 
@@ -43,9 +44,16 @@ def _respond(outcome: Outcome, *, interrupted: bool = False) -> Response:
     return replace(response, headers=[*response.headers, ("outrider-cost", str(outcome.cost))])
 
 
+def _fit_result(result: str) -> str:
+    encoded = result[: _MAX_RESULT + 1].encode(errors="replace")
+    if len(encoded) <= _MAX_RESULT:
+        return encoded.decode()
+    return encoded[: _MAX_RESULT - len(TRUNCATED_MARK)].decode(errors="ignore") + TRUNCATED_MARK
+
+
 def _outcome_response(outcome: Outcome) -> Response:
     if outcome.kind == "complete":
-        result = outcome.message[:_MAX_RESULT].encode(errors="replace")[:_MAX_RESULT].decode(errors="ignore")
+        result = _fit_result(outcome.message)
         return _text(200, result, ("outrider-result-in", "body")) if result else Response(204, [])
     headers: list[tuple[str, str]] = [("outrider-wait", outcome.wait)] if outcome.wait else []
     if outcome.retry_after_header:

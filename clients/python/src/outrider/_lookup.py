@@ -6,11 +6,14 @@ from datetime import datetime, timedelta
 from typing import Any, Literal
 from uuid import UUID
 
-from ._changes import NEWEST, UNFINISHED, has_id
 from ._errors import ValidationError
 from ._ids import parse_id
 from ._rows import Row
 from ._sql import EPOCH, MYSQL_NOW, Syntax, Table
+
+UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')"
+NEWEST = " ORDER BY id + 0 DESC LIMIT 1"  # the addition prevents a scan of the primary key
+TRUNCATED_MARK = " [truncated]"  # ends a result of which only the start could be kept
 
 TaskState = Literal["Queued", "Scheduled", "Retrying", "Running", "Cancel requested", "Completed", "Failed", "Canceled"]
 
@@ -30,7 +33,12 @@ class TaskStatus:
     last_error: str | None = None
     """None once the task is completed. It is not masked, and can contain personal data."""
     result: str | None = None
-    """What the handler of a completed task returned, truncated to 1,000 characters."""
+    """What the handler of a completed task returned."""
+    result_truncated: bool = False
+    """True if result is only the start of the result.
+
+    The limit is 1 MiB, or 1,000 characters on MySQL without the outcomes migration.
+    """
 
 
 # A checked ID, or a row with a type and unique key.
@@ -59,7 +67,7 @@ _MYSQL_SELECT = _SELECT.format(  # bytes do not depend on the connection's chara
     now=MYSQL_NOW,
     due="available_at",
     error="CAST(error AS BINARY)",
-    result="CAST(result AS BINARY)",
+    result="CAST(coalesce(long_result, result) AS BINARY)",
 )
 
 
@@ -73,20 +81,33 @@ def lookup_id(task_id: object) -> str | None:
         return None
 
 
+def has_id(mysql: bool) -> str:
+    return "task_id = unhex(replace(?, '-', ''))" if mysql else "task_id = ?::uuid"
+
+
 def status_query(table: Table, syntax: Syntax, lookup: Lookup) -> tuple[str, list[object]]:
     mysql = syntax is Syntax.MYSQL
-    args: list[object]
+    select, absent = (_MYSQL_SELECT, "NULL AS long_result, NULL") if mysql else (_POSTGRES_SELECT, "NULL::timestamptz")
+    # The joins supply the columns that a table without the later migrations lacks.
+    join = f" NATURAL LEFT JOIN (SELECT {absent} AS cancel_requested_at) AS fallback WHERE "
     if isinstance(lookup, str):
-        where, args = has_id(mysql) + NEWEST, [lookup]
-    elif mysql:
-        where, args = "task_type = ? AND unique_now = ?", [lookup.type, f"{lookup.unique_key}."]
-    else:
-        where = f"task_type = ? AND unique_key = ? AND (unique_kept OR {UNFINISHED})"
-        args = [lookup.type, lookup.unique_key]
-    select, no_time = (_MYSQL_SELECT, "NULL") if mysql else (_POSTGRES_SELECT, "NULL::timestamptz")
-    # The join supplies the column that a table without the steering migration lacks.
-    after = f" NATURAL LEFT JOIN (SELECT {no_time} AS cancel_requested_at) AS fallback WHERE {where}"
-    return table.statement(syntax, select, after), args
+        return table.statement(syntax, select, join + has_id(mysql) + NEWEST), [lookup]
+    key = lookup.unique_key
+    holds = "unique_now = ?" if mysql else f"unique_key = ? AND (unique_kept OR {UNFINISHED})"
+    # Without a holder, the newest task that had the key counts if it has failed.
+    # The lengths are compared because MySQL ignores trailing spaces.
+    sql = table.statement(
+        syntax,
+        select,
+        f"{join}id = coalesce((SELECT id FROM ",
+        f" WHERE task_type = ? AND {holds}), (SELECT max(id) FROM ",
+        " AS f NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent"
+        " WHERE task_type = ? AND failed_key = ? AND length(failed_key) = length(?)"
+        " AND status = 'FAILED' AND NOT superseded AND NOT EXISTS (SELECT 1 FROM ",
+        " AS n WHERE n.unique_key = ? AND length(n.unique_key) = length(?)"
+        " AND n.task_type = f.task_type AND n.id > f.id)))",
+    )
+    return sql, [lookup.type, f"{key}." if mysql else key, lookup.type, key, key, key, key]
 
 
 def to_status(rows: Sequence[Sequence[Any]]) -> TaskStatus | None:
@@ -95,4 +116,12 @@ def to_status(rows: Sequence[Sequence[Any]]) -> TaskStatus | None:
     values: list[Any] = [value.decode() if isinstance(value, bytes) else value for value in rows[0]]
     task_id, state, attempts, due, error, result = values
     due_at = None if due is None else EPOCH + timedelta(microseconds=due)
-    return TaskStatus(id=task_id, state=state, attempts=attempts, due_at=due_at, last_error=error, result=result)
+    return TaskStatus(
+        id=task_id,
+        state=state,
+        attempts=attempts,
+        due_at=due_at,
+        last_error=error,
+        result=result,
+        result_truncated=result is not None and result.endswith(TRUNCATED_MARK),
+    )

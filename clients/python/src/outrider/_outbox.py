@@ -82,7 +82,7 @@ class Outbox(BaseOutbox):
         """Discard a waiting or failed task, and free its key. Return False if there is none.
 
         A running task is left alone, unless it has a replacement: then the worker asks the handler to stop,
-        and discards the replacement.
+        and discards the replacement. A failed task is found only with the privilege of find_task_by_key.
         """
         return self._apply(tx, self._change("cancel", Task(task_type, unique_key=unique_key)))
 
@@ -132,7 +132,8 @@ class Outbox(BaseOutbox):
     def find_task_by_key(self, db: object, task_type: str, unique_key: str | int | UUID) -> TaskStatus | None:
         """Like find_task, for the task that holds a type and unique key.
 
-        A task holds its key until it is completed or canceled, and with once also after it is completed.
+        A task holds its key while it waits or runs, and with once also afterwards. If no task holds the key,
+        and the newest task that had it has failed, return that task.
         """
         return self._find(db, self._rows.keyed_task(Task(task_type, unique_key=unique_key)))
 

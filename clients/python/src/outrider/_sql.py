@@ -1,11 +1,13 @@
 """Table names, placeholders, and the INSERT statements for events and tasks."""
 
+import re
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from enum import Enum
 from functools import lru_cache
+from itertools import count
 
 from ._errors import ConfigurationError, MissingTableError, ValidationError
 from ._rows import AVAILABLE_AT, CONTENT_TYPE, GROUP, HEADERS, KEY, MICROSECOND, PRIORITY, Row, text_size
@@ -37,18 +39,23 @@ class Table:
             except ValidationError as error:
                 raise ConfigurationError(str(error)) from None
 
-    def statement(self, syntax: Syntax, before: str, after: str, *, quote: bool = True) -> str:
-        """Put the table between two pieces of SQL. Each ? in after becomes a placeholder of the driver."""
+    def qualified(self, syntax: Syntax, *, quote: bool = True) -> str:
+        """Return the name of the table in SQL, with its schema."""
         mark = "`" if syntax is Syntax.MYSQL else '"'
         name = mark + self.name + mark if quote else self.name
         if self.schema:
             if syntax is not Syntax.MYSQL and len(self.schema.encode()) > 63:
                 raise ConfigurationError("schema has more than 63 bytes, and PostgreSQL would truncate it")
             name = f"{mark}{self.schema.replace(mark, mark * 2)}{mark}.{name}"
+        return name
+
+    def statement(self, syntax: Syntax, *pieces: str, quote: bool = True) -> str:
+        """Put the table between pieces of SQL. Each ? in them becomes a placeholder of the driver."""
+        name = self.qualified(syntax, quote=quote)
         if syntax is not Syntax.POSTGRES_NUMBERED:
-            return before + name.replace("%", "%%") + after.replace("%", "%%").replace("?", "%s")
-        first, *rest = after.split("?")
-        return before + name + first + "".join(f"${n}{text}" for n, text in enumerate(rest, 1))
+            return name.replace("%", "%%").join(piece.replace("%", "%%").replace("?", "%s") for piece in pieces)
+        numbers = count(1)
+        return name.join(re.sub(r"\?", lambda _: f"${next(numbers)}", piece) for piece in pieces)
 
     def explain(self, error: Exception) -> None:
         """Raise an error that names the remedy, if the driver's error has one."""

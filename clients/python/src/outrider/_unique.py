@@ -22,7 +22,7 @@ def tasks_to_insert(db: Driver, table: Table, rows: list[Row]) -> Iterator[list[
     """Count the known duplicates, and yield the other tasks in lock order. Insert each list before taking the next."""
     for group, sql, args in _lookups(db.syntax, table, rows):
         found: Sequence[Sequence[int]] = ()
-        with _unless_denied():
+        with unless_denied():
             found = db.query(sql, args) if sql else ()
         start = 0
         for position, row_id in sorted(map(tuple, found)):
@@ -35,7 +35,7 @@ async def tasks_to_insert_async(db: AsyncDriver, table: Table, rows: list[Row]) 
     """See tasks_to_insert."""
     for group, sql, args in _lookups(db.syntax, table, rows):
         found: Sequence[Sequence[int]] = ()
-        with _unless_denied():
+        with unless_denied():
             found = await db.query(sql, args) if sql else ()
         start = 0
         for position, row_id in sorted(map(tuple, found)):
@@ -75,7 +75,7 @@ def _groups(rows: list[Row]) -> Iterator[list[Row]]:
 
 
 @contextmanager
-def _unless_denied() -> Iterator[None]:
+def unless_denied() -> Iterator[None]:
     """Ignore a missing SELECT privilege, which leaves the transaction usable."""
     try:
         yield

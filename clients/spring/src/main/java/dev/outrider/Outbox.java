@@ -55,7 +55,7 @@ public interface Outbox {
   /**
    * Discards a waiting or failed task, and frees its key. Returns false if there is none. A running
    * task is left alone, unless it has a replacement: then the worker asks the handler to stop, and
-   * discards the replacement.
+   * discards the replacement. A failed task is found only with the privilege of {@link #findTask}.
    */
   default boolean cancel(String type, Object uniqueKey) {
     throw unsupported("cancel");
@@ -113,7 +113,8 @@ public interface Outbox {
 
   /**
    * Like {@link #findTask}, for the task that holds a type and unique key. A task holds its key
-   * until it is completed or canceled, and with {@link Task#once} also after it is completed.
+   * while it waits or runs, and with {@link Task#once} also afterwards. If no task holds the key,
+   * and the newest task that had it has failed, the call returns that task.
    */
   default Optional<TaskStatus> findTaskByKey(String type, Object uniqueKey) {
     throw unsupported("findTaskByKey");

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param dueAt the earliest time of the next attempt, or else of the latest one; null if the task
  *     was due at once
  * @param lastError null once the task is completed; not masked, so it can contain personal data
- * @param result what the handler of a completed task returned, truncated to 1,000 characters
+ * @param result what the handler of a completed task returned; see {@link #resultTruncated}
  */
 public record TaskStatus(
     @Nullable UUID id,
@@ -21,6 +21,17 @@ public record TaskStatus(
     @Nullable Instant dueAt,
     @Nullable String lastError,
     @Nullable String result) {
+
+  /** Ends a stored result of which only the start could be kept. */
+  public static final String TRUNCATED_MARK = " [truncated]";
+
+  /**
+   * Reports whether the result is only the start of what the handler returned. The limit is 1 MiB,
+   * or 1,000 characters on MySQL without the {@code outcomes} migration.
+   */
+  public boolean resultTruncated() {
+    return result != null && result.endsWith(TRUNCATED_MARK);
+  }
 
   /** The states that {@code outrider show} displays. */
   public enum State {

@@ -1,6 +1,7 @@
 package dev.outrider.jdbc;
 
 import dev.outrider.Task;
+import dev.outrider.TaskStatus;
 import dev.outrider.internal.Row;
 import dev.outrider.jdbc.Insert.Assignment;
 import java.util.ArrayList;
@@ -36,11 +37,20 @@ final class TaskChange {
 
   boolean cancel() {
     String condition = " AND (status <> 'RUNNING' OR " + REPLACED + ")";
-    return apply(new Update(List.of(), cancellation(database), condition));
+    return apply(new Update(List.of(), cancellation(database), condition)) || cancelFailed();
   }
 
   boolean stop() {
-    return apply(new Update(List.of(), cancellation(database), ""));
+    return apply(new Update(List.of(), cancellation(database), "")) || cancelFailed();
+  }
+
+  /** Discards the failed task that has freed the key, which an operator could still redrive. */
+  private boolean cancelFailed() {
+    return new TaskLookup(database).byKeyIfAllowed(row)
+        .filter(status -> status.state() == TaskStatus.State.FAILED)
+        .map(TaskStatus::id)
+        .map(id -> stopById(database, id))
+        .orElse(false);
   }
 
   /** The UPDATE checks the ID again, because a replacement may have taken the row. */

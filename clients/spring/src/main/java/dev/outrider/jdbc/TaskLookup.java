@@ -12,6 +12,7 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
+import org.springframework.dao.DataAccessException;
 
 /** Reads a task by its ID, or by its type and unique key. */
 final class TaskLookup {
@@ -32,7 +33,18 @@ final class TaskLookup {
   private static final String MYSQL_SELECT = SELECT.formatted(
       "lower(insert(insert(insert(insert(hex(task_id),"
           + " 9, 0, '-'), 14, 0, '-'), 19, 0, '-'), 24, 0, '-'))",
-      Insert.MYSQL_NOW, "available_at", "CAST(error AS BINARY)", "CAST(result AS BINARY)");
+      Insert.MYSQL_NOW, "available_at", "CAST(error AS BINARY)",
+      "CAST(coalesce(long_result, result) AS BINARY)");
+  /**
+   * Selects the failed task that has freed a key, unless a newer task has taken the key since
+   * then. The lengths are compared because MySQL ignores trailing spaces.
+   */
+  private static final String SELECT_FAILED = "SELECT max(id) FROM %1$s AS f"
+      + " NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent"
+      + " WHERE task_type = ? AND failed_key = ? AND length(failed_key) = length(?)"
+      + " AND status = 'FAILED' AND NOT superseded AND NOT EXISTS (SELECT 1 FROM %1$s AS n"
+      + " WHERE n.unique_key = ? AND length(n.unique_key) = length(?)"
+      + " AND n.task_type = f.task_type AND n.id > f.id)";
   /** The addition prevents a scan of the primary key. */
   private static final String NEWEST = " ORDER BY id + 0 DESC LIMIT 1";
   private static final String GRANT =
@@ -63,17 +75,39 @@ final class TaskLookup {
 
   Optional<TaskStatus> byKey(Row<Task> row) {
     String type = row.message().getType();
-    if (mysql) {
-      return find("task_type = ? AND unique_now = ?", type, UniqueTasks.indexKey(row));
+    String key = row.key();
+    String table = database.name(Table.TASKS);
+    String holds = mysql
+        ? "unique_now = ?"
+        : "unique_key = ? AND (unique_kept OR " + TaskChange.UNFINISHED + ")";
+    String where = "id = coalesce((SELECT id FROM " + table + " WHERE task_type = ? AND " + holds
+        + "), (" + SELECT_FAILED.formatted(table) + "))";
+    return find(where, type, mysql ? UniqueTasks.indexKey(row) : key, type, key, key, key, key);
+  }
+
+  /** Like {@link #byKey}, but finds nothing if the user lacks the privilege. */
+  Optional<TaskStatus> byKeyIfAllowed(Row<Task> row) {
+    // On PostgreSQL, a denied query would abort the transaction.
+    String check = "SELECT 1 WHERE has_table_privilege(?::text, 'SELECT')";
+    if (!mysql
+        && database.query(Table.TASKS, check, (r, n) -> n, database.name(Table.TASKS)).isEmpty()) {
+      return Optional.empty();
     }
-    String holdsKey = "(unique_kept OR " + TaskChange.UNFINISHED + ")";
-    return find("task_type = ? AND unique_key = ? AND " + holdsKey, type, row.key());
+    try {
+      return byKey(row);
+    } catch (DataAccessException e) {
+      if (UniqueTasks.selectDenied(e)) {
+        return Optional.empty();
+      }
+      throw e;
+    }
   }
 
   private Optional<TaskStatus> find(String where, Object... arguments) {
-    // The join supplies the column that a table without the steering migration lacks.
+    // The join supplies the columns that a table without the later migrations lacks.
     String sql = (mysql ? MYSQL_SELECT : POSTGRES_SELECT) + database.name(Table.TASKS)
-        + " NATURAL LEFT JOIN (SELECT " + (mysql ? "NULL" : "NULL::timestamptz")
+        + " NATURAL LEFT JOIN (SELECT "
+        + (mysql ? "NULL AS long_result, NULL" : "NULL::timestamptz")
         + " AS cancel_requested_at) AS fallback WHERE " + where;
     return database.queryWithGrant(Table.TASKS, GRANT, sql, (row, n) -> status(row), arguments)
         .stream().findFirst();

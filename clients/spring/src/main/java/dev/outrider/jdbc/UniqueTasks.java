@@ -100,12 +100,17 @@ final class UniqueTasks {
           (result, n) -> new Existing(result.getInt(1), result.getLong(2)), arguments.toArray());
       return found.stream().sorted(Comparator.comparingInt(Existing::position)).toList();
     } catch (DataAccessException e) {
-      if (e.getCause() instanceof SQLException cause
-          && (cause.getErrorCode() == 1142 || cause.getErrorCode() == 1143)) {
-        return List.of(); // the user lacks SELECT; the transaction remains usable
+      if (selectDenied(e)) {
+        return List.of();
       }
       throw e;
     }
+  }
+
+  /** Reports whether a user of MySQL lacks SELECT. The transaction remains usable. */
+  static boolean selectDenied(DataAccessException error) {
+    return error.getCause() instanceof SQLException cause
+        && (cause.getErrorCode() == 1142 || cause.getErrorCode() == 1143);
   }
 
   /** Returns the value of the column unique_now. */

@@ -49,8 +49,8 @@ public record TaskOutcome(
   }
 
   /**
-   * Completes the task, and stores up to 1,000 characters in its {@code result} column, or up to
-   * 1 MiB in a JSON column of an adopted table.
+   * Completes the task, and stores a result of up to 1 MiB. A result that is too long for its
+   * column is stored with {@link dev.outrider.TaskStatus#TRUNCATED_MARK} at its end.
    */
   public static TaskOutcome complete(String result) {
     return new TaskOutcome(Kind.COMPLETE, result, null, null);

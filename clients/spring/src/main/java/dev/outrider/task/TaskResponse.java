@@ -1,5 +1,6 @@
 package dev.outrider.task;
 
+import dev.outrider.TaskStatus;
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.charset.CodingErrorAction;
@@ -48,10 +49,13 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
   }
 
   private static String truncate(String text, int maxBytes) {
+    if (text.getBytes(StandardCharsets.UTF_8).length <= maxBytes) {
+      return text;
+    }
     CharBuffer chars = CharBuffer.wrap(text);
     StandardCharsets.UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE)
-        .encode(chars, ByteBuffer.allocate((int) Math.min(3L * text.length(), maxBytes)), true);
-    return text.substring(0, chars.position());
+        .encode(chars, ByteBuffer.allocate(maxBytes - TaskStatus.TRUNCATED_MARK.length()), true);
+    return text.substring(0, chars.position()) + TaskStatus.TRUNCATED_MARK;
   }
 
   private static Map<String, String> waitHeaders(TaskOutcome outcome) {
