@@ -42,7 +42,7 @@ func (o *Outbox) cancel(ctx context.Context, tx Execer, r *row, only string) (bo
 }
 
 // mayLookUp reports whether a lookup can be tried. On PostgreSQL, a denied query would abort the transaction.
-func (o *Outbox) mayLookUp(ctx context.Context, tx Execer) (allowed bool, err error) {
+func (o *Outbox) mayLookUp(ctx context.Context, tx Execer) (bool, error) {
 	switch unwrap(tx).(type) {
 	case RowScanner, querier:
 	default:
@@ -52,13 +52,14 @@ func (o *Outbox) mayLookUp(ctx context.Context, tx Execer) (allowed bool, err er
 		return true, nil
 	}
 	s := &statement{dialect: Postgres}
-	s.WriteString("SELECT has_table_privilege(")
+	s.WriteString("SELECT 1 WHERE has_table_privilege(")
 	s.param(o.table, "::text")
 	s.WriteString(", 'SELECT')")
-	if err := scanRow(ctx, tx, []any{&allowed}, s); err != nil {
+	err := scanRow(ctx, tx, []any{new(int64)}, s)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return false, o.explain(fmt.Errorf("outrider: find a task in %s: %w", o.table, err))
 	}
-	return allowed, nil
+	return err == nil, nil
 }
 
 // StopTask is like StopTaskByKey, for the task that FindTask returns. It returns false if id is not

@@ -171,6 +171,10 @@ func (m *migrator) mysqlStatements(f file) ([]string, error) {
 			statements = append(statements, "alter table "+qualifier+change)
 			continue
 		}
+		if change, ok := strings.CutPrefix(strings.TrimSpace(part), "update "); ok { // its condition must exclude the rows that it has changed
+			statements = append(statements, "update "+qualifier+change)
+			continue
+		}
 		if strings.Contains(part, alterName) {
 			statements = append(statements, strings.NewReplacer("database()", current, "'alter table ", "'alter table "+qualifier).Replace(strings.TrimSpace(part)))
 			continue

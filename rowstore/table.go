@@ -154,8 +154,8 @@ type Table struct {
 	// Column where the relay writes the last error, truncated to the column's length.
 	Error string `yaml:"error"`
 
-	// Column where a task worker writes the handler's result. A JSON column receives valid JSON of up to
-	// 1 MiB, and any other column up to 1,000 characters. Used only for tasks.
+	// Column where a task worker writes the handler's result. A result that exceeds 1 MiB or the column
+	// is marked as truncated. Used only for tasks.
 	Result string `yaml:"result"`
 
 	// Column where the relay writes the time of the next retry. The row is not sent before that

@@ -47,6 +47,8 @@ type RowSQL struct {
 	ReadsWholeRow bool
 	// MessageColumns are those whose change makes a row another message. IDColumns determine the event ID.
 	MessageColumns, IDColumns []string
+	// Stamped reports that other columns can change the event ID too.
+	Stamped bool
 	// HasSQL reports that the user wrote some of the expressions.
 	HasSQL bool
 }

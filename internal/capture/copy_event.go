@@ -64,6 +64,14 @@ func (s copySQL) eventID() string {
 		s.db.choose(`#id::uuid`, `unhex(replace(#id, '-', ''))`), s.event.hashedID("coalesce(#id, #row, '')")))
 }
 
+// formerID is the event ID that an updated row had before. It reads #former if the update can have changed the ID's stamp.
+func (s copySQL) formerID() string {
+	if !s.Stamped {
+		return s.eventID()
+	}
+	return expand(fmt.Sprintf("case when %s then %s else ", s.event.isUUID("#former"), s.db.choose(`#former::uuid`, `unhex(replace(#former, '-', ''))`))) + s.eventID() + " end"
+}
+
 // copyExists is the condition that the row has a copy. A FAILED copy counts only if anyCopy is true.
 func (s copySQL) copyExists(anyCopy string) string {
 	return fmt.Sprintf(`exists (select 1 from %s as copied where copied.event_id = %s and (%s or position('"%s"' in %s) = 0))`,

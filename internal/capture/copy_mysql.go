@@ -50,6 +50,9 @@ var recordMySQLFailure = expand(`get diagnostics condition 1 #error = mysql_errn
 // body is that of the trigger for inserts or for updates. Most updates are the relay's, and end at one of the first two tests.
 func (s mysqlCopy) body(update bool) string {
 	text := expand("#copy: begin\ndeclare #failure, #original, #transaction " + s.textType() + ";\ndeclare #error int;\ndeclare #own bigint;\ndeclare #selected, #look_up, #changed, #new_id, #exists boolean default false;\n")
+	if s.Stamped {
+		text += expand("declare #former " + s.textType() + ";\n")
+	}
 	var separately strings.Builder
 	for _, f := range s.fields() {
 		text += "declare " + f.name + " " + f.sqlType + ";\n"
@@ -78,7 +81,7 @@ func (s mysqlCopy) body(update bool) string {
 			revise = expand("leave #copy;")
 		}
 		// Unlike a subquery in SET or IF, SELECT takes no locks.
-		text += s.replaceOwnCopy() + expand("if #look_up then\nselect ") + s.copyExists(expand("#failure is not null")) + expand(" into #exists;\n"+
+		text += s.readFormerID() + s.replaceOwnCopy() + expand("if #look_up then\nselect ") + s.copyExists(expand("#failure is not null")) + expand(" into #exists;\n"+
 			"if not #exists then set #changed = false; elseif not #changed then leave #copy; end if;\nend if;\nif #changed and not #new_id then ") + revise + " end if;\n"
 	}
 	return text + "insert into " + s.events + " (" + EventColumns + ") values (" + s.values() + ");\nend"
@@ -89,10 +92,18 @@ func (s mysqlCopy) body(update bool) string {
 const mysqlTransaction = `coalesce(/*!80016 (select concat_ws('.', thread_id, event_id, timer_start) from performance_schema.events_transactions_current
 	where thread_id = ps_current_thread_id() and state = 'ACTIVE'), */ null)`
 
+// readFormerID sets #former, and #new_id if the update has changed the event ID.
+func (s mysqlCopy) readFormerID() string {
+	if !s.Stamped {
+		return ""
+	}
+	return expand("if #changed then\n") + s.evaluate("old", s.ID, expand("#former"), "") + expand("set #new_id = #new_id or coalesce(#former <> #id, false);\nend if;\n")
+}
+
 // replaceOwnCopy updates a copy that this transaction wrote, which no relay can have seen.
 // It updates by primary key, because a gap lock would block the inserts of other transactions.
 func (s mysqlCopy) replaceOwnCopy() string {
-	return expand("if #changed and #transaction is not null then\nselect max(copied.id) into #own from ") + s.events + " as copied where copied.event_id = " + s.eventID() +
+	return expand("if #changed and #transaction is not null then\nselect max(copied.id) into #own from ") + s.events + " as copied where copied.event_id = " + s.formerID() +
 		expand(` and position(concat('"`+header.CopyTransaction+`":"', #transaction, '"') in copied.headers) > 0;`+"\nif #own is not null then update ") +
 		s.events + " set " + s.assignments() + expand(" where id = #own; leave #copy; end if;\nend if;\n")
 }

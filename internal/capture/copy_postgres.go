@@ -14,6 +14,9 @@ type postgresCopy struct{ copySQL }
 
 func (s postgresCopy) declarations() string {
 	text := expand("#failure text; #original text; #selected boolean; #look_up boolean := false; #changed boolean := false; #new_id boolean := false;\n")
+	if s.Stamped {
+		text += expand("#former text;\n")
+	}
 	for _, f := range s.fields() {
 		text += f.name + " " + f.sqlType + ";\n"
 	}
@@ -72,6 +75,14 @@ func (s postgresCopy) readSelected() string {
 	return s.evaluate("new", isTrue(s.Selected), expand("#selected"), expand("#selected := true;")+recordFailure)
 }
 
+// readFormerID sets #former, and #new_id if the update has changed the event ID.
+func (s postgresCopy) readFormerID() string {
+	if !s.Stamped {
+		return ""
+	}
+	return expand("if #changed then\n") + s.evaluate("old", s.ID, expand("#former"), "null;") + expand("#new_id := #new_id or coalesce(#former <> #id, false);\nend if;\n")
+}
+
 // trigger is the body of the trigger function. Most updates are the relay's, and end at one of the first two tests.
 func (s postgresCopy) trigger() string {
 	changed := "begin " + expand("#changed := ") + s.differs(s.MessageColumns) + expand("; #new_id := ") + s.differs(s.IDColumns) + "; exception when others then " +
@@ -87,9 +98,9 @@ func (s postgresCopy) trigger() string {
 		s.evaluate("old", s.withheld(), expand("#look_up"), expand("#look_up := true;")) + changed +
 		expand("if not (#look_up or #changed) then return null; end if;\nend if;\n") +
 		s.readSelected() + expand("if not #selected then return null; end if;\n") +
-		s.readFields() +
+		s.readFields() + s.readFormerID() +
 		// No relay can have seen a copy that this transaction wrote.
-		expand("if #changed then\nupdate ") + s.events + " set (" + EventColumns + ") = (" + s.values() + ") where event_id = " + s.eventID() +
+		expand("if #changed then\nupdate ") + s.events + " set (" + EventColumns + ") = (" + s.values() + ") where event_id = " + s.formerID() +
 		" and tx_id = pg_current_xact_id();\nif found then return null; end if;\nend if;\n" +
 		expand("if #look_up then\nif not ") + s.copyExists(expand("#failure is not null")) + expand(" then #changed := false;\n"+
 		"elsif not #changed then return null; end if;\nend if;\nif #changed and not #new_id then ") + revise + " end if;\n" +

@@ -220,7 +220,7 @@ func (p *Plan) ensureNamespace(ctx context.Context) error {
 	if p.Namespace != "" {
 		return nil
 	}
-	p.Namespace = rand.Text()
+	p.Namespace = contentPrefix + rand.Text()
 	_, err := p.DB.ExecContext(ctx, `insert into outbox_capture_namespaces (table_name, namespace) values `+p.DB.choose(`($1, $2)`, `(?, ?)`),
 		p.QuotedTable(), p.Namespace)
 	return err

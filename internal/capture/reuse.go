@@ -11,8 +11,9 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// An event ID that is derived from the row ID repeats when the row ID does, as after TRUNCATE.
-// Once that has happened, the table's event IDs are also derived from each row's content.
+// An event ID that is derived from the row ID repeats when the row ID does, as after TRUNCATE or a
+// restore. A newly captured table therefore also derives its event IDs from each row's content. An
+// older installation must keep the IDs that it has sent, and changes only once a row ID was reused.
 
 // contentPrefix starts the namespace of such a table. The rest is its previous namespace.
 const contentPrefix = "content:"

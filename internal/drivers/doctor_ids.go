@@ -68,6 +68,9 @@ func checkAdoptedIDs(ctx context.Context, src config.Source, table *rowstore.Tab
 	if !slices.ContainsFunc(columns, func(c sqldb.Column) bool { return strings.EqualFold(c.Name, id) && c.Class == sqldb.Integer }) {
 		return nil, err
 	}
+	if seed, err := readIDSeed(ctx, src); seed == "" {
+		return nil, ignoreMissingTable(err)
+	}
 	// The default comes last, so that no row is sent under a derived ID and then under a stored one.
 	alter := "run: alter table " + catalog.QuoteTable(table.Name)
 	columnType, fill := "text", "have the application store a UUID in each new row"
@@ -83,4 +86,12 @@ func checkAdoptedIDs(ctx context.Context, src config.Source, table *rowstore.Tab
 	}
 	return []ops.Finding{{Code: "ids-can-repeat", Fix: fix,
 		Message: fmt.Sprintf("the event IDs of table %s come from the integer column %s; if that is a counter, then %s", table.Name, id, repeatedIDs)}}, err
+}
+
+// ignoreMissingTable drops the error of a source that has not been migrated, which another check reports.
+func ignoreMissingTable(err error) error {
+	if err != nil && (sqldb.SQLState(err) == "42P01" || sqldb.IsMySQLError(err, 1146) || strings.Contains(err.Error(), "no such table")) {
+		return nil
+	}
+	return err
 }

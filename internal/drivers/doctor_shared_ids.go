@@ -14,6 +14,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -101,7 +102,8 @@ func readSeeds(ctx context.Context, sources []config.Source, read func(context.C
 }
 
 // readIDSeed identifies what a source combines with a counter to make an ID. That is usually a random
-// value, which a clone of the database inherits. It returns "" if none has been chosen yet.
+// value, which a clone of the database inherits. It returns "" if none has been chosen yet, or if
+// the IDs also depend on the rows themselves.
 func readIDSeed(ctx context.Context, src config.Source) (string, error) {
 	adopted := TableSet(src) == migrate.Rows
 	if adopted && src.Table.EventID != "" { // the integer is sent unchanged; equal names indicate shards
@@ -134,7 +136,7 @@ func readIDSeed(ctx context.Context, src config.Source) (string, error) {
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return "", fmt.Errorf("read the number from which IDs derive: %w", err)
 	}
-	if number == 0 {
+	if number == 0 || rowid.IsStamped(number) {
 		return "", nil
 	}
 	return strconv.FormatInt(number, 10), nil

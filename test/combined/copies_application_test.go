@@ -16,10 +16,15 @@ const bothVersions = "receive both versions"
 // TestCopiesOfRowsThatTheirTransactionUpdates writes as JPA does, in two overlapping transactions that must not block each other.
 func TestCopiesOfRowsThatTheirTransactionUpdates(t *testing.T) {
 	t.Parallel()
-	for _, server := range testkit.Variants(t, "postgres", "mysql") {
-		t.Run(server, func(t *testing.T) {
+	// Without a creation time, each update also changes the event ID.
+	for _, name := range append(testkit.Variants(t, "postgres", "mysql"), "postgres/untimed", "mysql/untimed") {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			server, untimed := strings.CutSuffix(name, "/untimed")
 			c := newOrders(t, server)
+			if untimed {
+				c.mapping = strings.Replace(c.mapping, "created_at: created_at", "ignore_columns: [created_at]", 1)
+			}
 			c.configure("first", "second")
 			c.installWithRoles()
 			if out := c.local(grants.Owner, "migrate", "up").stderr; strings.Contains(out, "warning") {

@@ -83,7 +83,7 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
     const { content, uniqueKey: key } = lookup;
     const mysql = dialect === "mysql";
     const where = `id = coalesce((SELECT id FROM ${table} WHERE ${holder}), (${selectFailed(table, mysql)}))`;
-    rows = await session.select(select + where, mysql ? [...indexKey(lookup), content.type, key, key, key, key] : [content.type, key]);
+    rows = await session.select(select + where, [...(mysql ? indexKey(lookup) : [content.type, key]), content.type, key, key, key, key]);
   }
   return rows[0] === undefined ? undefined : toStatus(rows[0] as StatusRow);
 }
@@ -93,11 +93,11 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
  * The lengths are compared because MySQL ignores trailing spaces.
  */
 function selectFailed(table: string, mysql: boolean): string {
-  const [type, key] = mysql ? ["?", "?"] : ["$1", "$2"];
+  const at = (position: number): string => (mysql ? "?" : `$${position}`);
   return (
     `SELECT max(id) FROM ${table} AS f NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent` +
-    ` WHERE task_type = ${type} AND failed_key = ${key} AND length(failed_key) = length(${key}) AND status = 'FAILED' AND NOT superseded` +
-    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${key} AND length(n.unique_key) = length(${key}) AND n.task_type = f.task_type AND n.id > f.id)`
+    ` WHERE task_type = ${at(3)} AND failed_key = ${at(4)} AND length(failed_key) = length(${at(5)}) AND status = 'FAILED' AND NOT superseded` +
+    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${at(6)} AND length(n.unique_key) = length(${at(7)}) AND n.task_type = f.task_type AND n.id > f.id)`
   );
 }
 
@@ -107,7 +107,7 @@ export async function cancelFailed(config: Config, session: Session, row: TaskRo
   if (session.dialect === "postgres") {
     // A denied query would abort the transaction.
     const table = qualifier("postgres", config.schema) + quote("postgres", TABLES.task);
-    if ((await session.select("SELECT 1 AS allowed WHERE has_table_privilege($1::text, 'SELECT')", [table])).length === 0) return false;
+    if ((await session.select("SELECT 1 WHERE has_table_privilege($1::text, 'SELECT')", [table])).length === 0) return false;
   }
   const status = await readStatus(config, session, row).catch((error: unknown) => {
     if (!selectDenied(error)) throw error;

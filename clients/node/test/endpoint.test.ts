@@ -45,7 +45,7 @@ test("a task can run again after its handler has failed", async () => {
 
 test("a result is truncated to 1 MiB", async () => {
   const response = await endpoint({ T: () => "x" + "😀".repeat(1 << 18) })(taskRequest());
-  assert.ok((await response.text()) === "x" + "😀".repeat((1 << 18) - 1));
+  assert.ok((await response.text()) === "x" + "😀".repeat((1 << 18) - 4) + " [truncated]");
 });
 
 test("a consumed body makes the task wait, and names the fix", async (t) => {

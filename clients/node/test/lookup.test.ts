@@ -67,6 +67,12 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
         assert.equal((await outbox.findTask(root, id))?.state, "Cancel requested");
         await db.query(`update outbox_tasks set status = 'DONE', result = '{"a": "${TEXT}"}' where task_type = '${type}'`);
         assert.deepEqual(await outbox.findTaskByKey(root, type, "k"), { ...NEW, id, state: "Completed", attempts: 2, dueAt: AT, result: `{"a": "${TEXT}"}` });
+        await db.query(`update outbox_tasks set result = 'start [truncated]' where task_type = '${type}'`);
+        assert.equal((await outbox.findTask(root, id))?.resultTruncated, true);
+
+        await db.query(`update outbox_tasks set status = 'FAILED', failed_key = 'k', unique_key = null, unique_kept = false where task_type = '${type}'`);
+        assert.equal((await outbox.findTaskByKey(root, type, "k"))?.state, "Failed");
+        await library.transaction(async (tx) => assert.deepEqual([await outbox.cancelTask(tx, type, "k"), await outbox.cancelTask(tx, type, "k")], [true, false]));
       });
     }
 

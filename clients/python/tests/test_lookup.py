@@ -53,6 +53,18 @@ async def test_without_a_transaction(db):
         db.database.run(f"update outbox_tasks set status = 'DONE', result = '{TEXT}'")
         completed = replace(retrying, state="Completed", last_error=None, result=TEXT)
         assert await done(outbox.find_task_by_key(conn, "T", 7)) == completed
+        db.database.run("update outbox_tasks set result = 'start [truncated]'")
+        assert (await done(outbox.find_task(conn, task_id))).result_truncated
+
+
+async def test_failed_task_is_found_and_canceled_by_the_key_that_it_freed(db):
+    outbox = db.Outbox()
+    async with db.begin() as tx:
+        await done(outbox.add_task(tx, Task("T", unique_key="k")))
+    db.database.run("update outbox_tasks set status = 'FAILED', failed_key = 'k', unique_key = null")
+    async with db.begin() as tx:
+        assert (await done(outbox.find_task_by_key(tx, "T", "k"))).state == "Failed"
+        assert [await done(outbox.cancel_task(tx, "T", "k")) for _ in range(2)] == [True, False]
 
 
 def grant(database, user, feature):

@@ -194,7 +194,7 @@ def test_interrupted_handler_reports_its_cost():
 def test_result_is_truncated_to_one_mebibyte(call):
     tasks = Tasks(SECRET)
     tasks.handler("T")(lambda: "x" + "😀" * (1 << 18))
-    assert call(tasks, "POST", signed("T", b"{}"), b"{}")[2] == "x" + "😀" * ((1 << 18) - 1)
+    assert call(tasks, "POST", signed("T", b"{}"), b"{}")[2] == "x" + "😀" * ((1 << 18) - 4) + " [truncated]"
 
 
 @cases("responses", "refusals")

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/erasure"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 )
@@ -47,6 +48,7 @@ func Build(ctx context.Context, db *sqldb.DB, spec mapping.Spec, r Registration)
 		r.Number = 0 // no event ID is derived
 	}
 	rows := &RowSQL{Registration: r, HasSQL: len(checked.columns) > 0, ReadsWholeRow: checked.wholeRow, ReadsDoneTable: m.Delivered == mapping.ByNote}
+	rows.Stamped = rowid.IsStamped(r.Number) && m.DerivesStampedIDs()
 	values{m, checked.binary}.setMessage(rows)
 	setConditions(rows, m, erased)
 	setColumns(rows, m, checked.columns)
@@ -56,7 +58,7 @@ func Build(ctx context.Context, db *sqldb.DB, spec mapping.Spec, r Registration)
 
 func (v values) setMessage(rows *RowSQL) {
 	m := v.m
-	rows.Row, rows.ID = v.text(m.ID), v.eventID(rows.Number)
+	rows.Row, rows.ID = v.text(m.ID), v.eventID(rows.Number, rows.Stamped)
 	rows.AggregateType, rows.AggregateID, rows.Type = v.text(m.AggregateType), v.text(m.AggregateID), v.text(m.Type)
 	rows.Key, rows.ContentType = v.text(m.Key), v.decoded(m.ContentType, m.Text(m.ContentType))
 	if m.Unordered {

@@ -77,8 +77,8 @@ func (v values) micros(column string) string {
 	return v.choose(`(%s)::bigint`, `cast(%s as decimal(40))`, v.m.Times.Micros(column))
 }
 
-// eventID is the mapped event ID, or else the row ID, from which a number derives one as rowid.Derive does.
-func (v values) eventID(number int64) string {
+// eventID is the mapped event ID, or else the row ID, from which a number derives one as rowid.DeriveStamped does.
+func (v values) eventID(number int64, stamped bool) string {
 	m := v.m
 	id := v.text(m.ID)
 	if m.IDColumn.Class == sqldb.Integer {
@@ -89,6 +89,12 @@ func (v values) eventID(number int64) string {
 		}
 		row := v.choose(`%s::bigint`, `%s`, m.Quote(m.ID))
 		first := fmt.Sprintf(`case (%s >> 62) & 3 when 0 then %s when 1 then %s when 2 then %s else %s end`, row, halves[0], halves[1], halves[2], halves[3])
+		if stamped {
+			digits := v.choose(`lpad(to_hex(((%d # %s) << 5) | ((%s >> 62) & 3)), 15, '0')`, `lpad(lower(hex(((%d ^ %s) << 5) | ((%s >> 62) & 3))), 15, '0')`,
+				number&rowid.StampMask, m.Records.Stamp, row)
+			first = v.choose(`concat(overlay(overlay(%s placing '-8' from 13 for 0) placing '-' from 9 for 0), '-')`,
+				`concat(insert(insert(%s, 13, 0, '-8'), 9, 0, '-'), '-')`, digits)
+		}
 		second := v.choose(`overlay(to_hex((%s & 4611686018427387903) | (1::bigint << 63)) placing '-' from 5 for 0)`,
 			`insert(lower(hex((%s & 4611686018427387903) | (1 << 63))), 5, 0, '-')`, row)
 		id = fmt.Sprintf(`case when %s <= 9223372036854775807 then %s else %s end`, row, v.asText(`concat(`+first+`, `+second+`)`), id)

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -49,6 +49,9 @@ func (u *Reuse) identity(r *mapping.Row) (id, hash int64, ok bool) {
 	}
 	return id, hash, ok
 }
+
+// stamped reports whether event IDs differ for rows that share a row ID, but not their creation time or content.
+func (u *Reuse) stamped(number int64) bool { return u.o.DerivesStampedIDs() && rowid.IsStamped(number) }
 
 // Remember adds delivered rows to the list of first rows until it is full. If that fails, later
 // rows take their place.
@@ -139,12 +142,19 @@ func (u *Reuse) resolve(differing []*state.Row, known firstRows, write Runner) e
 		if restarted, err := u.restarted(t, differing, known); err != nil || !restarted || o.EventID == o.ID {
 			return err
 		}
-		number, replaced = rand.Int64N(1<<59), true
+		number, replaced = rowid.NewNumber(rowid.IsStamped(old)), true
 		_, err = t.Exec(`update {sources} set number = ? where source = ?`, number, o.Source)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("check for reused row IDs: %w", err)
+	}
+	if number == old && u.stamped(old) {
+		if o.HasFixedCreationTime() {
+			o.Log.Warn("row ID was delivered earlier with other content; unless the row has a new creation time, a consumer that drops duplicates drops this event",
+				"table", o.Name, "row", row, "hint", "insert a new row for a new event")
+		}
+		return nil
 	}
 	if number == old {
 		o.Log.Warn("row ID was delivered earlier with other content and has the same event ID, so a consumer that drops duplicates drops this event",
@@ -209,7 +219,7 @@ func (u *Reuse) ReportBackward(ctx context.Context, r *state.Row) error {
 	o := u.o
 	id, _, ok := u.identity(&r.Row)
 	known, _ := u.first.cached(r.Number)
-	if !ok || !o.Fingerprint.Tracked || len(known) == 0 || r.State != nil || u.reportedBackward.Load() {
+	if !ok || !o.Fingerprint.Tracked || u.stamped(r.Number) || len(known) == 0 || r.State != nil || u.reportedBackward.Load() {
 		return nil
 	}
 	lowest := slices.Min(slices.Collect(maps.Keys(known)))

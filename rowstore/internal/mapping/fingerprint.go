@@ -29,10 +29,10 @@ type Fingerprint struct {
 func newFingerprint(t *Table, records *Records) *Fingerprint {
 	f := &Fingerprint{Tracked: !t.Builtin, Stored: `0`, Joined: `0`, table: t, records: records}
 	if f.Tracked {
-		f.Stored = f.hash("")
+		f.Stored = hashColumns(t, f.columns(), "")
 		f.Joined = f.Stored
 		if records.Join != "" && !(Content{t}).ReadsLargeObjects(t.Payload) {
-			f.Joined = f.hash(joinedPayload)
+			f.Joined = hashColumns(t, f.columns(), joinedPayload)
 		}
 	}
 	return f
@@ -60,12 +60,13 @@ func (f *Fingerprint) columns() (columns []*sqldb.Column) {
 	return columns
 }
 
-// hash returns the expression for the fingerprint. payload, unless it is empty, replaces the
-// payload column. SQLite has no hash function, so there it returns the input of HashText.
-func (f *Fingerprint) hash(payload string) string {
-	t, kind := f.table, f.table.Kind()
+// hashColumns returns the expression for a hash of some columns. payload, unless it is empty, replaces
+// the payload column. SQLite has no hash function, so there it returns the input of HashText.
+// Event IDs depend on the result, so it must not change between releases.
+func hashColumns(t *Table, columns []*sqldb.Column, payload string) string {
+	kind := t.Kind()
 	var parts []string
-	for i, c := range f.columns() {
+	for i, c := range columns {
 		col := t.Quote(c.Name)
 		if c.Name == t.Payload && payload != "" {
 			col = payload

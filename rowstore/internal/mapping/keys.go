@@ -233,12 +233,11 @@ func (k *Keys) ParseListedID(text string) (id any, ok bool) {
 	return k.ParseID(text)
 }
 
-// Named returns the condition for the rows that have one of some row IDs or event IDs, or "" if
-// none can. number is the outbox's number.
-func (k *Keys) Named(number int64, ids ...string) (where string, args []any) {
+// named implements Records.Named. derived has the row IDs from which event IDs are derived.
+func (k *Keys) named(derived map[[16]byte]int64, ids []string) (where string, args []any) {
 	values := map[string][]any{}
 	for _, id := range ids {
-		for operand, value := range k.comparisons(id, number) {
+		for operand, value := range k.comparisons(id, derived) {
 			values[operand] = append(values[operand], value)
 		}
 	}
@@ -255,17 +254,14 @@ func (k *Keys) Named(number int64, ids ...string) (where string, args []any) {
 
 // comparisons returns the alternative ways in which a row can have an ID. Each maps the SQL
 // before an equals sign to the value after it.
-func (k *Keys) comparisons(id string, number int64) map[string]any {
+func (k *Keys) comparisons(id string, derived map[[16]byte]int64) map[string]any {
 	t, found := k.table, map[string]any{}
 	rowID := t.Quote(t.ID)
 	if row, ok := k.ParseID(id); ok {
 		found[rowID] = row
 	}
 	u, isUUID := rowid.ParseUUID(id)
-	var derivedFrom int64
-	if isUUID && t.IDColumn.Class == sqldb.Integer {
-		derivedFrom = rowid.OfDerived(number, u)
-	}
+	derivedFrom := derived[u]
 	switch {
 	case derivedFrom != 0 && (t.EventID == "" || IsExpression(t.EventID)):
 		return map[string]any{rowID: derivedFrom}

@@ -57,6 +57,8 @@ type Records struct {
 	Bare string
 	// Inputs lists the columns that a subquery must provide for Full.
 	Inputs string
+	// Stamp is the expression for the stamp in a derived event ID, or "" if the table needs none.
+	Stamp string
 
 	table       *Table
 	times       *Times
@@ -69,6 +71,7 @@ const joinedPayload = `outrider_payload`
 
 func newRecords(t *Table, times *Times, keys *Keys) *Records {
 	r := &Records{table: t, times: times, keys: keys, Inputs: strings.Join(t.quoteAll(t.RecordColumns()), `, `)}
+	r.Stamp = stampSQL(t, times)
 	list := r.build(func(*usersql.Expression) bool { return false })
 	r.Full, r.Bare, r.Join = list.full, list.bare, list.join
 	if len(t.sql.values) > 0 { // Evaluate reads the content, with the limit that is selected in place of the size
@@ -104,6 +107,9 @@ func (r *Records) build(evaluated func(*usersql.Expression) bool) (list selectLi
 		text(t.ContentType), times.Micros(t.CreatedAt), times.WaitMicros(t.AvailableAt), version, t.Number(t.Attempts), times.WaitMicros(t.NextAttempt)}
 	if name := t.LimitColumn(); name != "" {
 		head = append(head, t.Quote(name))
+	}
+	if r.Stamp != `` {
+		head = append(head, r.Stamp)
 	}
 	if x := t.sql.condition; x != nil {
 		head = append(head, `case when `+x.Omitted()+` then 1 else 0 end`)
@@ -185,7 +191,7 @@ type Reader struct {
 	eventID, aggregateType, aggregateID, eventType, orderingKey sql.NullString
 	contentType, unresolved                                     sql.NullString
 	created, available, next, limit, size                       sql.NullInt64
-	version                                                     int64
+	version, stamp                                              int64
 	attempts                                                    int
 	headers, payload                                            []byte
 	headerColumns                                               []sql.NullString
@@ -200,6 +206,11 @@ func (r *Records) Reader(number int64, extra ...any) *Reader {
 		&s.version, &s.attempts, &s.next)
 	if r.table.LimitColumn() != "" {
 		s.Also(&s.limit)
+	}
+	if r.Stamp != `` && r.table.Kind() == outrider.SQLite {
+		s.Also((*textHash)(&s.stamp))
+	} else if r.Stamp != `` {
+		s.Also(&s.stamp)
 	}
 	if r.table.sql.condition != nil {
 		s.Also(&s.omitted)
@@ -268,7 +279,7 @@ func (s *Reader) fillRecord(rec *outrider.Record, id any) {
 	case s.eventID.Valid:
 		rec.ID = s.text(t.EventID, s.eventID)
 	case numeric:
-		rec.ID = rowid.Derive(s.Number, number)
+		rec.ID = rowid.DeriveStamped(s.Number, number, s.stamp)
 	default:
 		rec.ID = rec.Row
 	}

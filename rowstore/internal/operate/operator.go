@@ -137,9 +137,9 @@ func (op *operation) findID(ctx context.Context, id string) error {
 	if err := o.DB.Row(ctx, []any{&number}, `select coalesce((select number from {sources} where source = ?), 0)`, o.Source); err != nil {
 		return err
 	}
-	where, args := o.Keys.Named(number, id)
+	where, args, err := o.Records.Named(o.DB.With(ctx), number, id)
 	if where == "" {
-		return nil
+		return err
 	}
 	keys, err := o.Keys.Select(o.DB.With(ctx), o.Quoted+` where `+where+` limit 1000`, args...)
 	op.selectRows(slices.Compact(keys))

@@ -72,9 +72,9 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 		return nil, in.wrap("show "+id, err)
 	}
 	o := in.o
-	where, args := o.Keys.Named(s.number, id)
+	where, args, err := o.Records.Named(o.DB.With(ctx), s.number, id)
 	if where == "" {
-		return nil, nil
+		return nil, in.wrap("show "+id, err)
 	}
 	rows, err := s.entries(ctx, o.Records.Full, o.Quoted+o.Records.Join+` where `+where+` order by `+o.Qualified(o.ID)+` limit 100`,
 		append([]any{mapping.AnySize}, args...)...)
@@ -106,9 +106,9 @@ func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, erro
 		return nil, in.wrap("find rows", err)
 	}
 	o := in.o
-	where, args := o.Keys.Named(s.number, ids...)
+	where, args, err := o.Records.Named(o.DB.With(ctx), s.number, ids...)
 	if where == "" {
-		return nil, nil
+		return nil, in.wrap("find rows", err)
 	}
 	keys, err := o.Keys.Select(o.DB.With(ctx), o.Quoted+` where `+where, args...)
 	return o.Keys.RowIDs(keys), in.wrap("find rows", err)

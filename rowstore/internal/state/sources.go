@@ -3,9 +3,9 @@ package state
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/store"
@@ -32,7 +32,7 @@ func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error)
 	if t.DB.Stateless() {
 		return 0, ErrInspectOnly
 	}
-	source, proposed := s.m.Source, rand.Int64N(1<<59)
+	source, proposed := s.m.Source, rowid.NewNumber(!s.m.Builtin)
 	// This statement locks the row until the transaction ends.
 	_, err = t.Exec(`insert into {sources} (source, destination, number) values (?, ?, ?)`+t.Upsert(`source`, `source`), source, d.Name, proposed)
 	if err != nil {

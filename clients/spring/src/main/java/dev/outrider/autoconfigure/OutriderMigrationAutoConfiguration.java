@@ -37,7 +37,7 @@ public class OutriderMigrationAutoConfiguration {
             .execute((ConnectionCallback<Boolean>) Dialect::supports));
     return new Migrations(
         database, skip ? List.of() : settings.getSets(), properties.getPayloadColumn(),
-        settings.getVersions(), EmbeddedCondition.isAvailable(context.getEnvironment()));
+        settings.getVersions());
   }
 
   /** Covers an application without Flyway, or one whose Flyway manages another database. */

@@ -16,8 +16,8 @@ public enum MigrationSet {
   ROWS;
 
   /**
-   * Returns the last version to apply unless the application names one. Never raise these: a relay
-   * refuses a newer schema, so upgrading the starter would stop it from starting.
+   * Returns the last version to apply to an existing set, unless the application names one. A relay
+   * refuses a newer schema, so raising these would stop it from starting after an upgrade.
    */
   int defaultVersion(Dialect dialect) {
     return switch (this) {

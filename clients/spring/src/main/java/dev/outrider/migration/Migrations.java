@@ -32,12 +32,11 @@ public final class Migrations {
   private final Set<MigrationSet> sets;
   private final PayloadColumn payload;
   private final Map<MigrationSet, Integer> versions;
-  private final boolean createLatest;
   /** The application's default schema can differ from Flyway's. */
   private final SingletonSupplier<Location> location;
   private volatile boolean applied;
 
-  /** Migrates each set to its default version, which is the same in every release. */
+  /** Creates a missing set at its latest version, and takes another to its default version. */
   public Migrations(Database database, Collection<MigrationSet> sets, PayloadColumn payload) {
     this(database, sets, payload, Map.of());
   }
@@ -50,19 +49,6 @@ public final class Migrations {
   public Migrations(
       Database database, Collection<MigrationSet> sets, PayloadColumn payload,
       Map<MigrationSet, Integer> versions) {
-    this(database, sets, payload, versions, false);
-  }
-
-  /**
-   * Like the other constructors.
-   *
-   * @param createLatest whether a missing set gets the latest version, which is safe if the relay
-   *     has the starter's version
-   */
-  public Migrations(
-      Database database, Collection<MigrationSet> sets, PayloadColumn payload,
-      Map<MigrationSet, Integer> versions, boolean createLatest) {
-    this.createLatest = createLatest;
     this.database = database;
     this.sets = Set.copyOf(sets);
     this.payload = payload;
@@ -116,7 +102,7 @@ public final class Migrations {
   private List<Script> scripts(Dialect dialect, Predicate<String> exists) {
     return sets.stream().sorted().flatMap(set -> {
       List<Script> all = Script.of(dialect, payload, set);
-      if (createLatest && !versions.containsKey(set) && !exists.test(all.get(0).set())) {
+      if (!versions.containsKey(set) && !exists.test(all.get(0).set())) {
         return all.stream();
       }
       int version = versions.getOrDefault(set, set.defaultVersion(dialect));

@@ -72,6 +72,21 @@ class TaskLookupTest {
 
   @ParameterizedTest
   @EnumSource
+  void findsAndCancelsAFailedTaskByTheKeyThatItFreed(Server server) {
+    TestDatabase db = TestDatabase.shared(server);
+    Outbox outbox = outbox(db.dataSource());
+    db.transactions().executeWithoutResult(transaction -> {
+      outbox.enqueue(Task.of("Freed", null).unique("k"));
+      db.jdbc().update("update outbox_tasks set status = 'FAILED', failed_key = 'k', unique_key = null where task_type = 'Freed'");
+      assertThat(outbox.findTaskByKey("Freed", "k")).map(TaskStatus::state).hasValue(State.FAILED);
+      assertThat(outbox.cancel("Freed", "k")).isTrue();
+      assertThat(outbox.cancel("Freed", "k")).isFalse();
+      transaction.setRollbackOnly();
+    });
+  }
+
+  @ParameterizedTest
+  @EnumSource
   void needsOnlyThePrintedGrantOnTheFirstVersionOfTheTable(Server server) {
     UUID id = UUID.randomUUID();
     String user = "app_" + Long.toHexString(id.getLeastSignificantBits());

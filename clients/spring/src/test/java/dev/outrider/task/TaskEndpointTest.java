@@ -235,6 +235,7 @@ class TaskEndpointTest {
   void resultIsTruncatedToOneMebibyte() {
     var response = TaskResponse.of(TaskOutcome.complete("x" + "😀".repeat(1 << 18)));
     assertThat(response.bytes().length).isEqualTo((1 << 20) - 3);
+    assertThat(response.body()).endsWith("😀 [truncated]");
   }
 
   @TestFactory

@@ -1,0 +1,85 @@
+package mapping
+
+import (
+	"database/sql"
+	"slices"
+	"strconv"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/rowid"
+)
+
+// DerivesStampedIDs reports whether a row of an adopted table can have an event ID with a stamp.
+func (t *Table) DerivesStampedIDs() bool {
+	stored := t.Columns[t.EventID]
+	return !t.Builtin && t.IDColumn.Class == sqldb.Integer && (stored == nil || stored.Nullable)
+}
+
+// stampSQL returns the expression for the stamp of a row, or "" if the table needs none. See rowid.NewNumber.
+//
+// The stamp is the creation time together with the aggregate ID, which distinguishes the rows that
+// cloned shards create in the same second. A row without a creation time has a hash of its aggregate
+// ID, type and payload instead. Sent event IDs depend on the result, so it must not change between releases.
+func stampSQL(t *Table, times *Times) string {
+	if !t.DerivesStampedIDs() {
+		return ``
+	}
+	hash := func(settings ...string) string {
+		names := []string{t.ID}
+		for _, setting := range settings {
+			names = append(names, t.sql.columnsOf(setting)...)
+		}
+		slices.Sort(names)
+		var columns []*sqldb.Column
+		for _, name := range slices.Compact(names) {
+			if c := t.Columns[name]; c != nil && (name == t.ID || !c.AutoUpdated && !c.Class.IsTime() && !t.IsControlColumn(name)) {
+				columns = append(columns, c)
+			}
+		}
+		return hashColumns(t, columns, "")
+	}
+	stamp := hash(t.AggregateID, t.Type, t.Payload)
+	if t.HasFixedCreationTime() {
+		combine := map[outrider.Dialect]string{outrider.Postgres: ` # `, outrider.MySQL: ` ^ `, outrider.SQLite: ` || `}[t.Kind()]
+		stamp = `coalesce((` + times.WallMicros(t.CreatedAt, t.Quote(t.CreatedAt)) + `)` + combine + hash(t.AggregateID) + `, ` + stamp + `)`
+	}
+	if t.Kind() == outrider.SQLite {
+		return stamp
+	}
+	return `(` + stamp + ` & ` + strconv.FormatInt(rowid.StampMask, 10) + `)`
+}
+
+// Named returns the condition for the rows that have one of some row IDs or event IDs, or "" if
+// none can. number is the outbox's number.
+func (r *Records) Named(q sqldb.Querier, number int64, ids ...string) (where string, args []any, err error) {
+	stamped := r.Stamp != `` && rowid.IsStamped(number)
+	derived := map[[16]byte]int64{}
+	var candidates []any
+	for _, id := range ids {
+		switch u, isUUID := rowid.ParseUUID(id); {
+		case !isUUID || r.table.IDColumn.Class != sqldb.Integer:
+		case !stamped:
+			derived[u] = rowid.OfDerived(number, u)
+		case rowid.RowOf(u) != 0:
+			candidates = append(candidates, rowid.RowOf(u))
+		}
+	}
+	for chunk := range slices.Chunk(candidates, MaxBatch) { // after a restore, the row can hold another event
+		in, list := r.keys.InIDs(chunk)
+		reader := r.Reader(number)
+		err := q.Rows(func(rows *sql.Rows) error {
+			var row Row
+			err := reader.Scan(rows, &row)
+			if u, isUUID := rowid.ParseUUID(row.Record.ID); isUUID && row.StoredID == "" {
+				derived[u] = rowid.RowOf(u)
+			}
+			return err
+		}, `select `+r.Bare+` from `+r.table.ByID+` where `+in, list...)
+		if err != nil {
+			return "", nil, err
+		}
+	}
+	where, args = r.keys.named(derived, ids)
+	return where, args, nil
+}
