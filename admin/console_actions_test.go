@@ -163,6 +163,12 @@ func (o operator) controlDeliveryAndCleanup() {
 	o.delivered("outrider-test", 1)
 	o.submit("admin", "/actions/pause-cleanup", "", "Paused by admin")
 	o.submit("admin", "/actions/resume-cleanup", "", ">Pause cleanup<")
+
+	// This console does not know where the archive is, so it cannot update the protection.
+	must(o.db.Exec("insert into outbox_archive_records (table_name, name, events, archived_at) values ('outbox_events', 'elsewhere', 1, 1)"))
+	o.submit("admin", "/actions/pause-cleanup", "", "may not yet protect")
+	o.submit("admin", "/actions/resume-cleanup", "", "may still keep archives")
+	must(o.db.Exec("delete from outbox_archive_records"))
 }
 
 func TestConsoleReload(t *testing.T) {

@@ -34,6 +34,7 @@ const fixturePoll = 200 * time.Millisecond
 // events with the header "error" until it is repaired. An operation on more than two
 // events requires approval.
 type liveOutbox struct {
+	db            *sql.DB
 	events, tasks *ops.Service
 	sink          *memsink.Sink
 	repaired      atomic.Bool
@@ -98,7 +99,7 @@ func newLiveOutbox(t *testing.T, dialect outrider.Dialect, dsn string, more ...m
 		tasks.Close()
 		db.Close()
 	})
-	o := &liveOutbox{}
+	o := &liveOutbox{db: db}
 	o.sink = memsink.New(memsink.Config{Decide: o.decide})
 	o.tasks = must(ops.NewService(ops.ServiceConfig{Store: tasks, Tasks: true, DB: db, Dialect: dialect, Logger: quiet}))
 	o.events = must(ops.NewService(ops.ServiceConfig{

@@ -16,7 +16,7 @@ const (
 )
 
 // ListNotes returns the names of the notes in ascending order. A note is a small file in which
-// an ops.Cleaner tells the copies of its database how long it keeps the archives.
+// an ops.Cleaner records a period or a pause, which the copies of its database then honor.
 //
 // For an archive in a table, which is copied with its database, all methods for notes return errors.ErrUnsupported.
 func (a *Archive) ListNotes(ctx context.Context) ([]string, error) {
@@ -57,15 +57,6 @@ func (a *Archive) WriteNote(ctx context.Context, name string, data []byte) error
 		return err
 	}
 	return s.addFile(ctx, path, data)
-}
-
-// RemoveNote deletes a note, if it exists.
-func (a *Archive) RemoveNote(ctx context.Context, name string) error {
-	s, path, err := a.locateNote(name)
-	if err != nil {
-		return err
-	}
-	return s.removeFile(ctx, path)
 }
 
 func (a *Archive) locateNote(name string) (_ fileStorage, path string, _ error) {

@@ -77,8 +77,8 @@ func (e *execution) verify(ctx context.Context, name string, written int64) erro
 	if err := e.recordArchive(ctx, name, written); err != nil {
 		return wrap("record the archive", err)
 	}
-	if e.run.Archived == 0 { // a database has no note before its first archive
-		e.refreshNote(ctx)
+	if e.run.Archived == 0 { // a database has no protection record before its first archive
+		e.updateProtection(ctx, name)
 	}
 	e.run.Archived += written
 	e.run.LastArchive = name

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -29,34 +28,42 @@ const (
 	maxRefusalTime = time.Minute
 )
 
+// earlierClock returns the time by which the age of an archive is judged, so that one wrong clock removes nothing early.
+func earlierClock(database time.Time) time.Time {
+	if host := time.Now(); host.Before(database) {
+		return host
+	}
+	return database
+}
+
 // archiveHorizon returns the time before which written archives have expired, or zero if they are kept forever.
-func archiveHorizon(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (time.Time, error) {
-	if cfg.Retention == nil || cfg.Retention.ArchiveKeep <= 0 {
+func archiveHorizon(ctx context.Context, policy *Policy, db *opsdb.DB) (time.Time, error) {
+	if policy == nil || policy.ArchiveKeep <= 0 {
 		return time.Time{}, nil
 	}
 	now, err := db.Clock(ctx)
-	return now.Add(-cfg.Retention.ArchiveKeep), wrap("read the database's time", err)
+	return earlierClock(now).Add(-policy.ArchiveKeep), wrap("read the database's time", err)
 }
 
-// archiveExpiry removes the recorded archives that are older than Policy.ArchiveKeep, unless a note keeps
-// them. An archive's record is replaced last, so that the next run completes an interrupted removal.
+// archiveExpiry removes the recorded archives that are older than Policy.ArchiveKeep, unless they are still
+// protected. An archive's record is replaced last, so that the next run completes an interrupted removal.
 type archiveExpiry struct {
 	*execution
-	storage ArchiveRemover
-	stored  []string
-	bounds  recordedBounds
-	notes   *archiveNotes // nil if the storage has none
-	noted   *keptArchives
+	storage    ArchiveRemover
+	stored     []string
+	bounds     recordedBounds
+	protection *archiveProtection // nil if the storage has no notes
+	held       *heldArchives
 }
 
 func (e *execution) expireArchives(ctx context.Context) error {
 	storage, ok := e.cfg.Policy.Archive.(ArchiveRemover)
-	if !ok || e.cfg.Policy.ArchiveKeep == 0 {
+	if !ok || e.cfg.Policy.ArchiveKeep == 0 && e.Release == "" {
 		return nil
 	}
-	x := archiveExpiry{execution: e, storage: storage, noted: &keptArchives{}}
+	x := archiveExpiry{execution: e, storage: storage, held: &heldArchives{}}
 	expired, newer, err := x.readRecords(ctx)
-	if err == nil && len(expired) > 0 {
+	if err == nil && (len(expired) > 0 || e.Release != "") {
 		err = x.prepare(ctx)
 	}
 	if err != nil {
@@ -68,15 +75,22 @@ func (e *execution) expireArchives(ctx context.Context) error {
 		misplaced = outrider.WithHint(fmt.Errorf("expired archives may remain in another location: the storage has neither them nor the newer archive %s", newer[0].Name),
 			missingArchivesFix)
 	}
-	if x.notes != nil {
-		expired = x.notes.withoutKept(ctx, expired, x.noted)
+	if x.protection != nil {
+		if e.Release != "" {
+			if err := x.step(ctx, func() error { return e.release(ctx, x.protection) }); err != nil {
+				return err
+			}
+		}
+		expired = x.protection.withoutHeld(ctx, expired, x.held)
 	}
 	err = x.removeAll(ctx, expired)
-	e.run.ArchivesKept = x.describeKept()
-	return errors.Join(misplaced, err)
+	if bucket, ok := storage.(interface{ KeepsVersions() bool }); ok && e.run.ArchivesRemoved > 0 && bucket.KeepsVersions() {
+		e.run.ArchivesKept = "the bucket has versioning, so the removed archives remain readable until a lifecycle rule expires their noncurrent versions"
+	}
+	return errors.Join(misplaced, err, x.held.err(e.cfg.Job))
 }
 
-// prepare reads what only a run with expired archives needs.
+// prepare reads what only a run with expired archives or a release needs.
 func (x *archiveExpiry) prepare(ctx context.Context) (err error) {
 	if x.stored, err = x.storage.List(ctx); err != nil {
 		return err
@@ -84,17 +98,10 @@ func (x *archiveExpiry) prepare(ctx context.Context) (err error) {
 	if x.bounds, err = x.db.Archives.Bounds(ctx, x.cfg.Job); err != nil {
 		return err
 	}
-	x.notes, err = openNotes(ctx, x.db, x.cfg.Job, x.cfg.Policy)
-	return err
-}
-
-// describeKept says which data of expired archives remains.
-func (x archiveExpiry) describeKept() string {
-	text := x.noted.String()
-	if bucket, ok := x.storage.(interface{ KeepsVersions() bool }); ok && x.run.ArchivesRemoved > 0 && bucket.KeepsVersions() {
-		text += "; the bucket has versioning, so the removed archives remain readable until a lifecycle rule expires their noncurrent versions"
+	if x.protection, err = openProtection(ctx, x.db, x.cfg.Job, x.cfg.Policy); x.protection != nil && x.DryRun {
+		return x.protection.assumeUpdates(ctx)
 	}
-	return strings.TrimPrefix(text, "; ")
+	return err
 }
 
 // readRecords returns the table's records, oldest first.
@@ -105,12 +112,12 @@ func (x archiveExpiry) readRecords(ctx context.Context) (expired, newer []opsdb.
 	case !access.Read:
 		return nil, nil, errNoArchiveRecords
 	}
-	now, err := x.db.Clock(ctx)
+	horizon, err := archiveHorizon(ctx, &x.cfg.Policy, x.db)
 	if err != nil {
 		return nil, nil, err
 	}
 	records, err := x.db.Archives.List(ctx, x.cfg.Job)
-	expired, newer = splitExpired(records, now.Add(-x.cfg.Policy.ArchiveKeep))
+	expired, newer = splitExpired(records, horizon)
 	return expired, newer, err
 }
 
@@ -134,7 +141,7 @@ func (x archiveExpiry) absent(r opsdb.ArchiveRecord) bool {
 func (x archiveExpiry) removeAll(ctx context.Context, expired []opsdb.ArchiveRecord) error {
 	var firstRefusal error
 	var refusalTime time.Duration
-	keptBefore := x.noted.count
+	heldBefore := x.held.count
 	for i := 0; i < len(expired) && refusalTime < maxRefusalTime; i++ {
 		if firstRefusal != nil { // otherwise the same archives could use up the time of every run
 			j := i + rand.IntN(len(expired)-i)
@@ -164,20 +171,20 @@ func (x archiveExpiry) removeAll(ctx context.Context, expired []opsdb.ArchiveRec
 	if firstRefusal == nil {
 		return nil
 	}
-	left := int64(len(expired)-(x.noted.count-keptBefore)) - x.run.ArchivesRemoved - x.run.ArchivesAbsent
+	left := int64(len(expired)-(x.held.count-heldBefore)) - x.run.ArchivesRemoved - x.run.ArchivesAbsent
 	return outrider.WithHint(fmt.Errorf("%d of %d expired archives could not be removed: %w", left, len(expired), firstRefusal),
 		"check retention.archive, the permission to delete from its storage (s3:DeleteObject in a bucket), and any lock on the files; the next run tries again")
 }
 
 // stillAllowed lists the notes again, so that a pause of another database also stops a long run.
 func (x archiveExpiry) stillAllowed(ctx context.Context, r opsdb.ArchiveRecord) (bool, error) {
-	if x.notes == nil {
+	if x.protection == nil {
 		return true, nil
 	}
-	if err := x.notes.list(ctx); err != nil {
+	if err := x.protection.list(ctx); err != nil {
 		return false, err
 	}
-	return len(x.notes.withoutKept(ctx, []opsdb.ArchiveRecord{r}, x.noted)) > 0, nil
+	return len(x.protection.withoutHeld(ctx, []opsdb.ArchiveRecord{r}, x.held)) > 0, nil
 }
 
 func (x archiveExpiry) count(r opsdb.ArchiveRecord) {

@@ -44,8 +44,15 @@ func (a *expiringArchive) Remove(ctx context.Context, name string) error {
 	return a.Archive.Remove(ctx, name)
 }
 
-// add stores an archive, and records it for a table as written some hours ago.
+// add is addUnprotected with a lapsed note of release 0.9.0, which shows that archiveKeep has applied.
 func (a *expiringArchive) add(table string, hours int) string {
+	name := a.addUnprotected(table, hours)
+	a.addNote("earlier", 31, noteKeeping(24, name))
+	return name
+}
+
+// addUnprotected stores an archive, and records it for a table as written some hours ago.
+func (a *expiringArchive) addUnprotected(table string, hours int) string {
 	name, err := a.Write(a.f.Context(), func(yield func(store.Retained) error) error { return yield(store.Retained{}) })
 	a.f.check(err)
 	a.f.exec(fmt.Sprintf(`insert into outbox_archive_records (table_name, name, events, archived_at) values ('%s', '%s', 1, %d)`,
@@ -66,7 +73,6 @@ func TestArchiveExpiryRemovesOnlyOldRecordedArchives(t *testing.T) {
 		a, c := newExpiringArchive(f)
 		gone, old, recent, foreign := a.add("outbox_events", 26), a.add("outbox_events", 25), a.add("outbox_events", 23), a.add("other", 25)
 		f.check(a.Remove(f.Context(), gone))
-		f.run(f.cleaner(f.store, ops.Config{Policy: ops.Policy{Archive: a}}), nil)
 		dry, err := c.RunOnce(f.Context(), ops.RunOptions{DryRun: true})
 		f.check(err)
 		a.wantStored(old, recent, foreign)

@@ -24,7 +24,7 @@ func (e *execution) recordArchive(ctx context.Context, name string, events int64
 	if err != nil || !access.Insert {
 		return err
 	}
-	return e.db.Archives.Add(ctx, e.cfg.Job, name, events)
+	return e.db.Archives.Add(ctx, e.cfg.Job, name, events, time.Now())
 }
 
 // recordBounds lets searches skip archives. They work without that, so a failure does not fail the run.

@@ -75,7 +75,7 @@ func archiveInventory(ctx context.Context, cfg ServiceConfig, db *opsdb.DB) (inv
 		return inventory, err
 	}
 	// The time is read last, so that an archive that cleanup has just removed is not missing.
-	if inventory.ExpiredBefore, err = archiveHorizon(ctx, cfg, db); err != nil {
+	if inventory.ExpiredBefore, err = archiveHorizon(ctx, cfg.Retention, db); err != nil {
 		return inventory, err
 	}
 	stored := make(map[string]int, len(names))
@@ -243,7 +243,7 @@ func (d *Doctor) checkArchives(ctx context.Context) []Finding {
 			Fix: "check retention.archive and access to its storage; nothing is deleted until archiving works"}}
 	}
 	findings := slices.Concat(d.checkArchiveWrite(ctx), d.checkArchiveData(ctx, inventory.ExpiredBefore), d.checkUnrecordedExpiry(ctx, inventory),
-		d.checkArchiveNotes(ctx, inventory), d.checkArchiveLeftovers(ctx, inventory))
+		d.checkArchiveProtection(ctx, inventory), d.checkArchiveLeftovers(ctx, inventory))
 	switch missing := inventory.Missing(); {
 	case len(missing) > 0:
 		return append(findings, Finding{Code: "archive-missing", Message: "missing from the storage: " + describeArchives(missing), Fix: missingArchivesFix})

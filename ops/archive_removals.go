@@ -36,6 +36,18 @@ func readArchiveLedger(ctx context.Context, db *opsdb.DB, table string) (l archi
 	return l, wrap("read the recorded archives", err)
 }
 
+// history returns the names of the recorded and the removed archives, oldest first.
+func (l archiveLedger) history() []string {
+	names := convertAll(l.records, func(r opsdb.ArchiveRecord) string { return r.Name })
+	for _, r := range l.removals {
+		if !r.ArchivedAt.IsZero() {
+			names = append(names, r.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // recordedBounds has the bounds of a table's archives, by name.
 type recordedBounds map[string]filter.Bounds
 

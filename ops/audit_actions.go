@@ -16,6 +16,11 @@ const (
 	auditFailed  = "failed"
 )
 
+const (
+	cleanupPauseAction  = "cleanup.pause"
+	cleanupResumeAction = "cleanup.resume"
+)
+
 // enabled reports whether the log exists, for changes that also work without it.
 func (l *AuditLog) enabled(ctx context.Context) (bool, error) {
 	err := l.writable(ctx)
@@ -72,10 +77,10 @@ func (l *AuditLog) setCleanupPaused(ctx context.Context, job string, paused bool
 	if err != nil {
 		return err
 	}
-	r := AuditRecord{Action: "cleanup.resume", Outcome: auditDone, Reason: reason, Detail: "job " + job}
+	r := AuditRecord{Action: cleanupResumeAction, Outcome: auditDone, Reason: reason, Detail: "job " + job}
 	return l.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
 		if paused {
-			r.Action, err = "cleanup.pause", l.db.Jobs.Pause(ctx, tx, job, by.Name, reason)
+			r.Action, err = cleanupPauseAction, l.db.Jobs.Pause(ctx, tx, job, by.Name, reason)
 		} else {
 			err = l.db.Jobs.Resume(ctx, tx, job)
 		}

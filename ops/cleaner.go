@@ -35,9 +35,6 @@ type Config struct {
 	LeaseTTL time.Duration
 
 	Policy Policy
-	// KeptArchives has, by Job, the archives of the database's tables that no Policy covers. The
-	// Cleaner leaves the notes that keep copies of the database from removing them; see Policy.ArchiveKeep.
-	KeptArchives map[string]Archive
 	// Destinations must all be registered in the store before a run starts, because
 	// a new destination can need old events. Otherwise the error is ErrNotJoined.
 	// Leave it empty for tasks. The store must be a store.Inspector.
@@ -114,6 +111,11 @@ type RunOptions struct {
 	DryRun bool
 	// IgnoreBlackouts permits the run during a blackout window.
 	IgnoreBlackouts bool
+	// Release names a database as ErrArchivesProtected does. The run ends that database's records of pauses
+	// and of longer periods, so that Policy.ArchiveKeep applies. Run.Released describes them, also in a dry run.
+	Release string
+	// By is the actor of a release in the audit log. Default: Config.Owner.
+	By Actor
 }
 
 // RunOnce cleans up now, starting at the checkpoint of an unfinished run. The error
@@ -124,30 +126,24 @@ func (c *Cleaner) RunOnce(ctx context.Context, o RunOptions) (Run, error) {
 		return Run{Job: c.cfg.Job}, fmt.Errorf("%w: no retention period is set", ErrPolicy)
 	}
 	r, err := c.execute(ctx, o, 0)
-	if r.Outcome == "" && !o.DryRun { // a paused job must keep its note current too
-		c.leaveNoteOrWarn(ctx)
+	if r.Outcome == "" && !o.DryRun { // a paused job must protect its archives too
+		c.protectOrWarn(ctx)
 	}
 	return r, err
 }
 
-func (c *Cleaner) leaveNoteOrWarn(ctx context.Context) {
-	if err := c.leaveNote(ctx); err != nil && ctx.Err() == nil {
-		c.cfg.Logger.Warn("cannot write the note for the archives", "error", err, "hint", outrider.Hint(err))
+func (c *Cleaner) protectOrWarn(ctx context.Context) {
+	if err := c.protect(ctx, ""); err != nil && ctx.Err() == nil {
+		c.cfg.Logger.Warn("cannot update the protection of the archives", "error", err, "hint", outrider.Hint(err))
 	}
 }
 
-// leaveNote accepts a missing directory, which has no archive to protect.
-func (c *Cleaner) leaveNote(ctx context.Context) (failures error) {
-	policies := map[string]Policy{c.cfg.Job: c.cfg.Policy}
-	for job, archive := range c.cfg.KeptArchives {
-		policies[job] = Policy{Archive: archive}
+// protect accepts a missing directory, which has no archive to protect.
+func (c *Cleaner) protect(ctx context.Context, justWritten string) error {
+	if _, err := protectArchives(ctx, c.db, c.cfg.Job, c.cfg.Policy, justWritten); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	for job, policy := range policies {
-		if err := leaveNote(ctx, c.db, job, policy); !errors.Is(err, fs.ErrNotExist) {
-			failures = errors.Join(failures, err)
-		}
-	}
-	return failures
+	return nil
 }
 
 // Pause stops the job in all processes until Resume is called. After it returns,
@@ -163,6 +159,7 @@ func (c *Cleaner) PauseAs(ctx context.Context, by Actor, reason string) error {
 }
 
 // Resume ends a pause, if there is one. The audit log records Config.Owner as the actor.
+// If the pause still protects the archives, as after a failover, Resume logs the next step.
 func (c *Cleaner) Resume(ctx context.Context) error {
 	return c.ResumeAs(ctx, Actor{Name: c.cfg.Owner}, "")
 }
@@ -176,7 +173,9 @@ func (c *Cleaner) setPaused(ctx context.Context, paused bool, by Actor, reason s
 	if err := c.auditLog().setCleanupPaused(ctx, c.cfg.Job, paused, by, reason); err != nil {
 		return err
 	}
-	c.leaveNoteOrWarn(ctx)
+	if warning := recordPauseChange(ctx, c.db, c.cfg.Job, c.cfg.Policy); warning != "" {
+		c.cfg.Logger.Warn("the protection of the archives needs attention", "warning", warning)
+	}
 	return nil
 }
 

@@ -10,37 +10,35 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
-// checkArchiveNotes reports the notes that delay expiry, and the lack of one that protects this database's archives.
-func (d *Doctor) checkArchiveNotes(ctx context.Context, inventory ArchiveInventory) (findings []Finding) {
+// checkArchiveProtection reports the lack of a record that protects this database's archives, and the records that delay expiry.
+func (d *Doctor) checkArchiveProtection(ctx context.Context, inventory ArchiveInventory) (findings []Finding) {
 	if !slices.ContainsFunc(inventory.Archives, func(a ArchiveInfo) bool { return a.Record == ArchiveRecorded }) {
 		return nil
 	}
-	notes, err := openNotes(ctx, d.service.Retention.db, d.cfg.Table, *d.cfg.Retention)
+	p, err := openProtection(ctx, d.service.Retention.db, d.cfg.Table, *d.cfg.Retention)
 	if err != nil {
 		return []Finding{ErrorFinding("archive-unavailable", err)}
-	} else if notes == nil {
+	} else if p == nil {
 		return nil
 	}
 	protects := func(n archiveNote) bool {
-		return n.err == nil && (n.KeepSeconds == 0 || notes.own.KeepSeconds > 0 && n.KeepSeconds >= notes.own.KeepSeconds)
+		keep := p.policy.ArchiveKeep
+		return n.err == nil && (n.KeepSeconds == 0 || !p.paused() && keep > 0 && n.keeps(keep))
 	}
-	if !slices.ContainsFunc(notes.related(ctx), protects) {
+	if !slices.ContainsFunc(p.notes(ctx), protects) {
 		findings = append(findings, Finding{Code: "archives-unprotected",
-			Message: "no readable note at the archive's location states this database's period or pause, so a copy of the database could remove archives that this one keeps",
-			Fix:     "a relay with this configuration writes the note, and so does each `outrider cleanup run`, also during a pause; if they cannot, they report why"})
+			Message: "no readable record at the archive's location states this database's period or pause, so a copy of the database could remove archives that this one keeps",
+			Fix:     "a relay with this configuration writes the record, and so does each `outrider cleanup run`, also during a pause; if they cannot, they report why"})
 	}
-	var kept keptArchives
-	expired, _ := splitExpired(notes.records, inventory.ExpiredBefore)
-	notes.withoutKept(ctx, expired, &kept)
-	if kept.count == 0 {
+	if err := p.assumeUpdates(ctx); err != nil {
+		return append(findings, ErrorFinding("archive-unavailable", err))
+	}
+	holds := p.holds(ctx)
+	if len(holds) == 0 || p.paused() || p.policy.ArchiveKeep == 0 {
 		return findings
 	}
-	fix := "give a copy of a database its own retention.archive location, and run `outrider archive forget --all` on the copy. " +
-		"A note that its database stops renewing, as after a restart or failover, lapses in 30 days"
-	if note := kept.notes[0]; notes.own.writtenAt.Sub(note.writtenAt) > 2*noteInterval { // its database may otherwise be the original, in use
-		fix += ". Only if you are sure that no other database needs these archives, delete notes/" + note.writer + "-*"
-	}
-	return append(findings, Finding{Code: "archive-expiry-delayed", Message: kept.String(), Fix: fix})
+	return append(findings, Finding{Code: "archive-expiry-delayed", Fix: holds.advice(d.cfg.Table),
+		Message: "archives do not expire after retention.archive.keep, because " + holds.String()})
 }
 
 // leftoverLister is what package archive adds to Archive.

@@ -30,7 +30,9 @@ type execution struct {
 	savedAt    time.Time
 	worked     time.Duration // database time since the last rest
 	backedOff  bool
-	noteErr    error // of the latest refreshNote
+
+	protectionErr error  // of the latest updateProtection
+	released      string // see Run.Released
 
 	noOperations bool // the tables of bulk operations do not exist
 }
@@ -52,7 +54,9 @@ func (c *Cleaner) execute(ctx context.Context, o RunOptions, interval time.Durat
 	start := time.Now()
 	err := e.finish(ctx, dbserver.Of(c.cfg.DB).Term().Run(ctx, work)) // its segments and checkpoint describe one server
 	e.run.FinishedAt = e.run.StartedAt.Add(time.Since(start))
-	return e.report(""), err
+	run := e.report("")
+	run.Released = e.released
+	return run, err
 }
 
 func (e *execution) acquire(ctx context.Context, interval time.Duration) error {

@@ -18,4 +18,6 @@ var (
 	ErrBlackout  = errors.New("cleanup is in a blackout window")
 	ErrLeaseLost = errors.New("another process has taken over the cleanup")
 	ErrArchive   = errors.New("archiving failed")
+	// ErrArchivesProtected fails a run whose expired archives are kept by the record of a pause or a longer period.
+	ErrArchivesProtected = errors.New("expired archives are still protected")
 )

@@ -30,11 +30,15 @@ type Policy struct {
 	// ArchiveEvents is the number of events at which an archive is closed. A
 	// segment is never split, and the last archive of a run can be smaller. 0: 50,000.
 	ArchiveEvents int
-	// ArchiveKeep is how long an archive is kept after it was written, by the database's clock. Only
-	// archives that are recorded for Config.Job are removed. Archive must be an ArchiveRemover.
-	// With package archive, a directory or bucket also has notes, by which a copy of the database
-	// removes only what the original would. 0: forever. Minimum: 24 hours.
+	// ArchiveKeep is how long an archive is kept after it was written, by the earlier of the database's and the host's
+	// clock. Only archives that are recorded for Config.Job are removed. Archive must be an ArchiveRemover.
+	// With package archive, a directory or bucket records the longest period and each pause, so that a copy of the
+	// database removes only what the original would. To shorten the period, see RunOptions.Release.
+	// 0: forever. Minimum: 24 hours.
 	ArchiveKeep time.Duration
+	// DatabaseAddress is where this process connects to the database, such as "db:5432". With it, Cleaner.Resume also ends
+	// the record of a pause after the server has restarted. Without it, that needs RunOptions.Release.
+	DatabaseAddress string
 
 	// Interval is the time from a completed or failed run to the next. 0: 1 hour.
 	Interval time.Duration

@@ -19,9 +19,9 @@ const saveInterval = time.Second
 // clean performs the phases of a run. They are independent, so that a failing
 // archive, for example, does not delay the erasure of personal data.
 func (e *execution) clean(ctx context.Context) error {
-	e.refreshNote(ctx)
+	e.updateProtection(ctx, "")
 	if e.store == nil {
-		return errors.Join(e.cleanInbox(ctx), e.noteErr)
+		return e.cleanInbox(ctx)
 	}
 	var failures error
 	for _, phase := range []func(context.Context) error{e.trim, e.erasePayloads, e.deleteEvents, e.trimOperations, e.removeCopies, e.trimDeliveryRecords, e.expireArchives, e.recordBounds} {
@@ -34,13 +34,13 @@ func (e *execution) clean(ctx context.Context) error {
 		}
 		failures = errors.Join(failures, err)
 	}
-	return errors.Join(failures, e.noteErr)
+	return errors.Join(failures, e.protectionErr)
 }
 
-// refreshNote keeps a failure for the end of the run, so that it does not stop archiving.
-func (e *execution) refreshNote(ctx context.Context) {
+// updateProtection keeps a failure for the end of the run, so that it does not stop archiving.
+func (e *execution) updateProtection(ctx context.Context, justWritten string) {
 	if !e.DryRun {
-		e.noteErr = e.leaveNote(ctx)
+		e.protectionErr = e.protect(ctx, justWritten)
 	}
 }
 

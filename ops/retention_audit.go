@@ -69,26 +69,27 @@ func (c *Cleaner) recordPeriods(ctx context.Context) error {
 	})
 }
 
-func (c *Cleaner) describePeriods() string {
-	period := func(d time.Duration) string {
-		if d == 0 {
-			return "forever"
-		}
-		return words.Duration(d)
+func describePeriod(d time.Duration) string {
+	if d == 0 {
+		return "forever"
 	}
+	return words.Duration(d)
+}
+
+func (c *Cleaner) describePeriods() string {
 	if c.inboxKeep > 0 {
-		return "inbox: " + period(c.inboxKeep)
+		return "inbox: " + describePeriod(c.inboxKeep)
 	}
 	p := c.cfg.Policy
-	text := "published: " + period(p.Published) + ", discarded: " + period(p.Discarded)
+	text := "published: " + describePeriod(p.Published) + ", discarded: " + describePeriod(p.Discarded)
 	if p.Payloads > 0 {
-		text += ", payloads: " + period(p.Payloads)
+		text += ", payloads: " + describePeriod(p.Payloads)
 	}
 	if p.Archive == nil {
 		return text + ", without an archive"
 	}
 	if p.ArchiveKeep > 0 {
-		return text + ", with an archive that is kept for " + period(p.ArchiveKeep)
+		return text + ", with an archive that is kept for " + describePeriod(p.ArchiveKeep)
 	}
 	return text + ", with an archive"
 }

@@ -110,22 +110,24 @@ func (r *Retention) changeCleanup(ctx context.Context, req CleanupRequest, chang
 	}
 	job, err := r.cleanupJob(ctx, table)
 	if err == nil {
-		job.Warning = r.cfg.Redact(r.noteChange(ctx, table))
+		job.Warning = r.cfg.Redact(r.protectAfterChange(ctx, table, job.Paused))
 	}
 	return job, err
 }
 
-// noteChange writes the note after a pause has begun or ended. It returns a warning if it cannot.
-func (r *Retention) noteChange(ctx context.Context, table string) string {
-	const fallback = "; copies of this database learn of the change from a running relay, or else from the next `outrider cleanup run`"
+// protectAfterChange returns a warning if the protection of the archives does not follow a pause or its end.
+func (r *Retention) protectAfterChange(ctx context.Context, table string, paused bool) string {
 	if p := r.cfg.Retention; p != nil && p.Archive != nil && table == r.cfg.Table {
-		if err := leaveNote(ctx, r.db, table, *p); err != nil {
-			return "cannot " + err.Error() + fallback
-		}
-	} else if ledger, _ := readArchiveLedger(ctx, r.db, table); len(ledger.records) > 0 { // the change itself has succeeded
-		return "this process does not know where the table's archives are. If they are in a directory or bucket, it has left no note there" + fallback
+		return recordPauseChange(ctx, r.db, table, *p)
 	}
-	return ""
+	if ledger, _ := readArchiveLedger(ctx, r.db, table); len(ledger.records) == 0 { // the change itself has succeeded
+		return ""
+	}
+	warning := "this process does not know where the table's archives are. If they are in a directory or bucket, it has left no record there" + recordedLater
+	if !paused {
+		warning += ". After a restart or failover, run `outrider doctor` with the configuration file to see whether the pause still protects them"
+	}
+	return warning
 }
 
 // cleanupTable refuses an unknown name, so that a misspelled pause does not appear to succeed.
@@ -225,7 +227,7 @@ func (r Run) Report(source string) CleanupRun {
 		StartedAt: r.StartedAt.UTC(), FinishedAt: r.FinishedAt.UTC(), Outcome: r.Outcome, Error: r.Error,
 		Deleted: r.Deleted, Partitions: r.Partitions, Archived: r.Archived, Erased: r.Erased,
 		Trimmed: r.Trimmed, Needed: r.Needed, Skipped: r.Skipped, LastArchive: r.LastArchive, Kept: r.Kept,
-		ArchivesRemoved: r.ArchivesRemoved, ArchivesAbsent: r.ArchivesAbsent, ArchivesKept: r.ArchivesKept,
+		ArchivesRemoved: r.ArchivesRemoved, ArchivesAbsent: r.ArchivesAbsent, ArchivesKept: r.ArchivesKept, Released: r.Released,
 	}
 	if r.ID != 0 {
 		run.ID = strconv.FormatInt(r.ID, 10)

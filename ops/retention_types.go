@@ -42,7 +42,8 @@ type CleanupJob struct {
 	ArchiveError    string    `json:"archive_error,omitempty"`
 	// Blackout is the window that currently prevents runs, if this process has the table's policy.
 	Blackout string `json:"blackout,omitempty"`
-	// Warning is set by PauseCleanup and ResumeCleanup if they could not write the note for the archives.
+	// Warning is set by PauseCleanup and ResumeCleanup if the protection of the archives has not followed the change.
+	// It has the next step.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -72,8 +73,10 @@ type CleanupRun struct {
 	ArchivesRemoved int64 `json:"archives_removed,omitempty"`
 	// ArchivesAbsent counts further expired archives, which the storage no longer listed.
 	ArchivesAbsent int64 `json:"archives_absent,omitempty"`
-	// ArchivesKept says why data of expired archives remains.
+	// ArchivesKept says why data of removed archives remains.
 	ArchivesKept string `json:"archives_kept,omitempty"`
+	// Released describes the protection records that `cleanup run --release` has ended. The history omits it.
+	Released string `json:"released,omitempty"`
 }
 
 // RetentionRequest is the request of Retention.RetentionStatus. It has no options.

@@ -44,11 +44,11 @@ func (c *Cleaner) Run(ctx context.Context) {
 // scheduler is the state of Cleaner.Run.
 type scheduler struct {
 	*Cleaner
-	partitionsAt time.Time
-	lastError    string
-	lastErrorAt  time.Time
-	noteDueAt    time.Time
-	notePausedAt time.Time // of the job, at the latest check of the note
+	partitionsAt       time.Time
+	lastError          string
+	lastErrorAt        time.Time
+	protectionDueAt    time.Time
+	protectionPausedAt time.Time // of the job, at the latest check of the protection
 }
 
 // poll performs a run if one is due.
@@ -58,13 +58,13 @@ func (s *scheduler) poll(ctx context.Context) error {
 	case err != nil:
 		return s.explain(ctx, "read the cleanup status", err)
 	case job.Paused() || checkBlackouts(s.cfg.Policy.Blackouts, s.now()) != nil:
-		return errors.Join(s.checkNote(ctx, job.PausedAt), s.createPartitions(ctx))
+		return errors.Join(s.checkProtection(ctx, job.PausedAt), s.createPartitions(ctx))
 	case !job.Due(s.cfg.Policy.Interval):
-		return s.checkNote(ctx, job.PausedAt)
+		return s.checkProtection(ctx, job.PausedAt)
 	}
 	r, err := s.execute(ctx, RunOptions{}, s.cfg.Policy.Interval)
-	if r.Outcome == "" { // a run writes the note itself
-		err = cmp.Or(s.checkNote(ctx, job.PausedAt), err)
+	if r.Outcome == "" { // a run updates the protection itself
+		err = cmp.Or(s.checkProtection(ctx, job.PausedAt), err)
 	}
 	if r.Deleted+r.Erased+r.Archived+r.Skipped+r.ArchivesRemoved+r.ArchivesAbsent > 0 || r.ArchivesKept != "" {
 		s.cfg.Logger.Info("cleanup ended", "outcome", string(r.Outcome), "deleted", r.Deleted, "erased", r.Erased,
@@ -77,17 +77,17 @@ func (s *scheduler) poll(ctx context.Context) error {
 	return err
 }
 
-// checkNote keeps the note current between runs: at the start, when a pause begins or ends, and hourly.
-func (s *scheduler) checkNote(ctx context.Context, pausedAt time.Time) error {
-	if pausedAt.Equal(s.notePausedAt) && time.Now().Before(s.noteDueAt) {
+// checkProtection keeps the protection records current between runs: at the start, when a pause begins or ends, and hourly.
+func (s *scheduler) checkProtection(ctx context.Context, pausedAt time.Time) error {
+	if pausedAt.Equal(s.protectionPausedAt) && time.Now().Before(s.protectionDueAt) {
 		return nil
 	}
-	err := s.leaveNote(ctx)
+	err := s.protect(ctx, "")
 	wait := time.Hour
 	if err != nil {
 		wait = time.Minute
 	}
-	s.notePausedAt, s.noteDueAt = pausedAt, time.Now().Add(wait)
+	s.protectionPausedAt, s.protectionDueAt = pausedAt, time.Now().Add(wait)
 	return err
 }
 

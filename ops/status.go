@@ -50,8 +50,10 @@ type Run struct {
 
 	ArchivesRemoved int64 // archives older than Policy.ArchiveKeep
 	ArchivesAbsent  int64 // further expired archives, which the storage no longer listed
-	// ArchivesKept says why data of expired archives remains: another database's note, or a bucket's versioning.
+	// ArchivesKept says why data of removed archives remains, which is the bucket's versioning.
 	ArchivesKept string
+	// Released describes the protection records that RunOptions.Release has ended. Only RunOnce sets it.
+	Released string
 }
 
 func (c *Cleaner) describe(r opsdb.Run) Run {

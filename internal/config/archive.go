@@ -24,6 +24,7 @@ type Archive struct {
 	Format string `yaml:"format" default:"jsonl" enum:"jsonl|parquet"`
 
 	// How long to keep an archive after it was written. Cleanup then deletes it permanently.
+	// In a directory or bucket, a shorter period takes effect only after `outrider cleanup run --release`.
 	Keep time.Duration `yaml:"keep" means:"forever" min:"1d"`
 }
 

@@ -30,6 +30,8 @@ type database interface {
 	newPool(resident int) (*connpool.Pool, error)
 	// names returns the database and the schema that the DSN selects. Either can be empty.
 	names() (database, schema string, err error)
+	// address returns where the DSN points, without the password. It is empty for a file or an invalid DSN.
+	address() string
 	// locateTable identifies the server, database and schema of a table, regardless of how the DSN spells them.
 	locateTable(ctx context.Context, db *sql.DB, schema, table string) (string, error)
 }

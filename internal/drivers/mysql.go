@@ -81,6 +81,14 @@ func (c mysqlDatabase) login() (dsn string, source secret.Source, err error) {
 	return withParameter(dsn, "allowCleartextPasswords", "true"), source, err // the source requires TLS
 }
 
+func (c mysqlDatabase) address() string {
+	parsed, err := mystore.ParseDSN(c.EffectiveDSN())
+	if err != nil {
+		return ""
+	}
+	return parsed.Addr
+}
+
 func (c mysqlDatabase) names() (database, schema string, err error) {
 	parsed, err := mystore.ParseDSN(c.EffectiveDSN())
 	if err != nil {

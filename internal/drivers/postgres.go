@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"fmt"
 	"log/slog"
 	"strings"
 
@@ -96,6 +97,15 @@ func (c postgresDatabase) currentDSN(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return secret.Resolve(ctx, source, c.DSN.Reveal())
+}
+
+func (c postgresDatabase) address() string {
+	parsed, err := pglogin.ParseDSN(c.DSN.Reveal())
+	if err != nil {
+		return ""
+	}
+	// Some providers select the server by the user's name or by an option.
+	return fmt.Sprint(parsed.User, "@", parsed.Host, ":", parsed.Port, " ", parsed.RuntimeParams["options"])
 }
 
 func (c postgresDatabase) names() (database, schema string, err error) {

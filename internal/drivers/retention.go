@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +29,6 @@ type CleanupJob struct {
 	inbox        time.Duration // set only for the inbox, which has no store
 	destinations []string
 	sameNamed    []config.Source // other sources that may map the table
-	uncleaned    []config.Source // the source's tables that have an archive setting, but no period
 }
 
 // CleanupJobs returns a job for each table of a source that has a retention period.
@@ -59,28 +57,7 @@ func CleanupJobs(c *config.Config, src config.Source) (jobs []CleanupJob) {
 	if r.Inbox > 0 {
 		jobs = append(jobs, CleanupJob{Source: src, Table: "inbox_events", inbox: r.Inbox})
 	}
-	for i := range jobs {
-		jobs[i].uncleaned = uncleanedTables(src, jobs)
-	}
 	return jobs
-}
-
-// uncleanedTables returns the tables of a source that no job serves. They keep the archives from a time when they had a period.
-func uncleanedTables(src config.Source, jobs []CleanupJob) []config.Source {
-	if src.Copies != nil && src.Retention.Archive == nil { // the copies have default periods, but then no archive
-		if r := src.Copies.Origin.Retention; r != nil && r.Archive != nil {
-			src.Retention = r
-			return []config.Source{src}
-		}
-	}
-	if src.Copies != nil || src.Retention.Archive == nil {
-		return nil
-	}
-	tasks := src
-	tasks.OfTasks()
-	return slices.DeleteFunc([]config.Source{src, tasks}, func(table config.Source) bool {
-		return slices.ContainsFunc(jobs, func(j CleanupJob) bool { return j.Table == tableName(table) })
-	})
 }
 
 // Cleaner is an ops.Cleaner that owns its connections.
@@ -117,12 +94,6 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 		LeaseTTL: j.Source.Retention.LeaseTTL, Logger: log, Progress: progress, OnError: onError}
 	if cfg.Policy, err = j.policy(db); err != nil {
 		return nil, err
-	}
-	cfg.KeptArchives = map[string]ops.Archive{}
-	for _, table := range j.uncleaned {
-		if cfg.KeptArchives[tableName(table)], err = OpenArchive(table, table.Retention.Archive, db); err != nil {
-			return nil, fmt.Errorf("open the archive: %w", err)
-		}
 	}
 	if j.inbox > 0 {
 		if err := migrate.Check(ctx, db, migrate.Options{Dialect: dialect, Schema: j.Source.PostgresSchema(), Set: migrate.Inbox}); err != nil {
@@ -164,7 +135,7 @@ func (j CleanupJob) policy(db *sql.DB) (ops.Policy, error) {
 		if err != nil {
 			return p, fmt.Errorf("open the archive: %w", err)
 		}
-		p.Archive, p.ArchiveKeep = a, r.Archive.Keep
+		p.Archive, p.ArchiveKeep, p.DatabaseAddress = a, r.Archive.Keep, databaseOf(j.Source).address()
 	}
 	return p, nil
 }

@@ -39,6 +39,8 @@ func (c sqliteDatabase) openDB(p purpose) (*sql.DB, error) {
 
 func (sqliteDatabase) newPool(int) (none *connpool.Pool, _ error) { return none, nil }
 
+func (sqliteDatabase) address() string { return "" }
+
 func (sqliteDatabase) names() (database, schema string, err error) { return "", "", nil }
 
 func (sqliteDatabase) locateTable(ctx context.Context, db *sql.DB, _, _ string) (file string, err error) {

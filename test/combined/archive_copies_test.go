@@ -83,6 +83,25 @@ func wantNoText(t *testing.T, output string, unwanted ...string) {
 	}
 }
 
+// wantHeld requires a cleanup run that fails because of a record, and returns its output.
+func (c *copiedTable) wantHeld(reasons ...string) string {
+	c.t.Helper()
+	r := c.local(superuser, "cleanup", "run")
+	r.want(c.t, 1)
+	wantText(c.t, r.stderr, append(reasons, "expired archives cannot be removed", "its own retention.archive location")...)
+	return r.stderr
+}
+
+// advisedRelease returns the database that a message advises releasing.
+func (c *copiedTable) advisedRelease(message string) string {
+	c.t.Helper()
+	advice := regexp.MustCompile(`outrider cleanup run -c \S+ --dry-run --table \w+ --release '([^']+)'`).FindStringSubmatch(strings.Join(strings.Fields(message), " "))
+	if advice == nil {
+		c.t.Fatalf("no command in:\n%s", message)
+	}
+	return advice[1]
+}
+
 // No relay runs, as with cleanup from cron. The original has only the printed grants.
 func TestDumpRemovesNoArchiveThatTheOriginalKeeps(t *testing.T) {
 	t.Parallel()
@@ -96,11 +115,16 @@ func TestDumpRemovesNoArchiveThatTheOriginalKeeps(t *testing.T) {
 			staging.keepArchives(dir, "30d")
 			wantKept := func(reason string) {
 				t.Helper()
-				for _, command := range []string{"doctor", "cleanup run --dry-run", "cleanup run", "cleanup history"} {
-					wantText(t, staging.local(superuser, strings.Fields(command)...).stdout, "2 of the expired archives", production.db.name()+production.choose(".public at", " at"), reason)
+				name := production.db.name() + production.choose(".public at", " at")
+				staging.wantHeld("2 of", name, reason, "notes/")
+				for _, command := range []string{"doctor", "cleanup run --dry-run", "cleanup history"} {
+					r := staging.local(superuser, strings.Fields(command)...)
+					wantText(t, strings.Join(strings.Fields(r.stdout+r.stderr), " "), name, reason)
 				}
 				wantArchives(t, dir, 2)
 			}
+			wantKept("for 365 days")
+			ageNotes(t, dir, 31)
 			wantKept("for 365 days")
 
 			production.keepArchives(dir, "")
@@ -109,60 +133,156 @@ func TestDumpRemovesNoArchiveThatTheOriginalKeeps(t *testing.T) {
 			wantNoText(t, production.local(grants.Relay, "doctor").stdout, "archives-unprotected", "archive-expiry-delayed")
 			wantKept("forever")
 
-			production.keepArchives(dir, "30d")
+			// Shortening the period needs the flag, and its preview changes nothing.
+			production.keepArchives(dir, "120d")
+			name := production.advisedRelease(production.local(grants.Relay, "doctor").stdout)
+			wantText(t, production.local(grants.Operator, "cleanup", "run", "--release", "other").stderr, "nothing was released")
+			wantText(t, production.run(grants.Operator, "cleanup", "run", "--release", name, "--dry-run"), "would release", "forever", "365 days")
+			wantKept("forever")
+			production.wantRows("outbox_audit where action = 'archive.release'", 0)
+			wantText(t, production.run(grants.Operator, "cleanup", "run", "--release", name), "released")
+			wantText(t, production.run(grants.Operator, "audit", "list", "-o", "json"), "archive.release", "keep: 120 days")
+			wantKept("for 120 days")
+
+			// A dump that has inherited a pause cannot end it.
+			production.ageArchives(200)
 			wantNoText(t, production.run(grants.Operator, "cleanup", "pause"), "warning")
+			staging = production.dump(server)
+			staging.keepArchives(dir, "30d")
+			wantText(t, staging.run(superuser, "cleanup", "resume"), "warning", "its own retention.archive location")
 			wantKept("paused")
 
-			production.run(grants.Operator, "cleanup", "resume")
+			wantNoText(t, production.run(grants.Operator, "cleanup", "resume"), "warning")
 			wantText(t, staging.run(superuser, "cleanup", "run"), "removed 2 expired archives")
 			wantArchives(t, dir, 0)
 		})
 	}
 }
 
+func TestCopyWithAWrongClock(t *testing.T) {
+	t.Parallel()
+	for _, server := range []string{"postgres", "mysql"} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			production, _ := newArchivedOrders(t, server, fmt.Sprintf("dir: %q", dir), "a")
+			staging := production.dump(server)
+			staging.shiftClock(400)
+			staging.keepArchives(dir, "30d")
+			staging.run(superuser, "cleanup", "run")
+			wantArchives(t, dir, 1)
+
+			production.run(grants.Operator, "cleanup", "pause")
+			staging.ageArchives(400)
+			staging.wantHeld("paused")
+			wantArchives(t, dir, 1)
+		})
+	}
+}
+
+func TestArchiveInATableWithAWrongClock(t *testing.T) {
+	t.Parallel()
+	c, _ := newArchivedOrders(t, "postgres", "table: true", "a")
+	c.shiftClock(-400)
+	c.archiveOrder(superuser, "b")
+	c.shiftClock(400)
+	c.run(superuser, "cleanup", "run")
+	c.wantRows("outbox_archives", 2)
+}
+
+// shiftClock changes the database's time for new connections. On MySQL, the configuration must be written afterward.
+func (c *copiedTable) shiftClock(days int) {
+	if c.db.Dialect == "mysql" {
+		query := c.db.url.Query()
+		query.Set("timestamp", fmt.Sprint(time.Now().AddDate(0, 0, days).Unix()))
+		c.db.url.RawQuery = query.Encode()
+		return
+	}
+	c.db.exec(superuser, "create or replace function public.clock_timestamp() returns timestamptz language sql as $$ select pg_catalog.clock_timestamp() + interval '%d days' $$", days)
+	c.db.exec(superuser, "alter database %s set search_path = public, pg_catalog", c.db.name())
+}
+
+// newOwnServer returns a table on a private server, with one archive that has expired.
+func newOwnServer(t *testing.T, dsn, dialect, dir string) *copiedTable {
+	t.Helper()
+	c := newOrders(t, dialect).at(dsn)
+	c.db.exec(superuser, "create table shop_outbox (%s, %s)", dialectColumns[dialect], orderColumns)
+	c.keepArchives(dir, "365d")
+	c.run(superuser, "migrate", "up")
+	c.archiveOrder(superuser, "old")
+	c.ageArchives(400)
+	return c
+}
+
+func TestRestartDuringAPause(t *testing.T) {
+	t.Parallel()
+	servers := map[string]func(*testing.T) (dsn string, restart func()){
+		"postgres": func(t *testing.T) (string, func()) {
+			server := capturetest.NewCluster(t, "shared_buffers = 16MB")
+			return server.DSN("postgres"), func() { server.Stop(capturetest.Shutdown); server.Start() }
+		},
+		"mysql": func(t *testing.T) (string, func()) {
+			server := testdb.InitMySQLServer(t, testdb.MySQL(t), t.TempDir())
+			server.Start(t)
+			t.Cleanup(server.Kill)
+			newOrders(t, "mysql").at(server.DSN("mysql")).db.exec(superuser, "create database shop")
+			return server.DSN("shop"), func() { server.Kill(); server.Start(t) }
+		},
+	}
+	for _, dialect := range testkit.Form([]string{"postgres"}, []string{"postgres", "mysql"}) {
+		t.Run(dialect, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			dsn, restart := servers[dialect](t)
+			c := newOwnServer(t, dsn, dialect, dir)
+			c.run(superuser, "cleanup", "pause")
+			restart()
+			wantNoText(t, c.run(superuser, "cleanup", "resume"), "warning")
+			wantText(t, c.run(superuser, "cleanup", "run"), "removed 1 expired archive")
+		})
+	}
+}
+
+func TestSeparateFilesForRelayAndWorker(t *testing.T) {
+	t.Parallel()
+	dir, server := t.TempDir(), capturetest.NewCluster(t, "shared_buffers = 16MB")
+	c := newOwnServer(t, server.DSN("postgres"), "postgres", dir)
+	c.source = fmt.Sprintf("retention: {tasks: {done: 7d}, max_latency: 1m, archive: {dir: %q, keep: 365d}}", dir)
+	c.configure("first")
+	c.run(superuser, "migrate", "up", "--set", "tasks")
+	c.run(superuser, "cleanup", "run")
+	server.Stop(capturetest.Shutdown)
+	server.Start()
+	c.keepArchives(dir, "365d")
+	wantText(t, c.run(superuser, "cleanup", "run"), "removed 1 expired archive")
+}
+
 func TestPhysicalCopyAndFailover(t *testing.T) {
 	t.Parallel()
 	dir, primary := t.TempDir(), capturetest.NewCluster(t, "shared_buffers = 16MB")
-	original := newOrders(t, "postgres").at(primary.DSN("postgres"))
-	original.db.exec(superuser, "create table shop_outbox (%s, %s)", dialectColumns["postgres"], orderColumns)
-	original.keepArchives(dir, "365d")
-	original.run(superuser, "migrate", "up")
-	original.archiveOrder(superuser, "old")
-	original.ageArchives(400)
+	original := newOwnServer(t, primary.DSN("postgres"), "postgres", dir)
 	original.run(superuser, "cleanup", "pause")
 
 	promoted := original.at(primary.Standby().DSN("postgres"))
 	promoted.db.exec(superuser, "select pg_promote()")
 	promoted.keepArchives(dir, "365d")
-	promoted.run(superuser, "cleanup", "resume")
-	wantText(t, promoted.run(superuser, "cleanup", "run"), "paused")
+	name := promoted.advisedRelease(promoted.run(superuser, "cleanup", "resume"))
+	if advised := promoted.advisedRelease(promoted.wantHeld("paused", primary.Address())); advised != name {
+		t.Errorf("resume names %q, and the run names %q", name, advised)
+	}
+	wantText(t, promoted.run(superuser, "cleanup", "run", "--release", name, "--dry-run"), "would remove 1 expired archive")
 	wantArchives(t, dir, 1)
 
-	original.run(superuser, "cleanup", "resume")
 	primary.Stop(capturetest.Crash)
-	wantText(t, promoted.run(superuser, "cleanup", "run"), "removed 1 expired archive")
+	wantText(t, promoted.run(superuser, "cleanup", "run", "--release", name), "removed 1 expired archive")
 
-	// A shorter period waits for the former primary's note to lapse, or for doctor's advice.
+	// The unchanged period needs no release.
 	promoted.archiveOrder(superuser, "recent")
-	promoted.ageArchives(100)
-	promoted.keepArchives(dir, "30d")
-	promoted.run(superuser, "cleanup", "run")
-	wantArchives(t, dir, 1)
-	deletion := regexp.MustCompile(`delete\s+(notes/\S+)`)
-	if report := promoted.local(superuser, "doctor").stdout; deletion.MatchString(report) {
-		t.Errorf("doctor advises deleting a note that is current:\n%s", report)
-	}
-	ageNotes(t, dir, 3)
-	advice := deletion.FindStringSubmatch(promoted.local(superuser, "doctor").stdout)
-	if advice == nil {
-		t.Fatal("doctor names no note to delete")
-	}
-	removeFiles(t, filepath.Join(dir, "shop", advice[1]))
-	promoted.run(superuser, "cleanup", "run")
-	wantArchives(t, dir, 0)
+	promoted.ageArchives(400)
+	wantText(t, promoted.run(superuser, "cleanup", "run"), "removed 1 expired archive")
 }
 
-// ageNotes makes all notes count as written some days earlier.
+// ageNotes makes the notes whose names have the time of writing count as written some days earlier.
 func ageNotes(t *testing.T, dir string, days int) {
 	t.Helper()
 	const layout = "20060102T150405.000000Z.json"
@@ -172,27 +292,26 @@ func ageNotes(t *testing.T, dir string, days int) {
 		i := strings.LastIndex(file, "-") + 1
 		written, err := time.Parse(layout, file[i:])
 		check(t, err)
-		check(t, os.Rename(file, file[:i]+written.AddDate(0, 0, -days).Format(layout)))
+		if written.Year() < 9999 {
+			check(t, os.Rename(file, file[:i]+written.AddDate(0, 0, -days).Format(layout)))
+		}
 	}
 }
 
-func TestTableWithoutAPeriodKeepsItsArchives(t *testing.T) {
+// The original no longer cleans the table, and has never recorded a period for it.
+func TestArchivesWithoutARecordAreKept(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	production, _ := newArchivedOrders(t, "postgres", fmt.Sprintf("dir: %q", dir), "a")
 	production.ageArchives(400)
+	removeFiles(t, filepath.Join(dir, "shop/notes/*"))
 	staging := production.dump("postgres")
 	staging.keepArchives(dir, "365d")
-	for _, period := range []string{"tasks: {done: 7d}", "inbox: 7d"} {
-		production.source = fmt.Sprintf("retention: {%s, max_latency: 1m, archive: {dir: %q, keep: 365d}}", period, dir)
-		production.configure("first")
-		production.run(superuser, "migrate", "up", "--set", "tasks,inbox")
-		production.grant(grants.Operator)
-		ageNotes(t, dir, 31)
-		production.run(grants.Operator, "cleanup", "run")
-		wantText(t, staging.run(superuser, "cleanup", "run"), "forever")
-		wantArchives(t, dir, 1)
-	}
+	staging.wantHeld("earlier period is unknown")
+	name := staging.advisedRelease(staging.wantHeld("earlier period is unknown"))
+	wantArchives(t, dir, 1)
+	staging.run(superuser, "cleanup", "run", "--release", name)
+	wantArchives(t, dir, 0)
 }
 
 func removeFiles(t *testing.T, pattern string) {
@@ -204,14 +323,14 @@ func removeFiles(t *testing.T, pattern string) {
 	}
 }
 
-func TestRelayLeavesTheNoteForAPause(t *testing.T) {
+func TestRelayRecordsAPauseAndItsEnd(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	production, _ := newArchivedOrders(t, "postgres", fmt.Sprintf("dir: %q", dir), "a")
 	production.source = strings.Replace(production.source, "published: 14d", "published: 14d, every: 1s", 1)
 	production.configure("first")
 	out, err := production.command("cleanup", "pause", "--db", production.db.dsn(grants.Operator), "--table", "shop_outbox").CombinedOutput()
-	wantText(t, fmt.Sprint(string(out), err), "paused", "no note")
+	wantText(t, fmt.Sprint(string(out), err), "paused", "no record")
 	wantText(t, production.local(grants.Relay, "doctor").stdout, "archives-unprotected")
 
 	production.ageArchives(400)
@@ -219,11 +338,16 @@ func TestRelayLeavesTheNoteForAPause(t *testing.T) {
 	staging.keepArchives(dir, "365d")
 	staging.run(superuser, "cleanup", "resume")
 	production.start(grants.Relay)
-	testkit.Until(t, "the relay's note", func() bool {
-		return strings.Contains(staging.run(superuser, "cleanup", "run", "--dry-run"), "paused")
+	testkit.Until(t, "the relay's record", func() bool {
+		return strings.Contains(staging.local(superuser, "cleanup", "run", "--dry-run").stderr, "paused")
 	})
-	staging.run(superuser, "cleanup", "run")
+	staging.wantHeld("paused")
 	wantArchives(t, dir, 1)
+
+	check(t, production.command("cleanup", "resume", "--db", production.db.dsn(grants.Operator), "--table", "shop_outbox").Run())
+	testkit.Until(t, "the archive's expiry", func() bool {
+		return strings.Contains(production.run(grants.Operator, "cleanup", "history", "--limit", "100"), "removed 1 expired archive")
+	})
 }
 
 func TestUnrelatedDatabasesShareADirectory(t *testing.T) {
@@ -253,6 +377,9 @@ func TestCopyMovesToItsOwnLocation(t *testing.T) {
 	staging.run(superuser, "archive", "forget", "--all")
 	staging.run(superuser, "cleanup", "run")
 	wantNoText(t, staging.local(superuser, "doctor").stdout, "archive-", "archives-")
+	staging.archiveOrder(superuser, "own")
+	staging.ageArchives(31)
+	wantText(t, staging.run(superuser, "cleanup", "run"), "removed 1 expired archive")
 	wantArchives(t, dir, 1)
 
 	// A note that doctor cannot read is no evidence of protection.

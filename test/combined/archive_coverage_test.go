@@ -50,7 +50,7 @@ func TestPreviewSaysWhereTheRestOfItsRangeIs(t *testing.T) {
 			wantText(t, empty.stdout+empty.stderr, "outrider replay --dry-run --from-archive --where row:2")
 
 			c.keepArchives(dir, "255d") // a mistake, which is then corrected
-			c.run(grants.Operator, "cleanup", "run")
+			c.run(grants.Operator, "cleanup", "run", "--release", c.advisedRelease(c.wantHeld("for 365 days")))
 			c.keepArchives(dir, "")
 			want("created:2020-01-01..2020-04-01", "archives, removed", "removed")
 			want("created:2020-02-01..2020-04-01", "archives", "")

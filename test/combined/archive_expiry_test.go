@@ -2,7 +2,6 @@ package combined
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -175,13 +174,4 @@ func TestGuideErasesTheCopiesOfOneCustomer(t *testing.T) {
 	wantText(t, left, "customer-7")
 	wantNoText(t, left, "customer-42")
 	wantNoText(t, c.local(grants.Relay, "doctor").stdout, "rows-deleted", "rows-missed", "archive-")
-
-	// The copies' archives stay protected without a period for the table.
-	removeFiles(t, c.path("archive/shop.copies/notes/*"))
-	c.source = "retention: {payloads: 7d, max_latency: 1m, archive: {dir: archive}}"
-	c.configure("first", "second")
-	c.run(grants.Operator, "cleanup", "run")
-	if notes, err := os.ReadDir(c.path("archive/shop.copies/notes")); len(notes) != 1 {
-		t.Errorf("want one note, got %v, %v", notes, err)
-	}
 }

@@ -71,11 +71,11 @@ func actions() []action {
 	}, {
 		Name: "pause-cleanup", Title: "Pause cleanup", Role: access.Admin, Reason: true, Danger: true, command: "cleanup pause", back: "/retention",
 		Effect: "Nothing is deleted or archived, so the table grows until you resume cleanup.",
-		done:   "Cleanup is paused.", run: call(service.PauseCleanup, cleanupRequest),
+		done:   "Cleanup is paused.", run: changeCleanup(service.PauseCleanup, pauseUnrecorded),
 	}, {
 		Name: "resume-cleanup", Title: "Resume cleanup", Role: access.Admin, Reason: true, command: "cleanup resume", back: "/retention",
 		Effect: "The next run deletes the rows that have expired.",
-		done:   "Cleanup has resumed.", run: call(service.ResumeCleanup, cleanupRequest),
+		done:   "Cleanup has resumed.", run: changeCleanup(service.ResumeCleanup, resumeUnrecorded),
 	}, {
 		Name: "reload", Title: "Reload configuration", Role: access.Admin, global: true, command: "reload", back: "/relays",
 		Effect: "The relay that serves this console reads its file again. If the file is invalid, the current configuration stays in use.",
@@ -101,7 +101,16 @@ func scheduleRequest(v *view) ops.ScheduleRequest {
 	return ops.ScheduleRequest{Schedule: v.Param("subject"), Reason: v.Param("reason")}
 }
 
-func cleanupRequest(v *view) ops.CleanupRequest { return ops.CleanupRequest{Reason: v.Param("reason")} }
+// changeCleanup shows the notice of the outcome unrecorded if the protection of the archives has not followed the change.
+func changeCleanup(m method[ops.CleanupRequest, ops.CleanupJob], unrecorded string) effect {
+	return func(ctx context.Context, v *view) error {
+		job, err := m(v.service, ctx, v.Caller.Actor(), ops.CleanupRequest{Reason: v.Param("reason")})
+		if job.Warning != "" {
+			v.outcome = unrecorded
+		}
+		return err
+	}
+}
 
 func changeEvent(m method[ops.ChangeRequest, ops.ChangeResult]) effect {
 	return func(ctx context.Context, v *view) error {

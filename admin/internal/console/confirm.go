@@ -32,6 +32,12 @@ type wording struct{ title, effect, done string }
 // cancelRequested is the view.outcome of a skip that has asked a running task to stop.
 const cancelRequested = "cancel-requested"
 
+// The view.outcome of pausing and resuming cleanup, if the result has a warning.
+const (
+	pauseUnrecorded  = "pause-unrecorded"
+	resumeUnrecorded = "resume-unrecorded"
+)
+
 // forView returns the action as it is worded for the view's table.
 func (a action) forView(v *view) action {
 	if v.Tasks && a.task.title != "" {
@@ -106,7 +112,12 @@ func (a action) Command(v *view) string {
 
 // Notice describes the action that led to this page, if any.
 func (v *view) Notice() string {
-	if v.Param("done") == cancelRequested {
+	switch v.Param("done") {
+	case pauseUnrecorded:
+		return "Cleanup is paused, but the pause may not yet protect the archives from copies of this database. Run outrider doctor to check."
+	case resumeUnrecorded:
+		return "Cleanup has resumed, but the record of the pause may still keep archives from expiring. Run outrider doctor for the next step."
+	case cancelRequested:
 		return "The cancellation was requested. The task is canceled when its handler has ended, unless its worker receives a success."
 	}
 	a, _ := findAction(v.Param("done"))

@@ -16,11 +16,23 @@ var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|truncate|do
 // schemaInHint matches the --schema flag that packages migrate and pgstore add. The selection's flags replace it.
 const schemaInHint = ` --schema=(?:'[^']*'|\\'|[^\s;'])+`
 
+// releaseCommand matches the start of the command that releases archives.
+const releaseCommand = "outrider cleanup run --dry-run --table "
+
+// RunnableRelease completes the command that releases archives, unless flags select the source in a way that it does not accept.
+func RunnableRelease(hint, flags string) string {
+	if strings.HasPrefix(flags, " --db ") || strings.HasPrefix(flags, " --server") {
+		return hint
+	}
+	return strings.Replace(hint, releaseCommand, "outrider cleanup run"+strings.TrimSuffix(flags, " --tasks")+" --dry-run --table ", 1)
+}
+
 // Runnable is a hint whose commands can be run as they are printed.
 func Runnable(hint, flags string) string {
 	if flags == "" {
 		return hint
 	}
+	hint = RunnableRelease(hint, flags)
 	var b strings.Builder
 	from := 0
 	for _, at := range bare.FindAllStringSubmatchIndex(hint, -1) {

@@ -128,8 +128,9 @@ func cleanupResult(t *selection.Table, view CleanupView, text func(io.Writer), n
 
 type cleanupRunCmd struct {
 	cleanupSelection
-	DryRun          bool `help:"Count the expired rows without changing anything."`
-	IgnoreBlackouts bool `help:"Run even during a blackout window."`
+	DryRun          bool   `help:"Count the expired rows without changing anything."`
+	IgnoreBlackouts bool   `help:"Run even during a blackout window."`
+	Release         string `placeholder:"DATABASE" help:"End this database's records of pauses and longer periods for archives, so that the configured keep applies. Use the name that a failed run or doctor prints, and preview it with --dry-run."`
 }
 
 func (*cleanupRunCmd) Help() string {
@@ -152,7 +153,7 @@ func (c *cleanupRunCmd) Run(t *selection.Table) (*output.Result, error) {
 			return err
 		}
 		defer cleaner.Close()
-		run, err := cleaner.RunOnce(ctx, ops.RunOptions{DryRun: c.DryRun, IgnoreBlackouts: c.IgnoreBlackouts})
+		run, err := cleaner.RunOnce(ctx, ops.RunOptions{DryRun: c.DryRun, IgnoreBlackouts: c.IgnoreBlackouts, Release: c.Release, By: t.Actor()})
 		if run.Outcome != "" {
 			run.Error = t.Redact(run.Error)
 			view.Runs = append(view.Runs, run.Report(job.Source.Name))
@@ -167,9 +168,12 @@ func (c *cleanupRunCmd) Run(t *selection.Table) (*output.Result, error) {
 		err = errors.New("the dry run was interrupted; nothing was changed")
 	case interrupted:
 		err = outrider.WithHint(errors.New("cleanup was interrupted"), "run the same command again to continue; to keep relays from continuing, run: "+cleanupCommand(t, "pause", c.Table))
+	case c.Release != "" && err == nil && !slices.ContainsFunc(view.Runs, func(r ops.CleanupRun) bool { return r.Released != "" }):
+		err = outrider.WithHint(fmt.Errorf("nothing was released, because no record of database %q protects archives for longer than the configured period", c.Release),
+			"`outrider doctor` names the records that delay expiry, and their databases")
 	}
 	if c.DryRun {
-		return cleanupResult(t, view, view.writePreview, cleanupCommand(t, "run", c.Table), err)
+		return cleanupResult(t, view, view.writePreview, cleanupCommand(t, "run", c.Table)+output.OptionIfSet("release", c.Release), err)
 	}
 	return cleanupResult(t, view, view.writeRuns, cleanupCommand(t, "history", c.Table), err)
 }

@@ -112,6 +112,7 @@ func (c *cleanupChange) apply(t *selection.Table, change cleanupMethod, next str
 	err := c.forEach(t, func(s selection.CleanupService, table string) error {
 		job, err := change(s, t.Ctx, t.Actor(), ops.CleanupRequest{Table: table, Reason: c.Reason})
 		if err == nil {
+			job.Warning = output.RunnableRelease(job.Warning, t.Of(job.Source, t.Config != nil && len(t.Config.Sources) > 1).HintFlags)
 			view.Jobs = append(view.Jobs, job)
 		}
 		return err

@@ -54,10 +54,13 @@ func (v *CleanupView) writeExpiredArchives(w io.Writer) {
 	for _, r := range v.Runs {
 		job := fmt.Sprintf("source %s, table %s", r.Source, output.Printable(r.Table))
 		run := job
-		remove, forget := "would remove", "would remove what is left of"
+		release, remove, forget := "would release", "would remove", "would remove what is left of"
 		if !r.DryRun {
 			run += ", run " + r.ID
-			remove, forget = "removed", "removed what was left of"
+			release, remove, forget = "released", "removed", "removed what was left of"
+		}
+		if r.Released != "" {
+			fmt.Fprintf(w, "%s: %s the archives from this protection: %s\n", run, release, output.Printable(r.Released))
 		}
 		if r.ArchivesRemoved > 0 {
 			fmt.Fprintf(w, "%s: %s %s\n", run, remove, expiredArchives(r.ArchivesRemoved))
@@ -95,7 +98,7 @@ func (v *CleanupView) writeJobs(w io.Writer) {
 	output.Table(w, rows...)
 	for _, j := range v.Jobs {
 		if j.Warning != "" {
-			fmt.Fprintf(w, "warning: source %s, table %s: %s\n", j.Source, output.Printable(j.Table), output.Line(j.Warning, 1000))
+			fmt.Fprintf(w, "warning: source %s, table %s: %s\n", j.Source, output.Printable(j.Table), output.Line(j.Warning, 2500))
 		}
 	}
 }

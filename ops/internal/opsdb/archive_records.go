@@ -39,10 +39,15 @@ func (d Archives) Access(ctx context.Context) (ArchiveRecordAccess, error) {
 	return found[0], err
 }
 
-// Add stores the name of an archive of a table's events.
-func (d Archives) Add(ctx context.Context, table, name string, events int64) error {
-	return d.execAlone(ctx, `insert into outbox_archive_records (table_name, name, events, archived_at) values (?, ?, ?, {now})`,
-		table, storable(name, MaxName), events)
+// Add stores the name of an archive of a table's events. Its time is the later of the host's and the
+// database's, so that correcting a clock that was behind does not make the archive expire early.
+func (d Archives) Add(ctx context.Context, table, name string, events int64, host time.Time) error {
+	latest := "greatest"
+	if d.dialect == outrider.SQLite {
+		latest = "max"
+	}
+	return d.execAlone(ctx, `insert into outbox_archive_records (table_name, name, events, archived_at) values (?, ?, ?, `+latest+`({now}, ?))`,
+		table, storable(name, MaxName), events, host.UnixMicro())
 }
 
 // List lists the recorded archives of a table, by name.

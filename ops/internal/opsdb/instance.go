@@ -2,6 +2,7 @@ package opsdb
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"time"
 
@@ -40,4 +41,22 @@ func (d Jobs) Instance(ctx context.Context, job string) (Instance, error) {
 		i.Identity = i.Name
 	}
 	return i, err
+}
+
+// installationQueries return pairs of strings. MariaDB has no server_uuid.
+var installationQueries = map[outrider.Dialect]string{
+	outrider.Postgres: `select system_identifier::text, 'outbox_cleanup_jobs'::regclass::oid::text from pg_control_system()`,
+	outrider.MySQL:    `show variables where variable_name in ('datadir', 'server_id', 'server_uuid')`,
+	outrider.SQLite:   `select '', ''`,
+}
+
+// Installation identifies the server's files and this host. Unlike Instance.Identity, it survives
+// a restart. It differs on a server that has restored a dump, but can be equal for a snapshot.
+func (d Jobs) Installation(ctx context.Context) (string, error) {
+	values, err := selectRows(ctx, d.database, func(v *[2]string) []any { return []any{&v[0], &v[1]} }, installationQueries[d.dialect])
+	if err != nil {
+		return "", err
+	}
+	host, err := os.Hostname()
+	return fmt.Sprint(host, values), err
 }
