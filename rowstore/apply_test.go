@@ -235,12 +235,12 @@ func TestApplyToUniqueTasks(t *testing.T) {
 		runTask(t, q, "1", store.Failed)
 		o.apply(store.Discard, "1")
 		db.exec(t, insert) // the key is free
-		_, err := o.Store.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: store.Restore, Destination: o.destination, Rows: []string{"1"}}, nil)
-		if !errors.Is(err, store.ErrRowRejected) {
-			t.Fatalf("restoring a duplicate returned %v", err)
+		o.apply(store.Restore, "1")
+		changed, err := o.Store.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Destination: o.destination, Rows: []string{"1"}}, nil)
+		if len(changed) > 0 || err != nil {
+			t.Fatalf("redriving a duplicate changed %v: %v", changed, err)
 		}
 		db.exec(t, `delete from outbox_tasks where id > 1`)
-		o.apply(store.Restore, "1")
 		o.apply(store.Redrive, "1", "edited")
 		runTask(t, q, "edited", store.Published)
 		o.archiveAndReinsert(db)

@@ -111,8 +111,8 @@ func TestUniqueTasks(t *testing.T) {
 				}
 			}
 			if state == store.Failed {
-				add(t, o, db, 0, open, once)
-				db.exec(t, `update outbox_tasks set status = 'PENDING', available_at = null where status = 'FAILED'`)
+				add(t, o, db, 1, open, once)
+				db.exec(t, `update outbox_tasks set status = 'PENDING', available_at = null where status = 'FAILED' and unique_kept`)
 			}
 			time.Sleep(10 * time.Millisecond)
 		}

@@ -23,12 +23,19 @@ func (db *database) restartIDs(t *testing.T, table string) {
 	}
 }
 
+// registerAsBefore gives a table the event IDs of a source that release 0.9.0 has registered, which depend only on the row ID.
+func (db *database) registerAsBefore(t *testing.T, table string) {
+	t.Helper()
+	db.exec(t, `insert into outbox_row_sources (source, destination, number) values ('`+table+`', 'main', 7)`)
+}
+
 func TestRestartedRowIDsGetNewEventIDs(t *testing.T) {
 	t.Parallel()
 	onEveryDatabase(t, func(t *testing.T, db *database) {
 		for _, mode := range []string{"time", "delete", "note"} {
 			table := db.createPrices(t, "prices_"+mode)
 			deliveryModes[mode](&table)
+			db.registerAsBefore(t, table.Name)
 			sk := memsink.New(memsink.Config{})
 			for _, rows := range []string{`('a', '1')`, `('b', '2'), ('c', '3')`, `('d', '4'), ('e', '5'), ('f', '6')`} {
 				db.restartIDs(t, table.Name)
@@ -65,6 +72,7 @@ func TestRowSentAgainKeepsItsEventID(t *testing.T) {
 	db := onPostgres(t)
 	table := db.createPrices(t, "prices")
 	table.PublishedAt = "sent_at"
+	db.registerAsBefore(t, "prices")
 	db.exec(t, `insert into prices (item, payload) values ('a', '1'), ('a', '2')`)
 	sk := memsink.New(memsink.Config{})
 	for _, change := range []func(){
@@ -130,6 +138,7 @@ func TestChangedFirstRowIsNotARestart(t *testing.T) {
 		db.migrateOps(t)
 		for _, name := range []string{"later_rows", "replayed", "reinserted"} {
 			table := db.createPrices(t, name)
+			db.registerAsBefore(t, name)
 			table.PublishedAt = "sent_at"
 			s, sk := db.open(t, table), memsink.New(memsink.Config{})
 			operator := rowOperator{s, t, "main"}
@@ -190,6 +199,7 @@ func TestRowIDsBelowTheFirstRowsAreReported(t *testing.T) {
 	onEveryDatabase(t, func(t *testing.T, db *database) {
 		table := db.createPrices(t, "prices")
 		table.PublishedAt = "sent_at"
+		db.registerAsBefore(t, "prices")
 		for _, id := range []string{"100", "99"} { // the second is a late commit
 			db.exec(t, `insert into prices (id, item, payload) values (`+id+`, 'a', 'old')`)
 			if log := db.drainLog(t, table); strings.Contains(log, "gone backward") {

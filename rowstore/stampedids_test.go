@@ -87,8 +87,11 @@ func TestDerivedIDsAreStable(t *testing.T) {
 		db.insertPrices(t, table.Name, 2, 2, "ü", "2", "null")
 		drain(t, db.open(t, table), memsink.New(memsink.Config{}))
 		for number, want := range map[int64]string{
-			7:         rowid.Derive(7, 1) + " " + rowid.Derive(7, 2), // a source that an earlier release has registered
-			7 + 1<<59: db.byDialect("PG", "MY", "SQ"),
+			7: rowid.Derive(7, 1) + " " + rowid.Derive(7, 2), // a source that an earlier release has registered
+			7 + 1<<59: db.byDialect(
+				"4beaf629-dfd4-8bc0-8000-000000000001 8f9b3c47-978b-8960-8000-000000000002",
+				"84ead32d-bbad-8960-8000-000000000001 16558c21-2b5f-8e80-8000-000000000002",
+				"3c1815c4-b50e-80c0-8000-000000000001 14ad5687-8e64-8be0-8000-000000000002"),
 		} {
 			db.exec(t, fmt.Sprint(`update outbox_row_sources set number = `, number))
 			db.exec(t, `update prices set status = 'PENDING'`)

@@ -220,7 +220,9 @@ func (p *Plan) ensureNamespace(ctx context.Context) error {
 	if p.Namespace != "" {
 		return nil
 	}
-	p.Namespace = contentPrefix + rand.Text()
+	if p.Namespace = rand.Text(); p.hasCounterIDs() {
+		p.Namespace = contentPrefix + p.Namespace
+	}
 	_, err := p.DB.ExecContext(ctx, `insert into outbox_capture_namespaces (table_name, namespace) values `+p.DB.choose(`($1, $2)`, `(?, ?)`),
 		p.QuotedTable(), p.Namespace)
 	return err

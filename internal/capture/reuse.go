@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -12,8 +13,8 @@ import (
 )
 
 // An event ID that is derived from the row ID repeats when the row ID does, as after TRUNCATE or a
-// restore. A newly captured table therefore also derives its event IDs from each row's content. An
-// older installation must keep the IDs that it has sent, and changes only once a row ID was reused.
+// restore. A newly captured table whose IDs come from a counter therefore also derives its event IDs from
+// each row's content. Other tables must keep the IDs that they have sent, and change only once a row ID was reused.
 
 // contentPrefix starts the namespace of such a table. The rest is its previous namespace.
 const contentPrefix = "content:"
@@ -26,6 +27,12 @@ const (
 
 // ContentIDs reports whether a derived event ID depends on the aggregate ID, type and payload.
 func (p *Plan) ContentIDs() bool { return strings.HasPrefix(p.Namespace, contentPrefix) }
+
+// hasCounterIDs reports whether the column from which event IDs derive can be a counter.
+func (p *Plan) hasCounterIDs() bool {
+	column := p.Columns[cmp.Or(p.EventID, p.ID)]
+	return column.Kind == integer || column.sequence
+}
 
 // IDNamespace returns the value that is hashed with a row ID to make an event ID. It returns "" before
 // installation, and if event IDs also depend on the rows' content.
