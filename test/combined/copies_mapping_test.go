@@ -122,8 +122,8 @@ func TestCopiesFollowUpdates(t *testing.T) {
 	for _, server := range copyServers(t) {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
-			c := newCopiedTable(t, server, "id int primary key, status varchar(12) default 'PENDING', approved boolean default true, body varchar(200), kind varchar(9)",
-				bothDialects(`status: {publishing: BUSY, failed: FAILED}, where: approved, type: kind, payload: {sql: "«body::json -> 'a'|json_extract(body, '$.a')»"}`).on(server))
+			c := newCopiedTable(t, server, "id int primary key, status varchar(12) default 'PENDING', approved boolean default true, body varchar(200), kind varchar(9), made bigint not null default 1",
+				bothDialects(`status: {publishing: BUSY, failed: FAILED}, created_at: made, unit: s, where: approved, type: kind, payload: {sql: "«body::json -> 'a'|json_extract(body, '$.a')»"}`).on(server))
 			c.configure("first", "second")
 			c.db.exec(superuser, `insert into shop_outbox (id, status, approved, body) values (1, 'PUBLISHED', true, '{"a": 1}'), (2, 'PENDING', false, '{"a": 2}')`)
 			c.run(superuser, "migrate", "up")

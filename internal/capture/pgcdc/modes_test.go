@@ -248,9 +248,9 @@ func refusals(f *fixture) {
 func otherSchema(f *fixture) {
 	f.spec.Schema, f.spec.Table = "App "+rand.Text(), "outbox_events"
 	schema := f.admin.DB.Quote(f.spec.Schema)
-	f.Run("create schema "+schema, "create table "+schema+".outbox_events (id int, k text, body text)")
+	f.Run("create schema "+schema, "create table "+schema+".outbox_events (id varchar(9), k text, body text)")
 	f.t.Cleanup(func() { _, err := f.Exec("drop schema " + schema + f.choose(" cascade", "")); check(f.t, err) })
-	f.captureTwice("insert into "+schema+".outbox_events values (1, 'k', null)", outrider.Event{Key: "k", Headers: headers{header.SourceID: "1"}})
+	f.captureTwice("insert into "+schema+".outbox_events values ('1', 'k', null)", outrider.Event{Key: "k", Headers: headers{header.SourceID: "1"}})
 	check(f.t, f.status().Err())
 }
 

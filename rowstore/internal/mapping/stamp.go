@@ -41,6 +41,9 @@ func stampSQL(t *Table, times *Times) string {
 	}
 	stamp := hash(t.AggregateID, t.Type, t.Payload)
 	if t.HasFixedCreationTime() {
+		if !t.Columns[t.CreatedAt].Nullable { // only an invalid time needs a substitute, so the payload need not be read
+			stamp = hash(t.AggregateID)
+		}
 		combine := map[outrider.Dialect]string{outrider.Postgres: ` # `, outrider.MySQL: ` ^ `, outrider.SQLite: ` || `}[t.Kind()]
 		stamp = `coalesce((` + times.WallMicros(t.CreatedAt, t.Quote(t.CreatedAt)) + `)` + combine + hash(t.AggregateID) + `, ` + stamp + `)`
 	}
