@@ -20,6 +20,7 @@ import (
 type Definition[T any] struct {
 	aggregateType, name string
 	options             outrider.Event
+	allowMissing        bool
 }
 
 // Define declares an event type, such as "OrderPlaced", of an aggregate type, such as "order".

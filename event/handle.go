@@ -2,6 +2,7 @@ package event
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/outrider-dev/outrider/internal/typed"
@@ -22,12 +23,26 @@ type Registration struct {
 	do                  tasksink.Handler
 }
 
+// AllowMissingFields returns a Definition whose handler also runs if a payload has an unknown field and
+// lacks a declared one, which is then zero.
+func (d Definition[T]) AllowMissingFields() Definition[T] {
+	d.allowMissing = true
+	return d
+}
+
 // Handle returns the registration of a handler, for Types. The handler returns the same results as a
 // tasksink.Handler. Unknown JSON fields are ignored. An event whose payload cannot be decoded fails at
 // once, as does one without a payload, unless T is struct{} or a pointer.
+//
+// If a payload has an unknown field and also lacks a boolean, number or string without omitempty or
+// omitzero, the field may have been renamed. The attempt then fails without the handler, and is retried.
 func (d Definition[T]) Handle(handler func(ctx context.Context, e *Of[T]) error) Registration {
+	decoder := typed.NewDecoder[T](d.allowMissing)
 	return Registration{d.aggregateType, d.name, func(ctx context.Context, m sink.Message) error {
-		data, err := typed.Decode[T](m.Payload)
+		data, err := decoder.Decode(m.Payload)
+		if errors.Is(err, typed.ErrRenamed) {
+			return err
+		}
 		if err != nil {
 			return task.Reject(err)
 		}

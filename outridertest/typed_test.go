@@ -64,6 +64,32 @@ func TestPayloadsOfTypedHandlers(t *testing.T) {
 	}
 }
 
+func TestRenamedFieldIsRetriedWithoutTheHandler(t *testing.T) {
+	t.Parallel()
+	const names = `unknown field "site_id", and lacks field "id"`
+	payload, runs := []byte(`{"site_id": 7}`), 0
+	run := func(d task.Definition[site]) outridertest.Outcome {
+		return outridertest.RunTask(t, d.Handle(func(context.Context, *task.Of[site]) error { runs++; return nil }).Do, outrider.Task{Type: d.Name(), Payload: payload})
+	}
+	deliver := func(d event.Definition[site]) sink.Result {
+		handler := event.Types(d.Handle(func(context.Context, *event.Of[site]) error { runs++; return nil }))
+		return task.ResultOf(handler(t.Context(), sink.Message{Record: &outrider.Record{Event: outrider.Event{AggregateType: "site", Type: d.Name(), Payload: payload}}}))
+	}
+	if got := run(classify); got.State != outridertest.Retried || !strings.Contains(got.Message, names) {
+		t.Errorf("the task has the outcome %+v", got)
+	}
+	if got := deliver(siteAdded); got.Status != sink.Retry || !strings.Contains(got.Err.Error(), names) {
+		t.Errorf("the event has the result %+v", got)
+	}
+	if runs != 0 {
+		t.Fatalf("the handlers ran %d times", runs)
+	}
+	run(classify.AllowMissingFields().With(outrider.Task{Group: "a"}))
+	if deliver(siteAdded.AllowMissingFields()); runs != 2 {
+		t.Errorf("with AllowMissingFields, the handlers ran %d times, want 2", runs)
+	}
+}
+
 func TestRunWithAValue(t *testing.T) {
 	t.Parallel()
 	d := classify.With(outrider.Task{Group: "acme"}).With(outrider.Task{Unique: "7"})

@@ -3,6 +3,7 @@ package task
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
@@ -14,6 +15,8 @@ import (
 type Definition[T any] struct {
 	name    string
 	options outrider.Task
+
+	allowMissing bool
 }
 
 // Define declares a task type and its argument:
@@ -66,19 +69,33 @@ type Of[T any] struct {
 	Args T
 }
 
+// AllowMissingFields returns a Definition whose handler also runs if a payload has an unknown field and
+// lacks a declared one, which is then zero.
+func (d Definition[T]) AllowMissingFields() Definition[T] {
+	d.allowMissing = true
+	return d
+}
+
 // Handle returns the registration of a handler, for Types. The handler returns the same results as a
 // Handler. Unknown JSON fields are ignored. A task whose payload cannot be decoded fails at once, as does
 // one without a payload, unless T is struct{} or a pointer.
+//
+// If a payload has an unknown field and also lacks a boolean, number or string without omitempty or
+// omitzero, the field may have been renamed. The attempt then fails without the handler, and is retried.
 func (d Definition[T]) Handle(handler func(ctx context.Context, t *Of[T]) error) Registration {
 	r := Registration{Name: d.name}
 	if handler == nil {
 		return r // New reports it
 	}
+	decoder := typed.NewDecoder[T](d.allowMissing)
 	r.Do = func(ctx context.Context, t *store.Task) error {
 		if len(t.Payload) == 0 && t.Headers[store.HeaderScheduledAt] != "" {
 			return handler(ctx, &Of[T]{Task: t})
 		}
-		args, err := typed.Decode[T](t.Payload)
+		args, err := decoder.Decode(t.Payload)
+		if errors.Is(err, typed.ErrRenamed) {
+			return err
+		}
 		if err != nil {
 			return Reject(err)
 		}
