@@ -23,6 +23,17 @@ public interface PayloadCodec {
    */
   @Nullable Object deserialize(byte[] bytes, Type type);
 
+  /**
+   * Describes a payload that has an unknown field and also lacks a primitive one without a default,
+   * as after a field was renamed. A task's handler does not run with such a payload.
+   *
+   * @return a description that names both fields, or null for any other payload, even an invalid
+   *     one. The default implementation always returns null.
+   */
+  default @Nullable String findRenamedField(byte[] bytes, Type type) {
+    return null;
+  }
+
   /** Returns byte arrays unchanged and strings as UTF-8, and serializes other values. */
   default byte[] encode(Object payload) {
     if (payload instanceof byte[] bytes) {

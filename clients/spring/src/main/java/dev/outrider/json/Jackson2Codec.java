@@ -13,6 +13,7 @@ import org.springframework.util.function.SingletonSupplier;
 /** Converts payloads with Jackson 2. */
 public final class Jackson2Codec implements PayloadCodec {
   private final ObjectMapper mapper;
+  private final SingletonSupplier<ObjectMapper> observed;
   /** Is created on first use, when the application has finished configuring its mapper. */
   private final SingletonSupplier<ObjectMapper> decoder;
 
@@ -30,6 +31,7 @@ public final class Jackson2Codec implements PayloadCodec {
   /** Uses the given mapper. */
   public Jackson2Codec(ObjectMapper mapper) {
     this.mapper = mapper;
+    this.observed = SingletonSupplier.of(() -> Jackson2Fields.addTo(mapper));
     this.decoder = SingletonSupplier.of(() -> KotlinObjects.addTo(mapper));
   }
 
@@ -51,5 +53,10 @@ public final class Jackson2Codec implements PayloadCodec {
     } catch (IOException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }
+  }
+
+  @Override
+  public @Nullable String findRenamedField(byte[] bytes, Type type) {
+    return Jackson2Fields.findRenamed(observed.obtain(), bytes, type);
   }
 }

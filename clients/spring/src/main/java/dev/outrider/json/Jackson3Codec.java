@@ -3,6 +3,7 @@ package dev.outrider.json;
 import dev.outrider.PayloadCodec;
 import java.lang.reflect.Type;
 import org.jspecify.annotations.Nullable;
+import org.springframework.util.function.SingletonSupplier;
 import tools.jackson.core.JacksonException;
 import tools.jackson.databind.cfg.DateTimeFeature;
 import tools.jackson.databind.json.JsonMapper;
@@ -10,6 +11,7 @@ import tools.jackson.databind.json.JsonMapper;
 /** Converts payloads with Jackson 3. */
 public final class Jackson3Codec implements PayloadCodec {
   private final JsonMapper mapper;
+  private final SingletonSupplier<JsonMapper> observed;
 
   /** Uses a mapper with the modules on the class path and Spring Boot's defaults. */
   public Jackson3Codec() {
@@ -19,6 +21,7 @@ public final class Jackson3Codec implements PayloadCodec {
   /** Uses the given mapper. */
   public Jackson3Codec(JsonMapper mapper) {
     this.mapper = mapper;
+    this.observed = SingletonSupplier.of(() -> Jackson3Fields.addTo(mapper));
   }
 
   @Override
@@ -39,5 +42,10 @@ public final class Jackson3Codec implements PayloadCodec {
     } catch (JacksonException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }
+  }
+
+  @Override
+  public @Nullable String findRenamedField(byte[] bytes, Type type) {
+    return Jackson3Fields.findRenamed(observed.obtain(), bytes, type);
   }
 }

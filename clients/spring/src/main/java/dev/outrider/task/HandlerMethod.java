@@ -34,11 +34,13 @@ final class HandlerMethod {
   private final @Nullable Type payloadType;
   private final String type;
   private final @Nullable Schedule schedule;
+  private final boolean allowMissingFields;
 
   HandlerMethod(
       Object bean, Class<?> beanClass, Method declared, TaskHandler annotation,
       UnaryOperator<String> placeholders) {
     this.bean = bean;
+    allowMissingFields = annotation.allowMissingFields();
     name = ClassUtils.getQualifiedMethodName(declared, beanClass);
     requireSynchronous(beanClass, declared);
     require(
@@ -76,6 +78,7 @@ final class HandlerMethod {
     payloadType = subclass;
     type = TypeNames.of(subclass);
     schedule = null;
+    allowMissingFields = sealed.allowMissingFields;
   }
 
   /** Returns a handler for each concrete subclass of a sealed payload class that names the type. */
@@ -152,6 +155,15 @@ final class HandlerMethod {
     Object payload = null;
     if (payloadType != null) {
       try {
+        boolean isRaw = payloadType == String.class || payloadType == byte[].class;
+        String renamed =
+            allowMissingFields || isRaw ? null : codec.findRenamedField(body, payloadType);
+        if (renamed != null) {
+          // During a deployment, an instance of the other release can run the task.
+          throw new IllegalStateException("the payload does not match " + name + ": a field may"
+              + " have been renamed: " + renamed + "; add @JsonAlias with the other name, or if"
+              + " zero is correct, use @TaskHandler(allowMissingFields = true)");
+        }
         payload = codec.decode(body, payloadType);
       } catch (IllegalArgumentException e) {
         return TaskOutcome.fail("cannot decode the payload: " + e.getMessage()).causedBy(e);

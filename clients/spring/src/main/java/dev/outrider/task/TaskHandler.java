@@ -36,4 +36,10 @@ public @interface TaskHandler {
 
   /** Returns the interval of a recurring task in whole seconds, such as "5m". Excludes cron. */
   String every() default "";
+
+  /**
+   * Returns whether the method also runs if the payload has an unknown field and lacks a primitive
+   * one. By default, such an attempt fails and is retried, because a renamed field would be zero.
+   */
+  boolean allowMissingFields() default false;
 }
