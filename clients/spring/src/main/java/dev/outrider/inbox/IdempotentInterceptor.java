@@ -60,6 +60,8 @@ final class IdempotentInterceptor implements MethodInterceptor {
     if (nested) {
       inbox.obtain().database()
           .requireTransaction("@Idempotent " + ClassUtils.getQualifiedMethodName(method));
+    } else {
+      IdempotentTransactions.requireNoHiddenTransaction(method);
     }
     TransactionStatus transaction =
         transactions.obtain().getTransaction(TransactionDefinition.withDefaults());

@@ -6,9 +6,12 @@ import java.lang.reflect.Method;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
+import org.springframework.transaction.NoTransactionException;
 import org.springframework.transaction.TransactionManager;
+import org.springframework.transaction.interceptor.TransactionAspectSupport;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionAttributeSource;
+import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.util.StringUtils;
@@ -18,6 +21,9 @@ import org.springframework.util.StringUtils;
  * inbox. If that transaction failed to commit, the inbox would skip the retry as a duplicate. A
  * method that names no manager is checked at each call instead, because its caller can begin the
  * transaction. So is one whose manager does not name its data source.
+ *
+ * <p>The managers of Kafka and RabbitMQ have no data source, and their transactions do not count as
+ * active. The record would commit before their messages, so they are refused too.
  */
 final class IdempotentTransactions {
   private IdempotentTransactions() {}
@@ -44,5 +50,30 @@ final class IdempotentTransactions {
               + " work. Create inbox_events in that database, and replace the annotation with"
               + " new Inbox(new Database(thatDataSource, null)).once(...)");
     }
+    if (getter == null
+        && manager instanceof AbstractPlatformTransactionManager other
+        && other.getTransactionSynchronization()
+            == AbstractPlatformTransactionManager.SYNCHRONIZATION_NEVER) {
+      throw withoutDataSource(method);
+    }
+  }
+
+  /** Refuses a call inside a {@code @Transactional} method, although no transaction is active. */
+  static void requireNoHiddenTransaction(Method method) {
+    try {
+      if (TransactionAspectSupport.currentTransactionStatus().hasTransaction()) {
+        throw withoutDataSource(method);
+      }
+    } catch (NoTransactionException expected) {
+      // The method gets its own transaction.
+    }
+  }
+
+  private static IllegalStateException withoutDataSource(Method method) {
+    return new IllegalStateException(
+        "@Idempotent " + ClassUtils.getQualifiedMethodName(method) + " runs in a transaction that"
+            + " is not for a DataSource, such as Kafka's. If its commit failed, the retry would be"
+            + " skipped as a duplicate. Use the database's transaction manager, and publish with"
+            + " Outbox");
   }
 }
