@@ -279,3 +279,24 @@ func TestRejectedResultIsLoggedAsSuccess(t *testing.T) {
 		t.Errorf("the log is:\n%s", got)
 	}
 }
+
+func TestTaskFailsIfTheTableRejectsItsExtraRun(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		db.exec(t, `create table jobs (id int primary key, task_type varchar(20) not null default 'mail', payload text, own_limit bigint, may_fail int not null default 1,
+			status varchar(20) not null, attempts smallint not null, error text, result text, claimed_by varchar(40), claimed_at timestamp(6) null, available_at timestamp(6) null,
+			check (attempts <= own_limit), check (may_fail = 1 or status <> 'FAILED'))`)
+		db.exec(t, `insert into jobs (id, status, attempts, own_limit, may_fail, claimed_at) values (1, 'RUNNING', 3, 3, 1, '2020-01-01 00:00:00'),
+			(2, 'PENDING', 3, 3, 1, null), (3, 'RUNNING', 3, 3, 0, '2020-01-02 00:00:00'), (4, 'RUNNING', 2, 3, 1, '2020-01-03 00:00:00')`)
+		table := jobTable(func(m *rowstore.Table) { m.MaxAttempts, m.AttemptsCount, m.Workers = "own_limit", "claims", true })
+		if x := take(t, db.tasks(t, table, 0)); x == nil || x.Row != "4" {
+			t.Fatalf("took %+v, want row 4", x)
+		}
+		s := db.open(t, table)
+		expectFailed(t, s, "1:worker_died", "2:other", "3:claim_rejected")
+		expectRetried(t, s, "1", 1)
+		if x := take(t, db.tasks(t, table, 0)); x == nil || x.Row != "1" || x.Attempts != 1 {
+			t.Fatalf("after the retry, took %+v, want row 1", x)
+		}
+	})
+}

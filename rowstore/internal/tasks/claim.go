@@ -81,9 +81,14 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		var isolated, contended bool
 		var t *claimTx
 		var limits *claimLimits
+		var failed []extraRun
 		successes := exchange{recorder: c.recorder, successes: p.Batch.Successes}
 		err := c.isolation.write(ctx, func(tx *state.Tx) (err error) {
 			tasks, wait, contended = nil, 0, false
+			var rejected []extraRun
+			if t != nil {
+				rejected = t.extraRuns
+			}
 			t = &claimTx{Tx: tx, unrecorded: p.Batch.Unrecorded, prefetched: map[string]any{}, rooms: map[string]*groupRooms{}}
 			if err := successes.lock(tx); err != nil {
 				return err
@@ -95,8 +100,11 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 				return err
 			}
 			left, err := successes.write(t)
+			if err == nil {
+				failed, err = failRejected(c.o, tx, rejected)
+			}
 			free := min(n, max(p.Batch.Size, 1)-left)
-			if isolated = c.isolation.classifyRejected(tx); isolated || err != nil || free <= 0 {
+			if isolated = c.isolation.classifyRejected(tx) || len(failed) > 0; isolated || err != nil || free <= 0 {
 				return err
 			}
 			tasks, wait, err = c.claimNext(t, p, limits, free)
@@ -117,6 +125,9 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		}
 		for _, apply := range t.committed {
 			apply()
+		}
+		for _, run := range failed {
+			c.o.Log.Error("task marked FAILED; it has no attempts left, and the table rejects its extra run", "table", c.o.Name, "row", run.row.Record.Row)
 		}
 		if contended {
 			return nil, 0, errContended
@@ -189,6 +200,7 @@ func (c *claimer) claimNext(t *claimTx, p store.TakeParams, limits *claimLimits,
 	}
 	if err == nil && len(claims) > 0 {
 		err = c.mark(t.Tx, claims, found, p.MaxAttempts)
+		t.extraRuns = extraRuns(claims, found.expired, p.MaxAttempts)
 		c.fair.claimed(claims)
 	}
 	if len(t.Rejected.Rows) > 0 {

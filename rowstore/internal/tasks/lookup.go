@@ -26,6 +26,7 @@ type claimTx struct {
 	leftGroups bool                     // the search has left groups to the next claim
 	rounds     int                      // the calls of receive
 	committed  []func()
+	extraRuns  []extraRun // among the claims that it has marked
 }
 
 // onCommit registers a change to the memory of this process.
