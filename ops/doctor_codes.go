@@ -44,7 +44,7 @@ var findingCodes = map[Severity][]string{
 		"capture-unverified", "capture-owner-denied", "capture-id-not-unique", "capture-no-order", "capture-child-table", "copies-unused", "events-unread",
 		"adopted-no-state", "adopted-history", "adopted-no-discarded", "adopted-id-order", "adopted-ids-again", "adopted-no-zone",
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
-		"adopted-delivered-pending", "adopted-new-tasks-delayed", "adopted-retries-excluded",
+		"adopted-delivered-pending", "adopted-new-tasks-delayed", "adopted-retries-excluded", "adopted-due-never",
 		"aws-refresh-failing", "outcome-unrecorded", "handler-overdue", "task-suspected",
 		"other-publisher", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
 		"schedules-unavailable", "endpoint-schedule-invalid", "endpoint-schedules-unread", "events-missed",

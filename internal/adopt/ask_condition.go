@@ -64,6 +64,8 @@ func (f *filterQuestions) askForCondition() {
 		skipped, groups := f.skippedValues(c, overtaken), f.groupConditions(c)
 		switch {
 		case mentions(q.known, c.Name):
+		case c.Name == f.draft.doubtfulDue.Name && f.hasPlaceholder():
+			q.add(c, f.describeEarly(), []string{f.dueOrPlaceholder(c)}, f.dueOrPlaceholder(c))
 		case slices.ContainsFunc(f.draft.doubtful, func(x exclusion) bool { return x.Name == c.Name }):
 			conditions, best := f.unsetConditions(c)
 			q.add(c, f.profile.describeByState(c)+"; a row is never sent if the condition excludes it and nothing resets this column", conditions, best)

@@ -15,6 +15,7 @@ import (
 type filterQuestions struct{ *accounting }
 
 func (f *filterQuestions) ask() {
+	f.askForDoubtfulDue()
 	f.askForTimes()
 	f.askForCondition()
 	f.askForMinAge()
@@ -34,7 +35,7 @@ func (f *filterQuestions) askForMinAge() {
 func (f *filterQuestions) askForTimes() {
 	var deadlines, schedules []rowstore.Column
 	for _, c := range f.unmapped {
-		if !c.Is("time") && !(f.table.CanHoldTime(c) && nameHas(c.Name, "time", "until")) || c.Touched || nameHas(c.Name, "lock", "claim") {
+		if !c.Is("time") && !(f.table.CanHoldTime(c) && nameHas(c.Name, "time", "until")) || c.Touched || nameHas(c.Name, "lock", "claim") || c.Name == f.draft.doubtfulDue.Name {
 			continue
 		}
 		future, _ := f.profile.countFuture(f.profile.pending, c)

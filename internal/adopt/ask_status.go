@@ -53,6 +53,7 @@ func (si *statusInference) askForPending(s *rowstore.Status, assumed bool, evide
 	if s.Pending != "" && s.Published != "" {
 		si.offerClaimedRows(&q, s)
 		si.offerRetriedRows(&q, s)
+		si.offerScheduledRows(&q, s)
 	}
 	q.routine = !assumed && len(q.Choices) == initial
 	q.Likely = q.Likely || !q.routine && q.Default != "" && len(q.Choices) == initial && len(si.table.RowsWith(s.Column, s.Pending)) > 0
@@ -135,6 +136,20 @@ func (si *statusInference) offerRetriedRows(q *Question, s *rowstore.Status) {
 	}
 	q.Choices = append(q.Choices, retried)
 	si.draft.mayRetry = si.draft.open(q.Key)
+}
+
+// offerScheduledRows proposes the status in which delayed tasks wait, if a column holds their due time.
+// No worker would change it to the pending one.
+func (si *statusInference) offerScheduledRows(q *Question, s *rowstore.Status) {
+	values := slices.Concat(si.table.Values(s.Column), si.table.ListedValues(s.Column))
+	i := slices.IndexFunc(values, func(value string) bool { return plainStatus(value) == "scheduled" && !si.namesStatus(s, value) })
+	if i < 0 || !si.draft.report.Tasks || len(si.picker.best(availableRole, si.picker.asSchedule)) == 0 {
+		return
+	}
+	with := Choice{Answer: si.pendingWith(s, values[i])}
+	if q.offer(with); q.Default == settingOf(q.Key).format(si.mapping) {
+		q.Default = with.Answer
+	}
 }
 
 // retriesHaveAnotherStatus reports whether rows wait for a retry in a status other than the failed one.

@@ -10,13 +10,14 @@ import (
 
 // draft records the decisions of an inference in a report: reasons, questions and notes.
 type draft struct {
-	report     *Report
-	facts      *Facts
-	reasons    map[string]string   // the comment for each key
-	considered map[string][]string // by column, the keys for which it is a candidate
-	routine    map[string]Question // by key, the questions that nothing raises
-	doubtful   []exclusion         // columns that exclude rows only if the user confirms it
-	mayRetry   bool                // an open question can make the failed rows pending
+	report      *Report
+	facts       *Facts
+	reasons     map[string]string   // the comment for each key
+	considered  map[string][]string // by column, the keys for which it is a candidate
+	routine     map[string]Question // by key, the questions that nothing raises
+	doubtful    []exclusion         // columns that exclude rows only if the user confirms it
+	doubtfulDue rowstore.Column     // is named like a due time, but rows were finished before it
+	mayRetry    bool                // an open question can make the failed rows pending
 }
 
 // open reports whether a key is still to be inferred.

@@ -99,6 +99,7 @@ func (rv *review) run() error {
 		rv.findStuck()
 	}
 	rv.findHeldBack()
+	rv.findPlaceholders()
 	if err := rv.findJobs(); err != nil {
 		return err
 	}

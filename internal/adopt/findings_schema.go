@@ -189,10 +189,11 @@ func (rv *review) findJobs() error {
 	return nil
 }
 
-// findConstraints reports constraints that interfere with partitioning or deletion.
+// findConstraints reports constraints that interfere with a worker, partitioning or deletion.
 func (rv *review) findConstraints() error {
+	rv.findTaskChecks()
 	for _, x := range rv.table.Indexes {
-		if x.Unique && !x.Primary && rv.table.Kind == "table" {
+		if x.Unique && !x.Primary && !rv.findTaskConflicts(x) && rv.table.Kind == "table" {
 			rv.add("unique", "a unique index prevents partitioning by time, and no longer rejects a duplicate once the original row is deleted", "index "+x.String(), "")
 		}
 	}

@@ -191,10 +191,11 @@ func (in *inference) inferState() {
 	const retry = "the relay writes the time of the next retry"
 	if in.takeWritten("next_attempt", retry, nextAttemptRole, in.table.CanHoldTime); t.NextAttempt == "" && t.Attempts != "" {
 		in.takeWritten("next_attempt", retry, availableRole, func(c rowstore.Column) bool {
-			return in.table.CanHoldTime(c) && plain(c.Name) == "runat" || in.picker.isRetryTime(c)
+			placeholders := countPlaceholders(delivered, c) > 0 && countPlaceholders(in.evidence.pendingRows(), c) > 0
+			return !placeholders && (in.table.CanHoldTime(c) && plain(c.Name) == "runat" || in.picker.isRetryTime(c))
 		})
 	}
-	in.take("available_at", "earliest delivery time", availableRole, in.picker.asSchedule)
+	in.inferDueTime()
 	if in.report.marksClaims() {
 		in.dropUnfitOwner()
 		in.takeWritten("claimed_by", "the relay writes its lease id when it claims a row", claimedByRole, isText)

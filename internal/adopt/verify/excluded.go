@@ -60,6 +60,9 @@ func (e *evidence) judgeExcluded(r *Report) {
 			}
 		default:
 			f.Advice = e.misreadAdvice(reason.column)
+			if reason.key == "table.available_at" {
+				f.advise("if other rows wait for that time, test it in table.where instead; adopt offers a condition for a placeholder date")
+			}
 		}
 		if reason.transient {
 			if e.isPassage(reason) {
