@@ -86,6 +86,7 @@ pymysql.install_as_MySQLdb()
 INSTALLED_APPS = ["shop"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 DATABASES = {"default": {"ENGINE": "django.db.backends.%s", "NAME": %q, "USER": %q, "PASSWORD": %q, "HOST": %q, "PORT": %q}}
+DATABASES["cache"] = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
 `
 
 func TestDjango(t *testing.T) {
@@ -107,6 +108,7 @@ func TestDjango(t *testing.T) {
 		addModel("orders")
 		p.migrateSQL("--format", "django", "--out", "shop/migrations", "--set", "all")
 		addModel("receipts")
+		django("migrate", "--database", "cache")
 		p.enqueue()
 		django("migrate", "shop", "zero")
 		django("migrate")

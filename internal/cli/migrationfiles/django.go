@@ -18,6 +18,7 @@ type django struct {
 	head      string
 	number    int
 	atomic    string
+	vendor    string // as Django names the dialect
 	isPackage bool
 }
 
@@ -27,9 +28,9 @@ var (
 )
 
 func openDjango(t Target, dir directory) (*django, error) {
-	d := &django{app: t.App, head: t.After, atomic: "True", isPackage: slices.Contains(dir.names, "__init__.py")}
+	d := &django{app: t.App, head: t.After, atomic: "True", vendor: "postgresql", isPackage: slices.Contains(dir.names, "__init__.py")}
 	if t.Dialect == outrider.MySQL {
-		d.atomic = "False" // MySQL cannot roll back DDL
+		d.vendor, d.atomic = "mysql", "False" // MySQL cannot roll back DDL
 	}
 	path, err := filepath.Abs(dir.path)
 	if err != nil {
@@ -67,6 +68,11 @@ class Migration(migrations.Migration):
     dependencies = [%s]
     # Reversing keeps the tables, which can contain events. outrider migrate down removes them.
     operations = [migrations.RunSQL(STATEMENTS, reverse_sql=migrations.RunSQL.noop)]
+
+    def apply(self, project_state, schema_editor, collect_sql=False):
+        if schema_editor.connection.vendor != %q:
+            return project_state  # The SQL is for another kind of database.
+        return super().apply(project_state, schema_editor, collect_sql)
 `
 
 func (d *django) add(s migrate.Script) content {
@@ -76,7 +82,7 @@ func (d *django) add(s migrate.Script) content {
 	}
 	d.number++
 	d.head = fmt.Sprintf("%04d_%s", d.number, stem(s))
-	return content{d.head + ".py", fmt.Sprintf(djangoFile, title(s), pythonStatements(s), d.atomic, dependency)}
+	return content{d.head + ".py", fmt.Sprintf(djangoFile, title(s), pythonStatements(s), d.atomic, dependency, d.vendor)}
 }
 
 // index adds __init__.py, without which Django ignores the directory.
