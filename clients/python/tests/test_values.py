@@ -214,3 +214,45 @@ def test_system_exit_is_an_ordinary_failure(code, caplog):
         for outcome in run_task(tasks, task), asyncio.run(run_task_async(tasks, task)):
             assert (outcome.kind, outcome.message) == ("retry", f"SystemExit: {code}")
     assert caplog.text.count("sys.exit(code)") == 4
+
+
+class Fee(pydantic.BaseModel):
+    model_config = pydantic.ConfigDict(strict=True)
+    net_amount: Decimal = pydantic.Field(alias="netAmount", gt=0)
+    tax: Decimal | None = pydantic.Field(None, validation_alias=pydantic.AliasPath("taxes", 0))
+
+
+class Invoice(pydantic.BaseModel):
+    total: Decimal
+    fees: dict[str, list[Fee]]
+    pair: tuple[float, Decimal]
+    payout: Payout
+    previous: "Invoice | None" = None
+
+
+@dataclass
+class Batch:
+    invoice: Invoice
+
+
+@pytest.mark.parametrize("amount", ["19.90", "1.234567890123456789", "98765432109876543.21", "1E+400"])
+def test_decimal_of_a_model_has_the_stored_digits(amount):
+    tasks, received = Tasks(SECRET), []
+
+    @tasks.handler("Model")
+    def bill(invoice: Invoice):
+        received.append(invoice)
+
+    @tasks.handler("Dataclass")
+    def bill_batch(batch: Batch):
+        received.append(batch.invoice.previous)
+
+    members = """ "total": X, "fees": {"a": [{"netAmount": X, "taxes": [X]}]}, "pair": [0.10, X],
+        "payout": {"amounts": [X], "rate": 0.10, "extra": 0.10}""".replace("X", amount)
+    body = f'{{{members}, "previous": {{{members}}}}}'
+    for task in Task("Model", body), Task("Dataclass", f'{{"invoice": {body}}}'):
+        assert run_task(tasks, task).kind == "complete"
+    for each in received:
+        [fee] = each.fees["a"]
+        assert {str(v) for v in (each.total, fee.net_amount, fee.tax, each.pair[1], *each.payout.amounts)} == {amount}
+        assert {(type(v), v) for v in (each.pair[0], each.payout.rate, each.payout.extra)} == {(float, 0.1)}

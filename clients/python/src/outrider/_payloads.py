@@ -15,12 +15,14 @@ from enum import Enum
 from typing import Any, NoReturn
 from uuid import UUID
 
+from ._decimals import Number, quote_decimals
 from ._errors import ValidationError
 
 Decoder = Callable[[bytes, str], Any]
 """Takes a body and its content type."""
 
 _JSON_TYPE = re.compile(r"[^;]*[/+]json\s*(;|$)", re.IGNORECASE)
+_FRACTION = re.compile(rb"[0-9][.eE]")
 _MASK = "**********"  # what Pydantic writes for a secret
 
 
@@ -96,23 +98,16 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON")
 
 
-class _Number(float):
-    """A JSON number that keeps its digits, for a Decimal."""
-
-    def __init__(self, text: str) -> None:
-        self.text = text
-
-
 def _plain(value: Any) -> Any:
     if isinstance(value, dict):
         return {key: _plain(member) for key, member in value.items()}
     if isinstance(value, list):
         return [_plain(item) for item in value]
-    return float(value) if isinstance(value, _Number) else value
+    return float(value) if isinstance(value, Number) else value
 
 
 def _decimal(value: Any) -> Decimal:
-    return Decimal(value.text if isinstance(value, _Number) else str(_expect(value, str, int, float)))
+    return Decimal(value.text if isinstance(value, Number) else str(_expect(value, str, int, float)))
 
 
 def from_json(body: bytes, number: type[float] = float) -> Any:
@@ -147,6 +142,12 @@ def _by_content_type(body: bytes, content_type: str) -> Any:
     return body.decode() if content_type.lower().startswith("text/") else body
 
 
+def _with_exact_decimals(body: bytes, model: type) -> bytes | str:
+    if not _FRACTION.search(body):
+        return body
+    return json.dumps(quote_decimals(json.loads(body, parse_float=Number), [model]))
+
+
 def decoder(annotation: Any) -> Decoder:
     """Return a function that decodes a payload as the given type. Raise TypeError if the type is not supported."""
     if annotation in (Any, object):
@@ -159,7 +160,7 @@ def decoder(annotation: Any) -> Decoder:
 
         def validate(body: bytes, content_type: str) -> Any:
             try:
-                return annotation.model_validate_json(body)
+                return annotation.model_validate_json(_with_exact_decimals(body, annotation))
             except ValueError:
                 _require_json(body, content_type)
                 raise
@@ -167,7 +168,7 @@ def decoder(annotation: Any) -> Decoder:
         return validate
     known: dict[type, _Converter] = {}
     convert = _converter(annotation, known)
-    number = _Number if Decimal in known else float
+    number = Number if Decimal in known else float
 
     def decode(body: bytes, content_type: str) -> Any:
         is_text = content_type.lower().startswith("text/") and not is_json(body)  # such as a member of a str Enum
@@ -180,7 +181,7 @@ _Converter = Callable[[Any], Any]
 
 
 def _expect(value: Any, *kinds: type) -> Any:
-    found = float if isinstance(value, _Number) else type(value)
+    found = float if isinstance(value, Number) else type(value)
     if found not in kinds:
         raise ValueError(f"expected {kinds[0].__name__}, found {found.__name__}")
     return value
@@ -189,7 +190,7 @@ def _expect(value: Any, *kinds: type) -> Any:
 def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
     """Return the inverse of _json_value for one type.
 
-    known has the dataclasses seen so far, which may be recursive. It also has Decimal if the payload needs _Number.
+    known has the dataclasses seen so far, which may be recursive. It also has Decimal if the payload needs Number.
     """
     if isinstance(kind, str):  # Python 3.10 does not resolve the name in list["Order"]
         kind = next((seen for seen in known if seen.__name__ == kind), kind)
@@ -224,7 +225,8 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
         member = _converter(args[1] if args else Any, known)
         return lambda value: {key(k): member(v) for k, v in _expect(value, dict).items()}
     if _is_model(kind):
-        return lambda value: kind.model_validate_json(to_json(value))
+        known.setdefault(Decimal, _decimal)
+        return lambda value: kind.model_validate_json(json.dumps(quote_decimals(value, [kind])))
     if isinstance(kind, type) and issubclass(kind, Enum):
         return kind
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
