@@ -40,7 +40,7 @@ func (p program) check(err error) {
 
 func block(t *testing.T, id string) string {
 	t.Helper()
-	for _, b := range doctest.Read(t, "docs/guides/go.md").Blocks("go") {
+	for _, b := range append(doctest.Read(t, "docs/guides/go.md").Blocks("go"), doctest.Read(t, "docs/reference/clients.md").Blocks("go")...) {
 		if b.ID == id {
 			return b.Code
 		}
