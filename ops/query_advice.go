@@ -119,7 +119,11 @@ func adviceFor(e *store.Entry) Advice {
 	case class == sink.ClassSchema:
 		return advise("data", "edit the payload or correct the schema", "The payload violates its schema. Edit the payload or correct the schema, then redrive with validation.")
 	case class == sink.ClassOversize:
-		return advise("data", "raise the destination's size limit or edit the payload", "The message is too large. Raise the destination's limit or edit the payload"+then)
+		limit := ""
+		if e.Task == nil {
+			limit = " (on Kafka, the topic's max.message.bytes)"
+		}
+		return advise("data", "raise the destination's size limit"+limit+" or edit the payload", "The message is too large. Raise the destination's limit"+limit+" or edit the payload"+then)
 	case class == sink.ClassWorkerDied:
 		return advise("data", "fix the crash", "Processes crashed while handling this content. Fix the crash"+then)
 	case strings.HasSuffix(e.Message, cause.NotAllowed):
