@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -184,6 +185,31 @@ func TestConditionThatEndsRetries(t *testing.T) {
 	}
 	s.run()
 	s.await(1, "status = 'COMPLETED'")
+}
+
+func TestConditionForAPlaceholderDate(t *testing.T) {
+	t.Parallel()
+	const code = "adopted-due-never"
+	s := newSystem(t, taskQueue)
+	s.exec("alter table TABLE add run_after datetime(6)")
+	s.add("delayed")
+	s.exec("update TABLE set run_after = now() + interval 2 day")
+	s.add("at-once")
+	s.exec("update TABLE set run_after = '9999-01-01' where run_after is null")
+	s.mapping["available_at"] = "run_after"
+	_, quoted, _ := strings.Cut(s.findings()[code].Fix, "remove available_at and set where: ")
+	condition, err := strconv.Unquote(quoted)
+	if err != nil {
+		t.Fatalf("no condition is advised: %+v", s.findings())
+	}
+	delete(s.mapping, "available_at")
+	s.mapping["where"] = condition
+	if f, found := s.findings()[code]; found {
+		t.Errorf("the fix does not remove the finding: %+v", f)
+	}
+	s.run()
+	s.await(1, "status = 'COMPLETED' and run_after = '9999-01-01'")
+	s.await(1, "status = 'PENDING' and attempt_count = 0")
 }
 
 func TestFixForACapturedTable(t *testing.T) {
