@@ -14,7 +14,7 @@ func TestIdentityAndOrder(t *testing.T) {
 	t.Parallel()
 	cluster := capturetest.NewCluster(t)
 	for name, test := range map[string]func(*fixture){
-		"reinstall": reinstallAfterTruncate, "truncate": truncateWhileCapturing, "composite key": compositeKey, "random IDs": randomIDs,
+		"new installation": newInstallationSurvivesReuse, "reinstall": reinstallAfterTruncate, "truncate": truncateWhileCapturing, "composite key": compositeKey, "random IDs": randomIDs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -49,6 +49,16 @@ func (f *fixture) wantReceived(want string) {
 	if strings.Join(got, " ") != want {
 		f.t.Fatalf("a consumer receives %q, want %q", got, want)
 	}
+}
+
+func newInstallationSurvivesReuse(f *fixture) {
+	f.Run(`drop table app`, `create table app (id serial primary key, k text, body text)`)
+	f.install()
+	f.run()
+	f.refill("a", "b")
+	f.refill("c", "d")
+	f.wantReceived("a b c d")
+	check(f.t, f.status().Err())
 }
 
 func reinstallAfterTruncate(f *fixture) {
