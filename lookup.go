@@ -97,8 +97,8 @@ func (o *Outbox) FindTaskByKey(ctx context.Context, db Execer, taskType, unique 
 	return o.tasks.readStatus(ctx, db, o.tasks.selectByKey(r))
 }
 
-// selectByKey returns the query of FindTaskByKey. A failed task has moved its key to failed_key,
-// if the table has that column. The lengths are compared because MySQL ignores trailing spaces.
+// selectByKey returns the query of FindTaskByKey. A failed task has moved its key to failed_key. If
+// the table lacks that column, the name refers to the enclosing query. The lengths are compared because MySQL ignores trailing spaces.
 func (o *Outbox) selectByKey(r *row) *statement {
 	s := o.selectStatus()
 	s.WriteString("id = coalesce((SELECT id FROM " + o.table + " WHERE ")
@@ -106,7 +106,7 @@ func (o *Outbox) selectByKey(r *row) *statement {
 	if s.dialect != MySQL { // the predicate of the unique index
 		s.WriteString(" AND (unique_kept OR " + unfinished + ")")
 	}
-	s.WriteString("), (SELECT max(id) FROM " + o.table + " AS f NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent WHERE task_type = ")
+	s.WriteString("), (SELECT (SELECT max(id) FROM " + o.table + " AS f WHERE task_type = ")
 	s.param(r.Type, "")
 	s.WriteString(" AND failed_key = ")
 	s.param(r.task.Unique, "")
@@ -116,7 +116,7 @@ func (o *Outbox) selectByKey(r *row) *statement {
 	s.param(r.task.Unique, "")
 	s.WriteString(" AND length(n.unique_key) = length(")
 	s.param(r.task.Unique, "")
-	s.WriteString(") AND n.task_type = f.task_type AND n.id > f.id)))")
+	s.WriteString(") AND n.task_type = f.task_type AND n.id > f.id)) FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent))")
 	return s
 }
 

@@ -90,14 +90,15 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
 
 /**
  * Selects the failed task that has freed a key, unless a newer task has taken the key since then.
- * The lengths are compared because MySQL ignores trailing spaces.
+ * If the table lacks a column, its name refers to the enclosing query. The lengths are compared because MySQL ignores trailing spaces.
  */
 function selectFailed(table: string, mysql: boolean): string {
   const at = (position: number): string => (mysql ? "?" : `$${position}`);
   return (
-    `SELECT max(id) FROM ${table} AS f NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent` +
+    `SELECT (SELECT max(id) FROM ${table} AS f` +
     ` WHERE task_type = ${at(3)} AND failed_key = ${at(4)} AND length(failed_key) = length(${at(5)}) AND status = 'FAILED' AND NOT superseded` +
-    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${at(6)} AND length(n.unique_key) = length(${at(7)}) AND n.task_type = f.task_type AND n.id > f.id)`
+    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${at(6)} AND length(n.unique_key) = length(${at(7)}) AND n.task_type = f.task_type AND n.id > f.id))` +
+    " FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent"
   );
 }
 

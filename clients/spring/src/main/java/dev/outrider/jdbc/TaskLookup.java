@@ -37,14 +37,15 @@ final class TaskLookup {
       "CAST(coalesce(long_result, result) AS BINARY)");
   /**
    * Selects the failed task that has freed a key, unless a newer task has taken the key since
-   * then. The lengths are compared because MySQL ignores trailing spaces.
+   * then. If the table lacks a column, its name refers to the enclosing query. The lengths are
+   * compared because MySQL ignores trailing spaces.
    */
-  private static final String SELECT_FAILED = "SELECT max(id) FROM %1$s AS f"
-      + " NATURAL LEFT JOIN (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent"
+  private static final String SELECT_FAILED = "SELECT (SELECT max(id) FROM %1$s AS f"
       + " WHERE task_type = ? AND failed_key = ? AND length(failed_key) = length(?)"
       + " AND status = 'FAILED' AND NOT superseded AND NOT EXISTS (SELECT 1 FROM %1$s AS n"
       + " WHERE n.unique_key = ? AND length(n.unique_key) = length(?)"
-      + " AND n.task_type = f.task_type AND n.id > f.id)";
+      + " AND n.task_type = f.task_type AND n.id > f.id))"
+      + " FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent";
   /** The addition prevents a scan of the primary key. */
   private static final String NEWEST = " ORDER BY id + 0 DESC LIMIT 1";
   private static final String GRANT =
