@@ -58,6 +58,19 @@ func (ss *session) alive(now time.Time) bool {
 	return !ss.left && ss.killed.IsZero() && now.Before(ss.seen.Add(ss.params.TTL))
 }
 
+// matches returns the session's part of store.Renewal.Matches.
+func (ss *session) matches(now time.Time) (matches []store.RelayMatch) {
+	if ss.left || !now.Before(ss.seen.Add(ss.params.TTL)) {
+		return nil
+	}
+	for _, d := range ss.params.Destinations {
+		if d.Match != nil {
+			matches = append(matches, store.RelayMatch{Destination: d.Name, Match: *d.Match, Serving: ss.alive(now)})
+		}
+	}
+	return matches
+}
+
 // gone reports whether others can tell that the session has ended.
 func (ss *session) gone(now time.Time) bool {
 	return !now.Before(ss.seen.Add(ss.params.TTL)) || !ss.killed.IsZero() && !ss.store.cfg.NoLiveTakeOver
@@ -195,6 +208,9 @@ func (ss *session) Renew(ctx context.Context, leases []store.Lease) (store.Renew
 		for _, other := range ss.store.sessions {
 			if other != ss && other.alive(now) {
 				out.Count(other.params.Names())
+			}
+			if other != ss {
+				out.Matches = append(out.Matches, other.matches(now)...)
 			}
 		}
 		return nil

@@ -35,7 +35,8 @@ type Conversion struct {
 }
 
 // Convert gives a MySQL outbox the stream layout. It first applies the sets Stream and Positions.
-// It takes an existing set Stream no further than version 2, which earlier releases accept.
+// It takes an existing set Stream no further than version 2, which earlier releases accept. While
+// they accept that set, a conversion likewise stops at version 3 of Positions; a second call applies the rest.
 //
 // The application can keep inserting events. Relays and cleanup of the row layout stop working,
 // and delivery continues with mystore.OpenStream. After an error, the outbox keeps the row layout.
@@ -43,9 +44,11 @@ type Conversion struct {
 // db must allow two connections.
 func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversion, err error) {
 	stream := Options{Dialect: outrider.MySQL}
-	if state, err := Versions(ctx, db, stream); err != nil {
+	state, err := Versions(ctx, db, stream)
+	if err != nil {
 		return result, err
-	} else if state.Version > 0 {
+	}
+	if state.Version > 0 {
 		stream.To = 2
 	}
 	if _, err := Up(ctx, db, stream); err != nil {
@@ -55,7 +58,15 @@ func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversi
 	if err != nil {
 		return result, err
 	}
-	if result.Steps, err = m.upTo(ctx, db, len(m.files)); err != nil {
+	last := len(m.files)
+	if state.Version > 0 && state.Version <= 3 { // the running relays may be of a release that knows no later version
+		if layout, err := readLayout(ctx, db); err != nil {
+			return result, err
+		} else if layout != StreamLayout {
+			last = 3
+		}
+	}
+	if result.Steps, err = m.upTo(ctx, db, last); err != nil {
 		return result, err
 	}
 	err = m.transact(ctx, db, func(c *sql.Conn) error {

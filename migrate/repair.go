@@ -75,6 +75,25 @@ var appliedSQL = map[migrationKey]string{
 	{outrider.MySQL, Stream, 3}:    hasIDDefaultSQL("outbox_events", "event_id"),
 	{outrider.MySQL, Tasks, 2}:     hasIDDefaultSQL("outbox_tasks", "task_id"),
 	{outrider.SQLite, Stream, 2}:   `select exists (select 1 from sqlite_master where name = 'outbox_journal_keep_start')`,
+
+	{outrider.Postgres, Stream, 5}: hasMatchesSQL(outrider.Postgres, "outbox_relays"),
+	{outrider.Postgres, Rows, 3}:   hasMatchesSQL(outrider.Postgres, "outbox_row_relays"),
+	{outrider.MySQL, Stream, 4}:    hasMatchesSQL(outrider.MySQL, "outbox_relays"),
+	{outrider.MySQL, Positions, 4}: hasMatchesSQL(outrider.MySQL, "outbox_stream_relays"),
+	{outrider.MySQL, Rows, 3}:      hasMatchesSQL(outrider.MySQL, "outbox_row_relays"),
+	{outrider.SQLite, Stream, 4}:   hasMatchesSQL(outrider.SQLite, "outbox_relays"),
+	{outrider.SQLite, Rows, 3}:     hasMatchesSQL(outrider.SQLite, "outbox_row_relays"),
+}
+
+func hasMatchesSQL(dialect outrider.Dialect, table string) string {
+	switch dialect {
+	case outrider.Postgres:
+		return `select exists (select from pg_attribute where attrelid = to_regclass('` + table + `') and attname = 'matches')`
+	case outrider.MySQL:
+		return `select exists (select 1 from information_schema.columns where table_schema = database() and table_name = '` + table + `' and column_name = 'matches')`
+	default:
+		return `select exists (select 1 from pragma_table_info('` + table + `') where name = 'matches')`
+	}
 }
 
 type migrationKey struct {

@@ -206,7 +206,7 @@ func TestOptions(t *testing.T) {
 	tooFar.To = 99
 	for name, move := range map[string]func(context.Context, *sql.DB, migrate.Options) ([]migrate.Step, error){"up": migrate.Up, "down": migrate.Down} {
 		_, err := move(t.Context(), openSQLite(t, filepath.Join(t.TempDir(), "db")), tooFar)
-		if !errors.Is(err, migrate.ErrNoVersion) || err.Error() != "migrate "+name+": unknown schema version: 99, the newest is 3" {
+		if !errors.Is(err, migrate.ErrNoVersion) || err.Error() != "migrate "+name+": unknown schema version: 99, the newest is 4" {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

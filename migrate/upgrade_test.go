@@ -44,7 +44,7 @@ func TestUpgradeSQLAndRevertWithEvents(t *testing.T) {
 		if _, err := migrate.Down(t.Context(), db, newest); !errors.Is(err, migrate.ErrPending) {
 			t.Errorf("down to nothing: %v", err)
 		}
-		latest := map[outrider.Dialect]int{outrider.Postgres: 4, outrider.SQLite: 3}[newest.Dialect]
+		latest := map[outrider.Dialect]int{outrider.Postgres: 5, outrider.SQLite: 4}[newest.Dialect]
 		wantVersion(latest)
 		mustDown(t, db, first)
 		wantVersion(1)

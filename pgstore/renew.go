@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
+	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -49,7 +51,14 @@ func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int
 	if err != nil {
 		return nil, store.Renewal{}, err
 	}
-	r, held := m.countRelays(s.others), map[int64]int64{}
+	r, err := m.countRelays(s.others)
+	if matches := s.matches.ToWrite(m.params); err == nil && matches != "" {
+		_, err = m.conn.Exec(ctx, `update outbox_relays set matches = $1 where lock = $2`, matches, m.lock)
+	}
+	if err != nil {
+		return nil, r, err
+	}
+	held := map[int64]int64{}
 	var due []int64
 	for _, l := range leases {
 		if epoch, ok := s.lasting[l.ID]; ok {
@@ -72,6 +81,7 @@ type memberState struct {
 	due     bool            // the relay's row must be extended
 	lasting map[int64]int64 // the epochs of the leases that need no extension
 	others  []otherRelay
+	matches storekit.StoredMatches // of the relay itself
 }
 
 // otherRelay is a row of outbox_relays.
@@ -80,6 +90,7 @@ type otherRelay struct {
 	Free, Expired bool
 	Grace         time.Duration
 	Destinations  []string
+	Matches       string
 }
 
 // lastingSQL finds leases by their known write counters, so that dead row versions do not slow it down.
@@ -92,14 +103,18 @@ const lastingSQL = `
 
 // memberStateSQL tests the locks in shared mode, so that two tests do not mistake each other for the owner.
 // On a read-only connection a write is always due, because its error replaces the connections.
-const memberStateSQL = `
+var memberStateSQL = `
 	select not $5 or (` + pooledSessionSQL + `),
 		current_setting('transaction_read_only')::bool
 			or exists (select from outbox_relays where lock = $3 and expires_at < clock_timestamp() + $4 * interval '1 microsecond'),
 		(` + lastingSQL + `),
 		(select json_agg(json_build_object('Lock', lock, 'Free', lock >= 0 and pg_try_advisory_xact_lock_shared(lock),
-			'Expired', expires_at < clock_timestamp(), 'Grace', (extract(epoch from grace) * 1e9)::bigint, 'Destinations', destinations))
-		 from outbox_relays where lock <> $3)`
+			'Expired', expires_at < clock_timestamp(), 'Grace', (extract(epoch from grace) * 1e9)::bigint, 'Destinations', destinations,
+			'Matches', ` + matchesSQL + `))
+		 from outbox_relays r where lock <> $3),
+		(select case when count(*) = 0 then '' else min(` + matchesSQL + `) end from outbox_relays r where lock = $3)`
+
+var matchesSQL = storekit.MatchesSQL(`outbox_relays`, `r`, `lock`)
 
 func (m *member) readState(ctx context.Context, leases []store.Lease) (s memberState, err error) {
 	ids, gens := make([]int64, len(leases)), make([]int64, len(leases))
@@ -115,7 +130,7 @@ func (m *member) readState(ctx context.Context, leases []store.Lease) (s memberS
 	}
 	var valid bool
 	err = m.conn.QueryRow(ctx, memberStateSQL, ids, gens, m.lock, m.promised().Microseconds(), pooled, m.run, xid).
-		Scan(&valid, &s.due, &s.lasting, &s.others)
+		Scan(&valid, &s.due, &s.lasting, &s.others, &s.matches)
 	if err == nil && !valid {
 		err = errors.New("the server no longer has the relay's session")
 	}
@@ -126,7 +141,7 @@ func (m *member) readState(ctx context.Context, leases []store.Lease) (s memberS
 }
 
 // countRelays counts the live relays, and records the disconnected ones.
-func (m *member) countRelays(others []otherRelay) store.Renewal {
+func (m *member) countRelays(others []otherRelay) (store.Renewal, error) {
 	r, disconnected := m.params.Alone(), map[int64]disconnection{}
 	for _, other := range others {
 		switch {
@@ -139,9 +154,15 @@ func (m *member) countRelays(others []otherRelay) store.Renewal {
 		case !other.Expired:
 			r.Count(other.Destinations)
 		}
+		if !other.Expired {
+			matches := storekit.StoredMatches{NullString: sql.NullString{String: other.Matches}}
+			if err := matches.AddTo(&r, !other.Free); err != nil {
+				return r, err
+			}
+		}
 	}
 	m.disconnected = disconnected
-	return r
+	return r, nil
 }
 
 // extendSQL gives all rows the same expiry, so that they become due together. It returns the

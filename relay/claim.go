@@ -80,6 +80,7 @@ type activeClaim struct {
 	stalled      bool // nothing of it could be sent; see claimQueue.retryStalled
 	keys         int  // see keyCount
 	fetchedAt    time.Duration
+	needsRenewal int64                    // the number of the first renewal after which it may be sent; see worker.awaitsRivals
 	waitingSince [sendKinds]time.Duration // for room in the retryShare; 0: no record waits
 }
 
@@ -101,7 +102,7 @@ func (cl *activeClaim) load(c *store.Claim, seq int64, s share) {
 
 // reset empties it and keeps its buffers.
 func (cl *activeClaim) reset() {
-	cl.postponed, cl.keys = 0, 0
+	cl.postponed, cl.keys, cl.needsRenewal = 0, 0, 0
 	clear(cl.cost)
 	clear(cl.waitingSince[:])
 	clear(cl.redelivery)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/backoff"
+	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -141,8 +142,14 @@ type Destination struct {
 	// deaths, and FAILED as worker_died after MaxStarts of them.
 	Sink sink.Sink
 
-	// Match says whether an event is for this destination; one that is not
-	// counts as published. nil: every event. Called from several goroutines.
+	// Select is the match expression that selects the destination's events; the others are
+	// excluded. The zero value selects every event. Relays share their expressions through the
+	// store, and do not exclude an event that another running relay selects.
+	Select route.Match
+
+	// Match is a function to use instead of Select. Other relays cannot evaluate it, so while a
+	// deployment changes it, the old relays exclude events that the new ones select. It is
+	// called from several goroutines.
 	Match func(*outrider.Record) bool
 
 	// To makes the place inside the destination: topic, subject, URL. An
@@ -406,6 +413,7 @@ func (c Config) validateDestinations() error {
 			{"Name", !seen[d.Name], fmt.Sprintf("%q is used twice", d.Name)},
 			{"Name", len(d.Name) <= 255, "must not exceed 255 bytes"},
 			{"Sink", d.Sink != nil, "is required"},
+			{"Match", d.Match == nil || d.Select.String() == "", "cannot be combined with Select"},
 			{"Order", d.Order <= Skip, "must be Block or Skip"},
 			{"Retry.Base", d.Retry.Base >= 0, "must not be negative"},
 			{"Retry.Cap", d.Retry.Cap >= 0, "must not be negative"},

@@ -21,8 +21,9 @@ type destination struct {
 	budget       *budget
 	deadLetters  *deadLetterPublisher
 	causes       cause.Tracker
+	rivals       rivals
 
-	serving    atomic.Int64 // relays that serve it, including this one
+	serving    atomic.Int64 // relays that serve it, including this one, but not its rivals
 	claimed    atomic.Int64 // events
 	publishing atomic.Int64 // sink calls that have not returned
 	paused     atomic.Bool

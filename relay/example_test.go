@@ -9,16 +9,21 @@ import (
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/route"
 )
 
 func Example() {
 	st, sk := memstore.New(memstore.Config{}), memsink.New(memsink.Config{})
+	orders, err := route.ParseMatch("aggregate_type:order")
+	if err != nil {
+		log.Fatal(err)
+	}
 	r, err := relay.New(relay.Config{
 		Store: st,
 		Destinations: []relay.Destination{{
 			Name: "orders", Sink: sk,
-			Match: func(rec *outrider.Record) bool { return rec.AggregateType == "order" },
-			To:    func(rec *outrider.Record) (string, error) { return "shop." + rec.Type, nil },
+			Select: orders,
+			To:     func(rec *outrider.Record) (string, error) { return "shop." + rec.Type, nil },
 		}},
 	})
 	if err != nil {

@@ -26,6 +26,7 @@ type membership struct {
 	// renewing has an element during a renewal. A renewal that overlapped Leave would register the
 	// relay again.
 	renewing chan struct{}
+	renewNow waker // requests a renewal before its interval has passed
 
 	lastRenewal time.Duration // owned by renew
 	renewFails  int           // consecutive; owned by renew
@@ -63,6 +64,7 @@ type leaseBalance struct {
 	shrinkErrs int           // consecutive Release errors
 	shrinkAt   time.Duration // not before, after one
 	surplusAt  time.Duration // since when the relay has too many lanes; 0: it does not
+	yielded    bool          // it has given up a lease to a rival that is still present
 }
 
 // leaseChange is a split or merge, for which the workers must drain. Their lanes send nothing
@@ -76,7 +78,7 @@ type leaseChange struct {
 
 func newMembership(r *Relay, sess store.Session) *membership {
 	m := &membership{relay: r, sess: sess, next: make(chan store.Session, 1), renewing: make(chan struct{}, 1),
-		waker: newWaker(), held: map[int64]*heldLease{}, lastRenewal: r.now()}
+		renewNow: newWaker(), waker: newWaker(), held: map[int64]*heldLease{}, lastRenewal: r.now()}
 	for _, d := range r.dests {
 		m.dests = append(m.dests, &leaseBalance{d: d})
 	}
@@ -202,6 +204,9 @@ func (m *membership) balance(ctx context.Context, h *leaseBalance) {
 		}
 		return
 	}
+	if m.yield(h, held) {
+		return
+	}
 	lanes := 0
 	for _, x := range held {
 		lanes += x.lease.Lanes.Len()
@@ -225,10 +230,40 @@ func (m *membership) balance(ctx context.Context, h *leaseBalance) {
 	}
 }
 
+// yield begins to release a lease that has had an event for a rival for one Config.Grace, and
+// reports whether it did.
+func (m *membership) yield(h *leaseBalance, held []*heldLease) bool {
+	present, now, grace := h.d.rivals.present(), m.relay.now(), m.relay.cfg.Grace
+	h.yielded = h.yielded && present
+	for _, x := range held {
+		at := time.Duration(x.w.status.rivalEventAt.Load())
+		switch {
+		case at == 0:
+		case !present:
+			x.w.status.rivalEventAt.Store(0)
+		case now >= at+grace && now >= h.shrinkAt:
+			m.relay.log.rateLimited("yield "+h.d.Name, "giving up a lease, because another relay's match selects events that this one does not", "destination", h.d.Name)
+			h.yielded = true
+			m.begin(h, &leaseChange{of: []*heldLease{x}, urgent: true})
+			return true
+		}
+	}
+	return false
+}
+
+// postponeAcquire lets the rivals take a free lease first, if this relay has yielded one. The delay
+// is random, so that such relays do not keep passing a lease among themselves in the same order.
+func (m *membership) postponeAcquire(h *leaseBalance, delay time.Duration) {
+	if h.yielded {
+		h.acquireAt = m.relay.now() + m.relay.cfg.random.Jitter(delay)
+	}
+}
+
 func (m *membership) acquire(ctx context.Context, h *leaseBalance, lanes int) {
 	if m.relay.now() < h.acquireAt {
 		return
 	}
+	m.postponeAcquire(h, m.relay.cfg.Grace*2/5)
 	actx, cancel := context.WithTimeout(ctx, m.relay.cfg.LeaseTTL)
 	defer cancel()
 	got, err := m.sess.Acquire(actx, store.AcquireParams{Destination: h.d.Name, Lanes: lanes})
@@ -371,6 +406,7 @@ func (m *membership) doShrink(ctx context.Context, h *leaseBalance, x *heldLease
 		if keep != x.lease.Lanes { // otherwise it only resolved an ambiguous release
 			h.shrinkErrs = 0
 		}
+		m.postponeAcquire(h, m.relay.cfg.Grace)
 		m.resume(x, left)
 	}
 }

@@ -23,6 +23,9 @@ type renewer struct {
 	relays    atomic.Int64
 	joined    atomic.Bool
 
+	// Renewals are numbered from 1. These are the latest that has begun, and the latest that has succeeded.
+	begun, confirmed atomic.Int64
+
 	took atomic.Int64 // the duration of the last successful renewal, or at first of the join
 	slow atomic.Int64 // consecutive renewals that took more than half of validFor
 }
@@ -110,16 +113,23 @@ func (m *membership) renew(ctx context.Context) {
 	every := m.relay.cfg.Grace / 4
 	t := time.NewTicker(every)
 	defer t.Stop()
-	for {
+	for scheduled := true; ; {
 		select {
 		case m.renewing <- struct{}{}:
 		case <-ctx.Done():
 			return
 		}
-		m.renewOnce(ctx)
+		m.renewOnce(ctx, scheduled)
 		<-m.renewing
+		requested := m.renewNow
+		if m.renewFails > 0 {
+			requested = nil // failed renewals keep their interval
+		}
 		select {
 		case <-t.C:
+			scheduled = true
+		case <-requested:
+			scheduled = false
 		case <-ctx.Done():
 			return
 		}
@@ -151,10 +161,10 @@ func (m *membership) renewTimeout() time.Duration {
 	return doubled(min(first, limit), limit, m.renewFails)
 }
 
-func (m *membership) renewOnce(ctx context.Context) {
+func (m *membership) renewOnce(ctx context.Context, scheduled bool) {
 	r := &m.relay.renewer
 	leases := m.leases()
-	from := m.relay.now()
+	from, number := m.relay.now(), r.begun.Add(1)
 	rctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(m.renewTimeout()))
 	a, err := m.sess.Renew(rctx, leases)
 	if err != nil && rctx.Err() != nil {
@@ -179,20 +189,30 @@ func (m *membership) renewOnce(ctx context.Context) {
 	m.lastRenewal = from
 	// Set these before renewed, which allows balancing and sending.
 	r.relays.Store(int64(a.Relays))
+	linger := m.relay.cfg.Grace
+	if starved { // the database may have been away for the rivals too
+		linger = m.relay.cfg.LeaseTTL
+	}
 	for _, d := range m.relay.dests {
-		d.serving.Store(int64(a.Serving[d.Name]))
+		rivals := d.rivals.update(&d.Destination, a.Matches, m.relay.now(), linger)
+		d.serving.Store(int64(a.Serving[d.Name] - rivals))
 	}
 	m.lost(leases, a.Lost)
 	r.shortfall.Store(int64(a.Shortfall))
 	r.renewed.Store(int64(from))
+	previous := r.confirmed.Swap(number)
 	if a.Shortfall > m.relay.cfg.LeaseTTL/2 {
 		m.relay.log.rateLimited("locked lease", "a lease is locked and cannot be renewed; delivery stops before it expires",
 			"hint", "run outrider status to find the lock; if commits are slow, raise relay.lease_ttl")
 	}
-	if starved {
-		m.relay.workers.each(func(w *worker) { w.mailbox.waker.signal() })
+	m.relay.workers.each(func(w *worker) {
+		if starved || w.status.needsRenewal.Load() > previous {
+			w.mailbox.waker.signal()
+		}
+	})
+	if scheduled { // balancing can write, so it keeps its interval
+		m.waker.signal()
 	}
-	m.waker.signal()
 }
 
 // rejoin registers again after renewals have failed for so long that the leases have expired.

@@ -17,7 +17,7 @@ import (
 func (r *Relay) join(ctx context.Context, again bool) (store.Session, error) {
 	p := store.JoinParams{Relay: r.cfg.Name, Again: again, TTL: r.cfg.LeaseTTL, Grace: r.cfg.Grace}
 	for _, d := range r.cfg.Destinations {
-		p.Destinations = append(p.Destinations, store.Destination{Name: d.Name, FromNow: d.FromNow})
+		p.Destinations = append(p.Destinations, store.Destination{Name: d.Name, FromNow: d.FromNow, Match: d.sharedMatch()})
 	}
 	return r.cfg.Store.Join(ctx, p)
 }

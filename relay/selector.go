@@ -25,6 +25,7 @@ type selector struct {
 	history  *failureHistory
 	probes   *probePolicy
 	resolver *resolver
+	status   *workerStatus
 }
 
 // fill adds up to limit unsent records of the call's claim, in order, and at most keyRun of
@@ -164,11 +165,28 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 		s.resolver.deferRecord(cl, i, s.dest.PublishTimeout, sink.ClassTimeout, errCallHung)
 	case problem != "": // before Match, which could skip it unnoticed
 		s.resolver.fail(cl, i, sink.ClassInvalid, errors.New(cause.NotMapped+problem))
-	case s.dest.Match != nil && !s.dest.Match(header.Original(rec)):
+	case s.dest.selects(header.Original(rec)):
+		return true
+	case s.dest.rivals.selects(header.Original(rec)):
+		// The delay is shorter than a rival's turn, so the event becomes due during that turn.
+		s.resolver.deferRecord(cl, i, s.dest.relay.cfg.Grace/2, sink.ClassHeld, nil)
+		s.status.rivalEventAt.CompareAndSwap(0, int64(s.dest.relay.now()))
+	default:
 		cl.markFiltered(i)
 		s.dest.reportEvent(header.Original(rec), EventOutcome{Outcome: Skipped})
-	default:
-		return true
+	}
+	return false
+}
+
+// mayExclude reports whether Destination.Select rejects a record of the claim.
+func (s *selector) mayExclude(cl *activeClaim) bool {
+	if s.dest.Select.String() == "" {
+		return false
+	}
+	for i := range cl.state {
+		if !s.dest.Select.Match(header.Original(cl.record(i))) {
+			return true
+		}
 	}
 	return false
 }

@@ -56,6 +56,9 @@ type workerStatus struct {
 	slow       atomic.Bool // it is continuing without some slow messages
 	backlog    atomic.Bool // its latest Fresh claim left more events in the store
 	atLimit    atomic.Bool // its latest Fresh claim had reached Config.MaxExceptions
+
+	rivalEventAt atomic.Int64 // when it first left an event to a rival, by Relay.now; 0: never
+	needsRenewal atomic.Int64 // the highest activeClaim.needsRenewal
 }
 
 func (m *membership) newWorker(d *destination, l store.Lease) *worker {
@@ -75,7 +78,7 @@ func (m *membership) newWorker(d *destination, l store.Lease) *worker {
 	w.calls = newDispatcher(d, w.mailbox.waker)
 	w.probes = &probePolicy{history: history, random: r.cfg.random}
 	w.resolver = &resolver{dest: d, keys: w.keys, late: w.late, history: history}
-	w.selector = &selector{dest: d, keys: w.keys, late: w.late, history: history, probes: w.probes, resolver: w.resolver}
+	w.selector = &selector{dest: d, keys: w.keys, late: w.late, history: history, probes: w.probes, resolver: w.resolver, status: &w.status}
 	w.pace = &pace{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver}
 	w.pace.start()
 	w.slow = &slowPolicy{dest: d, claims: w.claims, keys: w.keys, calls: w.calls, resolver: w.resolver, pace: w.pace}

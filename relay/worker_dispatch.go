@@ -1,5 +1,7 @@
 package relay
 
+import "slices"
+
 // dispatch starts as many sink calls as are allowed.
 func (w *worker) dispatch() {
 	if w.late.reconciling() {
@@ -20,12 +22,19 @@ func (w *worker) dispatch() {
 
 // maySend reports whether another call may begin.
 func (w *worker) maySend() bool {
-	if w.sendCtx.Err() != nil || w.store.commitFailing.Load() || w.dest.paused.Load() || !w.relay.renewer.valid() {
+	if w.sendCtx.Err() != nil || w.store.commitFailing.Load() || w.dest.paused.Load() || !w.relay.renewer.valid() || w.awaitsRivals() {
 		return false
 	}
 	ok, retryAt := w.calls.hasCapacity(w.relay.now())
 	w.alarm.set(retryAt)
 	return ok
+}
+
+// awaitsRivals reports whether a started claim needs a renewal that began after it was fetched.
+// An instance that has just started can write an event before this relay has learned its match.
+func (w *worker) awaitsRivals() bool {
+	confirmed := w.relay.renewer.confirmed.Load()
+	return slices.ContainsFunc(w.claims.all(), func(cl *activeClaim) bool { return cl.stage == stageStarted && cl.needsRenewal > confirmed })
 }
 
 // send tries to start a call for a claim, which can be nil. It reports whether dispatch should continue.

@@ -104,6 +104,11 @@ func (w *worker) finishFetch(f *fetch) {
 	w.dest.claimed.Add(int64(used.records))
 	cl := w.claims.add(c, f.seq, used)
 	cl.fetchedAt = r.now()
+	if w.selector.mayExclude(cl) {
+		cl.needsRenewal = r.renewer.begun.Load() + 1
+		w.status.needsRenewal.Store(cl.needsRenewal)
+		w.manager.renewNow.signal()
+	}
 	if f.started {
 		f.commit.addStart(cl)
 		w.commits.freshStarted(c, r.now())

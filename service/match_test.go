@@ -15,12 +15,14 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/sink"
 )
 
-// instances are services that share a PostgreSQL database. Their methods use the newest one.
+// instances are services that share a PostgreSQL database. Their methods use the newest one. The
+// schema has no column for their matches, so they exclude events like the relays of earlier releases.
 type instances struct {
 	*testing.T
 	config service.Config
@@ -35,7 +37,9 @@ func newInstances(t *testing.T) *instances {
 	db, err := sql.Open("pgx", url)
 	check(t, err)
 	t.Cleanup(func() { db.Close() })
-	return &instances{T: t, db: db, config: service.Config{Database: url, AdminToken: adminToken}}
+	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, To: 4})))
+	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Ops})))
+	return &instances{T: t, db: db, config: service.Config{Database: url, AdminToken: adminToken, SkipMigrations: true}}
 }
 
 func (in *instances) start(name string, d service.Destination) (stop func()) {

@@ -95,6 +95,9 @@ type Destination struct {
 	// FromNow makes a new destination begin with the next event instead of the oldest stored one.
 	// Without FanOut, it applies only to tables whose rows do not record their delivery.
 	FromNow bool
+	// Match is the relay's match expression, which other relays receive in Renewal.Matches from its
+	// first renewal on. It is nil if the relay selects events with a Go function.
+	Match *string
 }
 
 // Session is one relay's membership. Its methods may be called from many
@@ -183,9 +186,20 @@ type Renewal struct {
 	// session's own, this one included. A destination's lanes are shared out
 	// among those, and among nobody else.
 	Serving map[string]int
+	// Matches are those of the other relays whose TTL has not passed, in any order. They include
+	// a relay that is disconnected, because it may be reconnecting.
+	Matches []RelayMatch
 	// Shortfall is 0 unless a lease could not be extended because it was locked. It is then the
 	// time by which the first lease to expire falls short of two thirds of the TTL.
 	Shortfall time.Duration
+}
+
+// RelayMatch is the Destination.Match of another relay.
+type RelayMatch struct {
+	Destination string
+	Match       string
+	// Serving reports that Renewal.Serving counts that relay.
+	Serving bool
 }
 
 // Alone is the Renewal of a relay that is the only one. Drivers begin with it.

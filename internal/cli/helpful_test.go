@@ -190,9 +190,9 @@ func TestMigrateToVersion(t *testing.T) {
 		t.Fatal(got)
 	}
 	for _, x := range []expectation{
-		{"there already", nil, append([]string{"migrate", "down", "--to", "3"}, file...), []string{"nothing to do: the tables are already at version 3\n", "--- exit 0"}, []string{"no tables"}},
-		{"down to none such", nil, append([]string{"migrate", "down", "--to", "5"}, file...), []string{"error: migrate down: unknown schema version: 5, the newest is 3\nhint: outrider migrate down --help\n--- exit 2"}, nil},
-		{"up to none such", nil, append([]string{"migrate", "up", "--to", "99"}, file...), []string{"error: migrate up: unknown schema version: 99, the newest is 3\nhint: outrider migrate up --help\n--- exit 2"}, nil},
+		{"there already", nil, append([]string{"migrate", "down", "--to", "4"}, file...), []string{"nothing to do: the tables are already at version 4\n", "--- exit 0"}, []string{"no tables"}},
+		{"down to none such", nil, append([]string{"migrate", "down", "--to", "5"}, file...), []string{"error: migrate down: unknown schema version: 5, the newest is 4\nhint: outrider migrate down --help\n--- exit 2"}, nil},
+		{"up to none such", nil, append([]string{"migrate", "up", "--to", "99"}, file...), []string{"error: migrate up: unknown schema version: 99, the newest is 4\nhint: outrider migrate up --help\n--- exit 2"}, nil},
 		{"down", nil, append([]string{"migrate", "down"}, file...), []string{"removed 0001"}, nil},
 		{"nothing there", nil, append([]string{"migrate", "down"}, file...), []string{"nothing to do: there are no tables\n"}, nil},
 	} {

@@ -28,7 +28,7 @@ func TestMigrateStatusCodes(t *testing.T) {
 	}
 	status("no file", "hint: create the database: outrider migrate up --db "+dsn, exitMigrate)
 	mustRun(t, "migrate", "up", "--db", dsn)
-	status("current", "version 3 (latest)", exitOK)
+	status("current", "version 4 (latest)", exitOK)
 	db, err := sql.Open("sqlite", file)
 	if err != nil {
 		t.Fatal(err)

@@ -33,9 +33,9 @@ func TestMigrateSQLUpgradesFromVersion(t *testing.T) {
 			t.Fatalf("want only the migrations after version 1:\n%s", script)
 		}
 		execute(t, dsn, script)
-		latest := "3"
+		latest := "4"
 		if strings.HasPrefix(dsn, "postgres") {
-			latest = "4"
+			latest = "5"
 		}
 		expectation{"upgraded", nil, []string{"migrate", "status", "--db", dsn, "-o", "json"},
 			[]string{"\"state\": \"ok\",\n  \"version\": " + latest + ",", "--- exit 0"}, []string{`"drift"`}}.check(t)

@@ -42,7 +42,7 @@ func newHeartbeat(source string, every time.Duration) *heartbeat {
 // observe makes a relay report the heartbeats that it delivers.
 func (h *heartbeat) observe(c *relay.Config) {
 	for _, d := range c.Destinations {
-		if d.Match(&outrider.Record{Event: h.event}) {
+		if d.Select.Match(&outrider.Record{Event: h.event}) {
 			h.delivered.WithLabelValues(d.Name)
 		}
 	}

@@ -41,7 +41,7 @@ func relayDestination(d config.Destination, sinks map[string]sink.Sink) relay.De
 	out := relay.Destination{
 		Name:           d.Name,
 		Sink:           sinks[d.Name],
-		Match:          d.Match.Match,
+		Select:         d.Match,
 		FromNow:        d.From == "now",
 		Retry:          relayRetry(d.Retry),
 		Breaker:        relay.Breaker(d.Breaker),

@@ -70,6 +70,11 @@ func (b *member) renew(ctx context.Context, leases []store.Lease) (r store.Renew
 		}
 	}
 	s, err := b.readState(ctx, leases)
+	if err == nil && s.matchesToWrite != "" {
+		err = b.db.sendControl(ctx, func(t *tx) error {
+			return t.queue(`update {relays} set matches = ? where {lock} = ?`, s.matchesToWrite, b.id)
+		})
+	}
 	if err != nil || s.remaining >= 2*b.params.TTL.Microseconds()/3 {
 		return s.renewal, s.epochs, err
 	}
@@ -88,6 +93,8 @@ type memberState struct {
 	// if that row is missing, or names another server.
 	remaining int64
 	locked    bool // the relay's row names this server, and its lock is taken
+
+	matchesToWrite string
 }
 
 // readState takes one round trip, on the connection of the relay's lock if it has one.
@@ -114,12 +121,17 @@ func (b *member) queryState(ctx context.Context, from *reader, leases []store.Le
 	var remaining []int64
 	err = from.query(ctx, func(r *sql.Rows) (bool, error) {
 		var now, lease, epoch, expires int64
-		relay, err := b.scan(r, &now, &lease, &epoch, &expires)
+		var matches storekit.StoredMatches
+		relay, err := b.scan(r, &matches, &now, &lease, &epoch, &expires)
+		if err == nil && relay.id != b.id && relay.expires > now {
+			err = matches.AddTo(&s.renewal, !relay.disconnected)
+		}
 		switch {
 		case err != nil:
 			return false, err
 		case relay.id == b.id:
 			s.epochs[lease], s.locked = epoch, !relay.disconnected && !relay.elsewhere
+			s.matchesToWrite = matches.ToWrite(b.params)
 			if slices.ContainsFunc(leases, func(l store.Lease) bool { return l.ID == lease && l.Epoch == epoch }) {
 				relay.expires = min(relay.expires, expires)
 			}
@@ -134,7 +146,7 @@ func (b *member) queryState(ctx context.Context, from *reader, leases []store.Le
 			s.renewal.Count(destinations)
 		}
 		return true, nil
-	}, `select `+relayColumns+`, ?, coalesce(l.lease, 0), coalesce(l.epoch, 0), coalesce(l.expires_at, 0)
+	}, `select `+relayColumns+`, `+storekit.MatchesSQL(`{relays}`, `m`, `{lock}`)+`, ?, coalesce(l.lease, 0), coalesce(l.epoch, 0), coalesce(l.expires_at, 0)
 		from {relays} m left join {leases} l on l.owner_lock = {lock} and {lock} = ?`, clock, b.id)
 	if len(remaining) > 0 {
 		s.remaining = slices.Min(remaining)

@@ -63,27 +63,23 @@ func (h *heartbeat) renew(ctx context.Context) (r store.Renewal, epochs map[int6
 	if err != nil {
 		return r, nil, err
 	}
-	if claims := h.claimsToRefresh(); len(claims) > 0 || s.remaining < 2*h.params.TTL.Microseconds()/3 {
-		if err := h.write(ctx, claims); err != nil {
+	if claims := h.claimsToRefresh(); len(claims) > 0 || s.matchesToWrite != "" || s.remaining < 2*h.params.TTL.Microseconds()/3 {
+		if err := h.write(ctx, claims, s.matchesToWrite); err != nil {
 			return r, nil, err
 		}
 		if s, err = h.read(ctx); err != nil { // a lease may have been taken over before the write
 			return r, nil, err
 		}
 	}
-	r = h.params.Alone()
-	r.Relays += s.others
-	for name := range r.Serving {
-		r.Serving[name] += s.serving
-	}
-	return r, s.epochs, nil
+	return s.renewal, s.epochs, nil
 }
 
 // relayState is what a renewal reads.
 type relayState struct {
-	remaining       int64           // microseconds until the relay's row expires; 0 if it is not valid
-	others, serving int             // the other live relays, and those of them that have a destination
-	epochs          map[int64]int64 // of the relay's leases
+	remaining      int64 // microseconds until the relay's row expires; 0 if it is not valid
+	renewal        store.Renewal
+	epochs         map[int64]int64 // of the relay's leases
+	matchesToWrite string
 }
 
 // read takes the relay's lock if necessary, and reads its state in the same statement. The caller holds mu.
@@ -99,30 +95,58 @@ func (h *heartbeat) read(ctx context.Context) (s relayState, err error) {
 	if o.Relays.Lock != "" {
 		lock, args = o.Relays.Lock, []any{h.relay, h.relay}
 	}
-	s.epochs = map[int64]int64{}
+	s.epochs, s.renewal = map[int64]int64{}, h.params.Alone()
+	seen := map[int64]bool{}
 	// On another server, the row is not valid, and the write that follows checks the identity.
 	err = o.DB.On(dbserver.Trust(ctx, h.params.TTL), h.conn).Rows(func(rows *sql.Rows) error {
-		var lease, epoch sql.NullInt64
-		err := rows.Scan(new(sql.NullBool), &s.remaining, &s.others, &s.serving, &lease, &epoch)
+		var relay, serves, lease, epoch sql.NullInt64
+		var disconnected sql.NullBool
+		var matches storekit.StoredMatches
+		if err := rows.Scan(new(sql.NullBool), &s.remaining, &relay, &serves, &disconnected, &matches, &lease, &epoch); err != nil {
+			return err
+		}
 		if lease.Valid {
 			s.epochs[lease.Int64] = epoch.Int64
 		}
-		return err
+		if !relay.Valid || seen[relay.Int64] { // each relay has a row for each lease
+			return nil
+		}
+		seen[relay.Int64] = true
+		switch {
+		case relay.Int64 == h.relay:
+			s.matchesToWrite = matches.ToWrite(h.params)
+			return nil
+		case disconnected.Bool:
+		case serves.Int64 > 0: // the table has only one destination
+			s.renewal.Count(h.params.Names())
+		default:
+			s.renewal.Count(nil)
+		}
+		return matches.AddTo(&s.renewal, !disconnected.Bool)
 	}, `select (`+lock+`),
 			coalesce((select expires_at - `+o.Now()+` from {relays} where relay = ? and gone_at = 0 and server = `+o.Relays.Server+`), 0),
-			live.relays, live.serving, l.lease, l.epoch
-		from (select count(*) as relays, coalesce(sum(serves), 0) as serving from {relays}
-			where source = ? and relay <> ? and expires_at > `+o.Now()+` and not `+o.Relays.Disconnected+`) live
-		left join {leases} l on l.source = ? and l.owner = ?`, append(args, h.relay, o.Source, h.relay, o.Source, h.relay)...)
+			live.relay, live.serves, live.disconnected, live.stored_matches, l.lease, l.epoch
+		from (select 1 as one) always
+		left join (select relay, serves, case when relay = ? then false else `+o.Relays.Disconnected+` end as disconnected,
+				`+storekit.MatchesSQL(`{relays}`, `r`, `relay`)+` as stored_matches
+			from {relays} r where source = ? and (relay = ? or expires_at > `+o.Now()+`)) live on true
+		left join {leases} l on l.source = ? and l.owner = ?`,
+		append(args, h.relay, h.relay, o.Source, h.relay, o.Source, h.relay)...)
 	return s, err
 }
 
-// write extends the relay's row and refreshes claims, in one round trip. The caller holds mu.
-func (h *heartbeat) write(ctx context.Context, claims []claimChunk) error {
+// write extends the relay's row and refreshes claims, in one round trip. It also stores matches, unless
+// that is empty. The caller holds mu.
+func (h *heartbeat) write(ctx context.Context, claims []claimChunk, matches string) error {
 	db := h.o.DB.DB
 	statements := func(t *sqldb.Tx) error {
 		if err := h.extend(t); err != nil {
 			return err
+		}
+		if matches != "" {
+			if _, err := t.Exec(`update {relays} set matches = ? where relay = ?`, matches, h.relay); err != nil {
+				return err
+			}
 		}
 		return h.refreshClaims(t, claims)
 	}

@@ -1,0 +1,1 @@
+alter table outbox_row_relays drop column matches;

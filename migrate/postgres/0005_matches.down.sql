@@ -1,0 +1,7 @@
+-- Renewals queue behind a lock request that waits, so it must not wait long.
+select set_config('outrider.lock_timeout', current_setting('lock_timeout'), true);
+select set_config('lock_timeout', '200ms', true);
+
+alter table outbox_relays drop column matches;
+
+select set_config('lock_timeout', saved, true) from current_setting('outrider.lock_timeout') saved where saved <> '';

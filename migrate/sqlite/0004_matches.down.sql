@@ -1,0 +1,1 @@
+alter table outbox_relays drop column matches;

@@ -1,0 +1,5 @@
+-- optional
+-- changes: column outbox_relays.matches
+
+-- A JSON object with the match expression of each destination that the relay serves.
+alter table outbox_relays add column matches text;
