@@ -16,6 +16,10 @@ func (m *migrator) explain(err error) error {
 	case m.Dialect == outrider.MySQL:
 		return explainMySQL(err)
 	}
+	if strings.Contains(err.Error(), "Altering a distributed sequence") {
+		return outrider.WithHint(err, "Citus distributes the tables of this schema, but Outrider's must stay on the coordinator: "+
+			"use --schema with a schema that is not distributed; to create one, first turn off citus.enable_schema_based_sharding")
+	}
 	if m.Schema != "" && sqldb.SQLState(err) == "42501" && strings.Contains(err.Error(), "permission denied for schema ") {
 		return outrider.WithHint(err, createGrant(m.schema().quoted()))
 	}

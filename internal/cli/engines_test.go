@@ -111,14 +111,26 @@ func TestDistributedTableIsRefused(t *testing.T) {
 	r.relay = r.owner
 	r.connect(t, r.owner)
 	mustRun(t, "migrate", "up", "--set", "stream,ops", "--db", r.owner)
-	r.exec(t, `create table pg_dist_partition (logicalrelid regclass, partmethod "char", repmodel "char")`)
-	r.exec(t, `insert into pg_dist_partition values ('pg_dist_partition', 'h', 's'), ('outbox_events', 'n', 's')`)
+	r.exec(t, `create table pg_dist_partition (logicalrelid regclass, partmethod "char", repmodel "char", colocationid int)`)
+	r.exec(t, `insert into pg_dist_partition values ('pg_dist_partition', 'h', 's', 1), ('outbox_events', 'n', 's', 0)`)
 	r.publish(t, 3) // a local table of the coordinator
-	for _, kind := range []string{"partmethod = 'h'", "partmethod = 'n', repmodel = 't'"} {
+	for _, kind := range []string{"partmethod = 'h'", "partmethod = 'n', repmodel = 't'", "repmodel = 's', colocationid = 1"} {
 		r.exec(t, "update pg_dist_partition set "+kind)
 		wantFailure(t, exitFailed, "undistribute_table", "run", "-c", r.config(t, ""))
 		if report := call(t, nil, "doctor", "-c", r.config(t, "")); !strings.Contains(report, "topology-unsupported") {
 			t.Errorf("%s: %s", kind, report)
 		}
 	}
+}
+
+// TestMigrationInADistributedSchemaHasAHint imitates the error of Citus.
+func TestMigrationInADistributedSchemaHasAHint(t *testing.T) {
+	t.Parallel()
+	var r retentionDB
+	dsn := testdb.Postgres(t)
+	r.connect(t, dsn)
+	r.exec(t, `create function refuse() returns event_trigger language plpgsql as $$
+		begin raise 'Altering a distributed sequence is currently not supported.'; end $$`)
+	r.exec(t, `create event trigger citus on ddl_command_start when tag in ('ALTER SEQUENCE') execute function refuse()`)
+	wantFailure(t, exitFailed, "a schema that is not distributed", "migrate", "up", "--db", dsn)
 }
