@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // mysql is for MariaDB, too.
@@ -147,6 +148,9 @@ func mysqlTooOld(version string) string {
 var mysqlDenied = regexp.MustCompile(`(?i)\berror (1044|1142)\b`)
 
 func explainMySQL(err error) error {
+	if sqldb.IsStrictModeRefusal(err) {
+		return outrider.WithHint(err, sqldb.StrictModeHint)
+	}
 	if !mysqlDenied.MatchString(err.Error()) {
 		return err
 	}

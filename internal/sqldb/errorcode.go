@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,8 +50,29 @@ func IsLockTimeout(err error) bool {
 	return SQLState(err) == "55P03" || IsMySQLError(err, MySQLLockTimeout)
 }
 
-// IsDeadlock reports whether the server has aborted a transaction to end a deadlock.
+// IsDeadlock reports whether the server has rolled back a transaction to end a deadlock, or because
+// it conflicts with a transaction of another member of the cluster.
 func IsDeadlock(err error) bool {
 	const mysqlDeadlock = 1213
-	return SQLState(err) == "40P01" || IsMySQLError(err, mysqlDeadlock)
+	return SQLState(err) == "40P01" || IsMySQLError(err, mysqlDeadlock) || IsGroupConflict(err)
 }
+
+// IsGroupConflict reports whether Group Replication has rolled back a transaction at its COMMIT. That is error
+// 3101, or 1180 with the engine's code for a deadlock if the other member's change had already been applied.
+func IsGroupConflict(err error) bool {
+	const rolledBack, duringCommit = 3101, 1180
+	return IsMySQLError(err, rolledBack) || IsMySQLError(err, duringCommit) && engineDeadlock.MatchString(err.Error())
+}
+
+// engineDeadlock matches the first number in the message of error 1180, whose language can vary.
+var engineDeadlock = regexp.MustCompile(`Error 1180( \(\w+\))?: \D*149\b`)
+
+// StrictModeHint is the fix for Topology.RefusesLocks and IsStrictModeRefusal.
+const StrictModeHint = "set pxc_strict_mode = MASTER on every node, and write and migrate on one node: Outrider needs GET_LOCK and LOCK TABLES"
+
+// IsStrictModeRefusal reports whether Percona XtraDB Cluster has refused to take or release a lock.
+func IsStrictModeRefusal(err error) bool {
+	return err != nil && strictModeRefusal.MatchString(err.Error())
+}
+
+var strictModeRefusal = regexp.MustCompile(`prohibits use of (\w+_LOCKS?|LOCK TABLE)\b.*pxc_strict_mode`)

@@ -16,12 +16,23 @@ func (s Server) CheckGalera(ctx context.Context) ([]store.Finding, error) {
 		return nil, nil
 	}
 	topology, err := sqldb.ReadTopology(sqldb.New(s.DB, s.Dialect, sqldb.Options{}).With(ctx))
-	if err != nil || !topology.IsGalera() {
+	if err != nil {
 		return nil, err
+	}
+	return galeraFindings(topology), nil
+}
+
+func galeraFindings(topology sqldb.Topology) []store.Finding {
+	switch {
+	case !topology.IsGalera():
+		return nil
+	case topology.RefusesLocks():
+		return []store.Finding{{Code: "topology-unsupported", Fix: sqldb.StrictModeHint,
+			Message: "the server is a node of a Percona XtraDB Cluster with pxc_strict_mode = ENFORCING, which refuses the locks of migrations and relays"}}
 	}
 	return []store.Finding{{Code: "galera-cluster",
 		Message: "the server is a node of a Galera cluster: if applications write on several nodes, a key's events can be reordered, and adding unrelated tasks can fail with error 1213",
-		Fix:     "write and migrate on one node; otherwise update the aggregate's row before enqueueing, and repeat a transaction after error 1213"}}, nil
+		Fix:     "write and migrate on one node; otherwise update the aggregate's row before enqueueing, and repeat a transaction after error 1213"}}
 }
 
 func (s Server) mysqlRules(ctx context.Context) []Rule {

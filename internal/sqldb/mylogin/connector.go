@@ -41,6 +41,20 @@ var settings = []string{
 // balancer, a process could otherwise miss its own writes, and an empty result would prove nothing.
 const galeraSettings = `set session wsrep_sync_wait = 7`
 
+// groupSettings does the same on multi-primary Group Replication. It keeps a configured wait after each commit.
+const groupSettings = `set session group_replication_consistency = if(@@session.group_replication_consistency like '%AFTER', 'BEFORE_AND_AFTER', 'BEFORE')`
+
+// clusterSettings returns the statement that a session needs on a member of a cluster, or "".
+func clusterSettings(t sqldb.Topology) string {
+	switch {
+	case t.IsGalera():
+		return galeraSettings
+	case t.InMultiPrimaryGroup() && t.HasConsistencyLevels():
+		return groupSettings
+	}
+	return ""
+}
+
 // loginAllowance is added to the driver's timeout, which covers only the dial, to limit a whole login.
 const loginAllowance = 5 * time.Second
 
@@ -131,8 +145,8 @@ func (c connector) setUp(ctx context.Context, conn *trackedConn, lastAttempt boo
 	if _, err := conn.ExecContext(ctx, `rollback`, nil); err != nil {
 		return err
 	}
-	if sqldb.Topology(topology).IsGalera() {
-		if _, err := conn.ExecContext(ctx, galeraSettings, nil); err != nil {
+	if statement := clusterSettings(topology); statement != "" {
+		if _, err := conn.ExecContext(ctx, statement, nil); err != nil {
 			return err
 		}
 	}

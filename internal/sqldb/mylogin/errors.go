@@ -8,6 +8,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 )
 
 // The server's error numbers.
@@ -44,6 +45,11 @@ const (
 	codeKilled          = 1927
 	codeSessionKilled   = 3169
 	codeHostgroupLocked = 9006 // ProxySQL
+
+	// Group Replication cannot provide the session's consistency level.
+	codeMemberNotOnline  = 3796
+	codeMemberWaitFailed = 3797
+	codeMemberLeaving    = 3799
 )
 
 // code is the server's number of an error; 0: it is not the server's.
@@ -66,7 +72,9 @@ func (Errors) Answered(err error) bool {
 		return false
 	}
 	switch e.Number {
-	case codeUnspecified, codeDuringCommit, codeInterrupted, codeKilled, codeSessionKilled:
+	case codeDuringCommit:
+		return sqldb.IsGroupConflict(err)
+	case codeUnspecified, codeInterrupted, codeKilled, codeSessionKilled:
 		return false
 	}
 	return string(e.SQLState[:2]) != "08"
@@ -76,10 +84,10 @@ func (Errors) Answered(err error) bool {
 // forward when they lose the server, and those of ProxySQL.
 func fromProxy(number uint16) bool { return number/1000 == 2 || number/1000 == 9 }
 
-// InTheWay reports a deadlock or a lock timeout.
+// InTheWay reports a deadlock, a lock timeout, or a conflict with another member of a cluster.
 func (Errors) InTheWay(err error) bool {
 	c := code(err)
-	return c == codeDeadlock || c == codeLockTimeout
+	return c == codeDeadlock || c == codeLockTimeout || sqldb.IsGroupConflict(err)
 }
 
 // Explain calls the function Explain.
@@ -144,6 +152,12 @@ func Explain(err error) error {
 		hint = "another transaction holds locks on outbox rows: check information_schema.innodb_trx for long transactions"
 	case codeNodeNotReady:
 		hint = "this Galera node is joining, or has lost the majority of its cluster: check wsrep_cluster_status; delivery resumes automatically"
+	case codeMemberNotOnline, codeMemberLeaving, codeMemberWaitFailed:
+		hint = "this member is joining or leaving its group: check performance_schema.replication_group_members; delivery resumes automatically"
+	case codeUnspecified:
+		if sqldb.IsStrictModeRefusal(err) {
+			hint = sqldb.StrictModeHint
+		}
 	case codeHostgroupLocked:
 		hint = "ProxySQL routed a query away from the primary: add a query rule that sends all statements of this user to the writer hostgroup"
 	default:

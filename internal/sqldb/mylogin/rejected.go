@@ -43,7 +43,7 @@ func (Errors) Transient(err error) bool {
 		codeDiskFull, codeTableFull, codeUserFull, codeUserLimit, 3, 5, 1016, 1024, 1026, 1030, // storage and quotas
 		1037, 1038, 1041, 1135, 1197, 1206, 1461, 1637, 3170, 4081, 4082, // memory and other limits
 		1020, 1412, 1615, 1689, 3024, 3058, 3572, // concurrent changes, locks and timeouts
-		1181, 1598, 3100: // the binary log and replication
+		1181, 1598, 3100, codeMemberNotOnline, codeMemberWaitFailed, codeMemberLeaving: // the binary log and replication
 		return true
 	}
 	switch string(e.SQLState[:2]) {

@@ -52,15 +52,16 @@ func (d *database) exec(ctx context.Context, tx outrider.Execer, query string, a
 }
 
 // Transact runs f in a transaction. Its first statement must be a write, because
-// SQLite does not wait for the write lock after a read. f must be repeatable: Galera
-// reports a conflict with another node as a deadlock, even at COMMIT.
+// SQLite does not wait for the write lock after a read. f must be repeatable: in a cluster,
+// it can conflict with another node, even at COMMIT.
 func (d *database) Transact(ctx context.Context, f func(context.Context, *sql.Tx) error) error {
 	const attempts, mysqlDeadlock = 10, 1213
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
 		err := d.transactOnce(ctx, f)
-		if attempt == attempts || !sqldb.IsMySQLError(err, mysqlDeadlock) || !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*20*time.Millisecond)) {
+		conflict := sqldb.IsMySQLError(err, mysqlDeadlock) || sqldb.IsGroupConflict(err)
+		if attempt == attempts || !conflict || !ctxtime.Sleep(ctx, rand.N(time.Duration(attempt)*20*time.Millisecond)) {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.SingleConnectionDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
@@ -92,10 +93,7 @@ final class Migrator {
 
   private void applyToMysql(List<Script> scripts) throws SQLException {
     String lock = "outrider " + DigestUtils.md5DigestAsHex(schema.getBytes(StandardCharsets.UTF_8));
-    Boolean locked = jdbc.queryForObject("select get_lock(?, 86400)", Boolean.class, lock);
-    if (!Boolean.TRUE.equals(locked)) {
-      throw new IllegalStateException("timed out waiting for another Outrider migration");
-    }
+    takeMysqlLock(lock);
     String original = connection.getCatalog();
     Long lockTimeout = jdbc.queryForObject("select @@lock_wait_timeout", Long.class);
     try {
@@ -111,6 +109,23 @@ final class Migrator {
         connection.setCatalog(original);
       }
       jdbc.update("do release_lock(?)", lock);
+    }
+  }
+
+  private void takeMysqlLock(String name) {
+    Boolean locked;
+    try {
+      locked = jdbc.queryForObject("select get_lock(?, 86400)", Boolean.class, name);
+    } catch (DataAccessException e) {
+      String cause = String.valueOf(e.getMostSpecificCause().getMessage());
+      if (cause.contains("pxc_strict_mode")) {
+        throw new IllegalStateException("Outrider cannot lock its migrations: " + cause
+            + ". Set pxc_strict_mode = MASTER on every node, and write and migrate on one node", e);
+      }
+      throw e;
+    }
+    if (!Boolean.TRUE.equals(locked)) {
+      throw new IllegalStateException("timed out waiting for another Outrider migration");
     }
   }
 
