@@ -35,7 +35,19 @@ func (m groupMember) holds(query string) (holds bool) {
 
 func startGroup(t *testing.T) (members [2]groupMember) {
 	t.Helper()
-	first := testdb.InitMySQLServer(t, testdb.MySQL(t), t.TempDir())
+	dsn := testdb.MySQL(t)
+	shared, err := mystore.OpenDB(dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shared.Close()
+	var supported bool
+	if err := shared.QueryRowContext(t.Context(), `select false /*!80022 or version() not like '%MariaDB%' */`).Scan(&supported); err != nil {
+		t.Fatal(err)
+	} else if !supported {
+		t.Skip("the group's options need MySQL 8.0.22")
+	}
+	first := testdb.InitMySQLServer(t, dsn, t.TempDir())
 	seed := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))
 	for i, server := range []*testdb.MySQLServer{first, first.Copy(t, t.TempDir())} {
 		t.Cleanup(server.Kill)

@@ -1,6 +1,7 @@
 package dev.outrider.migration;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.outrider.Outbox;
 import dev.outrider.Task;
@@ -12,8 +13,11 @@ import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.Dialect;
 import dev.outrider.jdbc.PayloadColumn;
 import java.io.IOException;
+import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -172,6 +176,21 @@ class MigrationsTest {
       open.commit();
       migration.join();
       assertThat(versions(db)).containsExactly("tasks " + version);
+    }
+  }
+
+  /** The connection imitates the refusal of Percona XtraDB Cluster. */
+  @Test
+  void explainsThePerconaStrictMode() throws Exception {
+    try (var db = TestDatabase.empty(Server.MYSQL); var real = db.dataSource().getConnection()) {
+      var strict = (Connection) Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {Connection.class}, (proxy, method, args) -> {
+        if (args != null && String.valueOf(args[0]).contains("get_lock")) {
+          throw new SQLException("Percona-XtraDB-Cluster prohibits use of GET_LOCK with pxc_strict_mode = ENFORCING", "HY000", 1105);
+        }
+        return method.invoke(real, args);
+      });
+      var migrations = new Migrations(new Database(db.dataSource(), null), List.of(MigrationSet.INBOX), PayloadColumn.BYTEA);
+      assertThatThrownBy(() -> migrations.apply(strict)).hasMessageContaining("pxc_strict_mode = MASTER");
     }
   }
 
