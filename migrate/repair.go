@@ -75,6 +75,29 @@ var appliedSQL = map[migrationKey]string{
 	{outrider.MySQL, Stream, 3}:    hasIDDefaultSQL("outbox_events", "event_id"),
 	{outrider.MySQL, Tasks, 2}:     hasIDDefaultSQL("outbox_tasks", "task_id"),
 	{outrider.SQLite, Stream, 2}:   `select exists (select 1 from sqlite_master where name = 'outbox_journal_keep_start')`,
+
+	{outrider.Postgres, Stream, 5}: hasColumnSQL(outrider.Postgres, "outbox_relays", "matches"),
+	{outrider.Postgres, Rows, 3}:   hasColumnSQL(outrider.Postgres, "outbox_row_relays", "matches"),
+	{outrider.MySQL, Stream, 4}:    hasColumnSQL(outrider.MySQL, "outbox_relays", "matches"),
+	{outrider.MySQL, Positions, 4}: hasColumnSQL(outrider.MySQL, "outbox_stream_relays", "matches"),
+	{outrider.MySQL, Rows, 3}:      hasColumnSQL(outrider.MySQL, "outbox_row_relays", "matches"),
+	{outrider.SQLite, Stream, 4}:   hasColumnSQL(outrider.SQLite, "outbox_relays", "matches"),
+	{outrider.SQLite, Rows, 3}:     hasColumnSQL(outrider.SQLite, "outbox_row_relays", "matches"),
+
+	{outrider.Postgres, Tasks, 3}: hasColumnSQL(outrider.Postgres, "outbox_tasks", "failed_key"),
+	{outrider.MySQL, Tasks, 4}:    hasColumnSQL(outrider.MySQL, "outbox_tasks", "failed_key"),
+	{outrider.SQLite, Tasks, 3}:   hasColumnSQL(outrider.SQLite, "outbox_tasks", "failed_key"),
+}
+
+func hasColumnSQL(dialect outrider.Dialect, table, column string) string {
+	switch dialect {
+	case outrider.Postgres:
+		return `select exists (select from pg_attribute where attrelid = to_regclass('` + table + `') and attname = '` + column + `')`
+	case outrider.MySQL:
+		return `select exists (select 1 from information_schema.columns where table_schema = database() and table_name = '` + table + `' and column_name = '` + column + `')`
+	default:
+		return `select exists (select 1 from pragma_table_info('` + table + `') where name = '` + column + `')`
+	}
 }
 
 type migrationKey struct {
