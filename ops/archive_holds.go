@@ -73,7 +73,7 @@ func (hs archiveHolds) advice(table string) string {
 	if hs[0].err != nil {
 		return separate + "Check the permission to read " + hs[0].file() + ", or restore it from a backup. Delete it only if no database needs these archives"
 	}
-	return separate + "Only if no database needs this protection any longer, preview its release, and then repeat that without --dry-run: " +
+	return separate + "Only if no database needs this protection any longer, as after you have shortened keep on purpose, preview its release, and then repeat that without --dry-run: " +
 		"outrider cleanup run --dry-run --table " + shell.Quote(table) + " --release " + shell.Quote(hs[0].Database)
 }
 

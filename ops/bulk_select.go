@@ -212,6 +212,9 @@ func (s *selector) flush(ctx context.Context) error {
 		}
 		if s.request.Verb.delivers() {
 			s.summary.addVerdict(s.ops.queries.verdict(found[n]))
+			if isSuperseded(e.Entry) {
+				s.summary.warnings.addBounded("A newer task has taken its unique key, so running it can repeat that task's work. It is included because it was selected by its ID.")
+			}
 		}
 	}
 	if s.summary.Events > MaxOperationEvents {

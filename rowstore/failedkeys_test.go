@@ -1,6 +1,7 @@
 package rowstore_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -172,7 +173,7 @@ func TestPreviewLeavesOutSupersededTasks(t *testing.T) {
 			k.Errorf("the preview of all is %+v: %v", p.Selection, err)
 		}
 		p, err = service.Preview(k.Context(), ops.Actor{Name: "ops"}, ops.PreviewRequest{Verb: ops.VerbRedrive, IDs: []string{row}})
-		if err != nil || p.Events != 1 || !p.ByID {
+		if err != nil || p.Events != 1 || !p.ByID || !strings.Contains(fmt.Sprint(p.Warnings), "A newer task has taken") {
 			k.Errorf("the preview by ID is %+v: %v", p.Selection, err)
 		}
 	})
@@ -187,6 +188,15 @@ func TestMigrationFreesTheKeysOfFailedTasks(t *testing.T) {
 		k.expectFound("b", "")
 		k.migrateTo(0)
 		k.expectFound("a", outrider.TaskFailed)
+		k.add(1, "a")
+	})
+}
+
+func TestWorkerFreesTheKeysThatAnUninformedWorkerLeft(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		k.db.exec(k, `insert into outbox_tasks (task_type, unique_key, status) values ('charge', 'a', 'FAILED')`)
+		k.add(0, "a")
+		take(k.T, k.worker, "charge")
 		k.add(1, "a")
 	})
 }

@@ -73,6 +73,10 @@ func TestNewEventNeverGetsADeliveredID(t *testing.T) {
 			if again := db.deliverToInbox(t, table); len(again) > 0 {
 				t.Errorf("%s: %d events got new IDs when they were sent again", name, len(again))
 			}
+			db.exec(t, `update `+table.Name+` set payload = null`) // as retention erases it
+			if found, err := db.open(t, table).(store.RowFinder).FindRows(t.Context(), handled[:1]); err != nil || fmt.Sprint(found) != "[11]" {
+				t.Errorf("%s: an erased event is found in the rows %v: %v", name, found, err)
+			}
 		}
 	}, "Postgres", "MySQL", "SQLite")
 }

@@ -32,7 +32,7 @@ type Table struct {
 	ClaimOrder []string `yaml:"claim_order" means:"tasks without an attempt, then the oldest attempt"`
 
 	// Column with the event ID, which consumers use to drop duplicates.
-	EventID string `yaml:"event_id" sql:"value" means:"the id column, converted to a UUID if numeric"`
+	EventID string `yaml:"event_id" sql:"value" means:"the id column; if that is numeric, a UUID derived from the row"`
 
 	// Column with the type of entity that the event describes, or `=TEXT`.
 	AggregateType string `yaml:"aggregate_type" sql:"value" means:"empty"`

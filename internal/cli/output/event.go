@@ -54,6 +54,8 @@ func ReasonOf(e ops.Event) string { return Line(e.Reason, 1000) }
 // DeliveryNote describes an entry's delivery, unless its state implies it.
 func DeliveryNote(e ops.Event) string {
 	switch {
+	case e.Task != nil && e.Task.Superseded:
+		return "a newer task has taken its unique key"
 	case e.Delivery == store.DeliveryConfirmed && StateOf(e) != store.Published:
 		return "confirmed earlier"
 	case e.Delivery == store.DeliveryUnknown && StateOf(e) != store.InHand:

@@ -233,7 +233,7 @@ func (k *Keys) ParseListedID(text string) (id any, ok bool) {
 	return k.ParseID(text)
 }
 
-// named implements Records.Named. derived has the row IDs from which event IDs are derived.
+// named implements Mapping.Named. derived has the row IDs from which event IDs are derived.
 func (k *Keys) named(derived map[[16]byte]int64, ids []string) (where string, args []any) {
 	values := map[string][]any{}
 	for _, id := range ids {

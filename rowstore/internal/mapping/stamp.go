@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"database/sql"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -55,34 +56,48 @@ func stampSQL(t *Table, times *Times) string {
 
 // Named returns the condition for the rows that have one of some row IDs or event IDs, or "" if
 // none can. number is the outbox's number.
-func (r *Records) Named(q sqldb.Querier, number int64, ids ...string) (where string, args []any, err error) {
+func (m *Mapping) Named(q sqldb.Querier, number int64, ids ...string) (where string, args []any, err error) {
+	r, unfinished := m.Records, m.Where.Unfinished
 	stamped := r.Stamp != `` && rowid.IsStamped(number)
 	derived := map[[16]byte]int64{}
-	var candidates []any
+	byRow := map[any][][16]byte{}
 	for _, id := range ids {
 		switch u, isUUID := rowid.ParseUUID(id); {
 		case !isUUID || r.table.IDColumn.Class != sqldb.Integer:
 		case !stamped:
 			derived[u] = rowid.OfDerived(number, u)
 		case rowid.RowOf(u) != 0:
-			candidates = append(candidates, rowid.RowOf(u))
+			byRow[rowid.RowOf(u)] = append(byRow[rowid.RowOf(u)], u)
 		}
 	}
-	for chunk := range slices.Chunk(candidates, MaxBatch) { // after a restore, the row can hold another event
+	for chunk := range slices.Chunk(slices.Collect(maps.Keys(byRow)), MaxBatch) { // after a restore, the row can hold another event
 		in, list := r.keys.InIDs(chunk)
-		reader := r.Reader(number)
+		var finished bool
+		reader := r.Reader(number, &finished)
 		err := q.Rows(func(rows *sql.Rows) error {
 			var row Row
 			err := reader.Scan(rows, &row)
-			if u, isUUID := rowid.ParseUUID(row.Record.ID); isUUID && row.StoredID == "" {
-				derived[u] = rowid.RowOf(u)
+			for _, u := range byRow[r.keys.ID(row.Key)] {
+				if row.StoredID == "" && (row.Record.ID == rowid.FormatUUID(u[:]) || finished && row.mayHaveLostItsStamp()) {
+					derived[u] = rowid.RowOf(u)
+				}
 			}
 			return err
-		}, `select `+r.Bare+` from `+r.table.ByID+` where `+in, list...)
+		}, `select `+r.Full+`, case when `+unfinished+` then 0 else 1 end from `+r.table.ByID+r.Join+` where `+in, append([]any{len(erasedJSON)}, list...)...)
 		if err != nil {
 			return "", nil, err
 		}
 	}
 	where, args = r.keys.named(derived, ids)
 	return where, args, nil
+}
+
+// erasedJSON is the longest value that retention leaves in place of a payload.
+const erasedJSON = "{}"
+
+// mayHaveLostItsStamp reports whether the stamp depends on a payload that retention may have erased.
+// The ID that was sent can then no longer be computed, so any ID of the row finds it.
+func (r *Row) mayHaveLostItsStamp() bool {
+	payload := r.Record.Payload
+	return r.Record.CreatedAt.IsZero() && !r.Large && !r.Incomplete() && (len(payload) == 0 || string(payload) == erasedJSON)
 }

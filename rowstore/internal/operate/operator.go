@@ -137,7 +137,7 @@ func (op *operation) findID(ctx context.Context, id string) error {
 	if err := o.DB.Row(ctx, []any{&number}, `select coalesce((select number from {sources} where source = ?), 0)`, o.Source); err != nil {
 		return err
 	}
-	where, args, err := o.Records.Named(o.DB.With(ctx), number, id)
+	where, args, err := o.Named(o.DB.With(ctx), number, id)
 	if where == "" {
 		return err
 	}

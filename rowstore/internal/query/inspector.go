@@ -72,7 +72,7 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 		return nil, in.wrap("show "+id, err)
 	}
 	o := in.o
-	where, args, err := o.Records.Named(o.DB.With(ctx), s.number, id)
+	where, args, err := o.Named(o.DB.With(ctx), s.number, id)
 	if where == "" {
 		return nil, in.wrap("show "+id, err)
 	}
@@ -106,7 +106,7 @@ func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, erro
 		return nil, in.wrap("find rows", err)
 	}
 	o := in.o
-	where, args, err := o.Records.Named(o.DB.With(ctx), s.number, ids...)
+	where, args, err := o.Named(o.DB.With(ctx), s.number, ids...)
 	if where == "" {
 		return nil, in.wrap("find rows", err)
 	}

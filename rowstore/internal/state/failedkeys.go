@@ -11,6 +11,9 @@ import (
 // FailedKeyColumn is the column of outbox_tasks that has the unique key of a task that has freed it.
 const FailedKeyColumn = "failed_key"
 
+// HoldsFailedKey is the condition for a failed task that has yet to free its key.
+const HoldsFailedKey = `status = 'FAILED' and not unique_kept and unique_key is not null`
+
 // FailedKeys frees the unique keys of failed tasks, so that a failure does not drop later work.
 //
 // The unique index covers FAILED rows, and cannot change, because the clients' statements name its
@@ -65,7 +68,7 @@ func (k *FailedKeys) Free(t *Tx, keys []mapping.SortKey) error {
 	if !k.schema.HasOutcomes() {
 		return nil
 	}
-	keys, err := k.m.Keys.Filter(t, keys, `status = 'FAILED' and not unique_kept and unique_key is not null`, ``)
+	keys, err := k.m.Keys.Filter(t, keys, HoldsFailedKey, ``)
 	if err == nil {
 		err = k.RecordSuccessors(t, keys)
 	}

@@ -31,6 +31,7 @@ type claimer struct {
 	watcher    *watch.Watcher
 	readsHolds bool
 	contention contention
+	keySweep   keySweep
 }
 
 // Take implements store.Tasks.
@@ -72,6 +73,7 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 		return nil, 0, fmt.Errorf("rowstore: claim a task: %w", err)
 	}
 	c.isolation.recheck(ctx, c.recorder.writeSaved)
+	c.keySweep.runIfDue(ctx, c.o)
 	if !c.needsClaim(ctx, p) {
 		return nil, 0, nil
 	}

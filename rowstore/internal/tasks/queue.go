@@ -90,7 +90,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	outcomes.singles.run, outcomes.singles.limit = outcomes.settle, 1
 	return &Queue{
 		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, &sharedLimits{o: o, isolation: isolated}, isolated, owners, contents, reuse,
-			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}},
+			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}, keySweep{}},
 		renewer:       newRenewer(o, owners),
 		recorder:      outcomes,
 		cleaner:       &cleaner{o, security},
