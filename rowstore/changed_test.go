@@ -68,7 +68,8 @@ func TestRowChangedDuringDeliveryIsSentAgain(t *testing.T) {
 		for mode, configure := range deliveryModes {
 			table := db.createPrices(t, "prices_"+mode)
 			configure(&table)
-			db.exec(t, `insert into `+table.Name+` (item, payload) values ('a', '10'), ('b', '20')`)
+			table.CreatedAt, table.Zone = "since", "UTC" // without it, the row's event ID follows its content
+			db.exec(t, `insert into `+table.Name+` (item, payload, since) values ('a', '10', '2026-01-01 00:00:00'), ('b', '20', '2026-01-01 00:00:00')`)
 			sk := memsink.New(memsink.Config{Decide: func(_ context.Context, m sink.Message) sink.Result {
 				if next := map[string]string{"10": "12", "12": "14"}[string(m.Payload)]; next != "" {
 					db.exec(t, `update `+table.Name+` set payload = '`+next+`' where id = 1`)

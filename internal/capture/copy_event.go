@@ -72,10 +72,20 @@ func (s copySQL) formerID() string {
 	return expand(fmt.Sprintf("case when %s then %s else ", s.event.isUUID("#former"), s.db.choose(`#former::uuid`, `unhex(replace(#former, '-', ''))`))) + s.eventID() + " end"
 }
 
+// provisionalID is the eventID of a row on which the expression for the ID has failed. A stamp reads
+// mapped columns, so that happens after one of them was renamed.
+func (s copySQL) provisionalID() string { return s.event.hashedID(expand("coalesce(#row, '')")) }
+
 // copyExists is the condition that the row has a copy. A FAILED copy counts only if anyCopy is true.
 func (s copySQL) copyExists(anyCopy string) string {
-	return fmt.Sprintf(`exists (select 1 from %s as copied where copied.event_id = %s and (%s or position('"%s"' in %s) = 0))`,
-		s.events, s.eventID(), anyCopy, header.Error, s.db.choose("copied.headers::text", "copied.headers"))
+	exists := func(alias, id string) string {
+		return fmt.Sprintf(`exists (select 1 from %s as %s where %[2]s.event_id = %s and (%s or position('"%s"' in %s) = 0))`,
+			s.events, alias, id, anyCopy, header.Error, alias+s.db.choose(".headers::text", ".headers"))
+	}
+	if s.Stamped { // With IN, MySQL would not use the index. Under LOCK TABLES, it needs another locked alias.
+		return "(" + exists("copied", s.eventID()) + " or " + exists("renamed", s.provisionalID()) + ")"
+	}
+	return exists("copied", s.eventID())
 }
 
 func (s copySQL) values() string { return strings.Join(s.valueList(), ",\n") }

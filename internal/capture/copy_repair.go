@@ -13,7 +13,7 @@ import (
 
 // Recopy replaces the content of copies on which the mapping has failed with that of their rows, and returns
 // their number. Unless write is true, it only counts. A copy keeps its position among the events of its key,
-// so it is omitted if its event ID or key would change.
+// so it is omitted if its key would change, or an event ID that is not derived from the row.
 func (p *Plan) Recopy(ctx context.Context, copies []int64, write bool) (n int64, err error) {
 	if len(copies) == 0 {
 		return 0, nil
@@ -35,6 +35,10 @@ func (s copySQL) replaceable(rows Backfill) string {
 		return s.valueList()[slices.Index(strings.Split(EventColumns, ", "), column)]
 	}
 	text := func(expression string) string { return s.db.apply(expression, `(@)::text`, `cast(@ as binary)`) }
-	return fmt.Sprintf(`copied.id in (%s) and copied.event_id = %s and %s = %s and position('"%[5]s"' in %[6]s) > 0 and position('"%[5]s"' in %[7]s) = 0`,
-		rows.replace, s.eventID(), text("copied.event_key"), text(value("event_key")), header.Error, text("copied.headers"), text(value("headers")))
+	ids := s.eventID()
+	if s.Stamped {
+		ids += ", " + s.provisionalID()
+	}
+	return fmt.Sprintf(`copied.id in (%s) and copied.event_id in (%s) and %s = %s and position('"%[5]s"' in %[6]s) > 0 and position('"%[5]s"' in %[7]s) = 0`,
+		rows.replace, ids, text("copied.event_key"), text(value("event_key")), header.Error, text("copied.headers"), text(value("headers")))
 }

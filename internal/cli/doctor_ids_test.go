@@ -9,8 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -24,6 +26,37 @@ func TestDoctorAsksForStoredIDs(t *testing.T) {
 	mustRun(t, "migrate", "up", "--db", dsn, "--set", "stream,tasks")
 	wantFindings(t, "-schema-outdated -ids-can-repeat", "--db", dsn)
 	wantFindings(t, "-schema-outdated -ids-can-repeat", "--db", dsn, "--tasks")
+}
+
+// registerAsBefore makes the event IDs of the table shop depend only on its row IDs, as release 0.9.0 did.
+func (r *retentionDB) registerAsBefore(t *testing.T, mode string) {
+	t.Helper()
+	options := migrate.Options{Dialect: outrider.MySQL, Set: migrate.Rows}
+	table := "concat('`', database(), '`.`shop`')"
+	if r.dialect == "postgres" {
+		options.Dialect, table = outrider.Postgres, `format('"%s"."shop"', current_schema)`
+	}
+	statement := "insert into outbox_row_sources (source, destination, number) values ('shop', 'first', 7)"
+	if mode == "capture" {
+		options.Set, statement = migrate.Capture, "insert into outbox_capture_namespaces select "+table+", 'EARLIER'"
+	}
+	if _, err := migrate.Up(t.Context(), r.db, options); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.db.ExecContext(t.Context(), statement); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestDoctorAcceptsTheIDsOfANewSource(t *testing.T) {
+	t.Parallel()
+	r := &retentionDB{dialect: "postgres", owner: testdb.Postgres(t), destinations: "{name: first, log: {}}"}
+	r.connect(t, r.owner)
+	r.exec(t, "create table shop (id bigint primary key, payload text, status varchar(10) default 'NEW')")
+	file := r.ownerConfig(t, `table: {name: shop, type: "=T", unordered: true, payload: payload, status: {pending: NEW, published: SENT}}`)
+	mustRun(t, "migrate", "up", "-c", file)
+	defer startRetentionRelay(t, file).stop(t)
+	wantFindings(t, "-ids-can-repeat -check-failed", "-c", file)
 }
 
 func TestDoctorsRemedyForRepeatingIDs(t *testing.T) {
@@ -47,6 +80,7 @@ func TestDoctorsRemedyForRepeatingIDs(t *testing.T) {
 				mustRun(t, "migrate", "up", "-c", file)
 				return file
 			}
+			r.registerAsBefore(t, mode)
 			file := configure("")
 			if name == "mysql/copies" {
 				defer r.exec(t, "drop database "+regexp.MustCompile(`\w+_copies\b`).FindString(mustRun(t, "migrate", "up", "-c", file, "-o", "json")))

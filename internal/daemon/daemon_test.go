@@ -64,7 +64,7 @@ func load(t *testing.T, text string) *config.Config {
 // Each field of the engine's configuration is given, or the file's default
 // would not be the one in force.
 func TestRelayConfigIsWhole(t *testing.T) {
-	c := load(t, "relay: {name: x, key_share: 7}\nsources: [{name: s, sqlite: {path: x}}]\ndestinations: [{name: d, http: {}, retry: {max_age: 1h}, retries: [{match: 'type:A', retry: {max_attempts: 2}}], breakers: [{match: 'type:A'}], order: skip, dead_letter: 'https://example.com/y', from: now, to: 'https://example.com/x'}]")
+	c := load(t, "relay: {name: x, key_share: 7}\nsources: [{name: s, sqlite: {path: x}}]\ndestinations: [{name: d, match: 'type:A,B', http: {}, retry: {max_age: 1h}, retries: [{match: 'type:A', retry: {max_attempts: 2}}], breakers: [{match: 'type:A'}], order: skip, dead_letter: 'https://example.com/y', from: now, to: 'https://example.com/x'}]")
 	rc := relayConfig(c.Relay, slog.Default())
 	rd := relayDestination(c.Destinations[0], nil)
 	given := func(v any, not ...string) {
@@ -77,7 +77,7 @@ func TestRelayConfigIsWhole(t *testing.T) {
 		}
 	}
 	given(rc, "Store", "Destinations", "Hooks", "Gate")
-	given(rd, "Sink", "Validate")
+	given(rd, "Sink", "Validate", "Match")
 	given(rd.Retry)
 	given(rd.Breaker)
 	for _, test := range []struct {

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // The new cluster has a slot of the old name, and its WAL position is lower than the checkpoint.
@@ -42,6 +44,9 @@ func TestMoveToAnotherCluster(t *testing.T) {
 func TestTruncateIsReported(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, testdb.Postgres(t), "trigger")
+	_, err := migrate.Up(t.Context(), d.DB.DB, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Capture})
+	check(t, err)
+	d.Run(`insert into outbox_capture_namespaces select format('"%s"."app"', current_schema), 'EARLIER'`) // as release 0.9.0 stored it
 	d.expect("migrate up", "exit 0")
 	r := d.start()
 	d.Run(`insert into app (k, body) values ('a', '1')`, `truncate app restart identity`, `insert into app (k, body) values ('a', '2')`)

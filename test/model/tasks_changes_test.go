@@ -19,11 +19,13 @@ func (m *taskModel) newID() string {
 	return fmt.Sprintf("00000000-0000-4000-8000-%012d", m.lastID)
 }
 
-// holder returns the unfinished task with the type and key of t, or nil.
+func (r *taskRow) hasKeyOf(t outrider.Task) bool {
+	return r.Type == t.Type && r.Unique == t.Unique && t.Unique != ""
+}
+
+// holder returns the waiting or running task that holds the type and key of t, or nil.
 func (m *taskModel) holder(t outrider.Task) *taskRow {
-	return m.rowWhere(func(r *taskRow) bool {
-		return r.unfinished() && r.Type == t.Type && r.Unique == t.Unique && t.Unique != ""
-	})
+	return m.rowWhere(func(r *taskRow) bool { return r.unfinished() && !r.freed && r.hasKeyOf(t) })
 }
 
 // change runs a call of the application, and checks what it reports.
@@ -69,6 +71,9 @@ func (m *taskModel) replaceTask(t outrider.Task) {
 
 func (m *taskModel) cancelTask(t outrider.Task) {
 	r := m.holder(t)
+	if r == nil {
+		r = m.rowWhere(func(r *taskRow) bool { return r.status == failedTask && !r.superseded && r.hasKeyOf(t) })
+	}
 	cancels := r != nil && (r.claim == nil || r.replaced())
 	at := m.change("cancel", t, cancels, func() (bool, error) {
 		return m.db.outbox.CancelTask(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t.Type, t.Unique)
@@ -108,7 +113,8 @@ func (m *taskModel) retryTask(r *taskRow) {
 	})
 	m.mayEndDebt(r, at)
 	if r.status == failedTask {
-		r.attempts = 0
+		r.attempts, r.freed = 0, m.holder(r.Task) != nil
+		r.superseded = r.superseded || r.freed
 	}
 	if r.claim == nil {
 		r.status, r.due, r.keptPlace = pendingTask, at, true

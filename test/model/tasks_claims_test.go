@@ -248,7 +248,7 @@ func (m *taskModel) settle(r *taskRow, o store.Outcome, passedOn bool, at span) 
 	case passedOn && c.returned == nil && (r.Group != "" && m.groupLimitOf(r.Type) > 0 || m.hasSharedSlots(r.Type)):
 		c.owner, c.expires = nil, at
 	case o.State == store.Failed && !c.canceled:
-		r.status, r.claim, r.gaveUpSlot = failedTask, nil, c.returned == nil
+		r.status, r.claim, r.gaveUpSlot, r.freed = failedTask, nil, c.returned == nil, true
 	case o.Interrupted && o.Due == 0:
 		r.release(at)
 	case o.State == store.Waiting && o.Class != "" && o.Attempts == c.task.Attempts:

@@ -52,6 +52,9 @@ type taskRow struct {
 	claim         *taskClaim // set while the status is RUNNING
 	gaveUpSlot    bool       // the task has ended while a handler could be running
 
+	freed      bool // it has failed, and no longer holds its key
+	superseded bool // another task has taken that key
+
 	timed     bool          // it has waited for a time of its own
 	keptPlace bool          // it was replaced, moved or retried by an operator, and can be as early in the order as before
 	addedAt   time.Duration // taskModel.elapsed when its task was written
@@ -150,6 +153,9 @@ func (m *taskModel) adopt(stored map[string]storedTask, t outrider.Task, due spa
 		if m.rowWhere(func(r *taskRow) bool { return r.row == row }) == nil && (t.ID == "" || t.ID == s.id) {
 			added.row, added.ID = row, s.id
 		}
+	}
+	for _, r := range m.rows {
+		r.superseded = r.superseded || r.hasKeyOf(t)
 	}
 	m.rows = append(m.rows, added)
 	return added
