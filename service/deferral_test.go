@@ -3,7 +3,6 @@ package service_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -39,11 +38,10 @@ func TestPostponedTaskCountsTowardTheSLA(t *testing.T) {
 	testkit.Until(t, "the metrics have its class and age", func() bool { return metrics.MatchString(get(svc.HealthHandler(), "/metrics", "").Body.String()) })
 }
 
-func TestTruncatedResultIsLogged(t *testing.T) {
+func TestLongResultIsStoredWhole(t *testing.T) {
 	t.Parallel()
 	url, db := sqlite(t)
-	var log strings.Builder
-	svc := open(t, service.Config{Database: url, Logger: slog.New(slog.NewTextHandler(&log, nil)), Tasks: map[string]task.Type{service.AnyTask: {
+	svc := open(t, service.Config{Database: url, Tasks: map[string]task.Type{service.AnyTask: {
 		Do: func(ctx context.Context, t *store.Task) error {
 			if err := task.Result(ctx, string(t.Payload)); err != nil || t.Type == "Return" {
 				return err
@@ -56,14 +54,10 @@ func TestTruncatedResultIsLogged(t *testing.T) {
 		_, err := svc.Outbox().AddTasks(t.Context(), outrider.WithoutTransaction(db), outrider.Task{Type: "Return", Payload: result}, outrider.Task{Type: "Complete", Payload: result})
 		check(t, err)
 	}
-	stop := run(t, svc)
+	defer run(t, svc)()
 	testkit.Until(t, "the tasks are complete", func() bool {
 		var n int
-		check(t, db.QueryRow(`select count(*) from outbox_tasks where length(result) = 1000`).Scan(&n))
+		check(t, db.QueryRow(`select count(*) from outbox_tasks where length(result) in (1000, 1001) and result = cast(payload as text)`).Scan(&n))
 		return n == 4
 	})
-	stop()
-	if strings.Count(log.String(), "result truncated") != 2 || strings.Count(log.String(), "bytes=2002") != 2 {
-		t.Errorf("want two warnings:\n%s", &log)
-	}
 }

@@ -196,7 +196,7 @@ class TenantsTest {
     enqueue(Task.of("SendDigest", "{}").unique("missing"));
     enqueue(Task.of("SendDigest", "{}").unique("unknown").header("tenant", "t51"));
     String error =
-        "select error from outrider.outbox_tasks where status = 'FAILED' and unique_key = ";
+        "select error from outrider.outbox_tasks where status = 'FAILED' and failed_key = ";
     eventually(() -> {
       assertThat(column(error + "'missing'")).singleElement().asString().contains("no tenant");
       assertThat(column(error + "'unknown'")).hasSize(1);
