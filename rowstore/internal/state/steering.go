@@ -15,6 +15,10 @@ import (
 // steeringRecheck is how soon a running process notices that the migration was applied.
 const steeringRecheck = time.Second
 
+// outcomesRecheck replaces steeringRecheck while only the migration "outcomes" is missing. A table can
+// stay at that version for long, and each check reads the catalog.
+const outcomesRecheck = 10 * time.Second
+
 // Steering detects the optional migration "steering" of outbox_tasks. It adds groups, priorities,
 // the details of attempts, cancellation of running tasks and the table of schedules. It also detects
 // the next migration, "outcomes", which adds the columns of FailedKeys and of long results.
@@ -37,7 +41,11 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 	s.mu.Lock()
 	present, outcomes, checked := s.present, s.outcomes, s.checked
 	s.mu.Unlock()
-	if outcomes && !checked.IsZero() || time.Since(checked) < steeringRecheck {
+	recheck := steeringRecheck
+	if present {
+		recheck = outcomesRecheck
+	}
+	if outcomes && !checked.IsZero() || time.Since(checked) < recheck {
 		return present, nil
 	}
 	indexes, err := sqldb.Indexes(s.db.With(ctx), s.m.Dialect, s.m.Name)

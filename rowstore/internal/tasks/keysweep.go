@@ -13,7 +13,7 @@ import (
 // "outcomes", because it had not noticed it yet, or is of an earlier release.
 //
 // A worker sweeps once when it first finds the migration. If that happens while it runs, it sweeps
-// again a little later, because one of its own failures may have been on its way to the table.
+// again a little later, because it may have been recording a failure in a transaction that had not committed yet.
 type keySweep struct {
 	mu     sync.Mutex
 	absent bool      // a claim has found the table without the migration since the last sweep
