@@ -45,7 +45,7 @@ func startGroup(t *testing.T) (members [2]groupMember) {
 	if err := shared.QueryRowContext(t.Context(), `select false /*!80022 or version() not like '%MariaDB%' */`).Scan(&supported); err != nil {
 		t.Fatal(err)
 	} else if !supported {
-		t.Skip("the group's options need MySQL 8.0.22")
+		t.Fatal("the group's options need MySQL 8.0.22")
 	}
 	first := testdb.InitMySQLServer(t, dsn, t.TempDir())
 	seed := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))
