@@ -190,6 +190,8 @@ func Text(field string, e *store.Entry) string {
 		return e.AggregateID
 	case "destination":
 		return e.Destination
+	case "destination_row":
+		return e.Destination + "/" + e.Row
 	case "class":
 		return e.Class
 	case "cause":

@@ -30,11 +30,14 @@ var (
 		"header.tenant:acme", `header."a:b":""`, "!header.missing:*", "id:1,90", "id:9..100", "row:90..", "id:..90", "id:1..5,80..95",
 		"id:0190A6E2-7C3B-7DEF-8ABC-0123456789AB", "since:1h", "since:1d12h until:now", "created:2026-01-31", "created:2h..30m",
 		"since:2026-01-31T20:00:00+09:00", `until:"2026-01-31 11:01"`, "failed:5m..",
+		"aggregate_id: 42 type: Order*", `key: "주문 "*`, "destination_row:search/7,kafka/90",
+		"since:2026-01-31 11:00:00 UTC type:Order*", `since:"2026-01-31 11:00:00 UTC"`, "created:2026-01-31 11:00:00 UTC..2026-01-31 11:00:01 UTC",
 	}
 	notMatching = []string{
 		"state:pending", "state:failed !state:failed", "type:order*", `type:"Order*"`, "type:OrderP*Placed", `key:""`, "aggregate_id:order",
 		"header.Tenant:acme", `header.missing:""`, "id:9", "id:100..", "!id:90", "row:" + sample.EventID,
 		"since:59m", "until:1h", "created:2026-01-30", "failed:..5m", "cause:reply",
+		"destination_row:search/90,kafka/7", "since:2026-01-31 11:00:01 UTC",
 	}
 )
 
@@ -54,7 +57,8 @@ func TestSyntaxErrors(t *testing.T) {
 		position int
 		expected string
 	}{
-		{"key:주문 typo:x", 8, "a field"}, {"state=failed", 6, `":"`}, {"state:broken", 7, "a state"}, {"type: x", 6, "a value"},
+		{"key:주문 typo:x", 8, "a field"}, {"state=failed", 6, `":"`}, {"state:broken", 7, "a state"},
+		{"!type: state:failed", 7, "a value"}, {"type: AND key:1", 6, "a value"}, {"type: !header.a:b", 6, "a value"}, {"type: ", 6, "a value"},
 		{"type:a,", 8, "a value"}, {`key:"a`, 7, "a closing"}, {`key:"\q"`, 6, "escape"}, {"header.:x", 8, "header name"},
 		{"id:9..1", 4, "ascending"}, {"id:..", 4, "range"}, {"id:>5", 4, "range"}, {`id:""`, 4, "ID"}, {`error:""`, 7, "text"},
 		{"since:-1h", 7, "an age"}, {"since:999999d", 7, "an age"}, {`since:""`, 7, "an age"}, {"created:1h..2h", 9, "EARLIER"},

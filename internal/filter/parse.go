@@ -2,6 +2,7 @@ package filter
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +21,7 @@ const (
 const Hint = `example: state:failed type:Order* error:"timed out" since:2h; see docs/reference/filters.md`
 
 var fields = []string{
-	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination", "group",
+	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination", "destination_row", "group",
 	"class", "error", "cause", "delivery", "relay", "id", "row", "origin", "since", "until", "created", "failed",
 }
 
@@ -61,6 +62,9 @@ func Parse(text string) (Filter, error) {
 	return f, nil
 }
 
+// nextTerm matches white space that is followed by a term, by AND or by nothing.
+var nextTerm = regexp.MustCompile(`(?i)^\s+(?:$|and\s|[!-]?(?:header\.|[a-z_]+:))`)
+
 type parser struct {
 	in string
 	at int
@@ -100,6 +104,10 @@ func (p *parser) term() (term, error) {
 	}
 	if !p.accept(":") {
 		return t, p.expected(p.at, `":" after the field name`)
+	}
+	// People write "key: 42". If a term follows instead, the value is missing, for example because a shell variable was empty.
+	if !nextTerm.MatchString(p.rest()) {
+		p.skipSpace()
 	}
 	for more := true; more; more = p.accept(",") {
 		if len(t.values) == MaxValues {
@@ -148,6 +156,14 @@ func (p *parser) value(field string) (value, error) {
 		return value{}, p.expected(start, syntax.expected)
 	}
 	parts, err := p.split(syntax.separator, ',')
+	for err == nil && slices.Contains(timeFields, field) && restOfTime.MatchString(p.rest()) {
+		var more []string
+		p.skipSpace()
+		if more, err = p.split(syntax.separator, ','); err == nil {
+			parts[len(parts)-1] += " " + more[0]
+			parts = append(parts, more[1:]...)
+		}
+	}
 	if err != nil {
 		return value{}, err
 	}

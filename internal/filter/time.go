@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,13 @@ var timeLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05Z07", "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly,
 }
 
+// The console and the commands print times such as 2026-01-31 09:00:00 UTC. In the fields that take
+// a time, restOfTime matches the spaces within such a value, so that it can be pasted without quotes.
+var (
+	timeFields = []string{"since", "until", "created", "failed"}
+	restOfTime = regexp.MustCompile(`(?i)^ (?:\d\d:\d\d|UTC\b)`)
+)
+
 func parseInstant(s string) (instant, bool) {
 	if s == "" {
 		return instant{}, true
@@ -38,7 +46,7 @@ func parseInstant(s string) (instant, bool) {
 	if age, ok := parseAge(strings.ToLower(s)); ok {
 		return instant{text: strings.ToLower(s), age: age}, true
 	}
-	s = strings.Replace(strings.ToUpper(s), " ", "T", 1)
+	s = strings.Replace(strings.TrimSuffix(strings.ToUpper(s), " UTC"), " ", "T", 1)
 	for _, layout := range timeLayouts {
 		if t, err := time.Parse(layout, s); err == nil {
 			t = t.UTC()
