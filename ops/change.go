@@ -16,7 +16,7 @@ import (
 type ChangeRequest struct {
 	// ID is the event ID or row ID of a FAILED, waiting or scheduled event, or of an unfinished task.
 	ID string `json:"id,omitempty"`
-	// Key selects the FAILED event that blocks this key.
+	// Key selects the FAILED event that blocks this key, or the one FAILED task that has it and no successor.
 	Key string `json:"key,omitempty"`
 	// Rows are the row IDs of at most store.MaxRows FAILED events.
 	Rows []string `json:"rows,omitempty"`
@@ -85,6 +85,10 @@ func (c directChange) target() store.Target {
 func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 	if err := errors.Join(c.target().Check(), checkRequester(c.by, c.Reason)); err != nil {
 		return ChangeResult{}, errorf(ErrInvalid, "%w", err)
+	}
+	c, err := c.byTaskKey(ctx)
+	if err != nil {
+		return ChangeResult{}, err
 	}
 	applier, err := c.service.auditedStore(ctx)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // target says which event an operator means.
 type target struct {
 	ID          string `arg:"" optional:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
-	Key         string `placeholder:"KEY" help:"Select the FAILED event that blocks this key, instead of an ID. Use --key=KEY if the key starts with a hyphen."`
+	Key         string `placeholder:"KEY" help:"Select the FAILED event that blocks this key, or the FAILED task that has it, instead of an ID. Use --key=KEY if the key starts with a hyphen."`
 	Destination string `placeholder:"NAME" help:"Apply to this destination only. Default: every destination where the event is FAILED, waiting or scheduled."`
 	command.AuditReason
 }
@@ -76,7 +76,23 @@ func (c *Retry) Run(t *selection.Table) (*output.Result, error) {
 	if c.All {
 		return (&bulk{wide: &c.wide, target: &c.target, table: t, deed: retryAll}).run()
 	}
-	return operate(t, &c.target, selection.OpenTimeout, selection.Service.Retry, dueNow)
+	retry := func(svc selection.Service, ctx context.Context, by ops.Actor, r ops.ChangeRequest) (ops.ChangeResult, error) {
+		superseded := r.ID != "" && t.Noun() == "task" && isSuperseded(ctx, svc, r.ID)
+		result, err := svc.Retry(ctx, by, r)
+		if superseded && result.Changed > 0 {
+			t.Say("note: a newer task has taken its unique key, so this run can repeat that task's work")
+		}
+		return result, err
+	}
+	return operate(t, &c.target, selection.OpenTimeout, retry, dueNow)
+}
+
+// isSuperseded ignores an error, which the change itself then reports.
+func isSuperseded(ctx context.Context, svc selection.Service, id string) bool {
+	tasks, _ := svc.Lookup(ctx, id)
+	return slices.ContainsFunc(tasks, func(d ops.EventDetail) bool {
+		return len(d.Destinations) > 0 && d.Destinations[0].Task != nil && d.Destinations[0].Task.Superseded
+	})
 }
 
 // asPublishedFlag is shared by the commands that discard.
@@ -137,7 +153,11 @@ func sender(ctx context.Context, svc selection.Service, pronoun string) string {
 
 // discarded describes the outcome of skip. An unordered event blocks no key.
 func discarded(ctx context.Context, svc selection.Service, t *target) string {
-	if t.Key == "" {
+	if t.Key != "" {
+		if s, err := selection.ReadBacklog(ctx, svc); err == nil && s.Tasks {
+			return "canceled"
+		}
+	} else {
 		events, err := svc.Lookup(ctx, t.ID)
 		if err == nil && !slices.ContainsFunc(events, func(e ops.EventDetail) bool { return !e.Unordered }) {
 			if len(events) > 0 && len(events[0].Destinations) > 0 && events[0].Destinations[0].Task != nil {

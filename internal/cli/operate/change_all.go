@@ -93,6 +93,9 @@ func (b *bulk) run() (*output.Result, error) {
 		if err := selection.CheckDestination(ctx, svc, b.Destination); err != nil {
 			return nil, err
 		}
+		if b.Destination == "" {
+			b.table.NoteFailedTasks()
+		}
 		b.classes, b.done.Destinations = map[string]bool{}, map[string]int{}
 		switch err := b.freeze(ctx, svc); {
 		case err != nil:
@@ -189,7 +192,7 @@ func (b *bulk) leftOut() string {
 		return ""
 	}
 	return "; " + output.Plural(b.superseded, "task is left out, because a newer task has taken its unique key",
-		"tasks are left out, because newer tasks have taken their unique keys") + " (to run one anyway: outrider retry ID)"
+		"tasks are left out, because newer tasks have taken their unique keys") + " (to run one anyway: outrider retry ID" + b.table.Args() + ")"
 }
 
 // same is this command once more.

@@ -133,6 +133,9 @@ func (c *operationFlags) preview(t *selection.Table, r ops.PreviewRequest) (_ *o
 		if err != nil {
 			return nil, err
 		}
+		if failures := r.Verb == ops.VerbRedrive || r.Verb == ops.VerbDiscard; failures && r.Destination == "" && (r.All || p.Token == "") {
+			t.NoteFailedTasks()
+		}
 		addLineNumbers(p.Unmatched, listed)
 		return t.Result(p, func(w io.Writer) { writeOperationPreview(w, p) }, c.afterPreview(t, p)), nil
 	})
