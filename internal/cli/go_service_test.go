@@ -77,7 +77,7 @@ func TestReportsOnAGoServiceWithItsOwnTable(t *testing.T) {
 	a.exec(t, "insert into "+a.table+" values (random_bytes(16), random_bytes(16), 'PENDING', 1, now() - interval 10 minute, 'other: invalid_api_key', now() - interval 20 minute, 0)")
 	wantOneRetryingTask(t, "--db", a.dsn, "-c", file)
 
-	for _, command := range []string{"status", "doctor"} {
+	for _, command := range []string{"status", "doctor", "console"} {
 		wantFailure(t, exitFailed, "pass the mapping with -c FILE", command, "--db", a.dsn)
 	}
 	wantFailure(t, exitUsage, "use --server", "pause", "tasks", "--reason", "test", "--db", a.dsn, "-c", file)

@@ -1,6 +1,8 @@
 package serve
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // Console is the command console.
@@ -34,7 +37,8 @@ func (*Console) Help() string {
 }
 
 func (c *Console) Run(t *selection.Table) (*output.Result, error) {
-	if _, err := t.Sources(); err != nil {
+	sources, err := t.Sources()
+	if err != nil {
 		return nil, err
 	}
 	if err := t.Config.EnableAdmin(c.Listen); err != nil {
@@ -43,7 +47,11 @@ func (c *Console) Run(t *selection.Table) (*output.Result, error) {
 	ctx, stop := signal.NotifyContext(t.Ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	options := daemon.Options{Config: t.Config, Logger: t.Logger(t.Config.Log), Version: buildinfo.Version()}
-	return nil, daemon.ServeConsole(ctx, options, func(url, link string) error {
+	err = daemon.ServeConsole(ctx, options, func(url, link string) error {
 		return t.Print(t.Result(map[string]string{"url": url, "link": link}, func(w io.Writer) { fmt.Fprintln(w, "console:", link) }, ""))
 	})
+	if errors.Is(err, migrate.ErrMissing) {
+		err = cmp.Or(t.RequireMapping(sources[0]), err)
+	}
+	return nil, err
 }
