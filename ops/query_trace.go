@@ -124,7 +124,7 @@ func (q *Queries) traceOperations(ctx context.Context, t *EventTrace) error {
 			text += ", approved by " + o.ApprovedBy
 		}
 		t.Steps = append(t.Steps, TraceStep{
-			At: o.AppliedAt, Kind: "operation", Destination: o.Destination, Operation: o.Operation, Actor: o.RequestedBy,
+			At: o.AppliedAt, Kind: "operation", Destination: o.Destination, Operation: o.Operation, Verb: o.Verb, Actor: o.RequestedBy,
 			Text: fmt.Sprintf("%s (%s): %s", text, o.State, o.Reason),
 		})
 	}

@@ -238,6 +238,7 @@ type TraceStep struct {
 	// Delivery is the event's own outcome in a batch, or its Event.Delivery in a state.
 	Delivery  store.Delivery `json:"delivery,omitempty"`
 	Operation string         `json:"operation,omitempty"`
+	Verb      Verb           `json:"verb,omitempty"` // of Operation
 	Actor     string         `json:"actor,omitempty"`
 	// BlockedBy is Event.BlockedBy in a state.
 	BlockedBy string `json:"blocked_by,omitempty"`

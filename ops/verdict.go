@@ -102,6 +102,7 @@ func (q *Queries) verdict(v evidence) Resend {
 	case awaitsDelivery(v.State) && v.Reason != store.ReasonClaimNeverExpires:
 		r.Verdict = "unnecessary"
 		r.Text += " It is still queued."
+	case r.Delivered == "no" && reroutedTo == "": // nothing can be a duplicate
 	case q.cfg.Tasks:
 		r.Text += " It keeps its ID; the handler must use that as its idempotency key."
 	case r.InboxExpired:

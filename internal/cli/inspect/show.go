@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -20,7 +22,7 @@ import (
 type Show struct {
 	selection.Flags
 	ID   string `arg:"" help:"Event ID or row ID. Put -- before an ID that starts with a hyphen."`
-	Full bool   `help:"Print the complete payload, without truncating it."`
+	Full bool   `help:"Print the complete payload as it is stored, without truncating it or decoding JSON escapes."`
 }
 
 func (c *Show) Scope() selection.Scope { return selection.Scope{Reads: true, Event: c.ID} }
@@ -110,6 +112,9 @@ func (c *Show) writePayload(w io.Writer, payload []byte) {
 	if text == nil {
 		s := fmt.Sprintf("%x", binary)
 		text = &s
+	}
+	if json.Valid(payload) && !c.Full {
+		*text = words.Unescape(*text)
 	}
 	shown := *text
 	cut := len(shown) > maxPayload && !c.Full

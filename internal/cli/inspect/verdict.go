@@ -24,6 +24,6 @@ func verdictRows(e ops.Event, r ops.Resend) [][]string {
 	}
 	return [][]string{
 		{"  delivered?", output.Line(delivered, 400)},
-		{"  safe to resend?", strings.ReplaceAll(r.Verdict, "_", " ") + ". " + output.Line(r.Text, 1000)},
+		{"  safe to resend?", strings.ToLower(r.Answer()) + ". " + output.Line(r.Text, 1000)},
 	}
 }
