@@ -51,7 +51,7 @@ func TestConsoleShowsTasks(t *testing.T) {
 	testkit.Until(o, "the summary of the tasks", func() bool { return strings.Contains(o.see("/", ""), "Tasks: 1 failed, 0 retrying") })
 	for path, texts := range map[string][]string{
 		"/?tasks=1":              {"Recurring tasks", "&lt;nightly&gt;", "every 24h", "Overdue"},
-		"/tasks?state=published": {">Queued <b>0</b></a>", ">Scheduled <b>2</b></a>", ">Running <b>1</b></a>", ">Failed <b>1</b></a>", ">Canceled</a>", `<td class="wide">1</td>`},
+		"/tasks?state=published": {">Queued <b>0</b></a>", ">Scheduled <b>2</b></a>", ">Running <b>1</b></a>", ">Failed <b>1</b></a>", ">Canceled</a>", `<td data-label="Attempts">1</td>`},
 		"/tasks?where=type:mail": {">Scheduled</a>", `UTC">in 2 h</time>`, "<code>&lt;acme&gt;</code></a>"},
 		"/tasks":                 {"Recurring tasks", "/confirm/start-schedule?"},
 		"/relays?tasks=1":        {"No worker has reported", `where=type%3Amail">1</a>`, "Not reported"},
@@ -117,7 +117,7 @@ func TestConsoleCancelsAndRunsTasks(t *testing.T) {
 	o := newTaskOperator(t)
 	o.see("/tasks?state=scheduled", `value="redrive">Run now</button><button name="verb" value="discard">Cancel<`)
 	checked := request{line: "POST /operations/preview?tasks=1", body: "verb=discard&where=state:scheduled&row:tasks=2", token: "admin"}
-	checked.want(t, o.console, http.StatusOK, "Discard 1 task<")
+	checked.want(t, o.console, http.StatusOK, "Cancel 1 task<")
 
 	o.see("/event?id=1&tasks=1", ">Run now</a>")
 	o.submit("operator", "/actions/retry?tasks=1", "subject=1", "The task is due.")

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -250,19 +249,6 @@ func wantMasked(t *testing.T, token string, responses map[string]string) {
 	}
 }
 
-func firstUpdate(t *testing.T, address, token string) string {
-	t.Helper()
-	r := must(http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil))
-	r.Header = http.Header{"Accept": {"text/event-stream"}, "Authorization": {"Bearer " + token}}
-	response := must(http.DefaultClient.Do(r))
-	defer response.Body.Close()
-	for lines := bufio.NewReader(response.Body); ; {
-		if line := must(lines.ReadString('\n')); strings.HasPrefix(line, "data: ") {
-			return line
-		}
-	}
-}
-
 // The test reads the route table, so it also covers routes and fields that are added later.
 func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	t.Parallel()
@@ -301,9 +287,6 @@ func TestErrorTextIsMaskedOnEveryRoute(t *testing.T) {
 	}
 	for token, h := range callers {
 		responses := o.requestAll(h, token, "GET")
-		if token == "viewer" {
-			responses["stream"] = firstUpdate(t, listen(t, h)+"/events", token)
-		}
 		wantMasked(t, token, responses)
 		request{line: "GET /api/v1/events/5/trace", token: token}.want(t, h, http.StatusOK, "[masked]/3@17")
 		request{line: "GET /api/v1/events?where=header.api-key:x*", token: token}.want(t, h, http.StatusForbidden, "is masked")

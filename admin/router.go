@@ -20,7 +20,7 @@ import (
 const (
 	maxURL         = 8 << 10
 	requestTimeout = time.Minute
-	longTimeout    = 5 * time.Minute // for streams and changes
+	longTimeout    = 5 * time.Minute // for changes
 
 	contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
 		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -114,13 +114,14 @@ func (rt *router) checkRoute(w http.ResponseWriter, r *http.Request) error {
 func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route) {
 	timeout, limit := ctxtime.TotalLimit(requestTimeout), cmp.Or(route.MaxBody, web.MaxBody)
 	change := r.Method == http.MethodPost && route.Role != web.Public
-	if route.Stream || change {
+	if change {
 		timeout = longTimeout
 	}
 	caller, err := rt.authorize(r, route.Role)
 	ctx, cancel := context.WithTimeout(ops.WithMask(web.WithCaller(r.Context(), caller), rt.site.MaskFor(caller)), timeout)
 	defer cancel()
 	r = r.WithContext(ctx)
+	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	if err == nil && r.ContentLength > limit {
 		err = web.TooLarge()
 	}
@@ -128,7 +129,6 @@ func (rt *router) serve(w http.ResponseWriter, r *http.Request, route web.Route)
 		rt.fail(w, r, err)
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	setDeadlines(w, timeout)
 	if change {
 		defer rt.site.Cache.Clear()
@@ -166,11 +166,13 @@ func (rt *router) fail(w http.ResponseWriter, r *http.Request, err error) {
 	case strings.HasPrefix(r.URL.Path, "/api/"):
 		p.Write(w)
 	case p.Status == http.StatusUnauthorized && navigation && rt.auth.HasLogin():
-		target := web.CallerOf(r.Context()).Prefix + "/login"
-		if r.Method == http.MethodGet {
-			target += "?next=" + url.QueryEscape(r.URL.RequestURI())
+		next := r.URL.RequestURI()
+		if r.Method == http.MethodPost {
+			next = rt.pages.Resume(r)
 		}
-		http.Redirect(w, r, target, http.StatusSeeOther)
+		http.Redirect(w, r, web.CallerOf(r.Context()).Prefix+"/login?next="+url.QueryEscape(next), http.StatusSeeOther)
+	case p.Status == http.StatusUnauthorized && r.Method == http.MethodPost:
+		rt.pages.Error(w, r, web.NewProblem(p.Status, "the action did not start: "+p.Detail, p.Hint))
 	default:
 		rt.pages.Error(w, r, p)
 	}

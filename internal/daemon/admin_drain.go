@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,27 +14,23 @@ const drainTimeout = 5 * time.Second
 
 // drainer ends a handler's requests before their database connections are closed.
 type drainer struct {
-	next              http.Handler
-	active            atomic.Int64
-	draining, drained chan struct{}
+	next    http.Handler
+	active  atomic.Int64
+	drained chan struct{}
 }
 
 func newDrainer(next http.Handler) *drainer {
-	return &drainer{next: next, draining: make(chan struct{}), drained: make(chan struct{})}
+	return &drainer{next: next, drained: make(chan struct{})}
 }
 
 func (d *drainer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.active.Add(1)
 	defer d.active.Add(-1)
-	end := d.drained
-	if strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
-		end = d.draining // a stream does not finish by itself, and the browser reconnects
-	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	go func() {
 		select {
-		case <-end:
+		case <-d.drained:
 			cancel()
 		case <-ctx.Done():
 		}
@@ -44,7 +39,6 @@ func (d *drainer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (d *drainer) drain(ctx context.Context) error {
-	close(d.draining)
 	defer close(d.drained)
 	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(drainTimeout))
 	defer cancel()

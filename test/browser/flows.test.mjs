@@ -58,7 +58,7 @@ test("live updates can be paused", async () => {
   await visit(page, "/events");
   await enqueue({ key: "first-update" });
   await see(page, "first-update");
-  await Promise.all([page.waitForEvent("requestfailed"), page.keyboard.press("p")]); // the stream closes
+  await page.keyboard.press("p");
   await enqueue({ key: "second-update" });
   await button(page, "Paused").click();
   await see(page, "second-update");
@@ -72,6 +72,51 @@ test("a lost connection is reported", async () => {
   await button(page, "Live").waitFor();
 });
 
+test("Back returns to a preview, and its form keeps an edited payload", async (t) => {
+  const admin = await signIn(await newPage(), "admin");
+  t.after(() => admin.close());
+  await control("/destination/broken");
+  await enqueue({ key: "edited", error });
+  const [{ row }] = await list("events", { where: "key:edited" });
+  await visit(admin, `/event?id=${row}`);
+  await follow(admin, "Edit");
+  await admin.getByLabel("New payload").fill('{"corrected": true}');
+  await follow(admin, "Preview");
+  await follow(admin, "Change selection");
+  assert.equal(await admin.getByLabel("New payload").inputValue(), '{"corrected": true}');
+  await follow(admin, "Preview");
+  await control("/destination/repaired");
+  await admin.getByLabel("Reason").fill("typo");
+  await follow(admin, "Start edit");
+  await see(admin, "Succeeded 1");
+  await admin.goBack();
+  await see(admin, "This operation has already been submitted");
+  await visit(admin, `/event?id=${row}`);
+  await see(admin, "An edit has replaced this payload for orders.");
+});
+
+test("signing out ends a live page, and a refused form returns after the next sign-in", async (t) => {
+  const form = await signIn(await newPage(), "operator");
+  t.after(() => form.close());
+  await visit(form, "/events?where=key:other");
+  await follow(form, "Redrive");
+  await form.getByLabel("Reason").fill("access is granted");
+  const [live] = await Promise.all([form.waitForEvent("popup"), form.evaluate((url) => void open(url), `${base}/events`)]);
+  await button(live, "Live").waitFor();
+  await form.request.post(`${base}/logout`);
+  await live.getByLabel("Access token").waitFor();
+
+  const operations = await list("operations");
+  await follow(form, "Start redrive");
+  await see(form, "The action did not start");
+  await signIn(form, "operator");
+  await see(form, "The action did not start");
+  assert.equal(await form.getByLabel("Reason").inputValue(), "access is granted");
+  assert.equal((await list("operations")).length, operations.length);
+  await follow(form, "Start redrive");
+  await see(form, "Succeeded 1");
+});
+
 test("the theme is remembered", async () => {
   await button(page, "Switch theme").click();
   await page.reload();
@@ -81,7 +126,7 @@ test("the theme is remembered", async () => {
 test("a viewer without JavaScript can page through events, but sees no payloads or actions", async () => {
   await enqueue(...Array.from({ length: 50 }, (_, i) => ({ key: `filler-${i}` })));
   const viewer = await signIn(await newPage({ javaScriptEnabled: false }), "viewer");
-  for (const name of ["Events", "Next", "#4"]) await follow(viewer, name);
+  for (const name of ["Events", "Next", "#3"]) await follow(viewer, name);
   await see(viewer, "The payload is hidden");
   assert.equal(await viewer.getByRole("button").count(), 0);
   await visit(viewer, "/permissions");

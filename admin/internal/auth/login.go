@@ -19,7 +19,6 @@ import (
 const (
 	flowCookie = "outrider_login"
 	flowTTL    = 10 * time.Minute
-	maxNext    = 1024 // so that the escaped value fits in a cookie
 )
 
 // HasLogin reports whether the sign-in page offers any method.
@@ -58,7 +57,7 @@ type login struct {
 // localPath returns next if it is a path within the console, and otherwise "/".
 func localPath(next string) string {
 	u, err := url.Parse(next)
-	if err != nil || len(next) > maxNext || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") ||
+	if err != nil || len(next) > web.MaxNext || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") ||
 		strings.Contains(next, `\`) || strings.Contains(u.Path, "..") {
 		return "/"
 	}
@@ -72,7 +71,7 @@ func redirect(w http.ResponseWriter, r *http.Request, path string) {
 func (l login) render(w http.ResponseWriter, r *http.Request, next string, err error) {
 	form := web.LoginForm{Token: len(l.cfg.Tokens) > 0, Password: len(l.cfg.Users) > 0, OIDC: l.oidc != nil, Next: localPath(next)}
 	if err != nil {
-		form.Problem = l.site.Problem(err)
+		form.Problem, form.User = l.site.Problem(err), r.PostForm.Get("username")
 		Challenge(w, form.Problem.Status)
 	}
 	l.pages.Login(w, r, form)

@@ -54,7 +54,8 @@ func (c *console) Routes() []web.Route {
 		{Pattern: "GET /assets/{name}", Role: web.Public, Handler: c.serveAsset},
 		{Pattern: "GET /confirm/{id}", Role: access.Operator, Handler: c.show(confirmPage)},
 		{Pattern: "GET /operations/new", Role: access.Operator, Handler: c.show(composePage)},
-		{Pattern: "POST /operations/preview", Role: access.Operator, Handler: c.submit(composePage, preview), MaxBody: web.MaxUpload},
+		{Pattern: "GET " + previewPath, Role: access.Operator, Handler: c.show(previewPage)},
+		{Pattern: "POST " + previewPath, Role: access.Operator, Handler: c.submit(composePage, preview), MaxBody: web.MaxUpload},
 		{Pattern: "POST /operations", Role: access.Operator, Handler: c.submit(previewPage, start)},
 	}
 	for path, p := range map[string]page{
@@ -74,7 +75,7 @@ func (c *console) Routes() []web.Route {
 		"/audit":           {Title: "Audit log", Section: "/audit", template: "audit", load: from(loadAudit)},
 		"/permissions":     {Title: "Your permissions", Section: "/permissions", template: "permissions", offline: true, load: from(loadPermissions)},
 	} {
-		routes = append(routes, web.Route{Pattern: "GET " + path, Role: access.Viewer, Handler: c.show(p), Stream: p.Live})
+		routes = append(routes, web.Route{Pattern: "GET " + path, Role: access.Viewer, Handler: c.show(p)})
 	}
 	for _, a := range actions() {
 		routes = append(routes, web.Route{Pattern: "POST /actions/" + a.Name, Role: a.Role, Handler: c.submit(a.page(), a.perform)})
@@ -82,21 +83,16 @@ func (c *console) Routes() []web.Route {
 	return routes
 }
 
-// show serves a page, or the stream of its updates.
+// show serves a page.
 func (c *console) show(p page) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if p.Live && r.Header.Get("Accept") == eventStream {
-			c.stream(w, r, p)
-			return
-		}
-		c.write(w, c.read(r, p))
-	}
+	return func(w http.ResponseWriter, r *http.Request) { c.write(w, c.read(r, p)) }
 }
 
 func (c *console) read(r *http.Request, p page) *view {
 	ctx, cancel := context.WithTimeout(r.Context(), ctxtime.TotalLimit(loadTimeout))
 	defer cancel()
 	v := newView(c.site, r, p)
+	v.waitsLong = v.waitsLong || isUpdate(r)
 	err := v.connect(ctx)
 	if err == nil || p.offline {
 		err = p.load(ctx, v)

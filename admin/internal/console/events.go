@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -45,21 +43,12 @@ func (v *view) QueuedLabel(verb ops.Verb) string {
 	return "Send now"
 }
 
-// searchFilter combines the search box and the state tab. A single word is an ID. Among the copies
-// of an adopted table it is that table's, unless it is a UUID, which has an index as an event ID.
-func searchFilter(v *view) string {
-	where := v.Param("where")
-	if where != "" && !strings.ContainsAny(where, ": ") {
-		field, id := "id", strings.Trim(where, `"'#`)
-		if _, err := outrider.ParseID(id); err != nil && strings.HasSuffix(v.Source, ".copies") {
-			field = "origin"
-		}
-		where = ops.FilterTerm(field, id)
+// VerbLabel names an operation. A discard of tasks is called Cancel, because it leaves them canceled.
+func (v *view) VerbLabel(verb string) string {
+	if v.Tasks && verb == string(ops.VerbDiscard) {
+		return "Cancel"
 	}
-	if state := v.Param("state"); state != "" {
-		where += " " + ops.FilterTerm("state", state)
-	}
-	return where
+	return label(verb)
 }
 
 func loadEvents(ctx context.Context, v *view) (eventList, error) {
@@ -135,6 +124,16 @@ type event struct {
 	Notes      []string
 	SameKey    []ops.Event
 	Task       *ops.TaskDetails // nil for an event
+}
+
+// Edit returns the last operation that has given the event another payload, or nil.
+func (e event) Edit() *ops.TraceStep {
+	for _, step := range slices.Backward(e.Trace.Steps) {
+		if step.Verb == ops.VerbEdit {
+			return &step
+		}
+	}
+	return nil
 }
 
 // delivery is the state of an event for one destination.

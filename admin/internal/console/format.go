@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -28,7 +29,7 @@ func formatters() template.FuncMap {
 	return template.FuncMap{
 		"ago": ago, "clip": clip, "count": count, "duration": duration, "label": label, "payload": payloadText,
 		"plural": plural, "receipts": receipts, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
-		"error": cause.Display, "interruption": cause.Interruption, "span": timeSpan,
+		"error": errorText, "payloadLine": payloadLine, "interruption": cause.Interruption, "span": timeSpan,
 		"bytes":     func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
 		"int64":     func(n int) int64 { return int64(n) },
 		"list":      func(items ...string) []string { return items },
@@ -42,6 +43,9 @@ func formatters() template.FuncMap {
 		"utc":       func(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") },
 	}
 }
+
+// errorText also unescapes the JSON bodies that errors quote.
+func errorText(message string) string { return words.Unescape(cause.Display(message)) }
 
 // timeSpan is empty if the times are unknown.
 func timeSpan(r ops.ArchiveRange) string {
@@ -186,7 +190,15 @@ func payloadText(p ops.Payload) string {
 	var indented bytes.Buffer
 	if strings.Count(p.Text, "[")+strings.Count(p.Text, "{") > maxContainers ||
 		json.Indent(&indented, []byte(p.Text), "", "  ") != nil || indented.Len() > 2*ops.PreviewBytes {
-		return p.Text
+		return payloadLine(p)
 	}
-	return indented.String()
+	return words.Unescape(indented.String())
+}
+
+// payloadLine returns text as it is stored, apart from the escapes in JSON, which can be truncated.
+func payloadLine(p ops.Payload) string {
+	if strings.IndexAny(strings.TrimSpace(p.Text), `{["`) == 0 {
+		return words.Unescape(p.Text)
+	}
+	return p.Text
 }

@@ -25,7 +25,7 @@ func (v *view) URL(path string, pairs ...string) string {
 
 // Here returns the address of this page with some parameters changed, from its first row.
 func (v *view) Here(pairs ...string) string {
-	return v.address(v.Path, maps.Clone(v.Params), append([]string{"cursor", "", "done", "", "verify", ""}, pairs...))
+	return v.address(v.Path, maps.Clone(v.Params), append([]string{"cursor", "", "done", "", "verify", "", notStarted, ""}, pairs...))
 }
 
 func (v *view) address(path string, params url.Values, pairs []string) string {

@@ -1,40 +1,17 @@
 package console
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
 )
 
-const eventStream = "text/event-stream"
+// isUpdate reports whether a live page has sent the request in order to update itself.
+//
+// Each update is an ordinary request for the page, rather than a message on a connection that
+// stays open. It is therefore authenticated and masked with the current settings, and a page stops
+// receiving data as soon as its session ends or its credential is removed.
+func isUpdate(r *http.Request) bool { return r.Header.Get("Outrider-Update") != "" }
 
-// stream sends the page as a server-sent event at every refresh. The data is a JSON
-// string, so that line breaks in users' text cannot end the event.
-func (c *console) stream(w http.ResponseWriter, r *http.Request, p page) {
-	p.waitsLong = true
-	w.Header().Set("Content-Type", eventStream)
-	w.Header().Set("X-Accel-Buffering", "no")
-	fmt.Fprint(w, "retry: 1000\n\n")
-	controller, encoder := http.NewResponseController(w), json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	// Behind middleware that cannot flush, each response has one event and the browser reconnects.
-	for first := true; controller.Flush() == nil || first; first = false {
-		select {
-		case <-r.Context().Done():
-			return
-		case <-time.After(web.Refresh):
-		}
-		html, err := c.render(c.read(r, p))
-		if err != nil || r.Context().Err() != nil {
-			return
-		}
-		fmt.Fprint(w, "data: ")
-		if encoder.Encode(string(html)) != nil {
-			return
-		}
-		fmt.Fprintln(w)
-	}
-}
+// RefreshMillis returns the time between the updates of a live page.
+func (*view) RefreshMillis() int64 { return web.Refresh.Milliseconds() }

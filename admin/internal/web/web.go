@@ -29,9 +29,6 @@ type Route struct {
 	Handler http.HandlerFunc
 	// MaxBody limits the request body. Default: MaxBody.
 	MaxBody int64
-	// Stream marks a long response. Its context ends after five minutes instead of
-	// one, and the client must then reconnect and authenticate again.
-	Stream bool
 }
 
 // Pages is the HTML interface.
@@ -42,7 +39,13 @@ type Pages interface {
 	Login(w http.ResponseWriter, r *http.Request, form LoginForm)
 	// Error renders a failed request, with the status of p. The caller can be anonymous.
 	Error(w http.ResponseWriter, r *http.Request, p *Problem)
+	// Resume returns the page to show after the sign-in, if the form in r was refused because its
+	// session had ended. The address has no prefix, and at most MaxNext bytes.
+	Resume(r *http.Request) string
 }
+
+// MaxNext limits LoginForm.Next, so that the escaped value fits in a cookie.
+const MaxNext = 1024
 
 // LoginForm describes the sign-in page. Its forms post "next" and either "token" or
 // "username" and "password" to /login. Single sign-on is a link to /login/oidc?next=.
@@ -50,6 +53,8 @@ type LoginForm struct {
 	Token, Password, OIDC bool
 	// Next is the page to return to, without the prefix.
 	Next string
+	// User is the user name of the last attempt.
+	User string
 	// Problem is why the last attempt failed, or nil.
 	Problem *Problem
 }

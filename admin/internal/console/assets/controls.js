@@ -116,6 +116,10 @@ function followSignInLink() {
 followSignInLink();
 addEventListener("hashchange", followSignInLink);
 
+// A page that answers a form names an address with the same content. The Back button returns to that address.
+const address = find("[data-address]")?.dataset.address;
+if (address) history.replaceState(null, "", address);
+
 // The Back button can restore a page with a submitted form.
 addEventListener("pageshow", () => {
   for (const form of document.forms) form.ariaBusy = null;

@@ -1,14 +1,10 @@
-// Applies the page updates that the server sends as server-sent events.
+// Updates a live page by requesting it again.
 
 const PAUSED = "outrider.paused";
-const RECONNECT_MS = 3000;
-const SILENCE_MS = 30000; // longer than a refresh interval plus the server's query timeout
+const TIMEOUT_MS = 30000; // longer than the server's query timeout
 
 const button = document.getElementById("live");
-/** @type {EventSource | undefined} */
-let source;
-let timer = 0;
-let failures = 0;
+let updates = new AbortController();
 
 /** @param {"Live" | "Paused" | "On hold" | "Offline"} state */
 function show(state) {
@@ -40,56 +36,52 @@ function isInUse() {
   return document.querySelector(selected) !== null || getSelection()?.isCollapsed === false;
 }
 
-/** @param {MessageEvent<string>} event */
-function update(event) {
-  failures = 0;
-  schedule(reconnect, SILENCE_MS);
+/**
+ * Requests the page. If the user may no longer see it, the browser reloads it and so shows the sign-in page.
+ * @param {AbortSignal} stopped
+ * @returns {Promise<Document | undefined>} undefined if the console did not answer with the page
+ */
+async function request(stopped) {
+  const signal = AbortSignal.any([stopped, AbortSignal.timeout(TIMEOUT_MS)]);
+  const response = await fetch(location.href, { headers: { "Outrider-Update": "1" }, redirect: "manual", signal });
+  if (response.type === "opaqueredirect" || [401, 403].includes(response.status)) location.reload();
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  return page.querySelector("#content[data-live]") ? page : undefined;
+}
+
+/** @param {Document} page */
+function apply(page) {
   if (isInUse()) return show("On hold");
   show("Live");
-  const page = new DOMParser().parseFromString(JSON.parse(event.data), "text/html");
   for (const region of document.querySelectorAll("[data-live]")) {
     patch(region, page.getElementById(region.id) ?? region);
   }
 }
 
-/**
- * @param {() => void} action
- * @param {number} delay in milliseconds
- */
-function schedule(action, delay) {
-  clearTimeout(timer);
-  timer = window.setTimeout(action, delay);
-}
-
-// The server ends each stream after a few minutes, so one failure is normal.
-function reconnect() {
-  disconnect();
-  if (++failures > 1) show("Offline");
-  schedule(connect, failures > 1 ? RECONNECT_MS : 0);
-}
-
-function disconnect() {
-  source?.close();
-  clearTimeout(timer);
-}
-
-function connect() {
-  disconnect();
+// One failure is not reported, because a reload of the configuration can cause it.
+async function restart() {
+  updates.abort();
   if (sessionStorage.getItem(PAUSED)) return show("Paused");
-  if (document.hidden) return; // browsers allow only six HTTP/1.1 connections to a host
-  if (failures <= 1) show("Live");
-  source = new EventSource(location.href);
-  source.onmessage = update;
-  source.onerror = reconnect;
-  schedule(reconnect, SILENCE_MS);
+  if (document.hidden) return;
+  if (button?.textContent === "Paused") show("Live");
+  const { signal } = (updates = new AbortController());
+  for (let failures = 0; ; ) {
+    await new Promise((resolve) => setTimeout(resolve, Number(button?.dataset.interval)));
+    const page = await request(signal).catch(() => undefined);
+    if (signal.aborted) return;
+    failures = page ? 0 : failures + 1;
+    if (page) apply(page);
+    else if (failures > 1) show("Offline");
+  }
 }
 
 if (button) {
+  show("Live");
   button.addEventListener("click", () => {
     sessionStorage.setItem(PAUSED, sessionStorage.getItem(PAUSED) ? "" : "yes");
-    connect();
+    void restart();
   });
-  document.addEventListener("visibilitychange", connect);
-  addEventListener("pagehide", disconnect);
-  addEventListener("pageshow", connect);
+  document.addEventListener("visibilitychange", restart);
+  addEventListener("pagehide", () => updates.abort());
+  addEventListener("pageshow", restart);
 }
