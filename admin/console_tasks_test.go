@@ -105,10 +105,11 @@ func TestConsoleShowsAnErrorOnce(t *testing.T) {
 	o := operator{t, outbox, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()})}
 	o.rows("state:failed", 1)
 	// The fixture takes the error from a header, which the first page also lists.
-	for path, want := range map[string]int{"/event?id=1": 2, "/event?id=2": 1} {
-		if page := o.see(path, "unknown field\nin line 2</pre>"); strings.Count(page, "unknown field") != want {
-			t.Errorf("%s repeats the error:\n%s", path, page)
-		}
+	if page := o.see("/event?id=1", "unknown field\nin line 2</pre>"); strings.Count(page, "unknown field") != 2 {
+		t.Errorf("the page repeats the error:\n%s", page)
+	}
+	if page := o.see("/event?id=2", "The last error of row 1"); strings.Contains(page, "Last error") {
+		t.Errorf("the page shows the error of the blocking event as its own:\n%s", page)
 	}
 }
 

@@ -36,7 +36,7 @@ func (ses *session) Advance(ctx context.Context, p store.ClaimParams, settle []s
 		return nil, err
 	}
 	defer l.log.recycle(a.scan.found)
-	err = l.db.deliveryLog.Commit(ctx, overrideConn(l.db.pool), settle, func(records []deliverylog.Record) error { return a.run(ctx, records) })
+	err = l.db.deliveryLog.Commit(ctx, overrideConn(l.db.pool), a.commit, func(records []deliverylog.Record) error { return a.run(ctx, records) })
 	if err != nil {
 		return nil, err
 	}

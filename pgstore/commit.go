@@ -60,7 +60,7 @@ func (l *lease) commit(ctx context.Context, c, repeatable store.CommitParams) er
 		return fmt.Errorf("pgstore: %w", err)
 	}
 	w := &storekit.Write{Params: repeatable, Apply: l.locked(p.apply)}
-	return l.db.deliveryLog.Commit(ctx, overrideConn(l.db.pool), c.Settle, func(records []deliverylog.Record) error {
+	return l.db.deliveryLog.Commit(ctx, overrideConn(l.db.pool), c, func(records []deliverylog.Record) error {
 		l.mu.Lock()
 		b, err := p.statements(&l.fence, records)
 		l.mu.Unlock()

@@ -70,7 +70,9 @@ func (b *dueBuilder) readHeads(ctx context.Context) error {
 			continue
 		}
 		c.Records, b.heads = append(c.Records, *x.rec), append(b.heads, x.id)
-		c.Redelivery = c.Redelivery || x.redelivery
+		if c.Redelivery = c.Redelivery || x.redelivery; !x.redelivery {
+			c.MarkUntried(x.rec.Row)
+		}
 		if x.batchSize > 0 {
 			c.Exclusive, c.Alone = true, x.batchSize == 1
 		}
@@ -217,6 +219,9 @@ func (b *dueBuilder) takeSuccessors(k *blockedKey, rows []row, all bool) {
 				r.rec.Starts = k.starts
 			}
 			c.Records, dr.ids = append(c.Records, *r.rec), append(dr.ids, r.id)
+			if k.batchSize == 0 {
+				c.MarkUntried(r.rec.Row)
+			}
 		}
 	}
 	if k.batchSize > 0 {

@@ -31,18 +31,28 @@ func (cl *activeClaim) noteAttempts(outcomes []store.Outcome) {
 // redelivery that count does not show which attempt is the first.
 func (cl *activeClaim) attempted(i int, o *store.Outcome) store.Delivery {
 	c, rec := cl.claim, cl.record(i)
-	interrupted := cl.exclusive() || rec.Starts > 0 || c.Redelivery && c.Kind == store.Fresh // under a previous owner
-	failed := o.State == store.Failed || o.State == store.Waiting && (o.Attempts > 0 || !c.Redelivery)
+	redelivery := c.Redelivery && !c.Untried[rec.Row]
 	repeated := rec.Attempts > 0 || rec.Headers[replayCountHeader] != ""
 	switch {
-	case interrupted, cl.redelivery[i], cl.state[i] == recReturnedInFlight, o.Class == string(sink.ClassTimeout):
+	case cl.mayHaveArrived(i), cl.state[i] == recReturnedInFlight, o.Class == string(sink.ClassTimeout):
 		return store.DeliveryUnknown
 	case o.Filtered && (repeated || c.Redelivery && !cl.followsInKey(i)):
 		return store.DeliveryNotRecorded
-	case failed && !repeated && !c.Redelivery:
+	case (o.State == store.Failed || o.State == store.Waiting) && !repeated && !redelivery:
 		return store.DeliveryNone
 	}
 	return ""
+}
+
+// mayHaveArrived reports whether a finished attempt under this claim may have arrived, or a
+// previous owner of the lease has left the record unsettled.
+func (cl *activeClaim) mayHaveArrived(i int) bool {
+	return cl.redelivery[i] || cl.exclusive() || cl.record(i).Starts > 0 || cl.claim.Redelivery && cl.claim.Kind == store.Fresh
+}
+
+// mayHaveArrived reports whether the destination can have processed a message with this result.
+func mayHaveArrived(r *sink.Result) bool {
+	return r.MayHaveArrived || r.Status != sink.Reject && r.Status != sink.Retry && r.Status != sink.NotSent
 }
 
 // followsInKey reports whether a record was queued behind an earlier one of the claim.

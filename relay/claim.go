@@ -134,10 +134,12 @@ func (cl *activeClaim) keyCount() int {
 // waitsForRoom reports whether only the retryShare keeps some record from being sent.
 func (cl *activeClaim) waitsForRoom() bool { return cl.waitingSince != [sendKinds]time.Duration{} }
 
-// hasProgress reports whether a settlement would record more than that the claim was not delivered.
-func (cl *activeClaim) hasProgress() bool {
+// needsSettlement reports whether a settlement would record more than the lease's next owner must assume
+// without one: that each record may have arrived.
+func (cl *activeClaim) needsSettlement() bool {
 	for i := range cl.outcomes {
-		if s := cl.outcomes[i].State; s == store.Published || s == store.Failed || s == store.InHand {
+		s := cl.outcomes[i].State
+		if s == store.Published || s == store.Failed || s == store.InHand || cl.state[i] != recInFlight && !cl.mayHaveArrived(i) {
 			return true
 		}
 	}

@@ -241,19 +241,19 @@ func (q *claimQueue) removeUnstarted(kind store.Kind) (removed []*activeClaim) {
 	return removed
 }
 
-// removeWithoutProgress removes and returns the started claims that a stopping worker need
+// removeRecoverable removes and returns the started claims that a stopping worker need
 // not settle. The lease's next owner recovers them. A Fresh claim stays if keepFresh is set
-// or a later one has progress, because Fresh claims are settled in order.
-func (q *claimQueue) removeWithoutProgress(keepFresh bool) (removed []*activeClaim) {
+// or a later one must be settled, because Fresh claims are settled in order.
+func (q *claimQueue) removeRecoverable(keepFresh bool) (removed []*activeClaim) {
 	for _, cl := range slices.Backward(q.fresh) {
-		if cl.stage >= stageStarted && (keepFresh || cl.hasProgress()) {
+		if cl.stage >= stageStarted && (keepFresh || cl.needsSettlement()) {
 			break
 		}
 		if cl.stage == stageStarted {
 			removed = append(removed, cl)
 		}
 	}
-	if cl := q.due; cl != nil && cl.stage == stageStarted && !cl.hasProgress() {
+	if cl := q.due; cl != nil && cl.stage == stageStarted && !cl.needsSettlement() {
 		removed = append(removed, cl)
 	}
 	for _, cl := range removed {

@@ -82,10 +82,16 @@ func TestStoppingKeepsThePredecessorsOfClaimsWithProgress(t *testing.T) {
 	q.addAt(stageStarted, store.Fresh, 1)
 	q.addAt(stageStarted, store.Fresh, 2).markPublished(0, "")
 	last := q.addAt(stageStarted, store.Fresh, 3)
-	if removed := q.removeWithoutProgress(true); len(removed) != 0 {
+	if removed := q.removeRecoverable(false); len(removed) != 0 {
+		t.Errorf("removed %d claims, whose unsent records would count as possibly delivered", len(removed))
+	}
+	for i := range last.state {
+		last.setState(i, recInFlight)
+	}
+	if removed := q.removeRecoverable(true); len(removed) != 0 {
 		t.Errorf("removed %d claims although a later one can be settled", len(removed))
 	}
-	if removed := q.removeWithoutProgress(false); !slices.Equal(removed, []*activeClaim{last}) || len(q.fresh) != 2 {
+	if removed := q.removeRecoverable(false); !slices.Equal(removed, []*activeClaim{last}) || len(q.fresh) != 2 {
 		t.Errorf("removed %d claims and kept %d", len(removed), len(q.fresh))
 	}
 }

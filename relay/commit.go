@@ -45,7 +45,9 @@ func (c *commit) addStart(cl *activeClaim) {
 	c.starts = append(c.starts, cl)
 }
 
-func (c *commit) empty() bool { return len(c.params.Settle)+len(c.params.Start) == 0 }
+func (c *commit) empty() bool {
+	return len(c.params.Settle)+len(c.params.Start)+len(c.params.Unsent) == 0
+}
 
 // routine reports whether a commit only records the delivery of a few new events. No key or
 // retry waits for such a commit, and a crash before it causes few duplicates.
@@ -53,7 +55,7 @@ func (c *commit) routine() bool { return c.events <= maxRoutineEvents && c.onlyD
 
 // onlyDeliveries reports whether all settlements are of new events that were delivered.
 func (c *commit) onlyDeliveries() bool {
-	return len(c.late) == 0 && !slices.ContainsFunc(c.first, func(cl *activeClaim) bool {
+	return len(c.late)+len(c.params.Unsent) == 0 && !slices.ContainsFunc(c.first, func(cl *activeClaim) bool {
 		return cl.mixed || cl.claim.Kind == store.Due || cl.claim.NextDue > 0 || cl.claim.Redelivery || cl.exclusive()
 	})
 }

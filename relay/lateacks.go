@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -18,6 +19,7 @@ import (
 type lateAcks struct {
 	results map[string]lateResult // by row
 	search  reconciliation
+	unsent  []*outrider.Record // for store.CommitParams.Unsent, oldest first
 }
 
 type lateResult struct {
@@ -58,6 +60,14 @@ func (a *lateAcks) record(cl *activeClaim, i int, r *sink.Result, inOrder bool) 
 	}
 	a.results[rec.Row] = lateResult{rec.Key, rec.Lane, cl.position(i), inOrder && delivered, r.Receipt}
 }
+
+// withdraw has the next commit report that a returned record has not arrived.
+func (a *lateAcks) withdraw(rec *outrider.Record) {
+	a.unsent = append(a.unsent, &outrider.Record{Row: rec.Row, CreatedAt: rec.CreatedAt})
+}
+
+// withdrawn forgets the first n records of unsent, which have been committed.
+func (a *lateAcks) withdrawn(n int) { a.unsent = a.unsent[n:] }
 
 // invalidateAfter has the successors of a failed record resent, because they arrived out of order.
 func (a *lateAcks) invalidateAfter(cl *activeClaim, i int) {

@@ -113,8 +113,7 @@ func (r *resolver) applyResult(c *call, j int, a assessment, rc resultContext) {
 	}
 	switch {
 	case cl.state[i] == recReturnedInFlight:
-		cl.setState(i, recReturned)
-		r.recordLate(cl, i, res, !r.keys.followsFailure(cl, i), rc.now)
+		r.applyReturned(cl, i, res, rc.now)
 	case cl.state[i] == recInFlight && r.applyOutOfOrder(cl, i, res, rc.now):
 	case res.Status == sink.Delivered:
 		cl.markPublished(i, res.Receipt)
@@ -125,6 +124,21 @@ func (r *resolver) applyResult(c *call, j int, a assessment, rc resultContext) {
 		r.keys.pauseAfterFailure(cl, i, rc.now)
 		r.applyVerdict(c, j, classify(res, r.failureContext(c, j, a, rc)), rc)
 	}
+}
+
+// applyReturned handles the result of a record that returned to the store while the sink had it.
+// Its settlement reports an unknown delivery, because the relay could crash before this result.
+// If the result shows that the message has not arrived, the next commit withdraws that report.
+func (r *resolver) applyReturned(cl *activeClaim, i int, res *sink.Result, now time.Duration) {
+	inOrder := !r.keys.followsFailure(cl, i)
+	if mayHaveArrived(res) || res.Status != sink.NotSent && (!inOrder || res.Class == sink.ClassTimeout) {
+		cl.redelivery[i] = true
+	}
+	if cl.stage >= stageSettling && !cl.mayHaveArrived(i) {
+		r.late.withdraw(cl.record(i))
+	}
+	cl.setState(i, recReturned)
+	r.recordLate(cl, i, res, inOrder, now)
 }
 
 // applyOutOfOrder handles the result of a record that follows a failed or detached record of
@@ -178,7 +192,7 @@ func (r *resolver) failureContext(c *call, j int, a assessment, rc resultContext
 
 func (r *resolver) applyVerdict(c *call, j int, v verdict, rc resultContext) {
 	cl, i, res := c.claim, int(c.indexes[j]), &c.results[j]
-	if res.MayHaveArrived || res.Status != sink.Reject && res.Status != sink.Retry && res.Status != sink.NotSent {
+	if mayHaveArrived(res) {
 		cl.redelivery[i] = true
 	}
 	if v >= verdictRetryNow {
@@ -334,6 +348,9 @@ func (r *resolver) releaseAll(claims []*activeClaim) {
 			continue
 		}
 		for i, s := range cl.state {
+			if s == recInFlight { // its call was abandoned
+				cl.redelivery[i] = true
+			}
 			switch {
 			case s != recUnsent && s != recInFlight:
 			case r.keys.isBlocked(cl, i):
@@ -353,6 +370,7 @@ func (r *resolver) releaseDetached(claims []*activeClaim) {
 		}
 		for i, s := range cl.state {
 			if s == recDetached {
+				cl.redelivery[i] = true
 				r.deferRecord(cl, i, 0, sink.ClassStopped, nil)
 			}
 		}

@@ -135,3 +135,53 @@ func TestShutdownRecordsNoErrorForUnsentMessage(t *testing.T) {
 		t.Errorf("the unsent message has the error %q, and the interrupted one %q", unsent.Message, sent.Message)
 	}
 }
+
+func TestMessageCutOffByAShutdownMayHaveArrived(t *testing.T) {
+	r, cl := testResolver(testDestination(t, memsink.Config{}, nil)), startedClaim(1, "a", "a", "b")
+	cl.setState(0, recInFlight)
+	cl.setState(1, recInFlight)
+	r.releaseAll([]*activeClaim{cl})
+	cl.noteAttempts(cl.outcomes)
+	for i, want := range []store.Delivery{store.DeliveryUnknown, store.DeliveryUnknown, store.DeliveryNone} {
+		if got := cl.outcomes[i].Attempted; got != want {
+			t.Errorf("record %d is %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestResultOfAReturnedRecordDecidesWhetherItMayHaveArrived(t *testing.T) {
+	held := answer(sink.NotSent, sink.ClassHeld)
+	for name, c := range map[string]struct {
+		result  sink.Result
+		arrived bool
+	}{
+		"held": {held, false}, "refused": {answer(sink.Reject, sink.ClassInvalid), false}, "delivered": {memsink.Deliver, true},
+		"timeout": {answer(sink.Unknown, sink.ClassTimeout), true}, "server error": {sink.Result{Status: sink.Retry, Class: sink.ClassRefused, MayHaveArrived: true}, true},
+	} {
+		for _, stage := range []claimStage{stageStarted, stageSettled} {
+			r, cl := testResolver(testDestination(t, memsink.Config{}, nil)), startedClaim(1, "a")
+			call := reportedCall(cl, c.result)
+			cl.returnToStore(0)
+			cl.setState(0, recReturnedInFlight)
+			cl.stage = stage
+			r.applyResults(call, false, resultContext{now: 1})
+			cl.noteAttempts(cl.outcomes)
+			unknown, withdrawn := cl.outcomes[0].Attempted == store.DeliveryUnknown, len(r.late.unsent) == 1
+			if unknown != c.arrived || withdrawn != (stage == stageSettled && !c.arrived) {
+				t.Errorf("%s at stage %d: unknown is %v, and withdrawn is %v", name, stage, unknown, withdrawn)
+			}
+		}
+	}
+}
+
+func TestUntriedRecordAmongRetriesIsNotDelivered(t *testing.T) {
+	r, cl := testResolver(testDestination(t, memsink.Config{}, nil)), startedClaim(1, "a", "b")
+	cl.claim.Kind, cl.claim.Redelivery = store.Due, true
+	cl.record(0).Row, cl.record(1).Row = "1", "2"
+	cl.claim.MarkUntried("2")
+	r.releaseAll([]*activeClaim{cl})
+	cl.noteAttempts(cl.outcomes)
+	if retry, untried := cl.outcomes[0].Attempted, cl.outcomes[1].Attempted; retry != "" || untried != store.DeliveryNone {
+		t.Errorf("the retry is %q, and the other record is %q", retry, untried)
+	}
+}

@@ -95,7 +95,7 @@ func (s *storeClient) commitOrSettle(ctx context.Context, params store.CommitPar
 	if err := s.commit(ctx, params); !errors.Is(err, store.ErrStaleClaim) {
 		return false, err
 	}
-	if params.Start = nil; len(params.Settle) > 0 {
+	if params.Start = nil; len(params.Settle)+len(params.Unsent) > 0 {
 		err = s.commit(ctx, params)
 	}
 	return true, err

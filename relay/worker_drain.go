@@ -73,7 +73,7 @@ func (w *worker) abandonIfStopping() {
 	w.calls.abandon(now, w.collectCall)
 	// If a later claim can still be settled, the earlier ones must be too, or it would overtake them.
 	laterClaimPossible := w.commits.starting() || w.late.reconciling() || w.mustReconcile()
-	for _, cl := range w.claims.removeWithoutProgress(laterClaimPossible) {
+	for _, cl := range w.claims.removeRecoverable(laterClaimPossible) {
 		w.releaseClaim(cl)
 	}
 	w.resolver.releaseAll(w.claims.all())

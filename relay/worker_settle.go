@@ -28,7 +28,7 @@ func (w *worker) settle() {
 
 // newCommit returns a commit with everything that can be settled.
 func (w *worker) newCommit() *commit {
-	c := &commit{params: store.CommitParams{Lease: w.lease}}
+	c := &commit{params: store.CommitParams{Lease: w.lease, Unsent: w.late.unsent}}
 	w.claims.addSettlements(c)
 	return c
 }
@@ -68,6 +68,7 @@ func (w *worker) finishCommit(c *commit) {
 	if hook := w.relay.cfg.Hooks.Settle; hook != nil && !c.empty() {
 		hook(w.dest.Name, c.events, c.took)
 	}
+	w.late.withdrawn(len(c.params.Unsent))
 	for _, cl := range c.starts {
 		cl.stage = stageStarted
 	}

@@ -44,10 +44,10 @@ func DecodeHeaders(b []byte, rec *outrider.Record) {
 // SameCommit reports whether b is a repetition of a, for drivers: who has lost the answer
 // to a commit asks for it again.
 func SameCommit(a, b CommitParams) bool {
-	if len(a.Settle)+len(a.Start) == 0 {
+	if len(a.Settle)+len(a.Start)+len(a.Unsent) == 0 {
 		return false
 	}
-	return slices.Equal(a.Start, b.Start) && slices.EqualFunc(a.Settle, b.Settle, func(x, y Settlement) bool {
+	return slices.Equal(a.Start, b.Start) && slices.Equal(a.Unsent, b.Unsent) && slices.EqualFunc(a.Settle, b.Settle, func(x, y Settlement) bool {
 		return x.Claim == y.Claim && slices.Equal(x.Outcomes, y.Outcomes)
 	})
 }

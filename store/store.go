@@ -291,6 +291,9 @@ type Claim struct {
 
 	// Redelivery: records may have been delivered before.
 	Redelivery bool
+	// Untried has the rows for which Redelivery would be false if they were claimed alone.
+	// It is optional; see MarkUntried.
+	Untried map[string]bool
 
 	// More says that it is worth claiming this kind again at once. It is not
 	// false while more could be handed out, and not true for ever while
@@ -323,6 +326,17 @@ type Claim struct {
 
 	// Driver is the driver's own.
 	Driver any
+}
+
+// MarkUntried adds a row of a Due claim to Untried. Only such claims mix retries with other records.
+func (c *Claim) MarkUntried(row string) {
+	if c.Kind != Due {
+		return
+	}
+	if c.Untried == nil {
+		c.Untried = map[string]bool{}
+	}
+	c.Untried[row] = true
 }
 
 // State is where an event stands with a destination.
@@ -444,6 +458,10 @@ type CommitParams struct {
 	Lease  Lease
 	Settle []Settlement
 	Start  []*Claim
+	// Unsent has the records that an earlier commit settled as Pending with DeliveryUnknown, only because
+	// the sink still had them, and that cannot have arrived according to their results. A DeliveryRecorder
+	// withdraws that one record of each. Other stores ignore it.
+	Unsent []*outrider.Record
 }
 
 // Watcher is a Store that can tell when something new may have been committed.

@@ -106,7 +106,7 @@ func (t *WriteTracker) Resolve(ctx context.Context, epoch int64, read ReadBack) 
 		w.recovered = true
 		w.Apply()
 	}
-	if len(w.Params.Settle)+len(w.Params.Start) > 0 {
+	if len(w.Params.Settle)+len(w.Params.Start)+len(w.Params.Unsent) > 0 {
 		t.ambiguous, t.committed = w.Params, w.recovered
 	}
 	t.count.Store(count)

@@ -22,17 +22,23 @@ func (s shownErrors) Add(message string) bool {
 	return isNew
 }
 
-// newDelivery separates the last error from the reasons that quote it.
+// newDelivery separates the last error from the reasons that quote it. The error of another event
+// stays in its reason, which says whose it is.
 func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
 	failing := x.Event
 	if x.Head != nil {
 		failing = *x.Head
 	}
 	d := delivery{Explanation: x, Verbs: verbsFor(x.Event.State)}
+	own := x.Head == nil && (x.Event.Task != nil || !cause.IsUnsent(failing.Message))
 	for _, r := range x.Reasons {
 		if r.Code == "failing" {
 			d.HasCause = true
 			d.Why = append(d.Why, briefCause(r.Text, failing.Message))
+			continue
+		}
+		if !own {
+			d.Why = append(d.Why, r.Text)
 			continue
 		}
 		text, quotes := strings.CutSuffix(r.Text, ": "+cause.Describe(failing.Class, failing.Message))
@@ -41,7 +47,7 @@ func newDelivery(x ops.Explanation, trace ops.EventTrace) delivery {
 		}
 		d.Why = append(d.Why, withoutError(text, failing.Class, failing.Message))
 	}
-	if failing.State == "PUBLISHED" || failing.Class == "" && failing.Message == "" || cause.Interruption(failing.Class, failing.Message) != "" {
+	if !own || failing.State == "PUBLISHED" || failing.Class == "" && failing.Message == "" || cause.Interruption(failing.Class, failing.Message) != "" {
 		return d
 	}
 	d.LastError = &ops.TraceStep{At: failing.LastFailure, Class: failing.Class, Message: failing.Message}

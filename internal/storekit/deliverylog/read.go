@@ -70,10 +70,22 @@ func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnn
 			return nil, fmt.Errorf("read delivery records: %w", err)
 		}
 	}
-	for _, records := range found {
-		slices.SortStableFunc(records, func(a, b store.DeliveryRecord) int { return a.SettledAt.Compare(b.SettledAt) })
+	for i, records := range found {
+		slices.SortStableFunc(records, compareRecords)
+		found[i] = applyWithdrawals(records)
 	}
 	return found, nil
+}
+
+// compareRecords orders records by time. A withdrawal follows the others with its time, because a clock can be coarse.
+func compareRecords(a, b store.DeliveryRecord) int {
+	switch order := a.SettledAt.Compare(b.SettledAt); {
+	case order != 0, (a.Delivery == withdrawn) == (b.Delivery == withdrawn):
+		return order
+	case a.Delivery == withdrawn:
+		return 1
+	}
+	return -1
 }
 
 // LastID returns the highest integer row ID that has a record, or 0 if no record is readable.

@@ -28,7 +28,32 @@ const (
 	markUnknown         = 'u'
 	markUnknownFiltered = 'x'
 	markLaterFiltered   = 'g'
+	markWithdrawn       = 'w'
 )
+
+// withdrawn cancels one earlier store.DeliveryUnknown of its relay. Read returns neither.
+const withdrawn store.Delivery = "withdrawn"
+
+// Withdrawal returns the outcome that Records needs for an event of store.CommitParams.Unsent.
+func Withdrawal() *store.Outcome { return &store.Outcome{Attempted: withdrawn} }
+
+// applyWithdrawals takes the records of one event, oldest first.
+func applyWithdrawals(records []store.DeliveryRecord) []store.DeliveryRecord {
+	kept := records[:0]
+	for _, r := range records {
+		if r.Delivery != withdrawn {
+			kept = append(kept, r)
+			continue
+		}
+		for i, earlier := range slices.Backward(kept) {
+			if earlier.Delivery == store.DeliveryUnknown && earlier.Relay == r.Relay {
+				kept = slices.Delete(kept, i, i+1)
+				break
+			}
+		}
+	}
+	return kept
+}
 
 func markOf(o *store.Outcome) byte {
 	switch {
@@ -44,6 +69,8 @@ func markOf(o *store.Outcome) byte {
 		return markUnknown
 	case o.Attempted == store.DeliveryNone:
 		return markNotDelivered
+	case o.Attempted == withdrawn:
+		return markWithdrawn
 	}
 	return markAbsent
 }
@@ -63,6 +90,8 @@ func deliveriesOf(mark byte) []store.Delivery {
 		return []store.Delivery{store.DeliveryUnknown, store.DeliveryFiltered}
 	case markLaterFiltered:
 		return []store.Delivery{store.DeliveryNotRecorded, store.DeliveryFiltered}
+	case markWithdrawn:
+		return []store.Delivery{withdrawn}
 	}
 	return nil
 }

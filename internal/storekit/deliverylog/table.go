@@ -107,16 +107,19 @@ func (t *Table) refresh(ctx context.Context, c Conn) (access, error) {
 	return a, err
 }
 
-// Commit calls commit with the records of some settlements, between Check and Invalidate.
-func (t *Table) Commit(ctx context.Context, c Conn, settlements []store.Settlement, commit func([]Record) error) error {
+// Commit calls commit with the records of p, between Check and Invalidate.
+func (t *Table) Commit(ctx context.Context, c Conn, p store.CommitParams, commit func([]Record) error) error {
 	if err := t.Check(ctx, c); err != nil {
 		return err
 	}
 	var records []Record
-	for _, s := range settlements {
+	for _, s := range p.Settle {
 		records = append(records, t.Records(len(s.Outcomes), func(i int) (*outrider.Record, *store.Outcome) {
 			return &s.Claim.Records[i], &s.Outcomes[i]
 		})...)
+	}
+	if len(p.Unsent) > 0 {
+		records = append(records, t.Records(len(p.Unsent), func(i int) (*outrider.Record, *store.Outcome) { return p.Unsent[i], Withdrawal() })...)
 	}
 	err := commit(records)
 	if err != nil && len(records) > 0 {

@@ -54,7 +54,7 @@ func (l *lease) commitWith(ctx context.Context, p, repeatable store.CommitParams
 		return l.db.errorf("%w", err)
 	}
 	st := l.ses.st
-	return st.deliveryLog.Commit(ctx, st.readConn, p.Settle, func(records []deliverylog.Record) error {
+	return st.deliveryLog.Commit(ctx, st.readConn, p, func(records []deliverylog.Record) error {
 		return l.write(ctx, &storekit.Write{Params: repeatable, Apply: changes.apply}, func(t *tx) error {
 			err := l.update(t, `, base = ?, page = {greatest}(page, ?), open = ?, expires_at = ?`,
 				changes.done, page, string(open), t.after(l.ses.params.TTL))

@@ -246,9 +246,17 @@ func (b *dueBuilder) takeHead(q *dueQueue, dr *drain) {
 	if !replayed && (x.page != 0 || q.k == nil || !b.hasOlderSequences(q.k)) {
 		r.rec.Sequence = outrider.Sequence{Page: x.page, Pos: x.pos}
 	}
-	b.d.claim.Redelivery = b.d.claim.Redelivery || x.state != "SCHEDULED"
+	b.noteRedelivery(r, x.state != "SCHEDULED")
 	dr.hasHead = true
 	b.add(dr, r)
+}
+
+func (b *dueBuilder) noteRedelivery(r *row, redelivery bool) {
+	if redelivery {
+		b.d.claim.Redelivery = true
+	} else {
+		b.d.claim.MarkUntried(r.rec.Row)
+	}
 }
 
 func (b *dueBuilder) add(dr *drain, r *row) {
@@ -290,7 +298,7 @@ func (b *dueBuilder) takeSuccessors(ctx context.Context, q *dueQueue, dr *drain,
 		case r.later:
 			dr.delayed = append(dr.delayed, *r)
 		case !r.gone:
-			b.d.claim.Redelivery = b.d.claim.Redelivery || redelivery
+			b.noteRedelivery(r, redelivery)
 			if redelivery && len(dr.events) == 0 {
 				r.rec.Starts = k.starts
 			}

@@ -53,6 +53,8 @@ func (c *claim) add(r *state.Row) {
 		r.Record.Attempts, r.Record.Starts = x.Attempts, x.Starts
 		r.Record.Waited = time.Duration(x.Waited) * time.Microsecond
 		c.Redelivery = c.Redelivery || x.Redeliver || x.State == state.Waiting
+	} else {
+		c.MarkUntried(r.Record.Row)
 	}
 	c.category = r.State.Category()
 	c.bytes += r.Size

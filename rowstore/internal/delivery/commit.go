@@ -8,6 +8,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
@@ -27,7 +28,7 @@ func (s *session) Commit(ctx context.Context, p store.CommitParams) error {
 	if l.writes.AlreadyCommitted(p) {
 		return nil
 	}
-	m := &commit{l: l}
+	m := &commit{l: l, unsent: p.Unsent}
 	if err := m.plan(p); err != nil {
 		return fmt.Errorf("rowstore: %w", err)
 	}
@@ -44,6 +45,7 @@ type commit struct {
 	started []*claim
 	settled []*claim // for the first time
 	results []result
+	unsent  []*outrider.Record // see store.CommitParams
 
 	delivered   []*state.Row
 	undelivered []state.Undelivered
@@ -141,11 +143,11 @@ func (m *commit) planRow(c *claim, r *state.Row, o *store.Outcome) {
 		if o.State == store.Failed {
 			x.State, x.Due = state.Failed, 0
 		}
-	default: // it was not sent, or the result is unknown
+	default: // it stays behind an earlier row of its key; its delivery record says whether it was sent
 		if x.State == state.Waiting {
 			x.Due = 0 // at once
 		} else {
-			x.State, x.Redeliver = state.Pending, true
+			x.State, x.Redeliver = state.Pending, x.Redeliver || c.settled
 		}
 	}
 	x.SetBlocking(m.l.o.Spec, o.Free)
@@ -221,7 +223,10 @@ func (m *commit) writeRecords(t *state.Tx) error {
 	ses := m.l.ses
 	var none store.Outcome
 	changed := store.Outcome{State: store.Pending, Attempted: store.DeliveryUnknown}
-	return ses.svc.records.Insert(t, ses.params.Relay, len(m.results), func(i int) (*outrider.Record, *store.Outcome) {
+	return ses.svc.records.Insert(t, ses.params.Relay, len(m.results)+len(m.unsent), func(i int) (*outrider.Record, *store.Outcome) {
+		if i >= len(m.results) {
+			return m.unsent[i-len(m.results)], deliverylog.Withdrawal()
+		}
 		switch r := m.results[i]; {
 		case r.outcome.State != store.Published:
 			return &r.row.Record, r.outcome
