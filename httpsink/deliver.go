@@ -317,6 +317,11 @@ func (s *Sink) mask(text string) string {
 // evidence is what an answer says beside its status, in one line.
 func (s *Sink) evidence(resp *http.Response) string {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, kept))
+	traceback := cause.IsTraceback(body)
+	if traceback {
+		rest, _ := io.ReadAll(io.LimitReader(resp.Body, maxTraceback))
+		body = append(body, rest...)
+	}
 	text := strings.TrimSpace(strings.ReplaceAll(strings.ToValidUTF8(string(body), "?"), "\r", ""))
 	if !s.keepsLines {
 		text = strings.Join(strings.Fields(text), " ")
@@ -334,5 +339,12 @@ func (s *Sink) evidence(resp *http.Response) string {
 	if resp.Request != nil { // a 404 or a redirect often repeats the path, which can be a secret
 		text = redact.WebhookReplacer(resp.Request.URL.String()).Replace(text)
 	}
+	if traceback {
+		text = cause.OmitMiddle(text, keptOfTraceback)
+	}
 	return ": " + text
 }
+
+// A Python traceback ends with its exception. It is read up to maxTraceback bytes, and shortened
+// so that a store keeps its end.
+const maxTraceback, keptOfTraceback = 64 << 10, 900

@@ -85,3 +85,13 @@ func TestOnlyTaskErrorsKeepTheirLines(t *testing.T) {
 		}
 	}
 }
+
+func TestEvidenceKeepsTheEndOfATraceback(t *testing.T) {
+	body := "Traceback (most recent call last):\n" + strings.Repeat("  File \"tasks.py\", line 4, in run\n", 200) + "KeyError: 'email'\n"
+	s := &Sink{}
+	s.credentials.Store(&credentials{})
+	got := s.evidence(&http.Response{Body: io.NopCloser(strings.NewReader(body))})
+	if !strings.HasPrefix(got, ": Traceback") || !strings.HasSuffix(got, "KeyError: 'email'") || len(got) > keptOfTraceback+2 {
+		t.Errorf("the evidence has %d bytes: %s", len(got), got)
+	}
+}

@@ -62,9 +62,21 @@ func (op *storedOperation) progress() OperationProgress {
 		Released: op.Released, Succeeded: op.Succeeded, Failed: op.Failed, Skipped: op.Skipped}
 }
 
+func (op *storedOperation) result() OperationResult {
+	switch {
+	case op.state() != OperationDone:
+		return ""
+	case op.Succeeded >= op.Events:
+		return ResultSucceeded
+	case op.Succeeded == 0 && op.Failed > 0:
+		return ResultFailed
+	}
+	return ResultPartial
+}
+
 func (op *storedOperation) visible(ctx context.Context) Operation {
 	p := Operation{
-		ID: op.ID, Table: op.Source, Verb: op.verb(), State: op.state(), Selection: op.Selection, Progress: op.progress(),
+		ID: op.ID, Table: op.Source, Verb: op.verb(), State: op.state(), Result: op.result(), Selection: op.Selection, Progress: op.progress(),
 		Reason: op.Reason, Ticket: op.Ticket, Rate: op.Rate, Canary: op.Canary, MaxFailureShare: op.MaxFailureShare,
 		PreviewedBy: op.PreviewedBy, RequestedBy: op.RequestedBy, ApprovedBy: op.ApprovedBy, StoppedBy: op.StoppedBy,
 		StopReason: visibleStopReason(ctx, op.StopReason), CreatedAt: op.CreatedAt, StartedAt: op.StartedAt, FinishedAt: op.FinishedAt,
@@ -100,8 +112,8 @@ func (op *storedOperation) auditRecord(step, reason string) AuditRecord {
 		Filter: op.Where, FirstRow: op.FromRow, LastRow: op.ToRow, Oldest: op.Oldest, Newest: op.Newest, Count: op.Events,
 		Detail: fmt.Sprintf("%d succeeded, %d failed, %d skipped, %d released, %d queued; rate %v/s", p.Succeeded, p.Failed, p.Skipped, p.Released, p.Queued, op.Rate),
 	}
-	if op.state() == OperationDone && p.Succeeded < op.Events {
-		r.Outcome = "partial"
+	if result := op.result(); result == ResultPartial || result == ResultFailed {
+		r.Outcome = string(result)
 	}
 	if len(op.ByDestination) == 1 {
 		r.Destination = op.ByDestination[0].Name

@@ -39,6 +39,16 @@ func (s OperationState) Runnable() bool { return s == OperationCanary || s == Op
 // Finished reports whether the state is final.
 func (s OperationState) Finished() bool { return s == OperationDone || s == OperationCanceled }
 
+// OperationResult summarizes the items of an operation that is done.
+type OperationResult string
+
+// The results of an operation.
+const (
+	ResultSucceeded OperationResult = "succeeded" // every item succeeded
+	ResultPartial   OperationResult = "partial"   // neither of the others
+	ResultFailed    OperationResult = "failed"    // an item failed, and none succeeded
+)
+
 // PreviewRequest selects the events of an operation. All conditions must hold.
 type PreviewRequest struct {
 	Verb Verb `json:"verb"`
@@ -205,6 +215,8 @@ type Operation struct {
 	Table string         `json:"table"`
 	Verb  Verb           `json:"verb"`
 	State OperationState `json:"state"`
+	// Result is set when State is OperationDone: "succeeded", "partial" or "failed".
+	Result OperationResult `json:"result,omitempty"`
 	Selection
 	Progress OperationProgress `json:"progress"`
 
@@ -227,6 +239,14 @@ type Operation struct {
 	CreatedAt  time.Time `json:"created_at"`
 	StartedAt  time.Time `json:"started_at,omitzero"`
 	FinishedAt time.Time `json:"finished_at,omitzero"`
+}
+
+// Status is the State, or the Result of an operation that is done but has not succeeded.
+func (o Operation) Status() string {
+	if o.Result == "" || o.Result == ResultSucceeded {
+		return string(o.State)
+	}
+	return string(o.Result)
 }
 
 // OperationProgress counts items by state. The sum is Selection.Events.

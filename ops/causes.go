@@ -48,6 +48,8 @@ type CauseReport struct {
 	Limits []Finding `json:"limits,omitempty"`
 	// Unmeasured is why Limits can be incomplete, with the remedy.
 	Unmeasured string `json:"unmeasured,omitempty"`
+	// NoWorker reports that no worker is running, so the tasks of Causes are not retried.
+	NoWorker bool `json:"no_worker,omitempty"`
 
 	tasks *taskLimits
 }
@@ -181,7 +183,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		var limits []Finding
 		if waits := processes.waits(d.Name); c.tasks {
-			report.tasks = &taskLimits{waits: waits, running: c.running, held: d.HeldGroups, now: c.now, adopted: q.cfg.adoptsTasks()}
+			report.tasks = &taskLimits{waits: waits, running: c.running, held: d.HeldGroups, now: c.now, adopted: q.cfg.adoptsTasks(), overdue: c.overdueTasks(ctx)}
 			limits = report.tasks.findings(c.pending, c.partial, d.Name)
 		} else if err == nil {
 			limits, err = c.eventLimits(ctx, waits)
@@ -209,6 +211,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 	slices.SortStableFunc(report.Causes, largerCause)
 	if report.tasks != nil {
 		report.TaskTypes = indexByType(report.Causes)
+		report.NoWorker = len(report.Causes) > 0 && q.lacksWorker(ctx, status, processes)
 	}
 	return report, nil
 }

@@ -18,6 +18,7 @@ const unknownGroup = "\x00"
 type taskLimits struct {
 	waits   []relay.Wait
 	running []store.Entry
+	overdue map[string]bool // by row; see overdueTasks
 	held    []store.GroupHold
 	now     time.Time
 	adopted bool
@@ -162,8 +163,7 @@ func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
 	start := func(r store.Entry) time.Time { since, _ := runningSince(r); return since }
 	slices.SortFunc(holders, func(a, b store.Entry) int { return start(a).Compare(start(b)) })
 	first, command := holders[0], "outrider list --state running"
-	latest, known := runningSince(holders[len(holders)-1])
-	stalled := known && l.now.Sub(latest) > unexplainedAge
+	stalled := l.overdue[holders[len(holders)-1].Row]
 	sameType := len(slices.DeleteFunc(slices.Clone(holders), func(r store.Entry) bool { return r.Type != first.Type }))
 	crowded := first.Type != e.Type && 2*sameType > len(holders) && (sameType > 1 || !stalled)
 	switch {

@@ -28,10 +28,11 @@ var reasonOrder = []string{
 // unfounded has the findings for which a cause leaves no evidence. For example, a relay that cannot
 // write looks as if it had stopped.
 var unfounded = map[string][]string{
-	"read-only":    {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown"},
-	"table-locked": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown", "database-failing"},
+	"read-only":    {"relay-absent", "worker-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown"},
+	"table-locked": {"relay-absent", "worker-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown", "database-failing"},
 	"position-invalid": {"relay-absent", "relay-stopped", "destination-unserved", "stuck-publishing", "cause-unknown",
 		"sla-exceeded", "pause-unconfirmed", "capture-inactive", "cleanup-failed", "cleanup-late", "gaps-open", "rows-missed", "database-failing"},
+	"worker-absent": {"cause-unknown"},
 	"updates-slow":  {"cause-unknown"},
 	"renewals-slow": {"destination-unserved", "cause-unknown"},
 }
@@ -72,6 +73,10 @@ func (f Finding) followsFrom(c Finding) bool {
 	switch f.Code {
 	case "task-running-long": // the limit names the task that holds the slot
 		return c.Code == "limit-reached" && (c.Next == f.Next || f.Severity == SeverityInfo)
+	case "delivery-failing", "breaker-open": // nothing retries these tasks
+		if c.Code == "worker-absent" {
+			return true
+		}
 	case "schedule-skipping":
 		return c.Code == "task-running-long" && c.Type == f.Type
 	}

@@ -69,11 +69,17 @@ func replayExcluded(destination, terms string) string {
 	return previewCommand("replay"+commandOption("destination", destination), "state:excluded delivery:not_delivered"+terms)
 }
 
-// describeFailures adds the cause and its remedies, if all FAILED rows of the destination have the same one.
+// describeFailures adds the main cause, and its remedies if all FAILED rows of the destination have that one.
 func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
+	if o.onlySuperseded(failed) {
+		f.Errors = o.failedTaskErrors()
+		return f.remedy(supersededAdvice.Remedy, previewCommand("discard", "state:failed"))
+	}
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
 	if i < 0 {
+		f.Message += o.mainCause(f.Destination, failed)
+		f.Summary = f.Message // an error can contain a semicolon
 		if o.Status.Tasks {
 			f.Errors = o.failedTaskErrors()
 		}
@@ -95,12 +101,10 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		}
 	}
 	shown := cause.Summary(g.Message)
-	brief := briefError(shown)
 	if o.Status.Tasks {
 		shown = cause.Detail(handlerError(g.Class, g.Message, o.hidesResponses))
-		brief = shown
 	}
-	if text := cause.Describe(g.Class, brief); text != "" {
+	if text := o.briefFailure(g); text != "" {
 		f.Summary = f.Message + ": " + text
 	}
 	if text := cause.Describe(g.Class, shown); text != "" {

@@ -33,7 +33,7 @@ func guarded[T any](ctx context.Context, c ServiceConfig, read func(context.Cont
 func (q *Queries) conditions(ctx context.Context, s store.Status) (all []Finding) {
 	var failures error
 	for _, check := range []func(context.Context, store.Status) ([]Finding, error){
-		q.checkLocks, q.checkSlowUpdates, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkRenamed, q.checkSettings,
+		q.checkLocks, q.checkSlowUpdates, q.checkWritable, q.checkRows, q.checkProcesses, q.checkRegistered, q.checkWorkers, q.checkRenamed, q.checkSettings,
 		q.checkRecent, q.checkCleanup, q.checkDiscards, q.checkReports, q.checkTasks, q.checkSnoozes,
 		q.checkOtherPublisher, q.checkCaptureSettings,
 	} {

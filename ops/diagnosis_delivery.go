@@ -36,8 +36,7 @@ func (o Overview) tableReasons() []Finding {
 	return reasons
 }
 
-// relayReasons reports what no relay serves. Workers do not register, so their absence shows only
-// in the age of the tasks.
+// relayReasons reports what no relay serves. checkWorkers does the same for tasks.
 func (o Overview) relayReasons() (reasons []Finding) {
 	if o.Status.Tasks {
 		return nil

@@ -45,7 +45,7 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status, explained fu
 			}
 			continue
 		}
-		t := longTask{Entry: e.Entry, limit: cmp.Or(limits[e.Destination][e.Type], limits[e.Destination][""], DefaultMaxAge)}
+		t := longTask{Entry: e.Entry, limit: runLimit(limits, e.Entry)}
 		if t.since, t.startKnown = runningSince(e.Entry); !t.since.IsZero() && page.Now.Sub(t.since) > t.limit {
 			long = append(long, t)
 		}
@@ -147,4 +147,27 @@ func cancelable(e store.Entry) bool {
 
 func cancelCommand(e store.Entry) string {
 	return previewCommand("discard", "state:running "+FilterTerm("row", e.Row))
+}
+
+// overdueTasks returns the rows of the running tasks that have lost their worker, or have exceeded the
+// SLA of their type. Any other call can be healthy, however long it keeps other tasks waiting.
+func (c *causeCollector) overdueTasks(ctx context.Context) map[string]bool {
+	overdue := map[string]bool{}
+	var limits map[string]slaLimits
+	for _, e := range c.running {
+		since, known := runningSince(e)
+		if !known || c.now.Sub(since) <= unexplainedAge {
+			continue
+		}
+		if limits == nil {
+			limits = c.queries.service.effectiveSLAs(ctx)
+		}
+		overdue[e.Row] = c.now.Sub(since) > runLimit(limits, e) || isAbandoned(e, c.now.Sub(e.Task.ClaimedAt), c.settings)
+	}
+	return overdue
+}
+
+// runLimit returns the SLA of a task's type.
+func runLimit(limits map[string]slaLimits, e store.Entry) time.Duration {
+	return cmp.Or(limits[e.Destination][e.Type], limits[e.Destination][""], DefaultMaxAge)
 }

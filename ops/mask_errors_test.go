@@ -1,6 +1,7 @@
 package ops_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/outrider-dev/outrider/ops"
@@ -35,6 +36,26 @@ func TestMaskAppliesToErrorsOfEachStore(t *testing.T) {
 					failures, err := b.service.Failures(ctx, ops.FailuresRequest{Where: ops.FilterTerm("cause", c.original)})
 					f.check(err)
 					equal(f, "the example of its group", failures.Groups[0].Message, c.original)
+				}
+			})
+		})
+	}
+}
+
+func TestMaskedTraceListsTheAttemptOfADiscardedRowOnce(t *testing.T) {
+	t.Parallel()
+	for _, table := range []string{"outbox_events", "outbox_tasks", "adopted"} {
+		t.Run(table, func(t *testing.T) {
+			eachDatabase(t, func(f *fixture) {
+				b := newBulk(f, table)
+				b.addFailed(1, 1)
+				b.perform(ops.PreviewRequest{Verb: ops.VerbDiscard, All: true}, 1)
+				for _, mask := range []ops.Mask{{}, {All: true}, {Fields: []string{"email"}}} {
+					traces, err := b.service.Trace(ops.WithMask(f.Context(), mask), ops.DiagnosisRequest{ID: "1"})
+					f.check(err)
+					if attempts := slices.DeleteFunc(traces.Traces[0].Steps, func(s ops.TraceStep) bool { return s.Kind != "attempt" }); len(attempts) != 1 {
+						f.Errorf("with %+v, the attempts are %+v", mask, attempts)
+					}
 				}
 			})
 		})

@@ -2,9 +2,11 @@ package ops
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
@@ -55,14 +57,44 @@ func (l *AuditLog) SetFailureNote(ctx context.Context, by Actor, r NoteRequest) 
 // FailureNotes returns the current note of each group, newest first. It reads the
 // table's latest 1,000 changes to notes.
 func (l *AuditLog) FailureNotes(ctx context.Context) ([]FailureNote, error) {
+	notes, err := l.GroupNotes(ctx)
+	return slices.DeleteFunc(notes.latest, func(n FailureNote) bool { return n.Text == "" }), err
+}
+
+// GroupNotes finds the notes of failure groups.
+type GroupNotes struct {
+	latest []FailureNote // the last change for each label, newest first; a removal has no text
+}
+
+// GroupNotes reads the same changes as FailureNotes.
+func (l *AuditLog) GroupNotes(ctx context.Context) (GroupNotes, error) {
 	page, err := l.ListAudit(withoutMask(ctx), AuditRequest{Action: noteAction, Table: l.cfg.Table, Limit: maxAuditPage})
 	notes, seen := []FailureNote{}, map[string]bool{}
 	for _, e := range page.Entries {
 		group := concealLabel(e.Detail, errtext.Reference) // earlier releases stored the label
-		if !seen[group] && e.Reason != "" {
+		if !seen[group] {
 			notes = append(notes, FailureNote{Group: concealLabel(group, maskOf(ctx).concealer()), Text: e.Reason, By: e.Actor.Name, At: e.At})
 		}
 		seen[group] = true
 	}
-	return notes, err
+	return GroupNotes{notes}, err
+}
+
+// Of returns the note of a group, or the zero value. Releases up to 0.9.0 labeled causes differently.
+// A note from then applies to the groups whose example had its label, until it is replaced or removed there.
+func (n GroupNotes) Of(g FailureGroup) FailureNote {
+	former := g.Label
+	if i := strings.LastIndex(g.Label, g.Cause); g.Cause != "" && i >= 0 {
+		former = g.Label[:i] + filter.FormerCause(g.Message) + g.Label[i+len(g.Cause):]
+	}
+	for _, note := range n.latest {
+		switch {
+		case !note.AppliesTo(g.Label) && !note.AppliesTo(former):
+		case note.Text != "":
+			return note
+		case note.AppliesTo(g.Label): // it was removed
+			former = g.Label
+		}
+	}
+	return FailureNote{}
 }

@@ -98,7 +98,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		}
 		if head, ok := heads[entryKey{row, e.Destination}]; ok {
 			out.Head, failing = new(newEvent(head)), head
-			reason.Text = fmt.Sprintf("It waits for row %s on key %q, which is %s.%s", row, e.Key, out.Head.State, lastErrorText(head))
+			reason.Text = fmt.Sprintf("It waits for row %s on key %q, which is %s.%s", row, e.Key, out.Head.State, errorText(head, " The last error of row "+row))
 		}
 	}
 	var obstacles []Finding
@@ -181,7 +181,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		switch {
 		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ" && f.Code != "other-publisher":
 		case f.Code == "delivery-failing":
-			if e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) {
+			if e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) && !x.overview.Causes.NoWorker {
 				found = append(found, x.currentError(failing)...)
 			}
 		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
@@ -313,13 +313,20 @@ func stateReason(e store.Entry) StateReason {
 }
 
 func lastErrorText(e store.Entry) string {
+	if e.Task == nil && cause.IsUnsent(e.Message) {
+		return errorText(e, " It was deferred without an attempt, because of another event's error")
+	}
+	return errorText(e, " Last error")
+}
+
+// errorText returns a sentence with the stored error of an entry, or "". text is its start.
+func errorText(e store.Entry, text string) string {
 	if e.Class == "" && e.Message == "" || cause.IsRelease(e.Class, e.Message) {
 		return ""
 	}
 	if text := cause.Interruption(e.Class, e.Message); text != "" {
 		return " Its last run was " + text + "."
 	}
-	text := " Last error"
 	if !e.LastFailure.IsZero() {
 		text += " " + words.Relative(e.LastFailure)
 	}

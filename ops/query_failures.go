@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -66,6 +67,9 @@ func (q *Queries) failures(ctx context.Context, r FailuresRequest, status store.
 		for i, group := range report.Groups {
 			report.Groups[i].OriginRow = origins[group.Row]
 			report.Groups[i].Advice = settings.locate(group.Advice, group.Destination, group.Type)
+			if group.OnlySuperseded() {
+				report.Groups[i].Advice = supersededAdvice
+			}
 		}
 	}
 	return report, nil
@@ -91,7 +95,7 @@ func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destinat
 	for _, c := range counts {
 		e := store.Entry{State: store.Failed, Destination: c.Destination, Type: c.Type, Class: c.Class, Message: c.Message, Row: c.Row, Task: q.emptyTask()}
 		if g.filter.Match(&e, nil, time.Time{}) {
-			g.add(&e, c.Count.N, c.First, c.Last)
+			g.add(&e, c)
 		}
 	}
 	return true, nil
@@ -102,7 +106,13 @@ func (q *Queries) scanFailures(ctx context.Context, g *failureGrouper) error {
 	if err != nil {
 		return err
 	}
-	err = s.visitFor(ctx, summarySearchTime, func(e *store.Entry) { g.add(e, 1, e.LastFailure, e.LastFailure) })
+	err = s.visitFor(ctx, summarySearchTime, func(e *store.Entry) {
+		one := store.FailureCount{Count: store.Count{N: 1}, First: e.LastFailure, Last: e.LastFailure}
+		if isSuperseded(*e) {
+			one.Superseded = 1
+		}
+		g.add(e, one)
+	})
 	g.total.Estimate = g.total.Estimate || !s.done
 	return err
 }
@@ -141,13 +151,13 @@ func newFailureGrouper(r FailuresRequest) (*failureGrouper, error) {
 	return g, nil
 }
 
-// add counts n events like e, whose last failures occurred between first and last.
-func (g *failureGrouper) add(e *store.Entry, n int64, first, last time.Time) {
-	g.total.N += n
+// add counts events like e. It uses the numbers and the times of c.
+func (g *failureGrouper) add(e *store.Entry, c store.FailureCount) {
+	g.total.N += c.Count.N
 	next := FailureGroup{
 		Destination: e.Destination, Type: e.Type, AggregateType: e.AggregateType, AggregateID: e.AggregateID,
-		Class: e.Class, Cause: filter.Cause(e.Message), Row: e.Row, Message: e.Message, Advice: adviceFor(e),
-		Count: store.Count{N: n}, FirstSeen: jsonTime(first), LastSeen: jsonTime(last),
+		Class: e.Class, Cause: cause.Group(e.Message), Row: e.Row, Message: e.Message, Advice: adviceFor(e),
+		Count: store.Count{N: c.Count.N}, Superseded: c.Superseded, FirstSeen: jsonTime(c.First), LastSeen: jsonTime(c.Last),
 	}
 	var labels []string
 	for _, field := range g.fields {
@@ -182,6 +192,7 @@ func (g *FailureGroup) merge(other *FailureGroup) {
 	g.AggregateType, g.AggregateID = common(g.AggregateType, other.AggregateType), common(g.AggregateID, other.AggregateID)
 	g.Class, g.Cause = common(g.Class, other.Class), common(g.Cause, other.Cause)
 	g.Count.N += other.Count.N
+	g.Superseded += other.Superseded
 	if g.Advice != other.Advice {
 		g.Advice = Advice{Category: "mixed", Text: "These failures need different remedies. Group them by cause before you redrive them."}
 	}
@@ -191,6 +202,11 @@ func (g *FailureGroup) merge(other *FailureGroup) {
 	if other.LastSeen.After(g.LastSeen) {
 		g.LastSeen = other.LastSeen
 	}
+}
+
+// OnlySuperseded reports that a redrive of the group would select none of its tasks.
+func (g *FailureGroup) OnlySuperseded() bool {
+	return !g.Count.Estimate && g.Superseded > 0 && g.Superseded == g.Count.N
 }
 
 func (g *FailureGroup) trend(now time.Time) string {

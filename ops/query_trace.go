@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -81,26 +82,28 @@ func (t *EventTrace) hasTaskError(e store.Entry) bool {
 	start := func(message string) string { return fmt.Sprintf("%.100s", strings.Join(strings.Fields(message), " ")) }
 	return slices.ContainsFunc(t.Steps, func(s TraceStep) bool {
 		return s.Kind == "attempt" && s.Relay != "" &&
-			(s.Class == e.Class && start(s.Message) == start(e.Message) || s.Interrupted && cause.IsInterrupted(e.Class, e.Message))
+			(s.Class == e.Class && (start(s.Message) == start(e.Message) || errtext.Summary(s.Message) == e.Message) || s.Interrupted && cause.IsInterrupted(e.Class, e.Message))
 	})
 }
 
-// addAttempt adds the last failure of e, unless it is among the steps already.
+// addAttempt adds the last failure of e, so that it is among the steps once.
 func (t *EventTrace) addAttempt(e store.Entry) {
-	if e.Class == "" && e.Message == "" || t.hasTaskError(e) {
+	if e.Class == "" && e.Message == "" || cause.IsRelease(e.Class, e.Message) || t.hasTaskError(e) {
 		return
 	}
 	step := TraceStep{
 		At: jsonTime(e.LastFailure), Kind: "attempt", Destination: e.Destination, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		Text: "failed: " + cause.Describe(e.Class, e.Message),
 	}
-	if slices.ContainsFunc(t.Steps, func(s TraceStep) bool {
-		return s.Kind == step.Kind && s.Destination == step.Destination && s.At.Equal(step.At) && s.Message == step.Message
-	}) {
-		return
-	}
+	// With masking, an operation's copy of an error is only its summary. The event's own follows, and replaces it.
+	t.Steps = slices.DeleteFunc(t.Steps, func(s TraceStep) bool {
+		return s.Kind == step.Kind && s.Relay == "" && s.Destination == step.Destination && s.At.Equal(step.At) &&
+			(s.Message == step.Message || s.Message == errtext.Summary(step.Message) || !s.At.IsZero() && s.Class == step.Class)
+	})
 	if text := cause.Interruption(e.Class, e.Message); text != "" {
 		step.Text, step.Interrupted = text, true
+	} else if e.Task == nil && cause.IsUnsent(e.Message) {
+		step.Text = "deferred because of another event's error: " + cause.Describe(e.Class, e.Message)
 	} else if e.Attempts > 0 {
 		step.Text = fmt.Sprintf("attempt %d %s", e.Attempts, step.Text)
 	}

@@ -129,6 +129,8 @@ type FailureGroup struct {
 	// Label names the group by the values that it was grouped by.
 	Label string      `json:"label"`
 	Count store.Count `json:"count"`
+	// Superseded counts the tasks that a redrive leaves out, because newer tasks have taken their unique keys.
+	Superseded int64 `json:"superseded,omitempty"`
 	// Row and Message are examples.
 	Row     string `json:"row"`
 	Message string `json:"message"`

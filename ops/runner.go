@@ -69,7 +69,7 @@ func NewRunner(s *Service, c RunnerConfig) (*Runner, error) {
 func (r *Runner) Run(ctx context.Context) {
 	var (
 		workers      sync.WaitGroup
-		active       sync.Map // IDs of the operations that have a goroutine
+		active       sync.Map // the values of opsdb.Unattended that have a goroutine
 		maintainedAt time.Time
 		failing      bool
 	)
@@ -77,7 +77,7 @@ func (r *Runner) Run(ctx context.Context) {
 	silence := idle.From(ctx)
 	for ctx.Err() == nil {
 		maintain := failing || time.Since(maintainedAt) > maintenanceInterval
-		ids, err := r.poll(ctx, maintain)
+		found, err := r.poll(ctx, maintain)
 		if err != nil && !failing && ctx.Err() == nil && !errors.Is(err, ErrNoOpsTables) {
 			r.log.Warn("cannot check for bulk operations", "error", err)
 		}
@@ -91,12 +91,18 @@ func (r *Runner) Run(ctx context.Context) {
 			maintainedAt = time.Now()
 			workers.Go(func() { r.ops.trimOperations(ctx) })
 		}
-		for _, id := range ids {
-			silence.End()
-			if _, running := active.LoadOrStore(id, true); !running {
+		for _, op := range found {
+			if op.Runnable {
+				silence.End()
+			}
+			if _, running := active.LoadOrStore(op, true); !running {
 				workers.Go(func() {
-					defer active.Delete(id)
-					_ = r.runWithRetries(ctx, id) // it has logged the error; the next poll retries
+					defer active.Delete(op)
+					if op.Runnable {
+						_ = r.runWithRetries(ctx, op.ID) // it has logged the error; the next poll retries
+					} else {
+						r.collectOutcomes(ctx, op.ID)
+					}
 				})
 			}
 		}
@@ -104,8 +110,8 @@ func (r *Runner) Run(ctx context.Context) {
 	}
 }
 
-// poll returns the IDs of the operations that need an owner.
-func (r *Runner) poll(ctx context.Context, maintain bool) ([]string, error) {
+// poll returns the operations that need a runner.
+func (r *Runner) poll(ctx context.Context, maintain bool) ([]opsdb.Unattended, error) {
 	if maintain {
 		err := r.ops.audit.Ready(ctx)
 		if p := r.ops.cfg.Policy; err == nil && p != nil {

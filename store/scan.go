@@ -84,8 +84,9 @@ type Scanned struct {
 // FailureCounter is a Store that can count FAILED events in the database.
 type FailureCounter interface {
 	// CountFailures groups FAILED events by destination, event type, error class and
-	// message, with each run of digits in the message treated as equal. It returns
-	// the limit largest groups. An empty destination selects all destinations.
+	// message. Messages that differ only in IDs and numbers can share a group, unless
+	// those are status or error codes. It returns the limit largest groups.
+	// An empty destination selects all destinations.
 	CountFailures(ctx context.Context, destination string, limit int) ([]FailureCount, error)
 }
 
@@ -95,6 +96,8 @@ type FailureCount struct {
 	// Message and Row are examples from the group.
 	Message, Row string
 	Count        Count
+	// Superseded counts the tasks with TaskDetails.Superseded.
+	Superseded int64
 	// First and Last bound the times of the events' last failures.
 	First, Last time.Time
 }

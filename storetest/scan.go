@@ -162,15 +162,15 @@ func testScanErased(b *bench) {
 
 func testCountFailures(b *bench) {
 	counter, m := optional[store.FailureCounter](b), b.owner()
-	b.put(spread(4, 4)...)
+	b.put(spread(5, 5)...)
 	var outcomes []store.Outcome
-	for _, message := range []string{"no route", "order 7 is invalid", "order 1234 is invalid"} {
+	for _, message := range []string{"status code 401", "status code 404", "order 7 is invalid", "order 1234 is invalid"} {
 		o := failed(1, false)
 		o.Message = message
 		outcomes = append(outcomes, o)
 	}
 	m.settle(m.hand(), append(outcomes, waiting(1, forever))...)
-	for limit, want := range map[int]int{1: 1, 10: 2} {
+	for limit, want := range map[int]int{1: 1, 10: 3} {
 		groups, err := counter.CountFailures(b.ctx, "", limit)
 		if err != nil || len(groups) != want {
 			b.t.Fatalf("limit %d: %+v, %v", limit, groups, err)

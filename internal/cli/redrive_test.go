@@ -77,7 +77,7 @@ func TestKillRedrive(t *testing.T) {
 				t.Fatalf("the process was killed too late: %+v", op)
 			}
 		}
-		r.expect(exitPartial, fmt.Sprint(events, " failed"), "ops", "resume", token)
+		r.expect(exitFailed, fmt.Sprint(events, " failed"), "ops", "resume", token)
 		want := make([]string, events)
 		for i := range want {
 			want[i] = fmt.Sprint(i + 1)

@@ -72,7 +72,7 @@ func (s *source) connectWorkers(c *config.Config, sinks map[string]sink.Sink, re
 	metrics := relayprom.NewTasks(s.conf.Label())
 	unlabeled := &store.Task{Record: &outrider.Record{Event: outrider.Event{Type: relayprom.Other}}}
 	s.workers.config.Ended = func(queue string, t *store.Task, o store.Outcome, took time.Duration) {
-		if o.State != store.Discarded {
+		if o.State != store.Discarded && !o.Snoozed { // a snooze is neither an error nor a retry
 			s.engine.Hooks.Event(queue, t.Record, eventOutcome(t, o))
 		}
 		if !slices.Contains(labeled, t.Type) && s.conf.Table.Type != "="+t.Type {

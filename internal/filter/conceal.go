@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 
@@ -47,8 +48,10 @@ func (f Filter) replaceText(replace func(t term, text string) string) Filter {
 }
 
 // hasCause also accepts the reference by which the audit log names a cause.
-func (t *term) hasCause(cause string) bool {
+func (t *term) hasCause(message string) bool {
+	group := cause.Group(message)
 	return t.some(func(v *value) bool {
-		return v.pattern.Match(cause) || errtext.IsReference(v.pattern[0]) && v.pattern.Match(errtext.Reference(cause))
+		return v.pattern.Match(group) || errtext.IsReference(v.pattern[0]) &&
+			(v.pattern.Match(errtext.Reference(group)) || v.pattern.Match(errtext.Reference(FormerCause(message))))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture/header"
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -149,7 +150,7 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 	case "aggregate":
 		return t.hasText(e.AggregateType) || t.hasText(e.AggregateID) || t.hasText(e.AggregateType+"/"+e.AggregateID)
 	case "cause":
-		return t.hasCause(Cause(e.Message))
+		return t.hasCause(e.Message)
 	case "error":
 		return (e.Class != "" || e.Message != "") && t.hasText(strings.ToLower(e.Class+": "+e.Message))
 	}
@@ -193,7 +194,7 @@ func Text(field string, e *store.Entry) string {
 	case "class":
 		return e.Class
 	case "cause":
-		return Cause(e.Message)
+		return cause.Group(e.Message)
 	}
 	return ""
 }

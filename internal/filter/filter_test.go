@@ -10,7 +10,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -26,7 +28,8 @@ var (
 	matching = []string{
 		"", "\ufeff STATE:Failed\r\n", "status:pending,failed AND type:Order*", "!state:published", "-type:User*", "type:*der*ed",
 		`key:"주문 a*b,\"c\""`, `key:'주문 '*`, "aggregate:order", "aggregate:42", "aggregate:order/4*", "destination:kafka",
-		"class:TIMEOUT", "error:timeout", `error:"no REPLY"`, `cause:"No reply from #.#.#.# in #s"`,
+		"class:TIMEOUT", "error:timeout", `error:"no REPLY"`, `cause:"No reply from # in #"`,
+		Term("cause", errtext.Reference("No reply from # in #")), Term("cause", errtext.Reference("No reply from #.#.#.# in #s")),
 		"header.tenant:acme", `header."a:b":""`, "!header.missing:*", "id:1,90", "id:9..100", "row:90..", "id:..90", "id:1..5,80..95",
 		"id:0190A6E2-7C3B-7DEF-8ABC-0123456789AB", "since:1h", "since:1d12h until:now", "created:2026-01-31", "created:2h..30m",
 		"since:2026-01-31T20:00:00+09:00", `until:"2026-01-31 11:01"`, "failed:5m..",
@@ -114,7 +117,7 @@ func FuzzTerm(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		testkit.LimitCost(t)
 		s = s[:min(len(s), 2048)]
-		parsed, err := Parse(Term("key", s) + " " + Term("cause", Cause(s)))
+		parsed, err := Parse(Term("key", s) + " " + Term("cause", cause.Group(s)))
 		if err != nil || parsed.Match(&store.Entry{Key: s + "x", Message: s}, nil, now) ||
 			!parsed.Match(&store.Entry{Key: s, Message: digits.ReplaceAllString(s, "7")}, nil, now) {
 			t.Fatalf("%q does not select exactly %q: %v", parsed, s, err)

@@ -59,15 +59,14 @@ func headerField(name string) string {
 	return "header." + Quote(name)
 }
 
-// variable matches UUIDs, hexadecimal words and numbers. It must not depend on the
-// length or value of a run of digits, because store.FailureCounter merges those.
+// variable matches UUIDs, hexadecimal words and numbers.
 var variable = regexp.MustCompile(`\b[[:xdigit:]]+(?:-[[:xdigit:]]+){4}\b|\b[a-fA-F]*\d[[:xdigit:]]*\b|\d+`)
 
 const maxCauseBytes = 300
 
-// Cause normalizes an error message, so that messages that differ only in numbers,
-// IDs or white space are equal.
-func Cause(message string) string {
+// FormerCause is what releases up to 0.9.0 had in place of cause.Group. Notes and audit entries
+// store its digest, so it must not change.
+func FormerCause(message string) string {
 	s := strings.Join(strings.Fields(variable.ReplaceAllLiteralString(message, "#")), " ")
 	return strings.ToValidUTF8(s[:min(len(s), maxCauseBytes)], "")
 }

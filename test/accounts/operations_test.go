@@ -198,10 +198,11 @@ func (h *history) verifyPreview(document string) preview {
 
 // verifyResult requires that exactly those items succeed whose requests the receiver has confirmed.
 func (h *history) verifyResult(p preview, r result) {
-	if r.code != 0 && r.code != exitPartial {
+	items, succeeded := h.items(p), 0
+	has := func(state string) bool { return slices.ContainsFunc(items, func(i item) bool { return i.State == state }) }
+	if failed := has("failed") && !has("succeeded"); failed != (r.code == 1) || r.code > 1 && r.code != exitPartial {
 		h.t.Fatal(r)
 	}
-	items, succeeded := h.items(p), 0
 	sent := ledger(selectAll(h.receiver.ledger(), func(r request) bool { return r.operation == p.Token }))
 	for _, i := range items {
 		h.log("  event %d: %s %s", i.event, i.State, i.Detail)

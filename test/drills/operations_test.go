@@ -103,10 +103,10 @@ func redriveKilled(d *drill) {
 	d.awaitOutput("ops show "+d.values["TOKEN"], "runner: +none") // the lease has expired
 
 	operation := d.status().prints("no process is running it").follow().prints(`[1-9]\d* queued`)
-	d.startPrinted(operation.suggestion()).exits(exitPartial).prints(fmt.Sprint(failed, " failed"))
+	d.startPrinted(operation.suggestion()).exits(1).prints(fmt.Sprint(failed, " failed"))
 	d.wantPayloads(d.receiver.sentBy(d.values["TOKEN"]), numbers(failed)...)
 	d.status().omits("ops show")
-	d.run("outrider ops list").prints(` redrive +done`)
+	d.run("outrider ops list").prints(` redrive +failed`)
 	d.run("outrider audit verify")
 }
 

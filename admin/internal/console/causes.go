@@ -12,8 +12,9 @@ const retryWaitingCommand = "retry --waiting"
 // causesOf copies the part of a cached report that concerns one destination.
 func causesOf(r ops.CauseReport, name string) ops.CauseReport {
 	return ops.CauseReport{
-		Causes:  slices.DeleteFunc(slices.Clone(r.Causes), func(c ops.Cause) bool { return c.Destination != name }),
-		Unknown: slices.DeleteFunc(slices.Clone(r.Unknown), func(u ops.UnknownCause) bool { return u.Destination != name }),
+		NoWorker: r.NoWorker,
+		Causes:   slices.DeleteFunc(slices.Clone(r.Causes), func(c ops.Cause) bool { return c.Destination != name }),
+		Unknown:  slices.DeleteFunc(slices.Clone(r.Unknown), func(u ops.UnknownCause) bool { return u.Destination != name }),
 	}
 }
 

@@ -18,6 +18,18 @@ type operation struct {
 	Payload *ops.Payload // of an edit
 }
 
+// stateTab selects the rows of an operation in one state.
+type stateTab struct {
+	State string
+	Count int64
+}
+
+// Tabs has one element for each state of a row.
+func (o operation) Tabs() []stateTab {
+	p := o.Progress
+	return []stateTab{{"queued", p.Queued}, {"released", p.Released}, {"succeeded", p.Succeeded}, {"failed", p.Failed}, {"skipped", p.Skipped}}
+}
+
 func loadOperation(ctx context.Context, v *view) (o operation, err error) {
 	s := v.service
 	if o.Operation, err = web.Cached(ctx, s, s.GetOperation, ops.OperationRequest{ID: v.id}); err != nil {

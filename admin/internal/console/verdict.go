@@ -58,6 +58,9 @@ func newVerdict(o ops.Overview) verdict {
 		v.Tone = "bad"
 	}
 	cause, _ := first.Brief()
+	if first.Code == "failed-events" {
+		cause = cmp.Or(o.FailureHeadline(), cause)
+	}
 	v.Text, v.Fix = v.Text+sentence(cause+"."), cmp.Or(fixes[first.Code], fix{"See the fix", "/doctor"})
 	if strings.HasPrefix(first.Code, "capture-") {
 		v.Fix = fix{"Check capture", "/relays"}

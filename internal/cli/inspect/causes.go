@@ -17,6 +17,8 @@ import (
 type causesView struct {
 	Causes  []ops.Cause        `json:"causes,omitempty"`
 	Unknown []ops.UnknownCause `json:"unknown_causes,omitempty"`
+
+	noWorker bool
 }
 
 // viewCauses reports an error as an unknown cause, so that the command prints what it does know.
@@ -25,7 +27,7 @@ func viewCauses(report ops.CauseReport, destination string, err error) causesVie
 		report.Unknown = []ops.UnknownCause{{Destination: destination, Reason: "the current errors cannot be read: " + err.Error(),
 			Fix: "correct this error; with --server, the server must have this version"}}
 	}
-	return causesView{report.Causes, report.Unknown}
+	return causesView{report.Causes, report.Unknown, report.NoWorker}
 }
 
 // causesMatching returns the current errors that a filter selects, and none for one that concerns individual events.
@@ -57,9 +59,12 @@ func (v causesView) writeDetails(w io.Writer, flags string) {
 		if !c.IsFailure() {
 			label = "  now"
 		}
-		if c.Backoff {
+		switch {
+		case v.noWorker:
+			rows = append(rows, []string{label, "start a worker"})
+		case c.Backoff:
 			rows = append(rows, []string{label, c.NextCommand() + flags})
-		} else {
+		default:
 			rows = append(rows, []string{label, "delivery resumes automatically"})
 		}
 		output.Table(w, rows...)
@@ -70,7 +75,7 @@ func (v causesView) writeDetails(w io.Writer, flags string) {
 
 // next returns "" if nothing is failing.
 func (v causesView) next(t *selection.Table) string {
-	if len(v.Causes) == 0 {
+	if len(v.Causes) == 0 || v.noWorker {
 		return ""
 	}
 	c := v.Causes[0]

@@ -30,7 +30,7 @@ func (c *Failures) Scope() selection.Scope {
 
 func (*Failures) Help() string {
 	return "The current errors of waiting and in-flight events come first, unless --where tests more than the destination and class. " +
-		"A cause is an error class and a message in which numbers and IDs are replaced by #. " +
+		"A cause is an error class and a message in which numbers and IDs, but not status or error codes, are replaced by #. " +
 		"Each group has a filter that selects it in list, redrive and discard."
 }
 
@@ -82,7 +82,7 @@ func (c *Failures) write(t *selection.Table, w io.Writer, r ops.FailureReport) {
 	}
 	for i, g := range r.Groups {
 		output.Table(w, append([][]string{
-			{strconv.Itoa(i + 1), "example", output.Line("row "+g.Row+": "+cause.Display(g.Message), 500)},
+			{strconv.Itoa(i + 1), "example", errorLine("row "+g.Row+": "+cause.Display(g.Message), 500)},
 			{"", "advice", g.Advice.Text},
 			{"", "select", "--where " + output.Quote(g.Where)},
 		}, c.contentRemedies(t, g, r)...)...)
@@ -104,7 +104,7 @@ func (c *Failures) contentRemedies(t *selection.Table, g ops.FailureGroup, r ops
 	where := output.Option("where", filter)
 	rows = append(rows, []string{"", "show", t.RowCommand("show", g.Row)})
 	discard := []string{"", "discard", "outrider discard" + where + " --dry-run" + t.Args()}
-	if errtext.IsRechecked(g.Class) {
+	if errtext.IsRechecked(g.Class) || g.OnlySuperseded() {
 		return append(rows, discard)
 	}
 	if g.Advice.OneAtATime() {
@@ -127,11 +127,19 @@ func shortFilter(g ops.FailureGroup, r ops.FailureReport) string {
 	return strings.Replace(g.Where, " "+ops.FilterTerm("cause", g.Cause), "", 1)
 }
 
+// errorLine is output.Line, but keeps the end of an error if that distinguishes it.
+func errorLine(text string, limit int) string {
+	if cause.IsTraceback([]byte(text)) || strings.Contains(text, cause.Omission) {
+		text = cause.OmitMiddle(strings.Join(strings.Fields(text), " "), limit)
+	}
+	return output.Line(text, limit)
+}
+
 func writeFailureGroups(w io.Writer, r ops.FailureReport) {
 	rows := [][]string{{"#", "FAILED", "FIRST SEEN", "LAST SEEN", "TREND", "CATEGORY", strings.ToUpper(strings.Join(r.By, ": "))}}
 	for i, g := range r.Groups {
 		rows = append(rows, []string{
-			strconv.Itoa(i + 1), output.Count(g.Count), output.When(g.FirstSeen), output.When(g.LastSeen), g.Trend, g.Advice.Category, output.Line(cause.Display(g.Label), 100),
+			strconv.Itoa(i + 1), output.Count(g.Count), output.When(g.FirstSeen), output.When(g.LastSeen), g.Trend, g.Advice.Category, errorLine(cause.Display(g.Label), 100),
 		})
 	}
 	output.Table(w, rows...)
@@ -147,7 +155,7 @@ func (c *Failures) next(t *selection.Table, r ops.FailureReport) string {
 		return "outrider failures" + output.Option("where", largest.Where) + t.Args()
 	case errtext.IsRechecked(largest.Class):
 		return "outrider status" + t.Args()
-	case largest.Advice.NeedsReview():
+	case largest.Advice.NeedsReview(), largest.OnlySuperseded():
 		return t.RowCommand("show", largest.Row)
 	}
 	return t.RedriveCommand(shortFilter(largest, r))

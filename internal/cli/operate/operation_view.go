@@ -110,7 +110,7 @@ func operationProgress(op ops.Operation) string {
 func writeOperation(w io.Writer, op ops.Operation) {
 	var f output.FieldList
 	f.Add("operation", fmt.Sprintf("%s (%s)", op.ID, op.Verb))
-	f.Add("state", string(op.State))
+	f.Add("state", op.Status())
 	f.Add("stopped by", op.StoppedBy)
 	f.Add("stopped because", op.StopReason)
 	f.Add("progress", operationProgress(op))
@@ -135,7 +135,7 @@ func writeOperations(w io.Writer, operations []ops.Operation) {
 	}
 	rows := [][]string{{"ID", "VERB", "STATE", "SUCCEEDED", "FAILED", "CREATED", "BY", "REASON"}}
 	for _, op := range operations {
-		rows = append(rows, []string{op.ID, string(op.Verb), string(op.State), fmt.Sprintf("%d/%d", op.Progress.Succeeded, op.Events),
+		rows = append(rows, []string{op.ID, string(op.Verb), op.Status(), fmt.Sprintf("%d/%d", op.Progress.Succeeded, op.Events),
 			fmt.Sprint(op.Progress.Failed), output.When(op.CreatedAt), output.Line(op.RequestedBy, 30), output.Line(op.Reason, 50)})
 	}
 	output.Table(w, rows...)

@@ -41,6 +41,8 @@ func (d detachFlag) await(t *selection.Table, s selection.Service, op ops.Operat
 	switch {
 	case op.State == ops.OperationAwaitingApproval:
 		err = &command.ExitError{Code: command.ExitAwaitingApproval}
+	case op.Result == ops.ResultFailed:
+		err = &command.ExitError{Code: command.ExitFailed}
 	case !op.State.Runnable() && op.Progress.Succeeded != op.Events:
 		err = &command.ExitError{Code: command.ExitPartial}
 	}

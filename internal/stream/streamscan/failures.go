@@ -7,10 +7,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Failures groups FAILED events whose messages differ only in their numbers.
+// Failures groups FAILED events whose messages have the same cause.Group.
 type Failures map[string]*store.FailureCount
 
 // Failure is one FAILED event. Add does not keep its bytes, which can belong to a driver.
@@ -26,7 +27,7 @@ func (f Failures) Add(destination string, e *Failure) {
 	for _, part := range [][]byte{[]byte(destination), e.Type, e.Class} {
 		key = append(binary.AppendUvarint(key, uint64(len(part))), part...)
 	}
-	key = appendMasked(key, e.Message)
+	key = cause.AppendGroup(key, e.Message)
 	group, ok := f[string(key)]
 	if !ok {
 		group = &store.FailureCount{
@@ -57,23 +58,4 @@ func (f Failures) Largest(limit int) []store.FailureCount {
 		return groups[:limit]
 	}
 	return groups
-}
-
-// MaskNumbers replaces each run of digits with one zero.
-func MaskNumbers(text string) string {
-	return string(appendMasked(make([]byte, 0, 256), []byte(text)))
-}
-
-func appendMasked(out, text []byte) []byte {
-	inNumber := false
-	for _, c := range text {
-		digit := '0' <= c && c <= '9'
-		if !digit {
-			out = append(out, c)
-		} else if !inNumber {
-			out = append(out, '0')
-		}
-		inNumber = digit
-	}
-	return out
 }

@@ -119,10 +119,27 @@ func (d Operations) List(ctx context.Context, source string, states []string, af
 	return selectRows(ctx, d.database, (*Operation).columns, selectOperation+where+` order by started_at desc, id desc limit ?`, append(args, limit)...)
 }
 
-// Unowned returns the IDs of the operations that need a runner.
-func (d Operations) Unowned(ctx context.Context, source string) ([]string, error) {
-	return selectRows(ctx, d.database, sqldb.OneColumn[string],
-		`select id from outbox_operations where source = ? and state in ('canary', 'running') and expires_at <= {now}`, source)
+// Unattended is an operation that needs a runner.
+type Unattended struct {
+	ID string
+	// Runnable is false if Operation.AwaitsOutcomes is true.
+	Runnable bool
+}
+
+// canceledGrace is how long the released items of a canceled operation are followed.
+const canceledGrace = time.Hour
+
+// AwaitsOutcomes reports whether the operation is paused or recently canceled, and has released items.
+func (o *Operation) AwaitsOutcomes() bool {
+	return o.Released > 0 && (o.State == "paused" || o.State == "canceled" && o.Now.Sub(o.FinishedAt) < canceledGrace)
+}
+
+// Unowned returns the operations without an owner that are runnable or await outcomes.
+func (d Operations) Unowned(ctx context.Context, source string) ([]Unattended, error) {
+	return selectRows(ctx, d.database, func(u *Unattended) []any { return []any{&u.ID, &u.Runnable} },
+		`select id, state in ('canary', 'running') from outbox_operations
+		where source = ? and state in ('canary', 'running', 'paused', 'canceled') and expires_at <= {now}
+			and (state in ('canary', 'running') or released > 0 and (state = 'paused' or finished_at > {now} - ?))`, source, canceledGrace.Microseconds())
 }
 
 // Scope is a destination that an unfinished operation has reserved.

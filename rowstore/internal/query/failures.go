@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/storekit/rowid"
-	"github.com/outrider-dev/outrider/internal/stream/streamscan"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -46,11 +46,11 @@ func (in *Inspector) sampleFailures(ctx context.Context, destination string) (ro
 }
 
 func groupFailures(rows []entryRow, capped bool) (groups []store.FailureCount) {
-	type cause struct{ eventType, class, pattern string }
-	index := map[cause]int{}
+	type groupKey struct{ eventType, class, pattern string }
+	index := map[groupKey]int{}
 	for i := range rows {
 		e := &rows[i].entry
-		key := cause{e.Type, e.Class, streamscan.MaskNumbers(e.Message)}
+		key := groupKey{e.Type, e.Class, cause.Group(e.Message)}
 		if _, ok := index[key]; !ok {
 			index[key] = len(groups)
 			groups = append(groups, store.FailureCount{Destination: e.Destination, Type: e.Type, Class: e.Class,
@@ -58,6 +58,9 @@ func groupFailures(rows []entryRow, capped bool) (groups []store.FailureCount) {
 		}
 		g := &groups[index[key]]
 		g.Count.N++
+		if e.Task != nil && e.Task.Superseded {
+			g.Superseded++
+		}
 		if at := e.LastFailure; !at.IsZero() && (g.First.IsZero() || at.Before(g.First)) {
 			g.First = at
 		}
