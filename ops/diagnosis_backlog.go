@@ -73,7 +73,7 @@ func replayExcluded(destination, terms string) string {
 func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
 	if o.onlySuperseded(failed) {
-		f.Errors = o.failedTaskErrors()
+		f.Errors = o.failedTaskErrors(f.Message)
 		return f.remedy(supersededAdvice.Remedy, previewCommand("discard", "state:failed"))
 	}
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
@@ -81,7 +81,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		f.Message += o.mainCause(f.Destination, failed)
 		f.Summary = f.Message // an error can contain a semicolon
 		if o.Status.Tasks {
-			f.Errors = o.failedTaskErrors()
+			f.Errors = o.failedTaskErrors(f.Message)
 		}
 		if len(o.Failures.Groups) > 0 && hasCode(o.Status.Conditions, "rows-isolated") &&
 			!slices.ContainsFunc(o.Failures.Groups, func(g FailureGroup) bool { return !errtext.IsDatabaseClass(g.Class) }) {

@@ -49,15 +49,18 @@ func (r CauseReport) deferrals(taskType string) string {
 	return errorLines(lines)
 }
 
-// failedTaskErrors lists the distinct errors of FAILED tasks. It omits those of the database, which can quote a row.
-func (o Overview) failedTaskErrors() string {
+// failedTaskErrors lists the distinct errors of FAILED tasks. It omits the one with which the
+// headline ends, and those of the database, which can quote a row.
+func (o Overview) failedTaskErrors(headline string) string {
 	var lines []string
 	seen := map[string]bool{}
 	for _, g := range o.Failures.Groups {
 		message := handlerError(g.Class, g.Message, o.hidesResponses)
 		if pattern := cause.Pattern(message); message != "" && !seen[pattern] && !errtext.IsDatabaseClass(g.Class) {
 			seen[pattern] = true
-			lines = append(lines, cause.Describe(g.Class, cause.Detail(message)))
+			if line := o.briefFailure(g); !strings.HasSuffix(headline, line) {
+				lines = append(lines, line)
+			}
 		}
 	}
 	return errorLines(lines)

@@ -10,7 +10,7 @@ import (
 
 // Tasks counts what workers of package task do. Register it, and give Ended to task.Config.
 //
-//	outrider_tasks_total{task_type,outcome}      tries that ended: done, retried (or put off), failed, canceled
+//	outrider_tasks_total{task_type,outcome}      tries that ended: done, retried (or put off), snoozed, failed, canceled
 //	outrider_task_duration_seconds{task_type}    how long they took
 //	outrider_task_cost_total{task_type}          the cost that their handlers reported
 type Tasks struct {
@@ -42,6 +42,10 @@ func (t *Tasks) Ended(x *store.Task, o store.Outcome, took time.Duration) {
 		outcome = "failed"
 	case store.Discarded:
 		outcome = "canceled"
+	case store.Waiting:
+		if o.Snoozed {
+			outcome = "snoozed"
+		}
 	}
 	t.ended.WithLabelValues(x.Type, outcome).Inc()
 	t.took.WithLabelValues(x.Type).Observe(took.Seconds())

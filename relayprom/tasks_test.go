@@ -22,6 +22,7 @@ func TestTasks(t *testing.T) {
 	for _, s := range []store.State{store.Published, store.Waiting, store.Waiting, store.Failed} {
 		m.Ended(x, store.Outcome{State: s, Cost: 0.25}, time.Second)
 	}
+	m.Ended(x, store.Outcome{State: store.Waiting, Deferred: true, Snoozed: true}, 0)
 	families, err := r.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +39,7 @@ func TestTasks(t *testing.T) {
 	}
 	if want := map[string]float64{
 		"outrider_tasks_total done shop classify": 1, "outrider_tasks_total retried shop classify": 2, "outrider_tasks_total failed shop classify": 1,
-		"outrider_task_duration_seconds shop classify": 4, "outrider_task_cost_total shop classify": 1,
+		"outrider_task_duration_seconds shop classify": 4, "outrider_tasks_total snoozed shop classify": 1, "outrider_task_cost_total shop classify": 1,
 	}; !maps.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
