@@ -98,6 +98,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 		}
 		if head, ok := heads[entryKey{row, e.Destination}]; ok {
 			out.Head, failing = new(newEvent(head)), head
+			head.LastFailure = time.Time{} // the time would follow the row's number
 			reason.Text = fmt.Sprintf("It waits for row %s on key %q, which is %s.%s", row, e.Key, out.Head.State, errorText(head, " The last error of row "+row))
 		}
 	}
