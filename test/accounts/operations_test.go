@@ -199,7 +199,9 @@ func (h *history) verifyPreview(document string) preview {
 // verifyResult requires that exactly those items succeed whose requests the receiver has confirmed.
 func (h *history) verifyResult(p preview, r result) {
 	items, succeeded := h.items(p), 0
-	has := func(state string) bool { return slices.ContainsFunc(items, func(i item) bool { return i.State == state }) }
+	has := func(state string) bool {
+		return slices.ContainsFunc(items, func(i item) bool { return i.State == state })
+	}
 	if failed := has("failed") && !has("succeeded"); failed != (r.code == 1) || r.code > 1 && r.code != exitPartial {
 		h.t.Fatal(r)
 	}
