@@ -62,7 +62,7 @@ func interpretRecords(e *store.Entry, records []store.DeliveryRecord) {
 	}
 	switch {
 	case has(store.DeliveryConfirmed):
-		e.Delivery = store.DeliveryConfirmed
+		e.Delivery, e.Retried = store.DeliveryConfirmed, has(store.DeliveryNone) || has(store.DeliveryUnknown)
 		confirmed := slices.DeleteFunc(slices.Clone(records), func(r store.DeliveryRecord) bool { return r.Delivery != store.DeliveryConfirmed })
 		e.ConfirmedBy = slices.MaxFunc(confirmed, func(a, b store.DeliveryRecord) int { return a.SettledAt.Compare(b.SettledAt) }).Relay
 	case e.State == store.Published: // by an earlier release, another publisher or a manual update

@@ -30,6 +30,8 @@ type Event struct {
 	Delivery store.Delivery `json:"delivery,omitempty"`
 	// ConfirmedBy is the relay that recorded the last confirmation, if known.
 	ConfirmedBy string `json:"confirmed_by,omitempty"`
+	// Retried reports that a confirmed event also had an attempt that was refused, deferred or not confirmed.
+	Retried bool `json:"retried,omitempty"`
 	// ClaimedBy is the claimed_by column of an event in an adopted table. A task has it in Task.
 	ClaimedBy string `json:"claimed_by,omitempty"`
 	// BlockedBy is the row that blocks this event's key.
@@ -52,7 +54,7 @@ func newEvent(e store.Entry) Event {
 		State: strings.ToUpper(filter.StateName(e.State)), Reason: e.Reason, Delivery: e.Delivery, BlockedBy: blockingRow(e),
 		ConfirmedBy: e.ConfirmedBy, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: jsonTime(e.CreatedAt), LastFailure: jsonTime(e.LastFailure), DueInSeconds: e.DueIn.Seconds(),
-		ClaimedBy: e.ClaimedBy, Task: newTaskDetails(e),
+		Retried: e.Retried, ClaimedBy: e.ClaimedBy, Task: newTaskDetails(e),
 	}
 }
 
@@ -71,7 +73,7 @@ func (e Event) Entry() store.Entry {
 		AggregateType: e.AggregateType, AggregateID: e.AggregateID, Key: e.Key, Unordered: e.Unordered,
 		State: state, Reason: e.Reason, Delivery: e.Delivery, ConfirmedBy: e.ConfirmedBy, Attempts: e.Attempts, Class: e.Class, Message: e.Message,
 		CreatedAt: e.CreatedAt, LastFailure: e.LastFailure, DueIn: secondsToDuration(e.DueInSeconds), Task: e.Task.stored(),
-		ClaimedBy: e.ClaimedBy,
+		ClaimedBy: e.ClaimedBy, Retried: e.Retried,
 	}
 }
 

@@ -39,6 +39,9 @@ func (q *Queries) traceSettlements(ctx context.Context, t *EventTrace, entries [
 			return b.Destination != e.Destination || b.Published == 0
 		})
 		t.addSettlements(e.Destination, records[i], publishing)
+		if e.Retried && e.Class == "" && e.Message == "" {
+			t.addNote("The number of failed attempts and the last error are deleted when an event is delivered. Only an operation keeps a copy.")
+		}
 		if e.State == store.Published && e.Delivery == store.DeliveryNotRecorded {
 			t.addUnrecorded(e.Destination, publishing)
 		}

@@ -280,6 +280,8 @@ type Entry struct {
 	Delivery Delivery
 	// ConfirmedBy is the relay that recorded the last confirmation, if known. It is also set by package ops.
 	ConfirmedBy string
+	// Retried reports that a confirmed event also has the record of another outcome. Package ops sets it.
+	Retried bool `json:"-"`
 	// ClaimedBy is the claimed_by column of an event in an adopted table. A task has it in Task.
 	ClaimedBy string
 	// Task is nil for an event.

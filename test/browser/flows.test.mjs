@@ -37,6 +37,8 @@ test("a redrive takes three clicks and a second user, and changes only the previ
 
   await see(page, "Succeeded 3"); // without a reload
   assert.deepEqual((await control("/delivered")).trim().split("\n").sort(), ["a", "b", "c"]);
+  await visit(page, "/events?where=key:a");
+  await see(page, "Needed a retry");
 });
 
 test("the keyboard searches, moves and selects", async () => {

@@ -17,7 +17,7 @@ import (
 
 const operationHelp = "Preview with --dry-run, then start with --token and --reason. Only the previewed events are changed. " +
 	"The command waits for the result; Ctrl-C pauses the operation. " +
-	"Exit codes: 0 done, 1 error, 2 usage, 3 partial, 4 refused by policy, 5 awaiting approval."
+	"Exit codes: 0 done, 1 error or failed, 2 usage, 3 partial, 4 refused by policy, 5 awaiting approval."
 
 // Redrive is the command redrive.
 type Redrive struct {
