@@ -36,6 +36,10 @@ type TaskLimits struct {
 	CostEstimate            float64 // 0 if WorkerCostRate does not apply to the type
 	WorkerSharedConcurrency int
 	WorkerCostRate          float64
+
+	Priority int
+	// These are the rates as the configuration has them, such as "30000/m". A Go program and an older worker report only numbers.
+	WrittenRate, WrittenGroupRate, WrittenWorkerRate, WrittenInstanceRate, WrittenCostRate string
 }
 
 // Workers lists the workers that have reported in the last few minutes, by name. Without the ops

@@ -223,11 +223,11 @@ func (c Config) worker() (*config.Worker, error) {
 	limits := c.Worker
 	w := &config.Worker{
 		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Prefetch: limits.Prefetch, Every: limits.Every,
-		InstanceRate: config.Rate(limits.Rate), Rate: config.Rate(limits.SharedRate), Timeout: limits.Timeout,
+		InstanceRate: config.Rate{PerSecond: limits.Rate}, Rate: config.Rate{PerSecond: limits.SharedRate}, Timeout: limits.Timeout,
 		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll, SharedConcurrency: limits.SharedConcurrency,
 	}
 	if cost := limits.Cost; cost != (task.Cost{}) {
-		w.Cost = &config.WorkerCost{Rate: config.CostRate(cost.Rate), Estimate: config.Amount(cost.Estimate)}
+		w.Cost = &config.WorkerCost{Rate: config.CostRate{PerSecond: cost.Rate}, Estimate: config.Amount(cost.Estimate)}
 	}
 	if limits.SLA != 0 {
 		w.SLA = &config.SLA{MaxAge: limits.SLA}
@@ -244,8 +244,8 @@ func (c Config) worker() (*config.Worker, error) {
 		}
 		w.Handlers[name] = t.Do
 		typed := config.TaskType{
-			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate(t.SharedRate), Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
-			GroupConcurrency: t.GroupConcurrency, GroupRate: config.Rate(t.GroupRate), SharedConcurrency: t.SharedConcurrency,
+			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate{PerSecond: t.SharedRate}, Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
+			GroupConcurrency: t.GroupConcurrency, GroupRate: config.Rate{PerSecond: t.GroupRate}, SharedConcurrency: t.SharedConcurrency,
 		}
 		if t.CostEstimate != nil {
 			typed.Cost = &config.TypeCost{Estimate: config.Amount(*t.CostEstimate)}

@@ -71,5 +71,10 @@ func (w *Worker) settleCost(j *job, o store.Outcome, report taskcost.Report) flo
 	if j.charged() && (report.Valid || o.Deferred || o.Unstarted) {
 		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - j.cost.Every)
 	}
+	if j.charged() && report.Valid {
+		w.usage.add(&w.usage.cost, j.Task.Type, report.Cost)
+	} else if j.charged() && !o.Deferred && !o.Unstarted {
+		w.usage.add(&w.usage.cost, j.Task.Type, j.cost.Every.Seconds()*w.cfg.Cost.Rate)
+	}
 	return report.Cost
 }

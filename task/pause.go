@@ -16,9 +16,13 @@ func (w *Worker) withSettings(ctx context.Context) context.Context {
 		limits = append(limits, pauses.Limits{Type: k.name, Concurrency: min(k.Concurrency, w.cfg.Concurrency), GroupConcurrency: k.GroupConcurrency, Rate: k.SharedRate,
 			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every, Prefetch: w.cfg.Prefetch,
 			SharedConcurrency: k.SharedConcurrency, GroupRate: k.GroupRate, CostEstimate: *cmp.Or(k.CostEstimate, &w.cfg.Cost.Estimate),
-			WorkerSharedConcurrency: w.cfg.SharedConcurrency, WorkerCostRate: w.cfg.Cost.Rate})
+			WorkerSharedConcurrency: w.cfg.SharedConcurrency, WorkerCostRate: w.cfg.Cost.Rate, Priority: k.Priority})
 	}
-	return pauses.WithSettings(pauses.WithLimits(ctx, limits), settings)
+	usage := func() []pauses.Usage {
+		u := w.Usage()
+		return []pauses.Usage{{Slot: u.Slot, Cost: u.Cost, Stalled: u.Stalled}}
+	}
+	return pauses.WithSettings(pauses.WithLimits(ctx, limits, usage), settings)
 }
 
 func (w *Worker) setPaused(paused bool) {

@@ -142,6 +142,7 @@ func (s *scheduler) apply(e jobEvent) bool {
 		e.returned = true
 		e.cohort.running--
 		e.lookahead.record(e.job)
+		s.usage.ended(e.job, s.claimTook)
 	}
 	if e.offer != nil {
 		return s.accept(e.offer)
@@ -208,6 +209,7 @@ func (s *scheduler) enqueue(jobs []*job) {
 		}
 	}
 	k := jobs[0].kind
+	s.usage.claimed()
 	s.queue.add(jobs)
 	s.publishRates(k)
 }

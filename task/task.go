@@ -205,6 +205,7 @@ type Worker struct {
 
 	active      activeTasks
 	adjustments adjustments
+	usage       usageMeter
 	holding     atomic.Pointer[holding] // nil unless Run is running
 
 }

@@ -290,7 +290,8 @@ func (d *decoder) secret(n *node, v reflect.Value, path string) {
 
 // isPlain: a number, a duration, a size or a switch, which an empty text is not.
 func isPlain(t reflect.Type) bool {
-	return t.Kind() == reflect.Bool || t.Kind() == reflect.Int || t.Kind() == reflect.Int64 || t.Kind() == reflect.Float64
+	return t.Kind() == reflect.Bool || t.Kind() == reflect.Int || t.Kind() == reflect.Int64 || t.Kind() == reflect.Float64 ||
+		t.ConvertibleTo(reflect.TypeFor[Rate]())
 }
 
 // whence says what a text that turned out empty was taken from.

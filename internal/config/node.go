@@ -69,6 +69,8 @@ func (c *converter) parse(data []byte) (n *node, err *Problem) {
 	var options []parser.Option
 	if c.foreign {
 		options = append(options, parser.AllowDuplicateMapKey())
+	} else {
+		tokens = joinNumbers(tokens)
 	}
 	file, perr := parser.Parse(tokens, 0, options...)
 	switch {

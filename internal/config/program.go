@@ -124,6 +124,9 @@ func (m merger) overlay(dst, src any, path string) {
 		}
 		to.Field(i).Set(value)
 		err := inRange(value, tag)
+		if rate, ok := reflect.TypeAssert[Rate](value); ok {
+			value = reflect.ValueOf(rate.PerSecond)
+		}
 		if negative := value.CanInt() && value.Int() < 0 || value.CanFloat() && !(value.Float() > 0); negative && tag.Get("yaml") != "priority" {
 			err = fmt.Errorf("is %v; expected a positive value", value)
 		}

@@ -2,12 +2,7 @@ package config
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/route"
@@ -49,8 +44,8 @@ type Worker struct {
 	// A backlog does not shorten it.
 	Every time.Duration `yaml:"every" means:"no delay" max:"24h"`
 
-	// Maximum rate at which tasks start across all instances, such as `5/s`, `100/m` or `1000/h`.
-	// A plain number is per second.
+	// Maximum rate at which tasks start across all instances, such as `5/s`, `100/m`, `1000/h` or `100/15m`.
+	// A plain number is per second. Numbers have no thousands separators.
 	Rate Rate `yaml:"rate" means:"no limit"`
 
 	// Maximum rate for each instance, with the syntax of `rate`.
@@ -191,47 +186,6 @@ type WorkerHTTP struct {
 
 	// TLS settings for an `https://` URL.
 	TLS *TLS `yaml:"tls" means:"system CAs"`
-}
-
-// Rate is a number of tasks per second. Zero means no limit.
-type Rate float64
-
-var rateUnits = map[string]time.Duration{"s": time.Second, "sec": time.Second, "second": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "h": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour}
-
-const minRate = 1.0 / 86400
-
-// UnmarshalText parses a number with an optional unit, such as 0.5 or 100/m.
-func (r *Rate) UnmarshalText(text []byte) error {
-	if rate := parseRate(text); rate >= minRate && rate <= 1e6 {
-		*r = Rate(rate)
-		return nil
-	}
-	return errors.New("expected a rate from 1/d to 1000000/s, such as 5/s, 100/m or 1000/h")
-}
-
-// parseRate returns an amount per second, which is not finite if text is malformed.
-func parseRate(text []byte) float64 {
-	number, unit, hasUnit := strings.Cut(string(text), "/")
-	period := time.Second
-	if hasUnit {
-		period = rateUnits[strings.TrimSpace(unit)]
-	}
-	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if err != nil {
-		return math.NaN()
-	}
-	return n / period.Seconds()
-}
-
-// PerUnit formats the rate in the shortest unit that gives a whole number, such as 20/m.
-func (r Rate) PerUnit() string {
-	for _, unit := range []string{"s", "m", "h", "d"} {
-		if n := float64(r) * rateUnits[unit].Seconds(); math.Abs(n-math.Round(n)) < 1e-6 {
-			return fmt.Sprintf("%.0f/%s", n, unit)
-		}
-	}
-	return fmt.Sprintf("%g/s", float64(r))
 }
 
 // Endpoint describes the worker's endpoint as a webhook destination.

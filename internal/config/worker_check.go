@@ -140,7 +140,7 @@ func (k taskChecker) mapping(path string, w Worker, table *rowstore.Table) {
 		if t.GroupConcurrency > 0 {
 			k.bad(at+".group_concurrency", needsGroups)
 		}
-		if t.GroupRate > 0 {
+		if t.GroupRate.PerSecond > 0 {
 			k.bad(at+".group_rate", needsGroups)
 		}
 		if (isConstant || table.Type == "") && t.Name != constant {

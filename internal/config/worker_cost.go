@@ -1,9 +1,11 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/outrider-dev/outrider/internal/taskcost"
 	"github.com/outrider-dev/outrider/store"
@@ -11,7 +13,7 @@ import (
 
 // WorkerCost limits a quantity of which each task uses a different amount.
 type WorkerCost struct {
-	// Amount that the worker's tasks can use, such as `200000/m`.
+	// Amount that the worker's tasks can use, such as `200000/m`. The unit is required.
 	Rate CostRate `yaml:"rate" needed:"true"`
 
 	// Amount that each start is charged. It must be positive, and at most one hour of `rate`.
@@ -24,18 +26,24 @@ type TypeCost struct {
 	Estimate Amount `yaml:"estimate" needed:"true"`
 }
 
-// CostRate is an amount per second.
-type CostRate float64
+// CostRate is an amount in a period.
+type CostRate Rate
 
-// UnmarshalText parses the syntax of Rate.
+// UnmarshalText parses the syntax of Rate. It requires the unit, because providers state an amount per minute or per day.
 func (r *CostRate) UnmarshalText(text []byte) error {
-	if *r = CostRate(parseRate(text)); !r.valid() {
+	rate, err := parseRate(string(text))
+	switch *r = CostRate(rate); {
+	case err != nil:
+		return err
+	case !r.valid():
 		return errCostRate
+	case !bytes.ContainsRune(text, '/'):
+		return fmt.Errorf("the unit is missing; write %[1]s/m for an amount per minute, or %[1]s/s for one per second", bytes.TrimSpace(text))
 	}
 	return nil
 }
 
-func (r CostRate) valid() bool { return r >= minRate && r <= taskcost.Max }
+func (r CostRate) valid() bool { return r.PerSecond >= minRate && r.PerSecond <= taskcost.Max }
 
 var errCostRate = errors.New("expected a rate from 1/d to 1e15/s, such as 200000/m")
 
@@ -44,6 +52,9 @@ type Amount float64
 
 // UnmarshalText parses a number. The checker tests its range, also for a Go program.
 func (a *Amount) UnmarshalText(text []byte) error {
+	if problem, meanings := adviseNumber(string(text)); problem != "" {
+		return errors.New(problem + "; write " + strings.Join(meanings, " or "))
+	}
 	n, err := strconv.ParseFloat(string(text), 64)
 	if err != nil {
 		return errors.New("expected a number, such as 1500 or 0.25")
@@ -57,7 +68,7 @@ func (k *checker) costs(path string, w *Worker) {
 	switch at := path + ".cost"; {
 	case w.Cost == nil || !k.sound(at):
 	case !w.Cost.Rate.valid():
-		k.bad(at+".rate", "is %v; %v", w.Cost.Rate, errCostRate)
+		k.bad(at+".rate", "is %v; %v", w.Cost.Rate.PerSecond, errCostRate)
 	case !(w.Cost.Estimate > 0):
 		k.bad(at+".estimate", "is %v; expected a positive number", w.Cost.Estimate)
 	default:
@@ -78,7 +89,7 @@ func (k *checker) costs(path string, w *Worker) {
 
 func (k *checker) estimate(path string, estimate Amount, rate CostRate) {
 	const rounding = 1 + 1e-12
-	if most := float64(rate) * store.MaxCostDebt.Seconds(); float64(estimate) > most*rounding {
+	if most := rate.PerSecond * store.MaxCostDebt.Seconds(); float64(estimate) > most*rounding {
 		k.bad(path, "is %.12g; must not exceed %.12g, which the worker's cost.rate allows in one hour", estimate, most)
 	}
 }

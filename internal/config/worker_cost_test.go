@@ -12,10 +12,10 @@ func TestSharedLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := c.Workers[0]
-	if w.SharedConcurrency != 5 || *w.Cost != (WorkerCost{Rate: 3e6, Estimate: 0.5}) || w.Types[0].Cost != nil {
+	if w.SharedConcurrency != 5 || *w.Cost != (WorkerCost{Rate: CostRate{3e6, "180000000/m"}, Estimate: 0.5}) || w.Types[0].Cost != nil {
 		t.Errorf("got %+v", w)
 	}
-	if b := w.Types[1]; b.SharedConcurrency != 2 || b.GroupRate != 2 || *b.Cost != (TypeCost{}) {
+	if b := w.Types[1]; b.SharedConcurrency != 2 || b.GroupRate.PerSecond != 2 || *b.Cost != (TypeCost{}) {
 		t.Errorf("got %+v", b)
 	}
 	for _, hour := range []string{"{rate: 7/h, estimate: 7}", "{rate: 200000/m, estimate: 12000000}", "{rate: 0.3/h, estimate: 0.3}"} {

@@ -36,7 +36,7 @@ func TestWorkerTypesAndRates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := c.Workers[0]; w.Rate != 2 || w.InstanceRate != 0.5 || w.Prefetch != 3 || w.Types[0] != (TaskType{Name: "A"}) || w.Types[1] != (TaskType{Name: "B", Rate: 1}) {
+	if w := c.Workers[0]; w.Rate.PerSecond != 2 || w.InstanceRate.PerSecond != 0.5 || w.Prefetch != 3 || w.Types[0] != (TaskType{Name: "A"}) || w.Types[1] != (TaskType{Name: "B", Rate: Rate{1, "3600/hour"}}) {
 		t.Errorf("got %+v", w)
 	}
 }

@@ -33,25 +33,27 @@ func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 		self.Serves = append(self.Serves, e.Name)
 		limits = append(limits, limitsOf(e)...)
 	}
-	return s.withPauses(pauses.WithLimits(ctx, limits), self, pool.SetPaused, func(*drivers.Service) error {
+	return s.withPauses(pauses.WithLimits(ctx, limits, pool.Usage), self, pool.SetPaused, func(*drivers.Service) error {
 		pool.Run(ctx)
 		return nil
 	})
 }
 
 func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
-	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: float64(e.Rate), InstanceRate: float64(e.InstanceRate), Every: e.Every, Prefetch: e.Prefetch,
-		WorkerSharedConcurrency: e.SharedConcurrency}
+	all := pauses.Limits{Concurrency: e.Concurrency, WorkerConcurrency: e.Concurrency, WorkerRate: e.Rate.PerSecond, InstanceRate: e.InstanceRate.PerSecond, Every: e.Every, Prefetch: e.Prefetch,
+		WorkerSharedConcurrency: e.SharedConcurrency, WrittenWorkerRate: e.Rate.Written, WrittenInstanceRate: e.InstanceRate.Written}
 	if e.Cost != nil {
-		all.WorkerCostRate, all.CostEstimate = float64(e.Cost.Rate), float64(e.Cost.Estimate)
+		all.WorkerCostRate, all.CostEstimate = e.Cost.Rate.PerSecond, float64(e.Cost.Estimate)
+		all.WrittenCostRate = e.Cost.Rate.Written
 	}
 	if len(e.Types) == 0 {
 		return []pauses.Limits{all}
 	}
 	for _, t := range e.Types {
 		l := all
-		l.Type, l.Concurrency, l.GroupConcurrency, l.Rate = t.Name, cmp.Or(t.Concurrency, e.Concurrency), t.GroupConcurrency, float64(t.Rate)
-		l.SharedConcurrency, l.GroupRate = t.SharedConcurrency, float64(t.GroupRate)
+		l.Type, l.Concurrency, l.GroupConcurrency, l.Rate = t.Name, cmp.Or(t.Concurrency, e.Concurrency), t.GroupConcurrency, t.Rate.PerSecond
+		l.SharedConcurrency, l.GroupRate = t.SharedConcurrency, t.GroupRate.PerSecond
+		l.Priority, l.WrittenRate, l.WrittenGroupRate = t.Priority, t.Rate.Written, t.GroupRate.Written
 		if t.Cost != nil {
 			l.CostEstimate = float64(t.Cost.Estimate)
 		}

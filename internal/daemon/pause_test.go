@@ -11,12 +11,12 @@ import (
 )
 
 func TestReportedLimits(t *testing.T) {
-	e := worker.Endpoint{Worker: config.Worker{Concurrency: 8, Rate: 50, InstanceRate: 10, Every: time.Second, Prefetch: 3}}
-	all := pauses.Limits{Concurrency: 8, WorkerConcurrency: 8, WorkerRate: 50, InstanceRate: 10, Every: time.Second, Prefetch: 3}
+	e := worker.Endpoint{Worker: config.Worker{Concurrency: 8, Rate: config.Rate{PerSecond: 50, Written: "3000/m"}, InstanceRate: config.Rate{PerSecond: 10}, Every: time.Second, Prefetch: 3}}
+	all := pauses.Limits{Concurrency: 8, WorkerConcurrency: 8, WorkerRate: 50, WrittenWorkerRate: "3000/m", InstanceRate: 10, Every: time.Second, Prefetch: 3}
 	if got := limitsOf(e); !slices.Equal(got, []pauses.Limits{all}) {
 		t.Errorf("without types: %+v", got)
 	}
-	e.Types = []config.TaskType{{Name: "Mail"}, {Name: "Export", Concurrency: 2, GroupConcurrency: 1, Rate: 5}}
+	e.Types = []config.TaskType{{Name: "Mail"}, {Name: "Export", Concurrency: 2, GroupConcurrency: 1, Rate: config.Rate{PerSecond: 5}}}
 	mail, export := all, all
 	mail.Type = "Mail"
 	export.Type, export.Concurrency, export.GroupConcurrency, export.Rate = "Export", 2, 1, 5
@@ -26,8 +26,8 @@ func TestReportedLimits(t *testing.T) {
 }
 
 func TestReportedSharedLimits(t *testing.T) {
-	e := worker.Endpoint{Worker: config.Worker{SharedConcurrency: 5, Cost: &config.WorkerCost{Rate: 100, Estimate: 7},
-		Types: []config.TaskType{{Name: "Mail"}, {Name: "Export", SharedConcurrency: 2, GroupRate: 3, Cost: &config.TypeCost{}}}}}
+	e := worker.Endpoint{Worker: config.Worker{SharedConcurrency: 5, Cost: &config.WorkerCost{Rate: config.CostRate{PerSecond: 100}, Estimate: 7},
+		Types: []config.TaskType{{Name: "Mail"}, {Name: "Export", SharedConcurrency: 2, GroupRate: config.Rate{PerSecond: 3}, Cost: &config.TypeCost{}}}}}
 	want := []pauses.Limits{
 		{Type: "Mail", WorkerSharedConcurrency: 5, WorkerCostRate: 100, CostEstimate: 7},
 		{Type: "Export", WorkerSharedConcurrency: 5, WorkerCostRate: 100, SharedConcurrency: 2, GroupRate: 3},

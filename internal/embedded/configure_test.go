@@ -260,6 +260,11 @@ func TestRefusalsNameTheSetting(t *testing.T) {
 		"ssl.endpoint.identification.algorithm": kafka("security.protocol", "SSL", "ssl.endpoint.identification.algorithm", ""),
 		"no Kafka ProducerFactory":              func(s *Settings) { s.Kafka = nil },
 		"outrider.worker.evry: unknown":         func(s *Settings) { s.Properties["worker.evry"] = "1s" },
+		"write 200000/m or 200/m":               func(s *Settings) { s.Properties["worker.rate"] = "200.000/m" },
+		"write 5000/m":                          func(s *Settings) { s.Properties["worker.types.mail.Send.rate"] = "5,000 rpm" },
+		"write 1500": func(s *Settings) {
+			s.Properties["worker.cost.rate"], s.Properties["worker.cost.estimate"] = "9000/15m", "1,500"
+		},
 		"outrider.worker.every: ":               func(s *Settings) { s.Properties["worker.every"] = "soon" },
 		"outrider.worker.types.Typo.rate names": func(s *Settings) { s.Properties["worker.types.Typo.rate"] = "1" },
 		"its name instead of an index":          func(s *Settings) { s.Properties["worker.types.0.name"] = "mail.Send" },

@@ -101,7 +101,7 @@ func TestSharedLimitsAsOptionsAndProperties(t *testing.T) {
 	for _, s := range []Settings{node, spring} {
 		w := separateRelay(t, s).Workers[0]
 		typed := w.Types[0]
-		if w.SharedConcurrency != 5 || *w.Cost != (config.WorkerCost{Rate: 2, Estimate: 0.5}) || typed.GroupRate != 3 || *typed.Cost != (config.TypeCost{}) {
+		if w.SharedConcurrency != 5 || *w.Cost != (config.WorkerCost{Rate: config.CostRate{PerSecond: 2, Written: "120/m"}, Estimate: 0.5}) || typed.GroupRate.String() != "3/s" || *typed.Cost != (config.TypeCost{}) {
 			t.Errorf("client %q: %+v", s.Client, w)
 		}
 	}
@@ -119,7 +119,7 @@ func TestDeliveryTestsWaitForNoCostOrGroupRate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := parsed.Workers[0]; w.Cost != nil || w.Types[0].Cost != nil || w.Types[0].GroupRate != 0 {
+	if w := parsed.Workers[0]; w.Cost != nil || w.Types[0].Cost != nil || w.Types[0].GroupRate.PerSecond != 0 {
 		t.Errorf("got %+v", w)
 	}
 }

@@ -113,6 +113,9 @@ func (f *follower) poll(ctx context.Context) error {
 		f.apply(slices.Sorted(maps.Keys(next.Applied)))
 	}
 	next.Refused = f.refusal()
+	if usage, ok := ctx.Value(usageKey{}).(func() []Usage); ok {
+		next.Usage = usage()
+	}
 	if f.refresh != nil {
 		f.refresh(&next)
 	}

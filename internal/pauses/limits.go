@@ -22,11 +22,29 @@ type Limits struct {
 	CostEstimate            float64 `json:"cost_estimate,omitempty"`
 	WorkerSharedConcurrency int     `json:"worker_shared_concurrency,omitempty"`
 	WorkerCostRate          float64 `json:"worker_cost_rate,omitempty"`
+
+	Priority            int    `json:"priority,omitempty"`
+	WrittenRate         string `json:"written_rate,omitempty"`
+	WrittenGroupRate    string `json:"written_group_rate,omitempty"`
+	WrittenWorkerRate   string `json:"written_worker_rate,omitempty"`
+	WrittenInstanceRate string `json:"written_instance_rate,omitempty"`
+	WrittenCostRate     string `json:"written_cost_rate,omitempty"`
 }
 
-type limitsKey struct{}
+// Usage is the stored form of task.Usage. Worker is empty for one from task.New.
+type Usage struct {
+	Worker  string                   `json:"worker,omitempty"`
+	Slot    map[string]time.Duration `json:"slot_ns,omitempty"`
+	Cost    map[string]float64       `json:"cost,omitempty"`
+	Stalled bool                     `json:"stalled,omitempty"`
+}
 
-// WithLimits is WithSettings for the limits of a task worker.
-func WithLimits(ctx context.Context, limits []Limits) context.Context {
-	return context.WithValue(ctx, limitsKey{}, limits)
+type (
+	limitsKey struct{}
+	usageKey  struct{}
+)
+
+// WithLimits is WithSettings for the limits of a task worker. Follow calls usage at each poll.
+func WithLimits(ctx context.Context, limits []Limits, usage func() []Usage) context.Context {
+	return context.WithValue(context.WithValue(ctx, limitsKey{}, limits), usageKey{}, usage)
 }

@@ -48,6 +48,8 @@ type Report struct {
 	Settings []Settings `json:"settings,omitempty"`
 	// Limits is empty for a relay, and for a worker that does not report them.
 	Limits []Limits `json:"limits,omitempty"`
+	// Usage has one element for each worker of the process that reports it.
+	Usage []Usage `json:"usage,omitempty"`
 	// Refused is set if the server has recently refused a connection because of a limit.
 	Refused *Refusal `json:"refused,omitempty"`
 	// RenewalLimit is that of relay.Health.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -96,21 +96,11 @@ func limitsText(l ops.TaskLimits) string {
 	add(l.SharedConcurrency > 0, "%d across workers", l.SharedConcurrency)
 	add(l.WorkerSharedConcurrency > 0, "%d of all types across workers", l.WorkerSharedConcurrency)
 	add(l.GroupConcurrency > 0, "%d per group", l.GroupConcurrency)
-	add(l.Rate > 0, "rate %s", rateLimit(l.Rate))
-	add(l.GroupRate > 0, "rate per group %s", rateLimit(l.GroupRate))
-	add(l.CostEstimate > 0, "estimated cost %s", fmt.Sprintf("%.12g of %s", l.CostEstimate, rateLimit(l.WorkerCostRate)))
-	add(l.WorkerRate > 0, "rate of all types %s", rateLimit(l.WorkerRate))
-	add(l.InstanceRate > 0, "rate per worker %s", rateLimit(l.InstanceRate))
-	add(l.Every > 0, "%s between tasks", duration(l.Every.Seconds()))
+	add(l.Rate > 0, "rate %s", words.Rate(l.Rate, l.WrittenRate))
+	add(l.GroupRate > 0, "rate per group %s", words.Rate(l.GroupRate, l.WrittenGroupRate))
+	add(l.CostEstimate > 0, "estimated cost %s", fmt.Sprintf("%.12g of %s", l.CostEstimate, words.Rate(l.WorkerCostRate, l.WrittenCostRate)))
+	add(l.WorkerRate > 0, "rate of all types %s", words.Rate(l.WorkerRate, l.WrittenWorkerRate))
+	add(l.InstanceRate > 0, "rate per worker %s", words.Rate(l.InstanceRate, l.WrittenInstanceRate))
+	add(l.Every > 0, "%s between tasks", words.Setting(l.Every))
 	return strings.Join(parts, " · ")
-}
-
-// rateLimit uses the shortest unit in which the rate is a whole number.
-func rateLimit(perSecond float64) string {
-	for i, unit := range []string{"/s", "/m", "/h"} {
-		if n := perSecond * math.Pow(60, float64(i)); math.Abs(n-math.Round(n)) < n*1e-9 {
-			return decimal(n) + unit
-		}
-	}
-	return rate(perSecond)
 }

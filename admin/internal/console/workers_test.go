@@ -27,7 +27,9 @@ func TestSharedLimitsAreShown(t *testing.T) {
 		{SharedConcurrency: 2}:                               "2 across workers",
 		{WorkerSharedConcurrency: 5}:                         "5 of all types across workers",
 		{GroupRate: 0.1}:                                     "rate per group 6/m",
-		{WorkerCostRate: 200_000.0 / 60, CostEstimate: 0.25}: "estimated cost 0.25 of 200,000/m",
+		{WorkerCostRate: 200_000.0 / 60, CostEstimate: 0.25}: "estimated cost 0.25 of 200000/m",
+		{Rate: 500, WrittenRate: "30000/m"}:                  "rate 30000/m",
+		{WorkerRate: 1.0 / 86400}:                            "rate of all types 1/d",
 		{WorkerCostRate: 1}:                                  "prefetch 8", // the type is exempt
 	} {
 		limits.Concurrency, limits.Prefetch = 1, 8

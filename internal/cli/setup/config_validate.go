@@ -54,7 +54,8 @@ type placeView struct {
 	Match string `json:"match,omitempty"`
 	// Routes are tried in order; an event that none matches is FAILED.
 	Routes []routeView `json:"routes,omitempty"`
-	// Schedules are those of a worker.
+	// Limits, which are in words, and Schedules are those of a worker.
+	Limits    []string       `json:"limits,omitempty"`
 	Schedules []scheduleView `json:"schedules,omitempty"`
 }
 
@@ -111,7 +112,7 @@ func (c *validateCmd) Run(a *command.Invocation) (*output.Result, error) {
 		sp := sourcePlaces{Name: s.Name, Kind: s.Dialect().String(), Destinations: []placeView{}}
 		for _, w := range cfg.WorkersOf(s.Name) {
 			place := viewPlace(cfg, w.Endpoint())
-			place.Schedules = viewSchedules(w)
+			place.Limits, place.Schedules = w.Limits(), viewSchedules(w)
 			sp.Workers = append(sp.Workers, place)
 		}
 		for _, d := range cfg.Destinations {
@@ -137,6 +138,9 @@ func (c *validateCmd) Run(a *command.Invocation) (*output.Result, error) {
 			}
 			for _, worker := range s.Workers {
 				fmt.Fprintf(w, "%s (%s) -> worker %s: %s\n", s.Name, s.Kind, worker.Name, worker.Place)
+				for _, limit := range worker.Limits {
+					fmt.Fprintf(w, "  %s\n", limit)
+				}
 				writeNextRuns(w, worker.Schedules)
 			}
 			for _, effect := range s.Retention {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -33,15 +35,15 @@ func (w *worker) waits() (waits []relay.Wait) {
 		case task.LimitSharedConcurrency:
 			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitSlots, "shared_concurrency", fmt.Sprint(shared), true
 		case task.LimitGroupRate: // with this kind, older releases also apply it only to tasks with a group
-			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitGroup, "group_rate", t.GroupRate.PerUnit(), true
+			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitGroup, "group_rate", t.GroupRate.String(), true
 		case task.LimitCost:
-			out.Setting, out.Value, out.Shared = "cost.rate", config.Rate(w.Cost.Rate).PerUnit(), true
+			out.Setting, out.Value, out.Shared = "cost.rate", config.Rate(w.Cost.Rate).String(), true
 		case task.LimitSharedRate:
-			out.Setting, out.Value, out.Shared = "rate", rate.PerUnit(), true
+			out.Setting, out.Value, out.Shared = "rate", rate.String(), true
 		case task.LimitRate:
-			out.Setting, out.Value = "instance_rate", w.InstanceRate.PerUnit()
+			out.Setting, out.Value = "instance_rate", w.InstanceRate.String()
 		case task.LimitEvery:
-			out.Setting, out.Value = "every", w.Every.String()
+			out.Setting, out.Value = "every", words.Setting(w.Every)
 		}
 		waits = append(waits, out)
 	}
@@ -57,6 +59,15 @@ func (w *worker) waits() (waits []relay.Wait) {
 		waits = append(waits, poll)
 	}
 	return waits
+}
+
+// Usage returns that of each worker.
+func (p *Pool) Usage() (all []pauses.Usage) {
+	for _, w := range p.workers {
+		u := w.scheduler.Usage()
+		all = append(all, pauses.Usage{Worker: w.Name, Slot: u.Slot, Cost: u.Cost, Stalled: u.Stalled})
+	}
+	return all
 }
 
 // reachedLimits extends a worker's shared concurrency to the types that have not asked for a slot.

@@ -46,7 +46,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 	}
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
-		Rate: float64(e.InstanceRate), SharedRate: float64(e.Rate), MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
+		Rate: e.InstanceRate.PerSecond, SharedRate: e.Rate.PerSecond, MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
 		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: p.ended, Logger: w.log,
 		Shutdown: p.canceled, Replaces: replaces,
 	}
@@ -54,11 +54,11 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
 	}
 	if e.Cost != nil {
-		c.Cost = task.Cost{Rate: float64(e.Cost.Rate), Estimate: float64(e.Cost.Estimate)}
+		c.Cost = task.Cost{Rate: e.Cost.Rate.PerSecond, Estimate: float64(e.Cost.Estimate)}
 	}
 	for _, t := range e.Types {
-		typed := task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: float64(t.Rate),
-			SharedConcurrency: t.SharedConcurrency, GroupRate: float64(t.GroupRate),
+		typed := task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: t.Rate.PerSecond,
+			SharedConcurrency: t.SharedConcurrency, GroupRate: t.GroupRate.PerSecond,
 			GroupConcurrency: t.GroupConcurrency, Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
 		if t.Cost != nil {
 			typed.CostEstimate = new(float64(t.Cost.Estimate))

@@ -29,7 +29,7 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   /** How many tasks all instances together run at once. Default: no limit. */
   sharedConcurrency?: number | undefined;
   /** Limits what all instances together use, as in `{ rate: "200000/m", estimate: 1500 }`. See `reportCost`. Default: no limit. */
-  cost?: { rate: number | string; estimate: number } | undefined;
+  cost?: { rate: string; estimate: number } | undefined;
   /** The number of attempts after which a task fails. `withMaxAttempts` sets it for one handler. Default: 5. */
   maxAttempts?: number | undefined;
   /** The wait after a failed attempt, or after a deferral without a delay. Default: 30 seconds. */

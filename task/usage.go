@@ -1,0 +1,121 @@
+package task
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// usageMemory is about how many of the latest attempts determine a mean.
+	usageMemory = 200
+	// Usage follows a mean after usageInterval, or once that has changed by usageChange. A process writes its report after each change.
+	usageInterval, usageChange = 15 * time.Second, 0.1
+	maxUsageTypes              = 100
+	// A full worker is stalled if no task has started or ended for stallTime plus stallFactor times the longest mean.
+	stallTime, stallFactor = 10 * time.Second, 5
+)
+
+// Usage is what the recent attempts of a worker have used of its limits. Operators' estimates of a backlog's end depend on it.
+type Usage struct {
+	// Slot is the mean time for which an attempt occupies a slot, without Config.Every. Cost is its
+	// mean cost under Config.Cost. Each has up to 100 types, which have had an attempt.
+	Slot map[string]time.Duration
+	Cost map[string]float64
+	// Stalled reports that all slots are taken by tasks that have run for much longer than that.
+	Stalled bool
+}
+
+// Usage returns the means of up to 15 seconds ago. It can be called while Run is running.
+func (w *Worker) Usage() Usage {
+	u, quiet := w.usage.read()
+	var longest time.Duration
+	for _, d := range u.Slot {
+		longest = max(longest, d)
+	}
+	full := func(wait Wait) bool {
+		return wait.Limit == LimitConcurrency && !wait.OfType || wait.Limit == LimitSharedConcurrency && !wait.OfType && w.running.Load() > 0
+	}
+	u.Stalled = longest > 0 && quiet > stallTime+stallFactor*longest+w.cfg.Every && slices.ContainsFunc(w.Waits(), full)
+	return u
+}
+
+// usageMeter computes a Usage. It is safe for concurrent use.
+type usageMeter struct {
+	mu          sync.Mutex
+	slot, cost  means
+	activeAt    time.Time
+	published   Usage
+	publishedAt time.Time // zero if the next read must publish the means
+}
+
+type mean struct {
+	value float64
+	n     int
+	noted float64 // the value when add last reported it
+}
+
+// means has one for each type.
+type means map[string]mean
+
+// add reports whether the mean has changed too much to wait for usageInterval.
+func (m *means) add(taskType string, value float64) (changed bool) {
+	if *m == nil {
+		*m = means{}
+	}
+	x, known := (*m)[taskType]
+	if !known && len(*m) >= maxUsageTypes {
+		return false
+	}
+	x.n = min(x.n+1, usageMemory)
+	x.value += (value - x.value) / float64(x.n)
+	if changed = !known || math.Abs(x.value-x.noted) > x.noted*usageChange; changed {
+		x.noted = x.value
+	}
+	(*m)[taskType] = x
+	return changed
+}
+
+func (u *usageMeter) claimed() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.activeAt = time.Now()
+}
+
+// ended records an attempt. refill is the duration of the claim that fills its slot again.
+func (u *usageMeter) ended(j *job, refill time.Duration) {
+	if j.took == 0 {
+		return
+	}
+	slot := j.took
+	if !j.ahead { // otherwise another task was waiting for the slot
+		slot = max(slot, time.Since(later(j.claimed, j.Start))) + refill
+	}
+	u.add(&u.slot, j.Task.Type, float64(slot))
+}
+
+func (u *usageMeter) add(to *means, taskType string, value float64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.activeAt = time.Now(); to.add(taskType, value) {
+		u.publishedAt = time.Time{}
+	}
+}
+
+// read also returns for how long no task has started or ended.
+func (u *usageMeter) read() (Usage, time.Duration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if time.Since(u.publishedAt) >= usageInterval {
+		u.published, u.publishedAt = Usage{Slot: map[string]time.Duration{}, Cost: map[string]float64{}}, time.Now()
+		for name, m := range u.slot {
+			u.published.Slot[name] = time.Duration(m.value)
+		}
+		for name, m := range u.cost {
+			u.published.Cost[name] = m.value
+		}
+	}
+	return Usage{Slot: maps.Clone(u.published.Slot), Cost: maps.Clone(u.published.Cost)}, time.Since(u.activeAt)
+}
