@@ -147,6 +147,11 @@ type DestinationStatus struct {
 	HeldTypes map[string]time.Duration `json:"held_types_ns,omitempty"`
 	// HeldGroups is the same for groups of tasks.
 	HeldGroups []GroupHold `json:"held_groups,omitempty"`
+	// Queues divides the Pending tasks. It is empty for events.
+	Queues []TaskQueue `json:"-"`
+	// FirstTasks has, for a long backlog of tasks, the first MaxRows of each unfinished state among those that
+	// were examined, in the order of their IDs. A Scan for the first ones of a state could read the whole backlog.
+	FirstTasks []TaskRow `json:"-"`
 	// Schedules has the recurring tasks, by name.
 	Schedules []ScheduleStatus `json:"schedules,omitempty"`
 	// IncludeSQL is a statement that makes the excluded events pending, to be run

@@ -85,6 +85,21 @@ type GroupHold struct {
 	Remaining time.Duration `json:"remaining_ns"`
 }
 
+// TaskQueue counts the due tasks of one type, group and priority that wait to start.
+type TaskQueue struct {
+	Type, Group string
+	Priority    int
+	// Rest reports that these are further tasks of the type, whose groups and priorities were not read.
+	Rest  bool
+	Tasks Count
+}
+
+// TaskRow is the row ID and the state of a task.
+type TaskRow struct {
+	Row   string
+	State State
+}
+
 // ScheduleStatus describes a recurring task.
 type ScheduleStatus struct {
 	Name string `json:"name"`

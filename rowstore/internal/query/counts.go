@@ -26,22 +26,29 @@ const (
 
 // counter adds up the rows of a destination by state.
 type counter struct {
-	snap    *snapshot
-	orphans []mapping.SortKey // sorted
-	unheld  store.LaneSet     // lanes without a live owner
-	blocked map[string]bool   // ordering keys
-	total   store.DestinationStatus
+	snap       *snapshot
+	orphans    []mapping.SortKey               // sorted
+	unheld     store.LaneSet                   // lanes without a live owner
+	blocked    map[string]bool                 // ordering keys
+	queues     queueCounts                     // empty for events
+	unfinished map[mapping.SortKey]store.State // the tasks that were added
+	total      store.DestinationStatus
 }
 
 // countDestination returns the leases and the counts of the destination. orphans must be sorted.
 func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKey) (store.DestinationStatus, error) {
 	leases, err := readLeases(ctx, s.o)
-	c := &counter{snap: s, orphans: orphans, unheld: store.Unheld(leases), blocked: map[string]bool{},
+	c := &counter{snap: s, orphans: orphans, unheld: store.Unheld(leases), blocked: map[string]bool{}, queues: queueCounts{},
+		unfinished: map[mapping.SortKey]store.State{},
 		total: store.DestinationStatus{Name: s.destination, Leases: leases, FailedByType: map[string]int64{},
 			Ages: &store.BacklogAges{ByType: map[string]time.Duration{}}}}
+	if err == nil {
+		s.taskColumns.queues, err = s.o.Steering.Present(ctx)
+	}
 	if err == nil && !s.excludesAll {
 		err = c.countUnfinished(ctx)
 	}
+	c.total.Queues, c.total.FirstTasks = c.listQueues(), c.firstTasks()
 	if err == nil {
 		err = c.countExcluded(ctx)
 	}
@@ -192,13 +199,18 @@ func firstFailed(o *state.Outbox) string {
 func (c *counter) add(r *entryRow) {
 	e, d := &r.entry, &c.total
 	age := c.age(e)
+	if c.snap.o.HasWorkers() && (isUndelivered(e.State) || e.State == store.Scheduled) {
+		c.unfinished[r.Key] = e.State
+	}
 	if isUndelivered(e.State) {
 		d.OldestPending = max(d.OldestPending, age)
 		d.Ages.ByType[e.Type] = max(d.Ages.ByType[e.Type], age)
 	}
 	switch e.State {
 	case store.Pending:
-		d.Pending.N++
+		if d.Pending.N++; c.snap.o.HasWorkers() {
+			c.queues.add(r.queue, 1)
+		}
 		if head := c.snap.live.Heads[e.Key]; e.Reason != reasonNew && (head == nil || !cause.KeyAdvances(head.Is(state.Publishing), head.Class, head.Message)) {
 			c.blocked[e.Key] = true
 			d.OldestBlocked = max(d.OldestBlocked, age)

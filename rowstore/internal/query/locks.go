@@ -31,7 +31,10 @@ func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error)
 	}
 	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
-	from, args := o.Where.FirstPending(mapping.PendingQuery{}, store.DiagnosisSample)
+	from, args, err := firstPending(ctx, o)
+	if err != nil {
+		return nil, in.wrap("find locked rows", err)
+	}
 	found, err := in.checkLocksOf(ctx, "pending", o.Where.Pending, from, args...)
 	if err != nil || len(found) > 0 || !o.MarksClaims() || o.ClaimedAt == "" {
 		return found, err

@@ -17,6 +17,7 @@ import (
 // taskColumns selects the columns of store.TaskDetails that a table has. The zero value selects none.
 type taskColumns struct {
 	tasks, steering, errors bool
+	queues                  bool   // only the group and the priority, for entryRow.queue
 	superseded              string // the condition of state.FailedKeys, if the table has its columns
 	wholeResult, longResult bool   // a list has only the start of a result
 }
@@ -51,10 +52,12 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 	if c.tasks {
 		add(m.Times.Micros(m.PublishedAt), &r.finishedAt)
 	}
-	if c.steering {
-		add(m.Qualified("worker"), &r.worker)
+	if c.steering || c.queues {
 		add(m.Qualified("group_key"), &r.group)
 		add(m.Qualified("priority"), &r.priority)
+	}
+	if c.steering {
+		add(m.Qualified("worker"), &r.worker)
 		add(m.Qualified("max_attempts"), &r.maxAttempts)
 		add(micros("started_at"), &r.startedAt)
 		add(micros("cancel_requested_at"), &r.cancelRequestedAt)
