@@ -293,6 +293,10 @@ func (c *causeCollector) addStored(ctx context.Context) error {
 	}
 	for _, search := range searches {
 		p := store.ScanParams{Destination: d.Name, States: search.states, Limit: store.MaxRows}
+		if search.states[0] == store.Pending {
+			p.Rows = firstTasks(d, store.Pending)
+			c.partial = c.partial || len(p.Rows) > 0 && int64(len(p.Rows)) < d.Pending.N
+		}
 		for pages := 0; search.wanted && (pages < search.pages || pages < maxCausePages && c.hasUnexplainedHold()); pages++ {
 			page, err := c.queries.scan(ctx, p)
 			if err != nil {

@@ -41,7 +41,11 @@ func (l *taskLimits) findings(pending []store.Entry, partial bool, destination s
 	}
 	for _, key := range order[:min(len(order), maxListedGroups)] {
 		typed := ofType(key[0])
-		findings = append(findings, l.finding(queues[key][0], rowsText(store.Count{N: int64(len(queues[key])), Estimate: partial}, "", true, typed+" waits", typed+" wait"))...)
+		first := queues[key][0]
+		if key[1] == "group_rate" && !slices.ContainsFunc(queues[key], func(e store.Entry) bool { return e.Task.Group != first.Task.Group }) {
+			typed += fmt.Sprintf(" in group %q", first.Task.Group)
+		}
+		findings = append(findings, l.finding(first, rowsText(store.Count{N: int64(len(queues[key])), Estimate: partial}, "", true, typed+" waits", typed+" wait"))...)
 	}
 	for _, w := range l.waits { // the search can have ended before the first task of a type
 		if partial && w.Type != "" && !limitsGroupSlots(w) && !seen[w.Type] {

@@ -66,6 +66,7 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 		return o, nil
 	}
 	s.setLastDeliveries(ctx, o.Status.Destinations)
+	s.setQueues(ctx, o.Status.Destinations, status)
 	var slaErr, breakersErr, pausesErr, captureErr error
 	o.SLA, slaErr = s.SLAOf(ctx, status)
 	o.Breakers, breakersErr = s.Breakers(ctx)

@@ -10,7 +10,7 @@ import (
 
 // StatusRequest has the options of Queries.Status.
 type StatusRequest struct {
-	// Brief saves the queries for Processes, Capture, Conditions, last deliveries and the pauses of schedules. It is not sent to a server.
+	// Brief saves the queries for Processes, Capture, Conditions, last deliveries, queued types and the pauses of schedules. It is not sent to a server.
 	Brief bool `json:"-"`
 }
 
@@ -62,6 +62,9 @@ type DestinationStatus struct {
 	// HeldGroups has the 100 holds of groups that end last. OmittedHeldGroups counts the others.
 	HeldGroups        []HeldGroup `json:"held_groups,omitempty"`
 	OmittedHeldGroups int         `json:"omitted_held_groups,omitempty"`
+	// QueuedTypes has the ten types with the most Pending tasks. OtherTypes counts the remaining tasks.
+	QueuedTypes []QueuedType `json:"queued_types,omitempty"`
+	OtherTypes  store.Count  `json:"other_types,omitzero"`
 	// Schedules has the recurring tasks, by name.
 	Schedules []RecurringTask `json:"schedules,omitempty"`
 	// Unconfigured reports that there is a configuration, and that it does not define the destination.
@@ -101,6 +104,7 @@ func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, er
 		return status, nil
 	}
 	q.setLastDeliveries(ctx, status.Destinations)
+	q.setQueues(ctx, status.Destinations, s)
 	if status.Capture, err = q.Capture(ctx); err != nil {
 		status.Warnings = append(status.Warnings, "cannot read the state of capture: "+q.cfg.Redact(err.Error()))
 	}

@@ -60,3 +60,14 @@ func newRecurringTask(s store.ScheduleStatus) RecurringTask {
 	s.LastAt, s.NextAt, s.SkippingSince = jsonTime(s.LastAt), jsonTime(s.NextAt), jsonTime(s.SkippingSince)
 	return RecurringTask{ScheduleStatus: s, Overdue: !s.NextAt.IsZero() && time.Since(s.NextAt) > scheduleTolerance}
 }
+
+// firstTasks returns the ScanParams.Rows for a diagnosis that needs only the first page of some states, or nil
+// unless the backlog is long. If it returns store.MaxRows, there can be further tasks.
+func firstTasks(d store.DestinationStatus, states ...store.State) (rows []string) {
+	for _, t := range d.FirstTasks {
+		if slices.Contains(states, t.State) && len(rows) < store.MaxRows {
+			rows = append(rows, t.Row)
+		}
+	}
+	return rows
+}

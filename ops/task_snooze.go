@@ -58,7 +58,9 @@ func (q *Queries) checkSnoozes(ctx context.Context, s store.Status) ([]Finding, 
 	if !s.Workers || !slices.ContainsFunc(s.Destinations, unfinished) {
 		return nil, nil
 	}
-	page, err := q.scan(withoutMask(ctx), store.ScanParams{States: []store.State{store.Scheduled, store.Waiting, store.Pending, store.InHand}, Limit: store.MaxRows})
+	states := []store.State{store.Scheduled, store.Waiting, store.Pending, store.InHand}
+	rows := firstTasks(s.Destinations[0], states...)
+	page, err := q.scan(withoutMask(ctx), store.ScanParams{States: states, Rows: rows, Limit: store.MaxRows})
 	tasks := slices.DeleteFunc(page.Events, func(e store.Scanned) bool { return !snoozes(&e.Entry) })
 	if err != nil || len(tasks) == 0 {
 		return nil, err
@@ -76,7 +78,7 @@ func (q *Queries) checkSnoozes(ctx context.Context, s store.Status) ([]Finding, 
 	e := slices.MaxFunc(tasks, func(a, b store.Scanned) int { return cmp.Compare(span(a), span(b)) })
 	name := taskName(e.Row, e.Type)
 	if others := int64(len(tasks) - 1); others > 0 {
-		name += " (and " + countText(store.Count{N: others, Estimate: page.Next != ""}) + " more)"
+		name += " (and " + countText(store.Count{N: others, Estimate: page.Next != "" || len(rows) == store.MaxRows}) + " more)"
 	}
 	f := Finding{Code: "task-snoozing-long", Destination: e.Destination, Type: e.Type, Since: jsonTime(since(e)), Limit: "sla.max_age: " + sla(e).String(),
 		Message: fmt.Sprintf("%s has been snoozing for %s, beyond its SLA of %v", name, words.Age(span(e)), sla(e))}

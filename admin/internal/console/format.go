@@ -28,7 +28,7 @@ func formatters() template.FuncMap {
 	return template.FuncMap{
 		"ago": ago, "clip": clip, "count": count, "duration": duration, "label": label, "payload": payloadText,
 		"plural": plural, "receipts": receipts, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
-		"error": cause.Display, "interruption": cause.Interruption, "span": timeSpan,
+		"error": cause.Display, "interruption": cause.Interruption, "span": timeSpan, "found": found,
 		"bytes":     func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
 		"int64":     func(n int) int64 { return int64(n) },
 		"list":      func(items ...string) []string { return items },
@@ -80,6 +80,14 @@ func count(c store.Count) string {
 		return humanize.Comma(c.N) + "+"
 	}
 	return humanize.Comma(c.N)
+}
+
+// found is count for a state of which a bounded count can have missed all rows.
+func found(c store.Count) string {
+	if c.N == 0 && c.Estimate {
+		return "none found"
+	}
+	return count(c)
 }
 
 func plural(n int64, noun string) string { return counted(store.Count{N: n}, noun) }

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/internal/web"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -32,6 +33,8 @@ type overview struct {
 	Charts       []chart
 	Tasks        *taskSummary // nil unless the page concerns the events of a source with tasks
 	Schedules    []ops.RecurringTask
+	Queued       []ops.QueuedType
+	OtherTypes   store.Count
 	Holds        []ops.HeldGroup // without a Group for a whole type
 }
 
@@ -75,6 +78,7 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 			o.Holds = append(o.Holds, ops.HeldGroup{Type: name, Until: d.HeldTypes[name]})
 		}
 		o.Holds, o.Schedules = append(o.Holds, d.HeldGroups...), append(o.Schedules, d.Schedules...)
+		o.Queued, o.OtherTypes = append(o.Queued, d.QueuedTypes...), o.OtherTypes.Add(d.OtherTypes)
 		if d.SLA.AgeSeconds >= o.Oldest.AgeSeconds {
 			o.Oldest = d.SLA
 		}

@@ -25,6 +25,7 @@ func WriteStatus(w io.Writer, s ops.SourceStatus, slas ...ops.SLAAge) {
 	default:
 		fmt.Fprintln(w, "no destinations are registered yet")
 	}
+	writeQueues(w, s.Destinations)
 	writeSchedules(w, s.Destinations)
 	writeProcesses(w, s)
 	writeGaps(w, s)
@@ -52,7 +53,7 @@ func backlogRows(s ops.SourceStatus, slas []ops.SLAAge) [][]string {
 		}
 		own := len(rows)
 		rows = append(rows, []string{
-			d.Name, output.Age(output.Duration(d.OldestPendingSeconds)), pending, output.Count(d.Publishing), output.Count(d.Waiting), output.Count(d.Scheduled),
+			d.Name, output.Age(output.Duration(d.OldestPendingSeconds)), pending, output.Count(d.Publishing), found(d.Waiting), found(d.Scheduled),
 			since(d.Failed, d.OldestFailedSeconds), since(d.BlockedKeys, d.OldestBlockedSeconds), fmt.Sprintf("%d of %d", held, lanes),
 		}[:columns])
 		for _, a := range slas {
@@ -170,6 +171,14 @@ func writeGaps(w io.Writer, s ops.SourceStatus) {
 		fmt.Fprintf(w, "; the server's oldest writing transaction began %s ago", output.Age(output.Duration(s.OldestTransactionSeconds)))
 	}
 	fmt.Fprintln(w)
+}
+
+// found is for a state of which a bounded count can have missed all rows.
+func found(c store.Count) string {
+	if c.N == 0 && c.Estimate {
+		return "none found"
+	}
+	return output.Count(c)
 }
 
 // since shows a number with the age of the oldest.

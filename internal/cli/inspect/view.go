@@ -46,6 +46,8 @@ type destinationView struct {
 	HeldTypes         map[string]time.Time `json:"held_types,omitempty"`
 	HeldGroups        []ops.HeldGroup      `json:"held_groups,omitempty"`
 	OmittedHeldGroups int                  `json:"omitted_held_groups,omitempty"`
+	QueuedTypes       []ops.QueuedType     `json:"queued_types,omitempty"`
+	OtherTypes        store.Count          `json:"other_types,omitzero"`
 	Schedules         []ops.RecurringTask  `json:"schedules,omitempty"`
 }
 
@@ -116,7 +118,7 @@ func viewStatus(source string, s ops.SourceStatus) sourceView {
 			OldestFailed: output.Seconds(output.Duration(d.OldestFailedSeconds)), Pending: d.Pending, Publishing: d.Publishing,
 			Waiting: d.Waiting, Scheduled: d.Scheduled, Failed: d.Failed, FailedByType: d.FailedByType, BlockedKeys: d.BlockedKeys,
 			Excluded: d.Excluded, Expired: d.Expired, FailedUnique: d.FailedUnique, Leases: []ops.LeaseStatus{},
-			HeldTypes: d.HeldTypes, HeldGroups: d.HeldGroups, OmittedHeldGroups: d.OmittedHeldGroups, Schedules: d.Schedules,
+			HeldTypes: d.HeldTypes, HeldGroups: d.HeldGroups, OmittedHeldGroups: d.OmittedHeldGroups, QueuedTypes: d.QueuedTypes, OtherTypes: d.OtherTypes, Schedules: d.Schedules,
 		}
 		if age := d.LastDeliverySeconds; age != nil {
 			dv.LastDelivery = new(output.Seconds(output.Duration(*age)))
