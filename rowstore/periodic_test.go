@@ -351,7 +351,7 @@ func TestDueTasksAreEstimatedAboveTheCap(t *testing.T) {
 	x.insert(t, 1000, "sync", "PENDING", x.inDays(-1))
 	x.exec(t, `update outbox_tasks set created_at = available_at where task_type = 'sync'`)
 	x.run(t, func(p idleProcess) {
-		if d := p.status(); !d.Pending.Estimate || int(d.Pending.N) < (n+1000)*98/100 || int(d.Pending.N) > (n+1000)*102/100 || d.OldestPending < 22*time.Hour {
+		if d := p.status(); d.Pending.Estimate != (n > 50_000) || int(d.Pending.N) < (n+1000)*98/100 || int(d.Pending.N) > (n+1000)*102/100 || d.OldestPending < 22*time.Hour {
 			t.Errorf("%+v are pending, the oldest for %v", d.Pending, d.OldestPending)
 		}
 	})

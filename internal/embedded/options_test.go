@@ -19,7 +19,7 @@ func TestOptionsOverrideAndCompleteTheFile(t *testing.T) {
 	s := nodeApplication(Options{To: "kafka://a:9092/{type}", Concurrency: "7", Prefetch: "3", Rate: "120/m", Timeout: "90000ms", ShutdownWait: "1500ms", Retention: "86400000ms"})
 	s.FileText = "workers: [{name: mail, concurrency: 2}]\ndestinations: [{name: events, kafka: {linger: 7ms}}]"
 	c := separateRelay(t, s)
-	if w := c.Workers[0]; len(c.Workers) != 1 || w.Concurrency != 7 || w.Prefetch != 3 || w.Rate != 2 || w.Timeout != 90*time.Second {
+	if w := c.Workers[0]; len(c.Workers) != 1 || w.Concurrency != 7 || w.Prefetch != 3 || w.Rate.PerSecond != 2 || w.Timeout != 90*time.Second {
 		t.Errorf("workers: %+v", c.Workers)
 	}
 	if d := c.Destinations[0]; d.To.String() != "{type}" || d.Kafka.Brokers[0] != "a:9092" || d.Kafka.Linger != 7*time.Millisecond || d.From != "earliest" {
