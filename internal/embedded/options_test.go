@@ -19,7 +19,7 @@ func TestOptionsOverrideAndCompleteTheFile(t *testing.T) {
 	s := nodeApplication(Options{To: "kafka://a:9092/{type}", Concurrency: "7", Prefetch: "3", Rate: "120/m", Timeout: "90000ms", ShutdownWait: "1500ms", Retention: "86400000ms"})
 	s.FileText = "workers: [{name: mail, concurrency: 2}]\ndestinations: [{name: events, kafka: {linger: 7ms}}]"
 	c := separateRelay(t, s)
-	if w := c.Workers[0]; len(c.Workers) != 1 || w.Concurrency != 7 || w.Prefetch != 3 || w.Rate != 2 || w.Timeout != 90*time.Second {
+	if w := c.Workers[0]; len(c.Workers) != 1 || w.Concurrency != 7 || w.Prefetch != 3 || w.Rate.PerSecond != 2 || w.Timeout != 90*time.Second {
 		t.Errorf("workers: %+v", c.Workers)
 	}
 	if d := c.Destinations[0]; d.To.String() != "{type}" || d.Kafka.Brokers[0] != "a:9092" || d.Kafka.Linger != 7*time.Millisecond || d.From != "earliest" {
@@ -101,7 +101,7 @@ func TestSharedLimitsAsOptionsAndProperties(t *testing.T) {
 	for _, s := range []Settings{node, spring} {
 		w := separateRelay(t, s).Workers[0]
 		typed := w.Types[0]
-		if w.SharedConcurrency != 5 || *w.Cost != (config.WorkerCost{Rate: 2, Estimate: 0.5}) || typed.GroupRate != 3 || *typed.Cost != (config.TypeCost{}) {
+		if w.SharedConcurrency != 5 || *w.Cost != (config.WorkerCost{Rate: config.CostRate{PerSecond: 2, Written: "120/m"}, Estimate: 0.5}) || typed.GroupRate.String() != "3/s" || *typed.Cost != (config.TypeCost{}) {
 			t.Errorf("client %q: %+v", s.Client, w)
 		}
 	}
@@ -119,7 +119,7 @@ func TestDeliveryTestsWaitForNoCostOrGroupRate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := parsed.Workers[0]; w.Cost != nil || w.Types[0].Cost != nil || w.Types[0].GroupRate != 0 {
+	if w := parsed.Workers[0]; w.Cost != nil || w.Types[0].Cost != nil || w.Types[0].GroupRate.PerSecond != 0 {
 		t.Errorf("got %+v", w)
 	}
 }
