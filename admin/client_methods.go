@@ -188,12 +188,12 @@ func (c *Client) Archives(ctx context.Context, r ops.ArchivesRequest) (ops.Archi
 }
 
 // PauseCleanup calls [ops.Retention.PauseCleanup].
-func (c *Client) PauseCleanup(ctx context.Context, _ ops.Actor, r ops.CleanupRequest) (ops.CleanupJob, error) {
+func (c *Client) PauseCleanup(ctx context.Context, _ ops.Actor, r ops.CleanupRequest) (ops.CleanupChange, error) {
 	return api.PauseCleanup.Call(ctx, c.remote, r)
 }
 
 // ResumeCleanup calls [ops.Retention.ResumeCleanup].
-func (c *Client) ResumeCleanup(ctx context.Context, _ ops.Actor, r ops.CleanupRequest) (ops.CleanupJob, error) {
+func (c *Client) ResumeCleanup(ctx context.Context, _ ops.Actor, r ops.CleanupRequest) (ops.CleanupChange, error) {
 	return api.ResumeCleanup.Call(ctx, c.remote, r)
 }
 

@@ -79,12 +79,13 @@ func (l *AuditLog) setCleanupPaused(ctx context.Context, job string, paused bool
 	}
 	r := AuditRecord{Action: cleanupResumeAction, Outcome: auditDone, Reason: reason, Detail: "job " + job}
 	return l.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
+		changed := true // a further pause is recorded only here
 		if paused {
 			r.Action, err = cleanupPauseAction, l.db.Jobs.Pause(ctx, tx, job, by.Name, reason)
 		} else {
-			err = l.db.Jobs.Resume(ctx, tx, job)
+			changed, err = l.db.Jobs.Resume(ctx, tx, job)
 		}
-		if err != nil || !enabled {
+		if err != nil || !enabled || !changed {
 			return err
 		}
 		return l.Append(ctx, tx, by, r)

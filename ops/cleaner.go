@@ -148,7 +148,7 @@ func (c *Cleaner) protect(ctx context.Context, justWritten string) error {
 
 // Pause stops the job in all processes until Resume is called. After it returns,
 // no further event is deleted or erased, except in an expired archive whose removal has begun.
-// Status reports by and reason.
+// Status reports by and reason, unless the job was already paused. The audit log has each pause.
 func (c *Cleaner) Pause(ctx context.Context, by, reason string) error {
 	return c.PauseAs(ctx, Actor{Name: cmp.Or(by, c.cfg.Owner)}, reason)
 }

@@ -78,9 +78,9 @@ func (d *Doctor) checkArchiveLeftovers(ctx context.Context, inventory ArchiveInv
 // It covers all jobs, because archives in a table share their rows' table.
 func (d *Doctor) earliestRunningCleanup(ctx context.Context) (earliest time.Time) {
 	jobs := d.service.Retention.db.Jobs
-	names, _ := jobs.Names(ctx) // checkRetention reports a failure to read these tables
-	for _, name := range names {
-		runs, _ := jobs.History(ctx, name, 1)
+	recorded, _ := jobs.Recorded(ctx) // checkRetention reports a failure to read these tables
+	for _, job := range recorded {
+		runs, _ := jobs.History(ctx, job.Name, 1)
 		if len(runs) == 0 || Outcome(runs[0].Outcome) != Running {
 			continue
 		}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/readahead"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
@@ -48,13 +47,15 @@ func NewRetention(c ServiceConfig) (*Retention, error) {
 
 // RetentionStatus returns the table's policy, job and partitions. It needs no ops tables.
 func (r *Retention) RetentionStatus(ctx context.Context, _ RetentionRequest) (RetentionStatus, error) {
-	status := RetentionStatus{Policy: describePolicy(r.cfg.Retention), Partitions: []store.Partition{}}
+	status := RetentionStatus{Policy: describePolicy(r.cfg.Retention), PolicyUnknown: r.cfg.Retention == nil, Partitions: []store.Partition{}}
 	switch job, err := r.cleanupJob(ctx, r.cfg.Table); {
 	case err == nil:
 		status.Job = &job
-		if status.Tables, err = r.db.Jobs.Names(ctx); err != nil {
-			return status, wrap("list the cleanup jobs", err)
+		scope, err := r.cleanupScope(ctx)
+		if err != nil {
+			return status, err
 		}
+		status.Tables = scope.tables
 	case !errors.Is(err, ErrNoOpsTables):
 		return status, err
 	}
@@ -73,75 +74,30 @@ func (r *Retention) CleanupHistory(ctx context.Context, req CleanupHistoryReques
 	if req.Limit < 0 {
 		return history, errorf(ErrInvalid, "limit is %d; it must be positive", req.Limit)
 	}
-	table, err := r.cleanupTable(ctx, req.Table)
+	before, err := strconv.ParseInt(cmp.Or(req.Before, strconv.Itoa(math.MaxInt)), 10, 64)
 	if err != nil {
-		return history, err
+		return history, errorf(ErrInvalid, "before is %q; expected the ID of a run", req.Before)
 	}
-	runs, err := r.cleaner(table).History(ctx, min(cmp.Or(req.Limit, 10), opsdb.MaxRuns))
+	table := cmp.Or(req.Table, r.cfg.Table)
+	if table != r.cfg.Table {
+		if _, err := r.selectJobs(ctx, table, cleanupScope.hasJob); err != nil {
+			return history, err
+		}
+	}
+	cleaner, limit := r.cleaner(table), min(cmp.Or(req.Limit, 10), opsdb.MaxRuns)
+	rows, err := r.db.Jobs.HistoryBefore(ctx, table, before, limit+1)
 	if err != nil {
-		return history, cleanupError(err)
+		return history, cleanupError(cleaner.explain(ctx, "read the cleanup history", err))
 	}
-	for _, run := range runs {
+	for _, run := range convertAll(rows[:min(len(rows), limit)], cleaner.describe) {
 		run.Error = visibleError(ctx, r.cfg.Redact(run.Error)) // the database's error can quote a row
 		history.Runs = append(history.Runs, run.Report(r.cfg.Source))
 	}
+	if len(rows) > limit {
+		history.Next = history.Runs[limit-1].ID
+	}
 	history.Job, err = r.cleanupJob(ctx, table)
 	return history, err
-}
-
-// PauseCleanup stops a job in all processes. After it returns, nothing more is deleted,
-// except an expired archive whose removal has begun.
-func (r *Retention) PauseCleanup(ctx context.Context, actor Actor, req CleanupRequest) (CleanupJob, error) {
-	return r.changeCleanup(ctx, req, func(c *Cleaner) error { return c.PauseAs(ctx, actor, req.Reason) })
-}
-
-// ResumeCleanup ends a pause. It does nothing if the job is not paused.
-func (r *Retention) ResumeCleanup(ctx context.Context, actor Actor, req CleanupRequest) (CleanupJob, error) {
-	return r.changeCleanup(ctx, req, func(c *Cleaner) error { return c.ResumeAs(ctx, actor, req.Reason) })
-}
-
-func (r *Retention) changeCleanup(ctx context.Context, req CleanupRequest, change func(*Cleaner) error) (CleanupJob, error) {
-	table, err := r.cleanupTable(ctx, req.Table)
-	if err != nil {
-		return CleanupJob{}, err
-	}
-	if err := change(r.cleaner(table)); err != nil {
-		return CleanupJob{}, cleanupError(err)
-	}
-	job, err := r.cleanupJob(ctx, table)
-	if err == nil {
-		job.Warning = r.cfg.Redact(r.protectAfterChange(ctx, table, job.Paused))
-	}
-	return job, err
-}
-
-// protectAfterChange returns a warning if the protection of the archives does not follow a pause or its end.
-func (r *Retention) protectAfterChange(ctx context.Context, table string, paused bool) string {
-	if p := r.cfg.Retention; p != nil && p.Archive != nil && table == r.cfg.Table {
-		return recordPauseChange(ctx, r.db, table, *p)
-	}
-	if ledger, _ := readArchiveLedger(ctx, r.db, table); len(ledger.records) == 0 { // the change itself has succeeded
-		return ""
-	}
-	warning := "this process does not know where the table's archives are. If they are in a directory or bucket, it has left no record there" + recordedLater
-	if !paused {
-		warning += ". After a restart or failover, run `outrider doctor` with the configuration file to see whether the pause still protects them"
-	}
-	return warning
-}
-
-// cleanupTable refuses an unknown name, so that a misspelled pause does not appear to succeed.
-func (r *Retention) cleanupTable(ctx context.Context, table string) (string, error) {
-	table = cmp.Or(table, r.cfg.Table)
-	known, err := r.db.Jobs.Names(ctx)
-	switch {
-	case err != nil:
-		return "", cleanupError(r.cleaner(table).explain(ctx, "list the cleanup jobs", err))
-	case slices.Contains(known, table), table == r.cfg.Table, table == "outbox_tasks", table == "inbox_events":
-		return table, nil
-	}
-	return "", outrider.WithHint(errorf(ErrNotFound, "table %q has no cleanup job", table),
-		"use one of: "+cmp.Or(strings.Join(known, ", "), r.cfg.Table))
 }
 
 // cleaner returns a Cleaner without a policy, which can control a job but not run it.
@@ -151,9 +107,13 @@ func (r *Retention) cleaner(table string) *Cleaner {
 
 func (r *Retention) cleanupJob(ctx context.Context, table string) (CleanupJob, error) {
 	s, err := r.cleaner(table).Status(ctx)
+	var pauses []CleanupPause
+	if s.Paused {
+		pauses, err = r.currentPauses(ctx, table, s)
+	}
 	return CleanupJob{
 		Source: r.cfg.Source, Table: table, Owner: s.Owner, Blackout: r.currentBlackout(),
-		Paused: s.Paused, PausedAt: s.PausedAt, PausedBy: s.PausedBy, PauseReason: s.PauseReason,
+		Paused: s.Paused, PausedAt: s.PausedAt, PausedBy: s.PausedBy, PauseReason: s.PauseReason, Pauses: pauses,
 		LastCompletedAt: s.LastCompletedAt, LastVerifiedAt: s.LastVerifiedAt, ArchiveError: visibleError(ctx, r.cfg.Redact(s.ArchiveError)),
 	}, cleanupError(err)
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// CleanupRequest selects a cleanup job of the Service's database.
+// CleanupRequest selects the cleanup jobs of a source.
 type CleanupRequest struct {
-	// Table names the job, such as "inbox_events". Default: the Service's table.
+	// Table names one job, such as "inbox_events". Default: all of RetentionStatus.Tables.
 	Table string `json:"table,omitempty"`
 	// Reason is recorded by PauseCleanup and ResumeCleanup.
 	Reason string `json:"reason,omitempty"`
@@ -16,16 +16,35 @@ type CleanupRequest struct {
 
 // CleanupHistoryRequest selects the runs of a cleanup job.
 type CleanupHistoryRequest struct {
-	// Table is as in CleanupRequest.
+	// Table names the job. Default: the Service's table.
 	Table string `json:"table,omitempty"`
 	// Limit is the most runs to return. Default: 10. The last 1,000 are kept.
 	Limit int `json:"limit,omitempty"`
+	// Before is CleanupHistory.Next of the previous page.
+	Before string `json:"before,omitempty"`
 }
 
 // CleanupHistory is a job and its latest runs, newest first.
 type CleanupHistory struct {
 	Job  CleanupJob   `json:"job"`
 	Runs []CleanupRun `json:"runs"`
+	// Next is set if there are older runs.
+	Next string `json:"next,omitempty"`
+}
+
+// CleanupChange is the result of a pause or a resume. It embeds the job of the requested table or,
+// if the request names none, of the Service's table.
+type CleanupChange struct {
+	CleanupJob
+	// Jobs has each job that the request covered.
+	Jobs []CleanupJob `json:"jobs"`
+}
+
+// CleanupPause is one operator's request to pause a job.
+type CleanupPause struct {
+	By     string    `json:"by"`
+	At     time.Time `json:"at"`
+	Reason string    `json:"reason,omitempty"`
 }
 
 // CleanupJob is the JSON form of a job's Status.
@@ -40,6 +59,10 @@ type CleanupJob struct {
 	LastCompletedAt time.Time `json:"last_completed_at,omitzero"`
 	LastVerifiedAt  time.Time `json:"last_verified_at,omitzero"`
 	ArchiveError    string    `json:"archive_error,omitempty"`
+	// Pauses has each pause since the last resume, oldest first. PausedAt, PausedBy and PauseReason describe one of them.
+	Pauses []CleanupPause `json:"pauses,omitempty"`
+	// Lifted has the pauses that ResumeCleanup has ended.
+	Lifted []CleanupPause `json:"lifted,omitempty"`
 	// Blackout is the window that currently prevents runs, if this process has the table's policy.
 	Blackout string `json:"blackout,omitempty"`
 	// Warning is set by PauseCleanup and ResumeCleanup if the protection of the archives has not followed the change.
@@ -86,10 +109,12 @@ type RetentionRequest struct{}
 type RetentionStatus struct {
 	// Policy is nil if none is configured, or if this process has no configuration.
 	Policy *RetentionPolicy `json:"policy,omitempty"`
+	// PolicyUnknown reports that this process has no configuration.
+	PolicyUnknown bool `json:"policy_unknown,omitempty"`
 	// Job is nil if the ops tables are missing.
 	Job        *CleanupJob       `json:"job,omitempty"`
 	Partitions []store.Partition `json:"partitions"`
-	// Tables names all cleanup jobs of the database that have been run or paused.
+	// Tables names the tables of the source, which a pause or a resume covers by default.
 	Tables []string `json:"tables,omitempty"`
 }
 

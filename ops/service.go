@@ -40,6 +40,10 @@ type ServiceConfig struct {
 	// nil: unknown. The zero Policy means that nothing is deleted.
 	Retention *Policy
 
+	// Cleanup describes the cleanup of all tables of the source. nil: unknown, so the source is
+	// assumed to have every table that is cleaned in the database.
+	Cleanup *SourceCleanup
+
 	// Inbox is how long the consumers' inbox remembers an event. 0: forever, or unknown.
 	Inbox time.Duration
 

@@ -194,6 +194,9 @@ func TestCleanupOfTasksAndInbox(t *testing.T) {
 		r.wantCount(t, "inbox_events", 0)
 		r.wantCount(t, "outbox_events", 3)
 		r.wantArchived(t, file, 2)
+		if out := mustRun(t, "cleanup", "pause", "-c", file); strings.Contains(out, "warning") {
+			t.Errorf("the pause does not protect the archives of the tasks:\n%s", out)
+		}
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -149,7 +150,9 @@ func WithRetention(c *config.Config, src config.Source, use func(*ops.Retention)
 	}
 	defer db.Close()
 	cfg := ops.ServiceConfig{DB: db, Dialect: dialect, Source: src.Name, Table: tableName(src), Redact: c.Redact}
-	describeRetention(&cfg, c, src)
+	if len(c.Destinations)+len(c.Workers) > 0 || src.Retention != nil { // --db has no configuration
+		describeRetention(&cfg, c, src)
+	}
 	retention, err := ops.NewRetention(cfg)
 	if err != nil {
 		return err
@@ -166,6 +169,31 @@ func describeRetention(cfg *ops.ServiceConfig, c *config.Config, src config.Sour
 		}
 	}
 	cfg.ArchiveCatalog, cfg.Inbox = newArchiveCatalog(src, cfg.DB), src.InboxPeriod()
+	cfg.Cleanup = sourceCleanup(c, src.Name, cfg.DB)
+}
+
+// sourceCleanup describes all tables of a source, whichever of them a caller has selected.
+func sourceCleanup(c *config.Config, name string, db *sql.DB) *ops.SourceCleanup {
+	i := slices.IndexFunc(c.Sources, func(s config.Source) bool { return s.Name == name })
+	if i < 0 {
+		return nil
+	}
+	src := c.Sources[i]
+	cleanup := &ops.SourceCleanup{Policies: map[string]ops.Policy{tableName(src): {}}}
+	for _, table := range c.WithTaskTables(src) {
+		cleanup.Policies[tableName(table)] = ops.Policy{}
+	}
+	for _, job := range CleanupJobs(c, src) {
+		cleanup.Policies[job.Table], _ = job.policy(db) // a pause warns of archives that it cannot protect
+	}
+	for _, other := range c.Sources {
+		if other.Name != name && other.SameDatabase(src) && other.PostgresSchema() == src.PostgresSchema() {
+			for _, job := range CleanupJobs(c, other) {
+				cleanup.OtherTables = append(cleanup.OtherTables, job.Table)
+			}
+		}
+	}
+	return cleanup
 }
 
 // sameNamedSources returns the other sources that may map the table of src.

@@ -36,17 +36,10 @@ type Pause struct {
 // errNoTable is also the result for a MySQL user without any privilege on the table.
 var errNoTable = errors.New("the table does not exist, or the role has no privilege on it")
 
-var countTables = map[outrider.Dialect]string{
-	outrider.Postgres: `select count(` + sqldb.OwnTable(`?`) + `)`,
-	outrider.MySQL:    `select count(*) from information_schema.tables where table_schema = database() and table_name = ?`,
-	outrider.SQLite:   `select count(*) from sqlite_schema where name = ?`,
-}
-
 // require avoids a failing query, which the server would log on each poll.
 func (t Table) require(ctx context.Context, conn sqldb.Conn, opsTable string) error {
-	var n int
-	err := conn.QueryRowContext(ctx, t.bind(countTables[t.Dialect]), opsTable).Scan(&n)
-	if err == nil && n == 0 {
+	exists, err := sqldb.HasOwnTable(ctx, conn, t.Dialect, opsTable)
+	if err == nil && !exists {
 		return errNoTable
 	}
 	return err

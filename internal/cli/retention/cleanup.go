@@ -26,7 +26,7 @@ type Cleanup struct {
 	Start   cleanupRunCmd     `cmd:"" name:"run" help:"Apply the retention periods now."`
 	History cleanupHistoryCmd `cmd:"" help:"Show recent cleanup runs and whether cleanup is paused."`
 	Pause   cleanupPauseCmd   `cmd:"" help:"Stop cleanup in all processes until it is resumed."`
-	Resume  cleanupResumeCmd  `cmd:"" help:"Allow cleanup to run again."`
+	Resume  cleanupResumeCmd  `cmd:"" help:"Allow cleanup to run again, and list the pauses that this lifts."`
 }
 
 // cleanupSelection selects cleanup jobs. It has no --db, because only the file says which
@@ -147,7 +147,9 @@ func (c *cleanupRunCmd) Run(t *selection.Table) (*output.Result, error) {
 		return nil, err
 	}
 	var view CleanupView
+	var jobs, compared int // compared counts those that have looked for the records of --release
 	err = c.forEach(t, sources, func(job drivers.CleanupJob) error {
+		jobs++
 		cleaner, err := job.Open(ctx, t.Logger(config.Log{Level: "warn"}), cleanupProgress(t, job), nil)
 		if err != nil {
 			return err
@@ -157,6 +159,9 @@ func (c *cleanupRunCmd) Run(t *selection.Table) (*output.Result, error) {
 		if run.Outcome != "" {
 			run.Error = t.Redact(run.Error)
 			view.Runs = append(view.Runs, run.Report(job.Source.Name))
+		}
+		if err == nil || errors.Is(err, ops.ErrArchivesProtected) {
+			compared++
 		}
 		if errors.Is(err, ops.ErrBlackout) {
 			return outrider.WithHint(err, "wait for the window to end, or add --ignore-blackouts")
@@ -168,12 +173,23 @@ func (c *cleanupRunCmd) Run(t *selection.Table) (*output.Result, error) {
 		err = errors.New("the dry run was interrupted; nothing was changed")
 	case interrupted:
 		err = outrider.WithHint(errors.New("cleanup was interrupted"), "run the same command again to continue; to keep relays from continuing, run: "+cleanupCommand(t, "pause", c.Table))
-	case c.Release != "" && err == nil && !slices.ContainsFunc(view.Runs, func(r ops.CleanupRun) bool { return r.Released != "" }):
-		err = outrider.WithHint(fmt.Errorf("nothing was released, because no record of database %q protects archives for longer than the configured period", c.Release),
-			"`outrider doctor` names the records that delay expiry, and their databases")
+	case c.Release != "" && jobs > 0 && !slices.ContainsFunc(view.Runs, func(r ops.CleanupRun) bool { return r.Released != "" }):
+		err = c.nothingReleased(err, compared == jobs)
 	}
 	if c.DryRun {
 		return cleanupResult(t, view, view.writePreview, cleanupCommand(t, "run", c.Table)+output.OptionIfSet("release", c.Release), err)
 	}
 	return cleanupResult(t, view, view.writeRuns, cleanupCommand(t, "history", c.Table), err)
+}
+
+// nothingReleased adds to the failure of a run, which can be nil, that --release had no effect.
+func (c *cleanupRunCmd) nothingReleased(failure error, compared bool) error {
+	if !compared {
+		return fmt.Errorf("nothing was released; %w", failure)
+	}
+	err := fmt.Errorf("nothing was released, because no record of database %q protects archives for longer than the configured period", c.Release)
+	if failure != nil {
+		return fmt.Errorf("%w; %w", err, failure)
+	}
+	return outrider.WithHint(err, "`outrider doctor` names the records that delay expiry, and their databases")
 }

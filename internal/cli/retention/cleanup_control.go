@@ -1,12 +1,15 @@
 package retention
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -14,50 +17,73 @@ import (
 // cleanupControl selects cleanup jobs for the commands that need no policy.
 type cleanupControl struct {
 	selection.Flags
-	Table string `placeholder:"NAME" help:"Only the cleanup of this table, such as inbox_events. Default: all tables that are cleaned up."`
+	Table string `placeholder:"NAME" help:"Only the cleanup of this table, such as inbox_events. Default: all tables of the source."`
 }
 
-// forEach calls action for the jobs in the file or, without one, for those in the database.
-func (c *cleanupControl) forEach(t *selection.Table, action func(s selection.CleanupService, table string) error) error {
-	if t.Tasks && c.Table == "" {
-		c.Table = "outbox_tasks"
-	}
-	t.Tasks = false
+type cleanupAction func(s selection.CleanupService, table string) error
+
+// forEach calls action for each selected job, even after another has failed.
+func (c *cleanupControl) forEach(t *selection.Table, action cleanupAction) error {
 	if t.Remote() {
-		_, err := selection.WithService(t, selection.CanInspect, func(s selection.Service) (any, error) { return nil, c.forEachRecorded(t, s, action) })
+		_, err := selection.WithService(t, selection.CanInspect, func(s selection.Service) (any, error) {
+			return nil, forEachTable(t, s, c.Table, action)
+		})
 		return err
 	}
-	sources, err := t.Sources()
+	whole := *t // with --tasks, loading the file would hide the other tables
+	whole.Tasks = false
+	sources, err := whole.Sources()
 	if err != nil {
 		return err
 	}
-	if t.File == "" {
-		return drivers.WithRetention(t.Config, sources[0], func(r *ops.Retention) error { return c.forEachRecorded(t, r, action) })
+	t.Config, t.HintFlags = whole.Config, whole.HintFlags
+	if cleaned := slices.DeleteFunc(slices.Clone(sources), func(s config.Source) bool { return s.Retention == nil }); len(cleaned) > 0 {
+		sources = cleaned
 	}
-	configured := cleanupSelection{File: t.File, Source: t.Source, Table: c.Table}
-	return configured.forEach(t, sources, func(job drivers.CleanupJob) error {
-		return drivers.WithRetention(t.Config, job.Source, func(r *ops.Retention) error { return action(r, job.Table) })
-	})
+	return c.forEachSource(t, sources, action)
 }
 
-func (c *cleanupControl) forEachRecorded(t *selection.Table, s selection.CleanupService, action func(selection.CleanupService, string) error) error {
-	if c.Table != "" {
-		return action(s, c.Table)
-	}
-	status, err := s.RetentionStatus(t.Ctx, ops.RetentionRequest{})
-	if err != nil {
-		return err
-	}
-	tables := status.Tables
-	if len(tables) == 0 || status.Policy != nil && !slices.Contains(tables, status.Job.Table) {
-		tables = append(tables, "") // the source's own table, whose job has not run yet
-	}
-	for _, table := range tables {
-		if err := action(s, table); err != nil {
-			return err
+// forEachSource accepts a table that any of the sources has.
+func (c *cleanupControl) forEachSource(t *selection.Table, sources []config.Source, action cleanupAction) error {
+	var failed, unknown selection.SourceFailures
+	found := false
+	for _, src := range sources {
+		table := c.Table
+		if tasks := src.TaskTable(); t.Tasks {
+			table = cmp.Or(table, tasks.TableName())
+		}
+		err := drivers.WithRetention(t.Config, src, func(r *ops.Retention) error { return forEachTable(t, r, table, action) })
+		flags := t.Of(src.Name, len(t.Config.Sources) > 1).HintFlags
+		if errors.Is(err, ops.ErrNotFound) {
+			unknown.Add("source "+src.Name, err, flags)
+		} else if found = true; err != nil {
+			failed.Add("source "+src.Name, err, flags)
 		}
 	}
-	return nil
+	if !found {
+		return unknown.Err()
+	}
+	return cmp.Or(t.Ctx.Err(), failed.Err())
+}
+
+// forEachTable calls action for the named table, or else for each one of the source.
+func forEachTable(t *selection.Table, s selection.CleanupService, named string, action cleanupAction) error {
+	if named != "" {
+		return action(s, named)
+	}
+	status, err := s.RetentionStatus(t.Ctx, ops.RetentionRequest{})
+	switch {
+	case err != nil:
+		return err
+	case len(status.Tables) == 0: // the action reports why
+		return action(s, "")
+	case t.Tasks:
+		return action(s, status.Job.Table)
+	}
+	for _, table := range status.Tables {
+		err = cmp.Or(err, action(s, table))
+	}
+	return err
 }
 
 type cleanupHistoryCmd struct {
@@ -80,7 +106,7 @@ func (c *cleanupHistoryCmd) Run(t *selection.Table) (*output.Result, error) {
 	var next string
 	if slices.ContainsFunc(view.Jobs, func(j ops.CleanupJob) bool { return j.Paused }) {
 		next = cleanupCommand(t, "resume", c.Table)
-	} else if t.File != "" && !t.Remote() {
+	} else if t.File != "" && !t.Remote() && !t.Tasks {
 		next = cleanupCommand(t, "run --dry-run", c.Table)
 	}
 	return cleanupResult(t, view, view.writeHistory, next, err)
@@ -104,14 +130,17 @@ func (c *cleanupResumeCmd) Run(t *selection.Table) (*output.Result, error) {
 	return c.apply(t, selection.CleanupService.ResumeCleanup, "history")
 }
 
-type cleanupMethod func(selection.CleanupService, context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
+type cleanupMethod func(selection.CleanupService, context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupChange, error)
 
 // apply changes each job and prints the resulting states.
 func (c *cleanupChange) apply(t *selection.Table, change cleanupMethod, next string) (*output.Result, error) {
 	var view CleanupView
 	err := c.forEach(t, func(s selection.CleanupService, table string) error {
-		job, err := change(s, t.Ctx, t.Actor(), ops.CleanupRequest{Table: table, Reason: c.Reason})
-		if err == nil {
+		result, err := change(s, t.Ctx, t.Actor(), ops.CleanupRequest{Table: table, Reason: c.Reason})
+		if errors.Is(err, ops.ErrNotFound) && table != "" && c.Table == "" && !t.Tasks {
+			return nil // it is listed only for its stored pause
+		}
+		if job := result.CleanupJob; err == nil {
 			job.Warning = output.RunnableRelease(job.Warning, t.Of(job.Source, t.Config != nil && len(t.Config.Sources) > 1).HintFlags)
 			view.Jobs = append(view.Jobs, job)
 		}

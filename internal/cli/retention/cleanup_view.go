@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -97,9 +98,20 @@ func (v *CleanupView) writeJobs(w io.Writer) {
 	}
 	output.Table(w, rows...)
 	for _, j := range v.Jobs {
-		if j.Warning != "" {
-			fmt.Fprintf(w, "warning: source %s, table %s: %s\n", j.Source, output.Printable(j.Table), output.Line(j.Warning, 2500))
+		job := fmt.Sprintf("source %s, table %s", j.Source, output.Printable(j.Table))
+		if len(j.Pauses) > 1 { // the table has room for one
+			writePauses(w, job+": paused", j.Pauses)
 		}
+		writePauses(w, job+": lifted the pause", j.Lifted)
+		if j.Warning != "" {
+			fmt.Fprintf(w, "warning: %s: %s\n", job, output.Line(j.Warning, 2500))
+		}
+	}
+}
+
+func writePauses(w io.Writer, prefix string, pauses []ops.CleanupPause) {
+	for _, p := range pauses {
+		fmt.Fprintf(w, "%s by %s (%s): %s\n", prefix, output.Printable(p.By), output.When(p.At), output.Line(cmp.Or(p.Reason, "no reason was given"), 2000))
 	}
 }
 

@@ -70,8 +70,8 @@ var OpenTimeout = ctxtime.TotalLimit(30 * time.Second)
 type CleanupService interface {
 	RetentionStatus(context.Context, ops.RetentionRequest) (ops.RetentionStatus, error)
 	CleanupHistory(context.Context, ops.CleanupHistoryRequest) (ops.CleanupHistory, error)
-	PauseCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
-	ResumeCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupJob, error)
+	PauseCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupChange, error)
+	ResumeCleanup(context.Context, ops.Actor, ops.CleanupRequest) (ops.CleanupChange, error)
 }
 
 // DoctorService is the part of Service that doctor uses.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -98,13 +99,18 @@ func (l *Lease) saveTotals(ctx context.Context, tx outrider.Execer, t Totals) er
 // History returns a job's latest runs, newest first. A run whose lease has
 // expired is reported as interrupted.
 func (d Jobs) History(ctx context.Context, job string, limit int) ([]Run, error) {
+	return d.HistoryBefore(ctx, job, math.MaxInt64, limit)
+}
+
+// HistoryBefore is History for the runs that precede an epoch.
+func (d Jobs) HistoryBefore(ctx context.Context, job string, epoch int64, limit int) ([]Run, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	query := d.render(`
 		select r.epoch, r.owner, is_manual, is_resumed, started_at, finished_at, outcome, coalesce(error, ''),
 			deleted, partitions, erased, archived, trimmed, needed, skipped, coalesce(last_archive, ''), j.expires_at <= {now}
 		from outbox_cleanup_runs r join outbox_cleanup_jobs j on j.job = r.job
-		where r.job = ? order by r.epoch desc limit ?`)
+		where r.job = ? and r.epoch < ? order by r.epoch desc limit ?`)
 	var runs []Run
 	err := sqldb.Query(ctx, d.db, func(rows *sql.Rows) error {
 		var r Run
@@ -120,6 +126,6 @@ func (d Jobs) History(ctx context.Context, job string, limit int) ([]Run, error)
 		}
 		runs = append(runs, r)
 		return err
-	}, query, job, limit)
+	}, query, job, epoch, limit)
 	return runs, err
 }

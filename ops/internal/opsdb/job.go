@@ -56,23 +56,37 @@ func (d Jobs) createJob(ctx context.Context, tx *sql.Tx, job string) error {
 	return err
 }
 
-// Pause makes Acquire, Lease.Renew and Lease.Save fail until Resume is called.
+// Pause makes Acquire, Lease.Renew and Lease.Save fail until Resume is called. It leaves an earlier pause unchanged.
 func (d Jobs) Pause(ctx context.Context, tx *sql.Tx, job, by, reason string) error {
 	if err := d.createJob(ctx, tx, job); err != nil {
 		return err
 	}
-	_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = {now}, paused_by = ?, pause_reason = ? where job = ?`,
+	_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = {now}, paused_by = ?, pause_reason = ? where job = ? and paused_at = 0`,
 		storable(by, MaxName), storable(reason, maxText), job)
 	return err
 }
 
-// Resume ends a pause.
-func (d Jobs) Resume(ctx context.Context, tx *sql.Tx, job string) error {
-	_, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = 0, paused_by = '', pause_reason = null where job = ?`, job)
-	return err
+// Resume ends a pause, and reports whether there was one.
+func (d Jobs) Resume(ctx context.Context, tx *sql.Tx, job string) (bool, error) {
+	n, err := d.exec(ctx, tx, `update outbox_cleanup_jobs set paused_at = 0, paused_by = '', pause_reason = null where job = ? and paused_at <> 0`, job)
+	return n > 0, err
 }
 
-// Names returns the cleanup jobs that have been run or paused, sorted.
-func (d Jobs) Names(ctx context.Context) ([]string, error) {
-	return selectRows(ctx, d.database, sqldb.OneColumn[string], `select job from outbox_cleanup_jobs order by job`)
+// RecordedJob is a cleanup job that has been run or paused.
+type RecordedJob struct {
+	Name           string
+	HasRun, Paused bool
+}
+
+// Recorded returns all jobs.
+func (d Jobs) Recorded(ctx context.Context) ([]RecordedJob, error) {
+	return selectRows(ctx, d.database, func(j *RecordedJob) []any { return []any{&j.Name, &j.HasRun, &j.Paused} },
+		`select job, epoch > 0, paused_at <> 0 from outbox_cleanup_jobs`)
+}
+
+// HasTable reports whether one of Outrider's own tables exists.
+func (d Jobs) HasTable(ctx context.Context, name string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return sqldb.HasOwnTable(ctx, d.db, d.dialect, name)
 }
