@@ -39,6 +39,8 @@ type PauseResult struct {
 	Changed bool `json:"changed"`
 	// Confirmation is nil after a resume.
 	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
+	// Scope is set after the pause of tasks.
+	Scope PauseScope `json:"scope,omitzero"`
 }
 
 // DestinationPause describes a paused destination.
@@ -49,6 +51,8 @@ type DestinationPause struct {
 	At          time.Time `json:"at"`
 	// Confirmation is nil only in the response of an older server.
 	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
+	// Scope is set for the pause of tasks.
+	Scope PauseScope `json:"scope,omitzero"`
 }
 
 // PausedDestinations lists the paused destinations by name.
@@ -57,12 +61,7 @@ func (p *Pauses) PausedDestinations(ctx context.Context) ([]DestinationPause, er
 	if err != nil {
 		return nil, fmt.Errorf("list paused destinations: %w", err)
 	}
-	list := make([]DestinationPause, len(rows))
-	for i, c := range p.confirmations(ctx, rows) {
-		r := rows[i]
-		list[i] = DestinationPause{Destination: r.Destination, By: r.By, Reason: r.Reason, At: r.At, Confirmation: c}
-	}
-	return list, nil
+	return p.describePauses(ctx, rows), nil
 }
 
 // PauseDestination stops delivery until ResumeDestination is called. Events
@@ -74,7 +73,8 @@ func (p *Pauses) PauseDestination(ctx context.Context, by Actor, r PauseRequest)
 	})
 	result := PauseResult{Destination: r.Destination, Paused: true, Changed: changed}
 	if err == nil {
-		result.Confirmation = p.awaitConfirmation(ctx, r.Destination)
+		pause := p.awaitConfirmation(ctx, r.Destination)
+		result.Confirmation, result.Scope = pause.Confirmation, pause.Scope
 	}
 	return result, err
 }
@@ -119,7 +119,7 @@ func (p *Pauses) commit(ctx context.Context, by Actor, entry AuditRecord, write 
 // defaultQueue is the name under which several workers, and most Go programs, register a task table.
 const defaultQueue = "tasks"
 
-// requireDestination accepts a destination or worker that is configured or registered, or that was
+// requireDestination accepts a destination or worker that is configured, registered or running, or that was
 // retired while paused.
 func (p *Pauses) requireDestination(ctx context.Context, name string) error {
 	known := append(convertAll(p.cfg.Doctor.Destinations, func(d DoctorDestination) string { return d.Name }), p.cfg.Workers...)
@@ -133,6 +133,8 @@ func (p *Pauses) requireDestination(ctx context.Context, name string) error {
 		return err
 	}
 	known = append(known, convertAll(status.Destinations, func(d store.DestinationStatus) string { return d.Name })...)
+	running, _ := p.processes(ctx, nil) // without the reports, the other names remain
+	known = append(known, convertAll(p.workerInstances(status, running), func(w workerInstance) string { return w.name })...)
 	if p.cfg.Tasks && len(status.Destinations) == 0 && len(p.cfg.Workers) != 1 {
 		known = append(known, defaultQueue)
 	}

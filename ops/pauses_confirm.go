@@ -68,7 +68,7 @@ const (
 	confirmWait = 5 * time.Second
 	confirmPoll = 200 * time.Millisecond
 
-	unlistedWorkers = "a worker cannot be listed, and may still run tasks, if it uses an earlier release or its role lacks privileges on outbox_samples"
+	noWorkerConfirms = "no running worker has confirmed the pause; one that uses an earlier release, or whose role lacks privileges on outbox_samples, is not listed and may still run tasks"
 )
 
 // process is a running process with its report, which is nil if it has none.
@@ -111,22 +111,32 @@ func (p *Pauses) ProcessesOf(ctx context.Context, status store.Status) ([]Proces
 	return convertAll(all, func(p process) Process { return p.Process }), err
 }
 
-// confirmations returns the confirmation of each pause.
-func (p *Pauses) confirmations(ctx context.Context, list []pauses.Pause) []*PauseConfirmation {
+// describePauses adds the confirmation and the scope to each pause.
+func (p *Pauses) describePauses(ctx context.Context, list []pauses.Pause) []DestinationPause {
+	described := make([]DestinationPause, len(list))
 	if len(list) == 0 {
-		return nil
+		return described
 	}
 	var all []process
 	status, err := p.queries.leaseStatus(ctx)
 	if err == nil {
 		all, err = p.processes(ctx, status.Relays)
 	}
-	return convertAll(list, func(pause pauses.Pause) *PauseConfirmation {
+	workers, paused := p.workerInstances(status, all), convertAll(list, func(pause pauses.Pause) string { return pause.Destination })
+	for i, pause := range list {
+		d := DestinationPause{Destination: pause.Destination, By: pause.By, Reason: pause.Reason, At: pause.At}
 		if err != nil {
-			return &PauseConfirmation{Unknown: "it is unknown which relays and workers follow the pause: " + p.cfg.Redact(err.Error())}
+			d.Confirmation = p.unknownConfirmation(err)
+		} else {
+			d.Confirmation, d.Scope = confirm(pause, all, p.cfg.Tasks || status.Workers), scopeOfPause(pause.Destination, workers, paused)
 		}
-		return confirm(pause, all, p.cfg.Tasks || status.Workers)
-	})
+		described[i] = d
+	}
+	return described
+}
+
+func (p *Pauses) unknownConfirmation(err error) *PauseConfirmation {
+	return &PauseConfirmation{Unknown: "it is unknown which relays and workers follow the pause: " + p.cfg.Redact(err.Error())}
 }
 
 func confirm(pause pauses.Pause, all []process, tasks bool) *PauseConfirmation {
@@ -142,11 +152,8 @@ func confirm(pause pauses.Pause, all []process, tasks bool) *PauseConfirmation {
 		}
 	}
 	c.Confirmed = len(c.Unconfirmed) == 0
-	if tasks {
-		c.Unknown = unlistedWorkers
-		if len(c.ConfirmedBy) == 0 {
-			c.Confirmed, c.Unknown = false, "no running worker has confirmed the pause; "+unlistedWorkers
-		}
+	if tasks && len(c.ConfirmedBy) == 0 {
+		c.Confirmed, c.Unknown = false, noWorkerConfirms
 	}
 	return c
 }
@@ -169,18 +176,18 @@ func (p process) unconfirmed() UnconfirmedProcess {
 }
 
 // awaitConfirmation waits briefly for the running processes to confirm the pause of a destination.
-func (p *Pauses) awaitConfirmation(ctx context.Context, destination string) *PauseConfirmation {
+func (p *Pauses) awaitConfirmation(ctx context.Context, destination string) DestinationPause {
 	for deadline := time.Now().Add(ctxtime.Limit(confirmWait)); ; {
 		list, err := p.PausedDestinations(ctx)
 		if err != nil {
-			return &PauseConfirmation{Unknown: "it is unknown which relays and workers follow the pause: " + p.cfg.Redact(err.Error())}
+			return DestinationPause{Confirmation: p.unknownConfirmation(err)}
 		}
 		i := slices.IndexFunc(list, func(d DestinationPause) bool { return d.Destination == destination })
 		if i < 0 {
-			return &PauseConfirmation{Unknown: "another request has already ended the pause"}
+			return DestinationPause{Confirmation: &PauseConfirmation{Unknown: "another request has already ended the pause"}}
 		}
 		if c := list[i].Confirmation; len(c.Unconfirmed) == 0 || time.Now().After(deadline) || sleep(ctx, confirmPoll) != nil {
-			return c
+			return list[i]
 		}
 	}
 }

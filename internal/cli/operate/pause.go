@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/cli/output"
@@ -71,6 +73,12 @@ func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {
 		fmt.Fprintln(w, "workers read the pause before each occurrence")
 	} else if c != nil && c.Confirmed {
 		fmt.Fprintln(w, "no relay is running; a relay reads the pause before it sends")
+	}
+	if workers := r.Scope.Workers; len(workers) > 0 && !slices.Equal(workers, []string{r.Destination}) {
+		fmt.Fprintln(w, "this is the name of the queue, so the pause covers:", output.Printable(strings.Join(workers, ", ")))
+	}
+	if others := r.Scope.Remainder(); others != "" {
+		fmt.Fprintln(w, output.Printable(others))
 	}
 	for _, doubt := range r.Confirmation.Doubts() {
 		fmt.Fprintln(w, "warning:", output.Line(doubt, 1000))

@@ -1,0 +1,155 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/outrider-dev/outrider/store"
+)
+
+// PauseScope describes what the pause of one name stops in a task table.
+//
+// A table has one queue, which keeps the name under which it was first registered, often that of
+// its first worker. A pause of that name stops all workers of a process, unless one of them has the
+// name. The name alone therefore does not show whether the other workers continue.
+type PauseScope struct {
+	// Workers are those that the pause stops in at least one process.
+	Workers []string `json:"workers,omitempty"`
+	// Types are the task types of those workers. It is empty if they can run any type.
+	Types []string `json:"types,omitempty"`
+	// Unpaused are the workers that neither this pause nor another one stops in all processes.
+	Unpaused []string `json:"unpaused,omitempty"`
+}
+
+// Stops reports whether the pause delays the tasks of a type. An empty type stands for several.
+func (s PauseScope) Stops(taskType string) bool {
+	if len(s.Workers) == 0 {
+		return len(s.Unpaused) == 0
+	}
+	return taskType == "" || len(s.Types) == 0 || slices.Contains(s.Types, taskType)
+}
+
+// Remainder returns a clause that names the workers that continue, or "".
+func (s PauseScope) Remainder() string {
+	switch len(s.Unpaused) {
+	case 0:
+		return ""
+	case 1:
+		return "worker " + s.Unpaused[0] + " is not paused"
+	}
+	return "the workers " + strings.Join(s.Unpaused, ", ") + " are not paused"
+}
+
+// NamedWorker is a configured or running worker, in all processes.
+type NamedWorker struct {
+	Name string
+	// Types is empty if the worker can run any type.
+	Types []string
+	// Processes is the number of processes that have reported the worker in the last few minutes.
+	Processes int
+}
+
+// NamedWorkers lists the workers of a task table by name.
+func (p *Pauses) NamedWorkers(ctx context.Context) (workers []NamedWorker, _ error) {
+	instances, err := p.readWorkerInstances(ctx)
+	for _, name := range namesOfWorkers(instances) {
+		own := slices.DeleteFunc(slices.Clone(instances), func(w workerInstance) bool { return w.name != name })
+		worker := NamedWorker{Name: name, Types: typesOfWorkers(own)}
+		if own[0].running {
+			worker.Processes = len(own)
+		}
+		workers = append(workers, worker)
+	}
+	return workers, err
+}
+
+// ScopeOfPause returns what a pause of a name would stop, apart from any other pause.
+func (p *Pauses) ScopeOfPause(ctx context.Context, name string) (PauseScope, error) {
+	instances, err := p.readWorkerInstances(ctx)
+	return scopeOfPause(name, instances, []string{name}), err
+}
+
+// workerInstance is a worker in one process, or a configured worker that no process reports.
+type workerInstance struct {
+	name     string
+	types    []string // has "" for any type
+	pausedBy []string // the names whose pauses stop it
+	running  bool
+}
+
+func (p *Pauses) readWorkerInstances(ctx context.Context) ([]workerInstance, error) {
+	status, err := p.queries.leaseStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	running, err := p.processes(ctx, nil)
+	return p.workerInstances(status, running), err
+}
+
+func (p *Pauses) workerInstances(status store.Status, running []process) (all []workerInstance) {
+	for _, process := range running {
+		r := process.report
+		if r == nil || !r.Worker || len(r.Serves) == 0 {
+			continue
+		}
+		queue, names := r.Serves[0], r.Serves[1:]
+		if len(names) == 0 { // a worker in a Go program has the queue's name
+			names = r.Serves
+		}
+		settings := make([]DeliverySettings, len(r.Settings))
+		for i, s := range r.Settings {
+			settings[i] = DeliverySettings(s)
+		}
+		all = append(all, instancesOfProcess(queue, names, settings, true)...)
+	}
+	queue, reported := defaultQueue, namesOfWorkers(all)
+	if len(status.Destinations) > 0 {
+		queue = status.Destinations[0].Name
+	}
+	configured := instancesOfProcess(queue, p.cfg.Workers, p.cfg.Settings, false)
+	return append(all, slices.DeleteFunc(configured, func(w workerInstance) bool { return slices.Contains(reported, w.name) })...)
+}
+
+func instancesOfProcess(queue string, names []string, settings []DeliverySettings, running bool) []workerInstance {
+	return convertAll(names, func(name string) workerInstance {
+		w := workerInstance{name: name, pausedBy: []string{name}, running: running}
+		if !slices.Contains(names, queue) {
+			w.pausedBy = append(w.pausedBy, queue)
+		}
+		for _, s := range settings {
+			if s.Destination == name {
+				w.types = append(w.types, s.Type)
+			}
+		}
+		return w
+	})
+}
+
+// scopeOfPause requires the names of all pauses in paused.
+func scopeOfPause(name string, all []workerInstance, paused []string) PauseScope {
+	var stopped, unpaused []workerInstance
+	for _, w := range all {
+		if slices.Contains(w.pausedBy, name) {
+			stopped = append(stopped, w)
+		} else if !slices.ContainsFunc(w.pausedBy, func(by string) bool { return slices.Contains(paused, by) }) {
+			unpaused = append(unpaused, w)
+		}
+	}
+	return PauseScope{Workers: namesOfWorkers(stopped), Types: typesOfWorkers(stopped), Unpaused: namesOfWorkers(unpaused)}
+}
+
+func namesOfWorkers(workers []workerInstance) []string {
+	return slices.Compact(slices.Sorted(slices.Values(convertAll(workers, func(w workerInstance) string { return w.name }))))
+}
+
+// typesOfWorkers returns nil if any of the workers can run any type.
+func typesOfWorkers(workers []workerInstance) (types []string) {
+	for _, w := range workers {
+		if len(w.types) == 0 || slices.Contains(w.types, "") {
+			return nil
+		}
+		types = append(types, w.types...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(types)))
+}
