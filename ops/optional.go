@@ -9,6 +9,7 @@ import (
 // A field is nil if the store does not implement its interface. Those that return text
 // from a destination are a maskedStore, so a type assertion on them finds no other interface.
 type optionalInterfaces struct {
+	actionChecker    store.ActionChecker
 	applier          store.Applier
 	blockerFinder    store.BlockerFinder
 	diagnoser        store.Diagnoser
@@ -35,6 +36,7 @@ type optionalInterfaces struct {
 
 func optionalInterfacesOf(c ServiceConfig) (o optionalInterfaces) {
 	s := c.Store
+	o.actionChecker, _ = s.(store.ActionChecker)
 	o.applier, _ = s.(store.Applier)
 	o.blockerFinder, _ = s.(store.BlockerFinder)
 	o.diagnoser, _ = s.(store.Diagnoser)

@@ -15,6 +15,11 @@ var (
 // then, reports and operator commands use it, and register nothing. Call it before the Store is in use.
 func (s *Store) ExpectDestination(d store.Destination) { s.outbox.Sources.Expected = d }
 
+// CheckAction implements store.ActionChecker.
+func (s *Store) CheckAction(ctx context.Context, action store.Action, scheduled bool) error {
+	return s.operator.CheckAction(ctx, action, scheduled)
+}
+
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
 	return s.operator.Retry(ctx, target)

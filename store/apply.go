@@ -16,6 +16,13 @@ type Applier interface {
 	Apply(ctx context.Context, p ApplyParams, record ApplyFunc) (changed []string, err error)
 }
 
+// ActionChecker is an Applier whose table cannot express every action.
+type ActionChecker interface {
+	// CheckAction returns errors.ErrUnsupported if Apply would return it for the action. scheduled
+	// reports that the row is a scheduled one. CheckAction changes and locks nothing.
+	CheckAction(ctx context.Context, action Action, scheduled bool) error
+}
+
 // ApplyFunc is a TxFunc that also receives the IDs of the changed rows.
 type ApplyFunc func(ctx context.Context, tx outrider.Execer, changed []string) error
 

@@ -38,6 +38,15 @@ func (p *Operator) Apply(ctx context.Context, params store.ApplyParams, record s
 	return changed, err
 }
 
+// CheckAction implements store.ActionChecker.
+func (p *Operator) CheckAction(ctx context.Context, action store.Action, scheduled bool) error {
+	op := &operation{ApplyParams: store.ApplyParams{Action: action}, o: p.outbox}
+	if o := p.outbox; scheduled && action == store.Redrive && !o.HasWorkers() && o.AvailableAt != "" {
+		return op.checkTimeIsWritable()
+	}
+	return op.checkAction(ctx)
+}
+
 // Retry implements store.Operator.
 func (p *Operator) Retry(ctx context.Context, target store.Target) (int, error) {
 	return p.applyToTarget(ctx, "retry", store.Redrive, target)
@@ -85,25 +94,33 @@ type operation struct {
 
 // prepare checks the parameters of Apply and finds the rows.
 func (op *operation) prepare(ctx context.Context) (err error) {
-	switch {
-	case op.Destination == "":
+	if op.Destination == "" {
 		return errors.New("a destination is required")
-	case op.Action == store.Redrive, op.Action == store.Discard:
-	case op.Action == store.RequestCancel:
-		if err := op.checkCancelRequests(ctx); err != nil {
-			return err
-		}
-	case op.Action != store.Restore && op.Action != store.Replay:
-		return fmt.Errorf("unknown action %d", op.Action)
-	case op.o.Delivered == mapping.ByDelete:
-		return op.o.Unsupported("delivered and discarded rows are deleted, so they cannot be restored or replayed",
-			"enqueue the event again; to keep future rows, use delivered: mark or note")
-	default:
+	}
+	if err := op.checkAction(ctx); err != nil {
+		return err
+	}
+	if op.Action == store.Restore || op.Action == store.Replay {
 		if op.erased, err = erasure.Erased(op.o.DB.With(ctx), op.o.Mapping); err != nil {
 			return err
 		}
 	}
 	return op.findRows(ctx)
+}
+
+// checkAction returns errors.ErrUnsupported if the table cannot express the action for any row.
+func (op *operation) checkAction(ctx context.Context) error {
+	switch {
+	case op.Action == store.Redrive, op.Action == store.Discard:
+	case op.Action == store.RequestCancel:
+		return op.checkCancelRequests(ctx)
+	case op.Action != store.Restore && op.Action != store.Replay:
+		return fmt.Errorf("unknown action %d", op.Action)
+	case op.o.Delivered == mapping.ByDelete:
+		return op.o.Unsupported("delivered and discarded rows are deleted, so they cannot be restored or replayed",
+			"enqueue the event again; to keep future rows, use delivered: mark or note")
+	}
+	return nil
 }
 
 // findTarget selects the rows of a target.

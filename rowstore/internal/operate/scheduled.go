@@ -43,13 +43,20 @@ func (op *operation) makeDue(t *state.Tx, retried []mapping.SortKey) ([]mapping.
 		return retried, err
 	}
 	others := mapping.Without(keys, retried)
-	if obstacle := whyTimeIsFixed(o.Table); obstacle != "" && len(others) > 0 {
-		return nil, o.Unsupported("a scheduled event cannot be made due, because "+obstacle, "wait until it is due, or discard it and enqueue it again")
-	} else if obstacle != "" {
-		return retried, nil
+	if err := op.checkTimeIsWritable(); err != nil && len(others) > 0 {
+		return nil, err
+	} else if err != nil {
+		return retried, nil //nolint:nilerr // the retried rows keep their time
 	}
 	err = o.Rows.Update(t, keys, o.Rows.Change().After(o.AvailableAt, -time.Second), o.Where.Pending) // the column may round to seconds
 	return append(retried, t.Rejected.Others(others)...), err
+}
+
+func (op *operation) checkTimeIsWritable() error {
+	if obstacle := whyTimeIsFixed(op.o.Table); obstacle != "" {
+		return op.o.Unsupported("a scheduled event cannot be made due, because "+obstacle, "wait until it is due, or discard it and enqueue it again")
+	}
+	return nil
 }
 
 // whyTimeIsFixed returns why available_at must not be written, or "".
