@@ -15,8 +15,8 @@ func actions() []action {
 	return []action{{
 		Name: "retry", Title: "Retry now", Role: access.Operator, Reason: true, command: "retry", back: "/event",
 		Effect: "It is sent at once, with the same ID. If it succeeds, its key is unblocked.",
-		done:   "The retry is queued.", run: changeEvent(service.Retry),
-		task: wording{"Run now", "The task becomes due now, and any hold of its type or group ends.", "The task is due."},
+		done:   "The retry is queued.", run: changeEvent(ops.VerbRedrive, service.Retry), describe: describeRetry, report: reportRetry,
+		task: wording{"Run now", "The task becomes due now, and any hold of its type or group ends. Limits and pauses still apply.", "The task is due. It starts when a worker and its limits allow."},
 	}, {
 		Name: "retry-waiting", Title: "Retry waiting now", Role: access.Operator, Reason: true, command: retryWaitingCommand, back: "/failures",
 		Effect: "All that wait for their next attempt with this error class are due at once. Repair the cause first.",
@@ -24,7 +24,7 @@ func actions() []action {
 	}, {
 		Name: "skip", Title: "Skip", Role: access.Operator, Reason: true, Danger: true, command: "skip", back: "/event",
 		Effect: "It is discarded, and the rest of its key is delivered without it. You can restore it later.",
-		done:   "Skipped. This row is not sent, and does not block its key.", run: changeEvent(service.Skip),
+		done:   "Skipped. This row is not sent, and does not block its key.", run: changeEvent(ops.VerbDiscard, service.Skip), describe: describeSkip,
 		task: wording{"Cancel task", "The task does not run again. If it is running, its handler is asked to stop, and can still succeed.", "The task was canceled."},
 	}, {
 		Name: "note", Title: "Save note", Role: access.Operator, Note: true, command: "note", back: "/failures",
@@ -33,8 +33,8 @@ func actions() []action {
 	}, {
 		Name: "pause", Title: "Pause delivery", Role: access.Operator, Reason: true, Danger: true, command: "pause", back: "/destinations",
 		Effect: "Relays stop sending to this destination, and any that do not confirm this are named. Its events wait in the database until you resume it.",
-		done:   "The pause is recorded.", run: call(service.PauseDestination, pauseRequest),
-		task: wording{"Pause tasks", "Workers start no more of these tasks until you resume them, and any that do not confirm this are named.", "The pause is recorded."},
+		done:   "The pause is recorded.", run: call(service.PauseDestination, pauseRequest), describe: describePause,
+		task: wording{"Pause tasks", "No more of its tasks start until you resume it. Running tasks finish, and processes that do not confirm the pause are named.", "The pause is recorded."},
 	}, {
 		Name: "resume", Title: "Resume delivery", Role: access.Operator, Reason: true, command: "resume", back: "/destinations",
 		Effect: "All relays continue to send to this destination, starting with its backlog.",
@@ -69,15 +69,17 @@ func actions() []action {
 		Name: "approve", Title: "Approve operation", Role: access.Approver, Reason: true, command: "ops approve",
 		Effect: "It starts at once, and changes only the previewed rows.", run: changeOperation(service.ApproveOperation),
 	}, {
-		Name: "pause-cleanup", Title: "Pause cleanup", Role: access.Admin, Reason: true, Danger: true, command: "cleanup pause", back: "/retention",
-		Effect: "Nothing is deleted or archived, so the table grows until you resume cleanup.",
-		done:   "Cleanup is paused.", run: changeCleanup(service.PauseCleanup, pauseUnrecorded),
+		Name: "pause-cleanup", Title: "Pause cleanup", Role: access.Admin, Reason: true, Danger: true,
+		reach: wholeSource, command: "cleanup pause", flag: "--table", back: "/retention",
+		Effect: "Nothing is deleted or archived in these tables, so they grow until you resume cleanup.",
+		done:   "Cleanup is paused.", run: changeCleanup("pause-cleanup", service.PauseCleanup), describe: describeCleanup, report: reportCleanupPause,
 	}, {
-		Name: "resume-cleanup", Title: "Resume cleanup", Role: access.Admin, Reason: true, command: "cleanup resume", back: "/retention",
-		Effect: "The next run deletes the rows that have expired.",
-		done:   "Cleanup has resumed.", run: changeCleanup(service.ResumeCleanup, resumeUnrecorded),
+		Name: "resume-cleanup", Title: "Resume cleanup", Role: access.Admin, Reason: true, Danger: true,
+		reach: wholeSource, command: "cleanup resume", flag: "--table", back: "/retention",
+		Effect: "This lifts every pause below, and the next run deletes the rows that have expired. Check that none is a legal hold.",
+		done:   "Cleanup has resumed.", run: changeCleanup("resume-cleanup", service.ResumeCleanup), describe: describeCleanup, report: reportCleanupResume,
 	}, {
-		Name: "reload", Title: "Reload configuration", Role: access.Admin, global: true, command: "reload", back: "/relays",
+		Name: "reload", Title: "Reload configuration", Role: access.Admin, reach: wholeProcess, command: "reload", back: "/relays",
 		Effect: "The relay that serves this console reads its file again. If the file is invalid, the current configuration stays in use.",
 		done:   "The configuration was reloaded.", run: func(ctx context.Context, v *view) error { return v.Site.Reload(ctx) },
 	}}
@@ -99,30 +101,6 @@ func pauseRequest(v *view) ops.PauseRequest {
 
 func scheduleRequest(v *view) ops.ScheduleRequest {
 	return ops.ScheduleRequest{Schedule: v.Param("subject"), Reason: v.Param("reason")}
-}
-
-// changeCleanup shows the notice of the outcome unrecorded if the protection of the archives has not followed the change.
-func changeCleanup(m method[ops.CleanupRequest, ops.CleanupJob], unrecorded string) effect {
-	return func(ctx context.Context, v *view) error {
-		job, err := m(v.service, ctx, v.Caller.Actor(), ops.CleanupRequest{Reason: v.Param("reason")})
-		if job.Warning != "" {
-			v.outcome = unrecorded
-		}
-		return err
-	}
-}
-
-func changeEvent(m method[ops.ChangeRequest, ops.ChangeResult]) effect {
-	return func(ctx context.Context, v *view) error {
-		request := ops.ChangeRequest{ID: v.Param("subject"), Destination: v.Param("destination"), Reason: v.Param("reason")}
-		result, err := m(v.service, ctx, v.Caller.Actor(), request)
-		if result.CancelRequested > 0 {
-			v.outcome = cancelRequested
-		} else if err == nil && result.Changed == 0 {
-			return web.NewProblem(http.StatusConflict, "nothing changed, because the row is claimed, finished or already due", "go back to see its current state")
-		}
-		return err
-	}
 }
 
 func changeOperation(m method[ops.OperationRequest, ops.Operation]) effect {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 // action is a change with a confirmation page. The parameter "subject" names the
@@ -18,25 +19,40 @@ type action struct {
 	Reason, Rate, Note  bool // the form has this field
 	Danger              bool
 
-	global  bool   // it concerns the process, not a source
+	reach   reach
 	command string // the equivalent subcommand
 	flag    string // the flag of that command that takes the subject, if it is not an argument
 	back    string // the page to return to; empty for the operation's page
 	done    string // the notice on that page
 	run     effect
 	task    wording // replaces Title, Effect and done for a task
+
+	// describe, if set, adds what the action covers to its confirmation page.
+	describe func(context.Context, *view, *prompt) error
+	// report, if set, completes the notice from the data of the page to return to.
+	report func(*view, *notice)
 }
+
+// prompt is the content of a confirmation page.
+type prompt struct {
+	action
+	Warnings []string
+	Cleanup  []ops.CleanupJob // the jobs that the action covers
+	rows     []ops.Event      // the deliveries that it changes directly
+}
+
+// notice is the result of an action.
+type notice struct {
+	Tone  string
+	Lines []string
+}
+
+func (n *notice) warn(line string) { n.Tone, n.Lines = "warn", append(n.Lines, line) }
 
 type wording struct{ title, effect, done string }
 
 // cancelRequested is the view.outcome of a skip that has asked a running task to stop.
 const cancelRequested = "cancel-requested"
-
-// The view.outcome of pausing and resuming cleanup, if the result has a warning.
-const (
-	pauseUnrecorded  = "pause-unrecorded"
-	resumeUnrecorded = "resume-unrecorded"
-)
 
 // forView returns the action as it is worded for the view's table.
 func (a action) forView(v *view) action {
@@ -67,23 +83,19 @@ func findAction(name string) (action, bool) {
 }
 
 func (a action) page() page {
-	self := func(ctx context.Context, v *view) (action, error) {
-		shown := a.forView(v)
-		if v.Title = shown.Title; a.Name != "skip" {
-			return shown, nil
+	self := func(ctx context.Context, v *view) (p prompt, err error) {
+		p.action = a.forView(v)
+		if v.Title = p.Title; a.describe != nil && v.service != nil {
+			err = a.describe(ctx, v, &p)
 		}
-		status, err := loadStatus(ctx, v)
-		if status.DiscardWrites != "" {
-			shown.Effect = strings.TrimSuffix(shown.Effect, " You can restore it later.") + " Note: " + status.DiscardWrites + "."
-		}
-		return shown, err
+		return p, err
 	}
-	return page{Title: a.Title, Section: cmp.Or(a.back, "/operations"), template: "confirm", offline: a.global, load: from(self)}
+	return page{Title: a.Title, Section: cmp.Or(a.back, "/operations"), template: "confirm", offline: a.reach == wholeProcess, load: from(self)}
 }
 
 func (a action) perform(ctx context.Context, v *view) (string, error) {
 	err := a.run(ctx, v)
-	return a.Back(v, "done", cmp.Or(v.outcome, a.Name)), err
+	return a.Back(v, "done", cmp.Or(v.outcome, a.Name), "changed", strings.Join(v.changed, ",")), err
 }
 
 // Back returns the address of the page that shows the subject.
@@ -101,25 +113,28 @@ func (a action) Back(v *view, pairs ...string) string {
 
 // Command returns the equivalent command line.
 func (a action) Command(v *view) string {
-	if a.global {
-		return "outrider " + a.command
-	}
 	if a.command == retryWaitingCommand {
 		return v.Command(a.command, "--destination", v.Param("subject"), "--class", v.Param("class"))
 	}
-	return v.Command(a.command, a.flag, v.Param("subject"), "--destination", v.Param("destination"))
+	return v.command(a.reach, a.command, a.flag, v.Param("subject"), "--destination", v.Param("destination"))
 }
 
-// Notice describes the action that led to this page, if any.
-func (v *view) Notice() string {
-	switch v.Param("done") {
-	case pauseUnrecorded:
-		return "Cleanup is paused, but the pause may not yet protect the archives from copies of this database. Run outrider doctor to check."
-	case resumeUnrecorded:
-		return "Cleanup has resumed, but the record of the pause may still keep archives from expiring. Run outrider doctor for the next step."
-	case cancelRequested:
-		return "The cancellation was requested. The task is canceled when its handler has ended, unless its worker receives a success."
+// Notice describes the action that led to this page. It returns nil if there was none.
+func (v *view) Notice() *notice {
+	if v.Param("done") == cancelRequested {
+		return &notice{"good", []string{"The cancellation was requested. The task is canceled when its handler has ended, unless its worker receives a success."}}
 	}
-	a, _ := findAction(v.Param("done"))
-	return a.forView(v).done
+	name, unrecorded := strings.CutSuffix(v.Param("done"), unrecordedSuffix)
+	a, _ := findAction(name)
+	if a = a.forView(v); a.done == "" {
+		return nil
+	}
+	n := &notice{"good", []string{a.done}}
+	if a.report != nil {
+		a.report(v, n)
+	}
+	if warning := unrecordedWarnings[name]; unrecorded && warning != "" {
+		n.warn(warning)
+	}
+	return n
 }

@@ -59,7 +59,7 @@ func (c *console) Routes() []web.Route {
 	}
 	for path, p := range map[string]page{
 		"/{$}":             {Title: "Overview", Section: "/", template: "overview", Live: true, waitsLong: true, load: from(loadOverview)},
-		"/events":          {Title: "Events", Section: "/events", template: "events", Live: true, load: from(loadEvents)},
+		"/events":          {Title: "Events", taskTitle: "Tasks", Section: "/events", template: "events", Live: true, load: from(loadEvents)},
 		"/tasks":           {Title: "Tasks", Section: "/tasks", template: "events", Live: true, load: from(loadEvents)},
 		"/event":           {Title: "Event", Section: "/events", template: "event", Live: true, load: from(loadEvent)},
 		"/failures":        {Title: "Failures", Section: "/failures", template: "failures", Live: true, load: from(loadFailuresPage)},
@@ -67,7 +67,7 @@ func (c *console) Routes() []web.Route {
 		"/schemas":         {Title: "Schemas", Section: "/schemas", template: "schemas", load: from(loadSchemas)},
 		"/operations":      {Title: "Operations", Section: "/operations", template: "operations", Live: true, load: from(loadOperations)},
 		"/operations/{id}": {Title: "Operation", Section: "/operations", template: "operation", Live: true, load: from(loadOperation)},
-		"/destinations":    {Title: "Destinations", taskTitle: "Backlog", Section: "/destinations", template: "destinations", Live: true, load: from(loadDestinationRates)},
+		"/destinations":    {Title: "Destinations", taskTitle: "Backlog", Section: "/destinations", template: "destinations", Live: true, load: from(loadDestinations)},
 		"/relays":          {Title: "Relays and workers", taskTitle: "Workers", Section: "/relays", template: "relays", Live: true, load: from(loadRelays)},
 		"/retention":       {Title: "Retention", Section: "/retention", template: "retention", load: from(loadRetention)},
 		"/doctor":          {Title: "Doctor", Section: "/doctor", template: "doctor", offline: true, load: from(loadDoctor)},

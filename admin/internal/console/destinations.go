@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
+	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -14,11 +16,11 @@ import (
 type totals struct {
 	Pending, Publishing, Waiting, Scheduled, Failed, BlockedKeys store.Count
 
-	destinations int // without any, nothing was counted
+	Counted bool // otherwise the zeros mean nothing
 }
 
 func sumDestinations(destinations []ops.DestinationStatus) (t totals) {
-	t.destinations = len(destinations)
+	t.Counted = len(destinations) > 0
 	add := func(sum *store.Count, c store.Count) { *sum = sum.Add(c) }
 	for _, d := range destinations {
 		add(&t.Pending, d.Pending)
@@ -31,6 +33,25 @@ func sumDestinations(destinations []ops.DestinationStatus) (t totals) {
 	return t
 }
 
+// countUnregistered counts the tasks of a table whose status has no backlog, because no worker has
+// started. After an error, the page has no counts.
+func (v *view) countUnregistered(ctx context.Context) {
+	if v.Totals.Counted || !v.Tasks || !slices.Contains([]string{"/", "/tasks", "/destinations"}, v.Path) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(shortWait))
+	defer cancel()
+	t := totals{Counted: true}
+	for state, n := range map[string]*store.Count{"pending": &t.Pending, "waiting": &t.Waiting, "scheduled": &t.Scheduled, "publishing": &t.Publishing, "failed": &t.Failed} {
+		page, err := web.Cached(ctx, v.service, v.service.Events, ops.EventsRequest{Where: "state:" + state, Limit: store.MaxRows})
+		if err != nil {
+			return
+		}
+		*n = store.Count{N: int64(len(page.Events)), Estimate: page.Next != ""}
+	}
+	v.Totals = t
+}
+
 // destination joins the reports about one destination.
 type destination struct {
 	ops.DestinationStatus
@@ -39,8 +60,7 @@ type destination struct {
 	Pause   *ops.DestinationPause
 	Recent  ops.SeriesPoint
 	Current ops.CauseReport // of this destination
-	// OnlyPause marks a paused name that has no backlog of its own: a worker, or a destination
-	// that no relay has registered.
+	// OnlyPause marks a paused name that no relay has registered, and no worker has.
 	OnlyPause bool
 }
 
@@ -81,31 +101,134 @@ func destinationsOf(o ops.Overview) ([]destination, error) {
 		if i := slices.IndexFunc(breakers.Destinations, func(b ops.BreakerState) bool { return b.Destination == d.Name }); i >= 0 {
 			d.Breaker = breakers.Destinations[i]
 		}
-		if i := slices.IndexFunc(pauses, func(p ops.DestinationPause) bool { return p.Destination == d.Name }); i >= 0 {
-			d.Pause = &pauses[i]
-		}
+		d.Pause = pauseOfBacklog(d.Name, pauses)
 		all = append(all, d)
 	}
 	slices.SortFunc(all, func(a, b destination) int { return cmp.Compare(a.Name, b.Name) })
 	return all, cmp.Or(o.CausesErr, withoutOpsTables(o.ReportErr))
 }
 
-func loadDestinationRates(ctx context.Context, v *view) ([]destination, error) {
-	o, err := v.diagnosis.Wait(ctx) // it is this page's content
-	if err != nil {
-		return nil, err
-	}
-	all, err := destinationsOf(o)
-	for i := 0; i < len(all) && err == nil; i++ {
-		var series ops.Series
-		series, err = readSeries(ctx, v, all[i].Name, "5m")
-		all[i].Recent = series.Total
-	}
-	pauses, pausesErr := web.CachedFunc(ctx, v.service, "pauses", v.service.PausedDestinations)
+// pauseOfBacklog returns a pause only if nothing works on a backlog any longer. Several workers share
+// the backlog of tasks, so all of them must be paused.
+func pauseOfBacklog(name string, pauses []ops.DestinationPause) *ops.DestinationPause {
+	return findPause(pauses, func(p ops.DestinationPause) bool {
+		return len(p.Scope.Unpaused) == 0 && (p.Destination == name || len(p.Scope.Workers) > 0)
+	})
+}
+
+// findPause prefers an unconfirmed pause, because something may still be running.
+func findPause(pauses []ops.DestinationPause, matches func(ops.DestinationPause) bool) (found *ops.DestinationPause) {
 	for i, p := range pauses {
-		if !slices.ContainsFunc(all, func(d destination) bool { return d.Name == p.Destination }) {
-			all = append(all, destination{DestinationStatus: ops.DestinationStatus{Name: p.Destination}, Pause: &pauses[i], OnlyPause: true})
+		if matches(p) && (found == nil || !p.Confirmation.Confirmed) {
+			found = &pauses[i]
 		}
 	}
-	return all, cmp.Or(err, withoutOpsTables(pausesErr))
+	return found
+}
+
+// destinationsPage has a card for each backlog, and one for each worker unless the backlog's card stands for it.
+type destinationsPage struct {
+	Destinations []destination
+	Workers      []workerCard
+	// QueuePause is the pause of a queue that no worker is named after.
+	QueuePause *ops.DestinationPause
+	// PausesAll reports that the queue's name pauses all of Workers.
+	PausesAll bool
+}
+
+// workerCard is a named worker with the pauses that stop it.
+type workerCard struct {
+	ops.NamedWorker
+	Own    *ops.DestinationPause
+	Queue  *ops.DestinationPause // of another name
+	Partly bool                  // the pauses leave it running in some process
+}
+
+// State summarizes the worker in a badge.
+func (w workerCard) State() string {
+	switch pause := cmp.Or(w.Own, w.Queue); {
+	case pause != nil && w.Partly:
+		return "partly_paused"
+	case pause != nil && !pause.Confirmation.Confirmed:
+		return "pause_unconfirmed"
+	case pause != nil:
+		return "paused"
+	case w.Processes == 0:
+		return "not_reporting"
+	}
+	return "active"
+}
+
+func newWorkerCard(w ops.NamedWorker, pauses []ops.DestinationPause) workerCard {
+	card := workerCard{
+		NamedWorker: w,
+		Own:         findPause(pauses, func(p ops.DestinationPause) bool { return p.Destination == w.Name }),
+		Queue: findPause(pauses, func(p ops.DestinationPause) bool {
+			return p.Destination != w.Name && slices.Contains(p.Scope.Workers, w.Name)
+		}),
+	}
+	card.Partly = card.Queue != nil && slices.Contains(card.Queue.Scope.Unpaused, w.Name)
+	return card
+}
+
+func loadDestinations(ctx context.Context, v *view) (p destinationsPage, _ error) {
+	o, err := v.diagnosis.Wait(ctx) // it is this page's content
+	if err != nil {
+		return p, err
+	}
+	p.Destinations, err = destinationsOf(o)
+	for i := 0; i < len(p.Destinations) && err == nil; i++ {
+		var series ops.Series
+		series, err = readSeries(ctx, v, p.Destinations[i].Name, "5m")
+		p.Destinations[i].Recent = series.Total
+	}
+	pauses, pausesErr := web.CachedFunc(ctx, v.service, "pauses", v.service.PausedDestinations)
+	if v.Tasks {
+		// A role that cannot read the reports still sees the configured workers.
+		workers, _ := web.CachedFunc(ctx, v.service, "named workers", v.service.NamedWorkers)
+		p.addWorkers(workers, pauses)
+	}
+	for i, pause := range pauses {
+		if !p.hasBacklog(pause.Destination) && !p.hasWorker(pause.Destination) {
+			p.Destinations = append(p.Destinations, destination{DestinationStatus: ops.DestinationStatus{Name: pause.Destination}, Pause: &pauses[i], OnlyPause: true})
+		}
+	}
+	return p, cmp.Or(err, withoutOpsTables(pausesErr))
+}
+
+func (p *destinationsPage) addWorkers(workers []ops.NamedWorker, pauses []ops.DestinationPause) {
+	if len(workers) == 1 && p.hasBacklog(workers[0].Name) {
+		return
+	}
+	for _, w := range workers {
+		p.Workers = append(p.Workers, newWorkerCard(w, pauses))
+	}
+	if len(p.Destinations) > 0 && !p.hasWorker(p.Destinations[0].Name) {
+		p.PausesAll = true
+		p.QueuePause = findPause(pauses, func(pause ops.DestinationPause) bool { return p.hasBacklog(pause.Destination) })
+	}
+}
+
+func (p *destinationsPage) hasBacklog(name string) bool {
+	return slices.ContainsFunc(p.Destinations, func(d destination) bool { return d.Name == name })
+}
+
+func (p *destinationsPage) hasWorker(name string) bool {
+	return slices.ContainsFunc(p.Workers, func(w workerCard) bool { return w.Name == name })
+}
+
+// describePause names the workers that a pause stops, and those that continue.
+func describePause(ctx context.Context, v *view, p *prompt) error {
+	if !v.Tasks {
+		return nil
+	}
+	name := v.Param("subject")
+	scope, _ := v.service.ScopeOfPause(ctx, name) // a pause must be possible without the reports
+	if len(scope.Workers) > 0 && !slices.Equal(scope.Workers, []string{name}) {
+		p.Warnings = append(p.Warnings, "This is the name of the queue, so the pause covers these workers: "+strings.Join(scope.Workers, ", ")+".")
+	}
+	if len(scope.Unpaused) > 0 {
+		p.Effect += " It does not stop " + strings.Join(scope.Unpaused, ", ") + "."
+	}
+	return nil
 }

@@ -6,26 +6,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // URL returns the address of a page for the current table. Parameters are pairs of
 // name and value; an empty value removes the parameter.
 func (v *view) URL(path string, pairs ...string) string {
-	params := url.Values{}
-	if len(v.Site.SourceNames()) > 1 {
-		params.Set("source", v.Source)
-	}
-	if v.Tasks && path != "/tasks" {
-		params.Set("tasks", "1")
-	}
-	return v.address(path, params, pairs)
+	return v.address(path, v.query(path), pairs)
 }
 
 // Here returns the address of this page with some parameters changed, from its first row.
 func (v *view) Here(pairs ...string) string {
-	return v.address(v.Path, maps.Clone(v.Params), append([]string{"cursor", "", "done", "", "verify", ""}, pairs...))
+	return v.address(v.Path, maps.Clone(v.Params), append([]string{"cursor", "", "done", "", "changed", "", "verify", ""}, pairs...))
 }
 
 func (v *view) address(path string, params url.Values, pairs []string) string {
@@ -46,32 +38,6 @@ func (v *view) List(terms ...string) string {
 func (v *view) OperationURL(id string) string { return v.URL(operationPath(id)) }
 
 func operationPath(id string) string { return "/operations/" + url.PathEscape(id) }
-
-// Command returns a command line for the current table. Arguments are pairs of flag
-// and value. The flag "" is a positional argument, and empty values are omitted.
-func (v *view) Command(command string, pairs ...string) string {
-	if len(v.Site.SourceNames()) > 1 {
-		pairs = append(pairs, "--source", v.Source)
-	}
-	words, last := []string{"outrider", command}, []string(nil)
-	for pair := range slices.Chunk(pairs, 2) {
-		switch flag, value := pair[0], pair[1]; {
-		case value == "":
-		case flag != "":
-			words = append(words, flag+"="+shell.Quote(value))
-		case strings.HasPrefix(value, "-"):
-			last = []string{"--", shell.Quote(value)}
-		default:
-			words = append(words, shell.Quote(value))
-		}
-	}
-	if v.Tasks && strings.HasPrefix(command, "cleanup") {
-		words = append(words, "--table=outbox_tasks")
-	} else if v.Tasks {
-		words = append(words, "--tasks")
-	}
-	return strings.Join(append(words, last...), " ")
-}
 
 // menuItem is an entry of the sidebar. A Group starts a new group.
 type menuItem struct {
@@ -96,7 +62,7 @@ func (v *view) Menu() []menuItem {
 		{Label: "Audit log", Icon: "shield", Path: "/audit"},
 	}
 	if v.Tasks {
-		items = slices.DeleteFunc(items, func(item menuItem) bool { return item.Path == "/keys" })
+		items = slices.DeleteFunc(items, func(item menuItem) bool { return item.Path == "/keys" || item.Path == "/events" && v.onlyTasks })
 	}
 	for i, item := range items {
 		if items[i].URL = v.URL(item.Path); item.Path == "/" || item.Path == "/events" {
@@ -108,5 +74,5 @@ func (v *view) Menu() []menuItem {
 
 // SwitchesTable reports whether the page exists for both events and tasks.
 func (v *view) SwitchesTable() bool {
-	return v.HasTasks && v.Path == v.Section && !slices.Contains([]string{"events", "keys", "relays", "audit", "permissions", previewTemplate}, v.template)
+	return v.HasTasks && !v.onlyTasks && v.Path == v.Section && !slices.Contains([]string{"events", "keys", "relays", "audit", "permissions", previewTemplate}, v.template)
 }

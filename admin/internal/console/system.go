@@ -7,28 +7,6 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-type retention struct {
-	ops.RetentionStatus
-	History  ops.CleanupHistory
-	Archives ops.ArchivePage
-	// ArchiveProblem does not hide the rest of the page, because archives have their own storage.
-	ArchiveProblem *web.Problem
-}
-
-func loadRetention(ctx context.Context, v *view) (r retention, err error) {
-	s := v.service
-	if r.RetentionStatus, err = web.Cached(ctx, s, s.RetentionStatus, ops.RetentionRequest{}); err != nil {
-		return r, err
-	}
-	if r.History, err = web.Cached(ctx, s, s.CleanupHistory, ops.CleanupHistoryRequest{}); withoutOpsTables(err) != nil {
-		return r, err
-	}
-	if r.Archives, err = web.Cached(ctx, s, s.Archives, ops.ArchivesRequest{Before: v.Param("cursor")}); err != nil {
-		r.ArchiveProblem = v.Site.Problem(err)
-	}
-	return r, nil
-}
-
 func loadDoctor(ctx context.Context, v *view) (ops.DoctorReport, error) {
 	s, err := v.Site.Service(ctx, v.Source, v.Tasks)
 	if err != nil {

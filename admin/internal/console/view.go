@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/admin/internal/web"
@@ -23,9 +24,7 @@ type view struct {
 	Params url.Values // of the URL and the form
 	id     string     // the {id} of the route
 
-	Source   string
-	Tasks    bool // the page concerns the task table
-	HasTasks bool // the source has a task table
+	scope
 	ReadOnly bool // the ops tables are missing
 	service  *web.Service
 
@@ -39,7 +38,10 @@ type view struct {
 	Payloads    map[string]ops.Payload // the beginnings for a list of tasks, by row
 	TaskColumns taskColumns
 
-	outcome string // of an action, if it has a notice of its own
+	outcome string   // of an action, if it has a notice of its own
+	changed []string // the tables that an action has changed, if its notice names them
+
+	options func() ops.ChangeOptions // nil until the source is open; see offers.go
 
 	Problem  *web.Problem
 	Responds bool // the database responds, although the page could not be loaded
@@ -50,7 +52,7 @@ func newView(site *web.Site, r *http.Request, p page) *view {
 	params := r.URL.Query()
 	return &view{
 		page: p, Site: site, Caller: web.CallerOf(r.Context()), Path: r.URL.Path, Params: params, id: r.PathValue("id"),
-		Source: cmp.Or(params.Get("source"), site.SourceNames()[0]), Tasks: params.Get("tasks") == "1" || p.Section == "/tasks",
+		scope: newScope(site, params, p),
 	}
 }
 
@@ -65,10 +67,9 @@ func (v *view) connect(ctx context.Context) (err error) {
 	if err := v.startDiagnosis(ctx); err != nil {
 		return err
 	}
-	v.HasTasks, _ = web.CachedFunc(ctx, v.service, "has tasks", func(ctx context.Context) (bool, error) {
-		_, err := v.Site.Service(ctx, v.Source, true)
-		return err == nil, err
-	})
+	if v.findTables(ctx, v.Site, v.service); v.onlyTasks && v.Section == "/events" {
+		v.Section = "/tasks"
+	}
 	unfinished, err := web.Cached(ctx, v.service, v.service.ListOperations, ops.ListOperationsRequest{Unfinished: true})
 	v.Unfinished, v.ReadOnly = unfinished.Operations, errors.Is(err, ops.ErrNoOpsTables)
 	return withoutOpsTables(err)
@@ -102,7 +103,9 @@ func (v *view) finish(ctx context.Context, err error) {
 	case v.diagnosis != nil:
 		if o := v.optionalDiagnosis(ctx); o != nil {
 			v.Totals = sumDestinations(o.Status.Destinations)
+			v.countUnregistered(ctx)
 		}
+		v.options = sync.OnceValue(func() ops.ChangeOptions { return v.loadOptions(ctx) })
 	}
 }
 
@@ -111,7 +114,7 @@ func (v *view) report(err error) {
 	switch {
 	case err == nil:
 	case v.Section == "/tasks" && v.service == nil && errors.Is(err, ops.ErrNotFound):
-		v.template, v.Data = "setup", "tasks"
+		v.template, v.Data, v.Tasks = "setup", "tasks", false // its links lead to the events
 	case v.Path == v.Section && v.template != previewTemplate && errors.Is(err, ops.ErrNoOpsTables):
 		v.template, v.Data = "setup", "ops"
 	default:
@@ -178,7 +181,7 @@ func (v *view) States() []string {
 func (v *view) TaskCount(state string) string {
 	t := v.Totals
 	n, ok := map[string]store.Count{"pending": t.Pending, "waiting": t.Waiting, "scheduled": t.Scheduled, "publishing": t.Publishing, "failed": t.Failed}[state]
-	if !ok || !v.Tasks || v.Totals.destinations == 0 || v.Param("where") != "" {
+	if !ok || !v.Tasks || !t.Counted || v.Param("where") != "" {
 		return ""
 	}
 	return count(n)
