@@ -14,7 +14,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-// TestBrowser runs each file in test/browser against an outbox of its own.
+// TestBrowser runs each file in test/browser against an outbox or a deployment of its own.
 func TestBrowser(t *testing.T) {
 	if os.Getenv("OUTRIDER_TEST_BROWSER") == "" {
 		t.Skip("run make test-browser")
@@ -31,13 +31,24 @@ func TestBrowser(t *testing.T) {
 			}
 			console := http.StripPrefix(prefix, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()}))
 
-			cmd := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "../test/browser/"+name+".test.mjs")
-			cmd.Env = append(os.Environ(), "CONSOLE_URL="+listen(t, console)+prefix, "CONTROL_URL="+listen(t, controls(outbox, database)))
-			cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-			if err := cmd.Run(); err != nil {
-				t.Fatal(err)
-			}
+			runBrowser(t, name, listen(t, console)+prefix, controls(outbox, database))
 		})
+	}
+	for _, name := range []string{"scope"} {
+		t.Run(name, func(t *testing.T) {
+			d := newDeployment(t)
+			runBrowser(t, name, d.console, d.controls())
+		})
+	}
+}
+
+func runBrowser(t *testing.T, name, console string, controls http.Handler) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "../test/browser/"+name+".test.mjs")
+	cmd.Env = append(os.Environ(), "CONSOLE_URL="+console, "CONTROL_URL="+listen(t, controls))
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	if err := cmd.Run(); err != nil {
+		t.Fatal(err)
 	}
 }
 

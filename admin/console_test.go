@@ -23,7 +23,7 @@ func TestConsolePages(t *testing.T) {
 			"/event?id=1": "&lt;img src=x&gt;", "/event?id=2": "first 64 KiB", "/event?id=3": "ff 00",
 			"/operations": "Operations", "/destinations": "orders", "/relays": "Relays", "/retention": "No archive",
 			"/doctor": "SQLite", "/audit?verify=1": "Audit log", "/permissions": "Allowed",
-			"/operations/new?verb=edit&id=1": "&lt;img", "/confirm/skip?subject=1": "outrider skip 1",
+			"/operations/new?verb=edit&id=1": "&lt;img", "/confirm/retry?subject=1": "outrider retry 1",
 			"/events?where=" + url.QueryEscape(ops.FilterTerm("key", awkwardKey)): "#1<",
 		} {
 			html := request{line: "GET " + path}.want(t, h, http.StatusOK, text).Body.String()

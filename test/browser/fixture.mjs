@@ -90,6 +90,36 @@ export async function control(path, body) {
 }
 
 /**
+ * Runs a statement in a source of the deployment, and returns the first value of its result.
+ * @param {"shop" | "websites"} source
+ * @param {string} statement
+ */
+export function sql(source, statement) {
+  return control(`/sql/${source}`, statement);
+}
+
+/**
+ * Waits for a condition.
+ * @param {() => Promise<boolean>} done
+ */
+export async function until(done) {
+  for (const signal = AbortSignal.timeout(TIMEOUT_MS); !(await done()); ) await setTimeout(100, null, { signal });
+}
+
+/**
+ * Reloads a page until it has a text. Only the content of a page is live, and some pages are not.
+ * @param {Page} page
+ * @param {string} path
+ * @param {string | RegExp} text
+ */
+export function visitUntil(page, path, text) {
+  return until(async () => {
+    await visit(page, path);
+    return (await page.locator("main").getByText(text).count()) > 0;
+  });
+}
+
+/**
  * @param {"events" | "operations"} name
  * @param {Record<string, string>} query
  * @returns {Promise<{row: string, key: string}[]>}
@@ -114,8 +144,8 @@ export async function enqueue(...events) {
     ContentType: typeof payload === "string" ? "application/json" : "application/octet-stream",
   }));
   await control("/events", JSON.stringify(rows));
-  for (const signal = AbortSignal.timeout(TIMEOUT_MS); ; await setTimeout(100, null, { signal })) {
+  await until(async () => {
     const failed = await list("events", { where: "state:failed" });
-    if (events.every(({ key, error }) => !error || failed.some((event) => event.key === key))) return;
-  }
+    return events.every(({ key, error }) => !error || failed.some((event) => event.key === key));
+  });
 }

@@ -1,53 +1,18 @@
 // Checks every page at desktop and phone width, and in the full form in both themes. SCREENSHOTS names a directory for pictures.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { enqueue, follow, newPage, see, signIn, visit } from "./fixture.mjs";
+import { capture, desktop, inspectPage, phone } from "./inspect.mjs";
 
-const axeSource = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");
-const desktop = { width: 1280, height: 860 };
-const phone = { width: 375, height: 860 };
-
-const full = Boolean(process.env.OUTRIDER_TEST_FULL || process.env.SCREENSHOTS);
 const darkInShortForm = ["overview", "failures", "event", "operation"];
 
 const error = "the schema registry returned 409";
 await enqueue({ key: "order-1", error }, { key: "order-2", error }, { key: "order-3", error }, { key: "order-1" }, { key: "order-4" });
 const page = await newPage({ viewport: desktop });
 
-/** @param {import("axe-core").RunOptions} options */
-function seriousFindings(options) {
-  return page.evaluate(async (options) => {
-    /** @type {typeof import("axe-core")} */
-    const axe = Reflect.get(window, "axe");
-    const { violations } = await axe.run({ ...options, preload: false, resultTypes: ["violations"] });
-    return violations
-      .filter(({ impact }) => impact === "serious" || impact === "critical")
-      .flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`));
-  }, options);
-}
-
 /** @param {string} name */
-async function capture(name) {
-  if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}.png` });
-}
-
-/** @param {string} name */
-async function inspect(name) {
-  await page.evaluate(axeSource);
-  const findings = await seriousFindings({});
-  await capture(`light-${name}`);
-  if (full || darkInShortForm.includes(name)) {
-    await page.emulateMedia({ colorScheme: "dark" });
-    findings.push(...(await seriousFindings({ runOnly: ["color-contrast", "link-in-text-block"] })));
-    await capture(`dark-${name}`);
-    await page.emulateMedia({ colorScheme: "light" });
-  }
-  await page.setViewportSize(phone);
-  if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) findings.push("wider than a phone");
-  await capture(`phone-${name}`);
-  await page.setViewportSize(desktop);
-  assert.deepEqual(findings, []);
+function inspect(name) {
+  return inspectPage(page, name, darkInShortForm.includes(name));
 }
 
 test("login", async (t) => {
@@ -89,7 +54,7 @@ for (const [name, path, text] of [
   ["confirm", "/confirm/pause?subject=orders", "outrider pause orders"],
   ["destinations", "/destinations", "Breaker"],
   ["relays", "/relays", "Lanes of orders"],
-  ["retention", "/retention", "No archive is configured"],
+  ["retention", "/retention", "This console cannot see the policy"],
   ["doctor", "/doctor", "failed-events"],
   ["audit", "/audit?verify=1", "The hash chain is intact"],
   ["permissions", "/permissions", "Approve operation"],
@@ -112,7 +77,7 @@ test("the buttons of a schedule are within the width of a phone", async (t) => {
     assert.ok(Math.max(...edges) <= phone.width, `${path}: they end at ${edges}`);
   }
   await page.getByRole("heading", { name: "Recurring tasks" }).scrollIntoViewIfNeeded();
-  await capture("phone-schedules");
+  await capture(page, "phone-schedules");
   await follow(page, "Pause");
   await see(page, "Its occurrences are dropped");
 });
