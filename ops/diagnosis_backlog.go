@@ -225,6 +225,10 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 		if !o.isFailing(rowType) {
 			return false
 		}
+	case "destination-paused":
+		if slices.ContainsFunc(o.Pauses, func(p DestinationPause) bool { return p.Destination == f.Destination && !p.Scope.Stops(rowType) }) {
+			return false
+		}
 	case "type-unserved", "type-held", "group-held":
 		return rowType == "" || rowType == f.Type
 	case "task-running-long":

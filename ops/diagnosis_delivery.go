@@ -104,6 +104,9 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 		if !c.Confirmed {
 			f.Message += ", but the pause is not confirmed"
 		}
+		if others := p.Scope.Remainder(); others != "" {
+			f.Message += ", while " + others
+		}
 		if c.Unknown != "" {
 			f.Message += "; " + c.Unknown
 		}

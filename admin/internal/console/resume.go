@@ -25,6 +25,7 @@ func (*console) Resume(r *http.Request) string {
 		path, params = strings.TrimPrefix(referrer.EscapedPath(), web.CallerOf(r.Context()).Prefix), referrer.Query()
 	}
 	params.Del("done")
+	params.Del("changed")
 	params.Set(notStarted, "1")
 	if address := path + "?" + params.Encode(); len(address) <= web.MaxNext {
 		return address
