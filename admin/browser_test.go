@@ -34,7 +34,7 @@ func TestBrowser(t *testing.T) {
 			runBrowser(t, name, listen(t, console)+prefix, controls(outbox, database))
 		})
 	}
-	for _, name := range []string{"scope"} {
+	for _, name := range []string{"scope", "questions"} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeployment(t)
 			runBrowser(t, name, d.console, d.controls())

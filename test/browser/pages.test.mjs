@@ -44,7 +44,6 @@ test("failures", async () => {
 for (const [name, path, text] of [
   ["overview", "/", "Throughput"],
   ["events", "/events", "order-4"],
-  ["search", "/events?where=2", "Did you mean the key"],
   ["event", "/event?id=1", "Before and after on this key"],
   ["tasks", "/tasks", "SendReceipt"],
   ["task", "/event?tasks=1&id=2", "at Import.run"],

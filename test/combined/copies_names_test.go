@@ -101,6 +101,9 @@ func TestCommandsUseTheIDsOfTheAdoptedTable(t *testing.T) {
 				wantText(t, run(next(run("failures"+on))), "order-8", "billing: FAILED")
 			}
 			resumeDelay()
+			wantText(t, run("cleanup pause --source shop --reason hold"+local), "shop.copies", "hold")
+			wantText(t, run("cleanup history --source shop"+remote), "shop.copies", "hold")
+			wantText(t, run("cleanup resume --source shop"+local), "source shop.copies, table outbox_events: lifted the pause")
 
 			repaired.Store(true)
 			start := words(next(run("redrive --where row:8 --dry-run" + remote)))

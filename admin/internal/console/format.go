@@ -29,7 +29,7 @@ func formatters() template.FuncMap {
 	return template.FuncMap{
 		"ago": ago, "clip": clip, "count": count, "duration": duration, "label": label, "payload": payloadText,
 		"plural": plural, "receipts": receipts, "sentence": sentence, "tone": tone, "number": humanize.Comma, "term": ops.FilterTerm,
-		"error": errorText, "payloadLine": payloadLine, "interruption": cause.Interruption, "span": timeSpan, "found": found,
+		"error": errorText, "payloadLine": payloadLine, "interruption": cause.Interruption, "span": timeSpan, "found": found, "jobName": jobName,
 		"bytes":     func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) },
 		"int64":     func(n int) int64 { return int64(n) },
 		"list":      func(items ...string) []string { return items },

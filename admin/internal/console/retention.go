@@ -31,11 +31,19 @@ type retention struct {
 	ArchiveProblem *web.Problem
 }
 
+// jobName is the table of a job. The table of an adopted table's copies is named by its source.
+func jobName(job ops.CleanupJob) string {
+	if strings.HasSuffix(job.Source, ".copies") {
+		return job.Source
+	}
+	return job.Table
+}
+
 // Paused returns the names of the tables whose cleanup is paused.
 func (r retention) Paused() (tables []string) {
 	for _, job := range r.Jobs {
 		if job.Paused {
-			tables = append(tables, job.Table)
+			tables = append(tables, jobName(job))
 		}
 	}
 	return tables
@@ -63,8 +71,15 @@ func loadRetention(ctx context.Context, v *view) (r retention, err error) {
 func loadCleanupJobs(ctx context.Context, v *view) ([]ops.CleanupJob, error) {
 	jobs, err := v.service.CleanupJobs(ctx, ops.CleanupRequest{Table: v.Param("subject")})
 	for i := 0; i < len(jobs) && err == nil; i++ {
-		if slices.Contains(strings.Split(v.Param("changed"), ","), jobs[i].Table) {
-			jobs[i].Lifted, err = v.service.LiftedPauses(ctx, jobs[i].Table)
+		if !slices.Contains(strings.Split(v.Param("changed"), ","), jobName(jobs[i])) {
+			continue
+		}
+		s := v.service
+		if jobs[i].Source != s.Config().Source {
+			s, err = v.Site.Service(ctx, jobs[i].Source, false)
+		}
+		if err == nil {
+			jobs[i].Lifted, err = s.LiftedPauses(ctx, jobs[i].Table)
 		}
 	}
 	return jobs, err
@@ -83,7 +98,7 @@ func changeCleanup(name string, m method[ops.CleanupRequest, ops.CleanupChange])
 				v.outcome = name + unrecordedSuffix
 			}
 			if len(job.Lifted) > 0 {
-				v.changed = append(v.changed, job.Table)
+				v.changed = append(v.changed, jobName(job))
 			}
 		}
 		return err
@@ -108,7 +123,7 @@ func reportCleanupResume(v *view, n *notice) {
 	for _, job := range r.Jobs {
 		for _, p := range job.Lifted {
 			n.Lines = append(n.Lines, fmt.Sprintf("Lifted the pause of %s by %s at %s UTC: %s",
-				job.Table, p.By, p.At.UTC().Format(time.DateTime), cmp.Or(p.Reason, "no reason was given")))
+				jobName(job), p.By, p.At.UTC().Format(time.DateTime), cmp.Or(p.Reason, "no reason was given")))
 		}
 	}
 	if paused := r.Paused(); len(paused) > 0 {

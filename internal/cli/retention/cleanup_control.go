@@ -24,10 +24,14 @@ type cleanupAction func(s selection.CleanupService, table string) error
 
 // forEach calls action for each selected job, even after another has failed.
 func (c *cleanupControl) forEach(t *selection.Table, action cleanupAction) error {
+	wholeSource := c.Table == "" && !t.Tasks // which includes the copies of an adopted table
 	if t.Remote() {
-		_, err := selection.WithService(t, selection.CanInspect, func(s selection.Service) (any, error) {
-			return nil, forEachTable(t, s, c.Table, action)
-		})
+		err := c.forEachOfServer(t, action)
+		if name, found := t.RemoteCopies(); found && wholeSource {
+			copies := *t
+			copies.Source = name
+			err = cmp.Or(err, c.forEachOfServer(&copies, action))
+		}
 		return err
 	}
 	whole := *t // with --tasks, loading the file would hide the other tables
@@ -37,10 +41,20 @@ func (c *cleanupControl) forEach(t *selection.Table, action cleanupAction) error
 		return err
 	}
 	t.Config, t.HintFlags = whole.Config, whole.HintFlags
+	if copies, ok := t.Config.CopiesOf(sources[0]); ok && wholeSource && len(sources) == 1 {
+		sources = append(sources, copies)
+	}
 	if cleaned := slices.DeleteFunc(slices.Clone(sources), func(s config.Source) bool { return s.Retention == nil }); len(cleaned) > 0 {
 		sources = cleaned
 	}
 	return c.forEachSource(t, sources, action)
+}
+
+func (c *cleanupControl) forEachOfServer(t *selection.Table, action cleanupAction) error {
+	_, err := selection.WithService(t, selection.CanInspect, func(s selection.Service) (any, error) {
+		return nil, forEachTable(t, s, c.Table, action)
+	})
+	return err
 }
 
 // forEachSource accepts a table that any of the sources has.
