@@ -188,6 +188,9 @@ func operate(t *selection.Table, which *target, timeout time.Duration, change se
 				fmt.Fprintf(w, "%s: cancel requested; it is canceled when its handler has ended, unless its worker receives a success\n", t.Count(r.CancelRequested))
 			}, t.RowCommand("show", which.ID)), nil
 		}
+		if r.Changed == 0 && which.Key != "" {
+			t.NoteFailedTasks()
+		}
 		if r.Changed == 0 {
 			return nil, notOperated(ctx, svc, t, which)
 		}

@@ -19,7 +19,6 @@ func notOperated(ctx context.Context, svc selection.Service, t *selection.Table,
 		return err
 	}
 	if which.Key != "" {
-		t.NoteFailedTasks()
 		return outrider.WithHint(fmt.Errorf("no FAILED %s key %q", t.Choose("event blocks", "task has"), which.Key), "outrider list"+output.Option("key", which.Key)+t.Args())
 	}
 	events, err := svc.Lookup(ctx, which.ID)
