@@ -16,7 +16,7 @@ func TestFormWithoutSessionReturnsAfterSignIn(t *testing.T) {
 	for _, c := range []struct{ path, body, referrer, want string }{
 		{"/actions/pause?subject=orders", "reason=a+migration", "", `value="a migration"`},
 		{"/operations/preview", "verb=redrive", "http://localhost/outbox/events?where=type:OrderPlaced&done=retry", `value="type:OrderPlaced"`},
-		{"/actions/pause?subject=orders", "reason=" + strings.Repeat("x", 2000), "", "<h1>Overview</h1>"},
+		{"/actions/pause?subject=orders", "reason=" + strings.Repeat("x", 2000), "", "was not kept"},
 	} {
 		form := request{line: "POST /outbox" + c.path, body: c.body, headers: map[string]string{"Accept": "text/html", "Referer": c.referrer}}
 		login := form.want(t, h, http.StatusSeeOther, "").Header().Get("Location")

@@ -16,7 +16,7 @@ const maxListedCandidates = 10
 
 // byTaskKey replaces the key of a request with the one FAILED task that it identifies.
 //
-// A task without an ordering key blocks nothing, so its key is its unique key or its aggregate ID.
+// A FAILED task usually blocks nothing. Its key is its unique key or, in an adopted table, its aggregate ID.
 // Several tasks can have that key: for example, ChargeCard and SendReceipt can both fail for order 42,
 // and the application can enqueue ChargeCard again. The request is accepted only if the FAILED tasks have
 // one type and exactly one of them has no successor, because running the others could repeat work.
@@ -26,9 +26,14 @@ func (c directChange) byTaskKey(ctx context.Context) (directChange, error) {
 		return c, nil
 	}
 	failed, err := c.scanFailed(ctx)
-	failed = slices.DeleteFunc(failed, func(e store.Entry) bool { return !e.Unordered || filter.Text("key", &e) != c.Key })
+	failed = slices.DeleteFunc(failed, func(e store.Entry) bool { return filter.Text("key", &e) != c.Key })
 	if err != nil || len(failed) == 0 {
 		return c, err
+	}
+	if finder := c.service.cfg.optional.blockerFinder; finder != nil && !failed[0].Unordered {
+		if heads, err := c.blockersAmong(ctx, finder, failed); err != nil || len(heads) > 0 {
+			return c, err // the key identifies the row that blocks it, as for an event
+		}
 	}
 	var latest, listed []string
 	for _, e := range failed[:min(len(failed), maxListedCandidates)] {

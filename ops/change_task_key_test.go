@@ -11,13 +11,20 @@ import (
 
 func TestRetryByAggregateIDOfAdoptedTask(t *testing.T) {
 	t.Parallel()
+	for _, unordered := range []bool{false, true} {
+		retryByAggregateID(t, unordered)
+	}
+}
+
+func retryByAggregateID(t *testing.T, unordered bool) {
+	t.Helper()
 	f := openDatabase(t, "sqlite")
 	f.migrate(migrate.Rows)
 	f.exec(`create table jobs (id integer primary key, kind text, order_id text, payload text, status text, attempts integer default 0, claimed_at integer)`)
 	f.exec(`insert into jobs (kind, order_id, status) values ('charge', '1', 'DONE'), ('charge', '1', 'FAILED'), ('mail', '1', 'DONE'),
 		('charge', '2', 'FAILED'), ('charge', '2', 'DONE'), ('charge', '3', 'FAILED'), ('charge', '3', 'FAILED')`)
 	s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, rowstore.Table{
-		Name: "jobs", Type: "kind", AggregateID: "order_id", Payload: "payload", Unordered: true, Workers: true,
+		Name: "jobs", Type: "kind", AggregateID: "order_id", Payload: "payload", Unordered: unordered, Workers: true,
 		Unit: "us", Attempts: "attempts", ClaimedAt: "claimed_at",
 		Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED"},
 	})

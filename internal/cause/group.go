@@ -31,6 +31,10 @@ func AppendGroup(out, message []byte) []byte {
 	var late [][]byte // the codes and exceptions beyond maxGroupBytes
 	var at wordContext
 	for len(message) > 0 {
+		if n := koreanCodeLabel(message); n > 0 {
+			out, message, at = append(out, message[:n]...), message[n:], wordContext{word: []byte("code")}
+			continue
+		}
 		if c := message[0]; !isAlphanumeric(c) {
 			if c > ' ' {
 				out = append(out, c)

@@ -36,6 +36,7 @@ func TestGroupSeparatesCodes(t *testing.T) {
 		{"An error occurred (%s) when calling the SendEmail operation", "Throttling", "MessageRejected"},
 		{"operation error S3: PutObject, https response error StatusCode: %s, RequestID: A1", "403", "500"},
 		{"<Error><Code>%s</Code></Error>", "1001", "1002"},
+		{"결제 실패 (오류 코드: %s)", "4001", "5002"},
 		{"smtp: %s 5.1.1 rejected", "550", "552"},
 		{"Error %s (23000): constraint", "1062", "1452"},
 		{"ERROR: violation (SQLSTATE %s)", "23505", "23503"},

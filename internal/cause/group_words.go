@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 )
 
 // wordContext is the text that precedes a word of an error. It decides whether the word is a code or a variable.
@@ -102,6 +103,22 @@ func (c *wordContext) namesCode() bool {
 		owner = c.before
 	}
 	return !isCode || !endsWithAnyFold(owner, "zip", "post", "postal", "area", "bar", "coupon", "promo", "discount", "product", "verification", "de", "en")
+}
+
+// koreanCodeLabels mean "error code", "status code" and "response code".
+var koreanCodeLabels = []string{"오류 코드", "오류코드", "에러 코드", "에러코드", "상태 코드", "상태코드", "응답 코드", "응답코드"}
+
+// koreanCodeLabel returns the length of the label with which text begins, or 0.
+func koreanCodeLabel(text []byte) int {
+	if text[0] < utf8.RuneSelf {
+		return 0
+	}
+	for _, label := range koreanCodeLabels {
+		if bytes.HasPrefix(text, []byte(label)) {
+			return len(label)
+		}
+	}
+	return 0
 }
 
 // precedesCode recognizes a number that no field names as a code, as in "returned 404", "Error 1062" or "401 Unauthorized".

@@ -36,8 +36,10 @@ func newVerdict(o ops.Overview) verdict {
 		return verdict{"info", "No task is being run, because no worker has started yet.", fix{"Check the setup", "/doctor"}}
 	case len(o.Status.Destinations) == 0 && (len(reasons) == 0 || reasons[0].Code == "relay-stopped"):
 		return verdict{"info", "Nothing is being delivered, because no relay has registered a destination yet.", fix{"Check the setup", "/doctor"}}
+	case len(reasons) == 0 && o.Forecast() != "":
+		return verdict{Tone: "warn", Text: "Nothing is late yet, but " + o.Forecast() + "."}
 	case len(reasons) == 0 && o.Status.Tasks:
-		return forecast(o)
+		return verdict{Tone: "good", Text: "Nothing is late: every task is within its SLA."}
 	case len(reasons) == 0:
 		return verdict{Tone: "good", Text: "Nothing is late: every destination is within its SLA."}
 	}
@@ -66,23 +68,6 @@ func newVerdict(o ops.Overview) verdict {
 		v.Fix = fix{"Check capture", "/relays"}
 	}
 	return v
-}
-
-// forecast is the verdict on tasks that are not late. It names the largest type whose last task is expected to start after its SLA.
-func forecast(o ops.Overview) verdict {
-	limits := map[string]float64{}
-	for _, age := range o.SLA.Ages {
-		limits[age.Type] = age.MaxAgeSeconds
-	}
-	for _, d := range o.Status.Destinations {
-		for _, t := range d.QueuedTypes {
-			if limit := cmp.Or(limits[t.Type], limits[""]); t.EndSeconds != nil && limit > 0 && *t.EndSeconds > limit {
-				name := strings.TrimSpace(clip(t.Type) + " task")
-				return verdict{Tone: "warn", Text: "Nothing is late yet, but the last " + name + " starts " + t.Outlook() + ". Its SLA is " + duration(limit) + "."}
-			}
-		}
-	}
-	return verdict{Tone: "good", Text: "Nothing is late: every task is within its SLA."}
 }
 
 // captureIsLate excludes the problems that are not known to delay events.

@@ -63,7 +63,7 @@ func (c *Status) Run(t *selection.Table) (*output.Result, error) {
 	next := nextForStatus(tables)
 	return t.Result(view, func(w io.Writer) {
 		if len(failed) == 0 && !t.OmitsTasks && !slices.ContainsFunc(tables, statusOfTable.mayHaveProblems) {
-			fmt.Fprint(w, "nothing is late, and nothing has failed\n\n")
+			fmt.Fprint(w, allClear(tables), "\n\n")
 		}
 		for i, one := range tables {
 			if len(sources) > 1 {
@@ -82,6 +82,8 @@ type statusOfTable struct {
 	monitor monitorView
 	reasons []ops.Finding
 	flags   string
+	// forecast is ops.Overview.Forecast.
+	forecast string
 }
 
 func newStatusOfTable(t *selection.Table, src config.Source, o ops.Overview) statusOfTable {
@@ -89,7 +91,7 @@ func newStatusOfTable(t *selection.Table, src config.Source, o ops.Overview) sta
 		o.Status.Conditions = append(o.Status.Conditions, ops.Finding{Code: "capture-missing",
 			Message: "capture is not installed, or this role cannot read outbox_capture", Fix: "run: outrider migrate up"})
 	}
-	one := statusOfTable{status: withoutRepeatedWarnings(o.Status), monitor: viewMonitor(o), reasons: diagnose(t, o), flags: t.Args()}
+	one := statusOfTable{status: withoutRepeatedWarnings(o.Status), monitor: viewMonitor(o), reasons: diagnose(t, o), flags: t.Args(), forecast: o.Forecast()}
 	slices.SortStableFunc(one.status.Destinations, func(x, y ops.DestinationStatus) int {
 		return cmp.Compare(y.OldestPendingSeconds, x.OldestPendingSeconds)
 	})
@@ -99,6 +101,16 @@ func newStatusOfTable(t *selection.Table, src config.Source, o ops.Overview) sta
 	}
 	one.status.Warnings = append(one.status.Warnings, t.UnusedCopiesWarnings(src)...)
 	return one
+}
+
+// allClear is the headline for tables that have no problem now.
+func allClear(tables []statusOfTable) string {
+	for _, t := range tables {
+		if t.forecast != "" {
+			return "nothing has failed, and nothing is late yet, but " + output.Printable(t.forecast)
+		}
+	}
+	return "nothing is late, and nothing has failed"
 }
 
 // mayHaveProblems is also true without SLAs, because no age was checked then.
