@@ -60,7 +60,7 @@ func (o Overview) mainCause(destination string, failed store.Count) string {
 		return ": " + main.text
 	}
 	main.count.Estimate = main.count.Estimate || o.Failures.Omitted > 0
-	return ", " + countText(main.count) + " of them with " + main.text
+	return ", " + countText(main.count) + " of them with one error: " + main.text
 }
 
 // briefFailure describes the error of a group in one short line. It omits the text of the database, which can quote a row.

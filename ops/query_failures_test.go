@@ -36,7 +36,7 @@ func TestRedriveOfAGroupSelectsItsMembers(t *testing.T) {
 			sizes = append(sizes, fmt.Sprint(g.Count.N, "/", p.Events))
 		}
 		equal(f, "counted and selected", strings.Join(sizes, " "), "3/3 2/2 1/1")
-		f.wantText("the headline", b.reasons(f.Context(), "failed-events")[0].Message, "6 tasks have failed, 3 of them with refused: status code 401")
+		f.wantText("the headline", b.reasons(f.Context(), "failed-events")[0].Message, "6 tasks have failed, 3 of them with one error: refused: status code 401")
 	})
 }
 
@@ -65,7 +65,7 @@ func TestHeadlineCountsTheFailuresOfAllDestinations(t *testing.T) {
 	b.exec(`update outbox_exceptions set message = 'another error' where id = 1 and destination = 'main'`)
 	o, err := b.service.Overview(b.Context())
 	b.check(err)
-	equal(b.fixture, "the headline", o.FailureHeadline(), "6 events for audit and main have failed, 5 of them with refused: schema mismatch")
+	equal(b.fixture, "the headline", o.FailureHeadline(), "6 events for audit and main have failed, 5 of them with one error: refused: schema mismatch")
 }
 
 func TestSupersededTasksGetNoAdviceToRedrive(t *testing.T) {
