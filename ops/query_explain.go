@@ -182,7 +182,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		switch {
 		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ" && f.Code != "other-publisher":
 		case f.Code == "delivery-failing":
-			if e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) && !x.overview.Causes.NoWorker {
+			if e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) && !hasCode(found, "worker-absent") {
 				found = append(found, x.currentError(failing)...)
 			}
 		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
