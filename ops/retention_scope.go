@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -25,7 +26,7 @@ type SourceCleanup struct {
 // share a database, so the tables of the others are left out. Without a configuration, the sources
 // cannot be told apart, and the scope is the whole database.
 type cleanupScope struct {
-	tables   []string // sorted
+	tables   []string // see rankOf
 	absent   []string // those of tables that do not exist, but have a stored pause
 	recorded map[string]opsdb.RecordedJob
 }
@@ -56,7 +57,21 @@ func (r *Retention) cleanupScope(ctx context.Context) (s cleanupScope, _ error) 
 		}
 	}
 	s.tables = slices.Compact(slices.Sorted(slices.Values(s.tables)))
+	slices.SortStableFunc(s.tables, func(a, b string) int { return cmp.Compare(r.rankOf(a, s), r.rankOf(b, s)) })
 	return s, nil
+}
+
+// rankOf puts the tables that are cleaned before those that only a pause concerns. A configuration
+// lists them in the order of its runs: events, tasks and the inbox.
+func (r *Retention) rankOf(table string, s cleanupScope) int {
+	order := []string{"outbox_tasks", "inbox_events"}
+	switch _, recorded := s.recorded[table]; {
+	case r.cfg.Cleanup == nil && recorded:
+		return 0
+	case r.cfg.Cleanup != nil && describePolicy(r.policyOf(table)) != nil:
+		return slices.Index(order, table)
+	}
+	return len(order)
 }
 
 func (s *cleanupScope) addIfPresent(ctx context.Context, jobs opsdb.Jobs, name string) (err error) {
@@ -87,7 +102,7 @@ func (r *Retention) selectJobs(ctx context.Context, table string, accepts func(c
 		return nil, err
 	}
 	all := slices.DeleteFunc(slices.Clone(s.tables), func(name string) bool { return !accepts(s, name) })
-	hint := "use one of: " + strings.Join(all, ", ")
+	hint := "use one of: " + strings.Join(slices.Sorted(slices.Values(all)), ", ")
 	if len(all) == 0 {
 		hint = "for an adopted table, pass the configuration file with -c"
 	}

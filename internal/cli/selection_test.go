@@ -48,7 +48,7 @@ func TestUnselectedRowsAreExplainedAndDiscarded(t *testing.T) {
 	}
 	for _, row := range []string{"1", "2"} {
 		r.expect(exitOK, "UNCHANGED", "explain", row)
-		r.expect(exitOK, "safe. No attempt is recorded.", "explain", row)
+		r.expect(exitOK, "yes. No attempt is recorded.", "explain", row)
 	}
 	r.expect(exitOK, "does not meet the condition", "list", "--where", "state:unknown !state:expired")
 

@@ -189,9 +189,12 @@ func (h *history) checkPage(accounts []account) error {
 		page += html.UnescapeString(h.get("/event" + table + "&id=" + id))
 	}
 	for _, a := range accounts {
-		if v := h.verdicts[a.Destination+" "+a.EventID]; !strings.Contains(page, " again?</b> "+v.Text+"</small>") {
+		if v := h.verdicts[a.Destination+" "+a.EventID]; !strings.Contains(page, " again? "+answers[v.Verdict]+".</b> "+v.Text+"</span>") {
 			return fmt.Errorf("the console's page of %+v lacks the verdict %q", a, v.Text)
 		}
 	}
 	return nil
 }
+
+// answers has the word with which the console begins each verdict.
+var answers = map[string]string{"safe": "Yes", "may_duplicate": "Maybe", "duplicates": "No", "impossible": "No", "unnecessary": "Not needed"}
