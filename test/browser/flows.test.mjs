@@ -119,6 +119,13 @@ test("signing out ends a live page, and a refused form returns after the next si
   await see(form, "Succeeded 1");
 });
 
+test("a refused filter does not reload its page", async () => {
+  await visit(page, "/events?where=header.tenant:a*", 403);
+  await page.getByRole("searchbox").fill("key:");
+  for (let i = 0; i < 2; i++) await page.waitForResponse((response) => response.request().resourceType() === "fetch");
+  assert.equal(await page.getByRole("searchbox").inputValue(), "key:");
+});
+
 test("the theme is remembered", async () => {
   await button(page, "Switch theme").click();
   await page.reload();

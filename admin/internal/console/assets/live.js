@@ -44,8 +44,10 @@ function isInUse() {
 async function request(stopped) {
   const signal = AbortSignal.any([stopped, AbortSignal.timeout(TIMEOUT_MS)]);
   const response = await fetch(location.href, { headers: { "Outrider-Update": "1" }, redirect: "manual", signal });
-  if (response.type === "opaqueredirect" || [401, 403].includes(response.status)) location.reload();
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  // A live page can itself have the status 403, for a filter on a masked value.
+  const refused = [401, 403].includes(response.status) && !page.getElementById("live");
+  if (refused || response.type === "opaqueredirect") location.reload();
   return page.querySelector("#content[data-live]") ? page : undefined;
 }
 
