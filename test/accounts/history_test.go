@@ -188,7 +188,7 @@ func (h *history) setMatch(d *destination, rejects string) {
 	h.startRelay()
 }
 
-// rename forgets from: earliest. The destination that marks the rows of a table cannot be renamed in this way.
+// rename uses from: now, and so excludes the stored events. The destination that marks the rows of a table cannot be renamed in this way.
 func (h *history) rename() bool {
 	d := h.Destinations[len(h.Destinations)-1]
 	if h.renamed || d.paused || h.Kind == rows || h.Kind == adopted || h.Kind == tasks {
@@ -200,7 +200,7 @@ func (h *history) rename() bool {
 		h.enqueue()
 	}
 	h.log("rename %s, and start the relay", d.Name)
-	d.Name, d.From, h.renamed = d.Name+renamedSuffix, "", true
+	d.Name, d.From, h.renamed = d.Name+renamedSuffix, "now", true
 	h.startRelay()
 	return true
 }
