@@ -200,7 +200,7 @@ func TestPlansOfTasks(t *testing.T) {
 			}
 			read := mystore.RowsRead(t, s, func() {
 				for range 2 * few {
-					if x, _, err := q.Take(t.Context(), store.TakeParams{}); err != nil || x == nil {
+					if x, _, err := q.Take(t.Context(), store.TakeParams{}); err != nil || len(x) == 0 {
 						t.Fatalf("took %v, %v", x, err)
 					}
 				}
@@ -239,7 +239,7 @@ func TestPlansOfOutboxTasks(t *testing.T) {
 		for _, name := range []string{"plain", "grouped"} {
 			read := mystore.RowsRead(t, s, func() {
 				for range claims {
-					if x, _, err := q.Take(t.Context(), store.TakeParams{Type: name, Batch: &store.TaskBatch{Size: 2}}); err != nil || x == nil {
+					if x, _, err := q.Take(t.Context(), store.TakeParams{Type: name, Size: 2}); err != nil || len(x) == 0 {
 						t.Fatalf("took %v, %v", x, err)
 					}
 				}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/emptytasks"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -69,12 +70,13 @@ func (w *Watcher) RunTask(handler task.Handler, tsk outrider.Task) Outcome {
 
 // singleTask is a store.Tasks with one task, which can be claimed once.
 type singleTask struct {
+	emptytasks.Queue
 	watcher *Watcher // nil without a database
 	where   string   // selects the task's row
 
 	lastAttempt int // the number of this attempt, or 0 for the first of many
 
-	unclaimed *store.Task
+	unclaimed []*store.Task
 	stop      context.CancelFunc
 	outcome   Outcome
 	succeeded bool  // the handler returned nil
@@ -86,10 +88,10 @@ const claimTime = 24 * time.Hour
 
 func (s *singleTask) run(t testing.TB, handler task.Handler, tsk outrider.Task) Outcome {
 	t.Helper()
-	s.unclaimed = &store.Task{Until: time.Now().Add(claimTime), Group: tsk.Group, Record: &outrider.Record{Row: "1", Attempts: max(1, s.lastAttempt), CreatedAt: time.Now(), Event: outrider.Event{
+	s.unclaimed = []*store.Task{{Until: time.Now().Add(claimTime), Group: tsk.Group, Record: &outrider.Record{Row: "1", Attempts: max(1, s.lastAttempt), CreatedAt: time.Now(), Event: outrider.Event{
 		ID: cmp.Or(tsk.ID, outrider.NewID()), AggregateType: "task", AggregateID: tsk.Unique, Type: tsk.Type, Unordered: true,
 		Payload: tsk.Payload, ContentType: cmp.Or(tsk.ContentType, defaultContentType), Headers: tsk.Headers, Traceparent: tsk.Traceparent,
-	}}}
+	}}}}
 	worker, err := task.New(task.Config{
 		Tasks: s, MaxAttempts: cmp.Or(s.lastAttempt, math.MaxInt32), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Do: func(ctx context.Context, claimed *store.Task) error {
@@ -110,17 +112,15 @@ func (s *singleTask) run(t testing.TB, handler task.Handler, tsk outrider.Task) 
 	return s.outcome
 }
 
-func (s *singleTask) Take(context.Context, store.TakeParams) (*store.Task, time.Duration, error) {
+func (s *singleTask) Take(context.Context, store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	claimed := s.unclaimed
 	s.unclaimed = nil
-	return claimed, 0, nil
+	return claimed, store.TakeWait{}, nil
 }
 
 func (*singleTask) Renew(context.Context, *store.Task) (time.Time, error) {
 	return time.Now().Add(claimTime), nil
 }
-
-func (*singleTask) Clean(context.Context, time.Duration) (int, error) { return 0, nil }
 
 func (s *singleTask) Complete(ctx context.Context, tx outrider.Execer, t *store.Task, result string) error {
 	if s.watcher != nil {

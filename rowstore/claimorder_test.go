@@ -68,7 +68,7 @@ func TestClaimOrderWithSeveralWorkers(t *testing.T) {
 		for range 8 {
 			workers.Go(func() {
 				for range 20 {
-					x, _, err := q.Take(context.Background(), store.TakeParams{})
+					x, _, err := takeOne(context.Background(), q, store.TakeParams{})
 					if err != nil || x == nil {
 						t.Errorf("nothing is taken, and hundreds wait: %v", err)
 						return

@@ -63,7 +63,7 @@ func TestWorkerContinuesAfterAnIndexChange(t *testing.T) {
 	afterEachIndexChange(t, func(t *testing.T, db *database) func() (string, error) {
 		q := db.tasks(t, guarded(true), time.Hour)
 		return func() (string, error) {
-			task, _, err := q.Take(t.Context(), store.TakeParams{})
+			task, _, err := takeOne(t.Context(), q, store.TakeParams{})
 			if task == nil {
 				return "", err
 			}

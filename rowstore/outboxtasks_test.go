@@ -246,7 +246,7 @@ func TestSharedRate(t *testing.T) {
 			q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 			workers.Go(func() {
 				for {
-					x, later, err := q.Take(context.Background(), store.TakeParams{Type: "site", Rates: rates})
+					x, later, err := takeOne(context.Background(), q, store.TakeParams{Type: "site", Rates: rates})
 					if err != nil {
 						t.Error(err)
 						return
@@ -292,10 +292,10 @@ func TestTurnThatIsFarOff(t *testing.T) {
 		add(t, o, db, 2, outrider.Task{Type: "site"}, outrider.Task{Type: "site"})
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		p := store.TakeParams{Type: "site", Rates: []store.Rate{{Name: "slow", Every: time.Minute}}}
-		if x, _, err := q.Take(context.Background(), p); x == nil || err != nil {
+		if x, _, err := takeOne(context.Background(), q, p); x == nil || err != nil {
 			t.Fatalf("took %v, %v", x, err)
 		}
-		x, later, err := q.Take(context.Background(), p)
+		x, later, err := takeOne(context.Background(), q, p)
 		if x != nil || err != nil || later < 30*time.Second || later > time.Minute {
 			t.Errorf("took %v, or after %v: %v", x, later, err)
 		}
@@ -352,7 +352,7 @@ func TestSharedRateIsCorrected(t *testing.T) {
 		add(t, o, db, 2, outrider.Task{Type: "site"}, outrider.Task{Type: "site"})
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, every := range []time.Duration{time.Hour, 100 * time.Millisecond} {
-			x, later, err := q.Take(context.Background(), store.TakeParams{Type: "site", Rates: []store.Rate{{Every: every}}})
+			x, later, err := takeOne(context.Background(), q, store.TakeParams{Type: "site", Rates: []store.Rate{{Every: every}}})
 			if err != nil || later > 2*time.Second || x == nil && later == 0 {
 				t.Errorf("with one each %v: %v, %v, %v", every, x, later, err)
 			}

@@ -223,12 +223,10 @@ func (p idleProcess) poll() {
 	}
 	take(p.t, p.tasks)
 	take(p.t, p.tasks, "mail")
-	forecast := &store.TaskForecast{Types: []string{"", "mail"}, Within: 10 * time.Second}
-	_, _, err := p.tasks.Take(p.t.Context(), store.TakeParams{Batch: &store.TaskBatch{Forecast: forecast}})
-	if err != nil || len(forecast.Due) != 2 {
-		p.t.Errorf("the forecast is %v: %v", forecast.Due, err)
+	if due := p.tasks.Forecast(p.t.Context(), claimsOf("", "mail"), 10*time.Second); len(due) != 2 {
+		p.t.Errorf("the forecast is %v", due)
 	}
-	_, err = p.tasks.Warnings(p.t.Context())
+	_, err := p.tasks.Warnings(p.t.Context())
 	noError(p.t, err)
 }
 

@@ -9,15 +9,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.ScheduleRunner   = (*Tasks)(nil)
-	_ store.ScheduleOperator = (*Store)(nil)
-)
+var _ store.ScheduleOperator = (*Store)(nil)
 
-// StoresSchedules implements store.ScheduleRunner. It is true only for OutboxTasks.
-func (q *Tasks) StoresSchedules() bool { return q.Set() == OutboxTasks.Set() }
-
-// ValidateSchedule implements store.ScheduleRunner.
+// ValidateSchedule implements store.Tasks.
 func (*Tasks) ValidateSchedule(s store.Schedule) error {
 	if err := recurrence.CheckName(s.Name); err != nil {
 		return fmt.Errorf("its name %w", err)
@@ -26,7 +20,7 @@ func (*Tasks) ValidateSchedule(s store.Schedule) error {
 	return err
 }
 
-// RunSchedules implements store.ScheduleRunner.
+// RunSchedules implements store.Tasks.
 func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	return q.queue.RunSchedules(ctx, p)
 }

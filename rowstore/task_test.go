@@ -96,7 +96,7 @@ func (db *database) tasks(t testing.TB, table rowstore.Table, rest time.Duration
 
 func take(t testing.TB, q store.Tasks, of ...string) *store.Task {
 	t.Helper()
-	x, _, err := q.Take(context.Background(), store.TakeParams{Type: strings.Join(of, "")})
+	x, _, err := takeOne(context.Background(), q, store.TakeParams{Type: strings.Join(of, "")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -520,7 +520,7 @@ func TestWorkersDie(t *testing.T) {
 			q := db.tasks(t, table, time.Millisecond)
 			workers.Go(func() {
 				for {
-					x, _, err := q.Take(ctx, store.TakeParams{})
+					x, _, err := takeOne(ctx, q, store.TakeParams{})
 					if err != nil {
 						t.Error(err)
 						return

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,12 +19,20 @@ import (
 // takeBatch claims n tasks in one transaction.
 func takeBatch(t *testing.T, q store.Tasks, n int) []*store.Task {
 	t.Helper()
-	batch := &store.TaskBatch{Size: n}
-	first, _, err := q.Take(t.Context(), store.TakeParams{Batch: batch})
-	if err != nil || first == nil {
-		t.Fatalf("claimed %v: %v", first, err)
+	tasks, _, err := q.Take(t.Context(), store.TakeParams{Size: n})
+	if err != nil || len(tasks) == 0 {
+		t.Fatalf("claimed nothing: %v", err)
 	}
-	return append([]*store.Task{first}, batch.Claimed...)
+	return tasks
+}
+
+// takeOne returns the first task of a claim, or the wait.
+func takeOne(ctx context.Context, q store.Tasks, p store.TakeParams) (*store.Task, time.Duration, error) {
+	tasks, wait, err := q.Take(ctx, p)
+	if len(tasks) == 0 {
+		return nil, wait.For, err
+	}
+	return tasks[0], 0, err
 }
 
 // endAll completes tasks concurrently. Each result is valid after wait has returned.
@@ -115,30 +122,17 @@ func TestLockedTaskDelaysNoOtherOutcome(t *testing.T) {
 // quota is a wrapper that allows a limited number of claims.
 type quota struct {
 	*rowstore.Tasks
-	batches                   bool
-	left, completed, released atomic.Int32
+	left int
 }
 
-func (q *quota) AcceptsBatch(called store.Tasks) bool {
-	return q.batches || q.Tasks.AcceptsBatch(called)
-}
-
-func (q *quota) Take(ctx context.Context, p store.TakeParams) (t *store.Task, wait time.Duration, err error) {
-	if q.left.Load() > 0 {
-		if t, wait, err = q.Tasks.Take(ctx, p); t != nil {
-			q.left.Add(-1)
-		}
+func (q *quota) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+	if q.left == 0 {
+		return nil, store.TakeWait{}, nil
 	}
-	return t, wait, err
-}
-
-func (q *quota) End(ctx context.Context, t *store.Task, o store.Outcome) error {
-	if o.State == store.Published {
-		q.completed.Add(1)
-	} else {
-		q.released.Add(1)
-	}
-	return q.Tasks.End(ctx, t, o)
+	p.Size = min(p.Size, q.left)
+	tasks, wait, err := q.Tasks.Take(ctx, p)
+	q.left -= len(tasks)
+	return tasks, wait, err
 }
 
 func runWorker(t *testing.T, q store.Tasks) {
@@ -153,22 +147,13 @@ func runWorker(t *testing.T, q store.Tasks) {
 	t.Cleanup(running.Wait)
 }
 
-func TestWrapperSeesEachTask(t *testing.T) {
-	for name, released := range map[string]int32{"Plain": 0, "Batches": 5} {
-		t.Run(name, func(t *testing.T) {
-			onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
-				add(t, o, db, 10, slices.Repeat([]outrider.Task{{Type: "mail"}}, 10)...)
-				q := &quota{Tasks: db.tasks(t, rowstore.OutboxTasks, time.Hour), batches: released > 0}
-				q.left.Store(3)
-				runWorker(t, q)
-				db.until(t, "three are done, and the others are unused", `select count(*) = 10 from outbox_tasks
-					where id <= 3 and status = 'DONE' or id > 3 and status = 'PENDING' and attempts = 0`)
-				if q.completed.Load() != 3 || q.released.Load() != released {
-					t.Errorf("the wrapper saw %d completions and %d releases", q.completed.Load(), q.released.Load())
-				}
-			})
-		})
-	}
+func TestWrapperCanLimitClaims(t *testing.T) {
+	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
+		add(t, o, db, 10, slices.Repeat([]outrider.Task{{Type: "mail"}}, 10)...)
+		runWorker(t, &quota{Tasks: db.tasks(t, rowstore.OutboxTasks, time.Hour), left: 3})
+		db.until(t, "three are done, and the others are unused", `select count(*) = 10 from outbox_tasks
+			where id <= 3 and status = 'DONE' or id > 3 and status = 'PENDING' and attempts = 0`)
+	})
 }
 
 func TestNewTaskWakesAWorker(t *testing.T) {
@@ -192,11 +177,11 @@ func TestResultsFitTheCharacterSet(t *testing.T) {
 			p.exec(t, `delete from jobs`)
 			p.exec(t, `alter table jobs modify result varchar(20) charset `+charset)
 			p.insert(t, "jobs", 2, `'', null`)
-			q, batch := p.tasks(t, jobTable(), time.Hour), &store.TaskBatch{Size: 2}
+			q, batch := p.tasks(t, jobTable(), time.Hour), store.TakeParams{Size: 2}
 			for i, x := range takeBatch(t, q, 2) {
 				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Message: fmt.Sprint("é한😀", i)}})
 			}
-			if _, _, err := q.Take(t.Context(), store.TakeParams{Batch: batch}); err != nil {
+			if _, _, err := q.Take(t.Context(), batch); err != nil {
 				t.Fatal(err)
 			}
 			p.expectColumn(t, `select group_concat(coalesce(result, status) order by id) from jobs`, want+"0,"+want+"1")

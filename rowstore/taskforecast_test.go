@@ -12,19 +12,28 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+func claimsOf(types ...string) (claims []store.TakeParams) {
+	for _, name := range types {
+		claims = append(claims, store.TakeParams{Type: name})
+	}
+	return claims
+}
+
 // outlook returns whether a forecast has a task of a type "now", "soon" or "never". It claims one that is due now.
 func outlook(t *testing.T, q store.Tasks, taskType string) string {
 	t.Helper()
 	result := "never"
 	for _, within := range []time.Duration{time.Minute, 0} {
-		f := &store.TaskForecast{Types: []string{"other", taskType}, Within: within}
-		claimed, _, err := q.Take(t.Context(), store.TakeParams{Type: taskType, Batch: &store.TaskBatch{Forecast: f}})
-		if err != nil || len(f.Due) != 2 || f.Due["other"] || (claimed != nil) != (within == 0 && f.Due[taskType]) {
-			t.Fatalf("within %v: forecast %v, task %v, error %v", within, f.Due, claimed, err)
+		due := q.Forecast(t.Context(), claimsOf("other", taskType), within)
+		if len(due) != 2 || due["other"] {
+			t.Fatalf("within %v: forecast %v", within, due)
 		}
-		if claimed != nil && result == "soon" {
+		if within == 0 && due[taskType] && result == "soon" {
+			if take(t, q, taskType) == nil {
+				t.Fatal("the forecast shows a task that cannot be claimed")
+			}
 			result = "now"
-		} else if f.Due[taskType] {
+		} else if due[taskType] {
 			result = "soon"
 		}
 	}
@@ -92,11 +101,9 @@ func TestIdleTypesShareOneRoundTrip(t *testing.T) {
 			q := p.distant.tasks(t, table, 0)
 			var counts []int // the lowest omits preparing statements, pings and periodic checks
 			for range 8 {
-				batch, before := &store.TaskBatch{Forecast: &store.TaskForecast{Types: strings.Split("abcdefghij", "")}}, p.proxy.RoundTrips()
-				for _, name := range batch.Forecast.Types {
-					if x, _, err := q.Take(t.Context(), store.TakeParams{Type: name, Batch: batch}); x != nil || err != nil {
-						t.Fatal(x, err)
-					}
+				before := p.proxy.RoundTrips()
+				if due := q.Forecast(t.Context(), claimsOf(strings.Split("abcdefghij", "")...), 0); len(due) != 10 || due["j"] {
+					t.Fatal(due)
 				}
 				counts = append(counts, p.proxy.RoundTrips()-before)
 			}
@@ -109,9 +116,9 @@ func TestIdleTypesShareOneRoundTrip(t *testing.T) {
 		}
 		p.insert(t, "jobs", 1, `'', null`)
 		p.exec(t, `create type kind as enum ('mail'); alter table jobs alter task_type type kind using task_type::kind`)
-		batch := &store.TaskBatch{Forecast: &store.TaskForecast{Types: []string{"not in the enum", "mail"}}}
-		if x, _, err := p.tasks(t, jobTable(), 0).Take(t.Context(), store.TakeParams{Type: "mail", Batch: batch}); x == nil {
-			t.Errorf("the error of one type has stopped another: %v", err)
+		q := p.tasks(t, jobTable(), 0)
+		if due, known := q.Forecast(t.Context(), claimsOf("not in the enum", "mail"), 0)["mail"]; known && !due || take(t, q, "mail") == nil {
+			t.Error("the error of one type has stopped another")
 		}
 	})
 }

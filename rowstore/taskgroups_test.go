@@ -41,15 +41,15 @@ func (db *database) taskTime(fromNow time.Duration) string {
 // claimAll claims tasks in batches until there are none.
 func claimAll(t *testing.T, q store.Tasks, size, groupLimit int) (tasks []*store.Task) {
 	t.Helper()
-	for batch := (&store.TaskBatch{Size: size}); ; {
-		x, _, err := q.Take(t.Context(), store.TakeParams{Type: "sync", GroupLimit: groupLimit, MaxAttempts: 5, Batch: batch})
+	for {
+		claimed, _, err := q.Take(t.Context(), store.TakeParams{Type: "sync", GroupLimit: groupLimit, MaxAttempts: 5, Size: size})
 		if err != nil {
 			t.Error(err)
 		}
-		if x == nil {
+		if len(claimed) == 0 {
 			return tasks
 		}
-		tasks = append(tasks, x)
+		tasks = append(tasks, claimed...)
 	}
 }
 
@@ -176,8 +176,8 @@ func TestSuccessFreesItsGroupsSlotInTheSameClaim(t *testing.T) {
 		db.addGrouped(t, 0, "a a a a a")
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, x := range claimAll(t, q, 5, 2) {
-			batch := &store.TaskBatch{Size: 5, Successes: []*store.TaskSuccess{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
-			_, _, err := q.Take(t.Context(), store.TakeParams{Type: "sync", GroupLimit: 2, Batch: batch})
+			batch := store.TakeParams{Type: "sync", GroupLimit: 2, Size: 5, Successes: []*store.TaskSuccess{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
+			_, _, err := q.Take(t.Context(), batch)
 			noError(t, err)
 		}
 		db.expectColumn(t, `select status from outbox_tasks order by id`, "DONE DONE RUNNING RUNNING PENDING")

@@ -19,18 +19,13 @@ import (
 // expectLimited claims once, and checks the rows, or the limit if there are none.
 func expectLimited(t *testing.T, q store.Tasks, p store.TakeParams, rows string, reached store.TaskLimit) (tasks []*store.Task, wait time.Duration) {
 	t.Helper()
-	if p.Batch == nil {
-		p.Batch = &store.TaskBatch{Size: 10}
-	}
-	first, wait, err := q.Take(t.Context(), p)
+	p.Size = 10
+	tasks, why, err := q.Take(t.Context(), p)
 	noError(t, err)
-	if first != nil {
-		tasks = append([]*store.Task{first}, p.Batch.Claimed...)
+	if expectRows(t, tasks, rows); why.Reached.Limit != reached {
+		t.Fatalf("the claim has reached %+v, want %q", why.Reached, reached)
 	}
-	if expectRows(t, tasks, rows); p.Batch.Reached.Limit != reached {
-		t.Fatalf("the claim has reached %+v, want %q", p.Batch.Reached, reached)
-	}
-	return tasks, wait
+	return tasks, why.For
 }
 
 func slotsOf(name string, limit int, types ...string) store.TaskConcurrency {
@@ -51,14 +46,13 @@ func TestSharedSlotsCountTheWorkersTypes(t *testing.T) {
 		b := store.TakeParams{Type: "b", Concurrency: []store.TaskConcurrency{worker}}
 		expectLimited(t, q, store.TakeParams{Type: "other"}, "7 8 9", "")
 		running, _ := expectLimited(t, q, a, "1 2", "")
-		a.Batch = &store.TaskBatch{Size: 10}
-		if expectLimited(t, q, a, "", store.LimitConcurrency); a.Batch.Reached.Index != 1 {
+		if _, why, _ := q.Take(t.Context(), a); why.Reached != (store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}) {
 			t.Error("the claim does not name the type's limit")
 		}
 		expectLimited(t, q, b, "4", "")
 		expectLimited(t, q, b, "", store.LimitConcurrency)
 
-		b.Batch = &store.TaskBatch{Size: 10, Successes: []*store.TaskSuccess{{Task: running[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
+		b.Successes = []*store.TaskSuccess{{Task: running[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
 		expectLimited(t, q, b, "5", "")
 	}, "Postgres", "MySQL", "SQLite")
 }
@@ -74,7 +68,7 @@ func TestSharedSlotsHoldAcrossWorkers(t *testing.T) {
 			q := db.tasks(t, rowstore.OutboxTasks, 0)
 			workers.Go(func() {
 				for done.Load() < total && !t.Failed() {
-					x, _, err := q.Take(t.Context(), store.TakeParams{Concurrency: []store.TaskConcurrency{slotsOf("", limit)}})
+					x, _, err := takeOne(t.Context(), q, store.TakeParams{Concurrency: []store.TaskConcurrency{slotsOf("", limit)}})
 					if x == nil {
 						noError(t, err)
 						continue
@@ -129,7 +123,7 @@ func TestAdoptedTableCountsOnlyUnexpiredClaims(t *testing.T) {
 		p.exec(t, `update jobs set claimed_at = '2020-01-01' where id = 1`)
 		expectLimited(t, q, params, "3", "")
 
-		params.Batch = &store.TaskBatch{Size: 10, Successes: []*store.TaskSuccess{{Task: claimed[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
+		params.Successes = []*store.TaskSuccess{{Task: claimed[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
 		expectLimited(t, q, params, "", store.LimitConcurrency) // the expired claim had no slot to free
 	})
 }

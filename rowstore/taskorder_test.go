@@ -82,12 +82,12 @@ func (b *taskBacklog) add(kinds string) string {
 // claim claims a full batch.
 func (b *taskBacklog) claim() []*store.Task {
 	b.t.Helper()
-	b.params.Batch = &store.TaskBatch{Size: b.size}
-	first, _, err := b.q.Take(b.t.Context(), b.params)
-	if err != nil || first == nil {
-		b.t.Fatalf("claimed %v: %v", first, err)
+	b.params.Size = b.size
+	tasks, _, err := b.q.Take(b.t.Context(), b.params)
+	if err != nil || len(tasks) == 0 {
+		b.t.Fatalf("claimed nothing: %v", err)
 	}
-	return append([]*store.Task{first}, b.params.Batch.Claimed...)
+	return tasks
 }
 
 // run claims n tasks and returns their letters. After each claim, it calls between, and adds as many tasks of a kind.

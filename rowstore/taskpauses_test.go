@@ -74,7 +74,7 @@ func TestTakeLeavesOutTypes(t *testing.T) {
 		add(t, o, db, 3, outrider.Task{Type: "a"}, outrider.Task{Type: "b'"}, outrider.Task{Type: "c"})
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, want := range []string{"c", ""} {
-			got, _, err := q.Take(t.Context(), store.TakeParams{Except: []string{"a", "b'"}})
+			got, _, err := takeOne(t.Context(), q, store.TakeParams{Except: []string{"a", "b'"}})
 			if err != nil || (got == nil) != (want == "") || got != nil && got.Type != want {
 				t.Fatalf("got %+v, %v; want type %q", got, err, want)
 			}

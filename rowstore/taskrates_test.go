@@ -15,15 +15,10 @@ import (
 // claimRated returns the tasks of one claim, or the wait.
 func claimRated(t *testing.T, q store.Tasks, p store.TakeParams, size int) ([]*store.Task, time.Duration) {
 	t.Helper()
-	p.Batch = &store.TaskBatch{Size: size}
-	first, wait, err := q.Take(t.Context(), p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if first == nil {
-		return nil, wait
-	}
-	return append([]*store.Task{first}, p.Batch.Claimed...), 0
+	p.Size = size
+	tasks, wait, err := q.Take(t.Context(), p)
+	noError(t, err)
+	return tasks, wait.For
 }
 
 func (db *database) nextStart(t *testing.T, rate string) time.Duration {

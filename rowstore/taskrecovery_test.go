@@ -102,7 +102,7 @@ func TestClaimYieldsOnlyToATypeThatWaitsForTheSharedRate(t *testing.T) {
 		low := func(want bool, higher store.TakeParams) {
 			t.Helper()
 			higher.Type = "sync"
-			x, wait, err := q.Take(t.Context(), store.TakeParams{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []store.TakeParams{higher}})
+			x, wait, err := takeOne(t.Context(), q, store.TakeParams{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []store.TakeParams{higher}})
 			if err != nil || (x != nil) != want || !want && wait == 0 {
 				t.Fatalf("claimed %v, and waits %v: %v", x, wait, err)
 			}
@@ -111,7 +111,7 @@ func TestClaimYieldsOnlyToATypeThatWaitsForTheSharedRate(t *testing.T) {
 		db.addGrouped(t, 0, "a a a")
 		own := []store.Rate{{Name: "sync", Every: time.Hour}}
 		low(false, store.TakeParams{Rates: own, GroupLimit: 1})
-		first, _, err := q.Take(t.Context(), store.TakeParams{Type: "sync", Rates: own})
+		first, _, err := takeOne(t.Context(), q, store.TakeParams{Type: "sync", Rates: own})
 		noError(t, err)
 		low(true, store.TakeParams{Rates: own})
 		low(true, store.TakeParams{GroupLimit: 1})
@@ -128,20 +128,18 @@ func TestClaimRecordsSuccesses(t *testing.T) {
 		// exchange offers all tasks, and returns those that remain claimed.
 		exchange := func(tasks []*store.Task, want string) (claimed []*store.Task) {
 			t.Helper()
-			batch := &store.TaskBatch{Size: len(tasks)}
+			batch := store.TakeParams{Size: len(tasks)}
 			for _, x := range tasks {
 				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 			}
-			first, _, err := q.Take(t.Context(), store.TakeParams{Batch: batch})
+			next, _, err := q.Take(t.Context(), batch)
 			noError(t, err)
 			for _, s := range batch.Successes {
 				if !s.Recorded {
 					claimed = append(claimed, s.Task)
 				}
 			}
-			if first != nil {
-				claimed = append(append(claimed, first), batch.Claimed...)
-			}
+			claimed = append(claimed, next...)
 			expectRows(t, claimed, want)
 			return claimed
 		}

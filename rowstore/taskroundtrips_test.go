@@ -109,15 +109,15 @@ func TestRoundTripsPerClaim(t *testing.T) {
 			var successes []*store.TaskSuccess
 			for range 8 {
 				p.insert(t, c.table.Name, n, c.values)
-				c.params.Batch = &store.TaskBatch{Size: n, Successes: successes}
+				c.params.Size, c.params.Successes = n, successes
 				before := p.proxy.RoundTrips()
-				first, _, err := q.Take(t.Context(), c.params)
+				claimed, _, err := q.Take(t.Context(), c.params)
 				counts = append(counts, p.proxy.RoundTrips()-before)
-				if err != nil || first == nil || len(c.params.Batch.Claimed) != n-1 || slices.ContainsFunc(successes, func(s *store.TaskSuccess) bool { return !s.Recorded }) {
-					t.Fatalf("%s: claimed %v and %+v: %v", c.name, first, c.params.Batch, err)
+				if err != nil || len(claimed) != n || slices.ContainsFunc(successes, func(s *store.TaskSuccess) bool { return !s.Recorded }) {
+					t.Fatalf("%s: claimed %d tasks: %v", c.name, len(claimed), err)
 				}
 				successes = nil
-				for _, x := range append(c.params.Batch.Claimed, first) {
+				for _, x := range claimed {
 					successes = append(successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: x.Row}})
 				}
 			}
@@ -152,15 +152,15 @@ func TestRoundTripsPerClaimOfGroups(t *testing.T) {
 			var counts []int
 			var successes []*store.TaskSuccess
 			for range 8 {
-				params.Batch = &store.TaskBatch{Size: l.batch, Successes: successes}
+				params.Size, params.Successes = l.batch, successes
 				before := p.proxy.RoundTrips()
-				first, _, err := q.Take(t.Context(), params)
+				claimed, _, err := q.Take(t.Context(), params)
 				counts = append(counts, p.proxy.RoundTrips()-before)
-				if err != nil || first == nil || len(params.Batch.Claimed) != l.batch-1 {
-					t.Fatalf("%+v: claimed %v and %d more: %v", l, first, len(params.Batch.Claimed), err)
+				if err != nil || len(claimed) != l.batch {
+					t.Fatalf("%+v: claimed %d tasks: %v", l, len(claimed), err)
 				}
 				successes = nil
-				for _, x := range append(params.Batch.Claimed, first) {
+				for _, x := range claimed {
 					successes = append(successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 				}
 			}
@@ -266,7 +266,7 @@ func TestClaimWithAnAmbiguousCommit(t *testing.T) {
 		q := p.distant.tasks(t, rowstore.OutboxTasks, 0)
 		success := &store.TaskSuccess{Task: take(t, q), Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: "the result"}}
 		p.proxy.LoseAnswer(func(request []byte) bool { return strings.Contains(string(request), "the result") })
-		if _, _, err := q.Take(t.Context(), store.TakeParams{Batch: &store.TaskBatch{Size: 1, Successes: []*store.TaskSuccess{success}}}); err == nil || success.Recorded {
+		if _, _, err := q.Take(t.Context(), store.TakeParams{Successes: []*store.TaskSuccess{success}}); err == nil || success.Recorded {
 			t.Fatalf("recorded is %v without a response: %v", success.Recorded, err)
 		}
 		if err := q.End(t.Context(), success.Task, success.Outcome); err != nil {

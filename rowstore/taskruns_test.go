@@ -63,11 +63,9 @@ func TestCanceledTaskIsNotRetried(t *testing.T) {
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
 		tasks := claimAll(t, q, 4, 0)
 		db.exec(t, `update outbox_tasks set cancel_requested_at = claimed_at where id < 4`)
-		for i, x := range tasks {
-			if requested, err := q.CancelRequested(t.Context(), x); err != nil || requested != (i < 3) {
-				t.Errorf("row %s: %v, %v", x.Row, requested, err)
-			}
-		}
+		requested, err := q.StopRequests(t.Context(), tasks)
+		noError(t, err)
+		expectRows(t, requested, "1 2 3")
 		noError(t, q.End(t.Context(), tasks[0], store.Outcome{State: store.Waiting, Attempts: 1, Class: "other", Message: "stopped"}))
 		noError(t, q.End(t.Context(), tasks[1], store.Outcome{State: store.Published, Attempts: 1}))
 		db.exec(t, `update outbox_tasks set claimed_at = `+db.taskTime(-time.Hour)+` where id = 3`) // its worker has crashed

@@ -32,13 +32,7 @@ type Tasks struct {
 // openTable promotes the fields and methods of Table to Tasks, with the defaults filled in.
 type openTable struct{ Table }
 
-var (
-	_ store.Tasks         = (*Tasks)(nil)
-	_ store.TaskDelayer   = (*Tasks)(nil)
-	_ store.TaskLimiter   = (*Tasks)(nil)
-	_ store.TaskWarner    = (*Tasks)(nil)
-	_ store.PauseFollower = (*Tasks)(nil)
-)
+var _ store.Tasks = (*Tasks)(nil)
 
 // Tasks returns the table's tasks for a destination. rest is the minimum delay before a failed task
 // is retried.
@@ -50,16 +44,22 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	return &Tasks{s.table, queue}, nil
 }
 
-// StoresDelays reports whether a task can wait for longer than the retry delay. This requires
-// Table.NextAttempt or Table.Workers.
-func (q *Tasks) StoresDelays() bool { return q.NextAttempt != "" || q.Workers }
-
-// MinRetryDelay implements store.TaskRetrier.
-func (q *Tasks) MinRetryDelay() time.Duration { return q.queue.MinRetryDelay() }
+// Features implements store.Tasks. Delays require Table.NextAttempt or Table.Workers, and shared holds require
+// that the role can write the table of rates.
+func (q *Tasks) Features() store.TaskFeatures {
+	f := q.queue.Features()
+	f.Delays = q.NextAttempt != "" || q.Workers
+	return f
+}
 
 // Take implements store.Tasks.
-func (q *Tasks) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+func (q *Tasks) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	return q.queue.Take(ctx, p)
+}
+
+// Forecast implements store.Tasks.
+func (q *Tasks) Forecast(ctx context.Context, claims []store.TakeParams, within time.Duration) map[string]bool {
+	return q.queue.Forecast(ctx, claims, within)
 }
 
 // Watch implements store.Watcher. It polls for new tasks, at an interval between BusyPoll and twice IdlePoll
@@ -68,32 +68,20 @@ func (q *Tasks) Watch(ctx context.Context, notify func()) error {
 	return q.queue.Watch(dbserver.Trust(ctx, dbserver.TrustWhileWatching), notify)
 }
 
-// SharesHolds implements store.TaskHolder. It is false if the role cannot write the table of rates.
-func (q *Tasks) SharesHolds() bool { return q.queue.SharesHolds() }
-
-// StoresGroups implements store.TaskGrouper. It is false for an adopted table.
-func (q *Tasks) StoresGroups() bool { return q.Set() == OutboxTasks.Set() }
-
-// Enforces implements store.TaskLimiter.
-func (q *Tasks) Enforces(limit store.TaskLimit) bool {
-	return limit == store.LimitConcurrency || limit == store.LimitCost || limit == store.LimitGroupEvery && q.StoresGroups()
-}
-
-// AdjustCost implements store.TaskLimiter.
+// AdjustCost implements store.Tasks.
 func (q *Tasks) AdjustCost(ctx context.Context, name string, by time.Duration) error {
 	return q.queue.AdjustCost(ctx, name, by)
 }
 
-// CancelRequested implements store.TaskCanceler.
-func (q *Tasks) CancelRequested(ctx context.Context, task *store.Task) (bool, error) {
-	return q.queue.CancelRequested(ctx, task)
+// StopRequests implements store.Tasks.
+func (q *Tasks) StopRequests(ctx context.Context, claimed []*store.Task) ([]*store.Task, error) {
+	return q.queue.StopRequests(ctx, claimed)
 }
 
-// AcceptsBatch implements store.TaskBatcher.
-func (q *Tasks) AcceptsBatch(called store.Tasks) bool { return called == store.Tasks(q) }
-
-// AcceptsSuccesses implements store.TaskExchanger.
-func (q *Tasks) AcceptsSuccesses(called store.Tasks) bool { return called == store.Tasks(q) }
+// CountAttempt implements store.Tasks.
+func (q *Tasks) CountAttempt(ctx context.Context, task *store.Task) error {
+	return q.queue.CountAttempt(ctx, task)
+}
 
 // Renew implements store.Tasks.
 func (q *Tasks) Renew(ctx context.Context, task *store.Task) (time.Time, error) {
@@ -110,7 +98,7 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 	return q.queue.End(ctx, task, o)
 }
 
-// ReportTroubles implements store.TroubleReporter.
+// ReportTroubles implements store.Tasks.
 func (q *Tasks) ReportTroubles(ctx context.Context, troubles map[*store.Task]store.TaskTrouble, lifetime time.Duration) error {
 	return q.queue.ReportTroubles(ctx, troubles, lifetime)
 }

@@ -23,21 +23,6 @@ type Schedule struct {
 	Payload string
 }
 
-// ScheduleRunner is a Tasks that enqueues recurring tasks. A task.Worker calls it when it runs.
-type ScheduleRunner interface {
-	// StoresSchedules reports whether the table can have schedules. An adopted table cannot.
-	StoresSchedules() bool
-
-	// ValidateSchedule checks the name and the rule of a schedule.
-	ValidateSchedule(s Schedule) error
-
-	// RunSchedules records the caller's declarations, and enqueues the occurrences that are due.
-	// Each is enqueued once, also with concurrent callers and after an error, unless an operator has
-	// paused its schedule. Without a declaration other than "-", a missing migration or privilege is
-	// not an error. The result is valid also with an error.
-	RunSchedules(ctx context.Context, p ScheduleParams) (ScheduleResult, error)
-}
-
 // ScheduleParams describes the worker that calls RunSchedules.
 type ScheduleParams struct {
 	// Declared are the worker's own schedules, with distinct names.
@@ -75,7 +60,7 @@ var (
 
 // ScheduleOperator is a Store whose schedules an operator can start.
 type ScheduleOperator interface {
-	// StoresSchedules is like that of ScheduleRunner.
+	// StoresSchedules reports whether the table can have schedules. An adopted table cannot.
 	StoresSchedules() bool
 
 	// HasSchedule reports whether a schedule is stored.

@@ -1,9 +1,6 @@
 package store
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 const (
 	// MaxCostDebt is how far the charges and reports of TakeParams.Cost can delay the next start.
@@ -12,25 +9,15 @@ const (
 	MinCostDebt = 5 * time.Second
 )
 
-// TaskLimit names a field of TakeParams that only a TaskLimiter applies.
+// TaskLimit names a limit in TakeParams.
 type TaskLimit string
 
-// The limits of a TaskLimiter.
+// The limits that Take reports.
 const (
 	LimitConcurrency TaskLimit = "Concurrency"
 	LimitGroupEvery  TaskLimit = "GroupEvery"
 	LimitCost        TaskLimit = "Cost"
 )
-
-// TaskLimiter is a Tasks that can apply further limits across all workers.
-type TaskLimiter interface {
-	// Enforces reports whether Take applies a limit. A worker that needs another one does not start.
-	Enforces(limit TaskLimit) bool
-
-	// AdjustCost moves the next start under a TakeParams.Cost: later if by is positive, and otherwise earlier.
-	// It can wait for a lock. After an error, the adjustment may have been applied.
-	AdjustCost(ctx context.Context, name string, by time.Duration) error
-}
 
 // TaskConcurrency limits the claims that all workers together can have.
 type TaskConcurrency struct {

@@ -20,6 +20,9 @@ const (
 	TroubleBadGateway TroubleKind = "bad_gateway"
 )
 
+// LateOutcome is the age from which a TroubleUnrecorded is shown to operators. A younger one only frees a slot.
+const LateOutcome = 5 * time.Second
+
 // TaskTrouble is a worker's report about a task.
 type TaskTrouble struct {
 	Kind TroubleKind
@@ -27,15 +30,10 @@ type TaskTrouble struct {
 	Age time.Duration
 	// Error is the database's latest error, if there is one. It can quote the row.
 	Error string
+	// SlotFreed reports that the task no longer counts toward TakeParams.Concurrency or the worker's own slots.
+	SlotFreed bool
 	// Row, Type and Worker are set by the store.
 	Row, Type, Worker string
-}
-
-// TroubleReporter is a Tasks that stores troubles for operators.
-type TroubleReporter interface {
-	// ReportTroubles replaces the reports of some tasks that Take has returned. An empty Kind withdraws
-	// a report. The others expire after lifetime.
-	ReportTroubles(ctx context.Context, troubles map[*Task]TaskTrouble, lifetime time.Duration) error
 }
 
 // TroubleLister is a Store whose workers report troubles.

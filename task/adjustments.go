@@ -46,8 +46,7 @@ func (a *adjustments) take() (sum time.Duration) {
 
 // startAdjusting applies the adjustments until stop is called, which applies the last ones.
 func (w *Worker) startAdjusting(ctx context.Context) (stop func()) {
-	limiter, ok := w.cfg.Tasks.(store.TaskLimiter)
-	if !ok || w.cfg.Cost.Rate == 0 {
+	if w.cfg.Cost.Rate == 0 {
 		return func() {}
 	}
 	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -57,11 +56,11 @@ func (w *Worker) startAdjusting(ctx context.Context) (stop func()) {
 		for failing := false; running.Err() == nil; pause(running, adjustInterval) {
 			select {
 			case <-w.adjustments.added:
-				failing = w.adjust(writing, limiter, failing)
+				failing = w.adjust(writing, failing)
 			case <-running.Done():
 			}
 		}
-		w.adjust(writing, limiter, false)
+		w.adjust(writing, false)
 	})
 	return func() {
 		defer cancel()
@@ -73,14 +72,14 @@ func (w *Worker) startAdjusting(ctx context.Context) (stop func()) {
 }
 
 // adjust applies the sum. A call that has failed may have had its effect, so only a debt is kept for the next one.
-func (w *Worker) adjust(ctx context.Context, limiter store.TaskLimiter, warned bool) (failed bool) {
+func (w *Worker) adjust(ctx context.Context, warned bool) (failed bool) {
 	sum := w.adjustments.take()
 	if sum == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	err := limiter.AdjustCost(ctx, w.cfg.Name, sum)
+	err := w.cfg.Tasks.AdjustCost(ctx, w.cfg.Name, sum)
 	if err != nil && !warned {
 		w.cfg.Logger.Warn("cannot apply the reported costs", "error", err)
 	}

@@ -44,43 +44,30 @@ type handlerStart struct {
 	instance int
 }
 
-func (*backlogQueue) AcceptsBatch(store.Tasks) bool     { return true }
-func (*backlogQueue) AcceptsSuccesses(store.Tasks) bool { return true }
-func (*backlogQueue) StoresGroups() bool                { return true }
+func (*backlogQueue) Features() store.TaskFeatures { return store.TaskFeatures{Native: true} }
 
-func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) (_ *store.Task, wait time.Duration, _ error) {
-	b := p.Batch
-	if len(b.Claimed) == 0 {
-		time.Sleep(claimLatency)
-		wait = q.claim(p)
-	}
-	if len(b.Claimed) == 0 {
-		return nil, wait, nil
-	}
-	next := b.Claimed[0]
-	b.Claimed = b.Claimed[1:]
-	return next, 0, nil
-}
-
-func (q *backlogQueue) claim(p store.TakeParams) (wait time.Duration) {
+func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) (tasks []*store.Task, wait store.TakeWait, _ error) {
+	from := time.Now().Add(p.Pace.After)
+	time.Sleep(claimLatency)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.claims++
-	for _, s := range p.Batch.Successes {
+	for _, s := range p.Successes {
 		s.Recorded = true
 		delete(q.claimed, s.Task.ID)
 	}
-	now, size := time.Now(), p.Batch.Size
-	if p.Batch.Singly(p.Type) {
+	now, size := time.Now(), p.Size
+	if p.Singly(p.Type) {
 		size = 1
 	}
 	for i := range size {
-		start := now
+		start := later(now, from)
 		if len(p.Rates) > 0 {
-			start = later(now, q.nextAt[p.Rates[0].Name])
+			start = later(start, q.nextAt[p.Rates[0].Name])
 		}
-		if wait = start.Sub(now) - time.Second; wait > 0 {
-			return wait
+		if early := start.Sub(now) - p.Ahead; early > 0 {
+			wait.For = early
+			break
 		}
 		t := q.next(p.Type)
 		if p.Admit != nil && !p.Admit(i, t) {
@@ -93,9 +80,9 @@ func (q *backlogQueue) claim(p store.TakeParams) (wait time.Duration) {
 		t.Start, t.Until = start, now.Add(time.Hour)
 		q.claimed[t.ID] = now
 		q.most = max(q.most, len(q.claimed))
-		p.Batch.Claimed = append(p.Batch.Claimed, t)
+		tasks = append(tasks, t)
 	}
-	return 0
+	return tasks, wait, nil
 }
 
 func (q *backlogQueue) next(taskType string) *store.Task {

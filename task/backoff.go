@@ -28,14 +28,14 @@ func (b Backoff) delay(attempt int) time.Duration {
 	return backoff.Jitter(backoff.Doubled(b.Base, b.Cap, attempt-1))
 }
 
-func (b Backoff) validate(tasks store.Tasks) error {
+func (b Backoff) validate(table store.TaskFeatures) error {
 	if b == (Backoff{}) {
 		return nil
 	}
 	if b.Base <= 0 || b.Cap < b.Base {
 		return fmt.Errorf("task: Config.Backoff has Base %v and Cap %v; Base must be positive, and Cap at least Base", b.Base, b.Cap)
 	}
-	if table, ok := tasks.(store.TaskDelayer); ok && !table.StoresDelays() {
+	if !table.Delays {
 		return outrider.WithHint(errors.New("task: Config.Backoff needs NextAttempt or Workers in the table's mapping"),
 			"map NextAttempt, or set Workers to store the delay by advancing ClaimedAt")
 	}

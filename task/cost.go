@@ -68,13 +68,13 @@ func (w *Worker) settleCost(j *job, o store.Outcome, report taskcost.Report) flo
 	if report.Invalid != "" {
 		w.cfg.Logger.Warn("reported cost ignored, because it is not a number from 0 to 1e15", "id", j.ID, "row", j.Row, "cost", report.Invalid)
 	}
-	if j.charged() && (report.Valid || o.Deferred || o.Unstarted) {
-		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - j.cost.Every)
+	if j.kind.charged() && (report.Valid || o.Deferred || o.Unstarted) {
+		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - j.kind.cost.Every)
 	}
-	if j.charged() && report.Valid {
+	if j.kind.charged() && report.Valid {
 		w.usage.add(&w.usage.cost, j.Task.Type, report.Cost)
-	} else if j.charged() && !o.Deferred && !o.Unstarted {
-		w.usage.add(&w.usage.cost, j.Task.Type, j.cost.Every.Seconds()*w.cfg.Cost.Rate)
+	} else if j.kind.charged() && !o.Deferred && !o.Unstarted {
+		w.usage.add(&w.usage.cost, j.Task.Type, j.kind.cost.Every.Seconds()*w.cfg.Cost.Rate)
 	}
 	return report.Cost
 }

@@ -12,10 +12,10 @@ import (
 // process was paused.
 type lateQueue struct{ *queue }
 
-func (q lateQueue) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+func (q lateQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	t, wait, err := q.queue.Take(ctx, p)
-	if t != nil {
-		time.Sleep(time.Until(t.Until))
+	if len(t) > 0 {
+		time.Sleep(time.Until(t[0].Until))
 	}
 	return t, wait, err
 }

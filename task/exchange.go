@@ -2,7 +2,6 @@ package task
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -13,87 +12,77 @@ const (
 	maxOfferWait = 100 * time.Millisecond
 	// maxGather limits how long successes wait for the other tasks of their cohorts.
 	maxGather = 5 * time.Millisecond
-	// A type without tasks lets the types with successes go first for as long as idleClaims claims
-	// take, but at most for maxIdle.
-	idleClaims, maxIdle = 20, 250 * time.Millisecond
 )
 
-// offer is a success that the scheduler can have recorded with its next claim; see store.TaskExchanger.
-type offer struct {
-	store.TaskSuccess
-	job      *job
-	made     time.Time
-	decided  atomic.Bool // the scheduler has accepted it, or its task has withdrawn it
-	answered chan struct{}
+// offers are successes that wait to be recorded by the next claim.
+//
+// A slot whose task has succeeded needs two writes, one for the outcome and one for the next claim. Sharing a transaction
+// halves the time for which the slot is idle. The scheduler takes all offers when it plans a claim, and answers them after it.
+// Those that the claim has not recorded, for example because their rows are locked, go through Tasks.End like any other outcome.
+//
+// Until the scheduler takes them, the mutex of the startQueue guards the fields.
+type offers struct {
+	jobs      []*job
+	successes []*store.TaskSuccess // one for each job
+	made      time.Time            // of the first
+	expiry    *time.Timer          // answers them after maxOfferWait, unless the scheduler has taken them
+	answered  chan struct{}        // closed once each job is unclaimed or recording
 }
 
-// cohort is the tasks that were started together.
-type cohort struct{ running int }
-
-// offerSuccess reports whether a claim has recorded an outcome. The task's goroutine calls it.
-func (s *scheduler) offerSuccess(j *job, outcome store.Outcome) bool {
-	o := &offer{TaskSuccess: store.TaskSuccess{Task: j.Task, Outcome: outcome}, job: j, made: time.Now(), answered: make(chan struct{})}
-	s.events <- jobEvent{job: j, offer: o}
-	patience := time.NewTimer(maxOfferWait)
-	defer patience.Stop()
-	select {
-	case <-o.answered:
-	case <-patience.C:
-		if !o.decided.Swap(true) {
-			return false
-		}
-		<-o.answered
+// offer needs the lock.
+func (q *startQueue) offer(j *job, outcome store.Outcome) *offers {
+	if q.offers == nil {
+		o := &offers{made: time.Now(), answered: make(chan struct{})}
+		o.expiry = time.AfterFunc(maxOfferWait, func() {
+			q.change(func() {
+				if q.offers == o {
+					q.answer(q.takeOffers())
+				}
+			})
+		})
+		q.offers = o
 	}
-	return o.Recorded
+	j.success = store.TaskSuccess{Task: j.Task, Outcome: outcome}
+	q.offers.jobs, q.offers.successes = append(q.offers.jobs, j), append(q.offers.successes, &j.success)
+	q.slots.move(j, offered)
+	q.signal()
+	return q.offers
 }
 
-// accept counts the slot of a success as free, until answerOffers.
-func (s *scheduler) accept(o *offer) bool {
-	if o.decided.Swap(true) {
-		return false
+// takeOffers needs the lock. It returns nil if there are none, and otherwise the caller must answer them.
+func (q *startQueue) takeOffers() *offers {
+	o := q.offers
+	if q.offers = nil; o != nil {
+		o.expiry.Stop()
 	}
-	s.busy--
-	o.job.busy--
-	s.offers, s.batch.Successes = append(s.offers, o), append(s.batch.Successes, &o.TaskSuccess)
-	return true
+	return o
 }
 
-// gather lets successes wait for the other tasks of their cohorts, for at most as long as a claim takes.
-// Tasks of similar length would otherwise split into groups, and each would wait for the claims of the others.
-func (s *scheduler) gather() {
-	if len(s.offers) == 0 {
-		return
+// answer needs the lock. It reports whether all successes were recorded. o can be nil.
+func (q *startQueue) answer(o *offers) (recorded bool) {
+	if o == nil {
+		return true
 	}
-	limit := time.NewTimer(min(s.claimTook, maxGather) - time.Since(s.offers[0].made))
-	defer limit.Stop()
-	for slices.ContainsFunc(s.offers, func(o *offer) bool { return o.job.cohort.running > 0 }) {
-		select {
-		case e := <-s.events:
-			s.apply(e)
-		case <-limit.C:
-			return
-		}
-	}
-}
-
-// answerOffers reports whether all were recorded. The others occupy their slots again, and call End.
-func (s *scheduler) answerOffers() (recorded bool) {
 	recorded = true
-	for _, o := range s.offers {
-		if o.job.exchanged = o.Recorded; !o.Recorded {
+	for _, j := range o.jobs {
+		if j.success.Recorded {
+			q.settle(j, unclaimed)
+		} else {
 			recorded = false
-			s.busy++
-			o.job.busy++
+			q.slots.move(j, recording)
 		}
-		close(o.answered)
 	}
-	s.offers, s.batch.Successes = nil, nil
+	close(o.answered)
 	return recorded
 }
 
-// givesWay reports whether the claim of a kind would probably record the successes without claiming
-// anything, whereas that of another kind with the same priority would do both.
-func (s *scheduler) givesWay(k *kind) bool {
-	return time.Since(k.idleAt) < min(idleClaims*s.claimTook, maxIdle) &&
-		slices.ContainsFunc(s.offers, func(o *offer) bool { return o.job.Priority == k.Priority && o.job.idleAt.IsZero() })
+// gatherUntil returns how long the offers should wait for the other tasks of their cohorts, which is at most as long as a claim
+// takes. Tasks of similar length would otherwise split into groups, and each group would wait for the claims of the others.
+func (q *startQueue) gatherUntil(claimTook time.Duration) time.Time {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.offers == nil || !slices.ContainsFunc(q.offers.jobs, func(j *job) bool { return j.cohort.running > 0 }) {
+		return time.Time{}
+	}
+	return q.offers.made.Add(min(claimTook, maxGather))
 }

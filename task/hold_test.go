@@ -27,27 +27,27 @@ type heldQueue struct {
 	holds  []time.Duration // those that began while the type was not held
 }
 
-func (*heldQueue) SharesHolds() bool { return true }
+func (*heldQueue) Features() store.TaskFeatures {
+	return store.TaskFeatures{Delays: true, SharedHolds: true, RetryDelay: 30 * time.Second}
+}
 
-func (*heldQueue) MinRetryDelay() time.Duration { return 30 * time.Second }
-
-func (q *heldQueue) Take(context.Context, store.TakeParams) (*store.Task, time.Duration, error) {
+func (q *heldQueue) Take(_ context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	if now.Before(q.until) {
-		return nil, 0, nil
+	if now.Before(q.until) || len(p.Successes) >= p.Size {
+		return nil, store.TakeWait{}, nil
 	}
 	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(now) })
 	if i < 0 {
-		return nil, 0, nil
+		return nil, store.TakeWait{}, nil
 	}
 	t := *q.waiting[i]
 	t.Record = new(*t.Record)
 	t.Attempts++
 	t.Group, t.Until = t.ID, time.Now().Add(1000*time.Hour)
 	q.due[t.ID] = t.Until
-	return &t, 0, nil
+	return []*store.Task{&t}, store.TakeWait{}, nil
 }
 
 func (q *heldQueue) End(_ context.Context, t *store.Task, o store.Outcome) error {
@@ -61,7 +61,7 @@ func (q *heldQueue) End(_ context.Context, t *store.Task, o store.Outcome) error
 		q.due[t.ID] = time.Now().Add(o.Due)
 	}
 	if o.State == store.Waiting && (!o.Deferred || o.Due == 0) {
-		q.due[t.ID] = time.Now().Add(max(o.Due, q.MinRetryDelay()))
+		q.due[t.ID] = time.Now().Add(max(o.Due, q.Features().RetryDelay))
 	}
 	i := slices.IndexFunc(q.waiting, func(other *store.Task) bool { return other.ID == t.ID })
 	stored := q.waiting[i]

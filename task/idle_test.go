@@ -22,27 +22,23 @@ type timedQueue struct {
 	forecasts, claims, schedules int
 }
 
-func (q *timedQueue) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+func (q *timedQueue) Forecast(_ context.Context, _ []store.TakeParams, within time.Duration) map[string]bool {
 	q.counting.Lock()
 	defer q.counting.Unlock()
-	if f := p.Batch.Forecast; f != nil {
-		if f.Due == nil {
-			q.forecasts++
-			f.Due = map[string]bool{"a": false, "b": len(q.waiting) > 0 && time.Until(q.due) <= f.Within, "c": false}
-		}
-		if !f.Due[p.Type] || f.Within > 0 {
-			return nil, 0, nil
-		}
-	}
+	q.forecasts++
+	return map[string]bool{"a": false, "b": len(q.waiting) > 0 && time.Until(q.due) <= within, "c": false}
+}
+
+func (q *timedQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+	q.counting.Lock()
+	defer q.counting.Unlock()
 	if q.claims++; time.Until(q.due) > 0 {
-		return nil, 0, nil
+		return nil, store.TakeWait{}, nil
 	}
 	return q.queue.Take(ctx, p)
 }
 
-func (*timedQueue) StoresSchedules() bool { return true }
-
-func (*timedQueue) ValidateSchedule(store.Schedule) error { return nil }
+func (*timedQueue) Features() store.TaskFeatures { return store.TaskFeatures{Native: true} }
 
 func (q *timedQueue) RunSchedules(_ context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	q.counting.Lock()

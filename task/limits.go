@@ -2,12 +2,34 @@ package task
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
+
+// kind is an entry of Config.Types, or Config.Do.
+type kind struct {
+	// New sets these fields, which then never change.
+	Type
+	name        string // empty for Config.Do
+	rates       []store.Rate
+	sharedSlots []store.TaskConcurrency
+	cost        store.Rate // its Every is 0 unless the kind is charged
+	timedOut    error      // the cause with which Timeout ends a context
+
+	// Each run has its own copy of the kind, and sets these fields once.
+	index  int // in slots.kinds
+	pacers []*pacer
+
+	// These fields have what the last claim has shown. Only the scheduler's goroutine uses them.
+	notBefore  time.Time    // a claim before this time would be empty, because of a rate, a cost or an error
+	idleAt     time.Time    // when a claim or forecast last found nothing; zero if the last claim found a task
+	failing    bool         // the last claim has returned an error
+	prefetchAt time.Time    // it does not prefetch before this time, because its next task cannot wait for a slot
+	reached    reachedLimit // the shared limit that has left a claim empty
+}
 
 // setLimits gives a kind the limits that its claims pass to the store. The worker's precede the type's.
 func (k *kind) setLimits(cfg *Config) error {
@@ -28,37 +50,21 @@ func (k *kind) setLimits(cfg *Config) error {
 		return err
 	}
 	k.cost = store.Rate{Name: cfg.Name, Every: charge}
-	return k.checkStore(cfg.Tasks)
-}
-
-// checkStore refuses the limits that a store would ignore.
-func (k *kind) checkStore(tasks store.Tasks) error {
-	if grouper, ok := tasks.(store.TaskGrouper); !ok || !grouper.StoresGroups() {
-		const needsGroups = " requires the table outbox_tasks, because other tables store no groups"
-		switch {
-		case k.GroupConcurrency > 0:
-			return errors.New("GroupConcurrency" + needsGroups)
-		case k.GroupRate > 0:
-			return errors.New("GroupRate" + needsGroups)
-		}
-	}
-	limiter, ok := tasks.(store.TaskLimiter)
-	for limit, used := range map[store.TaskLimit]bool{store.LimitConcurrency: len(k.sharedSlots) > 0, store.LimitGroupEvery: k.GroupRate > 0, store.LimitCost: k.charged()} {
-		if used && (!ok || !limiter.Enforces(limit)) {
-			return fmt.Errorf("%T cannot enforce %s; see store.TaskLimiter", tasks, storeLimits[limit])
-		}
+	const needsGroups = " requires the table outbox_tasks, because other tables store no groups"
+	switch native := cfg.Tasks.Features().Native; {
+	case !native && k.GroupConcurrency > 0:
+		return errors.New("GroupConcurrency" + needsGroups)
+	case !native && k.GroupRate > 0:
+		return errors.New("GroupRate" + needsGroups)
 	}
 	return nil
 }
 
-// storeLimits has the settings from which the limits of a store.TaskLimiter come.
-var storeLimits = map[store.TaskLimit]Limit{store.LimitConcurrency: LimitSharedConcurrency, store.LimitGroupEvery: LimitGroupRate, store.LimitCost: LimitCost}
-
 func (k *kind) charged() bool { return k.cost.Every > 0 }
 
-// limited reports whether a limit other than the slots of this worker applies to a kind.
-func (k *kind) limited() bool {
-	return len(k.pacers)+len(k.sharedSlots) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
+// sharesLimits reports whether a limit of all workers together applies to a kind.
+func (k *kind) sharesLimits() bool {
+	return len(k.rates)+len(k.sharedSlots) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
 }
 
 // takeParams returns the type and the limits of a kind.

@@ -31,19 +31,14 @@ func newLimiterQueue(tasks int) *limiterQueue {
 	return &limiterQueue{tasks: tasks, backlogQueue: backlogQueue{claimed: map[string]time.Time{}}}
 }
 
-func (*limiterQueue) Enforces(store.TaskLimit) bool { return true }
-
-func (q *limiterQueue) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+func (q *limiterQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	q.mu.Lock()
 	q.params = append(q.params, p)
-	p.Batch.Size = min(p.Batch.Size, q.tasks-q.made)
-	p.Batch.Singly = func(string) bool { return false }
+	p.Size = min(p.Size, q.tasks-q.made)
+	p.Singly = func(string) bool { return false }
 	q.mu.Unlock()
-	t, _, err := q.backlogQueue.Take(ctx, p)
-	if t == nil {
-		p.Batch.Reached = q.reached
-	}
-	return t, q.wait, err
+	tasks, _, err := q.backlogQueue.Take(ctx, p)
+	return tasks, store.TakeWait{For: q.wait, Reached: q.reached}, err
 }
 
 func (q *limiterQueue) AdjustCost(ctx context.Context, _ string, by time.Duration) error {
@@ -60,6 +55,7 @@ func (q *limiterQueue) AdjustCost(ctx context.Context, _ string, by time.Duratio
 func (q *limiterQueue) run(t *testing.T, c Config, during func(*Worker)) (log string) {
 	t.Helper()
 	var logged strings.Builder
+	c.Poll = time.Second
 	c.Tasks, c.Logger = q, slog.New(slog.NewTextHandler(&logged, nil))
 	synctest.Test(t, func(t *testing.T) {
 		w, err := New(c)
@@ -221,10 +217,6 @@ func TestNewRefusesLimitsThatWouldNotHold(t *testing.T) {
 		Type
 		want string
 	}{
-		{Config{Tasks: &backlogQueue{}, SharedConcurrency: 1}, Type{}, "cannot enforce SharedConcurrency"},
-		{Config{Tasks: &backlogQueue{}}, Type{SharedConcurrency: 1}, "cannot enforce SharedConcurrency"},
-		{Config{Tasks: &backlogQueue{}}, Type{GroupRate: 1}, "cannot enforce GroupRate"},
-		{Config{Tasks: &backlogQueue{}, Cost: cost}, Type{}, "cannot enforce Cost"},
 		{Config{Tasks: &queue{}}, Type{GroupRate: 1}, "GroupRate requires the table outbox_tasks"},
 		{Config{Cost: Cost{Rate: 1}}, Type{}, "positive Rate and Estimate"},
 		{Config{Cost: Cost{Rate: math.NaN(), Estimate: 1}}, Type{}, "positive Rate and Estimate"},

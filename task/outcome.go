@@ -67,11 +67,12 @@ var rules = map[taskfail.Kind]struct {
 }
 
 // try runs a task, and returns its outcome and whether that shows that its endpoint works.
-func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, responded bool) {
-	if h.Again && h.Attempts > h.MaxAttempts && j.solo == nil { // it has already had its attempt in isolation
-		return store.Outcome{State: store.Failed, Attempts: h.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired during the final attempt"}, false
+func (w *Worker) try(ctx, own context.Context, j *job) (_ store.Outcome, responded bool) {
+	h := &j.hand
+	if o, runs := w.prepare(own, j); !runs {
+		return o, false
 	}
-	err := w.do(ctx, h, j.kind)
+	err := w.do(own, h, j.kind)
 	if err == nil && h.completed {
 		err = errNotCommitted // or else this outcome changes nothing
 	}
@@ -83,6 +84,32 @@ func (w *Worker) try(ctx context.Context, h *hand, j *job) (_ store.Outcome, res
 		f.Kind = kindAfterStop(&f)
 	}
 	return w.failed(ctx, h, j.kind, err, &f), f.Kind == taskfail.ErrorResponse || f.Kind == taskfail.SnoozeResponse
+}
+
+// prepare counts an attempt that the claim has not counted. It returns the outcome of a task whose handler must not run.
+func (w *Worker) prepare(ctx context.Context, j *job) (_ store.Outcome, runs bool) {
+	const crashed = "the worker crashed or its claim expired during the final attempt"
+	if j.Again && j.Attempts > j.MaxAttempts && !j.alone() { // it has already had its attempt in isolation
+		return store.Outcome{State: store.Failed, Attempts: j.MaxAttempts, Class: string(sink.ClassWorkerDied), Message: crashed}, false
+	}
+	if j.alone() {
+		w.cfg.Logger.Info("a task runs alone, because it may have caused a crash; other tasks wait for a few seconds at most", "id", j.ID, "row", j.Row)
+	}
+	if !j.Uncounted {
+		return store.Outcome{}, true
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	switch err := w.cfg.Tasks.CountAttempt(ctx, j.Task); {
+	case err == nil:
+		return store.Outcome{}, true
+	case !errors.Is(err, store.ErrRowRejected):
+		w.cfg.Logger.Warn("task released because its attempt could not be counted", "id", j.ID, "row", j.Row, "error", err)
+		return store.Outcome{State: store.Pending, Attempts: j.Attempts - 1, Unstarted: true}, false
+	case j.Again:
+		return store.Outcome{State: store.Failed, Attempts: j.Attempts - 1, Class: string(sink.ClassWorkerDied), Message: crashed + ", and the table rejects another"}, false
+	}
+	return store.Outcome{State: store.Failed, Attempts: j.Attempts - 1, Class: string(sink.ClassOther), Message: "the task has no attempts left, and the table rejects another"}, false
 }
 
 // kindAfterStop returns the kind of a failure whose context a shutdown has ended. A handler that

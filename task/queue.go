@@ -4,31 +4,46 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 // maxSlotWait is how long a claimed task can wait for a slot before it is released.
 const maxSlotWait = time.Second
 
-// startQueue has the claimed tasks that have not started. It starts each when it has a slot and its rates allow
-// it, even while the scheduler waits for a claim. It is safe for concurrent use.
+// startQueue moves a worker's jobs through their stages. A claimed task waits here for three things, in this order:
+//
+//  1. A slot. Only prefetched tasks lack one, and they get it in the order of their claims.
+//  2. The end of the other tasks, if it must run alone; see suspects.
+//  3. Its start under the shared rates, which the store has set, and under the worker's own; see pacer.
+//
+// A timer or a returning handler starts the next task, so a slow claim delays none. A task that can no longer start soon is
+// released, because another worker could run it: after maxSlotWait, after a request to stop it, and when the worker stops,
+// is paused, or holds its type or group. A release returns the attempt, and the task keeps its place.
+//
+// Its methods are safe for concurrent use.
 type startQueue struct {
-	// launch runs some tasks, or releases those that are unwanted. It must not block.
-	launch func(...*job)
-	// unwanted returns the current test for the tasks to release, or nil if there are none.
-	unwanted    func() func(*job) bool
-	concurrency int
+	kinds []*kind // by kind.index
+	// launch runs or releases a job in a new goroutine.
+	launch func(*job)
+	// unwanted returns the current test for the waiting jobs to release, or nil if there are none. It runs under mu.
+	unwanted func() func(*job) bool
+	// changed is signaled when a claim may have become possible.
+	changed chan struct{}
 
 	mu       sync.Mutex
-	slots    int           // the free ones; a task has one until its handler returns
-	occupied map[*kind]int // the others
-	shares   shares
-	timed    []*job      // the tasks that have a slot, in the order of their starts
-	slotless []*job      // the others, in the order of their claims
-	timer    *time.Timer // for the next start, or the next release by maxSlotWait
+	slots    slots
+	suspects suspects
+	queued   []*job          // the jobs in that stage, in the order of their claims
+	paced    []*job          // the jobs in that stage, in the order of their starts
+	holders  map[*job]string // the groups that outcomes hold, until the store has recorded these
+	offers   *offers         // those that the scheduler has not taken, or nil
+	timer    *time.Timer     // for the next start, or the next release by maxSlotWait
 }
 
-func newStartQueue(slots int, launch func(...*job), unwanted func() func(*job) bool) *startQueue {
-	q := &startQueue{launch: launch, unwanted: unwanted, concurrency: slots, slots: slots, occupied: map[*kind]int{}}
+func newStartQueue(size int, kinds []*kind, launch func(*job), unwanted func() func(*job) bool) *startQueue {
+	q := &startQueue{kinds: kinds, launch: launch, unwanted: unwanted, changed: make(chan struct{}, 1), holders: map[*job]string{},
+		slots: slots{size: size, kinds: make([]kindSlots, len(kinds)), jobs: map[*job]struct{}{}}}
 	q.timer = time.AfterFunc(time.Hour, func() { q.change(func() {}) })
 	q.timer.Stop()
 	return q
@@ -38,34 +53,46 @@ func newStartQueue(slots int, launch func(...*job), unwanted func() func(*job) b
 func (q *startQueue) change(f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	f()
+	if f(); len(q.queued)+len(q.paced) == 0 {
+		return
+	}
 	now := time.Now()
 	q.releaseStale(now)
 	q.assignSlots()
 	next := q.startDue(now)
-	if len(q.slotless) > 0 {
-		next = sooner(next, q.slotless[0].claimed.Add(maxSlotWait))
+	if len(q.queued) > 0 {
+		next = sooner(next, q.queued[0].claimed.Add(maxSlotWait))
 	}
-	if next.IsZero() {
-		q.timer.Stop()
-	} else {
+	if !next.IsZero() {
 		q.timer.Reset(next.Sub(now))
+	}
+}
+
+// each calls f for all jobs, under the lock.
+func (q *startQueue) each(f func(*job)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for j := range q.slots.jobs {
+		f(j)
 	}
 }
 
 // add queues the tasks of a claim. If one of them runs alone, only suspects remain.
 func (q *startQueue) add(jobs []*job) {
 	q.change(func() {
-		jobs = q.release(jobs, func(j *job) bool { return j.unwanted || j.deferred })
 		for _, j := range jobs {
-			if !j.ahead && q.hasRoom(j.kind, 0) {
+			switch q.suspects.admit(j); {
+			case j.deferred:
+				q.release(j)
+			case !j.prefetched && q.slots.mayTake(j.kind, 0):
 				q.assignSlot(j)
-			} else {
-				q.slotless = append(q.slotless, j)
+			default:
+				q.slots.move(j, queued)
+				q.queued = append(q.queued, j)
 			}
 		}
-		if slices.ContainsFunc(jobs, func(j *job) bool { return j.solo != nil }) {
-			q.releaseWaiting(func(j *job) bool { return !j.admitted })
+		if slices.ContainsFunc(jobs, (*job).alone) {
+			q.releaseWaiting(func(j *job) bool { return !j.suspect })
 		}
 		q.releaseWaiting(q.unwanted())
 	})
@@ -76,145 +103,118 @@ func (q *startQueue) review() { q.change(func() { q.releaseWaiting(q.unwanted())
 
 func (q *startQueue) releaseWaiting(unwanted func(*job) bool) {
 	if unwanted != nil {
-		q.timed = q.release(q.timed, unwanted)
-		q.slotless = q.release(q.slotless, unwanted)
+		released := func(j *job) bool { return unwanted(j) && q.release(j) }
+		q.paced, q.queued = slices.DeleteFunc(q.paced, released), slices.DeleteFunc(q.queued, released)
 	}
 }
 
-// leave frees the slot of a task, if it has one.
-func (q *startQueue) leave(j *job, unstarted bool) {
-	q.change(func() {
-		if unstarted {
-			j.returnRates()
-		}
-		q.freeSlot(j)
-	})
+// release always returns true. The caller removes the job from its list.
+func (q *startQueue) release(j *job) bool {
+	j.unwanted = true
+	q.slots.move(j, recording)
+	q.launch(j)
+	return true
 }
 
-func (q *startQueue) freeSlot(j *job) {
-	if j.hasSlot {
-		j.hasSlot = false
-		q.slots++
-		q.occupied[j.kind]--
-	}
-}
-
-// release releases the unwanted ones of some tasks, and returns the others.
-func (q *startQueue) release(jobs []*job, unwanted func(*job) bool) []*job {
-	return slices.DeleteFunc(jobs, func(j *job) bool {
-		if !unwanted(j) {
-			return false
-		}
-		j.unwanted = true
-		q.freeSlot(j)
-		q.launch(j)
-		return true
-	})
-}
-
+// releaseStale also ends prefetching for the kinds of these jobs, until their handlers are fast again.
 func (q *startQueue) releaseStale(now time.Time) {
-	stale := func(j *job) bool {
-		j.stale = now.Sub(j.claimed) >= maxSlotWait
-		return j.stale
+	for len(q.queued) > 0 && now.Sub(q.queued[0].claimed) >= maxSlotWait {
+		use := &q.slots.kinds[q.queued[0].kind.index]
+		use.took = max(use.took, 2*maxSlotWait)
+		q.release(q.queued[0])
+		q.queued = q.queued[1:]
 	}
-	if len(q.slotless) > 0 && stale(q.slotless[0]) {
-		q.slotless = q.release(q.slotless, stale)
-	}
-}
-
-func (q *startQueue) setShares(s shares) { q.change(func() { q.shares = s }) }
-
-func (q *startQueue) hasRoom(k *kind, kept int) bool {
-	return q.slots > kept && q.occupied[k] < k.Concurrency
-}
-
-// keptFrom leaves one slot to the tasks that are already claimed.
-func (q *startQueue) keptFrom(k *kind) int {
-	return min(q.shares.kept(k, func(other *kind) int { return q.occupied[other] }), q.concurrency-1)
 }
 
 func (q *startQueue) assignSlots() {
 	var full *kind
-	for i := 0; i < len(q.slotless) && q.slots > 0; {
-		j := q.slotless[i]
-		if j.kind == full || !q.hasRoom(j.kind, q.keptFrom(j.kind)) {
+	for i := 0; i < len(q.queued) && q.slots.total.occupied() < q.slots.size; {
+		j := q.queued[i]
+		if j.kind == full || !q.slots.mayTake(j.kind, q.slots.keptFrom(j.kind, q.kinds)) {
 			full = j.kind
 			i++
 			continue
 		}
-		copy(q.slotless[1:], q.slotless[:i])
-		q.slotless = q.slotless[1:]
+		copy(q.queued[1:], q.queued[:i])
+		q.queued = q.queued[1:]
 		q.assignSlot(j)
 	}
 }
 
 func (q *startQueue) assignSlot(j *job) {
-	j.hasSlot = true
-	q.slots--
-	q.occupied[j.kind]++
-	at := len(q.timed)
-	for at > 0 && q.timed[at-1].Start.After(j.Start) {
+	q.slots.move(j, paced)
+	at := len(q.paced)
+	for at > 0 && q.paced[at-1].Start.After(j.Start) {
 		at--
 	}
-	q.timed = slices.Insert(q.timed, at, j)
+	q.paced = slices.Insert(q.paced, at, j)
 }
 
 // startDue returns when the next task can start, or the zero time. Types with their own rates go first, because
 // they cannot make up for a late start.
 func (q *startQueue) startDue(now time.Time) (next time.Time) {
-	var due []*job
+	together := &cohort{}
 	for _, ownRate := range []bool{true, false} {
-		q.timed = slices.DeleteFunc(q.timed, func(j *job) bool {
-			if (j.SharedRate > 0) != ownRate {
+		q.paced = slices.DeleteFunc(q.paced, func(j *job) bool {
+			if (j.kind.SharedRate > 0) != ownRate {
 				return false
 			}
-			if at := j.earliestStart(); at.After(now) {
+			at := j.earliestStart()
+			if j.alone() && q.slots.total.unsettled() > 1 {
+				at = later(at, j.aloneBy)
+			}
+			if at.After(now) {
 				next = sooner(next, at)
 				return false
 			}
 			j.useRates(now)
-			due = append(due, j)
+			j.cohort, j.progress.started = together, now
+			together.running++
+			q.slots.move(j, running)
+			q.launch(j)
 			return true
 		})
-	}
-	if len(due) > 0 {
-		q.launch(due...)
 	}
 	return next
 }
 
-// sooner ignores a if it is zero.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || b.Before(a) {
-		return b
-	}
-	return a
-}
-
-// freeSlots returns how many further tasks of a kind would get a slot at once.
-func (q *startQueue) freeSlots(k *kind) int {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return min(q.slots, k.Concurrency-q.occupied[k])
-}
-
-// backlog is the use of a pacer by the waiting tasks.
-type backlog struct {
-	tasks  int
-	needed time.Duration // until a further task could start, if none of them waits for another rate
-	first  time.Duration // until the first of them can start
-}
-
-// backlog returns what a task of kind k would wait for.
-func (q *startQueue) backlog(p *pacer, k *kind) backlog {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	now := time.Now()
-	b := backlog{needed: max(0, p.next.Sub(now))}
-	for _, j := range slices.Backward(q.timed) {
-		if until := max(0, j.Start.Sub(now)); p.delays(k, j, until) {
-			b = backlog{b.tasks + 1, b.needed + p.every, until}
+// ended frees the slot of a job that has an outcome. took is 0 unless its handler has run. If the job
+// is offered, the result is what its goroutine must wait for.
+func (q *startQueue) ended(j *job, o store.Outcome, took time.Duration, offer bool) (pending *offers) {
+	q.change(func() {
+		if j.progress.ended = time.Now(); j.cohort != nil {
+			j.cohort.running--
 		}
+		if o.Unstarted {
+			j.returnRates()
+		}
+		if o.GroupHold > 0 {
+			q.holders[j] = groupOf(j.Task)
+		}
+		if took > 0 {
+			q.slots.kinds[j.kind.index].recordDuration(took)
+		}
+		if q.slots.move(j, recording); offer {
+			pending = q.offer(j, o)
+		} else if took > 0 && o.State != store.Published { // the handler can have caused a hold
+			q.releaseWaiting(q.unwanted())
+		}
+	})
+	return pending
+}
+
+// settle moves a job whose outcome no longer delays others to the stage unclaimed, resting or blocked. It needs the lock.
+func (q *startQueue) settle(j *job, to stage) {
+	if to != blocked {
+		delete(q.holders, j)
 	}
-	return b
+	q.suspects.settled(j)
+	q.slots.move(j, to)
+}
+
+func (q *startQueue) signal() {
+	select {
+	case q.changed <- struct{}{}:
+	default:
+	}
 }

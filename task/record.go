@@ -12,8 +12,11 @@ import (
 // end records an outcome, and reports whether it has succeeded. It keeps trying after the claim has expired,
 // because a lock or an outage that prevents the write also keeps other workers from the task. It gives up
 // then only if the worker is stopping.
-func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
-	w.active.update(h.Task, (*progress).end)
+func (s *scheduler) end(ctx context.Context, j *job, o store.Outcome) bool {
+	w, h := s.Worker, &j.hand
+	if o.KeepSlot == 0 && (!j.Again || o.State != store.Pending) { // otherwise a handler of the task may still be running
+		j.Blocked = func() { s.block(j) }
+	}
 	detached, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
 	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 5*time.Second) {
 		began := time.Now()
@@ -43,7 +46,7 @@ func (w *Worker) end(ctx context.Context, h *hand, o store.Outcome) bool {
 			log.Error("cannot record the task outcome; the task will run again", "error", err)
 			return false
 		}
-		w.active.update(h.Task, func(p *progress) { p.err = err })
+		s.queue.change(func() { j.progress.err = err })
 		pause(parent, delay-time.Since(began))
 	}
 }

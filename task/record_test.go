@@ -19,8 +19,8 @@ type lockedQueue struct {
 	unrecorded int
 }
 
-func (q *lockedQueue) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
-	if tasks := p.Batch.Unrecorded(); len(tasks) == 1 && time.Now().After(tasks[0].Until) {
+func (q *lockedQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+	if tasks := p.Unrecorded(); len(tasks) == 1 && time.Now().After(tasks[0].Until) {
 		q.unrecorded++
 	}
 	return q.queue.Take(ctx, p)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -44,21 +43,13 @@ type Schedule struct {
 
 func (w *Worker) checkSchedules() error {
 	for _, s := range w.scheduleParams().Declared {
-		if w.scheduleRunner() == nil {
+		if !w.features.Native {
 			return outrider.WithHint(errors.New("task: Config.Types: "+s.Name+": Config.Tasks cannot store a Schedule"),
-				"use the table outbox_tasks instead of an adopted table; a type that wraps *rowstore.Tasks must embed it")
+				"use the table outbox_tasks instead of an adopted table")
 		}
-		if err := w.scheduleRunner().ValidateSchedule(s); err != nil {
+		if err := w.cfg.Tasks.ValidateSchedule(s); err != nil {
 			return fmt.Errorf("task: Config.Types: %s: Schedule: %w", s.Name, err)
 		}
-	}
-	return nil
-}
-
-// scheduleRunner returns nil if the table cannot have schedules.
-func (w *Worker) scheduleRunner() store.ScheduleRunner {
-	if runner, ok := w.cfg.Tasks.(store.ScheduleRunner); ok && runner.StoresSchedules() {
-		return runner
 	}
 	return nil
 }
@@ -75,16 +66,8 @@ func (w *Worker) scheduleParams() (p store.ScheduleParams) {
 	return p
 }
 
-// startSchedules enqueues recurring tasks until ctx ends. wait returns after that.
-func (w *Worker) startSchedules(ctx context.Context) (wait func()) {
-	var running sync.WaitGroup
-	if runner := w.scheduleRunner(); runner != nil {
-		running.Go(func() { w.runSchedules(ctx, runner) })
-	}
-	return running.Wait
-}
-
-func (w *Worker) runSchedules(ctx context.Context, runner store.ScheduleRunner) {
+// runSchedules enqueues recurring tasks until ctx ends.
+func (w *Worker) runSchedules(ctx context.Context) {
 	p, started, log := w.scheduleParams(), time.Now(), w.cfg.Logger
 	silence := idle.From(ctx)
 	if p.Logger = log; silence != nil {
@@ -95,7 +78,7 @@ func (w *Worker) runSchedules(ctx context.Context, runner store.ScheduleRunner) 
 	for awaitSchedules(ctx, silence, last.Wait) {
 		p.Paused, p.Prune = w.paused.Load(), time.Since(started) > pruneDelay
 		running, cancel := context.WithTimeout(ctx, storeTimeout)
-		result, err := runner.RunSchedules(running, p)
+		result, err := w.cfg.Tasks.RunSchedules(running, p)
 		cancel()
 		if result.Enqueued > 0 {
 			w.Wake()

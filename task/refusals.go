@@ -30,8 +30,8 @@ func holdsGroup(t *store.Task, f *taskfail.Failure) bool {
 // recordPostponement decides whether a postponement exceeds Config.MaxPostponements, and whether it holds the task's type.
 func (w *Worker) recordPostponement(t *store.Task, f *taskfail.Failure) refusal.Verdict {
 	var interval time.Duration // a short delay must not exhaust the allowance sooner
-	if table, ok := w.cfg.Tasks.(store.TaskRetrier); ok && f.Kind == taskfail.Postpone {
-		interval = table.MinRetryDelay()
+	if f.Kind == taskfail.Postpone {
+		interval = w.features.RetryDelay
 	}
 	if holdsGroup(t, f) { // the store holds the group
 		return w.throttledGroups.Refused(refusal.Refusal{Row: t.ID, Group: groupOf(t), Allowance: w.cfg.MaxPostponements, Interval: interval})

@@ -2,29 +2,14 @@ package task
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// heldGroups has the tasks whose outcomes hold their groups, until the store has recorded that. It is safe for concurrent use.
-type heldGroups struct{ holders sync.Map }
-
-func (h *heldGroups) add(j *job)    { h.holders.Store(j, groupOf(j.Task)) }
-func (h *heldGroups) remove(j *job) { h.holders.Delete(j) }
-
-func (h *heldGroups) list() (groups map[any]bool) {
-	groups = map[any]bool{}
-	for _, group := range h.holders.Range {
-		groups[group] = true
-	}
-	return groups
-}
-
 // mustNotStart reports whether the worker is stopping or paused, or a task's type is throttled.
 func (w *Worker) mustNotStart(ctx context.Context, j *job) bool {
-	return ctx.Err() != nil || w.paused.Load() || w.refusals.Throttled(j.Task.Type) > 0
+	return ctx.Err() != nil || w.paused.Load() || w.refusals.Throttled(j.Type) > 0
 }
 
 // releaseOf returns the outcome of a task whose handler must not be called.
@@ -46,7 +31,10 @@ func (w *Worker) releaseOf(ctx context.Context, j *job) (o store.Outcome, releas
 // unwanted implements startQueue.unwanted. During an outage, only the probe starts.
 // Neither an outage nor a group's hold releases an expired claim, because that would erase the evidence of a crash.
 func (s *scheduler) unwanted(ctx context.Context) func(*job) bool {
-	types, groups := s.refusals.Held(), s.heldGroups.list()
+	types, groups := s.refusals.Held(), map[string]bool{}
+	for _, group := range s.queue.holders {
+		groups[group] = true
+	}
 	stopped := ctx.Err() != nil || s.paused.Load()
 	if !stopped && len(types)+len(groups) == 0 {
 		return nil
@@ -55,7 +43,7 @@ func (s *scheduler) unwanted(ctx context.Context) func(*job) bool {
 		switch {
 		case stopped:
 			return true
-		case types[j.Task.Type] > 0:
+		case types[j.Type] > 0:
 			return !j.probe && !j.Again || s.mustNotStart(ctx, j)
 		}
 		return groups[groupOf(j.Task)] && !j.Again

@@ -2,9 +2,7 @@ package task
 
 import (
 	"context"
-	"maps"
 	"slices"
-	"sync"
 )
 
 // holding is what a running worker publishes for the workers that replace it; see Config.Replaces.
@@ -26,28 +24,37 @@ func (w *Worker) publishHolding(h *holding) {
 	}
 }
 
-// followReplaced wakes the worker when one that it replaces frees a slot, until ctx ends. wait returns after that.
-func (w *Worker) followReplaced(ctx context.Context) (wait func()) {
-	var following sync.WaitGroup
-	for _, old := range w.cfg.Replaces {
-		following.Go(func() {
-			for ctx.Err() == nil {
-				h := old.holding.Load()
-				if w.Wake(); h == nil {
-					return
-				}
-				select {
-				case <-h.outdated:
-				case <-ctx.Done():
-				}
-			}
-		})
+// followReplaced wakes the worker when one that it replaces frees a slot, until ctx ends.
+func (w *Worker) followReplaced(ctx context.Context, old *Worker) {
+	for ctx.Err() == nil {
+		h := old.holding.Load()
+		if w.Wake(); h == nil {
+			return
+		}
+		select {
+		case <-h.outdated:
+		case <-ctx.Done():
+		}
 	}
-	return following.Wait
 }
 
-// publishRemaining tells the successors of a stopping scheduler which tasks it still has.
-func (s *scheduler) publishRemaining() { s.publishHolding(&holding{tasks: maps.Clone(s.held)}) }
+// publishRemaining tells the successors of a stopping scheduler which tasks it still has, and reports whether it has any job.
+func (s *scheduler) publishRemaining() (found bool) {
+	s.publishHolding(&holding{tasks: s.queue.remaining()})
+	s.queue.each(func(*job) { found = true })
+	return found
+}
+
+// remaining returns the number of unsettled jobs by type.
+func (q *startQueue) remaining() map[string]int {
+	tasks := map[string]int{}
+	q.each(func(j *job) {
+		if j.stage != blocked && j.stage != resting {
+			tasks[j.Type]++
+		}
+	})
+	return tasks
+}
 
 // countReplaced makes the tasks of replaced workers occupy slots. It reports false while one of them still claims.
 func (s *scheduler) countReplaced() (mayClaim bool) {
@@ -69,12 +76,10 @@ func (s *scheduler) countReplaced() (mayClaim bool) {
 		}
 		return false
 	})
-	for _, k := range s.kinds {
-		change := tasks[k.name] - k.inherited
-		k.inherited += change
-		k.busy += change
-		s.inherited += change
-		s.busy += change
-	}
+	s.queue.change(func() {
+		for _, k := range s.kinds {
+			s.queue.slots.add(k, inherited, tasks[k.name]-s.queue.slots.kinds[k.index].count[inherited])
+		}
+	})
 	return mayClaim
 }

@@ -1,183 +1,100 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// maxQueuedEvents limits the buffer between running tasks and the scheduler.
-const maxQueuedEvents = 4096
-
-// scheduler claims tasks for its queue, and counts the claims, during one call of Run. Other goroutines
-// use only events, queue and heldGroups.
+// scheduler claims tasks for its queue during one call of Run. One goroutine makes all claims, so that no two compete for
+// the same slots, and each job runs in a goroutine of its own.
+//
+// A task that is due has not started for the first of these reasons that applies:
+//
+//  1. The worker claims nothing, because it is paused or stopping, because a worker that it replaces is still claiming, or
+//     because an attempt runs alone. See fillSlots.
+//  2. The worker asks for no task of this type: the type is held, has all its slots, has enough tasks waiting for a rate, or
+//     other types go first. See claimSize.
+//  3. The worker has not asked since the task became due, or the forecast did not show it yet. See idlePolls.
+//  4. The store has given the claim other tasks or none: one of the shared limits in kind.takeParams is reached, a type with a
+//     higher priority needs it, the task's group is held or blocked, or other tasks go first. See round.ask.
+//  5. The task is claimed, and waits for a slot or for its start. See startQueue.
+//
+// Worker.Waits reports the limits among these reasons.
 type scheduler struct {
 	*Worker
-	kinds  []*kind // in the order in which they are asked for a task
-	events chan jobEvent
-	polls  *idlePolls
-	queue  *startQueue
-
-	heldGroups heldGroups
-	// claiming outlasts the context of Run. A claim that is canceled can still commit, and its tasks would count as crashed.
+	queue *startQueue
+	// claiming ends Config.Grace after the context of Run, and is also the parent of the handlers' contexts. A claim must outlast
+	// that context, because one that is canceled can still commit, and its tasks would count as crashed.
 	claiming context.Context
+	jobs     sync.WaitGroup // their goroutines
 
-	// busy is the number of claims, and the sum of kind.busy. A task counts from its claim
-	// until it is settled and Config.Every has passed, except while its success is in offers. A claim
-	// takes one task less for each offer that it does not record, so busy stays within Config.Concurrency
-	// plus Config.Prefetch, unless a trigger silently ignores the update of a success.
-	busy int
+	claimTook     atomic.Int64 // the duration of the last claim
+	startReturned atomic.Bool  // a released task has returned its start under a rate since the last round
 
-	inherited int // the part of busy that replaced workers run; see countReplaced
-
-	working   int            // tasks that have not been settled
-	held      map[string]int // the same, by type
-	suspects  suspects
-	costLater time.Time // like kind.later, for all charged kinds
-
-	batching bool // Config.Tasks accepts a batch
-	batch    store.TaskBatch
-
-	prefetches bool // some kind can claim ahead
-	exchanging bool // claims record successes
-	offers     []*offer
-	claimTook  time.Duration // the duration of the last claim
+	// Only the scheduler's goroutine uses these fields.
+	kinds []*kind // in the order of their turns
+	polls *idlePolls
 }
 
-// job is a claimed task.
-type job struct {
-	*store.Task
-	*kind
-	solo      *soloStart // nil unless it runs alone
-	admitted  bool       // it counts in suspects.admitted
-	deferred  bool       // it is released, because it cannot run beside another suspect
-	unwanted  bool       // the task is released instead of run
-	exchanged bool       // a claim has recorded its success, and has freed its slot
-	unstarted bool       // see store.Outcome; set before the task is settled
-	returned  bool       // its handler has ended
-	cohort    *cohort
-
-	claimed time.Time
-	probe   bool          // it was claimed to test whether an outage has ended
-	ahead   bool          // it can wait for a slot
-	hasSlot bool          // guarded by the queue's mutex
-	stale   bool          // it is released, because it has not got a slot in time
-	took    time.Duration // by its handler; 0 if none has run
-}
-
-// jobEvent reports that a task was settled, that its slot is free, or both; or that it has succeeded.
-type jobEvent struct {
-	*job
-	settled, freed bool
-	offer          *offer
-}
-
-func newScheduler(ctx context.Context, w *Worker) *scheduler {
-	s := &scheduler{Worker: w, held: map[string]int{}, polls: newIdlePolls(ctx, w), events: make(chan jobEvent, 2*min(w.cfg.Concurrency+w.cfg.Prefetch, maxQueuedEvents))}
-	s.queue = newStartQueue(w.cfg.Concurrency, func(jobs ...*job) { s.launch(ctx, jobs) }, func() func(*job) bool { return s.unwanted(ctx) })
-	s.batch.Unrecorded, s.batch.Singly = w.active.list, w.refusals.Paced
-	if b, ok := w.cfg.Tasks.(store.TaskBatcher); ok {
-		s.batching = b.AcceptsBatch(w.cfg.Tasks)
-	}
-	if x, ok := w.cfg.Tasks.(store.TaskExchanger); ok && s.batching && w.cfg.Every == 0 {
-		s.exchanging = x.AcceptsSuccesses(w.cfg.Tasks)
-	}
-	if w.cfg.Prefetch > 0 && !s.exchanging {
-		w.cfg.Logger.Warn("Prefetch has no effect, because Config.Tasks is not a store.TaskExchanger")
-	}
-	pacers := s.pacersOf()
-	for _, k := range w.kinds {
-		k.pacers = pacers(&k)
-		k.lookahead.allowed = w.cfg.Prefetch > 0 && s.exchanging && !k.limited()
-		s.prefetches = s.prefetches || k.lookahead.allowed
+// newScheduler copies the worker's kinds, because each run has its own state of them.
+func newScheduler(ctx, claiming context.Context, w *Worker) *scheduler {
+	s := &scheduler{Worker: w, claiming: claiming, polls: newIdlePolls(ctx, w)}
+	for i, k := range w.kinds {
+		k.index = i
 		s.kinds = append(s.kinds, &k)
 	}
+	setPacers(&w.cfg, s.kinds)
+	s.queue = newStartQueue(w.cfg.Concurrency, slices.Clone(s.kinds), func(j *job) { s.launch(ctx, j) }, func() func(*job) bool { return s.unwanted(ctx) })
 	slices.SortFunc(s.kinds, func(a, b *kind) int { return b.Priority - a.Priority })
 	return s
 }
 
+// run claims tasks until ctx ends, and returns when all jobs have ended.
 func (s *scheduler) run(ctx context.Context) {
-	claiming, _, release := s.withGrace(ctx)
-	defer release()
-	s.claiming = claiming
 	s.waiting.Store(s.queue)
 	defer context.AfterFunc(ctx, s.queue.review)()
 	s.publishHolding(&holding{claiming: true})
 	defer s.publishHolding(nil)
-	stop := ctx.Done()
+	defer s.waits.Store(nil)
 	poll := time.NewTimer(0)
 	defer poll.Stop()
-	for stopping := false; !stopping || s.busy > s.inherited || s.working > 0; s.suspects.startIfAlone(s.working) {
-		if stopping {
-			s.publishRemaining()
-		}
+	for ctx.Err() == nil {
 		select {
-		case <-stop:
-			stop, stopping = nil, true
-			continue
-		case e := <-s.events:
-			s.polls.source.End()
-			if !s.apply(e) {
-				s.running.Store(int64(s.working))
-				continue
-			}
+		case <-ctx.Done():
 		case <-poll.C:
 		case <-s.polls.silenceEnded:
 			s.polls.silenceEnded = nil
+		case <-s.queue.changed:
+			s.polls.source.End()
 		case <-s.wake:
 			s.polls.woken = true
 			s.polls.source.End()
 		}
 		poll.Reset(s.fillSlots(ctx))
-		s.publishSlots()
+		s.publishWaits()
 	}
-}
-
-// apply records an event, and reports whether it can allow another task to start.
-func (s *scheduler) apply(e jobEvent) bool {
-	if !e.returned {
-		e.returned = true
-		e.cohort.running--
-		e.lookahead.record(e.job)
-		s.usage.ended(e.job, s.claimTook)
+	for s.declineOffers(); s.publishRemaining(); s.declineOffers() {
+		<-s.queue.changed
 	}
-	if e.offer != nil {
-		return s.accept(e.offer)
-	}
-	if e.freed {
-		s.busy--
-		e.busy--
-	}
-	if e.settled && e.unstarted {
-		s.retryRates()
-	}
-	if e.settled {
-		s.working--
-		if s.held[e.Task.Type]--; s.held[e.Task.Type] == 0 {
-			delete(s.held, e.Task.Type)
-		}
-		s.heldGroups.remove(e.job)
-		if s.suspects.settled(e.job) {
-			return true
-		}
-	}
-	return e.freed
+	s.jobs.Wait()
 }
 
 // fillSlots claims tasks until the worker can hold no more, or none is due. It returns when to try again.
 func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
-	defer s.answerOffers()
 	for {
-		s.collectEvents()
 		s.gather()
-		if d := s.suspects.claimPause(); d > 0 {
-			return d
-		}
-		if !s.countReplaced() || !s.prefetches && s.busy >= s.cfg.Concurrency || ctx.Err() != nil || s.paused.Load() {
-			return s.cfg.Poll
+		var alone time.Duration
+		s.queue.change(func() { alone = s.queue.suspects.claimPause() })
+		if alone > 0 || !s.countReplaced() || ctx.Err() != nil || s.paused.Load() {
+			s.declineOffers()
+			return cmp.Or(alone, s.cfg.Poll)
 		}
 		if wait, claimed := s.claim(ctx); !claimed {
 			return wait
@@ -185,71 +102,114 @@ func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 	}
 }
 
-// collectEvents applies the events of all tasks that are about to end, so that one claim fills their slots.
-func (s *scheduler) collectEvents() {
-	for runtime.Gosched(); len(s.events) > 0; runtime.Gosched() {
-		for len(s.events) > 0 {
-			s.apply(<-s.events)
+// gather waits for the tasks that are about to end, so that one claim fills their slots.
+func (s *scheduler) gather() {
+	for runtime.Gosched(); s.drainChanges(); runtime.Gosched() {
+	}
+	for {
+		left := time.Until(s.queue.gatherUntil(time.Duration(s.claimTook.Load())))
+		if left <= 0 {
+			return
+		}
+		select {
+		case <-s.queue.changed:
+		case <-time.After(left):
 		}
 	}
 }
 
-// enqueue adds the tasks of one claim to the queue.
-func (s *scheduler) enqueue(jobs []*job) {
-	if len(jobs) == 0 {
+// drainChanges reports whether a job has ended since the last call.
+func (s *scheduler) drainChanges() bool {
+	select {
+	case <-s.queue.changed:
+		s.polls.source.End()
+		return true
+	default:
+		return false
+	}
+}
+
+func (s *scheduler) declineOffers() { s.queue.change(func() { s.queue.answer(s.queue.takeOffers()) }) }
+
+// situation needs the lock of the queue. held is the result of refusal.Tracker.Held.
+func (s *scheduler) situation(held map[string]time.Duration) situation {
+	q := s.queue
+	seen := situation{cfg: &s.cfg, now: time.Now(), claimTook: time.Duration(s.claimTook.Load()), total: q.slots.total, kinds: make([]kindState, len(s.kinds))}
+	for i, k := range s.kinds {
+		state := &seen.kinds[i]
+		*state = kindState{kind: k, kindSlots: q.slots.kinds[k.index], held: k.name != "" && held[k.name] > 0}
+		for _, p := range k.pacers {
+			state.backlogs = append(state.backlogs, p.backlog(k, q.paced, seen.now))
+		}
+		state.prefetches = seen.prefetches(state)
+		state.probing = state.prefetches && s.refusals.Paced(k.name)
+	}
+	return seen
+}
+
+// endWaitsForRefunds lets the kinds ask again whose limits have got something back.
+func (s *scheduler) endWaitsForRefunds() {
+	start, cost := s.startReturned.Swap(false), s.adjustments.refunded.Swap(false)
+	for _, k := range s.kinds {
+		if start && len(k.rates) > 0 || cost && k.charged() {
+			k.notBefore = time.Time{}
+		}
+		for i := 0; start && i < len(k.pacers); i++ {
+			k.pacers[i].reached = time.Time{}
+		}
+	}
+}
+
+// unrecorded implements store.TakeParams.Unrecorded.
+func (s *scheduler) unrecorded() (tasks []*store.Task) {
+	s.queue.each(func(j *job) {
+		if j.stage != resting {
+			tasks = append(tasks, j.Task)
+		}
+	})
+	return tasks
+}
+
+// launch implements startQueue.launch.
+func (s *scheduler) launch(ctx context.Context, j *job) {
+	var own context.Context
+	own, j.cancel = context.WithCancelCause(s.claiming)
+	s.jobs.Go(func() {
+		defer j.cancel(nil)
+		s.work(ctx, own, j)
+	})
+}
+
+// work runs or releases a job, records its outcome, and removes it from the count. own is the parent of its handler's context.
+func (s *scheduler) work(ctx, own context.Context, j *job) {
+	q, began := s.queue, time.Now()
+	o, took := s.attempt(ctx, own, j)
+	s.usage.ended(j, took, time.Duration(s.claimTook.Load()))
+	if offers := q.ended(j, o, took, o.State == store.Published && s.cfg.Every == 0); offers != nil {
+		<-offers.answered
+	}
+	if j.success.Recorded {
+		s.report(j, o, began)
 		return
 	}
-	for _, j := range jobs {
-		s.busy++
-		s.working++
-		s.held[j.Task.Type]++
-		j.busy++
-		if !j.unwanted {
-			s.suspects.admit(j)
+	if s.end(ctx, j, o) && took > 0 && o.State != store.Pending {
+		s.report(j, o, began)
+	}
+	if o.Unstarted {
+		s.startReturned.Store(true)
+	}
+	rests := s.cfg.Every > 0 && !o.Unstarted
+	q.change(func() {
+		if rests = rests && j.stage != blocked; rests {
+			q.settle(j, resting)
+			q.signal()
 		}
+	})
+	if rests {
+		pause(ctx, s.cfg.Every)
 	}
-	k := jobs[0].kind
-	s.usage.claimed()
-	s.queue.add(jobs)
-	s.publishRates(k)
-}
-
-// launch runs some tasks together, so that their outcomes can share a transaction too. Any goroutine can call it.
-func (s *scheduler) launch(ctx context.Context, jobs []*job) {
-	together := &cohort{running: len(jobs)}
-	for _, j := range jobs {
-		j.cohort = together
-		go func() {
-			s.work(ctx, j, func(o store.Outcome) bool { return s.ended(j, o) })
-			pauses := s.cfg.Every > 0 && !j.unstarted
-			s.events <- jobEvent{job: j, settled: true, freed: !pauses && !j.exchanged}
-			if pauses {
-				pause(ctx, s.cfg.Every)
-				s.events <- jobEvent{job: j, freed: true}
-			}
-		}()
-	}
-}
-
-// ended passes a task's slot to a waiting task, and reports whether a claim has recorded its outcome. The task's goroutine calls it.
-func (s *scheduler) ended(j *job, o store.Outcome) (recorded bool) {
-	if o.GroupHold > 0 {
-		s.heldGroups.add(j)
-	}
-	if o.State != store.Published && j.took > 0 { // the handler can have caused a hold
-		s.queue.review()
-	}
-	s.queue.leave(j, o.Unstarted)
-	return o.State == store.Published && s.exchanging && s.offerSuccess(j, o)
-}
-
-// retryRates lets all kinds ask again, because a task has returned its start.
-func (s *scheduler) retryRates() {
-	s.rate.end()
-	for _, k := range s.kinds {
-		if len(k.rates) > 0 {
-			k.later = time.Time{}
-			k.reached.sharedRate.end()
-		}
-	}
+	q.change(func() {
+		q.settle(j, unclaimed)
+		q.signal()
+	})
 }

@@ -15,10 +15,10 @@ type slowClaims struct {
 	delay time.Duration
 }
 
-func (s slowClaims) Take(ctx context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+func (s slowClaims) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	t, wait, err := s.queue.Take(ctx, p)
 	if !pause(ctx, s.delay) {
-		return nil, 0, ctx.Err()
+		return nil, store.TakeWait{}, ctx.Err()
 	}
 	return t, wait, err
 }

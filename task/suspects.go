@@ -1,7 +1,6 @@
 package task
 
 import (
-	"context"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -30,19 +29,16 @@ func (j *job) runsAlone() bool {
 }
 
 // suspects keeps other suspects away from an attempt that runs alone, and all other tasks for a few seconds.
-// Only the scheduler's goroutine uses it.
+//
+// A crash does not show which of the running tasks has caused it. Before a task fails for its crashes, it therefore gets one
+// attempt for which nothing else can be blamed. Stopping the worker for that whole attempt would let a slow suspect delay every
+// other task, so only other suspects wait until it ends. The mutex of the startQueue guards all fields.
 type suspects struct {
 	admitted int  // the suspects that have not been settled
 	alone    *job // one of them, or nil
 
 	resumeAt time.Time     // the end of the latest pause of claims
 	unused   time.Duration // by how much that pause has ended early
-}
-
-// soloStart delays an attempt that runs alone.
-type soloStart struct {
-	othersEnded chan struct{}
-	latest      time.Time
 }
 
 // admit decides whether a claimed task is deferred, runs alone, or runs normally.
@@ -56,53 +52,32 @@ func (s *suspects) admit(j *job) {
 		j.deferred = true
 		return
 	}
-	j.admitted = true
+	j.suspect = true
 	s.admitted++
 	if !j.runsAlone() {
 		return
 	}
 	length := min(maxClaimPause, s.unused+time.Since(s.resumeAt)/pauseRatio)
 	s.alone, s.resumeAt, s.unused = j, time.Now().Add(length), 0
-	j.solo = &soloStart{make(chan struct{}, 1), time.Now().Add(min(length/2, time.Until(j.Until)/4))}
+	j.aloneBy = time.Now().Add(min(length/2, time.Until(j.Until)/4))
 }
 
 // exclusive reports whether no suspect can start. A handler that ignores its timeout excludes none.
 func (s *suspects) exclusive() bool {
-	return s.alone != nil && time.Since(s.alone.solo.latest) < s.alone.Timeout
+	return s.alone != nil && time.Since(s.alone.aloneBy) < s.alone.kind.Timeout
 }
 
 // claimPause returns how long no task may be claimed.
 func (s *suspects) claimPause() time.Duration { return max(0, time.Until(s.resumeAt)) }
 
-// settled records the end of a task, and reports whether others have waited for it.
-func (s *suspects) settled(j *job) bool {
-	if j.admitted {
+// settled records the end of a task. Further calls for the same task do nothing.
+func (s *suspects) settled(j *job) {
+	if j.suspect {
+		j.suspect = false
 		s.admitted--
 	}
-	if j != s.alone {
-		return false
-	}
-	s.alone, s.unused = nil, s.claimPause()
-	s.resumeAt = s.resumeAt.Add(-s.unused)
-	return true
-}
-
-// startIfAlone starts the attempt that runs alone, if it is the only one of the unsettled tasks.
-func (s *suspects) startIfAlone(unsettled int) {
-	if s.alone == nil || unsettled > 1 {
-		return
-	}
-	select {
-	case s.alone.solo.othersEnded <- struct{}{}:
-	default:
-	}
-}
-
-// wait returns when the attempt can start, or ctx has ended.
-func (s *soloStart) wait(ctx context.Context) {
-	select {
-	case <-s.othersEnded:
-	case <-time.After(time.Until(s.latest)):
-	case <-ctx.Done():
+	if j == s.alone {
+		s.alone, s.unused = nil, s.claimPause()
+		s.resumeAt = s.resumeAt.Add(-s.unused)
 	}
 }

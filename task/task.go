@@ -13,6 +13,8 @@
 //
 // A task can run more than once, for example after a crash. Its ID does not change, so pass it to
 // an API as the idempotency key. Complete makes a handler's writes to the same database take effect once.
+//
+// To read the source, begin with the comment on the type scheduler, which lists the reasons why a task can wait.
 package task
 
 import (
@@ -23,6 +25,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -154,8 +157,8 @@ type Config struct {
 	// on concurrency. Default: none.
 	Replaces []*Worker
 
-	// Poll is how often the worker checks for tasks that have become due. If Tasks is a store.Watcher,
-	// new tasks start sooner; see also Wake. Default: 1 s.
+	// Poll is how often the worker checks for tasks that have become due. New tasks usually
+	// start sooner; see also Wake. Default: 250 ms.
 	Poll time.Duration
 
 	// Keep is for how long tasks stay in the table when they are done. Default: for ever,
@@ -169,45 +172,22 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// kind is a type of tasks as one Run sees it.
-type kind struct {
-	Type
-	name      string
-	rates     []store.Rate
-	pacers    []*pacer
-	busy      int       // how many of it are being done
-	inherited int       // the part of busy that replaced workers run
-	later     time.Time // before when it is of no use to ask for one
-	idleAt    time.Time // when its last claim found nothing; zero if it found a task
-	away      bool      // the store has given an error
-
-	sharedSlots []store.TaskConcurrency
-	cost        store.Rate
-	lookahead   lookahead
-
-	timedOut error    // the cause with which Timeout ends a context
-	reached  *reached // shared by all copies
-}
-
 // Worker does tasks.
 type Worker struct {
-	cfg   Config
-	kinds []kind // those that go first in front
-	wake  chan struct{}
+	cfg      Config
+	features store.TaskFeatures
+	kinds    []kind // without the state of a run
+	wake     chan struct{}
 
 	paused          atomic.Bool
-	waiting         atomic.Pointer[startQueue] // of the latest call of Run
-	refusals        refusal.Tracker            // by task type
-	throttledGroups refusal.Tracker            // by groupOf
+	refusals        refusal.Tracker // by task type
+	throttledGroups refusal.Tracker // by groupOf
+	adjustments     adjustments
+	usage           usageMeter
 
-	running atomic.Int64 // see publishSlots
-	rate    deadline     // of Config.Rate
-
-	active      activeTasks
-	adjustments adjustments
-	usage       usageMeter
-	holding     atomic.Pointer[holding] // nil unless Run is running
-
+	waiting atomic.Pointer[startQueue] // of the latest call of Run
+	waits   atomic.Pointer[[]Wait]     // nil unless Run is running
+	holding atomic.Pointer[holding]    // the same
 }
 
 // New makes a Worker.
@@ -226,7 +206,7 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Prefetch > 0 && cfg.Every > 0 {
 		return nil, errors.New("task: Config.Prefetch cannot be combined with Every")
 	}
-	if err := errors.Join(cfg.Backoff.validate(cfg.Tasks), cfg.Cost.validate()); err != nil {
+	if err := errors.Join(cfg.Backoff.validate(cfg.Tasks.Features()), cfg.Cost.validate()); err != nil {
 		return nil, err
 	}
 	orDefault(&cfg.Concurrency, 1)
@@ -236,13 +216,13 @@ func New(cfg Config) (*Worker, error) {
 		cfg.MaxPostponements = math.MaxInt
 	}
 	orDefault(&cfg.Grace, 30*time.Second)
-	orDefault(&cfg.Poll, time.Second)
+	orDefault(&cfg.Poll, taskfail.DefaultPoll)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
 	cfg.Replaces = slices.Clone(cfg.Replaces)
 	cfg.Logger = errtext.WithDetails(cfg.Logger)
-	w := &Worker{cfg: cfg, wake: make(chan struct{}, 1), active: activeTasks{tasks: map[*store.Task]*progress{}}}
+	w := &Worker{cfg: cfg, features: cfg.Tasks.Features(), wake: make(chan struct{}, 1)}
 	w.adjustments.added = make(chan struct{}, 1)
 	types := cfg.Types
 	if cfg.Do != nil {
@@ -260,7 +240,7 @@ func New(cfg Config) (*Worker, error) {
 		orDefault(&t.Concurrency, cfg.Concurrency)
 		orDefault(&t.Timeout, cfg.Timeout)
 		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
-		k := kind{Type: t, name: name, reached: &reached{}, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
+		k := kind{Type: t, name: name, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
 		if err := k.setLimits(&cfg); err != nil {
 			return nil, fmt.Errorf("task: Config.Types: %s: %w", name, err)
 		}
@@ -295,33 +275,32 @@ func (w *Worker) Wake() {
 // Run does tasks until ctx ends, and those in hand have. While the database is away it asks
 // again and again. It may be called once at a time.
 //
-// If Config.Tasks comes from package rowstore, it starts no task while an operator has paused the
-// table's destination; see rowstore.Tasks.FollowPause.
+// It starts no task while an operator has paused the table's destination; see rowstore.Tasks.FollowPause.
 func (w *Worker) Run(ctx context.Context) {
-	if from, ok := w.cfg.Tasks.(store.PauseFollower); ok {
-		stop := from.FollowPause(w.withSettings(ctx), w.cfg.Logger, w.setPaused)
-		defer stop()
-	}
+	defer w.cfg.Tasks.FollowPause(w.withSettings(ctx), w.cfg.Logger, w.setPaused)()
+	claiming, release := w.withGrace(ctx)
+	defer release()
+	s := newScheduler(ctx, claiming, w)
+
+	var background sync.WaitGroup
+	defer background.Wait()
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx)) // jobs can outlast ctx
+	defer stop()
+	background.Go(func() { _ = w.cfg.Tasks.Watch(ctx, w.Wake) }) // without it, Poll applies
+	background.Go(func() { w.logWarnings(ctx) })
+	background.Go(func() { s.reportTroubles(serving) })
 	if w.cfg.Keep > 0 {
-		cleaned := make(chan struct{})
-		go func() { defer close(cleaned); w.clean(ctx) }()
-		defer func() { <-cleaned }()
+		background.Go(func() { w.clean(ctx) })
 	}
-	if from, ok := w.cfg.Tasks.(store.TaskWarner); ok {
-		logged := make(chan struct{})
-		go func() { defer close(logged); w.logWarnings(ctx, from) }()
-		defer func() { <-logged }()
+	if w.features.Native {
+		background.Go(func() { w.runSchedules(ctx) })
+		background.Go(func() { s.watchStops(serving) })
 	}
-	if from, ok := w.cfg.Tasks.(store.Watcher); ok {
-		watched := make(chan struct{})
-		go func() { defer close(watched); _ = from.Watch(ctx, w.Wake) }() // without it, Poll applies
-		defer func() { <-watched }()
+	for _, old := range w.cfg.Replaces {
+		background.Go(func() { w.followReplaced(ctx, old) })
 	}
 	defer w.startAdjusting(ctx)()
-	defer w.reportTroubles(ctx)()
-	defer w.startSchedules(ctx)()
-	defer w.followReplaced(ctx)()
-	newScheduler(ctx, w).run(ctx)
+	s.run(ctx)
 }
 
 // storeTimeout bounds each call of the store.

@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/emptytasks"
 	"github.com/outrider-dev/outrider/logsink"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // queue has tasks in memory, all of them due at once.
 type queue struct {
+	emptytasks.Queue
 	mu        sync.Mutex
 	waiting   []*store.Task
 	ended     []string
@@ -37,28 +39,28 @@ func (q *queue) add(ids ...string) {
 	}
 }
 
-func (q *queue) Take(_ context.Context, p store.TakeParams) (*store.Task, time.Duration, error) {
+func (q *queue) Take(_ context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.take != nil {
 		if err := q.take(); err != nil {
-			return nil, 0, err
+			return nil, store.TakeWait{}, err
 		}
 	}
 	if p.Type != "" && p.Type == q.failing {
-		return nil, 0, errors.New("a row that cannot be read")
+		return nil, store.TakeWait{}, errors.New("a row that cannot be read")
 	}
 	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool {
-		return (p.Type == "" || t.Type == p.Type) && (!t.Again || !p.Batch.NoRecovery)
+		return (p.Type == "" || t.Type == p.Type) && (!t.Again || !p.NoRecovery)
 	})
-	if i < 0 {
-		return nil, 0, nil
+	if i < 0 || len(p.Successes) >= p.Size { // it leaves them to End
+		return nil, store.TakeWait{}, nil
 	}
 	t := *q.waiting[i]
 	q.waiting = slices.Delete(q.waiting, i, i+1)
 	t.Attempts++
 	t.Start, t.Until = time.Now(), time.Now().Add(time.Minute)
-	return &t, 0, nil
+	return []*store.Task{&t}, store.TakeWait{}, nil
 }
 
 func (q *queue) Renew(_ context.Context, t *store.Task) (time.Time, error) {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
@@ -13,122 +11,75 @@ import (
 )
 
 const (
-	// An outcome and a handler are reported when they are this late.
-	lateOutcome, lateHandler = 5 * time.Second, 2 * time.Second
+	// lateHandler is how long after its timeout a handler is reported.
+	lateHandler = 2 * time.Second
 
-	troubleCheck = time.Second
+	troubleCheck = 250 * time.Millisecond
 	// A report is repeated every troubleRefresh, and expires after troubleLifetime if its worker has crashed.
 	troubleRefresh, troubleLifetime = 10 * time.Second, 30 * time.Second
 	troubleWriteTimeout             = 2 * time.Second
 )
 
-// progress is the state of a task from its claim until its outcome is recorded. A time is zero until it is known.
+// progress has what the troubles of a job depend on. A time is zero until it is known.
 type progress struct {
-	lastAttempt time.Time // when it was claimed for its last attempt after a crash
-	deadline    time.Time // of its handler
-	ended       time.Time // when it got its outcome
-	err         error     // of the last try to record that
+	started time.Time // its handler
+	ended   time.Time // when it got its outcome
+	err     error     // of the last try to record that
 }
 
-func (p *progress) end() { p.ended = cmp.Or(p.ended, time.Now()) }
-
-// trouble returns an empty Kind if there is none.
-func (p *progress) trouble() (t store.TaskTrouble) {
-	older := func(at time.Time, age time.Duration) bool { return !at.IsZero() && time.Since(at) >= age }
-	switch {
-	case older(p.ended, lateOutcome):
-		t.Kind, t.Age = store.TroubleUnrecorded, time.Since(p.ended)
-		if p.err != nil {
+// trouble returns an empty Kind if there is none. A blocked outcome is reported at once if other workers can use its slot.
+func (j *job) trouble() (t store.TaskTrouble) {
+	switch p := j.progress; {
+	case j.stage == resting:
+	case !p.ended.IsZero():
+		if age, freed := time.Since(p.ended), j.stage == blocked; age >= store.LateOutcome || freed && len(j.kind.sharedSlots) > 0 {
+			t = store.TaskTrouble{Kind: store.TroubleUnrecorded, Age: age, SlotFreed: freed}
+		}
+		if t.Kind != "" && p.err != nil {
 			t.Error = p.err.Error()
 		}
-	case !p.ended.IsZero():
-	case older(p.deadline, lateHandler):
-		t.Kind, t.Age = store.TroubleOverdue, time.Since(p.deadline)
-	case older(p.lastAttempt, 0):
-		t.Kind, t.Age = store.TroubleLastAttempt, time.Since(p.lastAttempt)
+	case j.stage == running && time.Since(p.started)-j.kind.Timeout >= lateHandler:
+		t.Kind, t.Age = store.TroubleOverdue, time.Since(p.started)-j.kind.Timeout
+	case j.alone() && !j.BadGateway: // that has its own report
+		t.Kind, t.Age = store.TroubleLastAttempt, time.Since(j.claimed)
 	}
 	return t
 }
 
-// activeTasks has the progress of a worker's tasks. It is safe for concurrent use.
-type activeTasks struct {
-	mu    sync.Mutex
-	tasks map[*store.Task]*progress
-}
-
-// update changes the progress of a task, and adds the task if necessary.
-func (a *activeTasks) update(t *store.Task, change func(*progress)) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.tasks[t] == nil {
-		a.tasks[t] = &progress{}
-	}
-	change(a.tasks[t])
-}
-
-func (a *activeTasks) remove(t *store.Task) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.tasks, t)
-}
-
-func (a *activeTasks) list() []*store.Task {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.Collect(maps.Keys(a.tasks))
-}
-
-func (a *activeTasks) troubles() map[*store.Task]store.TaskTrouble {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	troubles := map[*store.Task]store.TaskTrouble{}
-	for t, p := range a.tasks {
-		if trouble := p.trouble(); trouble.Kind != "" {
-			troubles[t] = trouble
-		}
-	}
-	return troubles
-}
-
-// reportTroubles logs and stores the troubles of the active tasks, until stop is called. It runs no statement
-// while there are none.
-func (w *Worker) reportTroubles(ctx context.Context) (stop func()) {
-	ctx = context.WithoutCancel(ctx)
-	running, cancel := context.WithCancel(ctx)
-	var reporter sync.WaitGroup
-	reporter.Go(func() {
-		var previous map[*store.Task]store.TaskTrouble
-		var storedAt time.Time
-		for pause(running, troubleCheck) {
-			current := w.active.troubles()
-			w.logTroubles(previous, current)
-			if !maps.EqualFunc(previous, current, sameTrouble) || time.Since(storedAt) >= troubleRefresh {
-				w.storeTroubles(running, previous, current)
-				storedAt = time.Now()
+// reportTroubles logs and stores the troubles of the jobs until ctx ends. It runs no statement while there are none.
+func (s *scheduler) reportTroubles(ctx context.Context) {
+	var previous map[*store.Task]store.TaskTrouble
+	var storedAt time.Time
+	for pause(ctx, troubleCheck) {
+		current := map[*store.Task]store.TaskTrouble{}
+		s.queue.each(func(j *job) {
+			if trouble := j.trouble(); trouble.Kind != "" {
+				current[j.Task] = trouble
 			}
-			previous = current
+		})
+		s.logTroubles(previous, current)
+		if !maps.EqualFunc(previous, current, sameTrouble) || time.Since(storedAt) >= troubleRefresh {
+			s.storeTroubles(ctx, previous, current)
+			storedAt = time.Now()
 		}
-		w.storeTroubles(ctx, previous, nil)
-	})
-	return func() {
-		cancel()
-		reporter.Wait()
+		previous = current
 	}
+	s.storeTroubles(context.WithoutCancel(ctx), previous, nil)
 }
 
 // sameTrouble ignores the text of errors, which can differ on each try.
 func sameTrouble(a, b store.TaskTrouble) bool {
-	return a.Kind == b.Kind && (a.Error == "") == (b.Error == "")
+	return a.Kind == b.Kind && (a.Error == "") == (b.Error == "") && a.SlotFreed == b.SlotFreed && (a.Age < store.LateOutcome) == (b.Age < store.LateOutcome)
 }
 
 func (w *Worker) logTroubles(previous, current map[*store.Task]store.TaskTrouble) {
 	for t, trouble := range current {
 		switch {
 		case sameTrouble(trouble, previous[t]):
-		case trouble.Kind == store.TroubleUnrecorded:
+		case trouble.Kind == store.TroubleUnrecorded && trouble.Age >= store.LateOutcome:
 			w.cfg.Logger.Warn("task outcome is not yet recorded; retrying", "id", t.ID, "row", t.Row,
 				"error", cmp.Or(trouble.Error, "the write is waiting for a lock or for the database"))
-		case trouble.Kind == store.TroubleOverdue:
+		case trouble.Kind == store.TroubleOverdue && previous[t].Kind != store.TroubleOverdue:
 			w.cfg.Logger.Warn("task handler ignores its timeout, and holds a slot until it returns", "id", t.ID, "row", t.Row, "type", t.Type,
 				"hint", "restart the process, and pass the handler's context to every call that can block")
 		}
@@ -137,8 +88,7 @@ func (w *Worker) logTroubles(previous, current map[*store.Task]store.TaskTrouble
 
 // storeTroubles stores the current troubles, and withdraws those that have ended.
 func (w *Worker) storeTroubles(ctx context.Context, previous, current map[*store.Task]store.TaskTrouble) {
-	reporter, ok := w.cfg.Tasks.(store.TroubleReporter)
-	if !ok || len(previous)+len(current) == 0 {
+	if len(previous)+len(current) == 0 {
 		return
 	}
 	reports := map[*store.Task]store.TaskTrouble{}
@@ -148,7 +98,7 @@ func (w *Worker) storeTroubles(ctx context.Context, previous, current map[*store
 	maps.Copy(reports, current)
 	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(troubleWriteTimeout))
 	defer cancel()
-	if err := reporter.ReportTroubles(ctx, reports, troubleLifetime); err != nil {
+	if err := w.cfg.Tasks.ReportTroubles(ctx, reports, troubleLifetime); err != nil {
 		w.cfg.Logger.Debug("cannot store the troubles of tasks", "error", err) // the troubles themselves are logged
 	}
 }

@@ -36,7 +36,7 @@ func (w *Worker) Usage() Usage {
 		longest = max(longest, d)
 	}
 	full := func(wait Wait) bool {
-		return wait.Limit == LimitConcurrency && !wait.OfType || wait.Limit == LimitSharedConcurrency && !wait.OfType && w.running.Load() > 0
+		return wait.Limit == LimitConcurrency && !wait.OfType || wait.Limit == LimitSharedConcurrency && !wait.OfType && len(w.waiting.Load().remaining()) > 0
 	}
 	u.Stalled = longest > 0 && quiet > stallTime+stallFactor*longest+w.cfg.Every && slices.ContainsFunc(w.Waits(), full)
 	return u
@@ -85,12 +85,12 @@ func (u *usageMeter) claimed() {
 }
 
 // ended records an attempt. refill is the duration of the claim that fills its slot again.
-func (u *usageMeter) ended(j *job, refill time.Duration) {
-	if j.took == 0 {
+func (u *usageMeter) ended(j *job, took, refill time.Duration) {
+	if took == 0 {
 		return
 	}
-	slot := j.took
-	if !j.ahead { // otherwise another task was waiting for the slot
+	slot := took
+	if !j.prefetched { // otherwise another task was waiting for the slot
 		slot = max(slot, time.Since(later(j.claimed, j.Start))) + refill
 	}
 	u.add(&u.slot, j.Task.Type, float64(slot))

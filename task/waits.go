@@ -1,7 +1,7 @@
 package task
 
 import (
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/store"
@@ -36,110 +36,90 @@ type Wait struct {
 	Until time.Time
 }
 
-// reached is what the scheduler publishes about a kind.
-type reached struct {
-	busy       atomic.Int64
-	sharedRate deadline
-	inStore    atomic.Pointer[storeWait]
-}
+// rateMemory is for how long after the delay that it has caused a limit still counts as reached. It covers the time until the next claim.
+const rateMemory = time.Second
 
-// storeWait is a limit that a store.TaskLimiter has reported.
-type storeWait struct {
+// reachedLimit is a limit that the store has reported.
+type reachedLimit struct {
 	Wait
 	expires time.Time
 }
 
-// fromStore returns the zero Wait unless a report is current.
-func (r *reached) fromStore() Wait {
-	if w := r.inStore.Load(); w != nil && time.Until(w.expires) > 0 {
-		return w.Wait
+// current returns the zero Wait once the report has expired.
+func (r reachedLimit) current() Wait {
+	if time.Until(r.expires) <= 0 {
+		return Wait{}
 	}
-	return Wait{}
+	return r.Wait
 }
 
-// deadline is a time until which a rate counts as reached.
-type deadline struct{ at atomic.Pointer[time.Time] }
+// storeLimits has the settings from which the limits of a claim come.
+var storeLimits = map[store.TaskLimit]Limit{store.LimitConcurrency: LimitSharedConcurrency, store.LimitGroupEvery: LimitGroupRate, store.LimitCost: LimitCost}
 
-// rateMemory covers the time from a delayed start to the next claim.
-const rateMemory = time.Second
-
-// delayedUntil records that a rate delays a start until t, unless that has passed.
-func (d *deadline) delayedUntil(t time.Time) {
-	if time.Until(t) > 0 {
-		d.at.Store(new(t.Add(rateMemory)))
-	}
-}
-
-func (d *deadline) end() { d.at.Store(nil) }
-
-func (d *deadline) active() bool {
-	at := d.at.Load()
-	return at != nil && time.Until(*at) > 0
-}
-
-// publishSlots makes the occupied slots visible to Waits. It follows the claims, so that a slot
-// which is filled again at once never appears to be free.
-func (s *scheduler) publishSlots() {
-	s.running.Store(int64(s.working))
-	for _, k := range s.kinds {
-		k.reached.busy.Store(int64(k.busy))
-	}
-}
-
-// publishRates records the rates that delay a waiting task of a kind.
-func (s *scheduler) publishRates(k *kind) {
-	for _, p := range k.pacers {
-		s.reachedRate(k, p).delayedUntil(time.Now().Add(s.queue.backlog(p, k).needed - p.every))
-	}
-}
-
-// publishLimit records the limit that the last claim has reached. The next one follows after wait.
-func (s *scheduler) publishLimit(k *kind, wait time.Duration) {
-	reached := s.batch.Reached
+// noteLimit records the limit that a claim has reached.
+func (s *scheduler) noteLimit(k *kind, wait store.TakeWait) {
+	reached := wait.Reached
 	ofWorker := reached.Limit == store.LimitCost || reached.Limit == store.LimitConcurrency && reached.Index == 0 && s.cfg.SharedConcurrency > 0
-	w := Wait{Type: k.name, Limit: storeLimits[reached.Limit], OfType: !ofWorker}
+	k.reached = reachedLimit{Wait{Type: k.name, Limit: storeLimits[reached.Limit], OfType: !ofWorker}, time.Now().Add(wait.For + rateMemory)}
 	if reached.For > 0 {
-		w.Until = time.Now().Add(reached.For)
+		k.reached.Until = time.Now().Add(reached.For)
 	}
-	k.reached.inStore.Store(&storeWait{w, time.Now().Add(wait + rateMemory)})
 }
 
-func (s *scheduler) reachedRate(k *kind, p *pacer) *deadline {
-	if p.shared {
-		return &k.reached.sharedRate
+// delayed records that a rate delays a start. p can be nil.
+func (p *pacer) delayed(by time.Duration) {
+	if p != nil && by > 0 {
+		p.reached = time.Now().Add(by + rateMemory)
 	}
-	return &s.rate
 }
 
-// Waits returns the limits that the worker has reached. For each type, the limits of groups come
-// first. It can be called while Run is running.
-func (w *Worker) Waits() (waits []Wait) {
-	var busy int
-	for _, k := range w.kinds {
-		busy += int(k.reached.busy.Load())
+// slowestSharedRate returns the pacer to which a wait of the store is attributed, or nil.
+func (k *kind) slowestSharedRate() (slowest *pacer) {
+	for _, p := range k.pacers {
+		if p.shared && (slowest == nil || p.every > slowest.every) {
+			slowest = p
+		}
 	}
-	for _, k := range w.kinds {
-		own := int(k.reached.busy.Load())
+	return slowest
+}
+
+// publishWaits follows the claims, so that a slot which is filled again at once never appears to be free.
+func (s *scheduler) publishWaits() {
+	var waits []Wait
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	total := s.queue.slots.total
+	for _, k := range s.queue.kinds {
+		count := &s.queue.slots.kinds[k.index].count
+		own, stored := count.claims()+count[offered], k.reached.current()
 		if k.GroupConcurrency > 0 && own > 0 {
 			waits = append(waits, Wait{Type: k.name, Limit: LimitGroupConcurrency, OfType: true})
 		}
-		stored := k.reached.fromStore()
 		if stored.Limit != "" {
 			waits = append(waits, stored)
 		}
 		// A task that waits for its start or for Every has a slot too, so concurrency comes last.
-		switch {
+		switch rate := slices.IndexFunc(k.pacers, func(p *pacer) bool { return time.Until(p.reached) > 0 }); {
 		case stored.Limit == LimitSharedConcurrency, stored.Limit == LimitCost:
-		case k.reached.sharedRate.active():
-			waits = append(waits, Wait{Type: k.name, Limit: LimitSharedRate, OfType: k.SharedRate > 0 && (w.cfg.SharedRate == 0 || k.SharedRate <= w.cfg.SharedRate)})
-		case w.rate.active():
+		case rate >= 0 && k.pacers[rate].shared:
+			waits = append(waits, Wait{Type: k.name, Limit: LimitSharedRate, OfType: k.pacers[rate].ofType})
+		case rate >= 0:
 			waits = append(waits, Wait{Type: k.name, Limit: LimitRate})
-		case own < k.Concurrency && busy < w.cfg.Concurrency:
-		case w.cfg.Every > 0 && int(w.running.Load()) < busy:
+		case own < k.Concurrency && total.claims()+total[offered] < s.cfg.Concurrency:
+		case total[resting] > 0:
 			waits = append(waits, Wait{Type: k.name, Limit: LimitEvery})
 		default:
-			waits = append(waits, Wait{Type: k.name, Limit: LimitConcurrency, OfType: own >= k.Concurrency && k.Concurrency < w.cfg.Concurrency})
+			waits = append(waits, Wait{Type: k.name, Limit: LimitConcurrency, OfType: own >= k.Concurrency && k.Concurrency < s.cfg.Concurrency})
 		}
 	}
-	return waits
+	s.waits.Store(&waits)
+}
+
+// Waits returns the limits that the worker has reached. For each type, the limits of groups come
+// first. It can be called while Run is running.
+func (w *Worker) Waits() []Wait {
+	if waits := w.waits.Load(); waits != nil {
+		return slices.Clone(*waits)
+	}
+	return nil
 }

@@ -4,19 +4,17 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"github.com/outrider-dev/outrider/store"
 )
 
 // warnEvery is how often a worker asks the store for warnings.
 const warnEvery = time.Minute
 
 // logWarnings logs the store's warnings when they appear or change, until ctx ends.
-func (w *Worker) logWarnings(ctx context.Context, from store.TaskWarner) {
+func (w *Worker) logWarnings(ctx context.Context) {
 	var logged []string
 	for running := true; running; running = pause(ctx, warnEvery) {
 		asking, cancel := context.WithTimeout(ctx, storeTimeout)
-		warnings, err := from.Warnings(asking)
+		warnings, err := w.cfg.Tasks.Warnings(asking)
 		cancel()
 		if err != nil && ctx.Err() == nil {
 			warnings = append(warnings, err.Error())

@@ -32,14 +32,14 @@ var errNotCommitted = errors.New("the transaction passed to Complete was not com
 
 // hand is a task in a handler's hands.
 type hand struct {
-	worker *Worker
-	tasks  store.Tasks
+	tasks store.Tasks
 	*store.Task
 	mu        sync.Mutex
 	until     time.Time // when others take it
 	result    string
-	completed bool        // Complete was called
-	canceled  atomic.Bool // see watchCancel
+	completed bool                    // Complete was called
+	canceled  atomic.Bool             // see watchStops
+	cancel    context.CancelCauseFunc // ends the handler's context; set before the job's goroutine starts
 	cost      taskcost.Meter
 }
 
@@ -95,55 +95,38 @@ func Result(ctx context.Context, text string) error {
 	return nil
 }
 
-// work runs or releases a task, and passes its outcome to ended. It records the outcome unless ended has. It sets j.unstarted and j.took.
-func (w *Worker) work(ctx context.Context, j *job, ended func(store.Outcome) (recorded bool)) {
-	t := j.Task
-	h := &hand{worker: w, tasks: w.cfg.Tasks, Task: t, until: t.Until}
-	defer w.active.remove(t)
-	if j.solo != nil && !j.unwanted {
-		w.awaitSolo(ctx, j)
-	}
-	if o, released := w.releaseOf(ctx, j); released {
-		j.unstarted = o.Unstarted
+// attempt runs or releases a job, and returns its outcome. took is 0 if it was released. own is the parent of its handler's context.
+func (w *Worker) attempt(ctx, own context.Context, j *job) (o store.Outcome, took time.Duration) {
+	t, began := j.Task, time.Now()
+	o, released := w.releaseOf(ctx, j)
+	if released {
 		w.settleCost(j, o, taskcost.Report{})
-		ended(o)
-		w.end(ctx, h, o)
-		return
+		return o, 0
 	}
-	began := time.Now()
-	o, responded := w.try(ctx, h, j)
-	j.unstarted, j.took = o.Unstarted, max(1, time.Since(began))
-	o.Cost = w.settleCost(j, o, h.cost.Report())
-	succeeded := o.State == store.Published || h.completed
+	o, responded := w.try(ctx, own, j)
+	o.Cost = w.settleCost(j, o, j.cost.Report())
+	succeeded := o.State == store.Published || j.completed
 	if snoozed := o.Deferred && o.Class == ""; succeeded || snoozed {
 		w.refusals.Accepted(refusal.Response{Row: t.ID, Group: t.Type, Began: began, Success: succeeded}, t.Deferred)
 	}
 	if succeeded || responded || o.State == store.Failed {
 		w.recordResponse(t, began, succeeded)
 	}
-	w.active.update(t, (*progress).end)
-	if holder, ok := w.cfg.Tasks.(store.TaskHolder); ok && o.State == store.Waiting && holder.SharesHolds() {
+	if o.State == store.Waiting && w.features.SharedHolds {
 		o.Hold = w.refusals.Share(t.Type)
 	}
-	if !ended(o) && !w.end(ctx, h, o) {
-		return
-	}
-	if h.completed {
-		o = store.Outcome{State: store.Published, Attempts: t.Attempts, Message: h.result, Cost: o.Cost}
-	}
-	w.tell(t, o)
-	if w.cfg.Ended != nil {
-		w.cfg.Ended(t, o, time.Since(began))
-	}
+	return o, max(1, time.Since(began))
 }
 
-// awaitSolo delays an attempt that runs alone.
-func (w *Worker) awaitSolo(ctx context.Context, j *job) {
-	w.cfg.Logger.Info("a task runs alone, because it may have caused a crash; other tasks wait for a few seconds at most", "id", j.ID, "row", j.Row)
-	if !j.BadGateway { // that has its own report
-		w.active.update(j.Task, func(p *progress) { p.lastAttempt = time.Now() })
+// report passes a recorded outcome to the log and to Config.Ended.
+func (w *Worker) report(j *job, o store.Outcome, began time.Time) {
+	if j.completed {
+		o = store.Outcome{State: store.Published, Attempts: j.Attempts, Message: j.result, Cost: o.Cost}
 	}
-	j.solo.wait(ctx)
+	w.tell(j.Task, o)
+	if w.cfg.Ended != nil {
+		w.cfg.Ended(j.Task, o, time.Since(began))
+	}
 }
 
 // tell says what became of a task, if people should know.
@@ -166,16 +149,13 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	}
 }
 
-// do calls the handler. It goes on for a while after ctx has ended. A panic is an error, and so is
+// do calls the handler. A panic is an error, and so is
 // the end of the goroutine, as by a test that fails.
 func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
-	own, cancel, release := w.withGrace(taskcost.With(context.WithValue(ctx, handKey{}, h), &h.cost))
-	defer release()
 	deadline := time.Now().Add(k.Timeout)
-	own, stop := context.WithDeadlineCause(own, deadline, k.timedOut)
+	own, stop := context.WithDeadlineCause(taskcost.With(context.WithValue(ctx, handKey{}, h), &h.cost), deadline, k.timedOut)
 	defer stop()
-	w.active.update(h.Task, func(p *progress) { p.deadline = deadline })
-	defer h.keepLater(ctx, k.Timeout+w.cfg.Grace, cancel)() // a handler that ignores its context can still succeed
+	defer h.keepLater(ctx, k.Timeout+w.cfg.Grace)() // a handler that ignores its context can still succeed
 	returned := make(chan error, 1)
 	go func() {
 		err := errNoReturn
@@ -193,29 +173,26 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 }
 
 // withGrace returns a context that ends Config.Grace after ctx or Config.Shutdown, with the cause errStopped. The caller must call release.
-func (w *Worker) withGrace(ctx context.Context) (_ context.Context, cancel context.CancelCauseFunc, release func()) {
+func (w *Worker) withGrace(ctx context.Context) (_ context.Context, release func()) {
 	longer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(cmp.Or(w.cfg.Shutdown, ctx), func() {
 		if pause(longer, w.cfg.Grace) {
 			cancel(errStopped)
 		}
 	})
-	return longer, cancel, func() { stop(); cancel(nil) }
+	return longer, func() { stop(); cancel(nil) }
 }
 
-// keepLater runs keep and watchCancel for at most limit, until stop is called. Most tasks end before their first
+// keepLater runs keep for at most limit, until stop is called. Most tasks end before their first
 // renewal, so it starts no goroutine until then.
-func (h *hand) keepLater(ctx context.Context, limit time.Duration, cancel context.CancelCauseFunc) (stop func()) {
+func (h *hand) keepLater(ctx context.Context, limit time.Duration) (stop func()) {
 	keeping, end := context.WithCancel(context.WithoutCancel(ctx))
 	deadline, over := time.Now().Add(limit), make(chan struct{})
 	timer := time.AfterFunc(min(time.Until(h.until)/10, time.Second), func() {
 		defer close(over)
 		keeping, end := context.WithDeadline(keeping, deadline)
 		defer end()
-		var watching sync.WaitGroup
-		defer watching.Wait()
-		watching.Go(func() { h.watchCancel(keeping, cancel) })
-		h.keep(keeping, cancel)
+		h.keep(keeping, h.cancel)
 	})
 	return func() {
 		if end(); !timer.Stop() {

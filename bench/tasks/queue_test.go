@@ -147,7 +147,7 @@ func (d *database) holdFirstGroup() {
 	d.check(err)
 	first, _, err := tasks.Take(d.Context(), store.TakeParams{Type: "job"})
 	d.check(err)
-	d.check(tasks.End(d.Context(), first, store.Outcome{State: store.Waiting, GroupHold: time.Hour}))
+	d.check(tasks.End(d.Context(), first[0], store.Outcome{State: store.Waiting, GroupHold: time.Hour}))
 	d.check(table.Close())
 }
 

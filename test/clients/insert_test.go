@@ -205,10 +205,10 @@ func consumeTasks(t *testing.T, db database) (next func(*testing.T) string) {
 		t.Fatal(err)
 	}
 	return func(t *testing.T) string {
-		task, _, err := queue.Take(t.Context(), store.TakeParams{})
-		if task == nil {
+		tasks, _, err := queue.Take(t.Context(), store.TakeParams{})
+		if len(tasks) == 0 {
 			t.Fatalf("no task: %v", err)
 		}
-		return string(task.Payload)
+		return string(tasks[0].Payload)
 	}
 }

@@ -37,9 +37,11 @@ func TestVersionAloneDoesNotSettleATaskOnAnotherServer(t *testing.T) {
 	claim := func(on *server) (task *store.Task) {
 		on.admin.Run("insert into jobs () values ()")
 		await(t, func() (err error) {
-			if task, _, err = queue.Take(ctx, store.TakeParams{}); task == nil {
+			tasks, _, err := queue.Take(ctx, store.TakeParams{})
+			if len(tasks) == 0 {
 				return errors.Join(errors.New("no task is due"), err)
 			}
+			task = tasks[0]
 			return nil
 		})
 		return task

@@ -11,9 +11,7 @@ import (
 )
 
 // take returns all tasks that one call claims.
-func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Task, wait time.Duration, err error) {
-	forecast := p.Batch.Forecast
-	forecasted := forecast != nil && forecast.Due != nil // by the call for another type
+func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Task, wait store.TakeWait, err error) {
 	refused, sent := false, p
 	if p.Admit != nil {
 		sent.Admit = func(index int, t *store.Task) bool {
@@ -22,22 +20,11 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 		}
 	}
 	sent.Rates = m.sinceLastShift(p.Rates)
-	at := m.timed(func() {
-		var first *store.Task
-		if first, wait, err = in.queue.Take(m.db.ctx, sent); first != nil {
-			claimed = append([]*store.Task{first}, p.Batch.Claimed...)
-		}
-	})
+	at := m.timed(func() { claimed, wait, err = in.queue.Take(m.db.ctx, sent) })
 	m.must(err)
 	stored := m.read()
-	if forecast != nil && !forecasted {
-		m.checkForecast(forecast, at)
-	}
-	free := p.Batch.Size
-	if forecasted && !forecast.Due[p.Type] && len(p.Batch.Successes) == 0 {
-		free = 0 // a task that has become due since then waits for the next poll
-	}
-	for _, s := range p.Batch.Successes {
+	free := p.Size
+	for _, s := range p.Successes {
 		if r := m.claimedRow(s.Task); !s.Recorded {
 			free--
 		} else if m.checkFence("a success", r, nil); r != nil {
@@ -59,7 +46,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	if len(claimed) > 0 {
 		m.checkRates(p.Rates, claimed, at)
 		m.checkCost(p.Type, len(claimed), at)
-	} else if r := m.startable(p.Type, at); r != nil && wait == 0 && free > 0 && !refused {
+	} else if r := m.startable(p.Type, at); r != nil && wait.For == 0 && free > 0 && !refused {
 		m.violate("T1: a claim found nothing, although %v can start", r)
 	}
 	if n := len(m.claimsOf(in)); n > m.concurrency+m.prefetch {
@@ -67,7 +54,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	} else if n > m.concurrency {
 		m.counts.prefetched += min(len(claimed), n-m.concurrency)
 	}
-	if limit := p.Batch.Reached.Limit; limit != "" {
+	if limit := wait.Reached.Limit; limit != "" {
 		m.counts.reached[limit]++
 	}
 	if refused {
@@ -77,12 +64,14 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	return claimed, wait, err
 }
 
-func (m *taskModel) checkForecast(forecast *store.TaskForecast, at span) {
-	for taskType, due := range forecast.Due {
+func (m *taskModel) forecast(in *instance, claims []store.TakeParams, within time.Duration) (forecast map[string]bool) {
+	at := m.timed(func() { forecast = in.queue.Forecast(m.db.ctx, claims, within) })
+	for taskType, due := range forecast {
 		if r := m.startable(taskType, at); r != nil && !due {
 			m.violate("T1: the forecast found nothing, although %v can start", r)
 		}
 	}
+	return forecast
 }
 
 // releaseExpired models a side effect of a claim: it can end the expired claims of replaced and canceled tasks.
@@ -124,7 +113,11 @@ func (m *taskModel) claim(in *instance, t *store.Task, at span) {
 	case r.claim == nil && !m.hasSlot(r):
 		m.violate("T6: %v was claimed without a free slot", r)
 	}
-	r.status, r.attempts = runningTask, r.attempts+1
+	if r.status = runningTask; t.Uncounted != (t.Again && t.Attempts > m.maxAttempts) {
+		m.violate("T5: attempt %d of %v has Uncounted=%t", t.Attempts, r, t.Uncounted)
+	} else if !t.Uncounted {
+		r.attempts++
+	}
 	r.claim = &taskClaim{task: t, owner: in, madeAt: m.elapsed, expires: at.plus(rowstore.OutboxTasks.StuckAfter)}
 }
 
@@ -193,6 +186,16 @@ func (m *taskModel) renew(in *instance, t *store.Task) (until time.Time, err err
 		r.claim.expires = at.plus(rowstore.OutboxTasks.StuckAfter)
 	}
 	return until, err
+}
+
+func (m *taskModel) countAttempt(in *instance, t *store.Task) (err error) {
+	at := m.timed(func() { err = in.queue.CountAttempt(m.db.ctx, t) })
+	r := m.claimedRow(t)
+	if m.checkFence("the count of an attempt", r, err); r != nil {
+		r.claim.expires = at.plus(rowstore.OutboxTasks.StuckAfter)
+		r.attempts = t.Attempts
+	}
+	return err
 }
 
 // started checks the handlers of a group and of the shared slots, including those whose worker has ended.

@@ -10,7 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/task"
 )
 
-// providerLimits are the limits of a store.TaskLimiter. Zero values mean none.
+// providerLimits are the limits that workers share besides their rates. Zero values mean none.
 type providerLimits struct {
 	workerSlots, lowSlots int
 	groupEvery            time.Duration
@@ -154,8 +154,6 @@ func (in *instance) report(ctx context.Context, t *store.Task) {
 		in.unadjusted += cost - m.chargeOf(t.Type)
 	}
 }
-
-func (*instance) Enforces(store.TaskLimit) bool { return true }
 
 func (in *instance) AdjustCost(_ context.Context, name string, by time.Duration) error {
 	return in.call(func() error {

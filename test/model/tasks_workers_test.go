@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
+	"github.com/outrider-dev/outrider/internal/emptytasks"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -58,6 +58,7 @@ func (o *outside) do(f func()) {
 
 // instance is one process. It is the store.Tasks of its worker, and shows each call to the model.
 type instance struct {
+	emptytasks.Queue
 	walk    *taskWalk
 	queue   *rowstore.Tasks
 	latency *rand.Rand
@@ -114,24 +115,31 @@ func (in *instance) call(f func() error) error {
 }
 
 // Take is slow at times under a limit that the types share, so that the claims of several instances interleave.
-func (in *instance) Take(_ context.Context, p store.TakeParams) (t *store.Task, wait time.Duration, err error) {
-	if len(p.Batch.Claimed) > 0 {
-		t, p.Batch.Claimed = p.Batch.Claimed[0], p.Batch.Claimed[1:]
-		return t, 0, nil
-	}
+func (in *instance) Take(_ context.Context, p store.TakeParams) (claimed []*store.Task, wait store.TakeWait, err error) {
 	if in.walk.sharesLimit() && in.latency.IntN(3) == 0 {
 		synctestSleep(in.walk.scaled(2 * time.Second))
 	}
 	now := time.Now()
 	err = in.call(func() (err error) {
-		var claimed []*store.Task
 		claimed, wait, err = in.walk.take(in, p)
 		for _, c := range claimed {
-			t, c.Start, c.Until = claimed[0], now.Add(time.Until(c.Start)), now.Add(time.Until(c.Until))
+			c.Start, c.Until = now.Add(time.Until(c.Start)), now.Add(time.Until(c.Until))
 		}
 		return err
 	})
-	return t, wait, err
+	return claimed, wait, err
+}
+
+func (in *instance) Forecast(_ context.Context, claims []store.TakeParams, within time.Duration) (due map[string]bool) {
+	_ = in.call(func() error { // after a crash, all types are unknown
+		due = in.walk.forecast(in, claims, within)
+		return nil
+	})
+	return due
+}
+
+func (in *instance) CountAttempt(_ context.Context, t *store.Task) error {
+	return in.call(func() error { return in.walk.countAttempt(in, t) })
 }
 
 func (in *instance) Renew(_ context.Context, t *store.Task) (until time.Time, err error) {
@@ -157,15 +165,7 @@ func (in *instance) RunSchedules(_ context.Context, p store.ScheduleParams) (res
 	return result, err
 }
 
-func (*instance) Complete(context.Context, outrider.Execer, *store.Task, string) error {
-	return store.ErrFenced
-}
-func (*instance) Clean(context.Context, time.Duration) (int, error) { return 0, nil }
-func (*instance) AcceptsBatch(store.Tasks) bool                     { return true }
-func (*instance) AcceptsSuccesses(store.Tasks) bool                 { return true }
-func (*instance) StoresGroups() bool                                { return true }
-func (*instance) StoresSchedules() bool                             { return true }
-func (*instance) ValidateSchedule(store.Schedule) error             { return nil }
+func (*instance) Features() store.TaskFeatures { return store.TaskFeatures{Native: true, Delays: true} }
 
 // handle acts as a request to the endpoint, whose handler continues if the worker stops waiting.
 func (in *instance) handle(ctx context.Context, t *store.Task) error {

@@ -29,7 +29,7 @@ type claims struct {
 }
 
 // Take implements store.Tasks.
-func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, wait time.Duration, err error) {
+func (c *claims) Take(ctx context.Context, p store.TakeParams) (tasks []*store.Task, wait store.TakeWait, err error) {
 	defer func() {
 		if err == nil {
 			c.failing.Store(nil)
@@ -37,7 +37,7 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 			c.failing.Store(c.failing.Load().updated(err))
 		}
 	}()
-	if wait = c.breaker.wait(ctx); wait > 0 {
+	if wait.For = c.breaker.wait(ctx); wait.For > 0 {
 		return nil, wait, nil
 	}
 	p.RecoversCanceled = c.signalsCancel
@@ -47,11 +47,19 @@ func (c *claims) Take(ctx context.Context, p store.TakeParams) (t *store.Task, w
 			return admit(index, t)
 		}
 	}
-	t, wait, err = c.Tasks.Take(ctx, p)
-	if t != nil {
+	tasks, wait, err = c.Tasks.Take(ctx, p)
+	for _, t := range tasks {
 		t.BadGateway = c.gateway.suspects(t.ID)
 	}
-	return t, wait, err
+	return tasks, wait, err
+}
+
+// Forecast implements store.Tasks. While the endpoint is unavailable, it leaves all types to Take, which returns the wait.
+func (c *claims) Forecast(ctx context.Context, types []store.TakeParams, within time.Duration) map[string]bool {
+	if c.breaker.wait(ctx) > 0 {
+		return nil
+	}
+	return c.Tasks.Forecast(ctx, types, within)
 }
 
 // End implements store.Tasks. The table knows only the delay after a failure, which a backoff changes.
@@ -61,12 +69,6 @@ func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error 
 	}
 	return c.Tasks.End(ctx, t, o)
 }
-
-// AcceptsBatch implements store.TaskBatcher.
-func (c *claims) AcceptsBatch(store.Tasks) bool { return true }
-
-// AcceptsSuccesses implements store.TaskExchanger.
-func (c *claims) AcceptsSuccesses(store.Tasks) bool { return true }
 
 // FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
 func (c *claims) FollowPause(_ context.Context, _ *slog.Logger, apply func(bool)) (stop func()) {

@@ -34,7 +34,7 @@ type declarations struct {
 	intercepted atomic.Bool // see InterceptedWorkers
 }
 
-// RunSchedules implements store.ScheduleRunner.
+// RunSchedules implements store.Tasks.
 func (c *claims) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	declared, complete := c.schedules.current()
 	p.Declared, p.Paused, p.Prune = declared, c.paused.Load(), p.Prune && complete

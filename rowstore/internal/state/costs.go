@@ -26,7 +26,7 @@ func (c Costs) Register(t *Tx, taskType, name string) error {
 	return c.types.Extend(t, map[string]time.Duration{key: registered})
 }
 
-// Adjust implements store.TaskLimiter.AdjustCost with one statement, so that a frozen worker holds no lock.
+// Adjust implements store.Tasks.AdjustCost with one statement, so that a frozen worker holds no lock.
 func (c Costs) Adjust(t *Tx, name string, by time.Duration) error {
 	next, args := `next_at + ?`, []any{by.Microseconds()}
 	if by > 0 {

@@ -15,7 +15,7 @@ import (
 //	- refused outcome TABLE                ordering key      delay, or a code for the state
 //	- refused success TABLE                result            a code
 //	flagRecord        flags of TABLE       stored event ID
-//	troubleRecord     troubles of TABLE    worker and type
+//	troubleRecord     troubles of TABLE    worker and type   the claim whose slot is free
 //	DeletionCount     deletions of TABLE                     number of rows
 type record struct {
 	rowID                            mapping.SortKey
@@ -143,18 +143,19 @@ type troubleRecord struct {
 	kind                      store.TroubleKind
 	worker, taskType, message string
 	since, expires            int64 // in microseconds since 1970
+	freedFence                int64 // see Trouble.Fence
 }
 
 // The columns of a troubleRecord by which queries select and sort.
-const columnSince, columnExpires = `last_failed`, `due_at`
+const columnSince, columnExpires, columnFreedFence = `last_failed`, `due_at`, `waited`
 
 func (x *troubleRecord) encode() record {
-	return record{rowID: x.key, class: string(x.kind), eventKey: x.worker + "\n" + x.taskType, message: x.message, lastFailed: x.since, dueAt: x.expires}
+	return record{rowID: x.key, class: string(x.kind), eventKey: x.worker + "\n" + x.taskType, message: x.message, lastFailed: x.since, dueAt: x.expires, waited: x.freedFence}
 }
 
 func decodeTrouble(r record) *troubleRecord {
 	worker, taskType, _ := strings.Cut(r.eventKey, "\n")
-	return &troubleRecord{key: r.rowID, kind: store.TroubleKind(r.class), worker: worker, taskType: taskType, message: r.message, since: r.lastFailed, expires: r.dueAt}
+	return &troubleRecord{key: r.rowID, kind: store.TroubleKind(r.class), worker: worker, taskType: taskType, message: r.message, since: r.lastFailed, expires: r.dueAt, freedFence: r.waited}
 }
 
 // deletionsKey is the row_id of a DeletionCount.

@@ -43,6 +43,8 @@ type calendar struct {
 	next, every int64   // everything from next on is free
 	unused      periods // the gaps before next that this process owns
 
+	ahead int64 // replaces claimAhead, unless it is 0
+
 	typeNext, typeEvery int64
 	// aligned reports that other types use the rate, so that a gap must be a whole number of their starts.
 	aligned bool
@@ -50,7 +52,7 @@ type calendar struct {
 
 // plan returns up to n starts in order, or else how long to wait. They are either all in gaps or all from next on.
 func (c *calendar) plan(n int) (starts []int64, wait int64) {
-	earliest := max(c.now, c.typeNext)
+	earliest, ahead := max(c.now, c.typeNext), cmp.Or(c.ahead, claimAhead)
 	for _, gap := range c.unused {
 		for start := c.first(gap.from, earliest); len(starts) < n && start+c.every <= gap.to; start = c.first(start+c.every, earliest) {
 			starts, earliest = append(starts, start), start+c.typeEvery
@@ -60,13 +62,16 @@ func (c *calendar) plan(n int) (starts []int64, wait int64) {
 		return starts, 0
 	}
 	start := earliest
+	if c.every == 0 { // there is no rate
+		return slices.Repeat([]int64{start}, n), 0
+	}
 	if c.next >= c.now {
 		start = c.first(c.next, earliest)
 	}
-	if early := earliest - max(c.now, c.next) - maxSkip; early > 0 || start > c.now+claimAhead {
-		return nil, max(early, max(earliest, c.next)-c.now-claimAhead, min(start-claimAhead, earliest)-c.now)
+	if early := earliest - max(c.now, c.next) - maxSkip; early > 0 || start > c.now+ahead {
+		return nil, max(early, max(earliest, c.next)-c.now-ahead, min(start-ahead, earliest)-c.now)
 	}
-	for ; len(starts) < n && start <= c.now+claimAhead; start = c.first(start+c.every, start+c.typeEvery) {
+	for ; len(starts) < n && start <= c.now+ahead; start = c.first(start+c.every, start+c.typeEvery) {
 		starts = append(starts, start)
 	}
 	return starts, 0

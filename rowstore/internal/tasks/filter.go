@@ -20,10 +20,11 @@ type filter struct {
 
 	// The limits of a claim; where ignores them.
 	groups       groupLimits
+	exceptGroups []store.TaskGroup
 	onlyRecovery bool // see allowance
 	keepsSlots   bool // interrupted tasks can stay claimed
 
-	singly           func(taskType string) bool // see store.TaskBatch; it can be nil
+	singly           func(taskType string) bool // see store.TakeParams; it can be nil
 	recoversCanceled bool                       // see store.TakeParams
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
@@ -13,32 +14,21 @@ import (
 // typesPerForecast keeps a query within the databases' limits on columns and arguments.
 const typesPerForecast = 200
 
-// needsClaim reports whether Take must open a transaction; see store.TaskForecast.
-func (c *claimer) needsClaim(ctx context.Context, p store.TakeParams) bool {
-	f := p.Batch.Forecast
-	if f == nil || len(p.Batch.Successes) > 0 {
-		return true
+// Forecast implements store.Tasks. It takes no locks. Types also remain unknown on a read-only server, where the
+// error of a claim replaces the connections.
+func (c *claimer) Forecast(ctx context.Context, claims []store.TakeParams, within time.Duration) map[string]bool {
+	c.watcher.Claimed(0, false)
+	if err := c.maintain(ctx, claims...); err != nil {
+		return nil
 	}
-	if f.Due == nil {
-		c.forecast(ctx, f)
-	}
-	due, known := f.Due[p.Type]
-	return !known || due && f.Within == 0
-}
-
-// forecast sets f.Due, without locks. After an error, types remain unknown, and their claims show
-// whether it concerns them. They also remain unknown on a read-only server, where the error of a claim
-// replaces the connections.
-func (c *claimer) forecast(ctx context.Context, f *store.TaskForecast) {
-	f.Due = map[string]bool{}
-	finder := c.finder.after(f.Within)
-	for types := range slices.Chunk(f.Types, typesPerForecast) {
+	forecast, finder := map[string]bool{}, c.finder.after(within)
+	for types := range slices.Chunk(claims, typesPerForecast) {
 		var readOnly bool
 		var args []any
 		columns, dest := []string{sqldb.ReadOnlyExpression(c.o.Kind())}, []any{&readOnly}
 		due := make([]bool, len(types))
-		for i, name := range types {
-			searches, searchArgs := c.searches(finder, name)
+		for i, p := range types {
+			searches, searchArgs := c.searches(finder, p.Type)
 			column := `0`
 			if len(searches) > 0 { // EXISTS would discard the order, without which PostgreSQL can scan the table
 				column = `coalesce((select 1 from ` + strings.Join(searches, ` limit 1), (select 1 from `) + ` limit 1), 0)`
@@ -47,12 +37,13 @@ func (c *claimer) forecast(ctx context.Context, f *store.TaskForecast) {
 		}
 		err := c.o.DB.Row(dbserver.Trust(ctx, dbserver.TrustWhileIdle), dest, `select `+strings.Join(columns, `, `), args...)
 		if err != nil || readOnly {
-			return
+			break
 		}
-		for i, name := range types {
-			f.Due[name] = due[i]
+		for i, p := range types {
+			forecast[p.Type] = due[i]
 		}
 	}
+	return forecast
 }
 
 // searches returns the parts after FROM of queries that together find every task that a claim

@@ -111,7 +111,7 @@ func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 		if err := l.read(t, []string{c.group}); err != nil {
 			return err
 		}
-		name, start := l.name(c.group), max(starts[i], l.now)
+		name, start := l.name(c.group), max(starts[i], l.now, l.now+time.Until(c.start).Microseconds())
 		used := period{l.next[name], min(max(l.next[name], start-groupCatchUp), start) + l.every}
 		l.next[name], written[name] = used.to, used.to
 		c.reserved = append(c.reserved, func(ctx context.Context) { moveBack(ctx, l.o, l.o.GroupRates.Source(), name, used) })

@@ -2,9 +2,11 @@ package tasks
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // groupLimits has the limits that apply to each group of a type. Either can be nil.
@@ -72,7 +74,8 @@ type groupRooms struct {
 	groupLimits
 	taskType string
 	held     map[string]time.Duration // by state.GroupName
-	taken    map[string]bool          // within one priority
+	except   []store.TaskGroup
+	taken    map[string]bool // within one priority
 }
 
 // queueRooms sends the queries for the groups of a type with the next round trip, unless it has done so before.
@@ -80,7 +83,7 @@ func queueRooms(t *claimTx, o *state.Outbox, allowed filter) *groupRooms {
 	if r := t.rooms[allowed.onlyType]; r != nil {
 		return r
 	}
-	r := &groupRooms{queued: queued{round: t.rounds}, groupLimits: allowed.groups, taskType: allowed.onlyType}
+	r := &groupRooms{queued: queued{round: t.rounds}, groupLimits: allowed.groups, taskType: allowed.onlyType, except: allowed.exceptGroups}
 	if r.err = o.GroupHolds.Queue(t.Tx, &r.held); r.err == nil && r.slots != nil {
 		r.err = r.slots.prefetch(t)
 	}
@@ -111,7 +114,7 @@ func (r *groupRooms) take(group string) int {
 	switch group = state.GroupOf(group); {
 	case group == "":
 		return room
-	case r.taken[group], r.held[state.GroupName(r.taskType, group)] > 0:
+	case r.taken[group], r.held[state.GroupName(r.taskType, group)] > 0, slices.Contains(r.except, store.TaskGroup{Type: r.taskType, Group: group}):
 		return 0
 	}
 	if r.slots != nil {
@@ -129,7 +132,7 @@ func (r *groupRooms) blocked() (n int, exact bool) {
 	if r.rate != nil {
 		return maxWaitingGroups, false
 	}
-	n = len(r.held)
+	n = len(r.held) + len(r.except)
 	if r.slots != nil {
 		for group := range r.slots.running {
 			if r.slots.room(group) == 0 {

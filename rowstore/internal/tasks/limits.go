@@ -55,6 +55,7 @@ type sharedLimits struct {
 
 	registered sharedMap[[2]string, bool] // by type and cost
 	waited     sharedMap[string, int64]   // see costLimit
+	freed      freedSlots
 	prunedAt   atomic.Pointer[time.Time]
 }
 

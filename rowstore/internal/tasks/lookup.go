@@ -16,7 +16,7 @@ import (
 // search then makes the same decisions as without one. A wrong prediction only locks rows until the commit.
 type claimTx struct {
 	*state.Tx
-	unrecorded func() []*store.Task     // see store.TaskBatch; it can be nil
+	unrecorded func() []*store.Task     // see store.TakeParams; it can be nil
 	held       map[string]time.Duration // the holds of types
 	lastFlag   []byte                   // see state.Flags.QueueLast
 	prefetched map[string]any           // a *result for each lookup that the search has not yet used
@@ -26,7 +26,6 @@ type claimTx struct {
 	leftGroups bool                     // the search has left groups to the next claim
 	rounds     int                      // the calls of receive
 	committed  []func()
-	extraRuns  []extraRun // among the claims that it has marked
 }
 
 // onCommit registers a change to the memory of this process.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -34,6 +35,10 @@ type claim struct {
 	settled    atomic.Bool // a batch has committed an outcome
 	completing atomic.Bool // Complete was called, and its transaction may be open
 	replaced   atomic.Bool // Complete has found a replacement, and has released the row instead of finishing it
+
+	start time.Time // see store.Task
+	// These are the values of the attempts column; see claimRun.countAttempt.
+	attemptsAtClaim, attemptsAtStart int
 
 	lostConnection bool // see store.Task
 	deferred       bool // the stored error is that of a deferral

@@ -32,21 +32,18 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Queue implements store.Tasks for one table.
+// Queue has the methods of store.Tasks for one table.
 type Queue struct {
-	*claimer       // Take
-	*renewer       // Renew
-	*recorder      // Complete and End
-	*cleaner       // Clean
-	*cancellations // CancelRequested
-	*recurrer      // RunSchedules
+	*claimer  // Take and Forecast
+	*renewer  // Renew and CountAttempt
+	*recorder // Complete and End
+	*cleaner  // Clean
+	*recurrer // RunSchedules
 
 	o           *state.Outbox
 	survey      *tablecheck.Survey
 	destination string
 }
-
-var _ store.Tasks = (*Queue)(nil)
 
 // New registers a destination and returns its queue. retryDelay is the shortest time between a
 // failure of a task and its next attempt.
@@ -88,31 +85,25 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
 	outcomes.batches.run = outcomes.settle
 	outcomes.singles.run, outcomes.singles.limit = outcomes.settle, 1
-	return &Queue{
-		claimer: &claimer{o, finder, newFairFinder(o, finder, types), types, recovery{o, owners, attempts}, outcomes, attempts, &sharedLimits{o: o, isolation: isolated}, isolated, owners, contents, reuse,
-			watcher.Of(finder.watchedTasks()), sharesHolds, contention{}, keySweep{}},
-		renewer:       newRenewer(o, owners),
-		recorder:      outcomes,
-		cleaner:       &cleaner{o, security},
-		cancellations: &cancellations{o: o},
-		recurrer:      newRecurrer(o),
-		o:             o, survey: survey, destination: destination,
-	}, nil
+	claims := &claimer{o: o, finder: finder, fair: newFairFinder(o, finder, types), types: types, recovery: recovery{o, owners, attempts},
+		recorder: outcomes, attempts: attempts, shared: &sharedLimits{o: o, isolation: isolated}, isolation: isolated, owners: owners,
+		contents: contents, reuse: reuse, watcher: watcher.Of(finder.watchedTasks()), readsHolds: sharesHolds}
+	return &Queue{claimer: claims, renewer: newRenewer(o, owners), recorder: outcomes, cleaner: &cleaner{o, security}, recurrer: newRecurrer(o),
+		o: o, survey: survey, destination: destination}, nil
 }
 
-// SharesHolds implements store.TaskHolder.
-func (q *Queue) SharesHolds() bool { return q.readsHolds }
+// Features returns those that do not depend on the mapping's columns.
+func (q *Queue) Features() store.TaskFeatures {
+	return store.TaskFeatures{Native: q.o.NativeTasks, SharedHolds: q.readsHolds, RetryDelay: q.retryDelay}
+}
 
-// AdjustCost implements store.TaskLimiter.
+// AdjustCost implements store.Tasks.
 func (q *Queue) AdjustCost(ctx context.Context, name string, by time.Duration) error {
 	if err := q.o.DB.Read(ctx, func(t *state.Tx) error { return q.o.Costs.Adjust(t, name, by) }); err != nil {
 		return fmt.Errorf("rowstore: adjust a cost: %w", err)
 	}
 	return nil
 }
-
-// MinRetryDelay implements store.TaskRetrier.
-func (q *Queue) MinRetryDelay() time.Duration { return q.retryDelay }
 
 // Watch implements store.Watcher.
 func (q *Queue) Watch(ctx context.Context, notify func()) error { return q.watcher.Watch(ctx, notify) }

@@ -1,6 +1,9 @@
 package tasks
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // rateLimit spaces the starts of a type under its own rate, if its worker has one too.
 type rateLimit struct {
@@ -65,4 +68,21 @@ func (l *firstRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 		l.give(c, l.calendar.take(starts[i]))
 	}
 	return l.advance(t, l.calendar.next)
+}
+
+// workerPace places no start before the worker's own rate allows it, or further ahead than the worker wants to claim.
+// It follows the rates in the list of limits, and stores nothing.
+type workerPace struct {
+	from  time.Time
+	ahead time.Duration
+}
+
+func (*workerPace) lock(*claimTx) error                       { return nil }
+func (*workerPace) reserve(*claimTx, []*claim, []int64) error { return nil }
+
+func (l *workerPace) narrow(_ *claimTx, a *allowance) error {
+	c := &a.calendar
+	c.typeNext = max(c.typeNext, c.now+l.from.Sub(a.readAt).Microseconds())
+	c.ahead = min(l.ahead.Microseconds(), claimAhead)
+	return nil
 }

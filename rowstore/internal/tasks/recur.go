@@ -43,7 +43,7 @@ func newRecurrer(o *state.Outbox) *recurrer {
 	return &recurrer{writer: scheduleWriter{o}, recorded: map[state.ScheduleDefinition]bool{}}
 }
 
-// RunSchedules implements store.ScheduleRunner.
+// RunSchedules implements store.Tasks.
 func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

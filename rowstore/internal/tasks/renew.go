@@ -30,7 +30,8 @@ type renewer struct {
 // renewal is one call of Renew, with its result.
 type renewal struct {
 	*claim
-	err error
+	counts bool // it also stores the attempt
+	err    error
 }
 
 func newRenewer(o *state.Outbox, owners ownership) *renewer {
@@ -46,10 +47,7 @@ func (r *renewer) Renew(ctx context.Context, task *store.Task) (time.Time, error
 		return task.Until, err
 	}
 	until := time.Now().Add(r.o.StuckAfter)
-	retrying, cancel := context.WithTimeout(ctx, renewalPatience)
-	defer cancel()
-	err = c.retryLocked(retrying, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToRenew(ctx, c, wait) })
-	if errors.Is(err, errLocked) {
+	if err = r.renew(ctx, renewal{claim: c}); errors.Is(err, errLocked) {
 		return time.Time{}, nil
 	}
 	if err != nil {
@@ -58,10 +56,27 @@ func (r *renewer) Renew(ctx context.Context, task *store.Task) (time.Time, error
 	return until, nil
 }
 
-func (r *renewer) tryToRenew(ctx context.Context, c *claim, wait time.Duration) (err error) {
-	call := &renewal{claim: c}
+// CountAttempt implements store.Tasks. No handler uses the fence yet, so it can change.
+func (r *renewer) CountAttempt(ctx context.Context, task *store.Task) error {
+	c, err := claimOf(task)
+	if err == nil {
+		err = r.renew(ctx, renewal{claim: c, counts: true})
+	}
+	if err != nil {
+		return fmt.Errorf("rowstore: count an attempt of task %s: %w", task.Row, err)
+	}
+	return nil
+}
+
+func (r *renewer) renew(ctx context.Context, call renewal) error {
+	retrying, cancel := context.WithTimeout(ctx, renewalPatience)
+	defer cancel()
+	return call.retryLocked(retrying, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToRenew(ctx, new(call), wait) })
+}
+
+func (r *renewer) tryToRenew(ctx context.Context, call *renewal, wait time.Duration) (err error) {
 	if wait > 0 { // not on the connection that the other renewals need
-		err = r.o.DB.Write(ctx, r.owners.afterLock(c, wait, func(t *state.Tx) error { return r.lockAndExtend(t, []*renewal{call}) }))
+		err = r.o.DB.Write(ctx, r.owners.afterLock(call.claim, wait, func(t *state.Tx) error { return r.lockAndExtend(t, []*renewal{call}) }))
 	} else {
 		err = r.batches.do(ctx, call)
 	}
@@ -107,13 +122,22 @@ func (r *renewer) lockAndExtend(t *state.Tx, calls []*renewal) error {
 	if err != nil {
 		return err
 	}
+	var changes []state.RowChange
 	for _, call := range calls {
-		call.err = reasons[call.claim]
+		if call.err = reasons[call.claim]; call.counts && call.err == nil {
+			changes = append(changes, state.RowChange{Key: call.row.Key, Change: o.Rows.Change().Attempts(call.attemptsAtStart)})
+		}
 		if errors.Is(call.err, errLocked) && call.completing.Load() { // no worker can claim the row while the handler's transaction locks it
 			call.err = nil
 		}
 	}
 	return r.contents.ignoringUpdate(t, owned, func() error {
-		return o.Rows.Update(t, keysOf(owned), o.Rows.Change().Now(o.ClaimedAt), o.Where.Claimed)
+		if err := o.Rows.UpdateEach(t, changes, o.Where.Claimed); err != nil {
+			return err
+		}
+		if err := o.Rows.Update(t, keysOf(owned), o.Rows.Change().Now(o.ClaimedAt), o.Where.Claimed); err != nil || o.ClaimedBy != "" || len(owned) == 0 {
+			return err
+		}
+		return r.owners.queueFences(t, owned)
 	})
 }

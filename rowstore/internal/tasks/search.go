@@ -46,10 +46,7 @@ func (c *claimer) prefetch(t *claimTx, p store.TakeParams, limits *claimLimits, 
 func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams) (allowed filter, ok bool) {
 	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(t.held))
 	allowed, ok = typeFilter(c.o.Spec, p)
-	if allowed.recoversCanceled = p.RecoversCanceled; p.Batch != nil {
-		allowed.singly = p.Batch.Singly
-		allowed.noRecovery = p.Batch.NoRecovery
-	}
+	allowed.recoversCanceled, allowed.singly, allowed.noRecovery, allowed.exceptGroups = p.RecoversCanceled, p.Singly, p.NoRecovery, p.ExceptGroups
 	return allowed, ok && (p.Type == "" || t.held[p.Type] == 0)
 }
 

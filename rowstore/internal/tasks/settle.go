@@ -52,7 +52,16 @@ func (r *recorder) End(ctx context.Context, task *store.Task, outcome store.Outc
 	if outcome.Deferred {
 		outcome = r.deferral(outcome)
 	}
-	err = c.retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error { return r.tryToEnd(ctx, c, outcome, wait) })
+	err = c.retryLocked(ctx, &r.o.LockWaiters, func(wait time.Duration) error {
+		if wait > 0 && task.Blocked != nil { // its turn for the lock can last a second
+			defer time.AfterFunc(maxLockedDelay, task.Blocked).Stop()
+		}
+		err := r.tryToEnd(ctx, c, outcome, wait)
+		if errors.Is(err, errLocked) && task.Blocked != nil {
+			task.Blocked()
+		}
+		return err
+	})
 	if err == nil && outcome.Unstarted {
 		c.reserved.release(ctx)
 	}

@@ -38,7 +38,7 @@ func (c *claimer) firstUsable(t *claimTx, p store.TakeParams, starts []int64, ov
 	if !ok {
 		return len(starts), nil
 	}
-	own, err := c.limits.lock(t, p)
+	own, err := c.shared.lock(t, p)
 	if err == nil && len(own.all) > 0 {
 		err = t.receive()
 	}
