@@ -127,9 +127,7 @@ func (s *situation) horizon() time.Duration {
 // The window is long enough for the next claim to end before the waiting tasks have started.
 func (s *situation) pacing(k *kindState, b backlog) (window, lead time.Duration) {
 	p := b.pacer
-	// A task that waits for Config.Rate also occupies the limits that it shares with other workers. All types then
-	// use the short window, because one with a longer window would take every start.
-	exact := !p.shared && slices.ContainsFunc(s.kinds, func(other kindState) bool { return other.sharesLimits() })
+	exact := s.pacesExactly() && (p.ofType || !p.shared)
 	switch window = usualClaimWindow; {
 	case exact:
 		window = minClaimWindow
@@ -143,6 +141,14 @@ func (s *situation) pacing(k *kindState, b backlog) (window, lead time.Duration)
 		return window, 2 * window
 	}
 	return window, window
+}
+
+// pacesExactly reports whether a task that waits for Config.Rate would also occupy a limit of other workers, or would start later
+// than its shared rate expects. All types then use a short window, because one with a longer window would take every start.
+func (s *situation) pacesExactly() bool {
+	return s.cfg.Rate > 0 && slices.ContainsFunc(s.kinds, func(k kindState) bool {
+		return s.cfg.SharedRate > 0 || k.SharedRate > s.cfg.Rate || k.countsClaims()
+	})
 }
 
 // ahead returns how many claims beyond its slots the worker can hold after a claim of a kind: as many as

@@ -62,9 +62,9 @@ func (k *kind) setLimits(cfg *Config) error {
 
 func (k *kind) charged() bool { return k.cost.Every > 0 }
 
-// sharesLimits reports whether a limit of all workers together applies to a kind.
-func (k *kind) sharesLimits() bool {
-	return len(k.rates)+len(k.sharedSlots) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
+// countsClaims reports whether a kind has a shared limit other than a rate. Such a limit counts a task from its claim.
+func (k *kind) countsClaims() bool {
+	return len(k.sharedSlots) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
 }
 
 // takeParams returns the type and the limits of a kind.

@@ -9,7 +9,7 @@ import (
 
 // canPrefetch excludes the kinds with limits, because these would count a task that only waits for a slot.
 func (k *kind) canPrefetch(cfg *Config) bool {
-	return cfg.Prefetch > 0 && len(k.pacers) == 0 && !k.sharesLimits()
+	return cfg.Prefetch > 0 && len(k.pacers) == 0 && !k.countsClaims()
 }
 
 // prefetches reports whether the tasks of a kind are now claimed before they have slots; see Config.Prefetch. The worker must know
