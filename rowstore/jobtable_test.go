@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -289,14 +290,24 @@ func TestTaskFailsIfTheTableRejectsItsExtraRun(t *testing.T) {
 		db.exec(t, `insert into jobs (id, status, attempts, own_limit, may_fail, claimed_at) values (1, 'RUNNING', 3, 3, 1, '2020-01-01 00:00:00'),
 			(2, 'PENDING', 3, 3, 1, null), (3, 'RUNNING', 3, 3, 0, '2020-01-02 00:00:00'), (4, 'RUNNING', 2, 3, 1, '2020-01-03 00:00:00')`)
 		table := jobTable(func(m *rowstore.Table) { m.MaxAttempts, m.AttemptsCount, m.Workers = "own_limit", "claims", true })
-		if x := take(t, db.tasks(t, table, 0)); x == nil || x.Row != "4" {
-			t.Fatalf("took %+v, want row 4", x)
-		}
+		var mu sync.Mutex
+		var ran []string
+		work(t, task.Config{Tasks: db.tasks(t, table, 0), Do: func(_ context.Context, x *store.Task) error {
+			mu.Lock()
+			defer mu.Unlock()
+			ran = append(ran, fmt.Sprint(x.Row, ":", x.Attempts))
+			return nil
+		}})
+		db.until(t, "row 4 is done, and the others are rejected", `select count(*) = 3 from jobs where id = 4 and status = 'DONE' or id < 3 and status = 'FAILED'`)
 		s := db.open(t, table)
-		expectFailed(t, s, "1:worker_died", "2:other", "3:claim_rejected")
+		db.until(t, "row 3 is isolated", `select count(*) = 1 from outbox_row_exceptions where class = 'update_rejected'`)
+		expectFailed(t, s, "1:worker_died", "2:other", "3:update_rejected")
 		expectRetried(t, s, "1", 1)
-		if x := take(t, db.tasks(t, table, 0)); x == nil || x.Row != "1" || x.Attempts != 1 {
-			t.Fatalf("after the retry, took %+v, want row 1", x)
+		db.until(t, "row 1 is done", `select count(*) = 1 from jobs where id = 1 and status = 'DONE'`)
+		mu.Lock()
+		defer mu.Unlock()
+		if !slices.Equal(ran, []string{"4:3", "1:1"}) {
+			t.Errorf("these rows and attempts ran: %v", ran)
 		}
 	})
 }

@@ -23,17 +23,19 @@ const claimLatency = 6 * time.Millisecond
 type backlogQueue struct {
 	queue
 	prepare func(n int, t *store.Task) // changes the nth task
+	stops   bool                       // the tasks with Deferred have a request to stop
 
-	made     int
-	returned []*store.Task // the next to be claimed
-	nextAt   map[string]time.Time
-	claimed  map[string]time.Time // by ID, until the outcome
-	claims   int
-	most     int // of claimed
-	released int
-	starts   []handlerStart
-	running  int
-	busiest  int // the most of running
+	stopChecks int
+	made       int
+	returned   []*store.Task // the next to be claimed
+	nextAt     map[string]time.Time
+	claimed    map[string]time.Time // by ID, until the outcome
+	claims     int
+	most       int // of claimed
+	released   int
+	starts     []handlerStart
+	running    int
+	busiest    int // the most of running
 }
 
 type handlerStart struct {
@@ -60,6 +62,11 @@ func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) (tasks []*sto
 	if p.Singly(p.Type) {
 		size = 1
 	}
+	for _, limit := range p.Concurrency {
+		if size = min(size, limit.Limit-len(q.claimed)); size <= 0 {
+			wait.Reached.Limit = store.LimitConcurrency
+		}
+	}
 	for i := range size {
 		start := later(now, from)
 		if len(p.Rates) > 0 {
@@ -83,6 +90,14 @@ func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) (tasks []*sto
 		tasks = append(tasks, t)
 	}
 	return tasks, wait, nil
+}
+
+func (q *backlogQueue) StopRequests(_ context.Context, tasks []*store.Task) ([]*store.Task, error) {
+	time.Sleep(claimLatency)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.stopChecks++
+	return slices.DeleteFunc(tasks, func(t *store.Task) bool { return !q.stops || !t.Deferred }), nil
 }
 
 func (q *backlogQueue) next(taskType string) *store.Task {
@@ -127,6 +142,7 @@ type backlogRun struct {
 	instances int             // default: 1
 	handle    func(*store.Task) error
 	prepare   func(n int, t *store.Task)
+	stops     bool // see backlogQueue
 	// during runs beside the workers, which then stop. Default: it waits for ten seconds.
 	during func(q *backlogQueue, first *Worker, stop func())
 }
@@ -137,7 +153,7 @@ func takes(d time.Duration) func(*store.Task) error {
 
 func (r backlogRun) run(t *testing.T) *backlogQueue {
 	t.Helper()
-	q := &backlogQueue{prepare: r.prepare, nextAt: map[string]time.Time{}, claimed: map[string]time.Time{}}
+	q := &backlogQueue{prepare: r.prepare, stops: r.stops, nextAt: map[string]time.Time{}, claimed: map[string]time.Time{}}
 	if r.types == nil {
 		r.types = map[string]Type{"a": {}}
 	}

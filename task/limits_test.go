@@ -35,6 +35,7 @@ func (q *limiterQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.T
 	q.mu.Lock()
 	q.params = append(q.params, p)
 	p.Size = min(p.Size, q.tasks-q.made)
+	p.Concurrency = nil
 	p.Singly = func(string) bool { return false }
 	q.mu.Unlock()
 	tasks, _, err := q.backlogQueue.Take(ctx, p)

@@ -32,8 +32,8 @@ type claimer struct {
 	keySweep   keySweep
 }
 
-// Take implements store.Tasks.
-func (c *claimer) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+// take is Take in one transaction.
+func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
 	p.Size = max(p.Size, 1)
 	r := claimRun{claimer: c, p: p, began: time.Now()}
 	if err := c.maintain(ctx, p); err != nil {
