@@ -51,6 +51,9 @@ func (q *Queries) troubleFinding(ctx context.Context, t store.TaskTrouble, other
 	case store.TroubleUnrecorded:
 		f.Code = "outcome-unrecorded"
 		f.Message = fmt.Sprintf("%s holds a slot, because its outcome could not be recorded for %s: %s", name, words.Age(t.Age), q.whyUnrecorded(ctx, t))
+		if t.SlotFreed {
+			f.Message = fmt.Sprintf("%s has ended, but its outcome has waited for a lock on its row for %s", name, words.Age(t.Age))
+		}
 		action = "correct this cause, but do not restart the worker, which would repeat the task"
 	case store.TroubleOverdue:
 		f.Code = "handler-overdue"
