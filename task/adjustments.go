@@ -31,10 +31,7 @@ func (a *adjustments) add(d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.sum = min(max(a.sum+d, -2*store.MaxCostDebt), 2*store.MaxCostDebt)
-	select {
-	case a.added <- struct{}{}:
-	default:
-	}
+	signal(a.added)
 }
 
 func (a *adjustments) take() (sum time.Duration) {
@@ -44,31 +41,18 @@ func (a *adjustments) take() (sum time.Duration) {
 	return sum
 }
 
-// startAdjusting applies the adjustments until stop is called, which applies the last ones.
-func (w *Worker) startAdjusting(ctx context.Context) (stop func()) {
-	if w.cfg.Cost.Rate == 0 {
-		return func() {}
-	}
-	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	running, end := context.WithCancel(writing)
-	var adjusting sync.WaitGroup
-	adjusting.Go(func() {
-		for failing := false; running.Err() == nil; pause(running, adjustInterval) {
-			select {
-			case <-w.adjustments.added:
-				failing = w.adjust(writing, failing)
-			case <-running.Done():
-			}
+// applyAdjustments applies the adjustments until ctx ends, and then the last ones.
+func (w *Worker) applyAdjustments(ctx context.Context) {
+	writing, release := withGrace(ctx, ctx, ctxtime.Limit(lastAdjustTimeout))
+	defer release()
+	for failing := false; ctx.Err() == nil; pause(ctx, adjustInterval) {
+		select {
+		case <-w.adjustments.added:
+			failing = w.adjust(writing, failing)
+		case <-ctx.Done():
 		}
-		w.adjust(writing, false)
-	})
-	return func() {
-		defer cancel()
-		end()
-		timeout := time.AfterFunc(ctxtime.Limit(lastAdjustTimeout), cancel)
-		defer timeout.Stop()
-		adjusting.Wait()
 	}
+	w.adjust(writing, false)
 }
 
 // adjust applies the sum. A call that has failed may have had its effect, so only a debt is kept for the next one.

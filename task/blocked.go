@@ -26,7 +26,7 @@ func (s *scheduler) block(j *job) {
 	q.change(func() {
 		if j.stage == recording && q.slots.total[blocked] < maxBlocked && time.Since(j.progress.ended) >= max(blockedAfter, s.cfg.Every) {
 			q.settle(j, blocked)
-			q.signal()
+			signal(q.changed)
 		}
 	})
 }

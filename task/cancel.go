@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 // ErrCanceled is the context.Cause of a Handler's context after a request to cancel its task. If the
@@ -23,17 +25,18 @@ const (
 func (s *scheduler) watchStops(ctx context.Context) {
 	for pause(ctx, waitingStopCheck) {
 		var jobs []*job
+		var tasks []*store.Task
 		now, due := time.Now(), false
 		s.queue.each(func(j *job) {
 			if j.stage <= running {
-				jobs, due = append(jobs, j), due || j.needsStopCheck(now)
+				jobs, tasks, due = append(jobs, j), append(tasks, j.Task), due || j.needsStopCheck(now)
 			}
 		})
 		if !due {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, storeTimeout)
-		requested, _ := s.cfg.Tasks.StopRequests(asking, tasksOf(jobs)) // after an error, the next check can succeed
+		requested, _ := s.cfg.Tasks.StopRequests(asking, tasks) // after an error, the next check can succeed
 		cancel()
 		s.queue.change(func() {
 			for _, j := range jobs {

@@ -45,7 +45,7 @@ func (q *startQueue) offer(j *job, outcome store.Outcome) *offers {
 	j.success = store.TaskSuccess{Task: j.Task, Outcome: outcome}
 	q.offers.jobs, q.offers.successes = append(q.offers.jobs, j), append(q.offers.successes, &j.success)
 	q.slots.move(j, offered)
-	q.signal()
+	signal(q.changed)
 	return q.offers
 }
 

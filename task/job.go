@@ -41,11 +41,3 @@ func newJob(t *store.Task, k *kind, tasks store.Tasks) *job {
 
 // alone reports whether the job runs apart from other suspects.
 func (j *job) alone() bool { return !j.aloneBy.IsZero() }
-
-func tasksOf(jobs []*job) []*store.Task {
-	tasks := make([]*store.Task, len(jobs))
-	for i, j := range jobs {
-		tasks[i] = j.Task
-	}
-	return tasks
-}

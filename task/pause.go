@@ -30,8 +30,8 @@ func (w *Worker) setPaused(paused bool) {
 	case w.paused.Swap(paused) == paused:
 	case paused:
 		w.cfg.Logger.Info("worker paused")
-		if queue := w.waiting.Load(); queue != nil {
-			queue.review()
+		if s := w.scheduler.Load(); s != nil {
+			s.queue.review()
 		}
 	default:
 		w.cfg.Logger.Info("worker resumed")

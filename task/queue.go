@@ -203,6 +203,23 @@ func (q *startQueue) ended(j *job, o store.Outcome, took time.Duration, offer bo
 	return pending
 }
 
+// leave moves a job whose outcome is stored to the stage resting or unclaimed. A blocked job has no slot in which it could rest.
+func (q *startQueue) leave(j *job, to stage) (moved bool) {
+	q.change(func() {
+		if moved = j.stage != blocked || to == unclaimed; moved {
+			q.settle(j, to)
+			signal(q.changed)
+		}
+	})
+	return moved
+}
+
+func (q *startQueue) unsettled() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.slots.total.unsettled()
+}
+
 // settle moves a job whose outcome no longer delays others to the stage unclaimed, resting or blocked. It needs the lock.
 func (q *startQueue) settle(j *job, to stage) {
 	if to != blocked {
@@ -212,9 +229,10 @@ func (q *startQueue) settle(j *job, to stage) {
 	q.slots.move(j, to)
 }
 
-func (q *startQueue) signal() {
+// signal wakes the reader of a channel with a buffer of one, unless a signal is already pending.
+func signal(c chan<- struct{}) {
 	select {
-	case q.changed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -44,7 +44,7 @@ func (s *scheduler) claim(ctx context.Context) (wait time.Duration, claimed bool
 	r.jitter = rand.N(r.seen.horizon() / 10) //nolint:gosec // it needs no secrecy
 	claimed = r.askAll(ctx)
 	if r.answer(); s.cfg.Prefetch > 0 {
-		r.keepShares()
+		s.queue.change(r.keepShares)
 	}
 	return time.Until(r.retryAt), claimed
 }
@@ -62,14 +62,12 @@ func (r *round) answer() (recorded bool) {
 	return recorded
 }
 
-// keepShares tells the queue which slots its prefetched tasks must leave free.
+// keepShares tells the queue which slots its prefetched tasks must leave free. It needs the lock of the queue.
 func (r *round) keepShares() {
-	r.queue.change(func() {
-		seen := r.situation(r.held)
-		for i := range seen.kinds {
-			r.queue.slots.kinds[seen.kinds[i].index].share = seen.shareOf(&seen.kinds[i])
-		}
-	})
+	seen := r.situation(r.held)
+	for i := range seen.kinds {
+		r.queue.slots.kinds[seen.kinds[i].index].share = seen.shareOf(&seen.kinds[i])
+	}
 }
 
 func (r *round) retryIn(d time.Duration) { r.retryAt = sooner(r.retryAt, time.Now().Add(d)) }

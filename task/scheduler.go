@@ -35,17 +35,22 @@ type scheduler struct {
 	claiming context.Context
 	jobs     sync.WaitGroup // their goroutines
 
-	claimTook     atomic.Int64 // the duration of the last claim
-	startReturned atomic.Bool  // a released task has returned its start under a rate since the last round
+	claimTook     atomic.Int64           // the duration of the last claim
+	stopping      atomic.Bool            // it makes no further claim
+	waits         atomic.Pointer[[]Wait] // see publishWaits
+	startReturned atomic.Bool            // a released task has returned its start under a rate since the last round
 
 	// Only the scheduler's goroutine uses these fields.
-	kinds []*kind // in the order of their turns
-	polls *idlePolls
+	kinds    []*kind // in the order of their turns
+	polls    *idlePolls
+	replaced []*Worker // those of Config.Replaces that may still be running
 }
 
 // newScheduler copies the worker's kinds, because each run has its own state of them.
 func newScheduler(ctx, claiming context.Context, w *Worker) *scheduler {
-	s := &scheduler{Worker: w, claiming: claiming, polls: newIdlePolls(ctx, w)}
+	s := &scheduler{Worker: w, claiming: claiming, polls: newIdlePolls(ctx, w), replaced: w.cfg.Replaces}
+	w.cfg.Replaces = nil // a chain of reloads must not keep every worker in memory
+	s.waits.Store(new([]Wait))
 	for i, k := range w.kinds {
 		k.index = i
 		s.kinds = append(s.kinds, &k)
@@ -58,11 +63,9 @@ func newScheduler(ctx, claiming context.Context, w *Worker) *scheduler {
 
 // run claims tasks until ctx ends, and returns when all jobs have ended.
 func (s *scheduler) run(ctx context.Context) {
-	s.waiting.Store(s.queue)
+	s.scheduler.Store(s)
+	defer s.scheduler.Store(nil)
 	defer context.AfterFunc(ctx, s.queue.review)()
-	s.publishHolding(&holding{claiming: true})
-	defer s.publishHolding(nil)
-	defer s.waits.Store(nil)
 	poll := time.NewTimer(0)
 	defer poll.Stop()
 	for ctx.Err() == nil {
@@ -80,7 +83,8 @@ func (s *scheduler) run(ctx context.Context) {
 		poll.Reset(s.fillSlots(ctx))
 		s.publishWaits()
 	}
-	for s.declineOffers(); s.publishRemaining(); s.declineOffers() {
+	s.stopping.Store(true)
+	for s.declineOffers(); s.queue.unsettled() > 0; s.declineOffers() {
 		<-s.queue.changed
 	}
 	s.jobs.Wait()
@@ -198,18 +202,8 @@ func (s *scheduler) work(ctx, own context.Context, j *job) {
 	if o.Unstarted {
 		s.startReturned.Store(true)
 	}
-	rests := s.cfg.Every > 0 && !o.Unstarted
-	q.change(func() {
-		if rests = rests && j.stage != blocked; rests {
-			q.settle(j, resting)
-			q.signal()
-		}
-	})
-	if rests {
+	if s.cfg.Every > 0 && !o.Unstarted && q.leave(j, resting) {
 		pause(ctx, s.cfg.Every)
 	}
-	q.change(func() {
-		q.settle(j, unclaimed)
-		q.signal()
-	})
+	q.leave(j, unclaimed)
 }

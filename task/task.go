@@ -18,6 +18,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -185,9 +186,7 @@ type Worker struct {
 	adjustments     adjustments
 	usage           usageMeter
 
-	waiting atomic.Pointer[startQueue] // of the latest call of Run
-	waits   atomic.Pointer[[]Wait]     // nil unless Run is running
-	holding atomic.Pointer[holding]    // the same
+	scheduler atomic.Pointer[scheduler] // nil unless Run is running
 }
 
 // New makes a Worker.
@@ -265,12 +264,7 @@ func each(rate float64) time.Duration {
 
 // Wake has the worker look for tasks now, as after a transaction that has added one. It
 // shortens neither pauses nor rates.
-func (w *Worker) Wake() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *Worker) Wake() { signal(w.wake) }
 
 // Run does tasks until ctx ends, and those in hand have. While the database is away it asks
 // again and again. It may be called once at a time.
@@ -278,7 +272,7 @@ func (w *Worker) Wake() {
 // It starts no task while an operator has paused the table's destination; see rowstore.Tasks.FollowPause.
 func (w *Worker) Run(ctx context.Context) {
 	defer w.cfg.Tasks.FollowPause(w.withSettings(ctx), w.cfg.Logger, w.setPaused)()
-	claiming, release := w.withGrace(ctx)
+	claiming, release := withGrace(ctx, cmp.Or(w.cfg.Shutdown, ctx), w.cfg.Grace)
 	defer release()
 	s := newScheduler(ctx, claiming, w)
 
@@ -296,10 +290,10 @@ func (w *Worker) Run(ctx context.Context) {
 		background.Go(func() { w.runSchedules(ctx) })
 		background.Go(func() { s.watchStops(serving) })
 	}
-	for _, old := range w.cfg.Replaces {
+	for _, old := range s.replaced {
 		background.Go(func() { w.followReplaced(ctx, old) })
 	}
-	defer w.startAdjusting(ctx)()
+	background.Go(func() { w.applyAdjustments(serving) })
 	s.run(ctx)
 }
 

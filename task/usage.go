@@ -35,8 +35,9 @@ func (w *Worker) Usage() Usage {
 	for _, d := range u.Slot {
 		longest = max(longest, d)
 	}
+	tasks, _ := w.remaining()
 	full := func(wait Wait) bool {
-		return wait.Limit == LimitConcurrency && !wait.OfType || wait.Limit == LimitSharedConcurrency && !wait.OfType && len(w.waiting.Load().remaining()) > 0
+		return wait.Limit == LimitConcurrency && !wait.OfType || wait.Limit == LimitSharedConcurrency && !wait.OfType && tasks[""] > 0
 	}
 	u.Stalled = longest > 0 && quiet > stallTime+stallFactor*longest+w.cfg.Every && slices.ContainsFunc(w.Waits(), full)
 	return u

@@ -118,8 +118,8 @@ func (s *scheduler) publishWaits() {
 // Waits returns the limits that the worker has reached. For each type, the limits of groups come
 // first. It can be called while Run is running.
 func (w *Worker) Waits() []Wait {
-	if waits := w.waits.Load(); waits != nil {
-		return slices.Clone(*waits)
+	if s := w.scheduler.Load(); s != nil {
+		return slices.Clone(*s.waits.Load())
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package task
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -172,11 +171,11 @@ func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
 	return withCause(own, err)
 }
 
-// withGrace returns a context that ends Config.Grace after ctx or Config.Shutdown, with the cause errStopped. The caller must call release.
-func (w *Worker) withGrace(ctx context.Context) (_ context.Context, release func()) {
+// withGrace returns a context with the values of ctx, which ends some time after end, with the cause errStopped. The caller must call release.
+func withGrace(ctx, end context.Context, grace time.Duration) (_ context.Context, release func()) {
 	longer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(cmp.Or(w.cfg.Shutdown, ctx), func() {
-		if pause(longer, w.cfg.Grace) {
+	stop := context.AfterFunc(end, func() {
+		if pause(longer, grace) {
 			cancel(errStopped)
 		}
 	})
