@@ -161,7 +161,7 @@ func newQuotingOutbox(t *testing.T) quotingOutbox {
 	})
 	earlier := must(json.Marshal(store.AttemptError{Attempt: 1, Class: "other", Message: "at first, " + personal + " had no teapot\n\tfor " + apiKey}))
 	must(db.ExecContext(ctx, `update outbox_tasks set errors = ?`, string(earlier)+"\n{"+personal+" teapot\n"))
-	cleaner := must(ops.NewCleaner(tasks.(store.Retainer), ops.Config{DB: db, Dialect: outrider.SQLite, Job: "outbox_tasks", Logger: quiet,
+	cleaner := must(ops.NewCleaner(tasks, ops.Config{DB: db, Dialect: outrider.SQLite, Job: "outbox_tasks", Logger: quiet,
 		Policy: ops.Policy{Published: time.Second, Archive: failingArchive{}}}))
 	testkit.Until(t, "cleanup fails", func() bool {
 		_, err := cleaner.RunOnce(ctx, ops.RunOptions{})

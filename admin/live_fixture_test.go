@@ -62,7 +62,7 @@ func eachDatabase(t *testing.T, test func(*testing.T, *liveOutbox)) {
 	}
 }
 
-func openTables(t *testing.T, dialect outrider.Dialect, dsn string, more ...migrate.Set) (db *sql.DB, events, tasks store.Store) {
+func openTables(t *testing.T, dialect outrider.Dialect, dsn string, more ...migrate.Set) (db *sql.DB, events, tasks store.SQLStore) {
 	t.Helper()
 	ctx := t.Context()
 	migrated := func(driver, dsn string) *sql.DB {

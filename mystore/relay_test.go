@@ -148,7 +148,7 @@ func order(app *sql.DB, o *outrider.Outbox, w, i int) error {
 }
 
 // clean removes published events of any age until ctx ends.
-func clean(ctx context.Context, t *testing.T, r store.Retainer) (n int64) {
+func clean(ctx context.Context, t *testing.T, r store.SQLStore) (n int64) {
 	t.Helper()
 	for ctx.Err() == nil {
 		page, err := r.Segments(t.Context(), store.SegmentParams{Periods: store.Periods{Published: time.Microsecond}})

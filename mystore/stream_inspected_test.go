@@ -189,7 +189,7 @@ func (o *inspected) wantInView(e store.Entry) {
 }
 
 // expired returns the segments of one pass with a period of a microsecond.
-func (o *inspected) expired(r store.Retainer, payloads bool) (segments []store.Segment) {
+func (o *inspected) expired(r store.SQLStore, payloads bool) (segments []store.Segment) {
 	o.Helper()
 	for p := (store.SegmentParams{Periods: store.Periods{Published: time.Microsecond, Discarded: time.Microsecond}, Payloads: payloads}); ; {
 		page, err := r.Segments(o.Context(), p)

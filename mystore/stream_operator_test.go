@@ -74,7 +74,7 @@ func TestLateEventsInBlockedKey(t *testing.T) {
 		if rows := o.scanAll(store.ScanParams{Key: "k", States: []store.State{store.Pending}}); fmt.Sprint(rows) != "[2 4]" {
 			o.Errorf("the pending events of the key are %v", rows)
 		}
-		if blocks, err := o.stream.BlocksKey(o.Context(), store.Entry{Destination: "first", Key: "k", Row: "1"}); !blocks {
+		if row, err := o.stream.BlockingRow(o.Context(), "first", "k"); row != "1" {
 			o.Errorf("the FAILED event does not block its key: %v", err)
 		}
 		o.cleanUp("1 2 4")

@@ -126,8 +126,7 @@ func (x *export) copySegment(ctx context.Context, s store.Segment, write func(st
 	if err := x.pace(ctx); err != nil {
 		return 0, err
 	}
-	recorder, _ := x.store.(store.DeliveryRecorder)
-	batch := deliveryBatch{recorder: recorder, write: func(event store.Retained) error {
+	batch := deliveryBatch{recorder: x.store, write: func(event store.Retained) error {
 		n++
 		return write(event)
 	}}

@@ -13,7 +13,7 @@ const maxDeliveryBatchBytes = 4 << 20
 // deliveryBatch adds the recorded deliveries to events before they are archived,
 // because the records are removed with the events.
 type deliveryBatch struct {
-	recorder store.DeliveryRecorder // nil: there are no records
+	recorder store.SQLStore
 	write    func(store.Retained) error
 
 	events []store.Retained
@@ -59,8 +59,8 @@ func (b *deliveryBatch) flush(ctx context.Context) error {
 
 // trimDeliveryRecords does not fail a run, because relays also remove the records.
 func (e *execution) trimDeliveryRecords(ctx context.Context) error {
-	if recorder, ok := e.store.(store.DeliveryRecorder); ok && !e.DryRun && e.run.Deleted > 0 {
-		if err := recorder.TrimDeliveryRecords(ctx); err != nil && ctx.Err() == nil {
+	if !e.DryRun && e.run.Deleted > 0 {
+		if err := e.store.TrimDeliveryRecords(ctx); err != nil && ctx.Err() == nil {
 			e.cfg.Logger.Warn("could not remove the delivery records of deleted events", "error", err)
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-
-	"github.com/outrider-dev/outrider/store"
 )
 
 // Outcomes in the audit log.
@@ -30,18 +28,6 @@ func (l *AuditLog) enabled(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// auditedStore returns the store if its changes can be audited, and otherwise nil.
-func (l *AuditLog) auditedStore(ctx context.Context) (store.Applier, error) {
-	applier := l.cfg.optional.applier
-	if applier == nil {
-		return nil, nil
-	}
-	if enabled, err := l.enabled(ctx); !enabled {
-		return nil, err
-	}
-	return applier, nil
-}
-
 // Audited runs a change whose transaction the caller cannot join, such as
 // store.Retirer.Retire. It records r before the change, and again with the outcome,
 // so that a crash cannot hide the attempt. Without the ops tables, it only calls change.
@@ -49,11 +35,11 @@ func (l *AuditLog) Audited(ctx context.Context, by Actor, r AuditRecord, change 
 	if err := checkRequester(by, r.Reason); err != nil {
 		return err
 	}
-	audited, err := l.auditedStore(ctx)
+	audited, err := l.enabled(ctx)
 	if err != nil {
 		return err
 	}
-	if audited == nil {
+	if !audited {
 		return change()
 	}
 	r.Outcome = auditStarted

@@ -102,11 +102,7 @@ func archivedIdentity(r *outrider.Record) [16]byte {
 
 // replayDestination checks a destination's name, which is optional if there is only one.
 func (o *Operations) replayDestination(ctx context.Context, name string) (string, error) {
-	s := o.cfg.optional.inspector
-	if s == nil || o.cfg.optional.reinserter == nil {
-		return "", errNoBulkSupport
-	}
-	status, err := s.Status(ctx)
+	status, err := o.cfg.store.Status(ctx)
 	if err != nil {
 		return "", wrap("list the destinations", err)
 	}
@@ -188,10 +184,6 @@ func decodeArchived(data []byte) (store.Retained, error) {
 
 // reinsert stores archived events as pending, and changes their items in the same transaction.
 func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrides map[string]store.Override) error {
-	reinserter := r.ops.cfg.optional.reinserter
-	if reinserter == nil {
-		return errNoBulkSupport
-	}
 	encoded, err := r.ops.db.Items.ArchivedEvents(ctx, batch)
 	if err != nil {
 		return wrap("read archived events", err)
@@ -203,7 +195,7 @@ func (r *operationRun) reinsert(ctx context.Context, batch []opsdb.Item, overrid
 		}
 	}
 	var changes opsdb.ItemChanges
-	_, err = reinserter.Reinsert(ctx, batch[0].Destination, events, overrides, func(ctx context.Context, tx outrider.Execer, rows []string) (err error) {
+	_, err = r.ops.cfg.store.Reinsert(ctx, batch[0].Destination, events, overrides, func(ctx context.Context, tx outrider.Execer, rows []string) (err error) {
 		changes, err = r.saveReinserted(ctx, tx, batch, rows)
 		return err
 	})

@@ -37,20 +37,12 @@ var (
 	replayAll     = ops.PreviewRequest{Verb: ops.VerbReplay, All: true}
 )
 
-type bulkStore interface {
-	eventStore
-	store.Scanner
-	store.Applier
-	store.Reinserter
-	store.DeliveryRecorder
-}
-
 // bulkFixture is a table with a running relay or worker. The payload of each event
 // is its number, which counts up from 1 like its row ID.
 type bulkFixture struct {
 	*fixture
 	table   string
-	events  bulkStore
+	events  store.SQLStore
 	service *ops.Service
 	sink    *memsink.Sink
 
@@ -69,11 +61,11 @@ func newBulk(f *fixture, table string, more ...relay.Destination) *bulkFixture {
 	b := &bulkFixture{fixture: f, table: table}
 	switch table {
 	case "outbox_tasks":
-		b.events = f.openTasks().(bulkStore)
+		b.events = f.openTasks()
 	case "adopted":
-		b.events = b.adopt().(bulkStore)
+		b.events = b.adopt()
 	default:
-		b.events = f.store.(bulkStore)
+		b.events = f.store
 	}
 	b.service = b.newService(ops.ServiceConfig{})
 	if table == "outbox_tasks" {
@@ -90,7 +82,7 @@ func newSQLiteBulk(t *testing.T, more ...relay.Destination) *bulkFixture {
 	return newBulk(open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db")), "outbox_events", more...)
 }
 
-func (b *bulkFixture) adopt() (s store.Store) {
+func (b *bulkFixture) adopt() (s store.SQLStore) {
 	b.migrate(migrate.Rows)
 	id := map[outrider.Dialect]string{outrider.Postgres: "bigserial", outrider.MySQL: "bigint auto_increment", outrider.SQLite: "integer"}
 	b.exec(`create table adopted (id ` + id[b.dialect] + ` primary key, aggregate_type text, aggregate_id varchar(50), event_type text,

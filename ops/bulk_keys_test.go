@@ -12,8 +12,8 @@ import (
 )
 
 // newBlockingBulk is like newBulk, but a FAILED event blocks its key.
-func newBlockingBulk(f *fixture, table string, s store.Store) *bulkFixture {
-	b := &bulkFixture{fixture: f, table: table, events: s.(bulkStore)}
+func newBlockingBulk(f *fixture, table string, s store.SQLStore) *bulkFixture {
+	b := &bulkFixture{fixture: f, table: table, events: s}
 	b.service = b.newService(ops.ServiceConfig{})
 	b.startRelay([]relay.Destination{{Name: "main"}})
 	return b

@@ -16,7 +16,7 @@ import (
 const (
 	// maxOrderEvents limits the selected events whose order a preview checks.
 	maxOrderEvents = 10_000
-	// maxOrderKeys limits the keys that are read separately, from a store that is no store.KeyOrderReader.
+	// maxOrderKeys limits the keys that are read separately, from a store that is no store.RowStore.
 	maxOrderKeys = 200
 )
 
@@ -53,7 +53,7 @@ func (c *orderCheck) describe(ctx context.Context, q *Queries, s *Selection) err
 		return nil
 	}
 	count := c.countByKey
-	if q.cfg.optional.keyOrderReader != nil {
+	if q.cfg.optional.rowStore != nil {
 		count = c.countTogether
 	}
 	if err := count(withoutMask(ctx), q); err != nil {
@@ -96,25 +96,25 @@ func countWithin(ctx context.Context, limit time.Duration, n *store.Count, count
 	return err
 }
 
-// countTogether uses a store.KeyOrderReader.
+// countTogether uses a store.RowStore.
 func (c *orderCheck) countTogether(ctx context.Context, q *Queries) error {
 	err := countWithin(ctx, ctxtime.Limit(pageSearchTime), &c.overtaken, func(ctx context.Context) error { return c.countOvertaken(ctx, q) })
 	if err != nil || !c.mayBlock {
 		return err
 	}
 	return countWithin(ctx, summarySearchTime, &c.unblocks, func(ctx context.Context) (err error) {
-		c.unblocks, err = q.cfg.optional.keyOrderReader.CountBlocked(ctx, c.events)
+		c.unblocks, err = q.cfg.optional.rowStore.CountBlocked(ctx, c.events)
 		return err
 	})
 }
 
 func (c *orderCheck) countOvertaken(ctx context.Context, q *Queries) error {
-	ordered, complete, err := q.cfg.optional.keyOrderReader.WithPublishedSuccessors(ctx, c.events)
+	ordered, complete, err := q.cfg.optional.rowStore.WithPublishedSuccessors(ctx, c.events)
 	if err != nil {
 		return err
 	}
 	// A published event may have been filtered out.
-	if err := resolveDeliveries(ctx, q.recorder(), slices.DeleteFunc(addressesOf(ordered), c.isSelected)); err != nil {
+	if err := q.resolveDeliveries(ctx, slices.DeleteFunc(addressesOf(ordered), c.isSelected)); err != nil {
 		return err
 	}
 	delivered := map[destinationKey]bool{}

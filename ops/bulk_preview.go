@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,8 +26,6 @@ import (
 // draftLifetime is when the items of a preview that crashed can be trimmed.
 const draftLifetime = 24 * time.Hour
 
-var errNoBulkSupport = errorf(ErrInvalid, "this store cannot perform the operation: %w", errors.ErrUnsupported)
-
 // Preview freezes the events that a request selects, and returns a token for
 // StartOperation. It changes no event. Its memory does not grow with the selection,
 // except for a hash of each archived event.
@@ -42,9 +39,6 @@ func (o *Operations) Preview(ctx context.Context, actor Actor, r PreviewRequest)
 	f, err := r.filter()
 	if err != nil {
 		return Preview{}, err
-	}
-	if o.cfg.optional.applier == nil {
-		return Preview{}, errNoBulkSupport
 	}
 	if err := o.cfg.optional.checkDiscard(r.AsPublished); err != nil && r.Verb == VerbDiscard {
 		return Preview{}, err
@@ -182,7 +176,7 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	}
 	if s.running { // a request for no rows reports whether the table can store one
 		probe := store.ApplyParams{Action: store.RequestCancel, Destination: p.ByDestination[0].Name}
-		if _, err := s.ops.cfg.optional.applier.Apply(ctx, probe, nil); err != nil {
+		if _, err := s.ops.cfg.store.Apply(ctx, probe, nil); err != nil {
 			return p, unsupportedAsConflict(err)
 		}
 	}
@@ -222,7 +216,7 @@ func (o *Operations) unstarted(ctx context.Context, matters bool) (bool, error) 
 	if !matters || !o.cfg.mapped() {
 		return false, nil
 	}
-	status, err := o.queries.leaseStatus(ctx)
+	status, err := o.cfg.store.InspectLeases(ctx)
 	return err == nil && o.cfg.unstarted(status), err
 }
 

@@ -83,7 +83,7 @@ func TestUnreadScheduledEventIsRefused(t *testing.T) {
 	f := openDatabase(t, "sqlite")
 	f.enqueue(1)
 	f.publish()
-	b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store.(bulkStore)}
+	b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store}
 	b.service = b.newService(ops.ServiceConfig{})
 	b.addScheduled("Unread")
 	_, err := b.skip(strconv.FormatInt(f.count("outbox_events"), 10))
@@ -110,7 +110,7 @@ func TestScheduledEventsInAdoptedTables(t *testing.T) {
 			s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, table)
 			f.check(err)
 			f.Cleanup(func() { s.Close() })
-			b := &bulkFixture{fixture: f, table: "adopted", events: store.Store(s).(bulkStore)}
+			b := &bulkFixture{fixture: f, table: "adopted", events: store.SQLStore(s)}
 			b.service = b.newService(ops.ServiceConfig{})
 			b.startRelay([]relay.Destination{{Name: "main"}})
 			testkit.Until(f, "the third row is sent", func() bool { return len(b.sink.Messages()) == 1 })

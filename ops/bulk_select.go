@@ -177,7 +177,7 @@ func (s *selector) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	recorder := s.ops.queries.recorder()
+	recorder := s.ops.cfg.store
 	if s.request.FromArchive {
 		recorder = nil
 	}

@@ -155,7 +155,7 @@ func (q *Queries) Causes(ctx context.Context, r CausesRequest) (CauseReport, err
 	if err := q.checkDestination(ctx, r.Destination); err != nil {
 		return CauseReport{}, err
 	}
-	status, err := q.storeStatus(ctx)
+	status, err := q.cfg.store.Status(ctx)
 	if err != nil {
 		return CauseReport{}, err
 	}

@@ -35,11 +35,11 @@ func newOutage(f *fixture, table string, recorded bool) *outage {
 	o.result.Store(&memsink.Deliver)
 	switch table {
 	case "outbox_tasks":
-		o.events = f.openTasks().(bulkStore)
+		o.events = f.openTasks()
 	case "adopted":
-		o.events = o.adopt().(bulkStore)
+		o.events = o.adopt()
 	default:
-		o.events = f.store.(bulkStore)
+		o.events = f.store
 	}
 	o.service = o.newService(ops.ServiceConfig{SLAs: []ops.SLA{{Destination: "main", MaxAge: time.Nanosecond}}})
 	const poll = 20 * time.Millisecond
@@ -202,7 +202,7 @@ func TestUnrecordedCauseIsUnknown(t *testing.T) {
 func TestUnansweredEventsDoNotCallForMoreRelays(t *testing.T) {
 	t.Parallel()
 	f := open(t, outrider.SQLite, filepath.Join(t.TempDir(), "outbox.db"))
-	o := &outage{bulkFixture: &bulkFixture{fixture: f, events: f.store.(bulkStore)}}
+	o := &outage{bulkFixture: &bulkFixture{fixture: f, events: f.store}}
 	o.service = f.monitored(ops.SLA{Destination: "main", MaxAge: time.Nanosecond})
 	f.enqueue(3)
 	defer f.recordedRelay(o.service, unresponsiveSink{memsink.New(memsink.Config{})})()

@@ -35,7 +35,7 @@ type ChangeRequest struct {
 type ChangeResult struct {
 	// Changed counts an event once for each destination. It can be positive with an error.
 	Changed int `json:"changed"`
-	// Audited is false if the ops tables are absent or the store is not a store.Applier.
+	// Audited is false if the ops tables are absent.
 	Audited bool `json:"audited"`
 	// Writes describes what Skip has changed in an adopted table.
 	Writes string `json:"writes,omitempty"`
@@ -90,11 +90,11 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 	if err != nil {
 		return ChangeResult{}, err
 	}
-	applier, err := c.service.auditedStore(ctx)
+	audited, err := c.service.AuditLog.enabled(ctx)
 	if err != nil {
 		return ChangeResult{}, err
 	}
-	if applier == nil {
+	if !audited {
 		return c.runUnaudited(ctx)
 	}
 	entries, err := c.candidates(ctx)
@@ -111,7 +111,7 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 	if err != nil {
 		return ChangeResult{}, err
 	}
-	changed, err := c.apply(ctx, applier, policy, entries)
+	changed, err := c.apply(ctx, policy, entries)
 	result := ChangeResult{Changed: changed, Audited: true}
 	if err != nil || changed == len(entries) {
 		return result, err
@@ -120,14 +120,10 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 }
 
 func (c directChange) runUnaudited(ctx context.Context) (ChangeResult, error) {
-	operator := c.service.cfg.optional.operator
-	if operator == nil {
-		return ChangeResult{}, errorf(ErrInvalid, "this source does not support retry or skip")
-	}
 	if err := c.permit(c.configuredPolicy(), len(c.Rows)); err != nil {
 		return ChangeResult{}, err
 	}
-	changed, err := c.unaudited(operator, ctx, c.target())
+	changed, err := c.unaudited(c.service.cfg.store, ctx, c.target())
 	if err != nil {
 		return ChangeResult{Changed: changed}, unsupportedAsConflict(err)
 	}
@@ -158,32 +154,15 @@ func (c directChange) candidates(ctx context.Context) ([]store.Entry, error) {
 	if err != nil || c.Key == "" {
 		return failed, err
 	}
-	if finder := c.service.cfg.optional.blockerFinder; finder != nil {
-		return c.blockersAmong(ctx, finder, failed)
-	}
-	blocker := c.service.cfg.optional.keyBlocker
-	if blocker == nil {
-		return nil, errorf(ErrInvalid, "this source cannot find the event that blocks a key; specify its ID")
-	}
-	var heads []store.Entry
-	for _, e := range failed {
-		blocks, err := blocker.BlocksKey(ctx, e)
-		if err != nil {
-			return nil, err
-		}
-		if blocks {
-			heads = append(heads, e)
-		}
-	}
-	return heads, nil
+	return c.blockersAmong(ctx, failed)
 }
 
 // blockersAmong returns the entries that block the key, with one query for each destination.
-func (c directChange) blockersAmong(ctx context.Context, finder store.BlockerFinder, failed []store.Entry) (heads []store.Entry, err error) {
+func (c directChange) blockersAmong(ctx context.Context, failed []store.Entry) (heads []store.Entry, err error) {
 	rows := map[string]string{}
 	for _, e := range failed {
 		if _, known := rows[e.Destination]; !known {
-			if rows[e.Destination], err = finder.BlockingRow(ctx, e.Destination, c.Key); err != nil {
+			if rows[e.Destination], err = c.service.cfg.store.BlockingRow(ctx, e.Destination, c.Key); err != nil {
 				return nil, err
 			}
 		}
@@ -195,11 +174,7 @@ func (c directChange) blockersAmong(ctx context.Context, finder store.BlockerFin
 }
 
 func (c directChange) unfinishedByID(ctx context.Context) ([]store.Entry, error) {
-	inspector := c.service.cfg.optional.inspector
-	if inspector == nil {
-		return nil, errorf(ErrInvalid, "this source does not support inspection")
-	}
-	events, err := inspector.Show(ctx, c.ID)
+	events, err := c.service.cfg.store.Show(ctx, c.ID)
 	var entries []store.Entry
 	for _, d := range events {
 		entries = append(entries, d.Entries...)
@@ -210,15 +185,11 @@ func (c directChange) unfinishedByID(ctx context.Context) ([]store.Entry, error)
 }
 
 func (c directChange) scanFailed(ctx context.Context) ([]store.Entry, error) {
-	scanner := c.service.cfg.optional.scanner
-	if scanner == nil {
-		return nil, errorf(ErrInvalid, "this source does not support scanning")
-	}
 	p := store.ScanParams{Destination: c.Destination, States: []store.State{store.Failed}, Key: c.Key, Rows: c.Rows, Limit: store.MaxRows, Fresh: true}
 	var entries []store.Entry
 	// An empty list selects nothing, but a scan would treat it as no condition.
 	for more := c.Key != "" || len(c.Rows) > 0; more; more = p.After != "" {
-		page, err := scanner.Scan(ctx, p)
+		page, err := c.service.cfg.store.Scan(ctx, p)
 		if err != nil {
 			return nil, err
 		}
@@ -231,7 +202,7 @@ func (c directChange) scanFailed(ctx context.Context) ([]store.Entry, error) {
 }
 
 // apply uses one transaction for each destination.
-func (c directChange) apply(ctx context.Context, applier store.Applier, policy OperationPolicy, entries []store.Entry) (total int, _ error) {
+func (c directChange) apply(ctx context.Context, policy OperationPolicy, entries []store.Entry) (total int, _ error) {
 	rows := map[string][]string{}
 	for _, e := range entries {
 		rows[e.Destination] = append(rows[e.Destination], e.Row)
@@ -239,7 +210,7 @@ func (c directChange) apply(ctx context.Context, applier store.Applier, policy O
 	for _, destination := range slices.Sorted(maps.Keys(rows)) {
 		p := store.ApplyParams{Action: c.verb.action(), Destination: destination, Rows: rows[destination], Holds: holdsEntries(entries),
 			Named: c.ID != "", Superseded: c.ID != "", Scheduled: c.ID != "", AsPublished: c.AsPublished}
-		changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+		changed, err := c.service.cfg.store.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 			if len(changed) == 0 {
 				return nil
 			}

@@ -31,7 +31,7 @@ func (s *Service) ChangeOptions(ctx context.Context, by Actor) (o ChangeOptions,
 	if s.cfg.optional.checkDiscard(false) != nil {
 		o.unsupported = append(o.unsupported, tableAction{action: store.Discard})
 	}
-	if checker := s.cfg.optional.actionChecker; checker != nil {
+	if checker := s.cfg.optional.rowStore; checker != nil {
 		for _, a := range []tableAction{{store.Redrive, true}, {store.Restore, false}, {store.Replay, false}, {store.RequestCancel, false}} {
 			if err := checker.CheckAction(ctx, a.action, a.scheduled); errors.Is(err, errors.ErrUnsupported) {
 				o.unsupported = append(o.unsupported, a)

@@ -22,7 +22,7 @@ const maxListedCandidates = 10
 // one type and exactly one of them has no successor, because running the others could repeat work.
 // Otherwise the error lists them, and the operator chooses one by its ID.
 func (c directChange) byTaskKey(ctx context.Context) (directChange, error) {
-	if c.Key == "" || !c.service.cfg.Tasks || c.service.cfg.optional.scanner == nil {
+	if c.Key == "" || !c.service.cfg.Tasks {
 		return c, nil
 	}
 	failed, err := c.scanFailed(ctx)
@@ -30,8 +30,8 @@ func (c directChange) byTaskKey(ctx context.Context) (directChange, error) {
 	if err != nil || len(failed) == 0 {
 		return c, err
 	}
-	if finder := c.service.cfg.optional.blockerFinder; finder != nil && !failed[0].Unordered {
-		if heads, err := c.blockersAmong(ctx, finder, failed); err != nil || len(heads) > 0 {
+	if !failed[0].Unordered {
+		if heads, err := c.blockersAmong(ctx, failed); err != nil || len(heads) > 0 {
 			return c, err // the key identifies the row that blocks it, as for an event
 		}
 	}

@@ -15,7 +15,7 @@ const auditRequested = "cancel_requested"
 // handleUnchanged deals with what a change by ID has left unfinished. It requests the cancellation
 // of a running task, and reports an event that is still scheduled.
 func (c directChange) handleUnchanged(ctx context.Context, policy OperationPolicy, result ChangeResult) (ChangeResult, error) {
-	if c.ID == "" || c.service.cfg.optional.inspector == nil {
+	if c.ID == "" {
 		return result, nil
 	}
 	entries, err := c.unfinishedByID(ctx)
@@ -43,12 +43,8 @@ func (c directChange) handleUnchanged(ctx context.Context, policy OperationPolic
 
 // requestCancel returns 0 if the task has ended meanwhile.
 func (c directChange) requestCancel(ctx context.Context, policy OperationPolicy, e store.Entry, audited bool) (int, error) {
-	applier := c.service.cfg.optional.applier
-	if applier == nil {
-		return 0, nil
-	}
 	p := store.ApplyParams{Action: store.RequestCancel, Destination: e.Destination, Rows: []string{e.Row}, Holds: holdsEntries([]store.Entry{e})}
-	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+	changed, err := c.service.cfg.store.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		if !audited || len(changed) == 0 {
 			return nil
 		}

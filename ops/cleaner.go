@@ -37,7 +37,7 @@ type Config struct {
 	Policy Policy
 	// Destinations must all be registered in the store before a run starts, because
 	// a new destination can need old events. Otherwise the error is ErrNotJoined.
-	// Leave it empty for tasks. The store must be a store.Inspector.
+	// Leave it empty for tasks.
 	Destinations []string
 
 	// Logger receives the results of scheduled runs. Default: slog.Default().
@@ -54,13 +54,13 @@ type Config struct {
 type Cleaner struct {
 	cfg       Config
 	db        *opsdb.DB
-	store     store.Retainer // nil for an inbox
+	store     store.SQLStore // nil for an inbox
 	inboxKeep time.Duration
 	now       func() time.Time // for blackout windows
 }
 
 // NewCleaner returns a Cleaner for the events or tasks in s. It does not query the database.
-func NewCleaner(s store.Retainer, c Config) (*Cleaner, error) {
+func NewCleaner(s store.SQLStore, c Config) (*Cleaner, error) {
 	if s == nil {
 		return nil, errors.New("ops: the store is nil")
 	}
@@ -78,7 +78,7 @@ func NewInboxCleaner(keep time.Duration, c Config) (*Cleaner, error) {
 	return newCleaner(nil, keep, c)
 }
 
-func newCleaner(s store.Retainer, inboxKeep time.Duration, c Config) (*Cleaner, error) {
+func newCleaner(s store.SQLStore, inboxKeep time.Duration, c Config) (*Cleaner, error) {
 	c.LeaseTTL = cmp.Or(c.LeaseTTL, 30*time.Second)
 	switch {
 	case c.DB == nil:
@@ -193,11 +193,7 @@ func (c *Cleaner) checkDestinations(ctx context.Context) error {
 	if c.store == nil || len(c.cfg.Destinations) == 0 {
 		return nil
 	}
-	inspector, ok := c.store.(store.Inspector)
-	if !ok {
-		return errors.New("ops: Config.Destinations requires a store.Inspector")
-	}
-	status, err := inspector.Status(ctx)
+	status, err := c.store.Status(ctx)
 	if err != nil {
 		return fmt.Errorf("list the destinations: %w", err)
 	}

@@ -137,7 +137,7 @@ func TestPauseBlackoutAndCancellationStopRun(t *testing.T) {
 
 // laggingStore reports replication lag once.
 type laggingStore struct {
-	store.Retainer
+	store.SQLStore
 	lag atomic.Int64
 }
 
@@ -159,7 +159,7 @@ func TestRunBacksOffUnderLoad(t *testing.T) {
 			}
 		}
 		_, _ = f.cleaner(f.store, ops.Config{Progress: progress, Policy: ops.Policy{MaxLatency: 1}}).RunOnce(ctx, ops.RunOptions{})
-		s := &laggingStore{Retainer: f.store}
+		s := &laggingStore{SQLStore: f.store}
 		s.lag.Store(int64(time.Hour))
 		r := f.run(f.cleaner(s, ops.Config{Progress: progress, Policy: ops.Policy{MaxReplicationLag: time.Second, Share: 0.5}}), nil)
 		equal(f, "reasons", reasons, "latency;replication_lag;")
@@ -169,7 +169,7 @@ func TestRunBacksOffUnderLoad(t *testing.T) {
 
 // journalStore has a journal whose entries are eight days old.
 type journalStore struct {
-	store.Retainer
+	store.SQLStore
 	entries, calls atomic.Int64
 }
 
@@ -184,7 +184,7 @@ func (s *journalStore) Trim(_ context.Context, keep time.Duration, limit int) (n
 
 func TestPauseStopsTrimmingButNotPartitionCreation(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		s := &journalStore{Retainer: f.store}
+		s := &journalStore{SQLStore: f.store}
 		s.entries.Store(12)
 		c := f.cleaner(s, ops.Config{})
 		f.check(c.Pause(f.Context(), "", ""))

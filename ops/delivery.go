@@ -12,8 +12,8 @@ import (
 // This file is the only place that interprets delivery records; see also Queries.verdict.
 // Stores report an event as published once a relay has finished it, whether or not it was sent.
 
-// deliveryRecords returns the records of each entry. A store need not keep any.
-func deliveryRecords(ctx context.Context, recorder store.DeliveryRecorder, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+// deliveryRecords returns the records of each entry. recorder is nil for archived events, which have none.
+func deliveryRecords(ctx context.Context, recorder store.SQLStore, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	if recorder == nil || len(entries) == 0 {
 		return make([][]store.DeliveryRecord, len(entries)), nil
 	}
@@ -21,29 +21,25 @@ func deliveryRecords(ctx context.Context, recorder store.DeliveryRecorder, entri
 }
 
 // resolveDeliveries applies interpretRecords to entries that a store has returned.
-func resolveDeliveries(ctx context.Context, recorder store.DeliveryRecorder, entries []*store.Entry) error {
-	records, err := deliveryRecords(ctx, recorder, convertAll(entries, func(e *store.Entry) store.Entry { return *e }))
+func (q *Queries) resolveDeliveries(ctx context.Context, entries []*store.Entry) error {
+	records, err := deliveryRecords(ctx, q.cfg.store, convertAll(entries, func(e *store.Entry) store.Entry { return *e }))
 	for i := range records {
 		interpretRecords(entries[i], records[i])
 	}
 	if err != nil {
 		return err
 	}
-	return doubtInvalidPositions(ctx, recorder, entries)
+	return q.doubtInvalidPositions(ctx, entries)
 }
 
 // doubtInvalidPositions reports finished events as unknown while their store needs a rebase. A new
 // event can then have the position and the delivery records of an earlier one.
-func doubtInvalidPositions(ctx context.Context, recorder store.DeliveryRecorder, entries []*store.Entry) error {
+func (q *Queries) doubtInvalidPositions(ctx context.Context, entries []*store.Entry) error {
 	finished := func(e *store.Entry) bool { return e.State == store.Published || e.State == store.Excluded }
-	stream, ok := recorder.(interface {
-		store.Rebaser
-		store.LeaseInspector
-	})
-	if !ok || !slices.ContainsFunc(entries, finished) {
+	if q.cfg.optional.rebaser == nil || !slices.ContainsFunc(entries, finished) {
 		return nil
 	}
-	status, err := stream.InspectLeases(ctx)
+	status, err := q.cfg.store.InspectLeases(ctx)
 	for _, e := range entries {
 		if status.NeedsRebase && finished(e) {
 			e.State, e.Reason, e.Delivery = store.Unchanged, store.ReasonNeedsRebase, store.DeliveryUnknown
@@ -118,40 +114,25 @@ func storedStates(states []store.State) []store.State {
 	return states
 }
 
-func (q *Queries) recorder() store.DeliveryRecorder { return q.cfg.optional.recorder }
-
-// WithDeliveries returns an Inspector whose List and Show report events as a Service does:
-// with Entry.Delivery, and as excluded if they were filtered out. It returns i itself
-// unless i is a store.DeliveryRecorder.
-func WithDeliveries(i store.Inspector) store.Inspector {
-	if recorder, ok := i.(store.DeliveryRecorder); ok {
-		return deliveryInspector{i, recorder}
-	}
-	return i
-}
-
-type deliveryInspector struct {
-	store.Inspector
-	recorder store.DeliveryRecorder // nil: there are no records
-}
-
-func (i deliveryInspector) List(ctx context.Context, p store.ListParams) (store.Page, error) {
+// listResolved reads one page of store.Inspector.List, and applies the delivery records.
+func (q *Queries) listResolved(ctx context.Context, p store.ListParams) (store.Page, error) {
 	wanted := p.State
-	if wanted == store.Excluded && i.recorder != nil {
+	if wanted == store.Excluded {
 		p.State = store.Unchanged
 	}
-	page, err := i.Inspector.List(ctx, p)
+	page, err := q.cfg.store.List(ctx, p)
 	if err == nil {
-		err = resolveDeliveries(ctx, i.recorder, addressesOf(page.Entries))
+		err = q.resolveDeliveries(ctx, addressesOf(page.Entries))
 	}
 	page.Entries = slices.DeleteFunc(page.Entries, func(e store.Entry) bool { return wanted != store.Unchanged && e.State != wanted })
 	return page, err
 }
 
-func (i deliveryInspector) Show(ctx context.Context, id string) ([]store.Detail, error) {
-	details, err := i.Inspector.Show(ctx, id)
+// showResolved reads the events with an ID, and applies the delivery records.
+func (q *Queries) showResolved(ctx context.Context, id string) ([]store.Detail, error) {
+	details, err := q.cfg.store.Show(ctx, id)
 	for _, d := range details {
-		err = cmp.Or(err, resolveDeliveries(ctx, i.recorder, addressesOf(d.Entries)))
+		err = cmp.Or(err, q.resolveDeliveries(ctx, addressesOf(d.Entries)))
 	}
 	return details, err
 }

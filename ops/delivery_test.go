@@ -32,7 +32,7 @@ import (
 type ledgerFixture struct {
 	*fixture
 	table, records string
-	events         bulkStore
+	events         store.SQLStore
 	archive        *archive.Archive
 	service        *ops.Service
 	received       chan string
@@ -48,7 +48,7 @@ func eachKindOfTable(t *testing.T, test func(*ledgerFixture)) {
 }
 
 func newLedger(f *fixture, kind string) *ledgerFixture {
-	l := &ledgerFixture{fixture: f, table: "outbox_events", records: "outbox_deliveries", events: f.store.(bulkStore), received: make(chan string, 1000)}
+	l := &ledgerFixture{fixture: f, table: "outbox_events", records: "outbox_deliveries", events: f.store, received: make(chan string, 1000)}
 	if kind != "native" {
 		l.adopt(kind)
 	}
@@ -76,7 +76,7 @@ func (l *ledgerFixture) adopt(kind string) {
 	if kind == "deleting" {
 		table.Delivered, table.Status.Discarded = "delete", ""
 	}
-	var s store.Store
+	var s store.SQLStore
 	var err error
 	switch l.dialect {
 	case outrider.Postgres:
@@ -88,7 +88,7 @@ func (l *ledgerFixture) adopt(kind string) {
 	}
 	l.check(err)
 	l.Cleanup(func() { s.Close() })
-	l.events = s.(bulkStore)
+	l.events = s
 }
 
 func (l *ledgerFixture) serviceWith(match func(*outrider.Record) bool) *ops.Service {
@@ -280,7 +280,7 @@ func TestEventsSettledWithoutTheTableAreNotRecorded(t *testing.T) {
 		})
 		const unrecorded = "PUBLISHED not_recorded maybe may_duplicate"
 		l.wantAccounts(unrecorded, unrecorded)
-		found, err := l.events.(store.Diagnoser).Diagnose(f.Context())
+		found, err := l.events.Diagnose(f.Context())
 		f.check(err)
 		equal(f, "doctor reports it", strings.Contains(fmt.Sprint(found.Findings), "deliveries-unrecorded"), true)
 

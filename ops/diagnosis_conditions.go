@@ -137,8 +137,8 @@ func (q *Queries) checkProcesses(ctx context.Context, s store.Status) ([]Finding
 // checkRows gives codes to the store's warnings.
 func (q *Queries) checkRows(ctx context.Context, s store.Status) ([]Finding, error) {
 	d := store.Diagnosis{Findings: s.Findings}
-	if diagnoser := q.cfg.optional.diagnoser; diagnoser != nil && len(s.Warnings) > 0 && len(s.Findings) == 0 {
-		d, _ = diagnoser.Diagnose(ctx) // without a code, a warning is still reported as such
+	if len(s.Warnings) > 0 && len(s.Findings) == 0 {
+		d, _ = q.cfg.store.Diagnose(ctx) // without a code, a warning is still reported as such
 	}
 	return slices.DeleteFunc(q.cfg.tableFindings(ctx, d), func(f Finding) bool { return !slices.Contains(delayingCodes, f.Code) }), nil
 }

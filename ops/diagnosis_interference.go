@@ -15,7 +15,7 @@ const recentClaim = 10 * time.Minute
 
 // checkOtherPublisher is silent while no relay runs, because the other program is then the table's publisher.
 func (q *Queries) checkOtherPublisher(ctx context.Context, s store.Status) ([]Finding, error) {
-	checker := q.cfg.optional.interference
+	checker := q.cfg.optional.rowStore
 	if checker == nil || !s.Workers && !slices.ContainsFunc(s.Relays, func(r store.RelayStatus) bool { return !r.Gone }) {
 		return nil, nil
 	}
@@ -30,7 +30,7 @@ func (q *Queries) checkOtherPublisher(ctx context.Context, s store.Status) ([]Fi
 
 // checkRowLocks reports locks on pending rows. checked is false if they can exist although none is reported.
 func (q *Queries) checkRowLocks(ctx context.Context, s store.Status) (found []store.Finding, checked bool) {
-	checker := q.cfg.optional.interference
+	checker := q.cfg.optional.rowStore
 	if checker == nil || !mayBeLate(s) {
 		return nil, false
 	}

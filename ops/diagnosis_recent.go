@@ -53,7 +53,7 @@ func (q *Queries) finishedElsewhere(ctx context.Context, d store.DestinationStat
 		return nil
 	}
 	first := slices.MinFunc(sent, func(a, b store.Scanned) int { return a.CreatedAt.Compare(b.CreatedAt) })
-	records, _ := deliveryRecords(ctx, q.cfg.optional.recorder, []store.Entry{first.Entry}) // the scan has just read them
+	records, _ := deliveryRecords(ctx, q.cfg.store, []store.Entry{first.Entry}) // the scan has just read them
 	if len(records) == 0 || len(records[0]) == 0 {
 		return nil
 	}

@@ -92,7 +92,7 @@ func abandonedFinding(tasks []store.Entry, now time.Time) Finding {
 // blameLock replaces a message with a symptom and the session that has locked rows, if there is one. A worker can then be alive,
 // and a restart would lose the outcomes that it holds.
 func (q *Queries) blameLock(ctx context.Context, f Finding, symptom string) Finding {
-	checker := q.cfg.optional.interference
+	checker := q.cfg.optional.rowStore
 	if checker == nil {
 		return f
 	}

@@ -95,7 +95,7 @@ func TestLongRunningTaskThatCannotBeCanceled(t *testing.T) {
 			s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, c.table)
 			f.check(err)
 			f.Cleanup(func() { s.Close() })
-			b := withoutWorker(f, c.table.Name, store.Store(s).(bulkStore))
+			b := withoutWorker(f, c.table.Name, store.SQLStore(s))
 			f.exec(`insert into ` + c.table.Name + ` (task_type, status, attempts, claimed_by, created_at, claimed_at)
 				values ('mail', 'RUNNING', 1, 'c1', ` + f.taskTimeAgo(30*time.Minute) + `, ` + f.taskTimeAgo(c.claimed) + `)`)
 

@@ -10,11 +10,7 @@ import (
 const usualMessageLimit = 1 << 20
 
 func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
-	diagnoser := d.cfg.optional.diagnoser
-	if diagnoser == nil {
-		return nil, nil
-	}
-	diagnosis, err := diagnoser.Diagnose(ctx)
+	diagnosis, err := d.cfg.store.Diagnose(ctx)
 	readOnly := d.cfg.Doctor.ReadOnlyRole != nil && d.cfg.Doctor.ReadOnlyRole(ctx)
 	findings := slices.DeleteFunc(d.cfg.tableFindings(ctx, diagnosis), func(f Finding) bool {
 		return f.Code == "privileges-missing" && (readOnly || !d.cfg.Doctor.RelayRole) || f.Code == "deliveries-unrecorded" && readOnly
@@ -40,10 +36,7 @@ func (d *Doctor) checkTable(ctx context.Context) ([]Finding, error) {
 
 // checkDelivery reports the diagnosis, and the destinations that have no SLA.
 func (d *Doctor) checkDelivery(ctx context.Context) ([]Finding, error) {
-	if d.cfg.optional.inspector == nil {
-		return nil, nil
-	}
-	o, err := d.service.overview(ctx, true)
+	o, err := d.service.overview(ctx)
 	if err != nil {
 		return nil, err
 	}

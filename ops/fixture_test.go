@@ -35,19 +35,13 @@ const (
 
 var errInjected = errors.New("injected failure with unstorable text: \x00\xff")
 
-type eventStore interface {
-	store.Store
-	store.Inspector
-	store.Retainer
-}
-
 // fixture is an outbox on a real database.
 type fixture struct {
 	*testing.T
 	dialect outrider.Dialect
 	dsn     string
 	db      *sql.DB
-	store   eventStore
+	store   store.SQLStore
 	added   int
 }
 
@@ -222,7 +216,7 @@ func (f *fixture) config(c ops.Config) ops.Config {
 	return c
 }
 
-func (f *fixture) cleaner(s store.Retainer, c ops.Config) *ops.Cleaner {
+func (f *fixture) cleaner(s store.SQLStore, c ops.Config) *ops.Cleaner {
 	f.Helper()
 	cleaner, err := ops.NewCleaner(s, f.config(c))
 	f.check(err)
@@ -276,17 +270,17 @@ func inject() error { return errInjected }
 
 // hookedStore adds a hook to a real store.
 type hookedStore struct {
-	store.Retainer
+	store.SQLStore
 	hook hook
 }
 
 func (s hookedStore) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
-	page, err := s.Retainer.Segments(ctx, p)
+	page, err := s.SQLStore.Segments(ctx, p)
 	return page, cmp.Or(err, s.hook("list"))
 }
 
 func (s hookedStore) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
-	return cmp.Or(s.Retainer.ReadSegment(ctx, seg, func(r store.Retained) error {
+	return cmp.Or(s.SQLStore.ReadSegment(ctx, seg, func(r store.Retained) error {
 		if s.hook("omit") == nil {
 			return yield(r)
 		}
@@ -298,7 +292,7 @@ func (s hookedStore) Drop(ctx context.Context, seg store.Segment, record store.T
 	if err := s.hook("drop"); err != nil {
 		return err
 	}
-	return cmp.Or(s.Retainer.Drop(ctx, seg, func(ctx context.Context, tx outrider.Execer) error {
+	return cmp.Or(s.SQLStore.Drop(ctx, seg, func(ctx context.Context, tx outrider.Execer) error {
 		return cmp.Or(record(ctx, tx), s.hook("commit"))
 	}), s.hook("committed"))
 }
@@ -307,5 +301,5 @@ func (s hookedStore) ErasePayloads(ctx context.Context, seg store.Segment, recor
 	if err := s.hook("erase"); err != nil {
 		return err
 	}
-	return s.Retainer.ErasePayloads(ctx, seg, record)
+	return s.SQLStore.ErasePayloads(ctx, seg, record)
 }

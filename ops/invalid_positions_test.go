@@ -32,8 +32,8 @@ func TestStatesAreUnknownUntilARebase(t *testing.T) {
 
 		_, err = rebaser.Rebase(l.Context(), false)
 		l.check(err)
-		page, err := ops.WithDeliveries(f.store.(store.Inspector)).List(l.Context(), store.ListParams{Limit: 1})
+		page, err := l.service.Rows(l.Context(), ops.RowsRequest{Limit: 1})
 		l.check(err)
-		equal(f, "state after the rebase", page.Entries[0].State, map[outrider.Dialect]store.State{outrider.Postgres: store.Published, outrider.MySQL: store.Pending}[l.dialect])
+		equal(f, "state after the rebase", page.Events[0].Entry().State, map[outrider.Dialect]store.State{outrider.Postgres: store.Published, outrider.MySQL: store.Pending}[l.dialect])
 	})
 }

@@ -108,7 +108,7 @@ func (m *maskedStore) maskEntries(ctx context.Context, entries []*store.Entry) e
 			}
 		}
 	}
-	if m.stored.scanner == nil || !maskOf(ctx).readsPayloads() {
+	if !maskOf(ctx).readsPayloads() {
 		return nil
 	}
 	for chunk := range slices.Chunk(slices.Compact(rows), store.MaxRows) {
@@ -123,7 +123,7 @@ func (m *maskedStore) maskEntries(ctx context.Context, entries []*store.Entry) e
 func (m *maskedStore) restoreTexts(ctx context.Context, rows []string, hidden map[entryKey][]hiddenText) error {
 	mask := maskOf(ctx)
 	for p := (store.ScanParams{Rows: rows, Limit: store.MaxRows, Content: store.WithPayload}); ; {
-		page, err := m.stored.scanner.Scan(ctx, p)
+		page, err := m.SQLStore.Scan(ctx, p)
 		if err != nil {
 			return err
 		}

@@ -15,44 +15,21 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// maskedStore applies the Mask of the context to the errors, task results and receipts that a
-// store returns. They are strings in package store, so a Service has no other way to read them.
+// maskedStore applies the Mask of the context to the errors and task results that a store
+// returns. They are strings in package store, so a Service must read them through this type.
 type maskedStore struct {
-	stored optionalInterfaces
-	db     *opsdb.DB
-	table  string
-}
-
-// through returns m in place of an interface that the store implements, and otherwise nil.
-func through[I comparable](m, stored I) (none I) {
-	if stored == none {
-		return none
-	}
-	return m
-}
-
-func (m *maskedStore) interfaces() optionalInterfaces {
-	o := m.stored
-	o.applier = through[store.Applier](m, o.applier)
-	o.failureCounter = through[store.FailureCounter](m, o.failureCounter)
-	o.historian = through[store.Historian](m, o.historian)
-	o.inspector = through[store.Inspector](m, o.inspector)
-	o.operator = through[store.Operator](m, o.operator)
-	o.scanner = through[store.Scanner](m, o.scanner)
-	return o
-}
-
-func (m *maskedStore) Status(ctx context.Context) (store.Status, error) {
-	return m.stored.inspector.Status(ctx)
+	store.SQLStore
+	db    *opsdb.DB
+	table string
 }
 
 func (m *maskedStore) List(ctx context.Context, p store.ListParams) (store.Page, error) {
-	page, err := m.stored.inspector.List(ctx, p)
+	page, err := m.SQLStore.List(ctx, p)
 	return page, cmp.Or(err, m.maskEntries(ctx, addressesOf(page.Entries)))
 }
 
 func (m *maskedStore) Show(ctx context.Context, id string) ([]store.Detail, error) {
-	details, err := m.stored.inspector.Show(ctx, id)
+	details, err := m.SQLStore.Show(ctx, id)
 	for _, d := range details {
 		err = cmp.Or(err, m.maskEntries(ctx, addressesOf(d.Entries)))
 	}
@@ -60,12 +37,12 @@ func (m *maskedStore) Show(ctx context.Context, id string) ([]store.Detail, erro
 }
 
 func (m *maskedStore) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	page, err := m.stored.scanner.Scan(ctx, p)
+	page, err := m.SQLStore.Scan(ctx, p)
 	return page, cmp.Or(err, m.maskEntries(ctx, scannedEntries(page)))
 }
 
 func (m *maskedStore) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
-	counts, err := m.stored.failureCounter.CountFailures(ctx, destination, limit)
+	counts, err := m.SQLStore.CountFailures(ctx, destination, limit)
 	for i, c := range counts {
 		counts[i].Message = visibleError(ctx, c.Message)
 	}
@@ -76,8 +53,11 @@ func (m *maskedStore) CountFailures(ctx context.Context, destination string, lim
 // offset. The rest of a receipt is usually the target, which can contain a header's value.
 var receiptPosition = regexp.MustCompile(`^\d{3}(?:` + cause.HTMLPage + `)?$|^\+\d+ more$|(?:/\d{1,4})?@\d+(?:-\d+)?$`)
 
-func (m *maskedStore) History(ctx context.Context, row string) ([]store.SettledBatch, error) {
-	batches, err := m.stored.historian.History(ctx, row)
+// maskedHistorian applies the Mask of the context to the receipts that a store returns.
+type maskedHistorian struct{ stored store.Historian }
+
+func (m maskedHistorian) History(ctx context.Context, row string) ([]store.SettledBatch, error) {
+	batches, err := m.stored.History(ctx, row)
 	for i, b := range batches {
 		if maskOf(ctx).hasRules() && len(b.Receipts) > 0 {
 			batches[i].Receipts = convertAll(b.Receipts, maskReceipt)
@@ -94,17 +74,17 @@ func maskReceipt(receipt string) string {
 }
 
 func (m *maskedStore) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
-	changed, err := m.stored.applier.Apply(ctx, p, record)
+	changed, err := m.SQLStore.Apply(ctx, p, record)
 	return changed, visibleRejection(ctx, err)
 }
 
 func (m *maskedStore) Retry(ctx context.Context, t store.Target) (int, error) {
-	changed, err := m.stored.operator.Retry(ctx, t)
+	changed, err := m.SQLStore.Retry(ctx, t)
 	return changed, visibleRejection(ctx, err)
 }
 
 func (m *maskedStore) Skip(ctx context.Context, t store.Target) (int, error) {
-	changed, err := m.stored.operator.Skip(ctx, t)
+	changed, err := m.SQLStore.Skip(ctx, t)
 	return changed, visibleRejection(ctx, err)
 }
 

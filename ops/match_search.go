@@ -82,7 +82,7 @@ func (q *Queries) findMissed(ctx context.Context, p matchPeriod, quick bool) (m 
 
 // activeSince returns the events that are still due, or that a relay has settled since a time.
 func (q *Queries) activeSince(ctx context.Context, events []store.Scanned, since time.Time) (active []store.Scanned, _ error) {
-	records, err := deliveryRecords(ctx, q.recorder(), convertAll(events, func(e store.Scanned) store.Entry { return e.Entry }))
+	records, err := deliveryRecords(ctx, q.cfg.store, convertAll(events, func(e store.Scanned) store.Entry { return e.Entry }))
 	for i, list := range records {
 		due := events[i].State == store.Pending || events[i].State == store.InHand
 		if due || events[i].CreatedAt.After(since) && len(list) == 0 || len(list) > 0 && list[len(list)-1].SettledAt.After(since) {

@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,14 +59,10 @@ func (m *Monitor) SLAOf(ctx context.Context, status store.Status) (SLAReport, er
 }
 
 func (m *Monitor) inspectStore(ctx context.Context) (store.Status, error) {
-	if quick := m.cfg.optional.quickInspector; quick != nil {
+	if quick := m.cfg.optional.rowStore; quick != nil {
 		return quick.QuickStatus(ctx)
 	}
-	inspector := m.cfg.optional.inspector
-	if inspector == nil {
-		return store.Status{}, errors.New("the store does not report its status")
-	}
-	return inspector.Status(ctx)
+	return m.cfg.store.Status(ctx)
 }
 
 // effectiveSLAs completes the configured SLAs with those that relays recorded last.
@@ -121,8 +116,7 @@ func (l slaLimits) group(ages *store.BacklogAges) map[string]time.Duration {
 // oldestByType returns the highest age for each key of limits. If it stops before
 // the end of the backlog, unexamined bounds the age of the remaining events.
 func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, limits slaLimits) (oldest map[string]time.Duration, unexamined time.Duration, err error) {
-	scanner := m.cfg.optional.scanner
-	if scanner == nil || len(limits) == 1 || d.OldestPending <= 0 {
+	if len(limits) == 1 || d.OldestPending <= 0 {
 		return map[string]time.Duration{"": d.OldestPending}, d.OldestPending, nil
 	}
 	if d.Ages != nil {
@@ -132,7 +126,7 @@ func (m *Monitor) oldestByType(ctx context.Context, d store.DestinationStatus, l
 	p := store.ScanParams{Destination: d.Name, States: []store.State{store.Pending, store.InHand, store.Waiting}, Limit: store.MaxRows}
 	found := map[string]bool{} // the keys for which no later row is older
 	for range maxBacklogPages {
-		page, err := scanner.Scan(ctx, p)
+		page, err := m.cfg.store.Scan(ctx, p)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -51,13 +51,12 @@ func (m *Monitor) oldestPublishing(ctx context.Context, d store.DestinationStatu
 	if d.Ages != nil {
 		return d.Ages.FirstPublishing, nil
 	}
-	scanner := m.cfg.optional.scanner
-	if scanner == nil || d.Publishing.N == 0 {
+	if d.Publishing.N == 0 {
 		return time.Time{}, nil
 	}
 	p := store.ScanParams{Destination: d.Name, States: []store.State{store.InHand}}
 	for range maxBacklogPages {
-		page, err := scanner.Scan(ctx, p)
+		page, err := m.cfg.store.Scan(ctx, p)
 		if err != nil {
 			return time.Time{}, err
 		}

@@ -160,14 +160,10 @@ func (o *Operations) itemPages(ctx context.Context, f opsdb.ItemFilter) iter.Seq
 // currentEntries reads the events of one to store.MaxRows items of a destination, by
 // row ID. A deleted event has no entry.
 func (o *Operations) currentEntries(ctx context.Context, items []opsdb.Item) (map[string]store.Entry, error) {
-	scanner := o.cfg.optional.scanner
-	if scanner == nil {
-		return nil, errNoBulkSupport
-	}
 	entries := make(map[string]store.Entry, len(items))
 	p := store.ScanParams{Destination: items[0].Destination, Rows: itemRows(items), Limit: store.MaxRows}
 	for {
-		page, err := scanner.Scan(ctx, p)
+		page, err := o.cfg.store.Scan(ctx, p)
 		if err != nil {
 			return nil, wrap("read the selected events", err)
 		}

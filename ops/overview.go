@@ -47,13 +47,13 @@ func (o Overview) FailuresRequest() (FailuresRequest, bool) {
 
 // Overview reads the store's status once and derives the reports from it. It returns an error only
 // if the status cannot be read, a table is locked or the server does not respond. The last two take
-// at most five seconds. It needs no ops tables. The reports are empty unless the store is a store.Scanner.
+// at most five seconds. It needs no ops tables.
 func (s *Service) Overview(ctx context.Context) (Overview, error) {
-	return guarded(ctx, s.cfg, func(ctx context.Context) (Overview, error) { return s.overview(ctx, s.cfg.optional.scanner != nil) })
+	return guarded(ctx, s.cfg, s.overview)
 }
 
-func (s *Service) overview(ctx context.Context, withReports bool) (Overview, error) {
-	status, err := s.storeStatus(ctx)
+func (s *Service) overview(ctx context.Context) (Overview, error) {
+	status, err := s.cfg.store.Status(ctx)
 	if err != nil {
 		return Overview{}, err
 	}
@@ -61,9 +61,6 @@ func (s *Service) overview(ctx context.Context, withReports bool) (Overview, err
 	o := Overview{Status: s.newSourceStatus(status), CanRetire: s.cfg.optional.retirer != nil, hidesResponses: s.cfg.hidesResponses(ctx)}
 	for _, d := range status.Destinations {
 		o.heldGroups = append(o.heldGroups, d.HeldGroups...)
-	}
-	if !withReports {
-		return o, nil
 	}
 	s.setLastDeliveries(ctx, o.Status.Destinations)
 	s.setQueues(ctx, o.Status.Destinations, status)

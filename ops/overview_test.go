@@ -11,21 +11,19 @@ import (
 
 // statusCounter counts the calls of Status.
 type statusCounter struct {
-	store.Store
-	store.Inspector
-	store.Scanner
+	store.SQLStore
 	calls int
 }
 
 func (s *statusCounter) Status(ctx context.Context) (store.Status, error) {
 	s.calls++
-	return s.Inspector.Status(ctx)
+	return s.SQLStore.Status(ctx)
 }
 
 func TestOverviewAndLookup(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		q := newQueryFixture(f)
-		counter := &statusCounter{Store: f.store, Inspector: f.store.(store.Inspector), Scanner: f.store.(store.Scanner)}
+		counter := &statusCounter{SQLStore: f.store}
 		service, err := ops.NewService(ops.ServiceConfig{Store: counter, DB: f.db, Dialect: f.dialect})
 		f.check(err)
 		overview, err := service.Overview(f.Context())

@@ -7,7 +7,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
-	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -80,8 +79,8 @@ func (e *execution) probe(ctx context.Context) (reason string, err error) {
 	case policy.MaxLatency > 0 && time.Since(start) > policy.MaxLatency:
 		return "latency", nil
 	}
-	if reporter, ok := e.store.(store.LoadReporter); ok && policy.MaxReplicationLag > 0 {
-		lag, err := reporter.ReplicationLag(ctx)
+	if e.store != nil && policy.MaxReplicationLag > 0 {
+		lag, err := e.store.ReplicationLag(ctx)
 		if err != nil {
 			return "", fmt.Errorf("read the replication lag: %w", err)
 		}

@@ -124,11 +124,10 @@ const defaultQueue = "tasks"
 func (p *Pauses) requireDestination(ctx context.Context, name string) error {
 	known := append(convertAll(p.cfg.Doctor.Destinations, func(d DoctorDestination) string { return d.Name }), p.cfg.Workers...)
 	paused, err := p.table().List(ctx)
-	inspector := p.cfg.optional.inspector
-	if err != nil || inspector == nil || slices.Contains(known, name) || slices.ContainsFunc(paused, func(p pauses.Pause) bool { return p.Destination == name }) {
+	if err != nil || slices.Contains(known, name) || slices.ContainsFunc(paused, func(p pauses.Pause) bool { return p.Destination == name }) {
 		return err
 	}
-	status, err := inspector.Status(ctx)
+	status, err := p.cfg.store.Status(ctx)
 	if err != nil {
 		return err
 	}

@@ -118,7 +118,7 @@ func (p *Pauses) describePauses(ctx context.Context, list []pauses.Pause) []Dest
 		return described
 	}
 	var all []process
-	status, err := p.queries.leaseStatus(ctx)
+	status, err := p.cfg.store.InspectLeases(ctx)
 	if err == nil {
 		all, err = p.processes(ctx, status.Relays)
 	}

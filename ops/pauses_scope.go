@@ -79,7 +79,7 @@ type workerInstance struct {
 }
 
 func (p *Pauses) readWorkerInstances(ctx context.Context) ([]workerInstance, error) {
-	status, err := p.queries.leaseStatus(ctx)
+	status, err := p.cfg.store.InspectLeases(ctx)
 	if err != nil {
 		return nil, err
 	}

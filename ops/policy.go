@@ -10,7 +10,7 @@ import (
 )
 
 // Policy says what a Cleaner removes, when and how fast. The zero value removes
-// nothing. Periods are at least one second. See store.Retainer for the events that
+// nothing. Periods are at least one second. See store.Periods for the events that
 // can expire and for the time from which a period is counted.
 type Policy struct {
 	// Published is how long published and excluded events and completed tasks are
@@ -50,7 +50,7 @@ type Policy struct {
 	// MaxLatency slows a run to about one step a minute while a primary key lookup
 	// takes longer than this. 0: 250 ms. Negative: no limit.
 	MaxLatency time.Duration
-	// MaxReplicationLag does the same while a store.LoadReporter reports a larger
+	// MaxReplicationLag does the same while the store reports a larger
 	// lag. 0: 10 s. Negative: no limit.
 	MaxReplicationLag time.Duration
 	// Blackouts are the times at which no run starts or continues.

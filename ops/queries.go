@@ -19,14 +19,6 @@ type Queries struct {
 	service *Service
 }
 
-func (q *Queries) inspector() (store.Inspector, error) {
-	i := q.cfg.optional.inspector
-	if i == nil {
-		return nil, errorf(ErrInvalid, "source %s does not support inspection", q.cfg.Source)
-	}
-	return i, nil
-}
-
 func (q *Queries) noun() string {
 	if q.cfg.Tasks {
 		return "task"
@@ -39,7 +31,7 @@ func (q *Queries) checkDestination(ctx context.Context, name string) error {
 	if name == "" {
 		return nil
 	}
-	s, err := q.leaseStatus(ctx)
+	s, err := q.cfg.store.InspectLeases(ctx)
 	if err != nil {
 		return err
 	}

@@ -49,14 +49,9 @@ func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, erro
 
 // Lookup returns the events that have exactly this event ID or row ID, with their whole
 // payloads. Unlike Event, it returns no error if there are none. The events are verbatim:
-// a time can be outside the years that encoding/json accepts, and Event.Delivery is set only
-// if the store is a store.DeliveryRecorder.
+// a time can be outside the years that encoding/json accepts.
 func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) {
-	inspector, err := s.inspector()
-	if err != nil {
-		return nil, err
-	}
-	details, err := s.verbatim(inspector).Show(ctx, id)
+	details, err := s.showResolved(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -78,14 +73,6 @@ func (q *Queries) neighbors(ctx context.Context, row string, p store.ScanParams,
 	page, err := q.scan(ctx, p)
 	events := searchResult{events: page.Events}.list()
 	return slices.DeleteFunc(events, func(e Event) bool { return e.Row == row || e.Key != p.Key }), err
-}
-
-// verbatim sets Entry.Delivery only if the store keeps delivery records.
-func (q *Queries) verbatim(i store.Inspector) store.Inspector {
-	if q.recorder() == nil {
-		return i
-	}
-	return deliveryInspector{i, q.recorder()}
 }
 
 func newEventDetail(ctx context.Context, d store.Detail, full bool) EventDetail {
@@ -117,11 +104,10 @@ func (e EventDetail) Detail() store.Detail {
 
 // lookUp returns the events with an ID, if any.
 func (q *Queries) lookUp(ctx context.Context, id string) ([]store.Detail, error) {
-	inspector, err := q.inspector()
-	if err != nil || id == "" || !filter.Storable(id) {
-		return nil, err
+	if id == "" || !filter.Storable(id) {
+		return nil, nil
 	}
-	return deliveryInspector{inspector, q.recorder()}.Show(ctx, id)
+	return q.showResolved(ctx, id)
 }
 
 // details returns at least one event, with the entries of the requested destination.

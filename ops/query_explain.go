@@ -18,7 +18,7 @@ import (
 // it again. It returns ErrNotFound for an unknown ID.
 func (q *Queries) Explain(ctx context.Context, r DiagnosisRequest) (Explanations, error) {
 	diagnose := func(ctx context.Context) (*Overview, error) {
-		o, err := q.service.overview(ctx, true)
+		o, err := q.service.overview(ctx)
 		return &o, err
 	}
 	return guarded(ctx, q.cfg, func(ctx context.Context) (Explanations, error) { return q.explain(ctx, r, diagnose) })
@@ -135,7 +135,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 
 // currentSettings returns a sentence on the match that has excluded an event, or on the target of a published one.
 func (x *explainer) currentSettings(ctx context.Context, e store.Entry) string {
-	leases, _ := x.queries.leaseStatus(ctx) // without them, the configuration applies
+	leases, _ := x.queries.cfg.store.InspectLeases(ctx) // without them, the configuration applies
 	settings := x.queries.settings(ctx, leases)
 	other := settings.otherTargetSentence(e.Destination, e.Type)
 	switch match, target := settings.match(e.Destination), settings.locate(Advice{}, e.Destination, e.Type).Target; {
@@ -164,7 +164,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 	if q := x.queries; x.overview == nil {
 		o, err := x.diagnose(ctx)
 		if err == nil {
-			x.leases, err = q.leaseStatus(ctx)
+			x.leases, err = q.cfg.store.InspectLeases(ctx)
 		}
 		if err != nil {
 			return nil, err

@@ -30,7 +30,7 @@ var groupFields = map[string][]string{
 // Failures groups the FAILED events that match a filter.
 func (q *Queries) Failures(ctx context.Context, r FailuresRequest) (FailureReport, error) {
 	return guarded(ctx, q.cfg, func(ctx context.Context) (FailureReport, error) {
-		status, _ := q.leaseStatus(ctx) // after an error, the configuration's settings apply
+		status, _ := q.cfg.store.InspectLeases(ctx) // after an error, the configuration's settings apply
 		return q.failures(ctx, r, status)
 	})
 }
@@ -78,12 +78,11 @@ func (q *Queries) failures(ctx context.Context, r FailuresRequest, status store.
 // countFailures lets the database count. It returns false if the database's
 // groups are too coarse for the request, or too many.
 func (q *Queries) countFailures(ctx context.Context, g *failureGrouper, destination string) (bool, error) {
-	counter := q.cfg.optional.failureCounter
-	if counter == nil || maskOf(ctx).readsPayloads() || slices.Contains(g.fields, "aggregate_type") ||
+	if maskOf(ctx).readsPayloads() || slices.Contains(g.fields, "aggregate_type") ||
 		!g.filter.Only("state", "destination", "type", "class", "cause") {
 		return false, nil
 	}
-	counts, err := counter.CountFailures(ctx, destination, store.MaxRows)
+	counts, err := q.cfg.store.CountFailures(ctx, destination, store.MaxRows)
 	if err != nil || len(counts) >= store.MaxRows {
 		return false, err
 	}

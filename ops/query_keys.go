@@ -22,7 +22,7 @@ func (q *Queries) BlockedKeys(ctx context.Context, r BlockedKeysRequest) (Blocke
 	if err := q.checkDestination(ctx, r.Destination); err != nil {
 		return BlockedKeyList{}, err
 	}
-	status, err := q.storeStatus(ctx)
+	status, err := q.cfg.store.Status(ctx)
 	if err != nil {
 		return BlockedKeyList{}, err
 	}

@@ -12,12 +12,12 @@ import (
 // finishingBlocker reports row 2 in another state when that row is read alone,
 // as if it had changed after the events behind it were read.
 type finishingBlocker struct {
-	bulkStore
+	store.SQLStore
 	state store.State
 }
 
 func (s finishingBlocker) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	page, err := s.bulkStore.Scan(ctx, p)
+	page, err := s.SQLStore.Scan(ctx, p)
 	if slices.Equal(p.Rows, []string{"2"}) {
 		for i := range page.Events {
 			page.Events[i].State = s.state
@@ -32,7 +32,7 @@ func TestFinishedBlockerIsNotNamed(t *testing.T) {
 		for state, blocks := range map[store.State]bool{
 			store.Failed: true, store.InHand: true, store.Published: false, store.Discarded: false, store.Excluded: false,
 		} {
-			service, err := ops.NewService(ops.ServiceConfig{Store: finishingBlocker{f.store.(bulkStore), state}, DB: f.db, Dialect: f.dialect})
+			service, err := ops.NewService(ops.ServiceConfig{Store: finishingBlocker{f.store, state}, DB: f.db, Dialect: f.dialect})
 			f.check(err)
 			q.service = service
 			equal(f, "explain names a blocker that is "+state.String(), q.explain("5").Head != nil, blocks)
@@ -44,10 +44,10 @@ func TestFinishedBlockerIsNotNamed(t *testing.T) {
 }
 
 // releasedHeads reports each FAILED event as one that its relay has released.
-type releasedHeads struct{ bulkStore }
+type releasedHeads struct{ store.SQLStore }
 
 func (s releasedHeads) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	page, err := s.bulkStore.Scan(ctx, p)
+	page, err := s.SQLStore.Scan(ctx, p)
 	for i := range page.Events {
 		if e := &page.Events[i]; e.State == store.Failed {
 			e.State, e.Class, e.Message = store.Waiting, "held", ""
@@ -59,7 +59,7 @@ func (s releasedHeads) Scan(ctx context.Context, p store.ScanParams) (store.Scan
 func TestKeyOfReleasedEventIsNotListed(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		newQueryFixture(f)
-		service, err := ops.NewService(ops.ServiceConfig{Store: releasedHeads{f.store.(bulkStore)}, DB: f.db, Dialect: f.dialect})
+		service, err := ops.NewService(ops.ServiceConfig{Store: releasedHeads{f.store}, DB: f.db, Dialect: f.dialect})
 		f.check(err)
 		list, err := service.BlockedKeys(f.Context(), ops.BlockedKeysRequest{})
 		f.check(err)

@@ -167,10 +167,6 @@ func parsePageCursor(s string) (pageCursor, error) {
 // Rows returns one page of store.Inspector.List. EventPage.Next is a row ID, and
 // a short page need not be the last one. Events is the more general method.
 func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
-	inspector, err := q.inspector()
-	if err != nil {
-		return EventPage{}, err
-	}
 	state, ok := filter.ParseState(r.State)
 	if !ok && r.State != "" {
 		return EventPage{}, errorf(ErrInvalid, "unknown state %q", r.State)
@@ -178,15 +174,15 @@ func (q *Queries) Rows(ctx context.Context, r RowsRequest) (EventPage, error) {
 	if !r.Verbatim && !filter.Storable(r.Destination+" "+r.Key+" "+r.Type+" "+r.After) {
 		return EventPage{}, errorf(ErrInvalid, "values must be valid UTF-8 without NUL characters")
 	}
-	p := store.ListParams{Destination: r.Destination, State: state, Key: r.Key, Type: r.Type, AfterRow: r.After}
-	if p.Limit, err = resultLimit(r.Limit); err != nil {
+	limit, err := resultLimit(r.Limit)
+	if err != nil {
 		return EventPage{}, err
 	}
-	list, convert := deliveryInspector{inspector, q.recorder()}.List, newEvent
+	convert := newEvent
 	if r.Verbatim {
-		list, convert = q.verbatim(inspector).List, newVerbatimEvent
+		convert = newVerbatimEvent
 	}
-	page, err := list(ctx, p)
+	page, err := q.listResolved(ctx, store.ListParams{Destination: r.Destination, State: state, Key: r.Key, Type: r.Type, AfterRow: r.After, Limit: limit})
 	found := EventPage{Events: convertAll(page.Entries, convert), Next: page.Next}
 	if q.cfg.Archive != nil && r.Key != "" && len(found.Events) == 0 && found.Next == "" && (r.State == "" || state == store.Published) {
 		where := FilterTerm("key", r.Key)

@@ -185,7 +185,10 @@ func (q *Queries) resolveIDs(ctx context.Context, ids []string) ([]string, error
 				others = append(others, id)
 			}
 		}
-		found, err := q.findRows(ctx, others)
+		if len(others) == 0 {
+			continue
+		}
+		found, err := q.cfg.store.FindRows(ctx, others)
 		if err != nil {
 			return nil, err
 		}
@@ -193,21 +196,6 @@ func (q *Queries) resolveIDs(ctx context.Context, ids []string) ([]string, error
 	}
 	slices.SortFunc(rows, filter.CompareRows)
 	return slices.Compact(rows), nil
-}
-
-// findRows is store.RowFinder.FindRows for any store.
-func (q *Queries) findRows(ctx context.Context, ids []string) (rows []string, _ error) {
-	if finder := q.cfg.optional.rowFinder; finder != nil && len(ids) > 0 {
-		return finder.FindRows(ctx, ids)
-	}
-	for _, id := range ids {
-		details, err := q.lookUp(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		rows = append(rows, convertAll(details, func(d store.Detail) string { return d.Record.Row })...)
-	}
-	return rows, nil
 }
 
 type entryKey struct{ row, destination string }
@@ -236,16 +224,12 @@ func (q *Queries) databaseTime(ctx context.Context) (time.Time, error) {
 // scan reads one page and applies the delivery records. The page can contain
 // both published and excluded events if either state was requested.
 func (q *Queries) scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	scanner := q.cfg.optional.scanner
-	if scanner == nil {
-		return store.ScanPage{}, errorf(ErrInvalid, "source %s does not support searching", q.cfg.Source)
-	}
 	p.States = storedStates(p.States)
-	page, err := scanner.Scan(ctx, p)
+	page, err := q.cfg.store.Scan(ctx, p)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return page, errorf(ErrInvalid, "%w", err)
 	}
-	return page, cmp.Or(err, resolveDeliveries(ctx, q.recorder(), scannedEntries(page)))
+	return page, cmp.Or(err, q.resolveDeliveries(ctx, scannedEntries(page)))
 }
 
 // originRows returns the rows of an adopted table of which up to store.MaxRows rows are copies. It omits

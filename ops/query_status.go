@@ -95,7 +95,7 @@ func (q *Queries) Status(ctx context.Context, r StatusRequest) (SourceStatus, er
 }
 
 func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, error) {
-	s, err := q.storeStatus(ctx)
+	s, err := q.cfg.store.Status(ctx)
 	if err != nil {
 		return SourceStatus{}, err
 	}
@@ -114,9 +114,7 @@ func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, er
 	if status.Processes, err = q.service.ProcessesOf(ctx, s); err != nil {
 		q.cfg.Logger.Debug("the versions of relays and workers are unknown", "error", err)
 	}
-	if q.cfg.optional.scanner != nil {
-		status.Conditions = q.conditions(ctx, s)
-	}
+	status.Conditions = q.conditions(ctx, s)
 	return status, nil
 }
 
@@ -136,22 +134,6 @@ func (q *Queries) newSourceStatus(s store.Status) SourceStatus {
 			return RelayStatus{Name: r.Name, SeenSeconds: r.Seen.Seconds(), Gone: r.Gone}
 		}),
 	}
-}
-
-func (q *Queries) storeStatus(ctx context.Context) (store.Status, error) {
-	i, err := q.inspector()
-	if err != nil {
-		return store.Status{}, err
-	}
-	return i.Status(ctx)
-}
-
-// leaseStatus returns at least the fields that store.LeaseInspector sets.
-func (q *Queries) leaseStatus(ctx context.Context) (store.Status, error) {
-	if i := q.cfg.optional.leaseInspector; i != nil {
-		return i.InspectLeases(ctx)
-	}
-	return q.storeStatus(ctx)
 }
 
 func newDestinationStatus(d store.DestinationStatus) DestinationStatus {

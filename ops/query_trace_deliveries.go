@@ -23,7 +23,7 @@ var settlementTexts = map[store.Delivery]string{
 // traceSettlements adds the steps that the event's own delivery records show. The journal
 // contributes only receipts, because its ranges of rows also cover events of other batches.
 func (q *Queries) traceSettlements(ctx context.Context, t *EventTrace, entries []store.Entry) {
-	records, err := deliveryRecords(ctx, q.recorder(), entries)
+	records, err := deliveryRecords(ctx, q.cfg.store, entries)
 	if err != nil {
 		t.addNote("Delivery records could not be read: " + err.Error())
 		return

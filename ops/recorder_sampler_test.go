@@ -11,7 +11,7 @@ import (
 )
 
 type statusCounter struct {
-	store.Inspector
+	store.SQLStore
 	calls int
 }
 
@@ -24,7 +24,7 @@ func TestSamplesRepeatAnEmptyBacklogDuringOneSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		counter, silence := &statusCounter{}, idle.NewSilence(idle.MaxInterval)
 		s := &sampler{Recorder: &Recorder{monitor: &Monitor{}}, wasIdle: true}
-		s.monitor.cfg.optional.inspector = counter
+		s.monitor.cfg.store = counter
 		sampleAfter := func(d time.Duration, wantCalls int) {
 			t.Helper()
 			time.Sleep(d)

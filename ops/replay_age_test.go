@@ -59,7 +59,7 @@ func (b *bulkFixture) wantAges(when string, others, paid int) {
 
 func TestReplayedEventsAgeFromTheirRelease(t *testing.T) {
 	onDatabases(t, []string{"postgres", "mysql", "mysql-stream", "sqlite"}, func(f *fixture) {
-		b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store.(bulkStore)}
+		b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store}
 		b.addOld("Placed", 3)
 		b.addOld("Paid", 3)
 		stop := b.startRelay([]relay.Destination{{Name: "main"}})
@@ -102,7 +102,7 @@ func TestReplayedEventsAgeFromTheirRelease(t *testing.T) {
 
 func TestReplayedTasksAgeFromTheirRelease(t *testing.T) {
 	onDatabases(t, []string{"postgres", "mysql", "sqlite"}, func(f *fixture) {
-		b := &bulkFixture{fixture: f, table: "outbox_tasks", events: f.openTasks().(bulkStore)}
+		b := &bulkFixture{fixture: f, table: "outbox_tasks", events: f.openTasks()}
 		type taskTable interface {
 			Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
 		}

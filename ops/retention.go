@@ -45,12 +45,11 @@ func (e *execution) updateProtection(ctx context.Context, justWritten string) {
 }
 
 func (e *execution) trim(ctx context.Context) error {
-	trimmer, ok := e.store.(store.Trimmer)
-	if !ok || e.DryRun {
+	if e.DryRun {
 		return nil
 	}
 	return e.repeatBatch(ctx, &e.run.Trimmed, func() (int64, error) {
-		n, err := trimmer.Trim(ctx, e.cfg.Policy.Journal, e.cfg.Policy.Batch)
+		n, err := e.store.Trim(ctx, e.cfg.Policy.Journal, e.cfg.Policy.Batch)
 		return n, wrap("maintain the journal and partitions", err)
 	})
 }

@@ -17,7 +17,7 @@ import (
 type copySweep struct {
 	db      *opsdb.DB
 	table   string
-	scanner store.Scanner
+	scanner store.SQLStore
 	// archived keeps the edits of deleted events, which a replay from the archive sends.
 	archived bool
 	// step paces each batch of work.
@@ -40,11 +40,10 @@ func (e *execution) trimOperations(ctx context.Context) error {
 
 // removeCopies follows the erasure and deletion of a cleanup run.
 func (e *execution) removeCopies(ctx context.Context) error {
-	scanner, ok := e.store.(store.Scanner)
-	if !ok || e.DryRun || e.noOperations {
+	if e.DryRun || e.noOperations {
 		return nil
 	}
-	err := copySweep{e.db, e.cfg.Job, scanner, e.cfg.Policy.Archive != nil, e.step}.run(ctx)
+	err := copySweep{e.db, e.cfg.Job, e.store, e.cfg.Policy.Archive != nil, e.step}.run(ctx)
 	return wrap("erase the errors that operations have copied", err)
 }
 
@@ -56,8 +55,7 @@ const (
 // sweepCopies serves tasks and adopted tables, whose rows can be deleted without a Cleaner.
 func (r *Runner) sweepCopies(ctx context.Context) {
 	c := r.ops.cfg
-	scanner := c.optional.scanner
-	if scanner == nil || !c.mapped() {
+	if !c.mapped() {
 		return
 	}
 	step := func(ctx context.Context, work func() error) error {
@@ -68,7 +66,7 @@ func (r *Runner) sweepCopies(ctx context.Context) {
 		return sleep(ctx, restAfter(time.Since(start), sweepShare))
 	}
 	for delay := time.Duration(0); sleep(ctx, delay) == nil; delay = sweepInterval {
-		if err := (copySweep{r.ops.db, c.Table, scanner, c.Archive != nil, step}).run(ctx); err != nil && ctx.Err() == nil {
+		if err := (copySweep{r.ops.db, c.Table, c.store, c.Archive != nil, step}).run(ctx); err != nil && ctx.Err() == nil {
 			r.log.Warn("cannot erase the errors that operations have copied", "error", err)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // quotes reports whether any account of a row, or of the operations, has its error text.
@@ -59,7 +58,7 @@ func TestRetentionRemovesErrorText(t *testing.T) {
 				f.Parallel()
 				b := newBulk(f, c.table)
 				b.discardAfterEdit()
-				cleaner := f.cleaner(b.events.(store.Retainer), ops.Config{Job: c.table, Policy: c.policy})
+				cleaner := f.cleaner(b.events, ops.Config{Job: c.table, Policy: c.policy})
 				testkit.Until(f, "the event expires", func() bool {
 					r := f.run(cleaner, nil)
 					return r.Erased+r.Deleted > 0

@@ -21,7 +21,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-func (f *fixture) openTasks() (s store.Retainer) {
+func (f *fixture) openTasks() (s store.SQLStore) {
 	f.Helper()
 	f.migrate(migrate.Tasks)
 	var err error
@@ -34,7 +34,7 @@ func (f *fixture) openTasks() (s store.Retainer) {
 		s, err = sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, rowstore.OutboxTasks)
 	}
 	f.check(err)
-	f.Cleanup(func() { s.(store.Store).Close() })
+	f.Cleanup(func() { s.(store.SQLStore).Close() })
 	return s
 }
 

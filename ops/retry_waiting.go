@@ -39,18 +39,14 @@ func (s *Service) RetryWaiting(ctx context.Context, by Actor, r RetryWaitingRequ
 	if err := checkRequester(by, r.Reason); err != nil {
 		return result, errorf(ErrInvalid, "%w", err)
 	}
-	applier := s.cfg.optional.applier
-	if applier == nil {
-		return result, errorf(ErrInvalid, "this source can retry waiting %ss only by ID", s.noun())
-	}
 	if err := s.Queries.checkDestination(ctx, r.Destination); err != nil {
 		return result, err
 	}
-	audited, err := s.auditedStore(ctx)
+	audited, err := s.AuditLog.enabled(ctx)
 	if err != nil {
 		return result, err
 	}
-	result.Audited = audited != nil
+	result.Audited = audited
 	waiting := search{queries: s.Queries, params: store.ScanParams{Destination: r.Destination, States: []store.State{store.Waiting}, Limit: store.MaxRows}}
 	for !waiting.done {
 		events, err := waiting.next(ctx)
@@ -62,7 +58,7 @@ func (s *Service) RetryWaiting(ctx context.Context, by Actor, r RetryWaitingRequ
 			entries := selected[destination]
 			p := store.ApplyParams{Action: store.Redrive, Named: true, Destination: destination, Holds: holdsEntries(entries),
 				Rows: convertAll(entries, func(e store.Entry) string { return e.Row })}
-			changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+			changed, err := s.cfg.store.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 				if !result.Audited || len(changed) == 0 {
 					return nil
 				}

@@ -66,7 +66,7 @@ func eachStore(t *testing.T, test func(b *bulkFixture, few func(int, func()))) {
 	t.Helper()
 	onDatabases(t, []string{"postgres", "mysql", "mysql-stream", "sqlite"}, func(f *fixture) {
 		distant, few := proxied(f)
-		b := &bulkFixture{fixture: distant, table: "outbox_events", events: f.store.(bulkStore)}
+		b := &bulkFixture{fixture: distant, table: "outbox_events", events: f.store}
 		b.service = b.newService(ops.ServiceConfig{Store: distant.store})
 		test(b, few)
 	})
@@ -88,9 +88,6 @@ func TestRoundTripsToResolveEventIDs(t *testing.T) {
 		for _, e := range page.Events[:10] {
 			r.IDs = append(r.IDs, strings.ToUpper(e.EventID))
 		}
-		custom, err := b.newService(ops.ServiceConfig{Store: struct{ bulkStore }{b.events}}).Preview(b.Context(), bulkRequester, r)
-		b.check(err)
-		equal(b.fixture, "events without a RowFinder", custom.Events, 11)
 		for n := range 2000 {
 			r.IDs = append(r.IDs, fmt.Sprintf("00000000-0000-4000-8000-%012d", n))
 		}

@@ -73,7 +73,7 @@ func (r *operationRun) finishedEvents(ctx context.Context, items []opsdb.Item, e
 	if err != nil {
 		return nil, err
 	}
-	found, err := readEvidence(ctx, r.ops.queries.recorder(), events, released)
+	found, err := readEvidence(ctx, r.ops.cfg.store, events, released)
 	finished := make(map[string]*evidence, len(found))
 	for n := range found {
 		finished[found[n].Row] = &found[n]
@@ -192,10 +192,7 @@ func (r *operationRun) apply(ctx context.Context, batch []opsdb.Item, overrides 
 
 // applyAction changes events and their items in one transaction, and returns the items that are still queued.
 func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p store.ApplyParams) ([]opsdb.Item, error) {
-	applier := r.ops.cfg.optional.applier
-	if applier == nil {
-		return nil, errNoBulkSupport
-	} else if len(batch) == 0 {
+	if len(batch) == 0 {
 		return nil, nil
 	}
 	unstarted, err := r.ops.unstarted(ctx, r.op.Unstarted)
@@ -203,7 +200,7 @@ func (r *operationRun) applyAction(ctx context.Context, batch []opsdb.Item, p st
 		return nil, err
 	}
 	p.Destination, p.Rows, p.Holds = batch[0].Destination, itemRows(batch), holdsItems(batch)
-	changed, err := applier.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+	changed, err := r.ops.cfg.store.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		changes, _ := applied(p.Action, unstarted, batch, changed)
 		return r.ops.db.Items.Save(ctx, tx, r.op.Operation, r.cfg.LeaseTTL, changes)
 	})

@@ -17,7 +17,7 @@ func TestStoppedOperationRecordsTheOutcomesOfReleasedEvents(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachDatabase(t, func(f *fixture) {
-				b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store.(bulkStore)}
+				b := &bulkFixture{fixture: f, table: "outbox_events", events: f.store}
 				b.service = b.newService(ops.ServiceConfig{})
 				main := []relay.Destination{{Name: "main"}}
 				stopRelay := b.startRelay(main)

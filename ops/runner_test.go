@@ -15,12 +15,12 @@ import (
 
 // hookedApplier adds a hook to the calls of a Runner.
 type hookedApplier struct {
-	bulkStore
+	store.SQLStore
 	hook hook
 }
 
 func (s hookedApplier) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
-	page, err := s.bulkStore.Scan(ctx, p)
+	page, err := s.SQLStore.Scan(ctx, p)
 	return page, cmp.Or(err, s.hook("observe"))
 }
 
@@ -28,7 +28,7 @@ func (s hookedApplier) Apply(ctx context.Context, p store.ApplyParams, record st
 	if err := s.hook("apply"); err != nil {
 		return nil, err
 	}
-	changed, err := s.bulkStore.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
+	changed, err := s.SQLStore.Apply(ctx, p, func(ctx context.Context, tx outrider.Execer, changed []string) error {
 		return cmp.Or(record(ctx, tx, changed), s.hook("commit"))
 	})
 	return changed, cmp.Or(err, s.hook("committed"))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // pollInterval is how often an idle process checks whether the job is due.
@@ -94,12 +93,11 @@ func (s *scheduler) checkProtection(ctx context.Context, pausedAt time.Time) err
 // createPartitions calls Trim once per interval, with a period that removes nothing.
 func (s *scheduler) createPartitions(ctx context.Context) error {
 	const forever = 50 * 365 * 24 * time.Hour
-	trimmer, ok := s.store.(store.Trimmer)
-	if !ok || time.Since(s.partitionsAt) < s.cfg.Policy.Interval {
+	if s.store == nil || time.Since(s.partitionsAt) < s.cfg.Policy.Interval {
 		return nil
 	}
 	s.partitionsAt = time.Now()
-	if _, err := trimmer.Trim(ctx, forever, 1); err != nil {
+	if _, err := s.store.Trim(ctx, forever, 1); err != nil {
 		return fmt.Errorf("create partitions: %w", err)
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 // ServiceConfig describes one table of events or tasks.
 type ServiceConfig struct {
 	// Store is the table's store. The caller closes it. Required.
-	Store store.Store
+	Store store.SQLStore
 
 	// DB connects to the store's database, with the same search path. On SQLite,
 	// set a busy timeout. The caller closes it. Required.
@@ -88,7 +88,9 @@ type ServiceConfig struct {
 	// Logger receives the errors of background work. Default: slog.Default().
 	Logger *slog.Logger
 
-	optional optionalInterfaces // of Store; set by withDefaults
+	// withDefaults derives these from Store.
+	store    store.SQLStore // a maskedStore
+	optional optionalInterfaces
 }
 
 // Service is everything that an operator can do with one table. The command line
@@ -153,7 +155,8 @@ func (c ServiceConfig) withDefaults() ServiceConfig {
 	if c.Redact == nil {
 		c.Redact = func(text string) string { return text }
 	}
-	c.optional = optionalInterfacesOf(c)
+	db, _ := opsdb.New(c.DB, c.Dialect) // NewService reports the error
+	c.store, c.optional = &maskedStore{c.Store, db, c.Table}, optionalInterfacesOf(c.Store)
 	return c
 }
 

@@ -18,8 +18,8 @@ import (
 
 func TestSlowDeliveryDoesNotCountAsBlockedKey(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
-		for table, s := range map[string]store.Store{"outbox_events": f.store, "adopted": (&bulkFixture{fixture: f}).adopt()} {
-			b := &bulkFixture{fixture: f, table: table, events: s.(bulkStore)}
+		for table, s := range map[string]store.SQLStore{"outbox_events": f.store, "adopted": (&bulkFixture{fixture: f}).adopt()} {
+			b := &bulkFixture{fixture: f, table: table, events: s}
 			b.service = b.newService(ops.ServiceConfig{})
 			b.add(1, 1)
 			slow := memsink.New(memsink.Config{Decide: func(context.Context, sink.Message) sink.Result {

@@ -19,10 +19,10 @@ import (
 
 // stagedTasks returns a task table without a running worker, so that a test can write its states.
 func stagedTasks(f *fixture) *bulkFixture {
-	return withoutWorker(f, "outbox_tasks", f.openTasks().(bulkStore))
+	return withoutWorker(f, "outbox_tasks", f.openTasks())
 }
 
-func withoutWorker(f *fixture, table string, s bulkStore) *bulkFixture {
+func withoutWorker(f *fixture, table string, s store.SQLStore) *bulkFixture {
 	queue, ok := s.(interface {
 		Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
 	})
@@ -165,7 +165,7 @@ func TestTasksWithoutTheSteeringColumns(t *testing.T) {
 			s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, mapping)
 			f.check(err)
 			f.Cleanup(func() { s.Close() })
-			b := withoutWorker(f, table, store.Store(s).(bulkStore))
+			b := withoutWorker(f, table, store.SQLStore(s))
 			now := f.taskTime(time.Now())
 			f.exec(`insert into ` + table + ` (task_type, status, attempts, result, claimed_by, claimed_at)
 				values ('mail', 'RUNNING', 1, null, 'c1', ` + now + `), ('mail', 'DONE', 0, 'sent', 'c2', ` + now + `)`)
@@ -188,7 +188,7 @@ func TestErasureRemovesTheErrorsOfAttempts(t *testing.T) {
 		f.addOldTasks("DONE", 1)
 		f.addOldTasks("FAILED", 1)
 		f.exec(`update outbox_tasks set payload = '1', errors = '{"attempt":1,"class":"other","error":"mismatch"}'`)
-		run := f.run(f.cleaner(b.events.(store.Retainer), ops.Config{Job: b.table, Policy: ops.Policy{Payloads: time.Second, Published: 100 * 365 * 24 * time.Hour}}), nil)
+		run := f.run(f.cleaner(b.events, ops.Config{Job: b.table, Policy: ops.Policy{Payloads: time.Second, Published: 100 * 365 * 24 * time.Hour}}), nil)
 		equal(f, "erased payloads", run.Erased, 1)
 		equal(f, "the errors of the completed and the failed task", [2]int{len(b.task("1").Errors), len(b.task("2").Errors)}, [2]int{0, 1})
 	})
@@ -196,12 +196,12 @@ func TestErasureRemovesTheErrorsOfAttempts(t *testing.T) {
 
 // reportingStore adds holds and recurring tasks to the status of a store.
 type reportingStore struct {
-	bulkStore
+	store.SQLStore
 	reported store.DestinationStatus
 }
 
 func (s reportingStore) Status(ctx context.Context) (store.Status, error) {
-	status, err := s.bulkStore.(store.Inspector).Status(ctx)
+	status, err := s.SQLStore.(store.Inspector).Status(ctx)
 	for i := range status.Destinations {
 		d := &status.Destinations[i]
 		d.HeldTypes, d.HeldGroups, d.Schedules = s.reported.HeldTypes, s.reported.HeldGroups, s.reported.Schedules
@@ -210,11 +210,11 @@ func (s reportingStore) Status(ctx context.Context) (store.Status, error) {
 }
 
 func (s reportingStore) List(ctx context.Context, p store.ListParams) (store.Page, error) {
-	return s.bulkStore.(store.Inspector).List(ctx, p)
+	return s.SQLStore.(store.Inspector).List(ctx, p)
 }
 
 func (s reportingStore) Show(ctx context.Context, id string) ([]store.Detail, error) {
-	return s.bulkStore.(store.Inspector).Show(ctx, id)
+	return s.SQLStore.(store.Inspector).Show(ctx, id)
 }
 
 func TestHoldsAndRecurringTasksAreReported(t *testing.T) {

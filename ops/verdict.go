@@ -166,15 +166,13 @@ func resendByDelivery(e *store.Entry, resent bool) Resend {
 // is that error, and the verdict assumes that one of them has released the event.
 func (q *Queries) verdictOn(ctx context.Context, e store.Entry) (r Resend, unread, err error) {
 	event := store.Scanned{Entry: e}
-	if q.cfg.optional.scanner != nil {
-		page, err := q.scan(withoutMask(ctx), store.ScanParams{Rows: []string{e.Row}, Destination: e.Destination, Content: store.WithHeaders})
-		if err != nil {
-			return r, nil, err
-		}
-		event.Erased = slices.ContainsFunc(page.Events, func(s store.Scanned) bool { return s.Erased })
+	page, err := q.scan(withoutMask(ctx), store.ScanParams{Rows: []string{e.Row}, Destination: e.Destination, Content: store.WithHeaders})
+	if err != nil {
+		return r, nil, err
 	}
+	event.Erased = slices.ContainsFunc(page.Events, func(s store.Scanned) bool { return s.Erased })
 	released, unread := q.releases(ctx, []string{e.EventID})
-	found, err := readEvidence(ctx, q.recorder(), []store.Scanned{event}, released)
+	found, err := readEvidence(ctx, q.cfg.store, []store.Scanned{event}, released)
 	if err != nil {
 		return r, nil, err
 	}

@@ -25,7 +25,7 @@ type evidence struct {
 }
 
 // readEvidence takes a nil recorder for archived events, whose records were removed.
-func readEvidence(ctx context.Context, recorder store.DeliveryRecorder, events []store.Scanned, released releases) ([]evidence, error) {
+func readEvidence(ctx context.Context, recorder store.SQLStore, events []store.Scanned, released releases) ([]evidence, error) {
 	found := make([]evidence, len(events))
 	var pending []*evidence
 	for n, e := range events {

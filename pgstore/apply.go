@@ -11,8 +11,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Applier = (*Store)(nil)
-
 const (
 	// lockRowsSQL locks rows in the order of $2, so that operators do not deadlock. It
 	// omits claimed rows, which a relay updates in any order.
@@ -38,7 +36,7 @@ const (
 	replayedAt = `case when x.event_key = '' and x.created_at > e.created_at then x.created_at end`
 )
 
-// Apply implements store.Applier.
+// Apply implements store.SQLStore.
 func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
 	ids, err := streamscan.CheckApply(p)
 	if err != nil {

@@ -3,19 +3,9 @@ package pgstore
 import (
 	"context"
 	"fmt"
-
-	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.BlockerFinder = (*Store)(nil)
-
-// BlocksKey reports whether later events of the entry's key must wait for it.
-func (s *Store) BlocksKey(ctx context.Context, e store.Entry) (blocks bool, err error) {
-	row, err := s.BlockingRow(ctx, e.Destination, e.Key)
-	return row != "" && row == e.Row, err
-}
-
-// BlockingRow implements store.BlockerFinder.
+// BlockingRow implements store.SQLStore.
 func (s *Store) BlockingRow(ctx context.Context, destination, key string) (row string, err error) {
 	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		return v.q.QueryRow(ctx, `

@@ -8,8 +8,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.DeliveryRecorder = (*Store)(nil)
-
 // recordingLeaseSQL is leaseSQL that also writes the delivery records in $14. A commit
 // therefore needs no additional statement for them.
 var recordingLeaseSQL = `with ` + leaseWrites("$10", "") + deliveryWrites + `
@@ -22,7 +20,7 @@ const deliveryWrites = `,
 			(extract(epoch from clock_timestamp()) * 1000000)::bigint
 		from l, json_to_recordset($14) as r(first_id bigint, nonce bigint, last_id bigint, marks text))`
 
-// DeliveryRecords implements store.DeliveryRecorder.
+// DeliveryRecords implements store.SQLStore.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) (records [][]store.DeliveryRecord, err error) {
 	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		records, err = s.deliveryLog.Read(ctx, overrideConn(v.q), entries)
@@ -34,7 +32,7 @@ func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) (rec
 	return records, nil
 }
 
-// TrimDeliveryRecords implements store.DeliveryRecorder.
+// TrimDeliveryRecords implements store.SQLStore.
 func (s *Store) TrimDeliveryRecords(ctx context.Context) error {
 	if err := s.deliveryLog.Trim(ctx, deliverylog.Trimmer{Read: s.inspectConn, Write: s.inspectConn}); err != nil {
 		return Explain(fmt.Errorf("pgstore: %w", err))

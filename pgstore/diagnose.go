@@ -15,10 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.Diagnoser       = (*Store)(nil)
-	_ store.PartitionLister = (*Store)(nil)
-)
+var _ store.PartitionLister = (*Store)(nil)
 
 // CheckPooler returns ErrTransactionPooler if dsn leads to a transaction pooler.
 func CheckPooler(ctx context.Context, dsn string) error {
@@ -35,7 +32,7 @@ func CheckPooler(ctx context.Context, dsn string) error {
 	return nil
 }
 
-// Diagnose implements store.Diagnoser.
+// Diagnose implements store.SQLStore.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	for _, check := range []func(view, context.Context, *store.Diagnosis) error{
 		view.diagnoseTables, view.diagnoseCitus, view.diagnosePartitions, view.diagnosePosition, view.diagnoseDeliveries, view.measurePayloads,

@@ -9,14 +9,12 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.FailureCounter = (*Store)(nil)
-
 // failuresSQL leaves the grouping to the client, which avoids a regular expression and a sort.
 const failuresSQL = `
 	select event_type, class, message, id, coalesce(last_failed, created_at)
 	from outbox_exceptions where destination = $1 and state = 'FAILED'`
 
-// CountFailures implements store.FailureCounter. The counts are exact.
+// CountFailures implements store.SQLStore. The counts are exact.
 func (s *Store) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
 	groups := streamscan.Failures{}
 	err := s.diagnose(ctx, "count failures", destination, func(ctx context.Context, source scanSource) error {

@@ -18,11 +18,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.Inspector = (*Store)(nil)
-	_ store.RowFinder = (*Store)(nil)
-)
-
 // countCap bounds what is counted one by one; beyond it a count is "at least".
 const countCap = 10000
 
@@ -366,7 +361,7 @@ func (v view) find(ctx context.Context, id string) ([]int64, error) {
 	return nil, Explain(fmt.Errorf("pgstore: find %s: %w", id, err))
 }
 
-// FindRows implements store.RowFinder.
+// FindRows implements store.SQLStore.
 func (s *Store) FindRows(ctx context.Context, ids []string) (rows []string, err error) {
 	var events []string
 	for _, id := range ids {

@@ -14,9 +14,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.LeaseInspector = (*Store)(nil)
-
-// InspectLeases implements store.LeaseInspector.
+// InspectLeases implements store.SQLStore.
 func (s *Store) InspectLeases(ctx context.Context) (out store.Status, err error) {
 	err = s.inspect(ctx, func(ctx context.Context, v view) error {
 		leases, err := v.leaseStatus(ctx)

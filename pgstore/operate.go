@@ -10,8 +10,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Operator = (*Store)(nil)
-
 // chosen are the exceptions, as x, that an operator has named; see named.
 const chosen = `(select unnest($2::bigint[]) as n order by 1) ids
 	where x.destination = $1 and x.id = ids.n and coalesce(x.state = any($3), false)`

@@ -10,9 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Reinserter = (*Store)(nil)
-
-// Reinsert implements store.Reinserter. It also returns "" for an erased event.
+// Reinsert implements store.SQLStore. It also returns "" for an erased event.
 func (s *Store) Reinsert(ctx context.Context, destination string, events []store.Retained, overrides map[string]store.Override, record store.ApplyFunc) ([]string, error) {
 	return s.recorded(ctx, "reinsert", record, func(tx pgx.Tx) ([]string, error) {
 		if err := streamscan.CheckSize(len(events)); err != nil {

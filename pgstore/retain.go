@@ -16,12 +16,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.Retainer     = (*Store)(nil)
-	_ store.Trimmer      = (*Store)(nil)
-	_ store.LoadReporter = (*Store)(nil)
-)
-
 // retentionLock is the advisory lock that orders the removal of events and the
 // changes that make them needed again: a new destination, a restore or a replay.
 const retentionLock = `hashtextextended('outrider retention of ' || 'outbox_events'::regclass::oid, 0)`
@@ -60,7 +54,7 @@ type retentionView struct {
 
 func (r *retention) in(tx pgx.Tx) retentionView { return retentionView{view{r.db, tx}, r} }
 
-// Segments implements store.Retainer. It fails on a restored database until a
+// Segments implements store.SQLStore. It fails on a restored database until a
 // rebase, because undelivered events can appear published there.
 func (s *Store) Segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
 	err = s.inTx(ctx, func(tx pgx.Tx) error {
@@ -109,7 +103,7 @@ func (v retentionView) segments(ctx context.Context, p store.SegmentParams) (pag
 	return step.Page(ids, events, end), nil
 }
 
-// Drop implements store.Retainer.
+// Drop implements store.SQLStore.
 func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	if seg.Partition != "" {
 		return retentionError("remove partition "+seg.Partition, s.retention.changeEvents(ctx, record, func(v retentionView) error {
@@ -127,7 +121,7 @@ func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc
 	}))
 }
 
-// ErasePayloads implements store.Retainer.
+// ErasePayloads implements store.SQLStore.
 func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return retentionError("erase payloads", s.retention.changeEvents(ctx, record, func(v retentionView) error {
 		return v.changeRows(ctx, seg, true, func(ids []int64) error {
@@ -181,7 +175,7 @@ func (v retentionView) changeRows(ctx context.Context, seg store.Segment, payloa
 	return overrideTable.Delete(ctx, overrideConn(v.q), seg.Rows)
 }
 
-// Trim implements store.Trimmer. It keeps the destinations' start positions.
+// Trim implements store.SQLStore. It keeps the destinations' start positions.
 // Relays also trim the journal, according to Config.JournalRetention.
 func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (int64, error) {
 	if keep <= 0 || limit <= 0 {
@@ -199,7 +193,7 @@ func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (int64,
 	return n, nil
 }
 
-// ReplicationLag implements store.LoadReporter. The lag is visible only to members
+// ReplicationLag implements store.SQLStore. The lag is visible only to members
 // of pg_read_all_stats. Clients that never replay, such as pg_receivewal, are ignored.
 func (s *Store) ReplicationLag(ctx context.Context) (time.Duration, error) {
 	var seconds float64

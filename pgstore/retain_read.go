@@ -13,7 +13,7 @@ import (
 // segmentInline is the size above which ReadSegment reads a payload separately.
 const segmentInline = 16 << 10
 
-// ReadSegment implements store.Retainer. No transaction is open while yield runs.
+// ReadSegment implements store.SQLStore. No transaction is open while yield runs.
 func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
 	if seg.Partition != "" {
 		return s.retention.readPartition(ctx, seg, yield)

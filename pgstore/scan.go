@@ -14,9 +14,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Scanner = (*Store)(nil)
-
-// Scan implements store.Scanner.
+// Scan implements store.SQLStore.
 func (s *Store) Scan(ctx context.Context, p store.ScanParams) (page store.ScanPage, err error) {
 	err = s.diagnose(ctx, "scan", p.Destination, func(ctx context.Context, source scanSource) error {
 		page, err = streamscan.Scan(ctx, source, p)

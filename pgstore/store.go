@@ -22,7 +22,7 @@ type Store struct {
 }
 
 var (
-	_ store.Store      = (*Store)(nil)
+	_ store.SQLStore   = (*Store)(nil)
 	_ store.Watcher    = (*Store)(nil)
 	_ store.Maintainer = (*Store)(nil)
 )

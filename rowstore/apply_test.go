@@ -27,7 +27,7 @@ func (o rowOperator) apply(action store.Action, row string, edit ...string) {
 		p.Overrides = map[string]store.Override{row: {Payload: []byte(payload)}}
 	}
 	for _, want := range [][]string{{row}, nil} {
-		if got, err := o.Store.(store.Applier).Apply(o.t.Context(), p, nil); err != nil || !slices.Equal(got, want) {
+		if got, err := o.Store.(store.SQLStore).Apply(o.t.Context(), p, nil); err != nil || !slices.Equal(got, want) {
 			o.t.Fatalf("action %d changed %v, want %v: %v", action, got, want, err)
 		}
 	}
@@ -37,7 +37,7 @@ func (o rowOperator) apply(action store.Action, row string, edit ...string) {
 func (o rowOperator) only(state store.State) store.Scanned {
 	o.t.Helper()
 	noError(o.t, o.Store.(store.Maintainer).Maintain(o.t.Context()))
-	page, err := o.Store.(store.Scanner).Scan(o.t.Context(), store.ScanParams{States: []store.State{state}, Content: store.WithPayload})
+	page, err := o.Store.(store.SQLStore).Scan(o.t.Context(), store.ScanParams{States: []store.State{state}, Content: store.WithPayload})
 	if err != nil || len(page.Events) != 1 {
 		o.t.Fatalf("%v events are %+v, want one: %v", state, page.Events, err)
 	}
@@ -94,7 +94,7 @@ func (r manualRelay) deliver(state store.State, want ...string) {
 func (o rowOperator) archiveAndReinsert(db *database) {
 	o.t.Helper()
 	before := o.only(store.Published).Record
-	c := &cleaner{Retainer: o.Store.(store.Retainer), t: o.t}
+	c := &cleaner{SQLStore: o.Store.(store.SQLStore), t: o.t}
 	p := store.SegmentParams{Periods: store.Periods{Published: time.Nanosecond}}
 	awaitResult(o.t, nil, func() error { // a column can round the completion time up
 		err := errors.New("nothing has expired")
@@ -104,7 +104,7 @@ func (o rowOperator) archiveAndReinsert(db *database) {
 	events := c.run(p, 1)
 	db.expectColumn(o.t, `select count(*) from outbox_overrides`, "0")
 	for _, want := range []string{before.Row, ""} {
-		if rows, err := o.Store.(store.Reinserter).Reinsert(o.t.Context(), o.destination, events, nil, nil); err != nil || rows[0] != want {
+		if rows, err := o.Store.(store.SQLStore).Reinsert(o.t.Context(), o.destination, events, nil, nil); err != nil || rows[0] != want {
 			o.t.Fatalf("reinserted %q, want %q: %v", rows, want, err)
 		}
 	}
@@ -120,7 +120,7 @@ func (r manualRelay) lifecycle(db *database) {
 	row := r.only(store.Failed).Row
 	r.apply(store.Discard, row)
 	r.only(store.Discarded)
-	(&cleaner{Retainer: r.Store.(store.Retainer), t: r.t}).run(afterWeek, 0)
+	(&cleaner{SQLStore: r.Store.(store.SQLStore), t: r.t}).run(afterWeek, 0)
 	r.apply(store.Restore, row)
 	r.only(store.Failed)
 	r.deliver(store.Published)
@@ -166,7 +166,7 @@ func TestApplyWhenDeliveryDeletes(t *testing.T) {
 		noError(t, r.Store.(store.Maintainer).Maintain(t.Context()))
 		db.expectColumn(t, `select count(*) from outbox_overrides`, "0")
 		for _, action := range []store.Action{store.Restore, store.Replay} {
-			_, err := r.Store.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: action, Destination: "main", Rows: []string{"1"}}, nil)
+			_, err := r.Store.(store.SQLStore).Apply(t.Context(), store.ApplyParams{Action: action, Destination: "main", Rows: []string{"1"}}, nil)
 			if !errors.Is(err, errors.ErrUnsupported) || outrider.Hint(err) == "" {
 				t.Errorf("action %d: got %v, want ErrUnsupported with a hint", action, err)
 			}
@@ -236,7 +236,7 @@ func TestApplyToUniqueTasks(t *testing.T) {
 		o.apply(store.Discard, "1")
 		db.exec(t, insert) // the key is free
 		o.apply(store.Restore, "1")
-		changed, err := o.Store.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Destination: o.destination, Rows: []string{"1"}}, nil)
+		changed, err := o.Store.(store.SQLStore).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Destination: o.destination, Rows: []string{"1"}}, nil)
 		if len(changed) > 0 || err != nil {
 			t.Fatalf("redriving a duplicate changed %v: %v", changed, err)
 		}

@@ -39,13 +39,13 @@ func TestBackoffWithoutNextAttempt(t *testing.T) {
 		worker.Run(ctx)
 
 		s := db.open(t, table)
-		waiting, err := s.(store.Scanner).Scan(t.Context(), store.ScanParams{States: []store.State{store.Waiting}, Limit: 10})
+		waiting, err := s.(store.SQLStore).Scan(t.Context(), store.ScanParams{States: []store.State{store.Waiting}, Limit: 10})
 		noError(t, err)
 		if e := waiting.Events; len(e) != 1 || e[0].DueIn < 4*time.Hour+20*time.Minute || e[0].DueIn > 6*time.Hour || take(t, c.Tasks) != nil {
 			t.Fatalf("want a wait of 4 hours plus jitter after the third attempt, got %+v", e)
 		}
 
-		_, err = s.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Named: true, Destination: "classifier", Rows: []string{row}},
+		_, err = s.(store.SQLStore).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Named: true, Destination: "classifier", Rows: []string{row}},
 			func(context.Context, outrider.Execer, []string) error { return nil })
 		noError(t, err)
 		if take(t, c.Tasks) == nil {

@@ -50,7 +50,7 @@ func awaitSettled(t *testing.T, s store.Store) {
 	unsettled := store.ScanParams{States: []store.State{store.Pending, store.InHand, store.Waiting, store.Failed}}
 	testkit.Eventually(t, func() error {
 		for range 2 { // one scan can miss an event that changes its state
-			page, err := s.(store.Scanner).Scan(t.Context(), unsettled)
+			page, err := s.(store.SQLStore).Scan(t.Context(), unsettled)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -241,7 +241,7 @@ func TestRequeuedRowIsNotConfirmed(t *testing.T) {
 		}
 		expect := func(want store.Delivery) {
 			t.Helper()
-			records, err := s.(store.DeliveryRecorder).DeliveryRecords(t.Context(), []store.Entry{operator.only(store.Pending).Entry})
+			records, err := s.(store.SQLStore).DeliveryRecords(t.Context(), []store.Entry{operator.only(store.Pending).Entry})
 			if err != nil || len(records[0]) == 0 || slices.ContainsFunc(records[0], func(r store.DeliveryRecord) bool { return r.Delivery != want }) {
 				t.Errorf("records are %+v, want %s: %v", records, want, err)
 			}

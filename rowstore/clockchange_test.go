@@ -51,7 +51,7 @@ func TestClockChangesShortenNoWait(t *testing.T) {
 
 func countSegments(t *testing.T, s store.Store, period time.Duration) (n int) {
 	t.Helper()
-	c := &cleaner{Retainer: s.(store.Retainer), t: t}
+	c := &cleaner{SQLStore: s.(store.SQLStore), t: t}
 	c.pass(store.SegmentParams{Periods: store.Periods{Published: period}}, func(store.Segment) { n++ })
 	return n
 }

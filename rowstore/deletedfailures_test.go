@@ -64,7 +64,7 @@ func (db *database) failParcels(t *testing.T, s store.Store, n int) *leaseOwner 
 func expectDeletions(t *testing.T, s store.Store, pattern string) {
 	t.Helper()
 	maintainOnce(t, s)
-	d, err := s.(store.Diagnoser).Diagnose(t.Context())
+	d, err := s.(store.SQLStore).Diagnose(t.Context())
 	noError(t, err)
 	var message string
 	for _, f := range d.Findings {
@@ -134,7 +134,7 @@ func TestResolvedFailuresAreNoDeletions(t *testing.T) {
 		}
 
 		rowOperator{s, t, "main"}.apply(store.Discard, "2")
-		_, err := s.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Destination: "main", Rows: []string{"3"}}, nil)
+		_, err := s.(store.SQLStore).Apply(t.Context(), store.ApplyParams{Action: store.Redrive, Destination: "main", Rows: []string{"3"}}, nil)
 		noError(t, err)
 		c := o.claimOneDue()
 		noError(t, o.Commit(t.Context(), store.CommitParams{Lease: o.lease, Start: []*store.Claim{c}}))
@@ -144,7 +144,7 @@ func TestResolvedFailuresAreNoDeletions(t *testing.T) {
 		expectDeletions(t, s, "")
 
 		if table.Delivered != "delete" {
-			cleanup := &cleaner{Retainer: s.(store.Retainer), t: t}
+			cleanup := &cleaner{SQLStore: s.(store.SQLStore), t: t}
 			cleanup.pass(store.SegmentParams{Periods: store.Periods{Published: time.Nanosecond, Discarded: time.Nanosecond}},
 				func(segment store.Segment) { noError(t, cleanup.Drop(t.Context(), segment, nil)) })
 		}
@@ -201,7 +201,7 @@ func TestDeletedFailuresAreAWarningOfDoctor(t *testing.T) {
 	db.failParcels(t, s, 1)
 	db.exec(t, `delete from parcels`)
 	maintainOnce(t, s)
-	service, err := ops.NewService(ops.ServiceConfig{Store: s, DB: db.DB, Dialect: db.dialect, Table: "parcels"})
+	service, err := ops.NewService(ops.ServiceConfig{Store: s.(store.SQLStore), DB: db.DB, Dialect: db.dialect, Table: "parcels"})
 	noError(t, err)
 	report, err := service.Diagnose(t.Context(), ops.DoctorRequest{})
 	noError(t, err)

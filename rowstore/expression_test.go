@@ -143,7 +143,7 @@ func isolateFailingExpressions(t *testing.T, db *database) { //nolint:thelper //
 	expectFailed(t, operator, "2:claim_rejected", "4:claim_rejected", "6:claim_rejected")
 	expectError(t, operator, "2", "payload: the SQL expression failed on this row")
 	expectError(t, operator, "4", "key: the SQL expression failed on this row")
-	if d, err := operator.(store.Diagnoser).Diagnose(t.Context()); err != nil || d.LargestBytes != 1 {
+	if d, err := operator.(store.SQLStore).Diagnose(t.Context()); err != nil || d.LargestBytes != 1 {
 		t.Fatalf("the diagnosis is %+v, %v", d, err)
 	}
 
@@ -251,7 +251,7 @@ func archiveExpressions(t *testing.T, db *database) { //nolint:thelper // the bo
 	if r := events[0].Record; r.ID != "a" || string(r.Payload) != "1" || *events[1].Columns["content"] != "{not json" {
 		t.Fatalf("archived %+v", events)
 	}
-	if rows, err := s.(store.Reinserter).Reinsert(t.Context(), "main", events, nil, nil); err != nil || fmt.Sprint(rows) != "[1 2]" {
+	if rows, err := s.(store.SQLStore).Reinsert(t.Context(), "main", events, nil, nil); err != nil || fmt.Sprint(rows) != "[1 2]" {
 		t.Fatalf("reinserted %v, %v", rows, err)
 	}
 	o.expectDelivery("1")

@@ -106,7 +106,7 @@ func TestFailedTaskFreesItsKey(t *testing.T) {
 		k.expectFound("a", "")
 		k.cancel(false, "a")
 
-		page, err := k.store.(store.Scanner).Scan(k.Context(), store.ScanParams{Key: "a", States: []store.State{store.Failed}})
+		page, err := k.store.(store.SQLStore).Scan(k.Context(), store.ScanParams{Key: "a", States: []store.State{store.Failed}})
 		noError(k.T, err)
 		if e := page.Events; len(e) != 1 || e[0].Row != failed || e[0].Task.UniqueKey != "a" || !e[0].Task.Superseded || e[0].Message != "declined" {
 			k.Fatalf("the failed tasks of the key are %+v", e)

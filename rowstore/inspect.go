@@ -12,18 +12,7 @@ import (
 )
 
 var (
-	_ store.Inspector        = (*Store)(nil)
-	_ store.LeaseInspector   = (*Store)(nil)
-	_ store.QuickInspector   = (*Store)(nil)
-	_ store.RowFinder        = (*Store)(nil)
-	_ store.BlockerFinder    = (*Store)(nil)
-	_ store.Scanner          = (*Store)(nil)
-	_ store.FailureCounter   = (*Store)(nil)
-	_ store.Diagnoser        = (*Store)(nil)
-	_ store.DeliveryRecorder = (*Store)(nil)
-	_ store.PartitionLister  = (*Store)(nil)
-
-	_ store.InterferenceChecker = (*Store)(nil)
+	_ store.PartitionLister = (*Store)(nil)
 )
 
 // Status implements store.Inspector. Beyond a cap, the pending count is estimated and the
@@ -32,7 +21,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	return s.status(ctx, tablecheck.Recent)
 }
 
-// QuickStatus implements store.QuickInspector.
+// QuickStatus implements store.RowStore.
 func (s *Store) QuickStatus(ctx context.Context) (store.Status, error) {
 	return s.status(ctx, tablecheck.Available)
 }
@@ -53,35 +42,35 @@ func (s *Store) Show(ctx context.Context, id string) ([]store.Detail, error) {
 	return s.query.Show(ctx, id)
 }
 
-// InspectLeases implements store.LeaseInspector.
+// InspectLeases implements store.SQLStore.
 func (s *Store) InspectLeases(ctx context.Context) (store.Status, error) {
 	return s.query.InspectLeases(ctx)
 }
 
-// Scan implements store.Scanner. Rows are in the order of the ID column. In an adopted table,
+// Scan implements store.SQLStore. Rows are in the order of the ID column. In an adopted table,
 // finding a state or a key is fast only if an index begins with its column.
 func (s *Store) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
 	return s.query.Scan(ctx, p)
 }
 
-// CountFailures implements store.FailureCounter. Of more than 10,000 FAILED events it counts the
+// CountFailures implements store.SQLStore. Of more than 10,000 FAILED events it counts the
 // first and the last 5,000, and marks the counts as estimates: they are lower bounds.
 func (s *Store) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
 	return s.query.CountFailures(ctx, destination, limit)
 }
 
-// Diagnose implements store.Diagnoser. It measures the payloads of pending rows.
+// Diagnose implements store.SQLStore. It measures the payloads of pending rows.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	return s.query.Diagnose(ctx)
 }
 
-// CheckRowLocks implements store.InterferenceChecker. On MySQL, it locks up to 1,000 pending rows
+// CheckRowLocks implements store.RowStore. On MySQL, it locks up to 1,000 pending rows
 // for one statement, which requires the UPDATE privilege.
 func (s *Store) CheckRowLocks(ctx context.Context) ([]store.Finding, error) {
 	return s.query.CheckRowLocks(ctx)
 }
 
-// LastForeignClaim implements store.InterferenceChecker. It requires Table.ClaimedBy.
+// LastForeignClaim implements store.RowStore. It requires Table.ClaimedBy.
 func (s *Store) LastForeignClaim(ctx context.Context) (store.ForeignClaim, error) {
 	return s.query.LastForeignClaim(ctx)
 }
@@ -91,19 +80,14 @@ func (s *Store) TaskTroubles(ctx context.Context) ([]store.TaskTrouble, error) {
 	return s.query.TaskTroubles(ctx)
 }
 
-// FindRows implements store.RowFinder.
+// FindRows implements store.SQLStore.
 func (s *Store) FindRows(ctx context.Context, ids []string) ([]string, error) {
 	return s.query.FindRows(ctx, ids)
 }
 
-// BlockingRow implements store.BlockerFinder.
+// BlockingRow implements store.SQLStore.
 func (s *Store) BlockingRow(ctx context.Context, destination, key string) (string, error) {
 	return s.query.BlockingRow(ctx, destination, key)
-}
-
-// BlocksKey reports whether the entry is the first event that blocks its key.
-func (s *Store) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
-	return s.query.BlocksKey(ctx, e)
 }
 
 // RegisteredName returns the destination that the first relay or call of Tasks registered for
@@ -116,7 +100,7 @@ func (s *Store) RegisteredName(ctx context.Context) (name string, err error) {
 // is empty for Outrider's own tables, and if the table is not changed.
 func (s *Store) DiscardWrites() string { return s.query.DiscardWrites() }
 
-// CheckDiscard implements store.DiscardDescriber. A table with a status column needs
+// CheckDiscard implements store.RowStore. A table with a status column needs
 // Status.Discarded or asPublished, unless delivered rows are deleted.
 func (s *Store) CheckDiscard(asPublished bool) error { return s.outbox.CheckDiscard(asPublished) }
 
@@ -126,7 +110,7 @@ func (s *Store) DeletesDelivered() bool { return s.outbox.Delivered == mapping.B
 // HasPayloads reports whether the mapping has a payload.
 func (s *Store) HasPayloads() bool { return s.outbox.Payload != "" }
 
-// DeliveryRecords implements store.DeliveryRecorder.
+// DeliveryRecords implements store.SQLStore.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	ctx, cancel := context.WithTimeout(ctx, query.Timeout)
 	defer cancel()

@@ -6,14 +6,12 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.KeyOrderReader = (*Store)(nil)
-
-// CountBlocked implements store.KeyOrderReader. It reads up to 20,000 pending rows.
+// CountBlocked implements store.RowStore. It reads up to 20,000 pending rows.
 func (s *Store) CountBlocked(ctx context.Context, events []store.Entry) (store.Count, error) {
 	return s.query.CountBlocked(ctx, events)
 }
 
-// WithPublishedSuccessors implements store.KeyOrderReader. Without an index on the key, it examines
+// WithPublishedSuccessors implements store.RowStore. Without an index on the key, it examines
 // the newest 10,000 published rows. If no index has those either, it examines only a table of up to that size.
 func (s *Store) WithPublishedSuccessors(ctx context.Context, events []store.Entry) (ordered []store.Entry, complete bool, err error) {
 	return s.query.WithPublishedSuccessors(ctx, events)

@@ -50,7 +50,7 @@ func TestClaimsOfAnotherPublisherAreReported(t *testing.T) {
 		if len(status.Warnings) != 1 || !strings.HasPrefix(status.Warnings[0], want) {
 			t.Errorf("the warnings are %q", status.Warnings)
 		}
-		d, err := s.(store.Diagnoser).Diagnose(t.Context())
+		d, err := s.(store.SQLStore).Diagnose(t.Context())
 		noError(t, err)
 		if !slices.ContainsFunc(d.Findings, func(f store.Finding) bool { return f.Code == "stuck-publishing" && f.Message == want }) {
 			t.Errorf("the findings are %+v", d.Findings)

@@ -13,7 +13,7 @@ func TestPartitionsEnd(t *testing.T) {
 		m := newMonthly(t, db, db.byDialect("timestamptz", "datetime", ""), "")
 		expectEnd := func(monthsAhead int) {
 			t.Helper()
-			table, ok := m.Retainer.(interface {
+			table, ok := m.SQLStore.(interface {
 				PartitionsEnd(context.Context) (time.Time, error)
 			})
 			if !ok {

@@ -29,13 +29,13 @@ func TestPrintedPartitionFixRestoresInserts(t *testing.T) {
 			}
 			m.insert("PUBLISHED", -7)
 			warnings := func() string {
-				status, err := m.Retainer.(store.Inspector).Status(t.Context())
+				status, err := m.SQLStore.Status(t.Context())
 				if err != nil {
 					t.Fatal(err)
 				}
 				return strings.Join(status.Warnings, "\n")
 			}
-			d, err := m.Retainer.(store.Diagnoser).Diagnose(t.Context())
+			d, err := m.SQLStore.Diagnose(t.Context())
 			i := slices.IndexFunc(d.Findings, func(f store.Finding) bool { return f.Code == "partition-missing" })
 			if err != nil || i < 0 {
 				t.Fatalf("findings are %+v, error %v", d.Findings, err)

@@ -60,7 +60,7 @@ func (m *monthly) insert(status string, months ...int) {
 }
 
 func (m *monthly) trim() error {
-	_, err := m.Retainer.(store.Trimmer).Trim(m.t.Context(), retentionWeek, 100)
+	_, err := m.SQLStore.Trim(m.t.Context(), retentionWeek, 100)
 	return err
 }
 
@@ -134,7 +134,7 @@ func TestReinsertIntoDroppedPartitions(t *testing.T) {
 			archived := m.run(afterWeek, 3)
 			m.expectPartitions("m_", "")
 			for destination := range archived[0].States {
-				_, err := m.Retainer.(store.Reinserter).Reinsert(t.Context(), destination, archived, nil, nil)
+				_, err := m.SQLStore.Reinsert(t.Context(), destination, archived, nil, nil)
 				noError(t, err)
 			}
 			db.expectColumn(t, `select count(*) from monthly where status = 'PENDING'`, "4")

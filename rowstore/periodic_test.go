@@ -242,7 +242,7 @@ func (p idleProcess) maintain() {
 	if p.tasks == nil {
 		noError(p.t, p.store.(store.Maintainer).Maintain(p.t.Context()))
 	}
-	_, err := p.store.(store.Retainer).Segments(p.t.Context(), store.SegmentParams{Periods: store.Periods{Published: time.Hour}})
+	_, err := p.store.(store.SQLStore).Segments(p.t.Context(), store.SegmentParams{Periods: store.Periods{Published: time.Hour}})
 	noError(p.t, err)
 }
 

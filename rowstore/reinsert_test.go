@@ -1,10 +1,6 @@
 package rowstore_test
 
-import (
-	"testing"
-
-	"github.com/outrider-dev/outrider/store"
-)
+import "testing"
 
 // Row 1 is archived before the column of event IDs exists, and row 2 while it is NULL.
 func TestReinsertKeepsDerivedIDs(t *testing.T) {
@@ -17,9 +13,8 @@ func TestReinsertKeepsDerivedIDs(t *testing.T) {
 		table.EventID = "event_uuid"
 		c := db.cleaner(t, table)
 		archived = append(archived, c.run(afterWeek, 1)...)
-		reinserter, _ := c.Retainer.(store.Reinserter)
 		for destination := range archived[0].States {
-			_, err := reinserter.Reinsert(t.Context(), destination, archived, nil, nil)
+			_, err := c.Reinsert(t.Context(), destination, archived, nil, nil)
 			noError(t, err)
 		}
 		db.expectColumn(t, `select count(*) from kept where event_uuid is null`, "2")

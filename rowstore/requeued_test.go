@@ -67,7 +67,7 @@ func TestRequeuedRowThatIsFilteredOutIsNotConfirmed(t *testing.T) {
 		relays(t, s, sk, func(c *relay.Config) { c.Destinations[0].Match = func(*outrider.Record) bool { return false } })
 		awaitSettled(t, s)
 		for row, want := range map[string]store.Delivery{"1": store.DeliveryUnknown, "2": store.DeliveryConfirmed} {
-			records, err := s.(store.DeliveryRecorder).DeliveryRecords(t.Context(), []store.Entry{{Row: row, State: store.Published}})
+			records, err := s.(store.SQLStore).DeliveryRecords(t.Context(), []store.Entry{{Row: row, State: store.Published}})
 			if err != nil || len(records[0]) != 2 || records[0][0].Delivery != want {
 				t.Errorf("row %s has the records %+v, want %s first: %v", row, records, want, err)
 			}

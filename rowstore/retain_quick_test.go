@@ -84,7 +84,7 @@ func (a *agingTable) readsOfQuickPass(expired int) int {
 	}
 	before := server.rowsRead(a.t)
 	s := a.open(a.t, a.table)
-	(&cleaner{Retainer: s.(store.Retainer), t: a.t}).run(quickAfterWeek, expired)
+	(&cleaner{SQLStore: s.(store.SQLStore), t: a.t}).run(quickAfterWeek, expired)
 	noError(a.t, s.Close())
 	return server.rowsRead(a.t) - before
 }
@@ -150,7 +150,7 @@ func TestQuickPassListsEachExpiredRowOnce(t *testing.T) {
 // newCleaner returns a Cleaner that keeps the rows of a table for a week.
 func (db *database) newCleaner(t *testing.T, table rowstore.Table, progress func(ops.Run)) *ops.Cleaner {
 	t.Helper()
-	c, err := ops.NewCleaner(db.cleaner(t, table).Retainer, ops.Config{DB: db.DB, Dialect: db.dialect, Job: table.Name, Progress: progress,
+	c, err := ops.NewCleaner(db.cleaner(t, table).SQLStore, ops.Config{DB: db.DB, Dialect: db.dialect, Job: table.Name, Progress: progress,
 		Logger: slog.New(slog.DiscardHandler), Policy: ops.Policy{Published: retentionWeek, Share: 1, MaxLatency: -1, MaxReplicationLag: -1}})
 	noError(t, err)
 	return c

@@ -34,7 +34,7 @@ func keptTable() rowstore.Table {
 
 // cleaner drives retention as the daemon does.
 type cleaner struct {
-	store.Retainer
+	store.SQLStore
 	t      *testing.T
 	needed int64 // in the last pass
 }
@@ -42,12 +42,12 @@ type cleaner struct {
 func (db *database) cleaner(t *testing.T, table rowstore.Table) *cleaner {
 	t.Helper()
 	if db.dialect != outrider.Postgres {
-		return &cleaner{Retainer: db.open(t, table).(store.Retainer), t: t}
+		return &cleaner{SQLStore: db.open(t, table).(store.SQLStore), t: t}
 	}
 	s, err := pgstore.OpenTable(t.Context(), pgstore.Config{DSN: db.dsn, Inspect: true, MaxConns: 2}, db.answered(t, table))
 	noError(t, err)
 	t.Cleanup(func() { _ = s.Close() })
-	return &cleaner{Retainer: s, t: t}
+	return &cleaner{SQLStore: s, t: t}
 }
 
 func (c *cleaner) pass(p store.SegmentParams, f func(store.Segment)) {
@@ -246,7 +246,7 @@ func TestRetentionOfTasks(t *testing.T) {
 		if page, err := c.Segments(t.Context(), afterWeek); err != nil || page.Next != "" {
 			t.Errorf("the pass continues past recent tasks: %+v, %v", page, err)
 		}
-		_, err := c.Retainer.(store.LoadReporter).ReplicationLag(t.Context())
+		_, err := c.SQLStore.ReplicationLag(t.Context())
 		noError(t, err)
 	})
 }

@@ -61,7 +61,7 @@ func TestFullPassReadsRandomIDsInPhysicalOrder(t *testing.T) {
 }
 
 // listTransientPass lists the rows that are a week old, and checks that each page is transient, limited and in ID order.
-func listTransientPass(t *testing.T, r store.Retainer) (rows []string, needed int64, pages int) {
+func listTransientPass(t *testing.T, r store.SQLStore) (rows []string, needed int64, pages int) {
 	t.Helper()
 	for p := afterWeek; pages == 0 || p.After != ""; pages++ {
 		page, err := r.Segments(t.Context(), p)

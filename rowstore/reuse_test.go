@@ -50,7 +50,7 @@ func TestRestartedRowIDsGetNewEventIDs(t *testing.T) {
 				if found, err := s.(store.Inspector).Show(t.Context(), last.ID); mode != "delete" && (err != nil || len(found) != 1) {
 					t.Errorf("%s: Show finds %d events with the delivered ID, error %v", mode, len(found), err)
 				}
-				records, err := s.(store.DeliveryRecorder).DeliveryRecords(t.Context(), []store.Entry{{Row: "1", State: store.Published}})
+				records, err := s.(store.SQLStore).DeliveryRecords(t.Context(), []store.Entry{{Row: "1", State: store.Published}})
 				if mode != "delete" && (err != nil || len(records[0]) != 1) {
 					t.Errorf("%s: row 1 has the records %+v, error %v", mode, records, err)
 				}
@@ -107,7 +107,7 @@ func TestReusedRowIDsThatCountAsDeliveredAreReported(t *testing.T) {
 			stop := relays(t, s, sk)
 			awaitSettled(t, s)
 			stop()
-			d, err := s.(store.Diagnoser).Diagnose(t.Context())
+			d, err := s.(store.SQLStore).Diagnose(t.Context())
 			found := slices.ContainsFunc(d.Findings, func(f store.Finding) bool { return f.Code == "row-ids-reused" })
 			if err != nil || found != reported || sk.Len() != sent {
 				t.Errorf("sent %s with the findings %+v, error %v", payloads(sk), d.Findings, err)

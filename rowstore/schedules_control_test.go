@@ -23,7 +23,7 @@ func (db *database) taskService(t *testing.T) *ops.Service {
 	t.Helper()
 	_, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Ops})
 	noError(t, err)
-	s, err := ops.NewService(ops.ServiceConfig{Store: db.open(t, rowstore.OutboxTasks), Tasks: true, DB: db.DB, Dialect: db.dialect})
+	s, err := ops.NewService(ops.ServiceConfig{Store: db.open(t, rowstore.OutboxTasks).(store.SQLStore), Tasks: true, DB: db.DB, Dialect: db.dialect})
 	noError(t, err)
 	return s
 }

@@ -65,7 +65,7 @@ func expectCounts(t *testing.T, s store.Store, want string) {
 // expectNotRequeued checks that an action refuses a row, and changes the rows in others.
 func expectNotRequeued(t *testing.T, s store.Store, action store.Action, row string, others ...string) {
 	t.Helper()
-	changed, err := s.(store.Applier).Apply(t.Context(), store.ApplyParams{Action: action, Destination: "main", Rows: append(others, row)}, nil)
+	changed, err := s.(store.SQLStore).Apply(t.Context(), store.ApplyParams{Action: action, Destination: "main", Rows: append(others, row)}, nil)
 	if !errors.Is(err, store.ErrRowRejected) || !strings.Contains(err.Error(), "row "+row+": not requeued") || outrider.Hint(err) == "" ||
 		strings.Join(changed, " ") != strings.Join(others, " ") {
 		t.Fatalf("changed %v, want %v and an error for row %s: %v", changed, others, row, err)
@@ -281,7 +281,7 @@ func testOldestFirstWithoutIndex(t *testing.T, s *sagas) { //nolint:thelper // t
 		s.run(fmt.Sprintf(`insert into TABLE (id) select id + %d from TABLE`, n))
 	}
 	advice := func() (statement string) {
-		d, err := s.open(t, s.table).(store.Diagnoser).Diagnose(t.Context())
+		d, err := s.open(t, s.table).(store.SQLStore).Diagnose(t.Context())
 		noError(t, err)
 		for _, f := range d.Findings {
 			if f.Code == "index-missing" {
@@ -351,7 +351,7 @@ func testRetentionKeepsUnselectedRows(t *testing.T, s *sagas) { //nolint:thelper
 	opened, _ := s.start()
 	archived := s.cleaner(t, s.table).run(afterWeek, 1)
 	s.expect("id", "1 2 3")
-	if _, err := opened.(store.Reinserter).Reinsert(t.Context(), "main", archived, nil, nil); !errors.Is(err, store.ErrRowRejected) {
+	if _, err := opened.(store.SQLStore).Reinsert(t.Context(), "main", archived, nil, nil); !errors.Is(err, store.ErrRowRejected) {
 		t.Fatalf("replaying a row that does not match returned %v", err)
 	}
 	s.expect("id", "1 2 3")

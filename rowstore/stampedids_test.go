@@ -65,7 +65,7 @@ func TestNewEventNeverGetsADeliveredID(t *testing.T) {
 			if len(old) != 15 || len(handled) != 5 {
 				t.Fatalf("%s: the inbox handled %d of 15 old events and %d of 5 new ones", name, len(old), len(handled))
 			}
-			found, err := db.open(t, table).(store.RowFinder).FindRows(t.Context(), []string{old[14], handled[0]})
+			found, err := db.open(t, table).(store.SQLStore).FindRows(t.Context(), []string{old[14], handled[0]})
 			if err != nil || fmt.Sprint(found) != "[11]" {
 				t.Errorf("%s: a lost event and a new one are found in the rows %v: %v", name, found, err)
 			}
@@ -74,7 +74,7 @@ func TestNewEventNeverGetsADeliveredID(t *testing.T) {
 				t.Errorf("%s: %d events got new IDs when they were sent again", name, len(again))
 			}
 			db.exec(t, `update `+table.Name+` set payload = null`) // as retention erases it
-			if found, err := db.open(t, table).(store.RowFinder).FindRows(t.Context(), handled[:1]); err != nil || fmt.Sprint(found) != "[11]" {
+			if found, err := db.open(t, table).(store.SQLStore).FindRows(t.Context(), handled[:1]); err != nil || fmt.Sprint(found) != "[11]" {
 				t.Errorf("%s: an erased event is found in the rows %v: %v", name, found, err)
 			}
 		}

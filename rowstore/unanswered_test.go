@@ -127,7 +127,7 @@ func TestDecidingTimesRequireZoneAndUnit(t *testing.T) {
 		table := keyedTable()
 		table.CreatedAt = "seconds" // it decides nothing until there is a minimum age, or retention
 		expectAscending(t, db.deliver(t, table, 2), 2)
-		if _, err := db.openAsGiven(t, table).(store.Retainer).Segments(t.Context(), afterWeek); !strings.Contains(fmt.Sprint(err), "unit: is required") {
+		if _, err := db.openAsGiven(t, table).(store.SQLStore).Segments(t.Context(), afterWeek); !strings.Contains(fmt.Sprint(err), "unit: is required") {
 			t.Errorf("retention returned %v", err)
 		}
 	}, "Postgres", "MySQL", "SQLite")

@@ -8,60 +8,41 @@ import (
 )
 
 var (
-	_ store.Applier          = (*Stream)(nil)
-	_ store.DeliveryRecorder = (*Stream)(nil)
-	_ store.Diagnoser        = (*Stream)(nil)
-	_ store.FailureCounter   = (*Stream)(nil)
-	_ store.Historian        = (*Stream)(nil)
-	_ store.Inspector        = (*Stream)(nil)
-	_ store.RowFinder        = (*Stream)(nil)
-	_ store.BlockerFinder    = (*Stream)(nil)
-	_ store.KeyBlocker       = (*Stream)(nil)
-	_ store.LeaseInspector   = (*Stream)(nil)
-	_ store.Operator         = (*Stream)(nil)
-	_ store.Reinserter       = (*Stream)(nil)
-	_ store.Retainer         = (*Stream)(nil)
-	_ store.Retirer          = (*Stream)(nil)
-	_ store.Scanner          = (*Stream)(nil)
-	_ store.Trimmer          = (*Stream)(nil)
+	_ store.Historian = (*Stream)(nil)
+	_ store.Retirer   = (*Stream)(nil)
 )
 
-// Apply implements store.Applier.
+// Apply implements store.SQLStore.
 func (s *Stream) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
 	return s.engine.Apply(ctx, p, record)
 }
 
-// FindRows implements store.RowFinder.
+// FindRows implements store.SQLStore.
 func (s *Stream) FindRows(ctx context.Context, ids []string) ([]string, error) {
 	return s.engine.FindRows(ctx, ids)
 }
 
-// BlockingRow implements store.BlockerFinder.
+// BlockingRow implements store.SQLStore.
 func (s *Stream) BlockingRow(ctx context.Context, destination, key string) (string, error) {
 	return s.engine.BlockingRow(ctx, destination, key)
 }
 
-// BlocksKey implements store.KeyBlocker.
-func (s *Stream) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
-	return s.engine.BlocksKey(ctx, e)
-}
-
-// DeliveryRecords implements store.DeliveryRecorder.
+// DeliveryRecords implements store.SQLStore.
 func (s *Stream) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	return s.engine.DeliveryRecords(ctx, entries)
 }
 
-// TrimDeliveryRecords implements store.DeliveryRecorder.
+// TrimDeliveryRecords implements store.SQLStore.
 func (s *Stream) TrimDeliveryRecords(ctx context.Context) error {
 	return s.engine.TrimDeliveryRecords(ctx)
 }
 
-// Diagnose implements store.Diagnoser. Like Status, it records a sequence that went backward.
+// Diagnose implements store.SQLStore. Like Status, it records a sequence that went backward.
 func (s *Stream) Diagnose(ctx context.Context) (store.Diagnosis, error) {
 	return s.engine.Diagnose(ctx)
 }
 
-// CountFailures implements store.FailureCounter. The counts are exact.
+// CountFailures implements store.SQLStore. The counts are exact.
 func (s *Stream) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
 	return s.engine.CountFailures(ctx, destination, limit)
 }
@@ -93,33 +74,36 @@ func (s *Stream) Skip(ctx context.Context, target store.Target) (int, error) {
 	return s.engine.Skip(ctx, target)
 }
 
-// Reinsert implements store.Reinserter. It also returns "" for an erased event.
+// Reinsert implements store.SQLStore. It also returns "" for an erased event.
 func (s *Stream) Reinsert(ctx context.Context, destination string, events []store.Retained, overrides map[string]store.Override, record store.ApplyFunc) ([]string, error) {
 	return s.engine.Reinsert(ctx, destination, events, overrides, record)
 }
 
-// Segments implements store.Retainer. It fails if the row IDs went backward, which makes undelivered
+// Segments implements store.SQLStore. It fails if the row IDs went backward, which makes undelivered
 // events appear published.
 func (s *Stream) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
 	return s.engine.Segments(ctx, p)
 }
 
-// ReadSegment implements store.Retainer.
+// ReadSegment implements store.SQLStore.
 func (s *Stream) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
 	return s.engine.ReadSegment(ctx, seg, yield)
 }
 
-// Drop implements store.Retainer.
+// Drop implements store.SQLStore.
 func (s *Stream) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return s.engine.Drop(ctx, seg, record)
 }
 
-// ErasePayloads implements store.Retainer.
+// ErasePayloads implements store.SQLStore.
 func (s *Stream) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return s.engine.ErasePayloads(ctx, seg, record)
 }
 
-// Trim implements store.Trimmer. It keeps the destinations' start positions.
+// ReplicationLag implements store.SQLStore. SQLite has no replicas.
+func (s *Stream) ReplicationLag(context.Context) (time.Duration, error) { return 0, nil }
+
+// Trim implements store.SQLStore. It keeps the destinations' start positions.
 func (s *Stream) Trim(ctx context.Context, keep time.Duration, limit int) (int64, error) {
 	return s.engine.Trim(ctx, keep, limit)
 }
@@ -129,7 +113,7 @@ func (s *Stream) Retire(ctx context.Context, destination string, dry bool) (stor
 	return s.engine.Retire(ctx, destination, dry)
 }
 
-// Scan implements store.Scanner.
+// Scan implements store.SQLStore.
 func (s *Stream) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
 	return s.engine.Scan(ctx, p)
 }
@@ -139,7 +123,7 @@ func (s *Stream) Status(ctx context.Context) (store.Status, error) {
 	return s.engine.Status(ctx)
 }
 
-// InspectLeases implements store.LeaseInspector.
+// InspectLeases implements store.SQLStore.
 func (s *Stream) InspectLeases(ctx context.Context) (store.Status, error) {
 	return s.engine.InspectLeases(ctx)
 }

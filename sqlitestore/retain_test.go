@@ -15,7 +15,7 @@ import (
 // cleanUp reads and drops the segments of one pass.
 func cleanUp(t *testing.T, s store.Store, periods store.Periods) (events, pages int) {
 	t.Helper()
-	r := s.(store.Retainer)
+	r := s.(store.SQLStore)
 	for p := (store.SegmentParams{Periods: periods}); pages == 0 || p.After != ""; pages++ {
 		page, err := r.Segments(t.Context(), p)
 		for _, seg := range page.Segments {

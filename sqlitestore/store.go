@@ -85,7 +85,7 @@ type Stream struct {
 }
 
 var (
-	_ store.Store      = (*Stream)(nil)
+	_ store.SQLStore   = (*Stream)(nil)
 	_ store.Watcher    = (*Stream)(nil)
 	_ store.Maintainer = (*Stream)(nil)
 )

@@ -6,23 +6,6 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// Applier is a Store that changes events and records the change in one transaction.
-type Applier interface {
-	// Apply performs an action on those of the given rows that are in a state that
-	// the action accepts, and returns their IDs. It leaves other rows unchanged.
-	// It calls record, if not nil, even if no row changed. If the database rejects
-	// some rows, Apply commits the others and returns them with ErrRowRejected.
-	// The error is errors.ErrUnsupported if the table cannot express the action.
-	Apply(ctx context.Context, p ApplyParams, record ApplyFunc) (changed []string, err error)
-}
-
-// ActionChecker is an Applier whose table cannot express every action.
-type ActionChecker interface {
-	// CheckAction returns errors.ErrUnsupported if Apply would return it for the action. scheduled
-	// reports that the row is a scheduled one. CheckAction changes and locks nothing.
-	CheckAction(ctx context.Context, action Action, scheduled bool) error
-}
-
 // ApplyFunc is a TxFunc that also receives the IDs of the changed rows.
 type ApplyFunc func(ctx context.Context, tx outrider.Execer, changed []string) error
 
@@ -79,14 +62,4 @@ type Override struct {
 	Target string
 	// Headers are added to the event's headers.
 	Headers map[string]string
-}
-
-// Reinserter is a Store that can deliver events again that retention has removed.
-type Reinserter interface {
-	// Reinsert stores at most MaxRows archived events, with their event IDs, as
-	// pending for one destination. No other destination receives them. It returns a
-	// row ID for each event, which can differ from the archived one, or "" if the
-	// event is still in the table. record receives the same list. Overrides are
-	// indexed by archived row ID.
-	Reinsert(ctx context.Context, destination string, events []Retained, overrides map[string]Override, record ApplyFunc) ([]string, error)
 }

@@ -1,9 +1,6 @@
 package store
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // Delivery is what is known about whether a destination received an event. Unlike
 // a State, it is never inferred from a position or a status column.
@@ -30,19 +27,6 @@ const ReasonNotMatched = "not matched"
 // ReasonNeedsRebase is the Entry.Reason with which package ops reports the state of an event as
 // unknown (Unchanged), because only an invalid position shows it as finished. See Status.NeedsRebase.
 const ReasonNeedsRebase = "unknown until the outbox is rebased"
-
-// DeliveryRecorder is a Store that records what became of each event that it settles.
-// It reports the records as they are; package ops interprets them.
-type DeliveryRecorder interface {
-	// DeliveryRecords returns the records of each entry, oldest first. It uses the
-	// Destination, Row, State and CreatedAt of the entries. There are no records if
-	// their table is missing or the role cannot read it.
-	DeliveryRecords(ctx context.Context, entries []Entry) ([][]DeliveryRecord, error)
-
-	// TrimDeliveryRecords removes a bounded number of records whose events no longer
-	// exist. Maintainer.Maintain does the same.
-	TrimDeliveryRecords(ctx context.Context) error
-}
 
 // DeliveryRecord is what one settlement recorded about one event.
 type DeliveryRecord struct {

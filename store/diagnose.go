@@ -5,14 +5,7 @@ import (
 	"time"
 )
 
-// Diagnoser is a Store that can check its own tables for package ops.
-type Diagnoser interface {
-	// Diagnose changes nothing and reads a bounded number of rows. If a check fails,
-	// it returns the results of the others together with the error.
-	Diagnose(ctx context.Context) (Diagnosis, error)
-}
-
-// Diagnosis is the result of Diagnoser.Diagnose.
+// Diagnosis is the result of SQLStore.Diagnose.
 type Diagnosis struct {
 	Findings []Finding
 	// LargestRow is the row ID of the largest payload in a sample of DiagnosisSample
@@ -21,7 +14,7 @@ type Diagnosis struct {
 	LargestBytes int64
 }
 
-// DiagnosisSample is the most rows that a Diagnoser measures.
+// DiagnosisSample is the most rows that Diagnose measures.
 const DiagnosisSample = 1000
 
 // Finding is a condition that needs an operator.
@@ -36,16 +29,6 @@ type Finding struct {
 	Cause string
 }
 
-// InterferenceChecker is a Store whose rows other programs can lock or claim. Its methods change
-// nothing, and examine a bounded number of rows.
-type InterferenceChecker interface {
-	// CheckRowLocks reports a session that keeps some of the first pending rows locked, or rows whose claims are overdue.
-	CheckRowLocks(ctx context.Context) ([]Finding, error)
-	// LastForeignClaim returns the latest claim that another program has made since Outrider
-	// began to serve the table, or the zero value.
-	LastForeignClaim(ctx context.Context) (ForeignClaim, error)
-}
-
 // ForeignClaim is a claim that no relay or worker of Outrider has made.
 type ForeignClaim struct {
 	// Name is the value of the claimed_by column in Row.
@@ -57,6 +40,13 @@ type ForeignClaim struct {
 type PartitionLister interface {
 	// ListPartitions returns the partitions in order, or none if the table has none.
 	ListPartitions(ctx context.Context) ([]Partition, error)
+}
+
+// TimePartitioner is a Store whose table can be partitioned by creation time.
+type TimePartitioner interface {
+	// PartitionsEnd returns the time from which new rows need a partition that does
+	// not exist. It is zero if the table is not partitioned by time.
+	PartitionsEnd(ctx context.Context) (time.Time, error)
 }
 
 // Partition is one range of a table.

@@ -11,7 +11,8 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// Inspector is a Store that shows operators what it holds. No call grows with
+// Inspector is the part of a SQLStore that shows operators what it holds. Package memstore
+// implements it too. No call grows with
 // history: lists are paged, counts are capped or estimated, and each query has
 // a time-out.
 type Inspector interface {
@@ -31,14 +32,8 @@ type Inspector interface {
 	Show(ctx context.Context, id string) ([]Detail, error)
 }
 
-// LeaseInspector is an Inspector that can report who delivers without examining any event.
-type LeaseInspector interface {
-	// InspectLeases is like Status, but it sets only Workers, NeedsRebase, AtGapLimit, Relays, and the
-	// Name and Leases of each destination. Destinations are ordered by name.
-	InspectLeases(ctx context.Context) (Status, error)
-}
-
-// Operator is a Store in which an operator can act on failed events.
+// Operator is the part of a SQLStore with which an operator acts on failed events. Package memstore
+// implements it too.
 type Operator interface {
 	// Retry makes FAILED events due at once with a fresh attempt budget; an
 	// event that waits for its next attempt is hurried, its count kept.
@@ -92,7 +87,7 @@ type Status struct {
 	// Warnings are findings that need somebody, each with its fix.
 	Warnings []string `json:"warnings,omitempty"`
 	// Findings has those warnings that explain undelivered rows, with their codes. If it is empty,
-	// a Diagnoser provides the codes.
+	// SQLStore.Diagnose provides the codes.
 	Findings []Finding `json:"-"`
 	// NeedsRebase reports that relays cannot start until Rebaser.Rebase is called.
 	NeedsRebase bool `json:"needs_rebase,omitempty"`
@@ -172,13 +167,6 @@ type BacklogAges struct {
 	Unexamined time.Duration
 	// FirstPublishing is the Entry.WaitingSince of the oldest event that is being sent, or zero.
 	FirstPublishing time.Time
-}
-
-// QuickInspector is an Inspector whose Status can have to read a whole table.
-type QuickInspector interface {
-	// QuickStatus is like Status, but takes the counts that need such a scan from the last one, and
-	// repeats it in the background. Until a scan has succeeded, they are lower bounds.
-	QuickStatus(ctx context.Context) (Status, error)
 }
 
 // ReasonUnmappedStatus is the Entry.Reason of a row whose status in an adopted

@@ -8,51 +8,6 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// Retainer is a Store that can remove finished events. Package ops decides when
-// to remove them and whether to archive them first.
-//
-// An event is finished when every destination has published, discarded or excluded
-// it. A pending, claimed or FAILED event is not finished, and neither is any event
-// of a stream without destinations. A finished event expires when its period has
-// passed by the database's clock, counted from its completion time if the store
-// knows it and from its creation time otherwise. The streams know the time of a
-// discard, and count a delayed event from the time at which it became available.
-type Retainer interface {
-	// Segments lists expired events, examining a bounded number of rows. A page can
-	// be empty without being the last one. An unexpired event does not retain its
-	// neighbors.
-	Segments(ctx context.Context, p SegmentParams) (SegmentPage, error)
-
-	// ReadSegment calls yield for each event of a segment, using bounded memory and
-	// no long transaction. It stops at the first error. The states can be those that
-	// Segments found, because Drop refuses a segment whose states have changed.
-	// The caller can keep the events, but must not change their maps.
-	ReadSegment(ctx context.Context, s Segment, yield func(Retained) error) error
-
-	// Drop removes a segment's events and their delivery state. It checks them again
-	// under lock, and returns ErrSegmentChanged unless the segment still consists of
-	// exactly the expired events that Segments found.
-	Drop(ctx context.Context, s Segment, record TxFunc) error
-
-	// ErasePayloads is like Drop for a segment listed with SegmentParams.Payloads,
-	// but it removes only the payloads and the text of their errors. An erased event is
-	// never delivered again.
-	ErasePayloads(ctx context.Context, s Segment, record TxFunc) error
-}
-
-// Trimmer is a Store with bookkeeping that retention maintains.
-type Trimmer interface {
-	// Trim removes up to limit journal rows older than keep, and returns their
-	// number. It also creates upcoming partitions of a table partitioned by time.
-	Trim(ctx context.Context, keep time.Duration, limit int) (int64, error)
-}
-
-// LoadReporter is a Store that can report pressure on its database.
-type LoadReporter interface {
-	// ReplicationLag returns the largest lag of a replica, or 0 if it is unknown.
-	ReplicationLag(ctx context.Context) (time.Duration, error)
-}
-
 // TxFunc runs in the transaction that changes events, just before the commit. An
 // error rolls the change back. It can be called again if the transaction is
 // retried. Statements use the placeholders of the database's dialect.
@@ -64,6 +19,13 @@ var ErrSegmentChanged = errors.New("the events changed or are in use")
 
 // Periods are how long finished events are kept. Zero means forever. An event
 // with different states in several destinations is kept for the longest period.
+//
+// An event is finished when every destination has published, discarded or excluded
+// it. A pending, claimed or FAILED event is not finished, and neither is any event
+// of a stream without destinations. A finished event expires when its period has
+// passed by the database's clock, counted from its completion time if the store
+// knows it and from its creation time otherwise. The streams know the time of a
+// discard, and count a delayed event from the time at which it became available.
 type Periods struct {
 	Published time.Duration // also applies to excluded events
 	Discarded time.Duration

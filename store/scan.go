@@ -7,14 +7,6 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-// Scanner is a Store that can page through events at a bounded cost per call.
-type Scanner interface {
-	// Scan returns one page in the store's row order. It examines a bounded number
-	// of rows, so a page can be short or empty without being the last one. Finding
-	// unfinished events does not get slower as published events accumulate.
-	Scan(ctx context.Context, p ScanParams) (ScanPage, error)
-}
-
 // ScanParams select events. All conditions must hold; a zero value is no condition.
 type ScanParams struct {
 	Destination string
@@ -79,15 +71,6 @@ type Scanned struct {
 	// Erased reports that the row or its payload was removed, so that the event
 	// cannot be delivered again.
 	Erased bool
-}
-
-// FailureCounter is a Store that can count FAILED events in the database.
-type FailureCounter interface {
-	// CountFailures groups FAILED events by destination, event type, error class and
-	// message. Messages that differ only in IDs and numbers can share a group, unless
-	// those are status or error codes. It returns the limit largest groups.
-	// An empty destination selects all destinations.
-	CountFailures(ctx context.Context, destination string, limit int) ([]FailureCount, error)
 }
 
 // FailureCount is a group of FAILED events.

@@ -1,5 +1,9 @@
-// Package store is the seam between the relay and a database. A driver
-// implements Store and passes storetest; the relay knows nothing else of it.
+// Package store defines what relays, task workers and package ops require of a database, and the
+// types that they exchange with it.
+//
+// Do not implement its interfaces. They are exported so that an application can pass a store of
+// pgstore, mystore, sqlitestore or memstore to other packages, and any release can add or change
+// their methods. To extend Outrider, implement a sink.Sink or an ops.Archive instead.
 //
 // Two kinds of driver serve the same interface. A stream never writes to an
 // event's row: it keeps a position per lease and a small table of exceptions.
@@ -408,7 +412,7 @@ type Outcome struct {
 	// Attempted describes a record that was not confirmed. It is DeliveryUnknown if
 	// an attempt may have arrived, DeliveryNone if the record's first attempts did
 	// not, DeliveryNotRecorded if it was filtered out but may have had attempts
-	// under earlier claims, and otherwise empty. A DeliveryRecorder stores it.
+	// under earlier claims, and otherwise empty. A SQLStore stores it.
 	Attempted Delivery
 
 	// Hold, for a task, is how long no worker may claim another of its type. It applies
@@ -459,7 +463,7 @@ type CommitParams struct {
 	Settle []Settlement
 	Start  []*Claim
 	// Unsent has the records that an earlier commit settled as Pending with DeliveryUnknown, only because
-	// the sink still had them, and that cannot have arrived according to their results. A DeliveryRecorder
+	// the sink still had them, and that cannot have arrived according to their results. A SQLStore
 	// withdraws that one record of each. Other stores ignore it.
 	Unsent []*outrider.Record
 }

@@ -37,7 +37,7 @@ func (m *member) action(a store.Action, e ...outrider.Event) store.ApplyParams {
 func (b *bench) apply(p store.ApplyParams, want ...outrider.Event) {
 	b.t.Helper()
 	rows, recorded := b.rowsOf(want...), []string{"not called"}
-	changed, err := optional[store.Applier](b).Apply(b.ctx, p, func(_ context.Context, _ outrider.Execer, changed []string) error {
+	changed, err := optional[store.SQLStore](b).Apply(b.ctx, p, func(_ context.Context, _ outrider.Execer, changed []string) error {
 		recorded = slices.Clone(changed)
 		return nil
 	})
@@ -79,7 +79,7 @@ func testApplyStates(b *bench) {
 }
 
 func testApplyRollback(b *bench) {
-	applier, m := optional[store.Applier](b), b.owner()
+	applier, m := optional[store.SQLStore](b), b.owner()
 	e, refused := b.sorts(m), errors.New("refused")
 	changed, err := applier.Apply(b.ctx, m.action(store.Redrive, e...), func(context.Context, outrider.Execer, []string) error { return refused })
 	if !errors.Is(err, refused) || len(changed) > 0 {

@@ -55,7 +55,7 @@ func testClaimedSuccessors(b *bench) {
 	if err != nil || s.Destinations[0].Publishing.N != 3 || s.Destinations[0].Pending.N != 2 {
 		b.t.Errorf("status is %+v, %v; want 3 publishing and 2 pending", s.Destinations, err)
 	}
-	if _, ok := b.Store.(store.Scanner); ok {
+	if _, ok := b.Store.(store.SQLStore); ok {
 		b.wantScan(inStates(mainDest, store.InHand), burst[3:6]...)
 		b.wantScan(inStates(mainDest, store.Pending), burst[6:]...)
 	}

@@ -79,7 +79,7 @@ func testReplayBeforeDrop(b *bench) {
 
 // A replay that starts while its event is being dropped changes nothing.
 func testReplayDuringDrop(b *bench) {
-	applier, r, m := optional[store.Applier](b), b.retention(), b.owner()
+	applier, r, m := optional[store.SQLStore](b), b.retention(), b.owner()
 	e := m.publishNew(event("a"))
 	p, done := m.action(store.Replay, e...), make(chan struct{})
 	replay := sync.OnceFunc(func() {
@@ -107,7 +107,7 @@ func testReplayDuringDrop(b *bench) {
 func (m *member) reinsert(e store.Retained, overrides map[string]store.Override, want bool) {
 	m.t.Helper()
 	b := m.b
-	rows, err := optional[store.Reinserter](b).Reinsert(b.ctx, m.lease.Destination, []store.Retained{e}, overrides, nil)
+	rows, err := optional[store.SQLStore](b).Reinsert(b.ctx, m.lease.Destination, []store.Retained{e}, overrides, nil)
 	if errors.Is(err, errors.ErrUnsupported) {
 		b.t.Skip(err)
 	}

@@ -242,7 +242,7 @@ func testRetainExcluded(b *bench) {
 	all := slices.Concat(h[store.Excluded], h[store.Published], h[store.Discarded])
 	b.to(mainDest, both(false)...).drain(len(all), nil)
 	r.expect(allFinished, all...)
-	if trimmer, ok := b.Store.(store.Trimmer); ok {
+	if trimmer, ok := b.Store.(store.SQLStore); ok {
 		if n, err := trimmer.Trim(b.ctx, forever, 100); n != 0 || err != nil {
 			b.t.Errorf("trimmed %d recent rows: %v", n, err)
 		}

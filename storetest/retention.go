@@ -19,14 +19,14 @@ var (
 
 func noRecord(context.Context, outrider.Execer) error { return nil }
 
-// retention drives a store.Retainer.
+// retention drives a store.SQLStore.
 type retention struct {
-	store.Retainer
+	store.SQLStore
 	b *bench
 }
 
 func (b *bench) retention() retention {
-	r, ok := b.Store.(store.Retainer)
+	r, ok := b.Store.(store.SQLStore)
 	if !ok {
 		b.t.Skip("not a Retainer")
 	}

@@ -36,7 +36,7 @@ func optional[T any](b *bench) T {
 func (b *bench) scan(p store.ScanParams) (out []store.Scanned) {
 	b.t.Helper()
 	for {
-		page, err := optional[store.Scanner](b).Scan(b.ctx, p)
+		page, err := optional[store.SQLStore](b).Scan(b.ctx, p)
 		if err != nil || page.Now.IsZero() {
 			b.t.Fatalf("scan %+v at %v: %v", p, page.Now, err)
 		}
@@ -100,7 +100,7 @@ func testScanRanges(b *bench) {
 		b.wantScan(store.ScanParams{Until: at}, e[:n]...)
 		b.wantScan(store.ScanParams{Since: at.Add(forever)})
 	}
-	if _, err := optional[store.Scanner](b).Scan(b.ctx, store.ScanParams{Rows: make([]string, store.MaxRows+1)}); err == nil {
+	if _, err := optional[store.SQLStore](b).Scan(b.ctx, store.ScanParams{Rows: make([]string, store.MaxRows+1)}); err == nil {
 		b.t.Error("too many rows were accepted")
 	}
 }
@@ -140,7 +140,7 @@ func testScanDestinations(b *bench) {
 	h := b.startLate()
 	b.wantScan(inStates("second", store.Excluded), h[store.Excluded]...)
 	b.wantScan(inStates("", store.Discarded), h[store.Discarded]...)
-	page, err := optional[store.Scanner](b).Scan(b.ctx, store.ScanParams{Limit: 1})
+	page, err := optional[store.SQLStore](b).Scan(b.ctx, store.ScanParams{Limit: 1})
 	if err != nil || len(page.Events) != 2 || page.Events[0].Row != page.Events[1].Row {
 		b.t.Errorf("a page of one row with two destinations: %+v, %v", page, err)
 	}
@@ -161,7 +161,7 @@ func testScanErased(b *bench) {
 }
 
 func testCountFailures(b *bench) {
-	counter, m := optional[store.FailureCounter](b), b.owner()
+	counter, m := optional[store.SQLStore](b), b.owner()
 	b.put(spread(5, 5)...)
 	var outcomes []store.Outcome
 	for _, message := range []string{"status code 401", "status code 404", "order 7 is invalid", "order 1234 is invalid"} {

@@ -77,7 +77,7 @@ func (b *bench) stuck() int64 {
 
 // InspectLeases agrees with Status, before and after a relay has registered.
 func testInspectLeases(b *bench) {
-	in, ok := b.Store.(store.LeaseInspector)
+	in, ok := b.Store.(store.SQLStore)
 	if !ok {
 		b.t.Skip("not a LeaseInspector")
 	}

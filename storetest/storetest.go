@@ -40,7 +40,7 @@ type Harness struct {
 	MaxID int64
 
 	// ChangesScheduled: the store supports store.Target.Scheduled, and
-	// store.ApplyParams.Scheduled if it is a store.Applier.
+	// store.ApplyParams.Scheduled if it is a store.SQLStore.
 	ChangesScheduled bool
 
 	// DistinguishesReleases: a Waiting outcome with the class "held" or "stopped" and no

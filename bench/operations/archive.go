@@ -18,7 +18,7 @@ import (
 )
 
 // keepingStore omits the deletion, as a plain export does.
-type keepingStore struct{ store.Retainer }
+type keepingStore struct{ store.SQLStore }
 
 func (keepingStore) Drop(context.Context, store.Segment, store.TxFunc) error { return nil }
 

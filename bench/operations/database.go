@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // database is an open outbox. The table bench_reusable marks it as loaded and unchanged.
@@ -19,7 +20,7 @@ type database struct {
 	events  int
 	blocked int // keys
 	db      *sql.DB
-	store   eventStore
+	store   store.SQLStore
 	outbox  *outrider.Outbox
 	service *ops.Service
 }

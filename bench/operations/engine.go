@@ -17,11 +17,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-type eventStore interface {
-	store.Store
-	store.Retainer
-}
-
 // engine has what differs between servers.
 type engine struct {
 	server         string // URL, with any delay
@@ -29,7 +24,7 @@ type engine struct {
 	dialect        outrider.Dialect
 	dropOptions    string
 	openDB         func(dsn string) (*sql.DB, error)
-	openStore      func(ctx context.Context, dsn string) (eventStore, error)
+	openStore      func(ctx context.Context, dsn string) (store.SQLStore, error)
 	fillRejected   func(*database, context.Context) error
 	// unblock publishes the blocked events outside a range of row IDs.
 	unblock []string
@@ -54,7 +49,7 @@ var engines = map[string]engine{
 		fillRejected: (*database).rejectByRelay,
 		unblock:      []string{"delete from outbox_held_keys where head not between {range}", "vacuum analyze outbox_held_keys"},
 		openDB:       func(dsn string) (*sql.DB, error) { return sql.Open("pgx", dsn) },
-		openStore: func(ctx context.Context, dsn string) (eventStore, error) {
+		openStore: func(ctx context.Context, dsn string) (store.SQLStore, error) {
 			return pgstore.Open(ctx, pgstore.Config{DSN: dsn, Logger: silent})
 		},
 		export: func(ctx context.Context, dsn url.URL) *exec.Cmd {
@@ -68,7 +63,7 @@ var engines = map[string]engine{
 			"update outbox_exceptions set live = 0, holds = 0 where live = 1 and conv(hex(right(row_id, 7)), 16, 10) not between {range}",
 			"update outbox_events set state = 'PUBLISHED' where state = 'PENDING' and aggregate_id like 'order-%' and id not between {range}",
 		},
-		openStore: func(ctx context.Context, dsn string) (eventStore, error) {
+		openStore: func(ctx context.Context, dsn string) (store.SQLStore, error) {
 			return mystore.Open(ctx, mystore.Config{DSN: dsn})
 		},
 		export: func(ctx context.Context, dsn url.URL) *exec.Cmd {

@@ -189,12 +189,9 @@ func (h *history) page(path string) (body string) {
 
 // rowStore has the methods that a relay process calls periodically.
 type rowStore interface {
-	store.Store
+	store.SQLStore
+	store.RowStore
 	store.Maintainer
-	store.QuickInspector
-	store.Inspector
-	store.Scanner
-	store.FailureCounter
 }
 
 func (h *history) withStore(use func(rowStore)) {

@@ -116,7 +116,7 @@ func (h *history) replay(after string, n int) (next string) {
 		for _, e := range page.Events {
 			p.Rows = append(p.Rows, e.Row)
 		}
-		changed, err := s.(store.Applier).Apply(h.t.Context(), p, nil)
+		changed, err := s.(store.SQLStore).Apply(h.t.Context(), p, nil)
 		if err != nil || len(changed) != n {
 			h.t.Fatalf("replayed %d of %d rows: %v", len(changed), n, err)
 		}

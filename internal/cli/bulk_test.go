@@ -127,20 +127,27 @@ func massFailure(t *testing.T, dsn string, n int) {
 
 // mishap is a store in which something happens after so many retries.
 type mishap struct {
-	store.Store
-	store.Inspector
-	store.Operator
+	store.SQLStore
 	calls int
 	after func(call int) error
 }
 
+func (m *mishap) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
+	changed, err := m.SQLStore.Apply(ctx, p, record)
+	return changed, m.count(err)
+}
+
 func (m *mishap) Retry(ctx context.Context, t store.Target) (int, error) {
-	n, err := m.Operator.Retry(ctx, t)
+	n, err := m.SQLStore.Retry(ctx, t)
+	return n, m.count(err)
+}
+
+func (m *mishap) count(err error) error {
 	if err == nil {
 		m.calls++
 		err = m.after(m.calls)
 	}
-	return n, err
+	return err
 }
 
 // withMishap runs a command on a store to which something happens.
@@ -150,12 +157,12 @@ func withMishap(t *testing.T, after func(call int) error, args ...string) string
 	defer cancel()
 	var out, errs strings.Builder
 	a := &command.Invocation{Ctx: ctx, In: strings.NewReader(""), Printer: output.Printer{Out: &out, Err: &errs}}
-	a.Open = func(ctx context.Context, src config.Source, log *slog.Logger) (store.Store, error) {
+	a.Open = func(ctx context.Context, src config.Source, log *slog.Logger) (store.SQLStore, error) {
 		st, err := drivers.OpenInspector(ctx, src, log)
 		if err != nil {
 			return nil, err
 		}
-		return &mishap{Store: st, Inspector: st.(store.Inspector), Operator: st.(store.Operator), after: after}, nil
+		return &mishap{SQLStore: st, after: after}, nil
 	}
 	code := run(a, args)
 	return fmt.Sprintf("%s%s--- exit %d\n", out.String(), errs.String(), code)

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,18 +11,25 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // fakeStore shows one event in each state, and can be operated on.
 type fakeStore struct {
-	store.Store
+	store.SQLStore
 	relays  bool
 	moved   bool
 	retired bool
 	targets []store.Target
 	entries []store.Entry // in place of those of all states
 	page    func(store.ListParams) store.Page
+}
+
+// openEmptyDB stands in for the database of a fakeStore. It has no ops tables.
+func openEmptyDB(config.Source) (*sql.DB, outrider.Dialect, error) {
+	db, err := sql.Open("sqlite", ":memory:")
+	return db, outrider.SQLite, err
 }
 
 func (*fakeStore) Close() error { return nil }
@@ -54,6 +63,30 @@ func (f *fakeStore) Status(context.Context) (store.Status, error) {
 	return s, nil
 }
 
+func (f *fakeStore) InspectLeases(ctx context.Context) (store.Status, error) { return f.Status(ctx) }
+
+func (*fakeStore) Diagnose(context.Context) (store.Diagnosis, error) { return store.Diagnosis{}, nil }
+
+func (*fakeStore) Scan(context.Context, store.ScanParams) (store.ScanPage, error) {
+	return store.ScanPage{}, nil
+}
+
+func (*fakeStore) FindRows(context.Context, []string) ([]string, error) { return nil, nil }
+
+func (*fakeStore) CountFailures(context.Context, string, int) ([]store.FailureCount, error) {
+	return nil, nil
+}
+
+func (*fakeStore) DeliveryRecords(_ context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
+	records := make([][]store.DeliveryRecord, len(entries))
+	for i, e := range entries {
+		if e.State == store.Published {
+			records[i] = []store.DeliveryRecord{{Delivery: store.DeliveryConfirmed}}
+		}
+	}
+	return records, nil
+}
+
 var entries = []store.Entry{
 	{Destination: "orders", Row: "17", EventID: "0190a6e2-0000-7000-8000-000000000017", Type: "OrderPlaced", AggregateType: "order", AggregateID: "42",
 		Key: "customer-7", State: store.Failed, Attempts: 20, Class: "oversize", Message: "payload and headers are over\nthe limit \x1b[31m", CreatedAt: at, LastFailure: at.Add(time.Minute)},
@@ -69,7 +102,7 @@ func (f *fakeStore) all() []store.Entry {
 	if f.entries != nil {
 		return slices.Clone(f.entries)
 	}
-	return entries
+	return slices.Clone(entries)
 }
 
 func (f *fakeStore) List(_ context.Context, p store.ListParams) (store.Page, error) {
@@ -81,7 +114,8 @@ func (f *fakeStore) List(_ context.Context, p store.ListParams) (store.Page, err
 		return f.page(p), nil
 	}
 	if p.Limit == 2 {
-		page.Entries, page.Next = entries[:2], "18"
+		page.Entries, page.Next = page.Entries[:2], "18"
+		page.Entries[1].State = cmp.Or(p.State, page.Entries[1].State)
 	}
 	return page, nil
 }
@@ -149,7 +183,7 @@ func (f *fakeStore) Rebase(_ context.Context, dry bool) (store.RebaseReport, err
 	return store.RebaseReport{From: "7300", To: "7400", Pending: map[string]int64{"orders": 12, "audit": 1}, Changed: !dry}, nil
 }
 
-// bareStore can do nothing of it.
-type bareStore struct{ store.Store }
+// bareStore has no optional interface.
+type bareStore struct{ store.SQLStore }
 
 func (bareStore) Close() error { return nil }

@@ -29,7 +29,7 @@ import (
 var update = flag.Bool("update", false, "write the golden files")
 
 // call runs a command line against a store and gives back all that it printed.
-func call(t *testing.T, st store.Store, args ...string) string {
+func call(t *testing.T, st store.SQLStore, args ...string) string {
 	t.Helper()
 	if st != nil {
 		if _, found := environmentOf(t); found {
@@ -42,16 +42,17 @@ func call(t *testing.T, st store.Store, args ...string) string {
 	return formatCall(args, out.String(), errs.String(), code)
 }
 
-func callWithin(ctx context.Context, st store.Store, args ...string) string {
+func callWithin(ctx context.Context, st store.SQLStore, args ...string) string {
 	var out, errs strings.Builder
 	a := &command.Invocation{Ctx: ctx, In: strings.NewReader(""), Printer: output.Printer{Out: &out, Err: &errs}, Open: drivers.OpenInspector}
 	if st != nil {
-		a.Open = func(_ context.Context, src config.Source, _ *slog.Logger) (store.Store, error) {
+		a.Open = func(_ context.Context, src config.Source, _ *slog.Logger) (store.SQLStore, error) {
 			if src.Secondary() && src.Name == "db" { // the task table that --db looks for
 				return nil, migrate.ErrMissing
 			}
 			return st, nil
 		}
+		a.OpenDB = openEmptyDB
 	}
 	code := run(a, args)
 	return formatCall(args, out.String(), errs.String(), code)
@@ -127,8 +128,6 @@ type recordingStore struct {
 	deliveries map[string]store.Delivery
 }
 
-func (s recordingStore) TrimDeliveryRecords(context.Context) error { return nil }
-
 func (s recordingStore) DeliveryRecords(_ context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	records := make([][]store.DeliveryRecord, len(entries))
 	for i, e := range entries {
@@ -188,7 +187,6 @@ func TestOperate(t *testing.T) {
 	} {
 		got.WriteString(call(t, f, args...))
 	}
-	got.WriteString(call(t, bareStore{}, "retry", "17", "--db", db))
 	golden(t, "operate", got.String())
 	want := []store.Target{{ID: "17"}, {ID: "17", Destination: "orders"}, {Key: "customer-7"}, {ID: "99"}, {ID: "broken"}, {ID: "18"}, {ID: "9007199254740993"}, {Key: "nobody's"}, {ID: "17", Destination: "order"}}
 	for i := range want {
@@ -412,7 +410,7 @@ func TestDevTellsOfEarlierRuns(t *testing.T) {
 	t.Parallel()
 	const dev = "resuming from the previous run, even if --to has changed; to resend all events, stop this command and run: outrider retire dev --db sqlite:x\n"
 	for _, test := range []struct {
-		st   store.Store
+		st   store.SQLStore
 		want string
 	}{
 		{&failedStore{}, dev + "FAILED events from previous runs: 3. They block their keys until you retry or skip them, even if --to has changed; see: outrider list --state failed --db sqlite:x\n"},
@@ -421,7 +419,7 @@ func TestDevTellsOfEarlierRuns(t *testing.T) {
 	} {
 		var errs strings.Builder
 		a := &command.Invocation{Ctx: t.Context(), Printer: output.Printer{Err: &errs, Redact: func(s string) string { return s }},
-			Open: func(context.Context, config.Source, *slog.Logger) (store.Store, error) { return test.st, nil }}
+			Open: func(context.Context, config.Source, *slog.Logger) (store.SQLStore, error) { return test.st, nil }}
 		cfg, err := config.Adhoc("sqlite:x", "log:")
 		if err != nil {
 			t.Fatal(err)

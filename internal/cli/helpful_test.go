@@ -22,7 +22,7 @@ import (
 // what they print.
 type expectation struct {
 	name string
-	st   store.Store
+	st   store.SQLStore
 	args []string
 	want []string
 	not  []string
@@ -135,12 +135,12 @@ func TestFlagOverEnvironment(t *testing.T) {
 		args           []string
 		want, not      string
 	}{
-		{"-c over OUTRIDER_DB", "sqlite:other.db", "", []string{"status", "-c", "testdata/matched.yaml", "--source", "shop"}, "next: outrider failures -c testdata/matched.yaml --source shop\n", "sqlite:"},
-		{"--db over OUTRIDER_CONFIG", "", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider failures --db sqlite:other.db\n", "-c "},
-		{"--db over both", "sqlite:other.db", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider failures --db sqlite:other.db\n", "-c "},
+		{"-c over OUTRIDER_DB", "sqlite:other.db", "", []string{"status", "-c", "testdata/matched.yaml", "--source", "shop"}, "next: outrider doctor -c testdata/matched.yaml --source shop\n", "sqlite:"},
+		{"--db over OUTRIDER_CONFIG", "", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider doctor --db sqlite:other.db\n", "-c "},
+		{"--db over both", "sqlite:other.db", "testdata/matched.yaml", []string{"status", "--db", "sqlite:other.db"}, "next: outrider doctor --db sqlite:other.db\n", "-c "},
 		{"both flags", "", "", []string{"status", "--db", "sqlite:x", "-c", "y"}, both, either},
 		{"both in the environment", "sqlite:x", "y", []string{"status"}, either, both},
-		{"one in the environment", "sqlite:x", "", []string{"status"}, "next: outrider failures\n", "--db"},
+		{"one in the environment", "sqlite:x", "", []string{"status"}, "next: outrider doctor\n", "--db"},
 	} {
 		t.Setenv("OUTRIDER_DB", test.db)
 		t.Setenv("OUTRIDER_CONFIG", test.file)

@@ -242,7 +242,7 @@ func TestGrantsForTasksAndInbox(t *testing.T) {
 		g.wantDenied(grants.Worker, "select payload from outbox_events")
 		g.wantDenied(grants.App, "select payload from outbox_tasks")
 
-		box, err := inbox.New(g.source(grants.Consumer).Dialect())
+		box, err := inbox.NewWithConfig(inbox.Config{Dialect: g.source(grants.Consumer).Dialect()})
 		g.check(err)
 		tx, err := g.as(grants.Consumer, "").db.Begin()
 		g.check(err)

@@ -172,7 +172,7 @@ func (g *databaseGauges) figures(ctx context.Context) (s store.Status, took time
 		g.inspector = i
 	}
 	read := g.inspector.Status
-	if quick, ok := g.inspector.(store.QuickInspector); ok {
+	if quick, ok := g.inspector.(store.RowStore); ok {
 		read = quick.QuickStatus
 	}
 	began := time.Now()

@@ -64,7 +64,7 @@ func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
 
 // withPauses calls run once the pauses are known, and meanwhile passes the paused names to setPaused.
 func (s *source) withPauses(ctx context.Context, self pauses.Report, setPaused func([]string), run func(*drivers.Service) error) error {
-	service, err := drivers.NewService(nil, s.conf, s.store, s.log)
+	service, err := drivers.NewService(nil, s.conf, s.store, s.log, drivers.ServiceOptions{})
 	if err != nil {
 		s.store = nil // NewService has closed it
 		return err

@@ -37,7 +37,7 @@ type source struct {
 	// maxAttempts is the highest limit of the workers or destinations.
 	maxAttempts int
 
-	store store.Store // nil: not open
+	store store.SQLStore // nil: not open
 	relay atomic.Pointer[relay.Relay]
 	// rowLayout reports that the store is a MySQL outbox that was opened with the row layout.
 	rowLayout atomic.Bool
@@ -63,15 +63,7 @@ func (s *source) open(ctx context.Context) error {
 // openFigures opens the source once more, so that its figures do not depend on
 // the relay's store.
 func (s *source) openFigures(ctx context.Context) (figures, error) {
-	st, err := drivers.OpenStore(ctx, s.conf, s.log)
-	if err != nil {
-		return nil, err
-	}
-	f, ok := st.(figures)
-	if !ok {
-		return nil, errors.Join(errors.New("the store does not provide metrics"), st.Close())
-	}
-	return f, nil
+	return drivers.OpenStore(ctx, s.conf, s.log)
 }
 
 // close undoes open.

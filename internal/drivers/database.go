@@ -23,7 +23,7 @@ import (
 type database interface {
 	// openStore opens a mapped table, or the native outbox if table is nil. With inspect, the
 	// store runs no relay.
-	openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error)
+	openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.SQLStore, error)
 	// openDB does not connect.
 	openDB(purpose) (*sql.DB, error)
 	// newPool returns the pool for a process, or nil if the database needs none.
@@ -49,7 +49,7 @@ const (
 )
 
 // OpenStore checks the schema and the privileges of a source, and opens its store for a relay.
-func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.Store, error) {
+func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.SQLStore, error) {
 	ctx = withPool(ctx, s, deliveryClass(s))
 	if err := checkLogCaptureSession(ctx, s); err != nil {
 		return nil, explainLogin(s, err)
@@ -59,7 +59,7 @@ func OpenStore(ctx context.Context, s config.Source, log *slog.Logger) (store.St
 
 // OpenInspector is OpenStore for operator commands. It does not wait for a locked table or a
 // server that does not respond.
-func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (st store.Store, err error) {
+func OpenInspector(ctx context.Context, s config.Source, log *slog.Logger) (st store.SQLStore, err error) {
 	err = guard(withPool(ctx, s, connpool.Background), s, func(ctx context.Context) (err error) {
 		st, err = openStore(ctx, s, ToInspect, true, log)
 		return err
@@ -81,7 +81,7 @@ func guard(ctx context.Context, s config.Source, work func(context.Context) erro
 	return dbcheck.Server{DB: db, Dialect: dialect}.Guard(ctx, tableName(s), work)
 }
 
-func openStore(ctx context.Context, s config.Source, want Privileges, inspect bool, log *slog.Logger) (store.Store, error) {
+func openStore(ctx context.Context, s config.Source, want Privileges, inspect bool, log *slog.Logger) (store.SQLStore, error) {
 	if s.InboxOnly() {
 		return nil, errInboxOnly
 	}

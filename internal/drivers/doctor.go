@@ -123,8 +123,8 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 			cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.Check{Name: "settings of destination " + d.Name, Run: diagnose})
 		}
 	}
-	if inspector, ok := cfg.Store.(store.Inspector); ok && len(cfg.Doctor.Destinations) > 0 && !cfg.Store.Capabilities().FanOut {
-		cfg.Doctor.Checks = append(cfg.Doctor.Checks, registeredNameCheck(inspector, cfg.Doctor.Destinations))
+	if cfg.Store != nil && len(cfg.Doctor.Destinations) > 0 && !cfg.Store.Capabilities().FanOut {
+		cfg.Doctor.Checks = append(cfg.Doctor.Checks, registeredNameCheck(cfg.Store, cfg.Doctor.Destinations))
 	}
 }
 

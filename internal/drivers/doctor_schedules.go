@@ -21,7 +21,7 @@ import (
 )
 
 // scheduleChecks returns the check of the table if a worker declares recurring tasks. st can be nil.
-func (s sourceChecks) scheduleChecks(st store.Store) []ops.Check {
+func (s sourceChecks) scheduleChecks(st store.SQLStore) []ops.Check {
 	table, ok := st.(interface{ CheckSchedules(context.Context) error })
 	if !ok || !slices.ContainsFunc(s.config.WorkersOf(s.source.Name), config.Worker.DeclaresSchedules) {
 		return nil

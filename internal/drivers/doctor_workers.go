@@ -15,7 +15,7 @@ import (
 )
 
 // workerChecks returns a doctor check for each worker. They send probes, but no task. st can be nil.
-func workerChecks(workers []config.Worker, st store.Store) (checks []ops.Check) {
+func workerChecks(workers []config.Worker, st store.SQLStore) (checks []ops.Check) {
 	for _, w := range workers {
 		if w.Handlers != nil { // it has no endpoint
 			continue
@@ -33,12 +33,11 @@ func workerChecks(workers []config.Worker, st store.Store) (checks []ops.Check) 
 }
 
 // pendingTypes returns the types of a worker that occur in the first page of unfinished tasks.
-func pendingTypes(ctx context.Context, st store.Store, w config.Worker) (types []string, _ error) {
-	scanner, ok := st.(store.Scanner)
-	if !ok {
+func pendingTypes(ctx context.Context, st store.SQLStore, w config.Worker) (types []string, _ error) {
+	if st == nil { // the store cannot be opened
 		return nil, nil
 	}
-	page, err := scanner.Scan(ctx, store.ScanParams{States: []store.State{store.Pending, store.Waiting, store.Scheduled, store.InHand}, Limit: store.MaxRows})
+	page, err := st.Scan(ctx, store.ScanParams{States: []store.State{store.Pending, store.Waiting, store.Scheduled, store.InHand}, Limit: store.MaxRows})
 	for _, e := range page.Events {
 		if len(w.Types) == 0 || slices.ContainsFunc(w.Types, func(t config.TaskType) bool { return t.Name == e.Entry.Type }) {
 			types = append(types, e.Entry.Type)

@@ -22,7 +22,7 @@ type mysqlDatabase struct {
 	pool *connpool.Pool // may be nil
 }
 
-func (c mysqlDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.Store, error) {
+func (c mysqlDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.SQLStore, error) {
 	dsn, source, err := c.login()
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ type postgresDatabase struct {
 	pool *connpool.Pool // may be nil
 }
 
-func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.Store, error) {
+func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.SQLStore, error) {
 	source, err := c.dsnSource()
 	if err != nil {
 		return nil, err

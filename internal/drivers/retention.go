@@ -3,7 +3,6 @@ package drivers
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -65,7 +64,7 @@ func CleanupJobs(c *config.Config, src config.Source) (jobs []CleanupJob) {
 type Cleaner struct {
 	*ops.Cleaner
 	db    *sql.DB
-	store store.Store // nil for the inbox
+	store store.SQLStore // nil for the inbox
 }
 
 // Close closes the connections.
@@ -109,11 +108,7 @@ func (j CleanupJob) Open(ctx context.Context, log *slog.Logger, progress func(op
 	if !c.store.Capabilities().FanOut { // MySQL's row layout
 		cfg.Destinations = nil
 	}
-	retainer, ok := c.store.(store.Retainer)
-	if !ok {
-		return nil, errors.New("the store does not support retention")
-	}
-	c.Cleaner, err = ops.NewCleaner(retainer, cfg)
+	c.Cleaner, err = ops.NewCleaner(c.store, cfg)
 	return c, err
 }
 

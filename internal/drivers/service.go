@@ -2,6 +2,7 @@ package drivers
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"maps"
 	"slices"
@@ -30,21 +31,23 @@ func OpenService(ctx context.Context, c *config.Config, src config.Source, log *
 	if err != nil {
 		return nil, err
 	}
-	return NewService(c, src, st, log)
+	return NewService(c, src, st, log, ServiceOptions{})
+}
+
+// ServiceOptions are the optional settings of NewService.
+type ServiceOptions struct {
+	// OptionalArchive is for commands that replay nothing from an archive. If the archive cannot
+	// be opened, NewService logs a warning and continues.
+	OptionalArchive bool
+	// OpenDB opens the database for the service's own queries. Default: OpenExistingDB.
+	OpenDB func(config.Source) (*sql.DB, outrider.Dialect, error)
 }
 
 // NewService is OpenService for an open store. It takes ownership of st, even if it fails.
-func NewService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (*Service, error) {
-	return newService(c, src, st, log, true)
-}
-
-// NewInspectionService is NewService for commands that replay nothing from an archive.
-// If the archive cannot be opened, it logs a warning and continues.
-func NewInspectionService(c *config.Config, src config.Source, st store.Store, log *slog.Logger) (*Service, error) {
-	return newService(c, src, st, log, false)
-}
-
-func newService(c *config.Config, src config.Source, st store.Store, log *slog.Logger, needsArchive bool) (_ *Service, err error) {
+func NewService(c *config.Config, src config.Source, st store.SQLStore, log *slog.Logger, o ServiceOptions) (_ *Service, err error) {
+	if o.OpenDB == nil {
+		o.OpenDB = OpenExistingDB
+	}
 	cfg := ops.ServiceConfig{Store: st, Source: src.Name, Table: src.TableName(), Tasks: src.IsTasks(), Logger: log}
 	if c != nil && !cfg.Tasks {
 		describeDestinations(&cfg, c.DestinationsOf(src.Name))
@@ -55,7 +58,7 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 	if table, ok := st.(interface{ ExpectDestination(store.Destination) }); ok && c != nil && TableSet(src) == migrate.Rows {
 		table.ExpectDestination(firstDestination(c, src))
 	}
-	if cfg.DB, cfg.Dialect, err = OpenExistingDB(src); err != nil {
+	if cfg.DB, cfg.Dialect, err = o.OpenDB(src); err != nil {
 		_ = st.Close() // err is the error to report
 		return nil, err
 	}
@@ -71,7 +74,7 @@ func newService(c *config.Config, src config.Source, st store.Store, log *slog.L
 		case err == nil:
 			cfg.Archive = opened
 			cfg.MissingInsertPrivilege = func(ctx context.Context) (string, error) { return missingInsertPrivilege(ctx, src) }
-		case needsArchive:
+		case !o.OptionalArchive:
 			return nil, err
 		default:
 			log.Warn("cannot open the archive", "source", src.Name, "error", err)

@@ -19,7 +19,7 @@ import (
 
 type sqliteDatabase struct{ *config.SQLite }
 
-func (c sqliteDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.Store, error) {
+func (c sqliteDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.SQLStore, error) {
 	cfg := sqlitestore.Config{Path: string(c.Path), MaxReaders: c.MaxReaders, BusyTimeout: c.BusyTimeout, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
 	if table != nil {
 		return sqlitestore.OpenTable(ctx, cfg, *table)

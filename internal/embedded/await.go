@@ -141,8 +141,8 @@ func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]strin
 				continue
 			}
 			found[key] = describeRow(key.kind, e)
-			if operator, ok := table.Config().Store.(store.Operator); ok && (scheduled || e.State == "WAITING") {
-				if _, err := operator.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row, KeepAttempts: true}); err != nil {
+			if scheduled || e.State == "WAITING" {
+				if _, err := table.Config().Store.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row, KeepAttempts: true}); err != nil {
 					return err
 				}
 			}

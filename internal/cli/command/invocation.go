@@ -4,6 +4,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"os/user"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/ops"
@@ -23,7 +25,9 @@ type Invocation struct {
 	Ctx context.Context
 	In  io.Reader
 	// Open is drivers.OpenInspector, except in tests.
-	Open func(context.Context, config.Source, *slog.Logger) (store.Store, error)
+	Open func(context.Context, config.Source, *slog.Logger) (store.SQLStore, error)
+	// OpenDB is drivers.ServiceOptions.OpenDB. It is nil, except in tests.
+	OpenDB func(config.Source) (*sql.DB, outrider.Dialect, error)
 	// Command is the full name of the command, such as "outrider migrate up".
 	Command string
 	// Given has the flags of the command line. The values of the others are defaults, or come from the environment.

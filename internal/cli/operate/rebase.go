@@ -125,9 +125,6 @@ func (c *Rebase) next(t *selection.Table, v rebaseView) string {
 func captureLoss(t *selection.Table, record bool) string {
 	problem, err := selection.WithLocalService(t, selection.CanInspect, func(local *ops.Service) (string, error) {
 		db := capture.DB{DB: local.Config().DB, Dialect: local.Config().Dialect}
-		if _, monitored := local.Config().Store.(store.Scanner); !monitored { // as in status
-			return "", nil
-		}
 		status, err := db.Verify(t.Ctx, capture.Scope{SkipEvents: true})
 		if err != nil || status == nil || status.Health != capture.Lost {
 			return "", err

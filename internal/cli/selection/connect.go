@@ -20,21 +20,21 @@ import (
 // capability is what a command requires of a store and of the database role.
 type capability struct {
 	privileges  drivers.Privileges
-	unsupported error // returned if the store lacks the interface
+	unsupported error // returned by WithAuditedStore if the store lacks the interface
 }
 
 // The capabilities that commands require.
 var (
-	CanInspect = capability{drivers.ToInspect, errors.New("this source does not support inspection")}
-	CanOperate = capability{drivers.ToAct, errors.New("this source does not support retry or skip")}
+	CanInspect = capability{privileges: drivers.ToInspect}
+	CanOperate = capability{privileges: drivers.ToAct}
 	CanRetire  = capability{drivers.ToRetire, outrider.WithHint(errors.New("this source does not support retire"),
 		"this table records one destination in its rows; to rename it, see docs/guides/routing.md")}
 	CanRebase = capability{drivers.ToInspect, outrider.WithHint(errors.New("this source does not support rebase"),
 		"only Outrider's own tables on PostgreSQL and MySQL's stream layout store positions that a restore can invalidate; other sources need no rebase after a restore")}
-	CanNote          = capability{drivers.ToAct, errors.New("this source does not support notes")}
-	CanPause         = capability{drivers.ToPause, errors.New("this source does not support pausing")}
-	CanReadAudit     = capability{drivers.ToReadAudit, errors.New("this source has no audit log")}
-	CanRunOperations = capability{drivers.ToOperate, errors.New("this source does not support bulk operations")}
+	CanNote          = capability{privileges: drivers.ToAct}
+	CanPause         = capability{privileges: drivers.ToPause}
+	CanReadAudit     = capability{privileges: drivers.ToReadAudit}
+	CanRunOperations = capability{privileges: drivers.ToOperate}
 )
 
 // WithService calls f with the service of the table.
@@ -72,18 +72,12 @@ func WithSourceService[R any](t *Table, src config.Source, need capability, f fu
 	if err != nil {
 		return r, err
 	}
-	newService := drivers.NewService
-	if slices.Equal(need.privileges, drivers.ToInspect) { // too few for a replay
-		newService = drivers.NewInspectionService
-	}
-	local, err := newService(t.Config, src, st, log)
+	inspects := slices.Equal(need.privileges, drivers.ToInspect) // too few for a replay
+	local, err := drivers.NewService(t.Config, src, st, log, drivers.ServiceOptions{OptionalArchive: inspects, OpenDB: t.OpenDB})
 	if err != nil {
 		return r, err
 	}
 	defer local.Close()
-	if _, ok := st.(store.Inspector); !ok {
-		return r, need.unsupported
-	}
 	r, err = f(local.Service)
 	return r, drivers.ExplainPrivileges(t.Ctx, src, need.privileges, err)
 }
@@ -131,9 +125,5 @@ func (t *Table) WithInspector(src config.Source, f func(store.Inspector) error) 
 		return err
 	}
 	defer st.Close() //nolint:errcheck // it was only read
-	inspector, ok := st.(store.Inspector)
-	if !ok {
-		return CanInspect.unsupported
-	}
-	return drivers.ExplainPrivileges(t.Ctx, src, CanInspect.privileges, f(inspector))
+	return drivers.ExplainPrivileges(t.Ctx, src, CanInspect.privileges, f(st))
 }

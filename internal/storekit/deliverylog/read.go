@@ -22,7 +22,7 @@ const hashesPerQuery = 999
 // idRange selects the records that begin from start to last, and end at or after first.
 type idRange struct{ start, first, last int64 }
 
-// Read implements store.DeliveryRecorder.DeliveryRecords. A record without a destination
+// Read implements store.SQLStore.DeliveryRecords. A record without a destination
 // applies to any, because a row store has only one.
 func (t *Table) Read(ctx context.Context, c Conn, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	return t.read(ctx, c, entries, func(string) bool { return true })

@@ -12,9 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Applier = (*Store)(nil)
-
-// Apply implements store.Applier.
+// Apply implements store.SQLStore.
 func (s *Store) Apply(ctx context.Context, p store.ApplyParams, record store.ApplyFunc) ([]string, error) {
 	ids, err := streamscan.CheckApply(p)
 	if err != nil {

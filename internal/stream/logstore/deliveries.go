@@ -9,8 +9,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.DeliveryRecorder = (*Store)(nil)
-
 func (s *Store) readConn(ctx context.Context, each func(override.Row) error, query string, args ...any) error {
 	return s.query(ctx, func(r *sql.Rows) (bool, error) { return true, each(r) }, query, args...)
 }
@@ -22,7 +20,7 @@ func (s *Store) writeConn(ctx context.Context, _ func(override.Row) error, query
 	})
 }
 
-// DeliveryRecords implements store.DeliveryRecorder.
+// DeliveryRecords implements store.SQLStore.
 func (s *Store) DeliveryRecords(ctx context.Context, entries []store.Entry) ([][]store.DeliveryRecord, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -42,7 +40,7 @@ func (s *Store) readDeliveryRecords(ctx context.Context, entries []store.Entry) 
 	return s.deliveryLog.ReadConverted(ctx, s.readConn, entries, order.converted())
 }
 
-// TrimDeliveryRecords implements store.DeliveryRecorder.
+// TrimDeliveryRecords implements store.SQLStore.
 func (s *Store) TrimDeliveryRecords(ctx context.Context) error {
 	if err := s.deliveryLog.Trim(ctx, s.deliveryTrimmer()); err != nil {
 		return s.errorf("%w", err)

@@ -11,9 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Diagnoser = (*Store)(nil)
-
-// Diagnose implements store.Diagnoser.
+// Diagnose implements store.SQLStore.
 func (s *Store) Diagnose(ctx context.Context) (d store.Diagnosis, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()

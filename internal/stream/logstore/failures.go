@@ -11,12 +11,10 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.FailureCounter = (*Store)(nil)
-
 // maxServerFailures is how many FAILED events of a destination CountFailures reads from a server.
 const maxServerFailures = 100_000
 
-// CountFailures implements store.FailureCounter. On MySQL, the counts of a destination with more
+// CountFailures implements store.SQLStore. On MySQL, the counts of a destination with more
 // than 100,000 FAILED events are lower bounds. All other counts are exact.
 func (s *Store) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
 	groups, capped := streamscan.Failures{}, map[string]bool{}

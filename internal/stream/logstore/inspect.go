@@ -12,11 +12,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.Inspector  = (*Store)(nil)
-	_ store.KeyBlocker = (*Store)(nil)
-)
-
 // maxShown is how many events with the same event ID Show returns.
 const maxShown = 100
 
@@ -124,7 +119,7 @@ func (db *database) withEventID(columns, eventID string, limit int) (query strin
 	return `(` + query + `) union all (select ` + columns + ` from outbox_events e where e.id = ? and e.event_id is null)`, []any{stored, limit, derivedFrom}
 }
 
-// FindRows implements store.RowFinder.
+// FindRows implements store.SQLStore.
 func (s *Store) FindRows(ctx context.Context, ids []string) (rows []string, err error) {
 	err = s.inspect(ctx, "find rows", "", func(ctx context.Context, v *view) error {
 		found, err := v.findRows(ctx, ids)
@@ -164,13 +159,7 @@ func (v *view) findRows(ctx context.Context, ids []string) (rows []int64, err er
 	return rows, err
 }
 
-// BlocksKey implements store.KeyBlocker.
-func (s *Store) BlocksKey(ctx context.Context, e store.Entry) (blocks bool, err error) {
-	row, err := s.BlockingRow(ctx, e.Destination, e.Key)
-	return row != "" && row == e.Row, err
-}
-
-// BlockingRow implements store.BlockerFinder.
+// BlockingRow implements store.SQLStore.
 func (s *Store) BlockingRow(ctx context.Context, destination, key string) (row string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()

@@ -9,8 +9,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Operator = (*Store)(nil)
-
 // Retry implements store.Operator.
 func (s *Store) Retry(ctx context.Context, target store.Target) (int, error) {
 	return s.changeTarget(ctx, "retry", target, (*selection).redrive)

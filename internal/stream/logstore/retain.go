@@ -14,15 +14,10 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var (
-	_ store.Retainer = (*Store)(nil)
-	_ store.Trimmer  = (*Store)(nil)
-)
-
 // segmentInline is the size above which ReadSegment reads a payload separately.
 const segmentInline = 16 << 10
 
-// Segments implements store.Retainer. It fails if the row IDs went backward, which makes undelivered
+// Segments implements store.SQLStore. It fails if the row IDs went backward, which makes undelivered
 // events appear published.
 func (s *Store) Segments(ctx context.Context, p store.SegmentParams) (store.SegmentPage, error) {
 	if err := s.checkSource(ctx); err != nil {
@@ -63,7 +58,7 @@ func (s *Store) listExpired(ctx context.Context, p store.SegmentParams) (page st
 	return step.Page(ids, events, math.MaxInt64), nil
 }
 
-// ReadSegment implements store.Retainer.
+// ReadSegment implements store.SQLStore.
 func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(store.Retained) error) error {
 	const action = "read expired events"
 	ids, err := expiry.Rows(seg)
@@ -100,12 +95,12 @@ func (s *Store) ReadSegment(ctx context.Context, seg store.Segment, yield func(s
 	return nil
 }
 
-// Drop implements store.Retainer.
+// Drop implements store.SQLStore.
 func (s *Store) Drop(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return s.retentionError("delete expired events", s.changeSegment(ctx, seg, false, record, deleteEvents))
 }
 
-// ErasePayloads implements store.Retainer.
+// ErasePayloads implements store.SQLStore.
 func (s *Store) ErasePayloads(ctx context.Context, seg store.Segment, record store.TxFunc) error {
 	return s.retentionError("erase payloads", s.changeSegment(ctx, seg, true, record, erasePayloads))
 }
@@ -178,7 +173,7 @@ func (s *Store) changeSegment(ctx context.Context, seg store.Segment, payloads b
 	})
 }
 
-// Trim implements store.Trimmer. It keeps the destinations' start positions.
+// Trim implements store.SQLStore. It keeps the destinations' start positions.
 func (s *Store) Trim(ctx context.Context, keep time.Duration, limit int) (n int64, err error) {
 	if keep <= 0 || limit <= 0 {
 		return 0, nil

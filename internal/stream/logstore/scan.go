@@ -11,9 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Scanner = (*Store)(nil)
-
-// Scan implements store.Scanner.
+// Scan implements store.SQLStore.
 func (s *Store) Scan(ctx context.Context, p store.ScanParams) (page store.ScanPage, err error) {
 	err = s.inspect(ctx, "scan", p.Destination, func(ctx context.Context, v *view) error {
 		page, err = streamscan.Scan(ctx, newScanSource(v), p)

@@ -11,8 +11,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.LeaseInspector = (*Store)(nil)
-
 // Status implements store.Inspector. A count that exceeds its cap is marked as an estimate.
 func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	out := store.Status{Destinations: []store.DestinationStatus{}}
@@ -39,7 +37,7 @@ func (s *Store) Status(ctx context.Context) (store.Status, error) {
 	return out, err
 }
 
-// InspectLeases implements store.LeaseInspector.
+// InspectLeases implements store.SQLStore.
 func (s *Store) InspectLeases(ctx context.Context) (out store.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()

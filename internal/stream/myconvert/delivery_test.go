@@ -29,16 +29,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// layoutStore is what the tests use of both layouts.
-type layoutStore interface {
-	store.Store
-	store.Inspector
-	store.Operator
-	store.Applier
-	store.DeliveryRecorder
-}
-
-func (o *outbox) open() (s layoutStore) {
+func (o *outbox) open() (s store.SQLStore) {
 	if cfg := (mystore.Config{DSN: o.dsn}); o.layout() == migrate.RowLayout {
 		s = must(mystore.Open(o.t.Context(), cfg))
 	} else {
@@ -74,7 +65,7 @@ type state struct {
 	Attempts                       int
 }
 
-func (o *outbox) states(s layoutStore) map[string]state {
+func (o *outbox) states(s store.SQLStore) map[string]state {
 	states := map[string]state{}
 	for _, e := range must(s.List(o.t.Context(), store.ListParams{Destination: "first", Limit: 100})).Entries {
 		states[e.Type] = state{e.State.String(), e.EventID, e.Class, e.Message, e.Attempts}
@@ -118,7 +109,7 @@ func (o *outbox) awaitTypes(s *memsink.Sink, want map[string][]string) {
 }
 
 // populate uses a relay and operator actions to leave events in every state. It returns an open transaction.
-func (o *outbox) populate(s layoutStore) (commit func() error) {
+func (o *outbox) populate(s store.SQLStore) (commit func() error) {
 	ctx := o.t.Context()
 	tx := must(o.BeginTx(ctx, nil))
 	o.t.Cleanup(func() { tx.Rollback() })

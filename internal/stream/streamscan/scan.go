@@ -30,7 +30,7 @@ type scan struct {
 	candidates, rows, bytes int
 }
 
-// Scan implements store.Scanner, except that it leaves ScanPage.Now unset.
+// Scan implements store.SQLStore, except that it leaves ScanPage.Now unset.
 func Scan(ctx context.Context, source Source, p store.ScanParams) (store.ScanPage, error) {
 	return scanType(ctx, source, p, "")
 }

@@ -25,7 +25,7 @@ type Operator struct{ outbox *state.Outbox }
 // New returns the Operator of a table.
 func New(o *state.Outbox) *Operator { return &Operator{o} }
 
-// Apply implements store.Applier. With mapping.ByDelete, Discard deletes the row, and Restore and
+// Apply implements store.SQLStore. With mapping.ByDelete, Discard deletes the row, and Restore and
 // Replay are unsupported.
 func (p *Operator) Apply(ctx context.Context, params store.ApplyParams, record store.ApplyFunc) (changed []string, err error) {
 	op := &operation{ApplyParams: params, o: p.outbox, record: record}
@@ -38,7 +38,7 @@ func (p *Operator) Apply(ctx context.Context, params store.ApplyParams, record s
 	return changed, err
 }
 
-// CheckAction implements store.ActionChecker.
+// CheckAction implements store.RowStore.
 func (p *Operator) CheckAction(ctx context.Context, action store.Action, scheduled bool) error {
 	op := &operation{ApplyParams: store.ApplyParams{Action: action}, o: p.outbox}
 	if o := p.outbox; scheduled && action == store.Redrive && !o.HasWorkers() && o.AvailableAt != "" {

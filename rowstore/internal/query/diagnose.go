@@ -18,7 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Diagnose implements store.Diagnoser. It measures the payloads of pending rows.
+// Diagnose implements store.SQLStore. It measures the payloads of pending rows.
 func (in *Inspector) Diagnose(ctx context.Context) (d store.Diagnosis, failures error) {
 	table := tableChecks{in.o}
 	for _, check := range []func(context.Context) ([]store.Finding, error){

@@ -10,7 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// CountFailures implements store.FailureCounter. Of more than 10,000 FAILED events it counts the
+// CountFailures implements store.SQLStore. Of more than 10,000 FAILED events it counts the
 // first and the last 5,000, and marks the counts as estimates: they are lower bounds.
 func (in *Inspector) CountFailures(ctx context.Context, destination string, limit int) ([]store.FailureCount, error) {
 	ctx, cancel := in.limit(ctx, false)

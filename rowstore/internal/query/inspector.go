@@ -97,7 +97,7 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 	return details, nil
 }
 
-// FindRows implements store.RowFinder.
+// FindRows implements store.SQLStore.
 func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -114,13 +114,7 @@ func (in *Inspector) FindRows(ctx context.Context, ids []string) ([]string, erro
 	return o.Keys.RowIDs(keys), in.wrap("find rows", err)
 }
 
-// BlocksKey reports whether the entry is the first event that blocks its key.
-func (in *Inspector) BlocksKey(ctx context.Context, e store.Entry) (bool, error) {
-	row, err := in.BlockingRow(ctx, e.Destination, e.Key)
-	return row != "" && row == e.Row, err
-}
-
-// BlockingRow implements store.BlockerFinder.
+// BlockingRow implements store.SQLStore.
 func (in *Inspector) BlockingRow(ctx context.Context, _, key string) (string, error) {
 	var head []byte
 	err := in.o.DB.Row(ctx, []any{&head}, `

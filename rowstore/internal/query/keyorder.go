@@ -23,7 +23,7 @@ const (
 	successorWindow = 10_000
 )
 
-// CountBlocked implements store.KeyOrderReader.
+// CountBlocked implements store.RowStore.
 func (in *Inspector) CountBlocked(ctx context.Context, events []store.Entry) (store.Count, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -59,7 +59,7 @@ func (in *Inspector) countBlocked(ctx context.Context, events []store.Entry) (co
 	return count, err
 }
 
-// WithPublishedSuccessors implements store.KeyOrderReader.
+// WithPublishedSuccessors implements store.RowStore.
 func (in *Inspector) WithPublishedSuccessors(ctx context.Context, events []store.Entry) (ordered []store.Entry, complete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

@@ -23,7 +23,7 @@ const (
 	lockRecheck = 500 * time.Millisecond
 )
 
-// CheckRowLocks implements store.InterferenceChecker.
+// CheckRowLocks implements store.RowStore.
 func (in *Inspector) CheckRowLocks(ctx context.Context) ([]store.Finding, error) {
 	o := in.o
 	if o.Kind() == outrider.SQLite || o.Delivered == mapping.ByNote { // delivery locks no row of the table

@@ -49,7 +49,7 @@ func (in *Inspector) List(ctx context.Context, p store.ListParams) (store.Page, 
 	return page, nil
 }
 
-// Scan implements store.Scanner. Rows are in the order of the ID column. In an adopted table,
+// Scan implements store.SQLStore. Rows are in the order of the ID column. In an adopted table,
 // finding a state or a key is fast only if an index begins with its column.
 func (in *Inspector) Scan(ctx context.Context, p store.ScanParams) (store.ScanPage, error) {
 	ctx, cancel := in.limit(ctx, p.Key != "")

@@ -17,7 +17,7 @@ func isForeign(claimedBy string) bool {
 	return claimedBy != "" && !strings.HasPrefix(claimedBy, state.OwnerPrefix)
 }
 
-// LastForeignClaim implements store.InterferenceChecker. Nothing records when Outrider began to serve
+// LastForeignClaim implements store.RowStore. Nothing records when Outrider began to serve
 // a table, so a claim counts only if one of Outrider's own precedes it.
 func (in *Inspector) LastForeignClaim(ctx context.Context) (last store.ForeignClaim, err error) {
 	o := in.o

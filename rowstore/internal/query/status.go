@@ -74,7 +74,7 @@ func (in *Inspector) readStatus(ctx context.Context, f tablecheck.Freshness, sta
 	return o.DB.Row(ctx, []any{&status.Storage.Bytes}, sizeQuery(o.Table))
 }
 
-// InspectLeases implements store.LeaseInspector.
+// InspectLeases implements store.SQLStore.
 func (in *Inspector) InspectLeases(ctx context.Context) (status store.Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

@@ -76,7 +76,7 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 	return x, err
 }
 
-// Segments implements store.Retainer. Events are always listed as rows. A partition of a table
+// Segments implements store.SQLStore. Events are always listed as rows. A partition of a table
 // that is partitioned by time is listed once it has expired and is empty.
 func (r *Retainer) Segments(ctx context.Context, p store.SegmentParams) (page store.SegmentPage, err error) {
 	switch {
@@ -116,7 +116,7 @@ func (r *Retainer) expiredRows(ctx context.Context, p store.SegmentParams) (page
 	return page, err
 }
 
-// ReadSegment implements store.Retainer. Retained.Columns has every column except the payload,
+// ReadSegment implements store.SQLStore. Retained.Columns has every column except the payload,
 // whether it is mapped or not. No connection is in use while yield runs.
 func (r *Retainer) ReadSegment(ctx context.Context, segment store.Segment, yield func(store.Retained) error) error {
 	if segment.Partition != "" { // only empty partitions are listed
@@ -125,7 +125,7 @@ func (r *Retainer) ReadSegment(ctx context.Context, segment store.Segment, yield
 	return r.wrap("read expired events", readSegment(ctx, r.o, segment, yield))
 }
 
-// Drop implements store.Retainer.
+// Drop implements store.SQLStore.
 func (r *Retainer) Drop(ctx context.Context, segment store.Segment, record store.TxFunc) error {
 	if record == nil {
 		record = func(context.Context, outrider.Execer) error { return nil }
@@ -143,7 +143,7 @@ func (r *Retainer) Drop(ctx context.Context, segment store.Segment, record store
 	return r.wrap("delete expired events", err)
 }
 
-// ErasePayloads implements store.Retainer. A payload column that is NOT NULL becomes empty, or {}
+// ErasePayloads implements store.SQLStore. A payload column that is NOT NULL becomes empty, or {}
 // if its type is JSON.
 func (r *Retainer) ErasePayloads(ctx context.Context, segment store.Segment, record store.TxFunc) error {
 	x, err := r.newExpiry(ctx, segment.Periods, true)
@@ -181,7 +181,7 @@ func (r *Retainer) changedIfBusy(err error) error {
 	return err
 }
 
-// Reinsert implements store.Reinserter. A row gets its archived ID and columns back, because the
+// Reinsert implements store.SQLStore. A row gets its archived ID and columns back, because the
 // event ID can derive from them. An event that was archived after its payload was erased is omitted.
 func (r *Retainer) Reinsert(ctx context.Context, destination string, events []store.Retained, overrides map[string]store.Override, record store.ApplyFunc) (rows []string, err error) {
 	inserter, err := newReinserter(ctx, r.o, destination, len(events))
@@ -202,12 +202,12 @@ func (r *Retainer) Reinsert(ctx context.Context, destination string, events []st
 	return rows, nil
 }
 
-// Trim implements store.Trimmer. There is no journal, so it only creates missing partitions.
+// Trim implements store.SQLStore. There is no journal, so it only creates missing partitions.
 func (r *Retainer) Trim(ctx context.Context, _ time.Duration, _ int) (int64, error) {
 	return 0, r.wrap("create partitions", r.partitions.Trim(ctx))
 }
 
-// ReplicationLag implements store.LoadReporter. Only PostgreSQL reports the lag of its replicas,
+// ReplicationLag implements store.SQLStore. Only PostgreSQL reports the lag of its replicas,
 // and only to members of pg_read_all_stats.
 func (r *Retainer) ReplicationLag(ctx context.Context) (time.Duration, error) {
 	if r.o.Kind() != outrider.Postgres {
