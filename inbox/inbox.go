@@ -36,10 +36,7 @@ type Inbox struct {
 	dropped map[string]uint64
 }
 
-// New makes an Inbox for a kind of database.
-func New(d outrider.Dialect) (*Inbox, error) { return NewWithConfig(Config{Dialect: d}) }
-
-// NewWithConfig is New with more settings.
+// NewWithConfig returns an Inbox. Only Config.Dialect is required.
 func NewWithConfig(c Config) (*Inbox, error) {
 	if insert[c.Dialect] == "" {
 		return nil, outrider.WithHint(fmt.Errorf("inbox: dialect %s is not supported", c.Dialect), "use outrider.Postgres, outrider.MySQL or outrider.SQLite")

@@ -54,7 +54,7 @@ func onAll(t *testing.T, test func(t *testing.T, db *sql.DB, in *inbox.Inbox)) {
 			if _, err := db.Exec(`create table work (event varchar(600) not null)`); err != nil {
 				t.Fatal(err)
 			}
-			in, err := inbox.New(dialect)
+			in, err := inbox.NewWithConfig(inbox.Config{Dialect: dialect})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -244,7 +244,7 @@ func TestWrongUse(t *testing.T) {
 			t.Errorf("%v, hint %q", err, outrider.Hint(err))
 		}
 	})
-	if _, err := inbox.New(0); err == nil {
+	if _, err := inbox.NewWithConfig(inbox.Config{Dialect: 0}); err == nil {
 		t.Error("no dialect was taken")
 	}
 }
@@ -261,7 +261,7 @@ func TestThroughPgxAndRepeatableRead(t *testing.T) {
 	if _, err := migrate.Up(ctx, db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Inbox}); err != nil {
 		t.Fatal(err)
 	}
-	in, err := inbox.New(outrider.Postgres)
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.Postgres})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
-	"github.com/outrider-dev/outrider/secret"
 )
 
 // ParseDSN converts a URL such as mysql://user:password@host:3306/database, or
@@ -32,13 +31,7 @@ func ParseDSN(dsn string) (*mysql.Config, error) { return mylogin.ParseDSN(dsn) 
 // whatever the server's defaults are: in UTC, strict, of READ COMMITTED, since the
 // locks of gaps that MySQL else takes deadlock with inserts. It connects to nothing
 // yet.
-func OpenDB(dsn string) (*sql.DB, error) { return OpenRotatingDB(dsn, nil) }
-
-// OpenRotatingDB is OpenDB for credentials that change. See Config.DSNSource for the
-// meaning of source, which may be nil.
-func OpenRotatingDB(dsn string, source secret.Source) (*sql.DB, error) {
-	return mylogin.OpenDB(dsn, source, false)
-}
+func OpenDB(dsn string) (*sql.DB, error) { return mylogin.OpenDB(dsn, nil, false) }
 
 // Explain adds to an error of MySQL's what usually helps, as a hint
 // (outrider.Hint), unless it has one. The relay's store does so itself.

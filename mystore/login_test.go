@@ -6,10 +6,10 @@ import (
 	"os"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
-	"github.com/outrider-dev/outrider/mystore"
 )
 
 func TestLoginRotation(t *testing.T) {
@@ -23,7 +23,7 @@ func TestLoginRotation(t *testing.T) {
 		u.RawQuery = "ssl-mode=VERIFY_CA&ssl-ca=" + url.QueryEscape(caFile)
 		var dsn faults.Secret
 		dsn.Set(u.String())
-		pool, err := mystore.OpenRotatingDB(u.String(), &dsn)
+		pool, err := mylogin.OpenDB(u.String(), &dsn, false)
 		if err != nil {
 			t.Fatal(err)
 		}

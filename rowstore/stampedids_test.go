@@ -27,7 +27,7 @@ func (db *database) deliverToInbox(t *testing.T, table rowstore.Table) (handled 
 	s, sk := db.open(t, table), memsink.New(memsink.Config{})
 	defer s.Close()
 	drain(t, s, sk)
-	consumer, err := inbox.New(db.dialect)
+	consumer, err := inbox.NewWithConfig(inbox.Config{Dialect: db.dialect})
 	noError(t, err)
 	for _, m := range sk.Messages() {
 		noError(t, inTx(db.DB, func(tx *sql.Tx) error {

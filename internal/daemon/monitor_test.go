@@ -135,7 +135,7 @@ destinations:
 
 func TestInboxMetric(t *testing.T) {
 	db := migrated(t, "sqlite", filepath.Join(t.TempDir(), "inbox.db"), migrate.Options{Dialect: outrider.SQLite, Set: migrate.Inbox})
-	in, err := inbox.New(outrider.SQLite)
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.SQLite})
 	for i := 0; i < 3 && err == nil; i++ {
 		_, err = in.Once(t.Context(), outrider.WithoutTransaction(db), "billing", "1", func() error { return nil })
 	}

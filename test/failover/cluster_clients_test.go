@@ -46,7 +46,7 @@ func (g *galera) testInbox() {
 	nodes[0].admin.Run("create table effects (id int auto_increment primary key, message int not null)")
 	nodes[1].admin.Await("select count(*) = 0 from effects")
 	nodes[2].admin.Await("select count(*) = 0 from effects")
-	in, err := inbox.New(outrider.MySQL)
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.MySQL})
 	check(t, err)
 	handle := func(node *server, message int) (repeated bool, _ error) {
 		err := transact(node.app, func(tx *sql.Tx) (err error) {
@@ -114,7 +114,7 @@ func (g *galera) testConflicts() {
 	nodes[0].admin.Run("create table aggregates (id int primary key, version int not null) select 1 id, 0 version")
 	outbox, err := outrider.New(outrider.Config{Dialect: outrider.MySQL})
 	check(t, err)
-	in, err := inbox.New(outrider.MySQL)
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: outrider.MySQL})
 	check(t, err)
 	// win commits on node 1, and waits for node 0 to apply that, which aborts its transactions with the same rows.
 	win := func(statement string) {

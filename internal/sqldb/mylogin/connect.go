@@ -95,7 +95,8 @@ func newConnector(dsn string, source secret.Source) (connector, error) {
 	return connector{config: c, tracker: dbserver.For(dsn)}, err
 }
 
-// OpenDB implements mystore.OpenRotatingDB. With limited, the server ends idle transactions; see connpool.AbandonedAfter.
+// OpenDB is mystore.OpenDB for a DSN that source, if not nil, can replace; see mystore.Config.DSNSource.
+// With limited, the server ends idle transactions; see connpool.AbandonedAfter.
 func OpenDB(dsn string, source secret.Source, limited bool) (*sql.DB, error) {
 	c, err := newConnector(dsn, source)
 	if err != nil {

@@ -133,7 +133,7 @@ func work(ctx context.Context, dsn string, dialect outrider.Dialect, count int, 
 }
 
 func receive(ctx context.Context, db *sql.DB, dialect outrider.Dialect, id string) error {
-	in, err := inbox.New(dialect)
+	in, err := inbox.NewWithConfig(inbox.Config{Dialect: dialect})
 	if err != nil {
 		return err
 	}
