@@ -233,7 +233,7 @@ func indexByType(causes []Cause) map[string][]int {
 // An empty type stands for all.
 func (r CauseReport) ofType(taskType string) int {
 	for i, c := range r.Causes {
-		// An outage includes tasks that were not tried, and an older server reports no types.
+		// An outage includes tasks that were not tried, and TaskTypes is empty if no error has known types.
 		if !c.Queued && (c.Outage || len(r.TaskTypes) == 0 || taskType == "" || slices.Contains(r.TaskTypes[taskType], i)) {
 			return i
 		}

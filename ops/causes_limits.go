@@ -32,11 +32,6 @@ func (r *processReports) unmeasured() string {
 	case len(r.samples) == 0:
 		return "the cause is unknown, because no process records samples; check metrics.sample_every"
 	}
-	for _, s := range r.samples {
-		if !s.TracksWaits {
-			return "the cause is unknown, because an older process does not record its limits; upgrade it"
-		}
-	}
 	return ""
 }
 

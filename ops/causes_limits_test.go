@@ -46,8 +46,6 @@ func TestDelayOfEventsIsNamedOrUnknown(t *testing.T) {
 		}
 	}
 	want("sla-exceeded", "unknown, because no process records samples")
-	f.sample("outbox_events", `"destinations":{"main":{}}`)
-	want("sla-exceeded", "unknown, because an older process")
 
 	waits := func(wait string) {
 		f.sample("outbox_events", `"tracks_waits":true,"destinations":{"main":{"waits":[`+wait+`]}}`)

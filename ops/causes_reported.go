@@ -43,7 +43,7 @@ func (q *Queries) readProcessReports(ctx context.Context) *processReports {
 // serving counts the processes that record the errors of a destination.
 func (r *processReports) serving(destination string) (n int) {
 	for _, s := range r.samples {
-		if _, serves := s.Destinations[destination]; serves && s.TracksFailures {
+		if _, serves := s.Destinations[destination]; serves {
 			n++
 		}
 	}

@@ -129,7 +129,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 		f.Fix += "; to see the payload and the response: " + rowCommand("show", g.Row) + "; to correct the payload: " + editCommand(where)
 	}
 	f.Fix += "; to discard: " + previewCommand("discard", where) + "; for details: " + f.Next
-	if g.Advice.Remedy == "" || strings.HasPrefix(g.Message, cause.NotMapped) { // an older server; a redrive would fail again
+	if g.Advice.Remedy == "" || strings.HasPrefix(g.Message, cause.NotMapped) { // the causes are mixed, or a redrive would fail again
 		f.Remedy = cmp.Or(g.Advice.Remedy, "repair the cause, then redrive or discard them")
 		return f
 	}

@@ -98,9 +98,6 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 		f := Finding{Code: "destination-paused", Destination: p.Destination, Since: p.At,
 			Message: fmt.Sprintf("delivery to %s was paused by %s %s (%s)", p.Destination, p.By, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
 		c := p.Confirmation
-		if c == nil {
-			c = &PauseConfirmation{Unknown: c.Doubts()[0]}
-		}
 		if !c.Confirmed {
 			f.Message += ", but the pause is not confirmed"
 		}
@@ -167,7 +164,7 @@ func (c Cause) finding(tasks bool) Finding {
 	if c.Backoff {
 		f.Fix = c.Advice.Text + " Then end the wait for the next attempt: " + c.NextCommand()
 	}
-	if c.Backoff && time.Until(c.Until) > shortWait && f.Remedy != "" { // an older server has no remedy
+	if c.Backoff && time.Until(c.Until) > shortWait {
 		f.Remedy += ", then end the wait of " + words.Age(time.Until(c.Until)) + ": " + c.NextCommand()
 	}
 	if c.Waiting > 0 && c.Row != "" { // the error of a row that is retried in memory is not stored

@@ -49,7 +49,7 @@ type DestinationPause struct {
 	By          string    `json:"by"`
 	Reason      string    `json:"reason,omitempty"`
 	At          time.Time `json:"at"`
-	// Confirmation is nil only in the response of an older server.
+	// Confirmation is never nil.
 	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
 	// Scope is set for the pause of tasks.
 	Scope PauseScope `json:"scope,omitzero"`

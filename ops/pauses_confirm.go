@@ -49,11 +49,8 @@ func (u UnconfirmedProcess) String() string {
 	return fmt.Sprintf("%s %s has not confirmed the pause and may still be sending: %s", u.Kind, u.Name, u.Reason)
 }
 
-// Doubts describes each reason why delivery may continue. c is nil in the response of an older server.
+// Doubts describes each reason why delivery may continue.
 func (c *PauseConfirmation) Doubts() (doubts []string) {
-	if c == nil {
-		return []string{"this server does not report which relays and workers have confirmed the pause"}
-	}
 	for _, u := range c.Unconfirmed {
 		doubts = append(doubts, u.String()+"; "+u.Fix)
 	}
@@ -68,7 +65,7 @@ const (
 	confirmWait = 5 * time.Second
 	confirmPoll = 200 * time.Millisecond
 
-	noWorkerConfirms = "no running worker has confirmed the pause; one that uses an earlier release, or whose role lacks privileges on outbox_samples, is not listed and may still run tasks"
+	noWorkerConfirms = "no running worker has confirmed the pause; one whose role lacks privileges on outbox_samples is not listed and may still run tasks"
 )
 
 // process is a running process with its report, which is nil if it has none.
@@ -162,8 +159,8 @@ func (p process) unconfirmed() UnconfirmedProcess {
 	u := UnconfirmedProcess{Name: p.Name, Kind: p.Kind, Version: p.Version}
 	switch r := p.report; {
 	case r == nil:
-		u.Reason = "it records no report, so it uses an earlier release, is embedded without FollowRelayPauses, or lacks privileges on outbox_samples"
-		u.Fix = "stop it, or upgrade it and grant the privileges that outrider migrate grants prints"
+		u.Reason = "it records no report, so it is embedded without FollowRelayPauses, or lacks privileges on outbox_samples"
+		u.Fix = "stop it, or call FollowRelayPauses in its program and grant the privileges that outrider migrate grants prints"
 	case r.Forbidden:
 		u.Reason, u.Fix = "its role cannot read outbox_pauses", "grant SELECT on outbox_pauses to that role, or stop the process"
 	case r.Failing:

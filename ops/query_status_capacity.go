@@ -105,7 +105,7 @@ func (w *queueWorkers) capacityFor(taskType string) (c typeCapacity) {
 		if wait.Type != "" && wait.Type != taskType {
 			continue
 		}
-		c.flow.Priority = cmp.Or(c.flow.Priority, wait.Priority) // an older worker has it only here
+		c.flow.Priority = cmp.Or(c.flow.Priority, wait.Priority) // a worker of 0.9.0 has it only here
 		if debt := wait.Until.Sub(w.samples.now); debt > store.MinCostDebt {
 			c.reached, c.debt = settingOf(wait), debt
 		} else if c.debt == 0 && wait.Kind != relay.WaitGroup {
@@ -124,8 +124,6 @@ func (w *queueWorkers) absence() string {
 		return "workers cannot report without the ops tables"
 	case len(w.reports) == 0:
 		return "no running worker has reported"
-	case slices.ContainsFunc(w.reports, func(r *pauses.Report) bool { return len(r.Limits) == 0 }):
-		return "an older worker does not report its limits"
 	}
 	return "no known worker runs this type"
 }

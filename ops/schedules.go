@@ -146,17 +146,13 @@ func (p *Pauses) scheduleConfirmation(ctx context.Context) *PauseConfirmation {
 	}
 	c := &PauseConfirmation{}
 	for _, w := range workers {
-		switch {
-		case !w.report.SchedulePauses:
-			c.Unconfirmed = append(c.Unconfirmed, UnconfirmedProcess{Name: w.Name, Kind: w.Kind, Version: w.Version,
-				Reason: "it uses an earlier release, which ignores the pause of a schedule", Fix: "upgrade or stop it"})
-		case w.report.Failing:
+		if w.report.Failing {
 			c.Unconfirmed = append(c.Unconfirmed, w.unconfirmed())
 		}
 	}
 	c.Confirmed = len(c.Unconfirmed) == 0 && len(workers) > 0
 	if len(workers) == 0 {
-		c.Unknown = "no running worker has reported; one of an earlier release would ignore the pause"
+		c.Unknown = "no running worker has reported; one that cannot read outbox_pauses would ignore the pause"
 	}
 	return c
 }

@@ -42,7 +42,7 @@ type Report struct {
 	// missing privilege or table.
 	Failing   bool `json:"failing,omitempty"`
 	Forbidden bool `json:"forbidden,omitempty"`
-	// SchedulePauses reports that the worker reads the pauses of schedules before it enqueues an occurrence.
+	// SchedulePauses is true for every worker. Without it, release 0.9.0 reports that the worker ignores the pauses of schedules.
 	SchedulePauses bool `json:"schedule_pauses,omitempty"`
 	// Settings is empty if the process does not report them.
 	Settings []Settings `json:"settings,omitempty"`

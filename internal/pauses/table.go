@@ -23,8 +23,8 @@ type Table struct {
 	Name    string
 }
 
-// Schedules is the Table.Name of the pauses of schedules. Processes of earlier releases do not read
-// them, and so cannot mistake one for the pause of a worker.
+// Schedules is the Table.Name of the pauses of schedules. It differs from the name of the task
+// table, so that a schedule and a worker can have the same name.
 const Schedules = "outbox_task_schedules"
 
 // Pause is a paused destination, worker or schedule.

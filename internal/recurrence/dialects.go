@@ -22,7 +22,7 @@ const (
 const OversizedStep = "must be less than range size"
 
 // Portable replaces each step that exceeds its range, as in 0/60, with the first value of that range.
-// Spring accepts such steps; the library, and so a worker of an earlier release, does not. Any other
+// Spring accepts such steps; the library does not. Any other
 // expression is returned unchanged.
 func Portable(expression string) string {
 	fields := strings.Fields(expression)

@@ -94,9 +94,7 @@ func (c *Show) write(t *selection.Table, w io.Writer, r ops.EventDetail) {
 	c.writePayload(w, r.Payload.Bytes())
 	for _, e := range r.Destinations {
 		fmt.Fprintf(w, "%s: %s\n", e.Destination, output.Standing(e))
-		if verdict, ok := r.Resend[e.Destination]; ok { // an older server has none
-			output.Table(w, verdictRows(e, verdict)...)
-		}
+		output.Table(w, verdictRows(e, r.Resend[e.Destination])...)
 		if e.Task != nil {
 			writeAttemptErrors(w, e.Task)
 		}

@@ -67,11 +67,11 @@ func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {
 	if !r.Paused {
 		return
 	}
-	if c := r.Confirmation; c != nil && len(c.ConfirmedBy) > 0 {
+	if c := r.Confirmation; len(c.ConfirmedBy) > 0 {
 		fmt.Fprintln(w, "confirmed by", output.ProcessNames(c.ConfirmedBy))
-	} else if c != nil && c.Confirmed && kind == "schedule" {
+	} else if c.Confirmed && kind == "schedule" {
 		fmt.Fprintln(w, "workers read the pause before each occurrence")
-	} else if c != nil && c.Confirmed {
+	} else if c.Confirmed {
 		fmt.Fprintln(w, "no relay is running; a relay reads the pause before it sends")
 	}
 	if workers := r.Scope.Workers; len(workers) > 0 && !slices.Equal(workers, []string{r.Destination}) {
@@ -87,7 +87,7 @@ func writePauseResult(w io.Writer, kind string, r ops.PauseResult) {
 
 func pauseOutcome(r ops.PauseResult) string {
 	switch {
-	case r.Paused && (r.Confirmation == nil || !r.Confirmation.Confirmed):
+	case r.Paused && !r.Confirmation.Confirmed:
 		return "is marked as paused, but the pause is not confirmed"
 	case r.Paused && r.Changed:
 		return "paused"

@@ -145,7 +145,7 @@ func sayPreviewProgress(t *selection.Table, s selection.Service, r ops.PreviewRe
 	if r.FromArchive || len(r.Archives) > 0 {
 		ctx, cancel := context.WithTimeout(t.Ctx, operationProgressEvery)
 		defer cancel()
-		if p, err := s.SearchProgress(ctx, t.Actor()); err == nil && p.Archives > 0 { // an older server has no progress
+		if p, err := s.SearchProgress(ctx, t.Actor()); err == nil && p.Archives > 0 {
 			t.Say("searched %d of %s", p.Searched, output.Plural(p.Archives, "archive", "archives"))
 			return
 		}

@@ -83,7 +83,7 @@ func instead(e ops.Event, t *selection.Table) string {
 	case output.StateOf(e) == store.InHand:
 		return "a " + t.Processor() + " has claimed it; repeat the command when the attempt has ended, or start a " + t.Processor() + " if none is running: outrider status" + t.Args()
 	case output.StateOf(e) == store.Scheduled:
-		return t.Choose("the event will be sent at its scheduled time; an earlier release of the server cannot retry or skip it before then",
+		return t.Choose("the event will be sent at its scheduled time",
 			"the task will run at its scheduled time, which this table cannot change")
 	case e.Reason == store.ReasonUnmappedStatus:
 		return "a row with this status is never processed; to process it, add the value to status.pending in the mapping; " +

@@ -3,7 +3,6 @@ package selection
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,8 +32,8 @@ func (c copyService) find(ctx context.Context, id string) (rows []string, err er
 	for _, e := range page.Events {
 		rows = append(rows, e.Row)
 	}
-	// Only the event ID has an index, and an earlier release cannot search by origin.
-	if page.Partial || errors.Is(err, ops.ErrInvalid) {
+	// Only the event ID has an index.
+	if page.Partial {
 		var indexed []string
 		indexed, err = c.findByEventID(ctx, id)
 		rows = append(rows, indexed...)
@@ -125,7 +124,7 @@ func (c copyService) translate(ctx context.Context, n rowNames, err error) error
 			page, err = c.Service.Events(ctx, ops.EventsRequest{Where: "row:" + strings.Join(chunk, ","), Limit: store.MaxRows})
 		}
 		for _, e := range page.Events {
-			names[e.Row] = cmp.Or(e.OriginRow, e.EventID) // an earlier release reports no origin
+			names[e.Row] = cmp.Or(e.OriginRow, e.EventID) // the origin is unknown if the copy's row was deleted
 		}
 	}
 	for _, row := range n.rows {

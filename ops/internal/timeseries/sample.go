@@ -18,11 +18,11 @@ type Sample struct {
 	// It is 0 in the last sample of a relay.
 	TTL          time.Duration          `json:"ttl,omitempty"`
 	Destinations map[string]Measurement `json:"destinations"`
-	// TracksFailures is false for a relay whose version does not set Measurement.Failures.
+	// TracksFailures and TracksWaits are true in every new sample. Without them, release 0.9.0
+	// concludes that the relay does not set Measurement.Failures and Measurement.Waits.
 	TracksFailures bool `json:"tracks_failures,omitempty"`
-	// TracksWaits is the same for Measurement.Waits.
-	TracksWaits bool `json:"tracks_waits,omitempty"`
-	// TracksDeliveries is the same for Measurement.LastDelivery.
+	TracksWaits    bool `json:"tracks_waits,omitempty"`
+	// TracksDeliveries is false in a stored sample whose relay did not set Measurement.LastDelivery.
 	TracksDeliveries bool `json:"tracks_deliveries,omitempty"`
 	// Relay is the relay's name, or empty.
 	Relay string `json:"relay,omitempty"`
