@@ -45,7 +45,7 @@ var rowStoreGroups = []layer{
 	{"values", `rowstore/internal/(catalog|usersql)`},
 }
 
-var testSupport = layer{"test support", `storetest|sinktest|outridertest|internal/(testkit(/.+)?|capture/capturetest)`}
+var testSupport = layer{"test support", `sinktest|outridertest|internal/(testkit(/.+)?|capture/capturetest)`}
 
 func isProduct(name string) bool { return !isFree(name) && !testSupport.has(name) }
 

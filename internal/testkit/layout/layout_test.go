@@ -22,7 +22,7 @@ const module = "github.com/outrider-dev/outrider"
 var importRules = []struct{ layer, denied, reason string }{
 	{`\.`, `.*`, "applications that only enqueue link nothing else"},
 	{`store|sink|route|inbox|outriderpgx`, `[a-z]+`, "of the public packages it depends only on the root"},
-	{`relay|task|migrate|storetest|sinktest`, `.+store|.+sink|relayprom`, "it works with any driver"},
+	{`relay|task|migrate|internal/testkit/storetest|sinktest`, `.+store|.+sink|relayprom`, "it works with any driver"},
 	{`.+store`, `.*sink|relay.*`, "stores are independent of delivery"},
 	{`internal/storekit`, `.+store|relay.*`, "the stores depend on it"},
 	{`memstore`, `internal/storekit`, "it is an independent reference for the SQL stores"},
@@ -120,7 +120,7 @@ func TestOneClientFamilyPerPackage(t *testing.T) {
 
 func TestBinaryHasNoTestHelpers(t *testing.T) {
 	for _, d := range packages(t)["cmd/outrider"].Deps {
-		if s := short(d); slices.Contains([]string{"storetest", "sinktest", "memstore", "memsink", "internal/testkit/testdb", "internal/testkit/testtls", "internal/testkit/faults", "testing"}, s) {
+		if s := short(d); slices.Contains([]string{"internal/testkit/storetest", "sinktest", "memstore", "memsink", "internal/testkit/testdb", "internal/testkit/testtls", "internal/testkit/faults", "testing"}, s) {
 			t.Errorf("the binary links %s", s)
 		}
 	}

@@ -79,7 +79,7 @@ func (b *bench) stuck() int64 {
 func testInspectLeases(b *bench) {
 	in, ok := b.Store.(store.SQLStore)
 	if !ok {
-		b.t.Skip("not a LeaseInspector")
+		b.t.Skip("not a SQLStore")
 	}
 	describe := func(s store.Status, err error) string {
 		if err != nil {
