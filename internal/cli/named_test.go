@@ -62,7 +62,7 @@ func TestStatusNamesTheSource(t *testing.T) {
 			"next: outrider rebase --dry-run -c testdata/two.yaml --source shop\n",
 			"`outrider rebase --dry-run -c testdata/two.yaml --source stock`, then run `outrider rebase -c testdata/two.yaml --source stock`\n",
 		}, nil},
-		{"nothing", &quietStore{}, file, []string{"next: outrider list -c testdata/two.yaml --source shop\n"}, nil},
+		{"unregistered", &quietStore{}, file, []string{"next: outrider doctor -c testdata/two.yaml --source shop\n"}, nil},
 		{"one source", &quietStore{}, []string{"status", "--db", "sqlite:x"}, []string{"next: outrider list --db sqlite:x\n"}, []string{"--source"}},
 	} {
 		x.check(t)
