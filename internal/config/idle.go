@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/idle"
+	"github.com/outrider-dev/outrider/internal/taskfail"
 )
 
 // quietIdlePoll is the lowest idle_poll with which the other polls of a source slow down too.
@@ -48,7 +49,7 @@ func (c *Config) FixedPolls() (fixed []idle.Poll) {
 // FixedWorkerPolls is FixedPolls for a worker, whose poll a Go program can also set.
 func (c *Config) FixedWorkerPolls(w Worker) []idle.Poll {
 	i := slices.IndexFunc(c.Workers, func(other Worker) bool { return other.Name == w.Name })
-	if _, set := c.at[fmt.Sprintf("workers[%d].poll", i)]; set || w.Poll != defaults[Worker]().Poll {
+	if _, set := c.at[fmt.Sprintf("workers[%d].poll", i)]; set || w.Poll != taskfail.DefaultPoll {
 		return []idle.Poll{idle.WorkerPoll}
 	}
 	return nil

@@ -72,7 +72,7 @@ type Worker struct {
 
 	// Polling interval while no task is due. Unless it is set, it grows on an idle source whose
 	// `idle_poll` is `1s` or more.
-	Poll time.Duration `yaml:"poll" default:"250ms" min:"1ms" max:"1h"`
+	Poll time.Duration `yaml:"poll" means:"250ms" min:"1ms" max:"1h"`
 
 	// Recurring tasks that the worker enqueues. They need `outbox_tasks` with all its migrations.
 	Schedules []Schedule `yaml:"schedules" means:"none"`

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -64,7 +65,7 @@ func (k *checker) workers(names map[string]bool) {
 				adopted = s.Table
 			}
 		}
-		w.Timeout = cmp.Or(w.Timeout, defaultTimeout(adopted))
+		w.Timeout, w.Poll = cmp.Or(w.Timeout, defaultTimeout(adopted)), cmp.Or(w.Poll, taskfail.DefaultPoll)
 		tasks.types(path, *w)
 		schedules.worker(path, w, adopted != nil)
 		if adopted != nil {
