@@ -155,7 +155,7 @@ func (q *Queries) Causes(ctx context.Context, r CausesRequest) (CauseReport, err
 	if err := q.checkDestination(ctx, r.Destination); err != nil {
 		return CauseReport{}, err
 	}
-	status, err := q.storeStatus(ctx)
+	status, err := q.cfg.store.Status(ctx)
 	if err != nil {
 		return CauseReport{}, err
 	}
@@ -233,7 +233,7 @@ func indexByType(causes []Cause) map[string][]int {
 // An empty type stands for all.
 func (r CauseReport) ofType(taskType string) int {
 	for i, c := range r.Causes {
-		// An outage includes tasks that were not tried, and an older server reports no types.
+		// An outage includes tasks that were not tried, and TaskTypes is empty if no error has known types.
 		if !c.Queued && (c.Outage || len(r.TaskTypes) == 0 || taskType == "" || slices.Contains(r.TaskTypes[taskType], i)) {
 			return i
 		}

@@ -77,9 +77,9 @@ func (b *bench) stuck() int64 {
 
 // InspectLeases agrees with Status, before and after a relay has registered.
 func testInspectLeases(b *bench) {
-	in, ok := b.Store.(store.LeaseInspector)
+	in, ok := b.Store.(store.SQLStore)
 	if !ok {
-		b.t.Skip("not a LeaseInspector")
+		b.t.Skip("not a SQLStore")
 	}
 	describe := func(s store.Status, err error) string {
 		if err != nil {
