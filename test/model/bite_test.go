@@ -12,9 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/storetest"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/store"
-	"github.com/outrider-dev/outrider/storetest"
 )
 
 // fault breaks a store in one way.

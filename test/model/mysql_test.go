@@ -9,11 +9,11 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/storetest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/store"
-	"github.com/outrider-dev/outrider/storetest"
 )
 
 func TestMySQL(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/storetest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/store"
-	"github.com/outrider-dev/outrider/storetest"
 )
 
 func TestPostgres(t *testing.T) { walk(t, testkit.Form("5", "15"), onPostgres(t)) }

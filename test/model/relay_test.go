@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/storetest"
 	"github.com/outrider-dev/outrider/store"
-	"github.com/outrider-dev/outrider/storetest"
 )
 
 // holding is a lease in a relay's hands, and what it has in hand under it.
