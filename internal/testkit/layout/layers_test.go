@@ -38,14 +38,14 @@ var layers = []layer{
 var rowStoreGroups = []layer{
 	{"public", `rowstore`},
 	{"operator actions", `rowstore/internal/(operate|retention)`},
-	{"delivery and queries", `rowstore/internal/(delivery|maintenance|tasks|query|copysql)`},
+	{"delivery and queries", `rowstore/internal/(delivery|maintenance|tasks|schedules|query|copysql)`},
 	{"shared services", `rowstore/internal/(erasure|history|partition|tablecheck|watch)`},
 	{"state", `rowstore/internal/state`},
 	{"mapping", `rowstore/internal/mapping`},
 	{"values", `rowstore/internal/(catalog|usersql)`},
 }
 
-var testSupport = layer{"test support", `sinktest|outridertest|internal/(testkit(/.+)?|capture/capturetest)`}
+var testSupport = layer{"test support", `sinktest|outridertest|internal/(emptytasks|testkit(/.+)?|capture/capturetest)`}
 
 func isProduct(name string) bool { return !isFree(name) && !testSupport.has(name) }
 

@@ -10,6 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -150,4 +152,9 @@ func (o *Outbox) Close() error {
 		return fmt.Errorf("rowstore: close: %w", err)
 	}
 	return nil
+}
+
+// NowPlus returns the expression for a time relative to the database's, in microseconds.
+func (o *Outbox) NowPlus(d time.Duration) string {
+	return o.Now() + ` + ` + strconv.FormatInt(d.Microseconds(), 10)
 }

@@ -1,4 +1,5 @@
-package tasks
+// Package schedules enqueues the occurrences of recurring tasks in outbox_tasks.
+package schedules
 
 import (
 	"cmp"
@@ -6,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -29,22 +29,23 @@ const (
 	scheduleBatch = 200
 )
 
-// recurrer finds the schedules that need a change. recur_plan.go decides the change, and
-// recur_enqueue.go writes it.
-type recurrer struct {
+// Runner finds the schedules that need a change. plan.go decides the change, and
+// enqueue.go writes it.
+type Runner struct {
 	writer scheduleWriter
 
 	mu       sync.Mutex
-	checked  bool // CheckSchedules has succeeded since the last error
+	checked  bool // Check has succeeded since the last error
 	recorded map[state.ScheduleDefinition]bool
 }
 
-func newRecurrer(o *state.Outbox) *recurrer {
-	return &recurrer{writer: scheduleWriter{o}, recorded: map[state.ScheduleDefinition]bool{}}
+// New returns the Runner of one worker.
+func New(o *state.Outbox) *Runner {
+	return &Runner{writer: scheduleWriter{o}, recorded: map[state.ScheduleDefinition]bool{}}
 }
 
 // RunSchedules implements store.Tasks.
-func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
+func (c *Runner) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p.MaxWait = cmp.Or(p.MaxWait, schedulePoll)
@@ -69,10 +70,10 @@ func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (st
 }
 
 // read returns the rows that the worker declares, followed by those that need a change before the next poll.
-func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []state.ScheduleRow, err error) {
+func (c *Runner) read(ctx context.Context, p store.ScheduleParams) (rows []state.ScheduleRow, err error) {
 	o := c.writer.o
 	if len(p.Declared) > 0 && !c.checked {
-		if err := CheckSchedules(ctx, o); err != nil {
+		if err := Check(ctx, o); err != nil {
 			return nil, err
 		}
 		c.checked = true
@@ -86,17 +87,17 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 	}
 	declared, args := inOr(o, `name`, names, `1 = 0`)
 	runs, types := inOr(o, `task_type`, p.Types, `1 = 1`)
-	wanted := state.ScheduleRuleChanged + ` or ` + state.ScheduleStepRefused
+	wanted := state.ScheduleRuleChanged
 	if !p.Paused {
-		wanted += ` or next_at <= ` + nowPlus(o, p.MaxWait)
+		wanted += ` or next_at <= ` + o.NowPlus(p.MaxWait)
 	}
 	wanted = `declared_at is null and (` + wanted + `)`
 	if p.Prune {
-		wanted += ` or planned_rule <> '' and declared_at < ` + nowPlus(o, -endUndeclaredAfter)
+		wanted += ` or planned_rule <> '' and declared_at < ` + o.NowPlus(-endUndeclaredAfter)
 	}
 	where := declared + ` or ` + runs + ` and (` + wanted + `)`
 	if p.Prune {
-		where += ` or declared_at < ` + nowPlus(o, -deleteUndeclaredAfter)
+		where += ` or declared_at < ` + o.NowPlus(-deleteUndeclaredAfter)
 	}
 	err = o.Background.Read(ctx, func(t *state.Tx) (err error) {
 		rows, err = state.ReadSchedules(t, `where `+where+` order by case when `+declared+` then 0 else 1 end, coalesce(next_at, 0)
@@ -110,7 +111,7 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 }
 
 // run applies a step to each declaration and each other row. A row that fails does not stop the others.
-func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state.ScheduleRow, result *store.ScheduleResult) (err error) {
+func (c *Runner) run(ctx context.Context, p store.ScheduleParams, rows []state.ScheduleRow, result *store.ScheduleResult) (err error) {
 	pass := schedulePass{writer: c.writer, result: result, log: cmp.Or(p.Logger, c.writer.o.Log), readAt: time.Now()}
 	for _, s := range p.Declared {
 		var found *state.ScheduleRow
@@ -253,8 +254,4 @@ func inOr(o *state.Outbox, column string, values []string, otherwise string) (co
 		args = append(args, v)
 	}
 	return o.InList(column, "text", args)
-}
-
-func nowPlus(o *state.Outbox, d time.Duration) string {
-	return o.Now() + ` + ` + strconv.FormatInt(d.Microseconds(), 10)
 }
