@@ -16,10 +16,19 @@ public enum MigrationSet {
   ROWS;
 
   /**
-   * Returns the last version to apply to an existing set, unless the application names one. A relay
-   * refuses a newer schema, so raising these would stop it from starting after an upgrade.
+   * Returns the last version to apply to an existing set, unless the application names one. It is
+   * the newest that the previous release accepts, because a relay refuses a newer schema.
    */
   int defaultVersion(Dialect dialect) {
+    return switch (this) {
+      case STREAM -> dialect == Dialect.POSTGRES ? 4 : 3;
+      case TASKS -> dialect == Dialect.POSTGRES ? 2 : 3;
+      case INBOX, OPS, ROWS -> requiredVersion(dialect);
+    };
+  }
+
+  /** Returns the oldest version that the starter and the relay of this release run on. */
+  int requiredVersion(Dialect dialect) {
     return switch (this) {
       case STREAM -> dialect == Dialect.POSTGRES ? 4 : 2;
       case TASKS, INBOX -> 1;

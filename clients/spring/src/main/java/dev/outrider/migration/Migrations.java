@@ -5,12 +5,12 @@ import dev.outrider.jdbc.Dialect;
 import dev.outrider.jdbc.PayloadColumn;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.UncategorizedSQLException;
@@ -36,7 +36,10 @@ public final class Migrations {
   private final SingletonSupplier<Location> location;
   private volatile boolean applied;
 
-  /** Creates a missing set at its latest version, and takes another to its default version. */
+  /**
+   * Creates a missing set at its latest version, and takes another to its default version. If the
+   * application can run without a migration that fails or could block inserts, it logs a warning.
+   */
   public Migrations(Database database, Collection<MigrationSet> sets, PayloadColumn payload) {
     this(database, sets, payload, Map.of());
   }
@@ -95,18 +98,29 @@ public final class Migrations {
       throw new IllegalStateException("the connection has no default schema: set outrider.schema");
     }
     Dialect dialect = Dialect.of(connection);
-    new Migrator(connection, schema).migrate(existing -> scripts(dialect, existing));
+    var migrator = new Migrator(connection, schema);
+    Set<String> recorded = migrator.recorded();
+    var required = new ArrayList<Script>();
+    var optional = new ArrayList<List<Script>>();
+    for (MigrationSet set : sets.stream().sorted().toList()) {
+      List<Script> all = Script.of(dialect, payload, set);
+      if (versions.containsKey(set)) {
+        required.addAll(Script.upTo(dialect, payload, set, versions.get(set)));
+      } else if (!recorded.contains(all.get(0).id())) {
+        required.addAll(all);
+      } else {
+        required.addAll(all.subList(0, set.requiredVersion(dialect)));
+        optional.add(all.subList(set.requiredVersion(dialect), set.defaultVersion(dialect)));
+      }
+    }
+    migrator.migrate(missing(required, recorded));
+    for (List<Script> scripts : optional) {
+      migrator.migrateOrPostpone(missing(scripts, recorded));
+    }
     applied = true;
   }
 
-  private List<Script> scripts(Dialect dialect, Predicate<String> exists) {
-    return sets.stream().sorted().flatMap(set -> {
-      List<Script> all = Script.of(dialect, payload, set);
-      if (!versions.containsKey(set) && !exists.test(all.get(0).set())) {
-        return all.stream();
-      }
-      int version = versions.getOrDefault(set, set.defaultVersion(dialect));
-      return Script.upTo(dialect, payload, set, version).stream();
-    }).toList();
+  private static List<Script> missing(List<Script> scripts, Set<String> recorded) {
+    return scripts.stream().filter(script -> !recorded.contains(script.id())).toList();
   }
 }

@@ -7,10 +7,10 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.HashSet;
 import java.util.List;
-import java.util.function.Function;
-import java.util.function.Predicate;
+import java.util.Set;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.core.NestedExceptionUtils;
 import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.SingleConnectionDataSource;
@@ -31,6 +31,9 @@ final class Migrator {
   private static final int MYSQL_DENIED = 1142;
   private static final String POSTGRES_DENIED = "42501";
   private static final int LOCK_ATTEMPTS = 30;
+  private static final int OPTIONAL_LOCK_ATTEMPTS = 3;
+  private static final int LARGE_ROWS = 50_000;
+  private static final int LARGE_BYTES = 64 << 20;
 
   private final Connection connection;
   private final Dialect dialect;
@@ -47,33 +50,103 @@ final class Migrator {
     transaction = new TransactionTemplate(new JdbcTransactionManager(dataSource));
   }
 
-  /** Applies the scripts of a plan, which can ask whether a set exists. */
-  void migrate(Function<Predicate<String>, List<Script>> plan) throws SQLException {
+  /**
+   * Returns the IDs of the applied scripts. It takes no lock, so that a current schema needs no
+   * privilege to create objects.
+   */
+  Set<String> recorded() throws SQLException {
+    var ids = new HashSet<String>();
+    withAutoCommit(() -> {
+      if (exists("information_schema.tables where table_name = 'outbox_migrations'"
+          + " and table_schema = ?")) {
+        ids.addAll(jdbc.queryForList("select concat(set_name, ' ', version) from "
+            + qualified("outbox_migrations"), String.class));
+      }
+    });
+    return ids;
+  }
+
+  /** Applies scripts without which the application must not start. */
+  void migrate(List<Script> scripts) throws SQLException {
+    withAutoCommit(() -> applyAll(scripts, LOCK_ATTEMPTS));
+  }
+
+  /**
+   * Applies scripts of one set that the application can run without. It stops with a warning at a
+   * script that fails, or that could hold up inserts or a replica. The Go function
+   * migrate.UpAtStartup has the same policy.
+   */
+  void migrateOrPostpone(List<Script> scripts) throws SQLException {
+    for (Script script : scripts) {
+      try {
+        withAutoCommit(() -> {
+          checkUnattended(script);
+          applyAll(List.of(script), OPTIONAL_LOCK_ATTEMPTS);
+        });
+      } catch (DataAccessException | IllegalStateException e) {
+        LOG.warn("Starting without version " + script.version() + " of the Outrider set "
+            + script.set() + ", which the next release will require: "
+            + NestedExceptionUtils.getMostSpecificCause(e).getMessage()
+            + ". As the owner of the tables, run: " + command(scripts.get(scripts.size() - 1)));
+        return;
+      }
+    }
+  }
+
+  private String command(Script last) {
+    String command = "outrider migrate up --set " + last.set() + " --to " + last.version();
+    return dialect == Dialect.POSTGRES
+        ? command + " --schema='" + schema.replace("'", "'\\''") + "' --db DSN"
+        : command + " --db DSN, where DSN names the database " + schema;
+  }
+
+  /** Takes no lock, so that a start does not wait for an operator who migrates a large table. */
+  private void checkUnattended(Script script) {
+    if (dialect == Dialect.MYSQL) {
+      // MySQL cannot roll back an ALTER, and a change that is not recorded would be drift.
+      String history = qualified("outbox_migrations");
+      jdbc.execute("insert into " + history + " select * from " + history + " where false");
+    }
+    if (!script.name().endsWith("_steering.sql")) { // the others take a constant time
+      return;
+    }
+    String hasManyBytes = dialect == Dialect.POSTGRES
+        ? "pg_tables where schemaname = ? and tablename = 'outbox_tasks'"
+            + " and pg_relation_size(to_regclass(format('%I.outbox_tasks', schemaname))) > "
+        : "information_schema.tables where table_schema = ? and table_name = 'outbox_tasks'"
+            + " and data_length > ";
+    if (exists(hasManyBytes + LARGE_BYTES) || !jdbc.queryForList(
+        "select 1 from " + qualified("outbox_tasks") + " limit 1 offset " + LARGE_ROWS).isEmpty()) {
+      throw new IllegalStateException("outbox_tasks is large, and the migration can block inserts"
+          + " while it reads the whole table");
+    }
+    if (dialect == Dialect.POSTGRES
+        && exists("pg_publication_tables where schemaname = ? and tablename = 'outbox_tasks'")) {
+      throw new IllegalStateException(
+          "a publication includes outbox_tasks, so its subscribers must be migrated first");
+    }
+  }
+
+  private interface Statements {
+    void run() throws SQLException;
+  }
+
+  private void withAutoCommit(Statements statements) throws SQLException {
     boolean autoCommit = connection.getAutoCommit();
     connection.setAutoCommit(true);
     try {
-      List<Script> missing = missing(plan);
-      if (dialect == Dialect.POSTGRES) {
-        missing.forEach(script -> retry(() -> applyToPostgres(script)));
-      } else if (!missing.isEmpty()) {
-        applyToMysql(missing);
-      }
+      statements.run();
     } finally {
       connection.setAutoCommit(autoCommit);
     }
   }
 
-  /** Reads without a lock, so that a current schema needs no privilege to create objects. */
-  private List<Script> missing(Function<Predicate<String>, List<Script>> plan) {
-    var applied = new HashSet<String>();
-    if (exists("information_schema.tables where table_name = 'outbox_migrations'"
-        + " and table_schema = ?")) {
-      applied.addAll(jdbc.queryForList("select concat(set_name, ' ', version) from "
-          + dialect.quote(schema) + ".outbox_migrations", String.class));
+  private void applyAll(List<Script> scripts, int attempts) throws SQLException {
+    if (dialect == Dialect.POSTGRES) {
+      scripts.forEach(script -> retry(attempts, () -> applyToPostgres(script)));
+    } else if (!scripts.isEmpty()) {
+      applyToMysql(scripts, attempts);
     }
-    return plan.apply(set -> applied.contains(set + " 1")).stream()
-        .filter(script -> !applied.contains(script.set() + " " + script.version()))
-        .toList();
   }
 
   private void applyToPostgres(Script script) {
@@ -91,7 +164,7 @@ final class Migrator {
     });
   }
 
-  private void applyToMysql(List<Script> scripts) throws SQLException {
+  private void applyToMysql(List<Script> scripts, int attempts) throws SQLException {
     String lock = "outrider " + DigestUtils.md5DigestAsHex(schema.getBytes(StandardCharsets.UTF_8));
     takeMysqlLock(lock);
     String original = connection.getCatalog();
@@ -102,7 +175,7 @@ final class Migrator {
       }
       connection.setCatalog(schema);
       jdbc.execute("set session lock_wait_timeout = 1");
-      scripts.forEach(script -> retry(() -> apply(script)));
+      scripts.forEach(script -> retry(attempts, () -> apply(script)));
     } finally {
       jdbc.execute("set session lock_wait_timeout = " + lockTimeout);
       if (original != null && !original.isEmpty()) {
@@ -148,8 +221,8 @@ final class Migrator {
   }
 
   /** A script waits for a table only briefly, because inserts queue behind a waiting ALTER. */
-  private void retry(Runnable script) {
-    for (int attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
+  private void retry(int attempts, Runnable script) {
+    for (int attempt = 0; attempt < attempts; attempt++) {
       try {
         script.run();
         return;
@@ -166,6 +239,10 @@ final class Migrator {
 
   private static boolean isLockTimeout(SQLException e) {
     return e.getErrorCode() == MYSQL_LOCK_TIMEOUT || POSTGRES_LOCK_TIMEOUT.equals(e.getSQLState());
+  }
+
+  private String qualified(String table) {
+    return dialect.quote(schema) + "." + table;
   }
 
   private boolean exists(String from) {

@@ -62,6 +62,11 @@ record Script(String set, int version, String name, String sql) {
     return scripts.stream().filter(script -> script.version() <= version).toList();
   }
 
+  /** Identifies the script's row in outbox_migrations. */
+  String id() {
+    return set + " " + version;
+  }
+
   /** Splits the script for MySQL, whose drivers take one statement at a time. */
   List<String> statements(Dialect dialect) {
     return dialect == Dialect.MYSQL ? List.of(sql.strip().split(";\\n")) : List.of(sql);

@@ -22,22 +22,29 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.flywaydb.core.Flyway;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ApplicationContext;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.util.ClassUtils;
 
 class MigrationsTest {
   private static final String ENABLED = "outrider.migrations.enabled=true";
+  private static final String SETS = "outrider.migrations.sets=stream,tasks";
 
   @ParameterizedTest
   @CsvSource({"POSTGRES,BYTEA", "POSTGRES,JSON", "MYSQL,BYTEA"})
@@ -76,12 +83,66 @@ class MigrationsTest {
     }
   }
 
-  @Test
-  void leavesExistingTablesAtAVersionThatOlderRelaysAccept() {
-    try (var db = TestDatabase.empty(Server.MYSQL)) {
-      db.migrate("--set", "tasks", "--to", "1");
-      new Migrations(new Database(db.dataSource(), null), List.of(MigrationSet.TASKS), PayloadColumn.BYTEA).ensureApplied();
-      assertThat(versions(db)).containsExactly("tasks 1");
+  @ParameterizedTest
+  @EnumSource
+  void takesTheDefaultTablesOfThePreviousReleaseToItsNewestVersions(Server server) {
+    try (var db = previousDefaults(server)) {
+      application(db, ENABLED, SETS, "outrider.migrations.versions.tasks=1").run(context -> assertUsable(db, context));
+      assertThat(versions(db)).containsExactly(previousStream(server), "tasks 1");
+      application(db, ENABLED, SETS).run(context -> assertUsable(db, context));
+      assertThat(versions(db)).containsExactly(previousStream(server), previousTasks(server));
+      assertApplicationHistory(db);
+      TestDatabase.outrider("migrate", "status", "--db", db.dsn(), "--set", "stream,tasks");
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  @ExtendWith(OutputCaptureExtension.class)
+  void leavesALargeTableToTheCommandThatItPrints(Server server, CapturedOutput log) {
+    try (var db = previousDefaults(server)) {
+      db.jdbc().update("insert into outbox_tasks (task_type) values ('T')");
+      for (int rows = 1; rows <= 50_000; rows *= 2) {
+        db.jdbc().update("insert into outbox_tasks (task_type) select task_type from outbox_tasks");
+      }
+      application(db, ENABLED, SETS).run(context -> assertUsable(db, context));
+      assertThat(versions(db)).containsExactly(previousStream(server), server == Server.POSTGRES ? "tasks 1" : "tasks 2");
+
+      var command = Pattern.compile("outbox_tasks is large.* run: outrider (.* --db) DSN").matcher(log.getAll());
+      assertThat(command.find()).as(log.getAll()).isTrue();
+      TestDatabase.outrider((command.group(1).replace("'", "") + " " + db.dsn()).split(" "));
+      assertThat(versions(db)).containsExactly(previousStream(server), previousTasks(server));
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"POSTGRES, publication", "POSTGRES, transaction", "POSTGRES, privileges", "MYSQL, privileges"})
+  @ExtendWith(OutputCaptureExtension.class)
+  void startsWithoutAMigrationThatItCannotApply(Server server, String obstacle, CapturedOutput log) throws SQLException {
+    boolean postgres = server == Server.POSTGRES;
+    String user = "u" + UUID.randomUUID().toString().substring(0, 8);
+    try (var db = previousDefaults(server)) {
+      db.jdbc().execute("create user " + user + (postgres ? " password" : " identified by") + " 'secret'");
+      try (var other = db.dataSource().getConnection()) {
+        List<String> before = versions(db);
+        DataSource login = db.dataSource();
+        switch (obstacle) {
+          case "publication" -> db.jdbc().execute("create publication copy for table outbox_tasks");
+          case "transaction" -> {
+            other.setAutoCommit(false);
+            other.createStatement().execute("insert into outbox_tasks (task_type) values ('T')");
+          }
+          default -> {
+            db.jdbc().execute("grant select, insert on " + (postgres ? "all tables in schema public" : db.name() + ".*") + " to " + user);
+            login = new DriverManagerDataSource(db.jdbcUrl().replaceFirst("\\?.*", ""), user, "secret");
+          }
+        }
+        new Migrations(new Database(login, null), List.of(MigrationSet.STREAM, MigrationSet.TASKS), PayloadColumn.BYTEA).ensureApplied();
+        assertThat(versions(db)).isEqualTo(before);
+        assertThat(log).contains("run: outrider migrate up --set tasks --to " + (postgres ? 2 : 3));
+      } finally {
+        db.jdbc().execute((postgres ? "drop owned by " + user + "; " : "") + "drop user " + user);
+      }
     }
   }
 
@@ -201,6 +262,22 @@ class MigrationsTest {
       var migrations = new Migrations(new Database(db.dataSource(), null), List.of(MigrationSet.INBOX), PayloadColumn.BYTEA);
       assertThatThrownBy(() -> migrations.apply(strict)).hasMessageContaining("pxc_strict_mode = MASTER");
     }
+  }
+
+  /** Returns a database as the starter of the previous release creates it by default. */
+  private static TestDatabase previousDefaults(Server server) {
+    var db = TestDatabase.empty(server);
+    db.migrate("--to", server == Server.POSTGRES ? "4" : "2");
+    db.migrate("--set", "tasks", "--to", "1");
+    return db;
+  }
+
+  private static String previousStream(Server server) {
+    return server == Server.POSTGRES ? "stream 4" : "stream 3";
+  }
+
+  private static String previousTasks(Server server) {
+    return server == Server.POSTGRES ? "tasks 2" : "tasks 3";
   }
 
   private static List<String> versions(TestDatabase db) {
