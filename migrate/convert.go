@@ -35,23 +35,26 @@ type Conversion struct {
 }
 
 // Convert gives a MySQL outbox the stream layout. It first applies the sets Stream and Positions.
-// It takes an existing set Stream no further than version 2, which earlier releases accept. While
-// they accept that set, a conversion likewise stops at version 3 of Positions; a second call applies the rest.
+// It takes an existing set Stream no further than this program requires. While the previous release
+// accepts that set, a conversion likewise stops at its version of Positions; a second call applies the rest.
 //
 // The application can keep inserting events. Relays and cleanup of the row layout stop working,
 // and delivery continues with mystore.OpenStream. After an error, the outbox keeps the row layout.
 // After a crash or a lost connection it can be Converting; call Convert again then.
 // db must allow two connections.
 func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversion, err error) {
-	stream := Options{Dialect: outrider.MySQL}
-	state, err := Versions(ctx, db, stream)
+	stream, err := newMigrator(Options{Dialect: outrider.MySQL})
+	if err != nil {
+		return result, err
+	}
+	state, err := Versions(ctx, db, stream.Options)
 	if err != nil {
 		return result, err
 	}
 	if state.Version > 0 {
-		stream.To = 2
+		stream.To = stream.supported().oldest
 	}
-	if _, err := Up(ctx, db, stream); err != nil {
+	if _, err := Up(ctx, db, stream.Options); err != nil {
 		return result, err
 	}
 	m, err := newMigrator(Options{Dialect: outrider.MySQL, Set: Positions})
@@ -59,11 +62,11 @@ func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversi
 		return result, err
 	}
 	last := len(m.files)
-	if state.Version > 0 && state.Version <= 3 { // the running relays may be of a release that knows no later version
+	if state.Version > 0 && state.Version <= stream.supported().previous { // the running relays may be of a release that knows no later version
 		if layout, err := readLayout(ctx, db); err != nil {
 			return result, err
 		} else if layout != StreamLayout {
-			last = 3
+			last = m.supported().previous
 		}
 	}
 	if result.Steps, err = m.upTo(ctx, db, last); err != nil {

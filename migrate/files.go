@@ -40,6 +40,8 @@ type migrator struct {
 	dialect
 	set   *tableSet
 	files []file
+
+	lockAttempts int // how often a migration tries to lock its tables
 }
 
 var (
@@ -52,7 +54,7 @@ func newMigrator(o Options) (*migrator, error) {
 	if o.Set == "" {
 		o.Set = Stream
 	}
-	m := &migrator{Options: o, set: sets[o.Set]}
+	m := &migrator{Options: o, set: sets[o.Set], lockAttempts: lockAttempts}
 	switch {
 	case o.To < 0:
 		return nil, fmt.Errorf("migrate: Options.To: %d is not a version", o.To)

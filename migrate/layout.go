@@ -150,7 +150,7 @@ func restoreRowLayout(ctx context.Context, c *sql.Conn) error {
 
 // refuseBelowPositions keeps the set Stream for as long as the set Positions depends on it.
 func refuseBelowPositions(ctx context.Context, q querier, m *migrator) error {
-	if m.Dialect != outrider.MySQL || m.Set != Stream || m.To >= m.required() {
+	if m.Dialect != outrider.MySQL || m.Set != Stream || m.To >= m.essential() {
 		return nil
 	}
 	var applied int

@@ -125,6 +125,8 @@ type State struct {
 	Version int
 	// Newest is the newest one that this program knows.
 	Newest int
+	// TooOld wraps ErrOlder if the set exists at a version that this program does not run on.
+	TooOld error
 	// Steps are all that are known or applied, in order.
 	Steps []Step
 	// Drift lists what differs from how the migrations left the tables, a line
@@ -174,8 +176,8 @@ func (m *migrator) upTo(ctx context.Context, db *sql.DB, last int) ([]Step, erro
 // Down takes back migrations down to Options.To and returns them, newest first.
 // It refuses with ErrPending while the tables hold events, delivered or not,
 // unless Options.Force is set. MySQL does not block inserts between the check
-// and the removal, so stop all writers first. Going back to a version that this
-// program runs on removes no events, and is refused only if it drops audit entries.
+// and the removal, so stop all writers first. Going back to the version of an earlier
+// release removes no events, and is refused only if it drops audit entries.
 func Down(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -215,7 +217,7 @@ func Status(ctx context.Context, db *sql.DB, o Options) (State, error) {
 	if err != nil {
 		return State{}, m.explain(fmt.Errorf("migrate status: %w", err))
 	}
-	st := State{Version: s.version(), Newest: len(m.files), Steps: m.steps(s)}
+	st := State{Version: s.version(), Newest: len(m.files), TooOld: m.tooOld(s), Steps: m.steps(s)}
 	for _, d := range s.drift {
 		st.Drift = append(st.Drift, d.String())
 	}
@@ -271,9 +273,8 @@ func (m *migrator) check(s *state) error {
 	} else if v == 0 {
 		return outrider.WithHint(fmt.Errorf("%w: table %s exists but is not recorded in outbox_migrations", ErrMissing, m.set.first),
 			m.unrecordedHint())
-	} else if v < m.required() {
-		return outrider.WithHint(fmt.Errorf("%w: found version %d, but version %d is required", ErrOlder, v, m.required()),
-			"run: "+m.command("up"))
+	} else if err := m.tooOld(s); err != nil {
+		return err
 	}
 	return m.checkDrift(s)
 }

@@ -161,7 +161,9 @@ func TestMySQLInterrupted(t *testing.T) {
 			mustDown(t, db, my)
 		}
 		interrupt(migrate.Up, "create table if not exists outbox_deliveries")
-		mustCheck(t, db, my) // the migration is optional
+		if err := migrate.Check(t.Context(), db, my); !errors.Is(err, migrate.ErrOlder) {
+			t.Errorf("within version 2: %v", err)
+		}
 		mustUp(t, db, my)
 		mustCheck(t, db, my)
 		mustDown(t, db, my)
@@ -274,10 +276,11 @@ func TestMySQLSQL(t *testing.T) {
 			}
 		}
 		mustExec(t, db, "insert into outbox_migrations"+insert)
-		mustCheck(t, db, my)
 		if again := mustUp(t, db, first); len(again) != 0 {
 			t.Errorf("applied again: %+v", again)
 		}
+		mustUp(t, db, my)
+		mustCheck(t, db, my)
 		mustExec(t, db, "drop table outbox_migrations")
 		if err := migrate.Check(t.Context(), db, my); !errors.Is(err, migrate.ErrMissing) || !strings.Contains(outrider.Hint(err), "outrider migrate sql") {
 			t.Errorf("got %v, hint %q", err, outrider.Hint(err))

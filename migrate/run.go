@@ -272,12 +272,12 @@ func (m *migrator) refusePending(ctx context.Context, c *sql.Conn) error {
 		return nil
 	}
 	if m.Set == Positions { // its tables hold no state before the conversion, and optional ones never do
-		if layout, err := readLayout(ctx, c); err != nil || layout != StreamLayout || m.To >= m.required() {
+		if layout, err := readLayout(ctx, c); err != nil || layout != StreamLayout || m.To >= m.essential() {
 			return err
 		}
 	}
 	for _, table := range m.set.kept {
-		if m.To >= m.required() && slices.Contains(m.files[m.To-1].tables, table) {
+		if m.To >= m.essential() && slices.Contains(m.files[m.To-1].tables, table) {
 			continue
 		}
 		if err := m.refuseRows(ctx, c, table); err != nil {

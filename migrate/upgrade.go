@@ -16,7 +16,7 @@ import (
 
 // A migration that follows the first describes itself in comment lines:
 //
-//	-- optional      this program also runs without it, and reverting it loses no data
+//	-- optional      reverting it loses no events or tasks, and a role needs no privileges on its tables
 //	-- changes: WHAT it creates, alters or drops this object of the fingerprint; a table
 //	                 includes its columns, indexes and constraints
 var (
@@ -24,10 +24,10 @@ var (
 	changesLine  = regexp.MustCompile(`(?m)^-- changes: (\S+ \S+)`)
 )
 
-// required is the oldest version that this program runs on.
-func (m *migrator) required() int {
+// essential is the last version that is not optional.
+func (m *migrator) essential() int {
 	if m.Set == Ops {
-		return 1 // each later version adds tables for a feature that checks for them
+		return 1 // each later version adds the tables of a feature that not every role uses
 	}
 	v := len(m.files)
 	for v > 1 && m.files[v-1].optional {
@@ -42,7 +42,7 @@ func (m *migrator) hiddenByPrivileges(s *state, d difference) bool {
 	if m.Dialect != outrider.MySQL || m.Set != Ops && d.now != "" {
 		return false
 	}
-	_, objects := parseFingerprint(s.applied[min(m.required(), len(s.applied))-1].fingerprint)
+	_, objects := parseFingerprint(s.applied[min(m.essential(), len(s.applied))-1].fingerprint)
 	_, required := objects[d.what]
 	return !required
 }
@@ -92,7 +92,7 @@ func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*s
 		if !isLockFailure(err) {
 			return err
 		}
-		if attempt == lockAttempts {
+		if attempt == m.lockAttempts {
 			return outrider.WithHint(err, "a long operation, such as a backup, a batch job or a vacuum, is using the tables; run the command again when it has ended")
 		}
 		select {

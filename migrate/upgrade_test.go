@@ -20,7 +20,9 @@ func onVersionOne(t *testing.T, test func(t *testing.T, db *sql.DB, first, newes
 		first := newest
 		first.To = 1
 		mustUp(t, db, first)
-		mustCheck(t, db, newest)
+		if err := migrate.Check(t.Context(), db, newest); !errors.Is(err, migrate.ErrOlder) {
+			t.Fatalf("at version 1: %v", err)
+		}
 		test(t, db, first, newest)
 	}
 	t.Run("Postgres", func(t *testing.T) { run(t, openPostgres(t, testdb.Postgres(t), pgx.QueryExecModeCacheStatement), pg) })

@@ -17,5 +17,5 @@ func Versions(ctx context.Context, db *sql.DB, o Options) (State, error) {
 	if err != nil {
 		return State{}, m.explain(fmt.Errorf("read the applied migrations: %w", err))
 	}
-	return State{Version: s.version(), Newest: len(m.files), Steps: m.steps(s)}, nil
+	return State{Version: s.version(), Newest: len(m.files), TooOld: m.tooOld(s), Steps: m.steps(s)}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -292,19 +291,5 @@ func TestStreamListsPartitions(t *testing.T) {
 		if codes := o.findings(o.stream); codes != "partitions-unmanaged" {
 			o.Errorf("findings: %s", codes)
 		}
-	})
-}
-
-// The view is optional, so reverting it needs no force and stops nothing.
-func TestStreamWithoutView(t *testing.T) {
-	inspectEach(t, func(o *inspected) {
-		o.convert()
-		o.insert("a")
-		options := migrate.Options{Dialect: outrider.MySQL, Set: migrate.Positions, To: 2}
-		_, err := migrate.Down(o.Context(), o.db.DB, options)
-		o.check(err)
-		o.wantText(`select count(*) from information_schema.views where table_schema = database()`, "0")
-		options.To = 0
-		o.check(migrate.Check(o.Context(), o.db.DB, options))
 	})
 }

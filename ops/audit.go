@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -54,29 +53,11 @@ type AuditRecord struct {
 // readyTTL is how long a successful check of the ops tables is reused.
 const readyTTL = time.Minute
 
-// readyVersion is the version of migrate.Ops that Ready requires. The features of later
-// versions check for their own tables.
-const readyVersion = 6
-
-// Ready returns ErrNoOpsTables unless the migrations of migrate.Ops that operations need are applied.
+// Ready returns ErrNoOpsTables if the set migrate.Ops is missing. If the set is too old, it returns
+// migrate.ErrOlder instead, so that callers do not proceed without the log and the stored policies.
 // It caches success, so it can be called for each request. Do not call it inside
 // a transaction, because it may need a connection.
 func (l *AuditLog) Ready(ctx context.Context) error {
-	return l.requireMigrations(ctx, func(s migrate.Step) bool { return s.Version <= readyVersion })
-}
-
-// writable is Ready for the log's own tables, so that changes are still audited
-// while a later migration is pending.
-func (l *AuditLog) writable(ctx context.Context) error {
-	return l.requireMigration(ctx, "audit")
-}
-
-// requireMigration is Ready for one migration of migrate.Ops.
-func (l *AuditLog) requireMigration(ctx context.Context, name string) error {
-	return l.requireMigrations(ctx, func(s migrate.Step) bool { return s.Name == name })
-}
-
-func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.Step) bool) error {
 	now := time.Now()
 	if at := l.readyAt.Load(); at != nil && now.Sub(*at) < readyTTL {
 		return nil
@@ -87,12 +68,13 @@ func (l *AuditLog) requireMigrations(ctx context.Context, needed func(migrate.St
 	if err != nil {
 		return fmt.Errorf("check the ops tables: %w", err)
 	}
-	if slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Version > state.Version && needed(s) }) {
+	if state.Version == 0 {
 		return outrider.WithHint(ErrNoOpsTables, "run: outrider migrate up --set ops")
 	}
-	if state.Version >= readyVersion {
-		l.readyAt.Store(&now)
+	if state.TooOld != nil {
+		return state.TooOld
 	}
+	l.readyAt.Store(&now)
 	return nil
 }
 
@@ -133,7 +115,7 @@ func auditTime(t time.Time) time.Time {
 // Record adds an entry in a separate transaction. Prefer Append for a change to
 // the same database.
 func (l *AuditLog) Record(ctx context.Context, by Actor, r AuditRecord) error {
-	if err := l.writable(ctx); err != nil {
+	if err := l.Ready(ctx); err != nil {
 		return err
 	}
 	return l.db.Transact(ctx, func(ctx context.Context, tx *sql.Tx) error { return l.Append(ctx, tx, by, r) })

@@ -23,7 +23,7 @@ const (
 
 // enabled reports whether the log exists, for changes that also work without it.
 func (l *AuditLog) enabled(ctx context.Context) (bool, error) {
-	err := l.writable(ctx)
+	err := l.Ready(ctx)
 	if errors.Is(err, ErrNoOpsTables) {
 		return false, nil
 	}

@@ -57,7 +57,7 @@ func (l *AuditLog) ListAudit(ctx context.Context, r AuditRequest) (AuditPage, er
 	if err != nil {
 		return AuditPage{}, err
 	}
-	if err := l.writable(ctx); err != nil {
+	if err := l.Ready(ctx); err != nil {
 		return AuditPage{}, err
 	}
 	limit := cmp.Or(r.Limit, 50)

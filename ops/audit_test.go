@@ -125,7 +125,7 @@ func TestAuditList(t *testing.T) {
 	})
 }
 
-func TestAuditTablesAreOptional(t *testing.T) {
+func TestOlderOpsTablesAreRefused(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		f.check(f.auditLog().Record(f.Context(), auditor, ops.AuditRecord{Action: "retry"}))
 		down := func(ctx context.Context, force bool) error {
@@ -137,11 +137,10 @@ func TestAuditTablesAreOptional(t *testing.T) {
 		f.check(down(f.Context(), true))
 
 		log, cleaner := f.auditLog(), f.cleaner(f.store, ops.Config{})
-		if err := log.Ready(f.Context()); !errors.Is(err, ops.ErrNoOpsTables) || !strings.Contains(outrider.Hint(err), "--set ops") {
+		if err := log.Ready(f.Context()); !errors.Is(err, migrate.ErrOlder) || errors.Is(err, ops.ErrNoOpsTables) || !strings.Contains(outrider.Hint(err), "--set ops") {
 			f.Fatalf("Ready: %v", err)
 		}
-		f.check(cleaner.Pause(f.Context(), "dba", ""))
-		f.run(cleaner, ops.ErrPaused)
+		equal(f, "a change without the log is refused", errors.Is(cleaner.Pause(f.Context(), "dba", ""), migrate.ErrOlder), true)
 		f.migrate(migrate.Ops)
 		f.check(log.Ready(f.Context()))
 	})

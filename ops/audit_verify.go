@@ -37,7 +37,7 @@ func (l *AuditLog) VerifyAudit(ctx context.Context, r VerifyAuditRequest) (Audit
 	if raw, err := hex.DecodeString(c.anchor); c.anchor != "" && (err != nil || len(raw) != sha256.Size) {
 		return AuditVerification{}, errorf(ErrInvalid, "head %q is not a hash of 64 hexadecimal digits", r.Head)
 	}
-	if err := l.writable(ctx); err != nil {
+	if err := l.Ready(ctx); err != nil {
 		return AuditVerification{}, err
 	}
 	if err := c.run(ctx, l.db); err != nil {

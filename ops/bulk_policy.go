@@ -102,7 +102,7 @@ func checkFailureShare(share float64) error {
 // if it is set, and otherwise the stored one. Stored approval rules always apply, so
 // a missing or outdated configuration cannot bypass them. Only Runner.Run relaxes them.
 func (o *Operations) OperationPolicy(ctx context.Context) (OperationPolicy, error) {
-	if err := o.audit.requireMigration(ctx, "operations"); err != nil {
+	if err := o.audit.Ready(ctx); err != nil {
 		return OperationPolicy{}, err
 	}
 	var stored OperationPolicy

@@ -34,7 +34,7 @@ func (q *Queries) readProcessReports(ctx context.Context) *processReports {
 		return r
 	}
 	if r.history, r.err = m.latestSamples(ctx); len(r.history) == 0 && r.err == nil {
-		r.err = m.requireSamples(ctx)
+		r.err = m.audit.Ready(ctx)
 	}
 	r.samples = timeseries.Live(r.history, r.now)
 	return r

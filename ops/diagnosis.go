@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -55,7 +56,7 @@ func (o Overview) allReasons() []Finding {
 	}
 	if err := o.incomplete(); err != nil {
 		reasons = append(reasons, Finding{Code: "check-failed", Message: "the diagnosis is incomplete: " + err.Error(),
-			Fix: "correct this error; a server must have this version, and a role needs the privileges of a viewer", Next: "outrider doctor"})
+			Fix: cmp.Or(outrider.Hint(err), "correct this error; a server must have this version, and a role needs the privileges of a viewer"), Next: "outrider doctor"})
 	}
 	slices.SortStableFunc(reasons, CompareReasons)
 	reasons = append(reasons, o.lateReasons(omitUnfounded(reasons))...)

@@ -30,7 +30,7 @@ var findingCodes = map[Severity][]string{
 	},
 	SeverityWarning: {
 		"check-failed", "clock-skew", "fsync-off", "async-commit", "galera-cluster", "old-transaction", "connections-low", "connections-refused", "renewals-slow", "updates-slow", "slot-lag", "wal-large",
-		"schema-outdated", "ops-tables-missing", "replica-identity", "doorbell-missing", "doorbell-queue-full",
+		"schema-outdated", "ops-tables-missing", "doorbell-missing", "doorbell-queue-full",
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "deliveries-unrecorded",
 		"task-running-long", "rows-expired", "row-ids-reused", "ids-shared", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",

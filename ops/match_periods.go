@@ -38,7 +38,7 @@ func (q *Queries) periodSet() opsdb.SampleSet {
 // matchPeriods returns the recent periods, oldest first. Relays can only insert rows, so a later row
 // replaces an earlier one. If several relays have opened a period at once, the first start applies.
 func (q *Queries) matchPeriods(ctx context.Context) (periods []matchPeriod, _ error) {
-	if err := q.service.requireSamples(ctx); err != nil {
+	if err := q.service.Ready(ctx); err != nil {
 		return nil, err
 	}
 	rows, err := q.db.Samples.List(ctx, q.periodSet(), time.Now().Add(-matchWindow), maxPeriodRows)

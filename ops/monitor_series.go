@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
@@ -25,7 +24,6 @@ const (
 	detailWindow, summaryWindow = time.Hour, 24 * time.Hour
 	summarySpan                 = 3 * time.Minute
 
-	samplesMigration = 4
 	// maxSeriesSamples bounds the rows read from a tier. Older steps become gaps.
 	maxSeriesSamples = 50_000
 	// recentSamples is enough to include the latest sample of each of 64 relays.
@@ -42,7 +40,7 @@ func (m *Monitor) Series(ctx context.Context, r SeriesRequest) (Series, error) {
 	if points < 10 || points > 1000 {
 		return Series{}, outrider.WithHint(errorf(ErrInvalid, "cannot chart %d points", points), "use 10 to 1000 points")
 	}
-	if err := m.requireSamples(ctx); err != nil {
+	if err := m.audit.Ready(ctx); err != nil {
 		return Series{}, err
 	}
 	now, err := m.db.Clock(ctx)
@@ -63,10 +61,6 @@ func (m *Monitor) Series(ctx context.Context, r SeriesRequest) (Series, error) {
 	g.Step, g.Steps = time.Duration(g.Steps)*g.Step, 1
 	s.Total = newSeriesPoint(g.Start, g.Fill(samples)[0], s.Destination)
 	return s, nil
-}
-
-func (m *Monitor) requireSamples(ctx context.Context) error {
-	return m.audit.requireMigrations(ctx, func(s migrate.Step) bool { return s.Version <= samplesMigration })
 }
 
 // samplesOf reads a long window from the summaries, and completes it with the
@@ -104,7 +98,7 @@ func (m *Monitor) readSamples(ctx context.Context, tier int, after time.Time, li
 
 // latestSamples returns nothing if the table of samples does not exist.
 func (m *Monitor) latestSamples(ctx context.Context) ([]timeseries.Sample, error) {
-	if err := m.requireSamples(ctx); errors.Is(err, ErrNoOpsTables) {
+	if err := m.audit.Ready(ctx); errors.Is(err, ErrNoOpsTables) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

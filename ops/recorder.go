@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
 )
@@ -60,7 +61,7 @@ func (r *Recorder) Run(ctx context.Context, health func() relay.Health) {
 		s := &sampler{Recorder: r, id: rand.Int64(), health: health}
 		err := s.run(ctx)
 		warned = warned && s.written == 0
-		if err != nil && ctx.Err() == nil && !warned && !errors.Is(err, ErrNoOpsTables) {
+		if err != nil && ctx.Err() == nil && !warned && !errors.Is(err, ErrNoOpsTables) && !errors.Is(err, migrate.ErrOlder) {
 			warned = true
 			r.monitor.cfg.Logger.Warn("cannot record samples for charts; delivery is not affected", "error", err,
 				"hint", "if the database is available, check that the relay has SELECT, INSERT and DELETE on outbox_samples")

@@ -47,7 +47,7 @@ type sampler struct {
 
 // run returns when ctx ends or after an error.
 func (s *sampler) run(ctx context.Context) error {
-	err := s.monitor.requireSamples(ctx)
+	err := s.monitor.audit.Ready(ctx)
 	if err != nil {
 		return err
 	}

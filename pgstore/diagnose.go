@@ -98,13 +98,6 @@ func (v view) diagnosePartitions(ctx context.Context, d *store.Diagnosis) error 
 }
 
 func (v view) diagnosePosition(ctx context.Context, d *store.Diagnosis) error {
-	publications, err := v.publicationWarnings(ctx)
-	if err != nil {
-		return err
-	}
-	if len(publications) > 0 {
-		d.Findings = append(d.Findings, store.Finding{Code: "replica-identity", Message: "a publication includes outbox_leases", Fix: adviceReplicaIdentity})
-	}
 	if err := v.checkSource(ctx, false); isQueryFailure(ctx, err) {
 		return err
 	} else if err != nil {

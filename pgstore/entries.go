@@ -13,7 +13,7 @@ import (
 )
 
 // entriesSQL computes the states of the rows $1 for destination $2, or for all. It
-// follows the view outbox_state, but is independent of the schema version and of
+// follows the view outbox_state, but is independent of
 // statistics. The content type is null if the event's row was deleted.
 const entriesSQL = `
 	with l as materialized (select * from outbox_leases where $2 = '' or destination = $2), ` + starts + `,

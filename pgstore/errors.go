@@ -74,8 +74,6 @@ func Explain(err error) error {
 		return outrider.WithHint(err, "row-level security would hide events from the relay: run alter role ROLE bypassrls, or disable it on the outbox tables")
 	case errors.As(err, &pg) && pg.Code == "42501" && strings.HasPrefix(pg.Message, "permission denied for database "):
 		return outrider.WithHint(err, "grant connect on "+strings.TrimPrefix(pg.Message, "permission denied for ")+" to ROLE")
-	case errors.As(err, &pg) && pg.Code == "42P10" && strings.Contains(pg.Message, "outbox_leases"):
-		return outrider.WithHint(err, adviceReplicaIdentity)
 	case errors.As(err, &pg) && pglogin.FromPooler(pg) && !isLoginRefusal(err, pg.Code):
 		return outrider.WithHint(err, pglogin.HintPooler)
 	case function != "" && errors.As(err, &pg) && strings.HasPrefix(pg.Code, "42") && pg.Code != "42501":

@@ -8,7 +8,7 @@ import (
 )
 
 // A destination that starts after existing events has one journal entry of kind
-// "start". The journal needs no new privilege and exists in every schema version.
+// "start". The journal needs no new privilege.
 // The entry number is negative, so the primary key finds it and trimming omits it.
 //
 // to_id is the highest event id at the start. receipts has two strings: the

@@ -77,11 +77,6 @@ func (v view) status(ctx context.Context) (store.Status, error) {
 	if err := v.storage(ctx, &out); err != nil {
 		return out, Explain(fmt.Errorf("pgstore: status: %w", err))
 	}
-	warnings, err := v.publicationWarnings(ctx)
-	if err != nil {
-		return out, Explain(fmt.Errorf("pgstore: status: %w", err))
-	}
-	out.Warnings = append(out.Warnings, warnings...)
 	if err := v.checkSource(ctx, false); err != nil {
 		out.NeedsRebase = errors.As(err, new(restoredError))
 		out.Warnings = append(out.Warnings, strings.TrimPrefix(err.Error(), "pgstore: ")+"; "+outrider.Hint(err))

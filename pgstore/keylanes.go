@@ -21,13 +21,11 @@ const (
 
 // frequentKeysSQL returns the lane and row count of the most frequent keys with IDs in ($1, $2].
 // It omits keys whose rows are all within $3 IDs, such as the events of one order, because they
-// are unlikely to recur. The empty key has no single lane. Before schema version 3 the lane is
-// stored, so the result is empty.
+// are unlikely to recur. The empty key has no single lane.
 const frequentKeysSQL = `select k.key, k.n, (select e.lane from outbox_events e where e.id = k.id) from (
 		select coalesce(event_key, aggregate_id) collate "C" as key, count(*) as n, min(id) as id
 		from outbox_events
 		where id > $1 and id <= $2 and octet_length(coalesce(event_key, aggregate_id)) between 1 and $4
-		  and not exists (select from pg_attribute where attrelid = 'outbox_events'::regclass and attname = 'lane')
 		group by 1 having max(id) - min(id) > $3
 		order by 2 desc limit $5) k`
 

@@ -2,7 +2,6 @@ package pgstore
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,7 +28,7 @@ const insertMixedKeys = `insert into outbox_events (aggregate_type, aggregate_id
 		when 5 then 'once-' || n end
 	from generate_series(1, $1::int) n`
 
-func openVersion(t *testing.T, version int) *Store {
+func openMigrated(t *testing.T) *Store {
 	t.Helper()
 	dsn := testdb.Postgres(t)
 	cfg, err := pgx.ParseConfig(dsn)
@@ -38,7 +37,7 @@ func openVersion(t *testing.T, version int) *Store {
 	}
 	db := stdlib.OpenDB(*cfg)
 	defer db.Close()
-	if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, To: version}); err != nil {
+	if _, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres}); err != nil {
 		t.Fatal(err)
 	}
 	s, err := Open(t.Context(), Config{DSN: dsn})
@@ -123,49 +122,44 @@ func drainLease(t *testing.T, ses store.Session, l store.Lease, pages int) (reco
 // A lease loses lanes in the middle of a backlog, and other leases drain the rest.
 func TestListedKeysSelectTheEventsOfTheLanes(t *testing.T) {
 	t.Parallel()
-	for _, version := range []int{1, 3} {
-		t.Run(fmt.Sprint("schema ", version), func(t *testing.T) {
-			t.Parallel()
-			s := openVersion(t, version)
-			if _, err := s.pool.Exec(t.Context(), insertMixedKeys, 2*keySampleIDs+5000); err != nil {
-				t.Fatal(err)
+	s := openMigrated(t)
+	if _, err := s.pool.Exec(t.Context(), insertMixedKeys, 2*keySampleIDs+5000); err != nil {
+		t.Fatal(err)
+	}
+	unsent := lanesInGo(t, s)
+	ses, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute,
+		Destinations: []store.Destination{{Name: "d"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	acquire := func(lanes int) []store.Lease {
+		leases, err := ses.Acquire(t.Context(), store.AcquireParams{Destination: "d", Lanes: lanes})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return leases
+	}
+	drain := func(l store.Lease, pages int) {
+		for _, r := range drainLease(t, ses, l, pages) {
+			if lane, ok := unsent[r.Row]; !ok || !l.Lanes.Has(lane) {
+				t.Fatalf("lanes %v claimed row %s with key %q, which is a duplicate or in another lane", l.Lanes, r.Row, r.Key)
 			}
-			unsent := lanesInGo(t, s)
-			ses, err := s.Join(t.Context(), store.JoinParams{Relay: "r", TTL: time.Hour, Grace: time.Minute,
-				Destinations: []store.Destination{{Name: "d"}}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			acquire := func(lanes int) []store.Lease {
-				leases, err := ses.Acquire(t.Context(), store.AcquireParams{Destination: "d", Lanes: lanes})
-				if err != nil {
-					t.Fatal(err)
-				}
-				return leases
-			}
-			drain := func(l store.Lease, pages int) {
-				for _, r := range drainLease(t, ses, l, pages) {
-					if lane, ok := unsent[r.Row]; !ok || !l.Lanes.Has(lane) {
-						t.Fatalf("lanes %v claimed row %s with key %q, which is a duplicate or in another lane", l.Lanes, r.Row, r.Key)
-					}
-					delete(unsent, r.Row)
-				}
-			}
-			first := acquire(32)[0]
-			drain(first, 1)
-			if first, err = ses.Release(t.Context(), first, first.Lanes.First(20)); err != nil {
-				t.Fatal(err)
-			}
-			for _, l := range append(acquire(outrider.Lanes), first) {
-				drain(l, 100)
-			}
-			if len(unsent) > 0 {
-				t.Errorf("%d events were not claimed", len(unsent))
-			}
-			if n := customPlans(t, s, s.sql.newerListed); (n > 0) != (version >= 3) {
-				t.Errorf("%d pages were read with listed keys and a custom plan", n)
-			}
-		})
+			delete(unsent, r.Row)
+		}
+	}
+	first := acquire(32)[0]
+	drain(first, 1)
+	if first, err = ses.Release(t.Context(), first, first.Lanes.First(20)); err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range append(acquire(outrider.Lanes), first) {
+		drain(l, 100)
+	}
+	if len(unsent) > 0 {
+		t.Errorf("%d events were not claimed", len(unsent))
+	}
+	if n := customPlans(t, s, s.sql.newerListed); n == 0 {
+		t.Error("no page was read with listed keys and a custom plan")
 	}
 }
 

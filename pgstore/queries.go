@@ -43,7 +43,7 @@ const columns = `e.id, e.event_id, e.aggregate_type, e.aggregate_id, e.event_typ
 	coalesce(%[1]s, 0) as size,
 	case when %[1]s <= $2 then e.payload end as payload`
 
-// inLanes selects the events of the lanes $1. From schema version 3, e.lane calls a function
+// inLanes selects the events of the lanes $1. e.lane calls a function
 // that hashes the key and needs all columns of e. A lease with all lanes skips that call.
 const inLanes = `($1::bigint = -1 or (($1::bigint >> e.lane::int) & 1) = 1)`
 

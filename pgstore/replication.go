@@ -2,27 +2,9 @@ package pgstore
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 )
-
-const adviceReplicaIdentity = "in schema version 1 the replica identity of outbox_leases has a generated column, which halts subscriptions and, " +
-	"on PostgreSQL 18, relays; upgrade all relays, migrate subscribers first, then run: outrider migrate up"
-
-// publicationWarnings reports a publication of outbox_leases in schema version 1.
-func (v view) publicationWarnings(ctx context.Context) ([]string, error) {
-	var name *string
-	err := v.q.QueryRow(ctx, `
-		select min(pubname::text) from pg_publication p join pg_publication_tables t using (pubname)
-		where (p.pubupdate or p.pubdelete) and t.tablename = 'outbox_leases'
-		  and t.schemaname = (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = 'outbox_leases'::regclass)
-		  and exists (select from pg_attribute where attrelid = 'outbox_leases'::regclass and attname = 'gen' and attgenerated <> '')`).Scan(&name)
-	if err != nil || name == nil {
-		return nil, err
-	}
-	return []string{fmt.Sprintf("publication %q includes outbox_leases: %s", *name, adviceReplicaIdentity)}, nil
-}
 
 // lastEventID returns the last id that was assigned to an event. Logical
 // replication does not copy sequences, so the tables decide if the sequence is

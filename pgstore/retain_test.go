@@ -6,11 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
@@ -117,12 +115,9 @@ func TestRetentionWithRelayAndWriters(t *testing.T) {
 
 // A pass stops at the first page of recent events. Beyond that page it finds
 // discarded events, whose period starts at the discard. A delayed event's period
-// starts when it becomes available. The test uses schema version 1 and a pooler.
+// starts when it becomes available. The test uses a pooler.
 func TestRetentionStopsAtRecentEvents(t *testing.T) {
 	s, db := open(t, pgstore.Config{})
-	if _, err := migrate.Down(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, To: 1}); err != nil {
-		t.Fatal(err)
-	}
 	execAll(t, db, `insert into outbox_events (aggregate_type, aggregate_id, event_type, created_at, available_at)
 		select 'a', 'k', 'T', now() - case when i <= 500 then interval '2 days' else '2 hours' end, case when i = 1 then now() end
 		from generate_series(1, 6000) i`,

@@ -77,13 +77,6 @@ func (db *database) checkSchema(ctx context.Context) error {
 	if err := migrate.Check(ctx, conns, migrate.Options{Dialect: outrider.Postgres, Schema: db.cfg.Schema}); err != nil {
 		return fmt.Errorf("pgstore: %w", err)
 	}
-	warnings, err := db.view().publicationWarnings(ctx)
-	if err != nil {
-		return fmt.Errorf("pgstore: check publications: %w", err)
-	}
-	for _, w := range warnings {
-		db.cfg.Logger.Warn("the schema does not support logical replication", "hint", w)
-	}
 	if !db.cfg.Doorbell {
 		return nil
 	}

@@ -83,8 +83,8 @@ type Config struct {
 	Outbox outrider.Config
 
 	// SkipMigrations leaves the tables to outrider migrate up or the application's migration tool.
-	// By default, New creates and upgrades them, which requires the owner's privileges. It leaves
-	// migrations that would prevent a rollback to outrider migrate up.
+	// By default, New creates and upgrades them, which requires the owner's privileges. It omits
+	// the migrations that would prevent a rollback or block inserts; see migrate.UpAtStartup.
 	SkipMigrations bool
 
 	// Logger receives the log records. Default: as the file's log block specifies, or else slog.Default().

@@ -1,6 +1,7 @@
 package service_test
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
@@ -14,17 +15,21 @@ func TestStartupKeepsARollbackPossible(t *testing.T) {
 	t.Parallel()
 	dsn := testdb.MySQL(t)
 	db := connect(t, "mysql", testdb.MySQLDriverDSN(t, dsn))
-	want := map[migrate.Set]int{migrate.Stream: 2, migrate.Tasks: 1}
-	for set := range want {
+	for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks, migrate.Ops} {
 		_, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.MySQL, Set: set, To: 1})
 		check(t, err)
 	}
-	// The second destination causes a conversion.
-	open(t, service.Config{Database: dsn, Tasks: anyTasks, Destinations: []service.Destination{{Name: "a", Func: ignoreEvent}, {Name: "b", Func: ignoreEvent}}})
-	for set, version := range want {
-		state, err := migrate.Versions(t.Context(), db, migrate.Options{Dialect: outrider.MySQL, Set: set})
-		if check(t, err); state.Version != version {
-			t.Errorf("set %s is at version %d, want %d", set, state.Version, version)
+	want := map[migrate.Set]int{migrate.Stream: 3, migrate.Positions: 3, migrate.Tasks: 3, migrate.Ops: 7}
+	for start := range 2 { // the second destination causes a conversion at the first start
+		open(t, service.Config{Database: dsn, Tasks: anyTasks, Destinations: []service.Destination{{Name: "a", Func: ignoreEvent}, {Name: "b", Func: ignoreEvent}}})
+		got := map[migrate.Set]int{}
+		for set := range want {
+			state, err := migrate.Versions(t.Context(), db, migrate.Options{Dialect: outrider.MySQL, Set: set})
+			check(t, err)
+			got[set] = state.Version
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("after start %d, the versions are %v, want %v", start+1, got, want)
 		}
 	}
 }

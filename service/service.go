@@ -58,7 +58,7 @@ func New(ctx context.Context, c Config) (*Service, error) {
 	}
 	log := newLogger(c.Logger, cfg)
 	if !c.SkipMigrations {
-		if err := drivers.MigrateAll(ctx, cfg, c.Outbox.Payload, log); err != nil {
+		if err := drivers.MigrateAll(ctx, cfg, drivers.StartupMigration{Payload: c.Outbox.Payload}, log); err != nil {
 			return nil, s.redact(err)
 		}
 	}

@@ -1,6 +1,7 @@
 package sqlitestore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/text/shell"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // database is a file with an outbox, and the connections to it: one that
@@ -164,6 +166,10 @@ func (db *database) probe(ctx context.Context) error {
 	if n == 0 {
 		return outrider.WithHint(fmt.Errorf("sqlitestore: %s has no table outbox_events", db.cfg.Path),
 			"create it with: outrider migrate up --db "+shell.Quote("sqlite:"+db.cfg.Path))
+	}
+	state, err := migrate.Versions(ctx, db.writer.pool, migrate.Options{Dialect: outrider.SQLite})
+	if err := cmp.Or(err, state.TooOld); err != nil {
+		return fmt.Errorf("sqlitestore: %w", err)
 	}
 	// A file or folder that may only be read is found out here, not at the
 	// first claim.

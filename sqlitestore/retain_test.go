@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -31,14 +29,10 @@ func cleanUp(t *testing.T, s store.Store, periods store.Periods) (events, pages 
 	return events, pages
 }
 
-// publishedHistory returns an outbox of schema version 1 with n published events
-// that are two hours old.
+// publishedHistory returns an outbox with n published events that are two hours old.
 func publishedHistory(t *testing.T, n int) (*testDB, *sqlitestore.Stream) {
 	t.Helper()
 	db := makeDB(t)
-	if _, err := migrate.Down(t.Context(), db.DB, migrate.Options{Dialect: outrider.SQLite, To: 1}); err != nil {
-		t.Fatal(err)
-	}
 	db.fill(t, n)
 	db.exec(t, `update outbox_events set created_at = created_at - 7200000000`)
 	db.exec(t, `insert into outbox_leases (destination, lanes, base) values ('main', -1, ?)`, n)

@@ -68,7 +68,7 @@ func TestSkipOnlyPreviewed(t *testing.T) {
 	}
 }
 
-func TestPolicyAppliesBeforeMigration(t *testing.T) {
+func TestOlderOpsTablesDoNotBypassThePolicy(t *testing.T) {
 	t.Parallel()
 	r := newRedriveDB(t, newRetentionDB(t, "sqlite"))
 	r.fail(1)
@@ -76,7 +76,9 @@ func TestPolicyAppliesBeforeMigration(t *testing.T) {
 	r.configure("approval: {verbs: [discard]}", "")
 	r.token("discard", "--all")
 	r.on = direct
-	r.run(exitOK, "migrate", "down", "--set", "ops", "--to", "5")
+	r.run(exitOK, "migrate", "down", "--set", "ops", "--to", "6")
+	r.run(exitFailed, "skip", "1")
+	r.run(exitOK, "migrate", "up", "--set", "ops")
 	r.run(exitRefused, "skip", "1")
 	r.run(exitOK, "retry", "1")
 	r.wantCount(t, "outbox_audit where action = 'retry'", 1)

@@ -184,9 +184,8 @@ func TestDoctorPostgres(t *testing.T) {
 	t.Parallel()
 	r := &retentionDB{dialect: "postgres", owner: testdb.Postgres(t), destinations: "{name: out, log: {}}"}
 	r.connect(t, r.owner)
-	mustRun(t, "migrate", "up", "--to", "1", "--db", r.owner)
-	r.exec(t, "create publication copy for table outbox_leases")
-	wantFindings(t, "schema-outdated replica-identity", "--db", r.owner)
+	mustRun(t, "migrate", "up", "--to", "4", "--db", r.owner)
+	wantFindings(t, "schema-outdated", "--db", r.owner)
 	r.migrate(t, "stream", "rows")
 	pooled := writeConfig(t, fmt.Sprintf("listen: off\ndestinations: [%s]\nsources: [{name: shop, postgres: {doorbell: true, dsn: %q}}]",
 		r.destinations, testdb.Pooler(t, testdb.DatabaseName(t, r.owner))))

@@ -62,7 +62,7 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 		p.signal(t, os.Interrupt)
 		p.end(t)
 	}
-	mustRun(t, "migrate", "up", "--to", "1", "-c", now)
+	mustRun(t, "migrate", "up", "-c", now)
 	db, err := sql.Open(driver, dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,6 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	}
 	relayUntil(now, "excluded", 2)
 
-	mustRun(t, "migrate", "up", "-c", now)
 	if driver == "sqlite" { // users trim this journal themselves
 		if _, err := db.Exec(`delete from outbox_journal`); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,10 +51,12 @@ func TestMigrateSQLRejectsUnknownVersion(t *testing.T) {
 	}
 }
 
-// Older relays cannot start on version 2, so they must be upgraded first.
+// Older relays cannot start on the newest version, so they must be upgraded first.
 func TestMigrateStatusSuggestsOptionalUpgrade(t *testing.T) {
 	t.Parallel()
 	onFirstSchema(t, func(t *testing.T, dsn string) {
+		database, _, _ := strings.Cut(dsn, ":")
+		mustRun(t, "migrate", "up", "--to", oldestVersion(database, "stream"), "--db", dsn)
 		const hint = "upgrade all relays, then: outrider migrate up --db "
 		status := []string{"migrate", "status", "--db", dsn}
 		expectation{"text", nil, status, []string{"not applied", "next: " + hint, "--- exit 0"}, nil}.check(t)
@@ -60,4 +64,39 @@ func TestMigrateStatusSuggestsOptionalUpgrade(t *testing.T) {
 		mustRun(t, "migrate", "up", "--db", dsn)
 		expectation{"upgraded", nil, status, []string{"next: outrider status ", "--- exit 0"}, []string{hint}}.check(t)
 	})
+}
+
+// Each way to meet a schema that is too old ends with a command that makes it usable, and that the
+// relays of the previous release survive.
+func TestOlderSchemaNamesTheCommandThatMigratesIt(t *testing.T) {
+	t.Parallel()
+	for _, database := range []string{"postgres", "mysql", "sqlite"} {
+		for set, c := range map[string]struct{ source, consumer string }{
+			"stream": {"", "destinations: [{name: a, log: {}}]"},
+			"rows":   {"table: {name: jobs, type: =T, payload: payload, attempts: attempts, claimed_at: claimed_at, unit: ms, status: {pending: NEW, publishing: BUSY, published: DONE, failed: DEAD}}", "workers: [{name: w, url: 'http://127.0.0.1:1', http: {allow: [127.0.0.1/32]}}]"},
+		} {
+			t.Run(database+"/"+set, func(t *testing.T) {
+				t.Parallel()
+				dsn, version := emptyDatabases[database](t), oldestVersion(database, set)
+				mustRun(t, "migrate", "up", "--set", set, "--to", "1", "--db", dsn)
+				execute(t, dsn, "create table jobs (id bigint primary key, payload text, attempts int not null, claimed_at bigint, status varchar(20) not null)")
+				address := fmt.Sprintf("dsn: %q", dsn)
+				if path, ok := strings.CutPrefix(dsn, "sqlite:"); ok {
+					address = fmt.Sprintf("path: %q", path)
+				}
+				file := writeConfig(t, fmt.Sprintf("listen: off\nsources: [{name: shop, %s: {%s}, %s}]\n%s", database, address, c.source, c.consumer))
+				advice := regexp.MustCompile(`outrider (migrate up (?:--set rows )?--to ` + version + ` -c \S+)`)
+				var command []string
+				for _, verb := range []string{"run", "status", "list", "doctor", "migrate status", "migrate up --create-only"} {
+					said := callWithin(t.Context(), nil, append(strings.Fields(verb), "-c", file)...)
+					if command = advice.FindStringSubmatch(said); command == nil || strings.Contains(said, "--- exit 0") {
+						t.Fatalf("%s does not fail with the command:\n%s", verb, said)
+					}
+				}
+				mustRun(t, strings.Fields(command[1])...)
+				wantOutput(t, mustRun(t, "migrate", "status", "-c", file), "version "+version+";")
+				mustRun(t, "list", "-c", file)
+			})
+		}
+	}
 }

@@ -19,12 +19,8 @@ import (
 // operationsRecheck is the interval between checks for tables that do not exist yet.
 const operationsRecheck = 10 * time.Second
 
-// operationVersions are the oldest schemas on which operations run. Later migrations must not be
-// required here, because a daemon is upgraded before its tables and continues running operations.
-var operationVersions = map[migrate.Set]int{migrate.Ops: 6, migrate.Tasks: 1}
-
 // RunOperations executes the bulk operations on a source's events and tasks until
-// ctx ends. It waits until the required migrations are applied.
+// ctx ends. It waits until the required tables exist.
 func RunOperations(ctx context.Context, c *config.Config, src config.Source, log *slog.Logger) {
 	if src.InboxOnly() {
 		return
@@ -73,7 +69,7 @@ func (s operationService) migrated(ctx context.Context, db *sql.DB) bool {
 	defer cancel()
 	for _, set := range s.requires {
 		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: s.source.Dialect(), Set: set})
-		if err != nil || state.Version < max(1, operationVersions[set]) {
+		if err != nil || state.Version == 0 {
 			return false
 		}
 	}

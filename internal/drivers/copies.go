@@ -167,15 +167,19 @@ func InstallCopies(ctx context.Context, src config.Source, o MigrateOptions) (*C
 func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options MigrateOptions) (changed bool, err error) {
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Ops, migrate.Capture} {
 		o := migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}
+		if options.AtStartup {
+			steps, err := options.upAtStartup(ctx, db, o)
+			if changed = changed || len(steps) > 0; err != nil {
+				return changed, err
+			}
+			continue
+		}
 		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
 		state, err := migrate.Versions(ctx, db, o)
-		if err != nil && (options.CreateOnly || options.AtStartup) {
+		if err != nil && options.CreateOnly {
 			return changed, err
 		}
-		if o.To = state.Newest; options.AtStartup {
-			o.To = startupVersion(o, state)
-		}
-		if err == nil && (state.Version >= o.To || options.CreateOnly && state.Version > 0) {
+		if err == nil && (state.Version >= state.Newest || options.CreateOnly && state.Version > 0) {
 			continue
 		}
 		if _, err := migrate.Up(ctx, db, o); err != nil {
@@ -187,7 +191,7 @@ func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options M
 		return changed, nil
 	}
 	// No relay uses this outbox before it has the stream layout.
-	if options.CreateOnly {
+	if options.CreateOnly || options.AtStartup {
 		if layout, err := migrate.ReadLayout(ctx, db); err != nil || layout == migrate.StreamLayout {
 			return changed, err
 		}

@@ -10,9 +10,18 @@ import (
 	"github.com/outrider-dev/outrider/migrate"
 )
 
+// StartupMigration adjusts MigrateAll.
+type StartupMigration struct {
+	// Payload applies to new tables on PostgreSQL.
+	Payload outrider.PayloadKind
+	// ApplicationSets are the sets of the first source whose versions the application chooses.
+	// They are only created, or upgraded if this program could not run on them.
+	ApplicationSets []migrate.Set
+}
+
 // MigrateAll checks c, and creates or upgrades what its sources need for all features: their
-// tables, the ops tables and capture. payload applies to new tables on PostgreSQL.
-func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadKind, log *slog.Logger) error {
+// tables, the ops tables and capture. See migrate.UpAtStartup for how far it upgrades them.
+func MigrateAll(ctx context.Context, c *config.Config, o StartupMigration, log *slog.Logger) error {
 	if _, err := Check(ctx, c, config.ToMigrate); err != nil {
 		return err
 	}
@@ -20,22 +29,30 @@ func MigrateAll(ctx context.Context, c *config.Config, payload outrider.PayloadK
 		if src.Copies != nil {
 			continue // it is migrated with its origin
 		}
-		if err := migrateSource(ctx, c, src, payload, log.With("source", src.Name)); err != nil {
+		if err := migrateSource(ctx, c, src, o, log.With("source", src.Name)); err != nil {
 			return fmt.Errorf("migrate source %s: %w", src.Name, Explain(err))
 		}
+		o.ApplicationSets = nil
 	}
 	return nil
 }
 
-func migrateSource(ctx context.Context, c *config.Config, src config.Source, payload outrider.PayloadKind, log *slog.Logger) error {
+func migrateSource(ctx context.Context, c *config.Config, src config.Source, startup StartupMigration, log *slog.Logger) error {
 	db, dialect, err := OpenDB(src)
 	if err != nil {
 		return err
 	}
 	defer db.Close() // each migration has committed or failed
 	plan := Migration{
-		MigrateOptions: MigrateOptions{AtStartup: true, Warn: func(warning string) { log.Warn("check the capture", "warning", warning) }},
-		Source:         src, Layout: LayoutOfSource, Destinations: c.DestinationsOf(src.Name), Capture: true,
+		MigrateOptions: MigrateOptions{
+			AtStartup: true,
+			Warn:      func(warning string) { log.Warn("check the capture", "warning", warning) },
+			Postponed: func(err error) {
+				log.Warn("starting without a migration that the next release will require", "error", err, "hint", outrider.Hint(err))
+			},
+		},
+		ApplicationSets: startup.ApplicationSets,
+		Source:          src, Layout: LayoutOfSource, Destinations: c.DestinationsOf(src.Name), Capture: true,
 		BeforeConversion: func() { log.Info("installing the stream layout, which requires the PROCESS privilege") },
 	}
 	if copies, ok := c.CopiesOf(src); ok {
@@ -44,7 +61,7 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 	for _, set := range RequiredSets(c, src) {
 		o := migrate.Options{Dialect: dialect, Set: set, Schema: src.PostgresSchema()}
 		if dialect == outrider.Postgres && (set == migrate.Stream || set == migrate.Tasks) {
-			o.Payload = payload
+			o.Payload = startup.Payload
 		}
 		plan.Sets = append(plan.Sets, o)
 	}
@@ -64,19 +81,6 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, pay
 		log.Info("installed the trigger for further destinations", "trigger", copies.Trigger, "schema", copies.Schema, "copied", copies.Copied)
 	}
 	return nil
-}
-
-// startupVersion returns the version to which a starting program migrates a set. Existing tables stay
-// at a version that the previous release accepts, so that the program can be rolled back.
-func startupVersion(o migrate.Options, state migrate.State) int {
-	switch {
-	case state.Version == 0:
-	case o.Set == migrate.Tasks:
-		return 1
-	case o.Set == migrate.Stream && o.Dialect == outrider.MySQL:
-		return 2
-	}
-	return state.Newest
 }
 
 // ExistingSets returns the sets that a source's database has, except for capture and positions.

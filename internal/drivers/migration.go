@@ -19,8 +19,18 @@ type MigrateOptions struct {
 	Warn func(string)
 	// CreateOnly leaves existing tables and existing capture unchanged.
 	CreateOnly bool
-	// AtStartup omits the migrations that would prevent a rollback of the program.
+	// AtStartup applies the sets with migrate.UpAtStartup. It requires Postponed.
 	AtStartup bool
+	// Postponed receives the reason for each migration that AtStartup leaves to the operator.
+	Postponed func(error)
+}
+
+func (m MigrateOptions) upAtStartup(ctx context.Context, db *sql.DB, o migrate.Options) ([]migrate.Step, error) {
+	result, err := migrate.UpAtStartup(ctx, db, o)
+	if err == nil && result.Postponed != nil {
+		m.Postponed(result.Postponed)
+	}
+	return result.Steps, err
 }
 
 // LayoutChoice determines whether a Migration gives a MySQL outbox the stream layout.
@@ -39,6 +49,8 @@ type Migration struct {
 	MigrateOptions
 	Source config.Source
 	Sets   []migrate.Options
+	// ApplicationSets applies with AtStartup; see StartupMigration.
+	ApplicationSets []migrate.Set
 
 	Layout       LayoutChoice
 	Destinations []config.Destination // see EnsureStreamLayout
@@ -78,7 +90,7 @@ func (m Migration) Apply(ctx context.Context, db *sql.DB) (Migrated, error) {
 	r := &migrationRun{m, db, Migrated{Steps: map[migrate.Set][]migrate.Step{}}}
 	for _, part := range []func(context.Context) error{r.applySets, r.convert, r.installCapture, r.installCopies} {
 		err := part(ctx)
-		if m.CreateOnly && (errors.Is(err, migrate.ErrOlder) || errors.Is(err, capture.ErrOutdated)) {
+		if m.CreateOnly && errors.Is(err, capture.ErrOutdated) {
 			err = outrider.WithHint(err, createOnlyHint) // replaces the advice to run migrate up
 		}
 		if err != nil {
@@ -116,11 +128,10 @@ func (r *migrationRun) applySet(ctx context.Context, o migrate.Options) ([]migra
 	switch {
 	case err != nil:
 		return nil, err
+	case r.AtStartup && state.Version > 0 && state.TooOld == nil && slices.Contains(r.ApplicationSets, o.Set):
+		return nil, nil
 	case r.AtStartup:
-		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
-		if o.To = startupVersion(o, state); state.Version >= o.To {
-			return nil, nil
-		}
+		return r.upAtStartup(ctx, r.db, o)
 	case state.Version > 0:
 		if state.Version < state.Newest && !r.done.Defers(o.Set) {
 			r.done.Deferred = append(r.done.Deferred, DeferredSet{o.Set, state.Version, state.Newest})
@@ -160,9 +171,9 @@ func (r *migrationRun) convert(ctx context.Context) error {
 func (r *migrationRun) skipsConversion(ctx context.Context, layout migrate.Layout) (bool, error) {
 	positions := migrate.Options{Dialect: outrider.MySQL, Set: migrate.Positions}
 	switch {
-	case r.AtStartup:
-		state, err := migrate.Versions(ctx, r.db, positions)
-		return layout == migrate.StreamLayout && state.Version >= state.Newest, err
+	case r.AtStartup && layout == migrate.StreamLayout:
+		_, err := r.applySet(ctx, positions)
+		return true, err
 	case !r.CreateOnly, len(r.done.Steps[migrate.Stream]) > 0:
 		return false, nil
 	case layout == migrate.StreamLayout:

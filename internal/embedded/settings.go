@@ -41,7 +41,7 @@ type Settings struct {
 	JSONPayload  bool `json:"json_payload"`
 	// BackgroundStart lets the parent continue while the child waits for an unreachable database, without a limit.
 	BackgroundStart bool `json:"background_start"`
-	// MigrationSets is the value of outrider.migrations.sets. Only error messages use it.
+	// MigrationSets is the value of outrider.migrations.sets. The parent decides how far to upgrade these sets.
 	MigrationSets []migrate.Set `json:"migration_sets"`
 
 	Kafka *Kafka `json:"kafka"`

@@ -58,20 +58,22 @@ func testUpgradeArchives(t *testing.T, released *build) {
 			}
 			d.check(stop(os.Interrupt))
 			d.operate(released, "native", "cleanup", "pause", "--reason", "upgrade")
-			requireKept(t, storedValues(d, released, "native", "cleanup history"), storedValues(d, current, "native", "cleanup history"), "= upgrade")
+			history, archives := storedValues(d, released, "native", "cleanup history"), map[string]releasedArchives{}
+			for format, configuration := range formats {
+				d.configure(configuration)
+				archives[format] = readArchives(d, released)
+			}
+			d.migrateAsAdvised(released)
+			requireKept(t, history, storedValues(d, current, "native", "cleanup history"), "= upgrade")
 			d.operate(current, "native", "cleanup", "resume")
 
 			stop = startRelay(current)
-			archives := map[string]releasedArchives{}
 			for _, migration := range []string{"NotMigrated", "Migrated"} {
 				if migration == "Migrated" {
 					d.migrate(current, "ops")
 				}
 				for format, configuration := range formats {
 					d.configure(configuration)
-					if migration == "NotMigrated" {
-						archives[format] = readArchives(d, released)
-					}
 					old := archives[format]
 					requireKept(t, old.values, storedValues(d, current, "native", old.commands...), ".verified = true", ".type = "+format+"-"+migration)
 					preview := query[ops.Preview](d, current, "native", "replay", "--archive", strings.Join(old.names, ","),
@@ -90,10 +92,9 @@ func testUpgradeArchives(t *testing.T, released *build) {
 }
 
 // During a rolling upgrade or after a rollback, a release must read a new Parquet archive, and keep archiving.
-// The second release knows only format 1, so it must refuse the archive instead of omitting its events.
 func TestReleaseMeetsNewParquetArchive(t *testing.T) {
 	t.Parallel()
-	onReleases(t, upgradesSince(secondRelease), testReleaseMeetsNewParquetArchive)
+	onReleases(t, upgradesSince(thirdRelease), testReleaseMeetsNewParquetArchive)
 }
 
 func testReleaseMeetsNewParquetArchive(t *testing.T, released *build) {
@@ -111,15 +112,10 @@ func testReleaseMeetsNewParquetArchive(t *testing.T, released *build) {
 	}
 	d.check(stop(os.Interrupt))
 	for _, command := range []string{"archive verify", "archive restore --all", "replay --from-archive --all --destination native --dry-run"} {
-		_, err := execute(".", released.program(t, "outrider"), append(strings.Fields(command), "-c", d.config)...)
-		if refuses := released == secondRelease; refuses != (err != nil) || refuses && !strings.Contains(err.Error(), "unsupported archive version") {
-			t.Errorf("%s: %v", command, err)
-		}
+		released.run(t, "outrider", append(strings.Fields(command), "-c", d.config)...)
 	}
 	want := d.operate(current, "native", "archive", "restore", "--all")
-	if released != secondRelease {
-		downgradeArchive(d, dir, storedArchives(d, released)[0])
-	}
+	downgradeArchive(d, dir, storedArchives(d, released)[0])
 	if upgraded := query[struct{ Upgraded []string }](d, current, "native", "archive", "upgrade", "--all").Upgraded; len(upgraded) != 1 {
 		t.Errorf("upgraded %q, want the archive in format 1", upgraded)
 	}

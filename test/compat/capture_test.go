@@ -58,7 +58,9 @@ func testUpgradeCapture(t *testing.T, released *build) {
 			insert("released")
 			awaitDelivered(d, "existing", "released")
 			d.check(stop(os.Interrupt))
-			requireSameEntries(t, released, list(released), list(current))
+			before := list(released)
+			d.migrateAsAdvised(released)
+			requireSameEntries(t, released, before, list(current))
 
 			insert("stopped")
 			stop = d.startRelay(current)

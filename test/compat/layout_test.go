@@ -17,6 +17,7 @@ func TestConversion(t *testing.T) {
 		stopReleased := resume(d, released)
 		before := d.list(released)
 		current.run(t, "outrider", "migrate", "up", "--db", d.dsn, "--set", "positions")
+		d.migrateAsAdvised(released)
 		requireSameEntries(t, released, before, d.list(current))
 		byReleased, byCurrent := []string{"adopted-converted", "native-converted"}, []string(nil)
 		if released.before(thirdRelease) {

@@ -4,6 +4,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // Databases store the checksums of their migrations. To change the schema, add a migration.
@@ -21,4 +24,24 @@ func TestReleasedMigrationsAreUnchanged(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The previous release must find its own newest versions after this one has started.
+func TestStartupMigratesToThePreviousRelease(t *testing.T) {
+	t.Parallel()
+	previous := releases[len(releases)-1]
+	for database, dialect := range map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL, "SQLite": outrider.SQLite} {
+		t.Run(database, func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, database)
+			for _, set := range []migrate.Set{migrate.Stream, migrate.Rows, migrate.Tasks, migrate.Inbox, migrate.Ops} {
+				previous.run(t, "outrider", "migrate", "up", "--db", d.dsn, "--set", string(set), "--to", "1")
+				_, err := migrate.UpAtStartup(t.Context(), d.db, migrate.Options{Dialect: dialect, Set: set})
+				d.check(err)
+				if status := previous.run(t, "outrider", "migrate", "status", "--db", d.dsn, "--set", string(set)); !strings.Contains(status, "(latest)") {
+					t.Errorf("set %s:\n%s", set, status)
+				}
+			}
+		})
+	}
 }

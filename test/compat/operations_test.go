@@ -43,6 +43,7 @@ func TestUpgradeOperations(t *testing.T) {
 			head := query[ops.AuditVerification](d, released, "native", "audit", "verify")
 			before := operationRecords(d, released, operations)
 
+			d.migrateAsAdvised(released)
 			if migration == "Migrated" {
 				d.migrate(current, "ops")
 			}
@@ -55,7 +56,7 @@ func TestUpgradeOperations(t *testing.T) {
 			if !now.Valid || now.Entries <= head.Entries {
 				t.Errorf("the audit log does not continue %+v: %+v", head, now)
 			}
-			if migration == "NotMigrated" { // a rollback must accept the new entries
+			if migration == "NotMigrated" && !released.before(thirdRelease) { // a rollback must accept the new entries
 				d.operate(released, "native", "audit", "verify", "--head", now.Head)
 			}
 		})

@@ -48,6 +48,7 @@ func TestUpgrade(t *testing.T) {
 			if migration == "MigratedFirst" {
 				d.migrate(current)
 			}
+			d.migrateAsAdvised(released)
 			requireSameEntries(t, released, before, d.list(current))
 			stop := resume(d, current)
 			if migration == "MigratedWhileRunning" {

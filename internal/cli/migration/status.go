@@ -99,7 +99,7 @@ func (c *migrateStatusCmd) statusOf(t *selection.Table, db *sql.DB, o migrate.Op
 			next = "outrider migrate up" + c.flags(t)
 		}
 	case errors.Is(problem, migrate.ErrOlder):
-		view.State, code, next = "older", exitMigrate, "outrider migrate up"+c.flags(t)
+		view.State, code, next = "older", exitMigrate, strings.TrimPrefix(next, "run: ")
 	case errors.Is(problem, migrate.ErrNewer):
 		view.State = "newer"
 	case errors.Is(problem, migrate.ErrDrift):

@@ -18,8 +18,8 @@ import (
 // Conn runs a statement that has the placeholders of the table's dialect.
 type Conn = override.Conn
 
-// Table accesses the delivery records of one table of events. An optional migration
-// creates it, so it can be missing, and roles can lack privileges on it. Set the
+// Table accesses the delivery records of one table of events. Roles can lack
+// privileges on it, and a rollback to an early release can drop it. Set the
 // exported fields before the first use. It is safe for concurrent use.
 type Table struct {
 	Dialect outrider.Dialect
@@ -198,6 +198,6 @@ func (t *Table) Diagnose(ctx context.Context, c Conn) ([]store.Finding, error) {
 		Code: "deliveries-unrecorded",
 		Message: "table " + t.Name + " is missing, or this role cannot read and write it; " +
 			"a relay with this role does not record which events were confirmed and which were filtered out",
-		Fix: "upgrade all relays, run outrider migrate up, and grant SELECT, INSERT and DELETE on " + t.Name + " to the relay's role",
+		Fix: "grant SELECT, INSERT and DELETE on " + t.Name + " to the relay's role",
 	}}, nil
 }
