@@ -43,21 +43,19 @@ func (f *finder) byClaimOrder() rangeOrder {
 
 // nextInClaimOrder is next for a mapping with a ClaimOrder.
 func (f *finder) nextInClaimOrder(t *claimTx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
-	var rows []lockedRow
 	for _, r := range f.due(allowed) {
 		found, err := f.lockSorted(t, r, n)
 		if err != nil {
 			return nil, false, err
 		}
-		rows = append(rows, found...)
+		keys = append(keys, found...)
 	}
 	abandoned, err := f.lockSorted(t, f.expiredInOrder(allowed, f.byClaimOrder()), 1)
-	if rows = append(rows, abandoned...); err != nil || len(rows) < 2 {
-		return keysOfRows(rows), len(abandoned) > 0, err
+	if keys = append(keys, abandoned...); err != nil || len(keys) < 2 {
+		return keys, len(abandoned) > 0, err
 	}
-	rows, err = f.sortLocked(t, rows, f.claimOrder, n)
-	keys = keysOfRows(rows)
-	if i := slices.IndexFunc(keys, func(key mapping.SortKey) bool { return len(abandoned) > 0 && abandoned[0].key == key }); i >= 0 {
+	keys, err = f.sortLocked(t, keys, f.claimOrder, n)
+	if i := slices.IndexFunc(keys, func(key mapping.SortKey) bool { return slices.Contains(abandoned, key) }); i >= 0 {
 		return keys[:max(i, 1)], i == 0, err
 	}
 	return keys, false, err
@@ -70,7 +68,7 @@ func (f *finder) sorting(r indexRange) lookup[mapping.SortKey] {
 
 // lockSorted locks the first n unlocked rows in the claim order. It sorts without locks and then locks
 // only as many as it needs, because MySQL locks all rows that it sorts, and other workers would find none.
-func (f *finder) lockSorted(t *claimTx, r indexRange, n int) (locked []lockedRow, _ error) {
+func (f *finder) lockSorted(t *claimTx, r indexRange, n int) (locked []mapping.SortKey, _ error) {
 	for limit := n + spareCandidates; ; limit *= 4 {
 		keys, err := f.sorting(r).first(t, limit)
 		if err != nil {
@@ -79,7 +77,7 @@ func (f *finder) lockSorted(t *claimTx, r indexRange, n int) (locked []lockedRow
 		for rest := keys; len(rest) > 0 && len(locked) < n; {
 			size := min(len(rest), n-len(locked))
 			in, ids := f.m.Keys.In(rest[:size])
-			found, err := f.locking(indexRange{f.m.Narrow(in, r.where), slices.Concat(ids, r.args), ``, f.dueColumn, true}).first(t, size)
+			found, err := f.locking(indexRange{f.m.Narrow(in, r.where), slices.Concat(ids, r.args), ``, true}).first(t, size)
 			if err != nil {
 				return nil, err
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -128,7 +129,7 @@ func (f *fairFinder) recoversFirst(allowed filter) bool {
 }
 
 // urgent selects the expired claims that go before ready tasks. Only a type with a shared limit on its slots has interrupted ones.
-func (f *fairFinder) urgent(allowed filter) lookup[lockedRow] {
+func (f *fairFinder) urgent(allowed filter) lookup[mapping.SortKey] {
 	m, r := f.finder.m, f.finder.expiredRange(allowed)
 	if allowed.keepsSlots {
 		r.where += ` and (claimed_by not like ? or ` + m.Times.Compare(m.ClaimedAt, `<=`, f.finder.ago(m.StuckAfter+interruptedWait)) + `)`
@@ -138,12 +139,12 @@ func (f *fairFinder) urgent(allowed filter) lookup[lockedRow] {
 }
 
 // lockExpired locks the first of some expired claims.
-func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims lookup[lockedRow]) (selection, error) {
+func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims lookup[mapping.SortKey]) (selection, error) {
 	expired, err := claims.first(t, 1)
 	if err == nil && len(expired) == 0 {
 		f.recovered.set(allowed.onlyType, time.Now())
 	}
-	return selection{keys: keysOfRows(expired), expired: len(expired) > 0}, err
+	return selection{keys: expired, expired: len(expired) > 0}, err
 }
 
 // lockReady locks up to n tasks of one type. If the filter allows several, they take turns.

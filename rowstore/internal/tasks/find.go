@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"database/sql"
 	"slices"
 	"time"
 
@@ -39,34 +38,27 @@ func (f *finder) after(ahead time.Duration) *finder {
 // next locks up to n pending tasks that are due, in order. If the next task is still claimed by a worker
 // that has crashed or stopped renewing it, next returns only that one, with expired set.
 //
-// A task is due if it was never attempted, its retry delay has passed, or its claim has expired.
-// Each case is a range of an index on the status, optionally the type, and dueColumn. A single
-// condition would sort all rows.
+// Without a claim order, expired claims go first, so that a backlog cannot keep the tasks of a crashed worker
+// from running. Tasks that were never attempted follow, and retries are last. Each case is a range of an index
+// on the status, optionally the type, and dueColumn. A single condition would sort all rows.
 func (f *finder) next(t *claimTx, allowed filter, n int) (keys []mapping.SortKey, expired bool, err error) {
 	if f.claimOrder != "" {
 		return f.nextInClaimOrder(t, allowed, n)
 	}
-	pending, err := f.lockPending(t, f.fresh(allowed), n)
-	if err != nil || len(pending) > 0 {
-		return keysOfRows(pending), false, err
+	rows, err := f.expired(allowed).first(t, 1)
+	if err != nil || len(rows) > 0 {
+		return rows, true, err
 	}
-	f.expired(allowed).prefetch(t, 1)
-	if pending, err = f.lockPending(t, f.retries(allowed), n); err != nil {
-		return nil, false, err
+	if rows, err = f.lockPending(t, f.fresh(allowed), n); err == nil && len(rows) == 0 {
+		rows, err = f.lockPending(t, f.retries(allowed), n)
 	}
-	abandoned, err := f.expired(allowed).first(t, 1)
-	if err != nil || len(abandoned) == 0 {
-		return keysOfRows(pending), false, err
-	}
-	if earlier := slices.DeleteFunc(pending, func(r lockedRow) bool { return r.micros > abandoned[0].micros }); len(earlier) > 0 {
-		return keysOfRows(earlier), false, nil
-	}
-	return keysOfRows(abandoned), true, nil
+	return rows, false, err
 }
 
 // prefetch sends the first queries of next.
 func (f *finder) prefetch(t *claimTx, allowed filter, n int) {
 	if f.claimOrder == "" {
+		f.expired(allowed).prefetch(t, 1)
 		for _, r := range f.fresh(allowed) {
 			f.locking(r).prefetch(t, n)
 		}
@@ -82,7 +74,6 @@ type indexRange struct {
 	where  string
 	args   []any
 	order  string // empty, or ORDER BY terms that each end with a comma
-	column string // of lockedRow.micros
 	byID   bool   // where lists the IDs
 }
 
@@ -111,7 +102,7 @@ func (f *finder) pending(allowed filter, order rangeOrder, conditions ...string)
 	where, args := f.eligible(allowed)
 	for _, status := range order.status.PendingRanges() {
 		for _, condition := range conditions {
-			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order.terms, f.dueColumn, false})
+			ranges = append(ranges, indexRange{status + where + ` and ` + condition, slices.Clip(args), order.terms, false})
 		}
 	}
 	return ranges
@@ -173,12 +164,13 @@ func (f *finder) expiredInOrder(allowed filter, order rangeOrder) indexRange {
 	if allowed.noRecovery {
 		where += ` and 1 = 0`
 	}
-	return indexRange{order.status.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args,
-		order.terms, m.ClaimedAt, false}
+	return indexRange{order.status.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args, order.terms, false}
 }
 
 // expired locks the tasks of expiredRange.
-func (f *finder) expired(allowed filter) lookup[lockedRow] { return f.locking(f.expiredRange(allowed)) }
+func (f *finder) expired(allowed filter) lookup[mapping.SortKey] {
+	return f.locking(f.expiredRange(allowed))
+}
 
 // ago returns the argument of Times.Compare for a time in the past.
 func (f *finder) ago(age time.Duration) time.Duration { return f.ahead - age }
@@ -192,36 +184,13 @@ func (f *finder) inOrder(r indexRange) string {
 	return table + ` where ` + r.where + ` order by ` + r.order + f.m.Keys.OrderBy()
 }
 
-// lockedRow is a row with its time in one column.
-type lockedRow struct {
-	key    mapping.SortKey
-	micros int64
-}
-
-func keysOfRows(rows []lockedRow) (keys []mapping.SortKey) {
-	for _, r := range rows {
-		keys = append(keys, r.key)
-	}
-	return keys
-}
-
 // locking locks the first unlocked rows of a range.
-func (f *finder) locking(r indexRange) lookup[lockedRow] {
-	m, scanner := f.m, f.m.Keys.Scanner()
-	var micros sql.NullInt64
-	dest := scanner.Dest(&micros)
-	return lookup[lockedRow]{
-		query: `select ` + m.Keys.Columns() + `, ` + m.Times.Micros(r.column) + ` from ` + f.inOrder(r) + ` limit ?` + m.SkipLocked(),
-		args:  r.args,
-		scan: func(rows *sql.Rows) (lockedRow, error) {
-			err := rows.Scan(dest...)
-			return lockedRow{scanner.Key(), micros.Int64}, err
-		},
-	}
+func (f *finder) locking(r indexRange) lookup[mapping.SortKey] {
+	return keyLookup(f.m, f.inOrder(r)+` limit ?`+f.m.SkipLocked(), r.args)
 }
 
 // lockPending locks the first n tasks of some ranges, by dueColumn and then in the order of the table.
-func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lockedRow, _ error) {
+func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []mapping.SortKey, _ error) {
 	for _, r := range ranges {
 		f.locking(r).prefetch(t, n)
 	}
@@ -241,7 +210,7 @@ func (f *finder) lockPending(t *claimTx, ranges []indexRange, n int) (all []lock
 }
 
 // sortLocked returns the first n of some rows.
-func (f *finder) sortLocked(t *claimTx, rows []lockedRow, order string, n int) ([]lockedRow, error) {
-	in, ids := f.m.Keys.In(keysOfRows(rows))
-	return f.locking(indexRange{in, ids, order, f.dueColumn, true}).first(t, n)
+func (f *finder) sortLocked(t *claimTx, rows []mapping.SortKey, order string, n int) ([]mapping.SortKey, error) {
+	in, ids := f.m.Keys.In(rows)
+	return f.locking(indexRange{in, ids, order, true}).first(t, n)
 }
