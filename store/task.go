@@ -199,6 +199,10 @@ type TaskSuccess struct {
 type Rate struct {
 	Name  string
 	Every time.Duration // from one beginning to the next
+
+	// PerSecond is set only in TakeParams.Cost. It is the amount that the cost allows per second, by which
+	// the store recognizes that a debt has arisen under a lower rate. 0: unknown.
+	PerSecond float64
 }
 
 // Task is a record that one worker has in hand.

@@ -27,7 +27,7 @@ func (k *kind) setLimits(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	k.cost = store.Rate{Name: cfg.Name, Every: charge}
+	k.cost = store.Rate{Name: cfg.Name, Every: charge, PerSecond: cfg.Cost.Rate}
 	return k.checkStore(cfg.Tasks)
 }
 
