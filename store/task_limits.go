@@ -8,7 +8,7 @@ import (
 const (
 	// MaxCostDebt is how far the charges and reports of TakeParams.Cost can delay the next start.
 	MaxCostDebt = time.Hour
-	// MinCostDebt is the shortest such delay that a retry ends. Each batch of a redrive would otherwise erase the latest charges.
+	// MinCostDebt is the shortest delay by reports that the retry of a waiting task ends.
 	MinCostDebt = 5 * time.Second
 )
 

@@ -16,6 +16,7 @@ import (
 type holds struct {
 	types, groups map[string]time.Duration
 	debts         state.Debts
+	waiting       []mapping.SortKey // see readWaiting
 }
 
 // heldTypes returns the holds that the operation can end, because it makes tasks due.
@@ -35,6 +36,15 @@ func (op *operation) heldTypes(ctx context.Context) (held holds, err error) {
 		held.groups, err = o.GroupHolds.ReadIfAllowed(ctx, o.DB)
 	}
 	return held, err
+}
+
+// readWaiting must precede the change. Only the retry of a task that was already waiting ends a debt. The redrive of
+// failed tasks says nothing about the reports, and would erase the debt of each task that it starts.
+func (op *operation) readWaiting(t *state.Tx, held *holds) (err error) {
+	if held.debts.Any() && len(op.keys) > 0 {
+		held.waiting, err = op.o.Keys.Filter(t, op.keys, op.o.Where.Pending, ``)
+	}
+	return err
 }
 
 // endHolds ends the holds and debts of the changed tasks' types and groups, so that these tasks can start now.
@@ -66,15 +76,15 @@ func (op *operation) endTypeHolds(t *state.Tx, held holds, changed []mapping.Sor
 		return nil
 	}
 	rows, err := state.ReadOpen(t, op.o.Mapping, changed)
-	types := map[string]bool{}
+	types := map[string]bool{} // true if a task of the type was waiting
 	for _, r := range rows {
-		types[r.Record.Type] = true
+		types[r.Record.Type] = types[r.Record.Type] || slices.Contains(held.waiting, r.Key)
 	}
 	for _, name := range slices.Sorted(maps.Keys(types)) {
 		if err == nil && held.types[name] > 0 {
 			err = op.o.Holds.End(t, name)
 		}
-		if err == nil {
+		if err == nil && types[name] {
 			err = op.o.Costs.EndDebts(t, held.debts, name)
 		}
 	}

@@ -201,6 +201,9 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 	}
 	var changed []mapping.SortKey
 	rejected, err := o.DB.WriteRows(ctx, func(t *state.Tx) (err error) {
+		if err := op.readWaiting(t, &held); err != nil {
+			return err
+		}
 		if changed, err = op.change(t); err != nil {
 			return err
 		}

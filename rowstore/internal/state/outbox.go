@@ -55,7 +55,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{recordTable[*DeliveryState]{m, m.Source, decodeState}}, &Claims{m}
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
-	o.GroupRates, o.Costs = Holds{"group rates of " + m.Source}, Costs{Holds{"costs of " + m.Source}, Holds{"cost types of " + m.Source}}
+	o.GroupRates, o.Costs = Holds{"group rates of " + m.Source}, Costs{Holds{"costs of " + m.Source}, Holds{"cost types of " + m.Source}, Holds{"cost charges of " + m.Source}}
 	o.Rows.schema, o.FailedKeys = o.Steering, &FailedKeys{m, o.Rows, o.Steering}
 	o.Flags = newFlags(m, o.States)
 	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}

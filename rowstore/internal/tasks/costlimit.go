@@ -1,8 +1,10 @@
 package tasks
 
 import (
+	"errors"
 	"time"
 
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -18,16 +20,24 @@ const (
 // costLimit lets tasks start once earlier ones have been paid for. They start at once, so that none waits in a slot,
 // and so that as few starts as possible precede a report.
 type costLimit struct {
-	row    rateLock
-	charge int64
-	paid   int64                     // the time from which this claim is charged
-	waited *sharedMap[string, int64] // when this process last waited for each cost
+	*sharedLimits
+	row       rateLock
+	charge    int64
+	perSecond float64
+	latest    state.Charge
+	paid      int64 // the time from which this claim is charged
 }
 
-func (l *costLimit) lock(t *claimTx) error { return l.row.queue(t.Tx) }
+func (l *costLimit) lock(t *claimTx) error {
+	return errors.Join(l.row.queue(t.Tx), l.o.Costs.QueueCharge(t.Tx, l.row.name, &l.latest))
+}
 
 func (l *costLimit) narrow(t *claimTx, a *allowance) error {
-	if err := l.row.checkWithin(t.Tx, store.MaxCostDebt.Microseconds()+claimAhead); err != nil {
+	err := l.row.checkWithin(t.Tx, store.MaxCostDebt.Microseconds()+claimAhead)
+	if err == nil && l.latest.Below(l.perSecond) {
+		l.row.next, l.latest, err = l.o.Costs.Raise(t.Tx, l.row.name, l.perSecond)
+	}
+	if err != nil {
 		return err
 	}
 	now := l.row.now
@@ -55,5 +65,6 @@ func (l *costLimit) usableFrom() int64 {
 }
 
 func (l *costLimit) reserve(t *claimTx, claims []*claim, _ []int64) error {
-	return l.row.write(t.Tx, l.paid+int64(len(claims))*l.charge)
+	charge := state.Charge{PerSecond: l.perSecond, Until: l.paid + int64(len(claims))*l.charge}
+	return errors.Join(l.row.write(t.Tx, charge.Until), l.o.Costs.ReplaceCharge(t.Tx, l.row.name, l.latest, charge))
 }

@@ -71,10 +71,10 @@ func (f *finder) prefetch(t *claimTx, allowed filter, n int) {
 
 // indexRange describes tasks that one index lookup can find.
 type indexRange struct {
-	where  string
-	args   []any
-	order  string // empty, or ORDER BY terms that each end with a comma
-	byID   bool   // where lists the IDs
+	where string
+	args  []any
+	order string // empty, or ORDER BY terms that each end with a comma
+	byID  bool   // where lists the IDs
 }
 
 // rangeOrder is an indexRange.order with the conditions on the status that suit it.

@@ -54,7 +54,8 @@ type sharedLimits struct {
 	rates     sharedMap[store.Rate, *sharedRate]
 
 	registered sharedMap[[2]string, bool] // by type and cost
-	waited     sharedMap[string, int64]   // see costLimit
+	waited     sharedMap[string, int64]   // when this process last waited for each cost
+	costRates  sharedMap[string, float64] // the rate of each cost in this process, at which its adjustments count
 	prunedAt   atomic.Pointer[time.Time]
 }
 
@@ -74,7 +75,9 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		c.all = append(c.all, &sharedSlots{row: rateLock{source: "slots of " + s.o.Source, name: l.Name}, index: i, limit: l.Limit, tasks: runningTasks{s, l.Types, false}})
 	}
 	if p.Cost.Every > 0 {
-		c.all = append(c.all, &costLimit{row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name}, charge: storekit.CeilMicros(p.Cost.Every), waited: &s.waited})
+		s.costRates.set(p.Cost.Name, p.Cost.PerSecond)
+		c.all = append(c.all, &costLimit{sharedLimits: s, row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name},
+			charge: storekit.CeilMicros(p.Cost.Every), perSecond: p.Cost.PerSecond})
 	}
 	owners := []string{p.Type}
 	for _, higher := range p.YieldTo {

@@ -105,7 +105,7 @@ func (q *Queue) SharesHolds() bool { return q.readsHolds }
 
 // AdjustCost implements store.TaskLimiter.
 func (q *Queue) AdjustCost(ctx context.Context, name string, by time.Duration) error {
-	if err := q.o.DB.Read(ctx, func(t *state.Tx) error { return q.o.Costs.Adjust(t, name, by) }); err != nil {
+	if err := q.o.Costs.Adjust(ctx, q.o.DB, name, q.limits.costRates.get(name), by); err != nil {
 		return fmt.Errorf("rowstore: adjust a cost: %w", err)
 	}
 	return nil
