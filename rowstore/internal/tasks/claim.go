@@ -74,7 +74,12 @@ func (c *claimer) claim(ctx context.Context, p store.TakeParams, n int) ([]*stor
 	}
 	c.isolation.recheck(ctx, c.recorder.writeSaved)
 	c.keySweep.runIfDue(ctx, c.o)
-	if !c.needsClaim(ctx, p) {
+	needed := c.needsClaim(ctx, p)
+	if wait, err := c.groupsWait(ctx, p, p.Batch.Forecast); wait > 0 || err != nil {
+		p.Batch.Reached = store.ReachedLimit{Limit: store.LimitGroupEvery}
+		return nil, wait, err
+	}
+	if !needed {
 		return nil, 0, nil
 	}
 	for {

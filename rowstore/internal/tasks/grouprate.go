@@ -12,10 +12,8 @@ import (
 )
 
 const (
-	// maxWaitingGroups is how many groups of one priority a claim skips under a group's rate. Any number can be
-	// waiting, so the next claim continues after them, within groupSweepPause.
-	maxWaitingGroups = 250
-	groupSweepPause  = 125 * time.Millisecond
+	// maxWaitingGroups is how many groups of one priority a claim skips under a group's rate; see groupSurvey.
+	maxWaitingGroups = 50
 	// groupCatchUp is how many microseconds late a group can start without delaying its later starts.
 	groupCatchUp = 30_000
 	// pruneInterval separates the deletions of rows whose time has passed.
@@ -30,9 +28,12 @@ type groupRate struct {
 	o        *state.Outbox
 	taskType string
 	every    int64
+	survey   *groupSurvey
 
 	now  int64
 	next map[string]int64 // by state.GroupName, for the groups that read was called for
+	// lowered reports that read has lowered a time. The other groups then probably need that too.
+	lowered bool
 }
 
 func (l *groupRate) name(group string) string { return state.GroupName(l.taskType, group) }
@@ -58,7 +59,7 @@ func (l *groupRate) read(t *claimTx, groups []string) error {
 	lowered := map[string]int64{} // they were written under a slower rate, or by another clock
 	for _, name := range names {
 		if l.next[name] > l.now+claimAhead+l.every {
-			lowered[name] = l.now + l.every
+			lowered[name], l.lowered = l.now+l.every, true
 		}
 	}
 	maps.Copy(l.next, lowered)
@@ -114,7 +115,10 @@ func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 		name, start := l.name(c.group), max(starts[i], l.now)
 		used := period{l.next[name], min(max(l.next[name], start-groupCatchUp), start) + l.every}
 		l.next[name], written[name] = used.to, used.to
-		c.reserved = append(c.reserved, func(ctx context.Context) { moveBack(ctx, l.o, l.o.GroupRates.Source(), name, used) })
+		c.reserved = append(c.reserved, func(ctx context.Context) {
+			moveBack(ctx, l.o, l.o.GroupRates.Source(), name, used)
+			l.survey.recheck(groupKey{c.priority, c.group})
+		})
 	}
 	if err := l.certify(t.Tx); err != nil {
 		return err

@@ -1,9 +1,6 @@
 package tasks
 
-import (
-	"math"
-	"slices"
-)
+import "slices"
 
 // groupRound visits each group of one priority at most once, from the one after the last turn.
 type groupRound struct {
@@ -16,6 +13,7 @@ type groupRound struct {
 	byGroup  map[string]*turn
 	after    string // the next list begins after this group
 	complete bool   // turns has all groups
+	offered  bool   // see offer
 }
 
 // turn is a group's part of a batch.
@@ -76,19 +74,43 @@ func (r *groupRound) list(n int) error {
 		}
 		r.complete = len(groups) == 0
 		for _, group := range groups {
-			if r.byGroup[r.tasks.spelling(group)] != nil {
-				r.complete = true
+			if r.complete = !r.add(group, group); r.complete {
 				break
 			}
-			x := &turn{group: group, after: group, room: r.rooms.take(group)}
-			r.turns, r.byGroup[r.tasks.spelling(group)], r.after = append(r.turns, x), x, group
+			r.after = group
 		}
 	}
-	if !r.complete && r.open() < n && r.byGroup[""] == nil { // tasks without a group need not wait until the round reaches them
-		r.byGroup[""] = &turn{room: math.MaxInt, after: r.after}
-		r.turns = append(r.turns, r.byGroup[""])
+	if !r.complete && r.open() < n && !r.offered {
+		return r.offer()
 	}
 	return nil
+}
+
+// offer adds the groups that the survey knows to be due, and the tasks without a group. These need not wait until the round reaches them.
+func (r *groupRound) offer() error {
+	survey, groups := r.rooms.rate.survey, []string{""}
+	survey.want()
+	for _, key := range survey.due() {
+		if key.priority == r.visit.priority {
+			groups = append(groups, key.group)
+		}
+	}
+	r.offered = true
+	err := r.rooms.listed(r.tasks.t, groups)
+	for _, group := range groups {
+		r.add(group, r.after)
+	}
+	return err
+}
+
+// add gives a group a turn, and reports false if it already has one.
+func (r *groupRound) add(group, after string) bool {
+	if r.byGroup[r.tasks.spelling(group)] != nil {
+		return false
+	}
+	x := &turn{group: group, after: after, room: r.rooms.take(group)}
+	r.turns, r.byGroup[r.tasks.spelling(group)] = append(r.turns, x), x
+	return true
 }
 
 // divide divides n tasks among the groups, and returns those that have not locked their shares.

@@ -52,6 +52,7 @@ type sharedLimits struct {
 	o         *state.Outbox
 	isolation *isolation
 	rates     sharedMap[store.Rate, *sharedRate]
+	surveys   sharedMap[store.Rate, *groupSurvey]
 
 	registered sharedMap[[2]string, bool] // by type and cost
 	waited     sharedMap[string, int64]   // when this process last waited for each cost
@@ -64,7 +65,8 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 	c := &claimLimits{taskType: p.Type}
 	groups := &groupLock{rateLock: rateLock{source: "groups of " + s.o.Source, name: p.Type}}
 	if p.GroupEvery > 0 { // it must be first, because its reserve can return errContended
-		c.groups.rate = &groupRate{o: s.o, groupLock: groups, taskType: p.Type, every: storekit.CeilMicros(p.GroupEvery), next: map[string]int64{}}
+		c.groups.rate = &groupRate{o: s.o, groupLock: groups, taskType: p.Type, every: storekit.CeilMicros(p.GroupEvery),
+			survey: s.surveyOf(p), next: map[string]int64{}}
 		c.all = append(c.all, c.groups.rate)
 	}
 	if p.GroupLimit > 0 {
@@ -97,6 +99,12 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		err = errors.Join(err, l.lock(t))
 	}
 	return c, err
+}
+
+func (s *sharedLimits) surveyOf(p store.TakeParams) *groupSurvey {
+	key := store.Rate{Name: p.Type, Every: p.GroupEvery}
+	s.surveys.m.LoadOrStore(key, &groupSurvey{})
+	return s.surveys.get(key)
 }
 
 // maintain does the work for the limits of a type that must not delay other workers' claims.
@@ -149,10 +157,15 @@ func (c *claimLimits) foundNothing(t *claimTx) time.Duration {
 		return 0
 	}
 	c.reached = store.ReachedLimit{Limit: store.LimitGroupEvery}
-	if t.leftGroups {
-		return groupSweepPause
+	rate := c.groups.rate
+	wait, others := time.Duration(due-rate.now)*time.Microsecond, rate.survey.want()
+	switch {
+	case !t.leftGroups:
+		return wait
+	case rate.lowered:
+		return surveyPause
 	}
-	return time.Duration(due-c.groups.rate.now) * time.Microsecond
+	return min(wait, others)
 }
 
 // reserve gives the first of the planned starts to some tasks. After errContended, it has written nothing.
