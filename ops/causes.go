@@ -42,6 +42,8 @@ type CauseReport struct {
 	Unserved []Finding `json:"unserved,omitempty"`
 	// Interrupted reports the tasks that wait because of a shutdown or a handler that still runs. These are not failures.
 	Interrupted []Finding `json:"interrupted,omitempty"`
+	// Starved reports the due tasks of an adopted table that wait behind all new tasks. Causes omits their errors.
+	Starved []Finding `json:"starved,omitempty"`
 	// Delivering lists the destinations that have recently delivered more than is in flight, but less than is pending.
 	Delivering []string `json:"delivering,omitempty"`
 	// Limits has what undelivered events or tasks wait for, whether or not they are late.
@@ -183,7 +185,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		var limits []Finding
 		if waits := processes.waits(d.Name); c.tasks {
-			report.tasks = &taskLimits{waits: waits, running: c.running, held: d.HeldGroups, now: c.now, adopted: q.cfg.adoptsTasks(), overdue: c.overdueTasks(ctx)}
+			report.tasks = &taskLimits{waits: waits, running: c.running, held: d.HeldGroups, now: c.now, newFirst: d.NewFirst, overdue: c.overdueTasks(ctx)}
 			limits = report.tasks.findings(c.pending, c.partial, d.Name)
 		} else if err == nil {
 			limits, err = c.eventLimits(ctx, waits)
@@ -197,6 +199,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		report.Causes = append(report.Causes, causes...)
 		report.Unserved = append(report.Unserved, c.unservedFindings()...)
 		report.Interrupted = append(report.Interrupted, c.interruptionFindings()...)
+		report.Starved = append(report.Starved, c.starvedFindings()...)
 		var published int64
 		for _, s := range processes.samples {
 			published += s.Destinations[d.Name].Published
@@ -352,7 +355,7 @@ func (c *causeCollector) addEntry(e *store.Entry) {
 	if e.Task != nil && e.State != store.InHand && cause.Interruption(e.Class, e.Message) != "" {
 		c.interrupted = append(c.interrupted, *e)
 	}
-	if !hasError(e) {
+	if !hasError(e) || starves(e, c.backlog, c.settings) {
 		return
 	}
 	if !c.tasks && cause.IsUnsent(e.Message) {

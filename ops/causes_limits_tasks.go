@@ -16,12 +16,12 @@ const unknownGroup = "\x00"
 
 // taskLimits finds the limit that delays a pending task, from the workers' waits and the running tasks.
 type taskLimits struct {
-	waits   []relay.Wait
-	running []store.Entry
-	overdue map[string]bool // by row; see overdueTasks
-	held    []store.GroupHold
-	now     time.Time
-	adopted bool
+	waits    []relay.Wait
+	running  []store.Entry
+	overdue  map[string]bool // by row; see overdueTasks
+	held     []store.GroupHold
+	now      time.Time
+	newFirst *store.NewTasksFirst
 }
 
 // findings has one for each type and limit. The one with the oldest task is first.
@@ -70,8 +70,8 @@ func (l *taskLimits) queuedAdvice(c Cause, processes *processReports) (Advice, b
 		return Advice{}, false
 	}
 	remedy := limit[0].Remedy
-	if l.adopted {
-		remedy += "; in an adopted table, retries wait for all new tasks unless the mapping has a claim_order"
+	if l.newFirst != nil {
+		remedy += "; retries wait for all new tasks, unless you " + claimOrderRemedy(l.newFirst)
 	}
 	return Advice{Category: "transient", Limit: limit[0].Limit, Remedy: "wait, or " + remedy,
 		Text: "The retry is due, and other tasks have succeeded since this error. Wait, or " + remedy + "."}, true

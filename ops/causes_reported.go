@@ -73,7 +73,10 @@ func (c *causeCollector) addFailure(ctx context.Context, f timeseries.Failure, s
 	if err != nil {
 		return err
 	}
-	example := slices.IndexFunc(f.Rows, func(row string) bool { return awaitsDelivery(entries[entryKey{row, c.backlog.Name}].State) })
+	example := slices.IndexFunc(f.Rows, func(row string) bool {
+		e := entries[entryKey{row, c.backlog.Name}]
+		return awaitsDelivery(e.State) && !starves(&e, c.backlog, c.settings)
+	})
 	ids := []string{f.ID}
 	if example >= 0 {
 		group := c.causeFor(f.Class, f.Error, f.ID)

@@ -16,7 +16,7 @@ var reasonOrder = []string{
 	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing",
 	"privileges-missing", "old-transaction", "updates-slow", "renewals-slow", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
-	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
+	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "retries-starved", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"outcome-unrecorded", "handler-overdue", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "stuck-publishing", "keys-blocked", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
@@ -77,6 +77,8 @@ func (f Finding) followsFrom(c Finding) bool {
 		if c.Code == "worker-absent" {
 			return true
 		}
+	case "retries-starved": // no new task starts either
+		return c.Code == "worker-absent" || c.Code == "breaker-open" || c.Code == "destination-paused"
 	case "schedule-skipping":
 		return c.Code == "task-running-long" && c.Type == f.Type
 	}

@@ -185,7 +185,13 @@ func (o Overview) lateReasons(causes []Finding) (reasons []Finding) {
 // causeOfDelay returns the code of the finding that explains an exceeded SLA, or "". added has the
 // findings that are reported only for a delay: a limit, and an error that is not the most common one.
 func (o Overview) causeOfDelay(age SLAAge, d DestinationStatus, causes []Finding) (code string, added []Finding) {
-	if i := slices.IndexFunc(causes, func(c Finding) bool { return o.delays(c, d, age.Type) }); i >= 0 {
+	explains := func(c Finding) bool {
+		if c.Code == "retries-starved" { // it delays only its own tasks
+			return !hasCode(causes, "breaker-open") && c.concerns(age.Type) && time.Since(c.Since).Seconds() > age.MaxAgeSeconds
+		}
+		return o.delays(c, d, age.Type)
+	}
+	if i := slices.IndexFunc(causes, explains); i >= 0 {
 		code = causes[i].Code
 	}
 	if i := o.Causes.ofType(age.Type); code == "delivery-failing" && o.Status.Tasks && age.Type != "" && i > 0 {
@@ -195,7 +201,7 @@ func (o Overview) causeOfDelay(age SLAAge, d DestinationStatus, causes []Finding
 	}
 	if limit, ok := o.limitOf(age, code); ok {
 		limit.Summary = limit.Message // its details locate the cause
-		if code != "delivery-failing" || !o.isFailing(limit.Type) {
+		if code != "retries-starved" && (code != "delivery-failing" || !o.isFailing(limit.Type)) {
 			code = limit.Code
 		}
 		added = append(added, limit)
@@ -242,7 +248,7 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
 	for _, f := range o.Causes.Limits {
 		late := f.Type == age.Type || f.Type == "" || age.Type == "" && !f.Since.IsZero() && time.Since(f.Since).Seconds() > age.MaxAgeSeconds
-		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
+		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "retries-starved" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
 			otherCause == "keys-blocked" && isRelayRate(f) || // an event that waits for the rate blocks its key
 			f.Type != "" && slices.Contains([]string{"stuck-publishing", "rows-isolated", "unmapped-status"}, otherCause) // these delay no other task
 		if f.Destination == age.Destination && late && independent && f.Code != "host-backlog" { // errorReasons has that

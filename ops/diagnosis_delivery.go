@@ -144,7 +144,7 @@ func (o Overview) errorReasons() (reasons []Finding) {
 			reasons = append(reasons, f)
 		}
 	}
-	return slices.Concat(reasons, o.Causes.Unserved, o.Causes.Interrupted)
+	return slices.Concat(reasons, o.Causes.Unserved, o.Causes.Starved, o.Causes.Interrupted)
 }
 
 func (c Cause) finding(tasks bool) Finding {

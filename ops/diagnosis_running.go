@@ -33,14 +33,17 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status, explained fu
 	}
 	limits, settings := q.service.effectiveSLAs(ctx), q.settings(ctx, s)
 	var long []longTask
-	var abandoned []store.Entry
+	var expired, abandoned []store.Entry
 	busy := slices.ContainsFunc(page.Events, func(e store.Scanned) bool { return e.Task != nil && !e.Task.ClaimExpired })
 	for _, e := range page.Events {
-		if e.Task == nil || explained(e.Row) || e.Task.ClaimExpired && busy { // it may only wait for a slot
+		if e.Task == nil || explained(e.Row) || e.Task.ClaimExpired && busy && !claimExpired(e.Entry) { // an interrupted task can wait for ready ones
 			continue
 		}
 		if age := page.Now.Sub(e.Task.ClaimedAt); isAbandoned(e.Entry, age, settings) {
-			if (e.Task.StuckAfter - age).Abs() > 5*time.Second { // a worker also hands a task over with a claim that is about to expire
+			switch left := e.Task.StuckAfter - age; { // a worker also hands a task over with a claim that is about to expire
+			case left < -5*time.Second:
+				expired = append(expired, e.Entry)
+			case left > 5*time.Second:
 				abandoned = append(abandoned, e.Entry)
 			}
 			continue
@@ -50,9 +53,11 @@ func (q *Queries) checkRunning(ctx context.Context, s store.Status, explained fu
 			long = append(long, t)
 		}
 	}
-	if len(abandoned) > 0 {
-		overdue := rowsText(store.Count{N: int64(len(abandoned))}, "", true, "has", "have") + " an overdue claim"
-		findings = append(findings, q.blameLock(ctx, abandonedFinding(abandoned, page.Now), overdue))
+	for _, tasks := range [][]store.Entry{expired, abandoned} {
+		if len(tasks) > 0 {
+			overdue := rowsText(store.Count{N: int64(len(tasks))}, "", true, "has", "have") + " an overdue claim"
+			findings = append(findings, q.blameLock(ctx, abandonedFinding(tasks, page.Now, busy), overdue))
+		}
 	}
 	if len(long) == 0 {
 		return findings, nil
@@ -75,17 +80,27 @@ func isAbandoned(e store.Entry, age time.Duration, settings settingsInUse) bool 
 	return !e.Task.ClaimedAt.IsZero() && (timedOut || e.Task.ClaimExpired || e.Task.ClaimedBy != "" && age > e.Task.StuckAfter*2/3)
 }
 
-func abandonedFinding(tasks []store.Entry, now time.Time) Finding {
+// claimExpired reports whether a task's claim has expired without an outcome. The claim with which an interrupted task
+// keeps its shared slots is expired on purpose.
+func claimExpired(e store.Entry) bool {
+	return e.Task != nil && e.Task.ClaimExpired && !strings.HasPrefix(e.Task.ClaimedBy, "outrider-interrupted-")
+}
+
+// abandonedFinding describes some tasks whose claims have all expired, or none. busy reports that other tasks are running.
+func abandonedFinding(tasks []store.Entry, now time.Time, busy bool) Finding {
 	e := slices.MaxFunc(tasks, func(a, b store.Entry) int { return a.Task.ClaimedAt.Compare(b.Task.ClaimedAt) })
 	f := Finding{Code: "stuck-publishing", Destination: e.Destination, Limit: "stuck_after: " + e.Task.StuckAfter.String(),
 		Since: jsonTime(e.Task.ClaimedAt), Until: jsonTime(e.Task.ClaimedAt.Add(e.Task.StuckAfter))}
-	outlook, action := fmt.Sprintf("will run again in %s (%s)", words.Age(f.Until.Sub(now)), f.Limit), "make sure that a worker is running"
+	n, action := store.Count{N: int64(len(tasks))}, "make sure that a worker is running"
+	f.Message = rowsText(n, "", true, "is", "are") + fmt.Sprintf(" claimed by a worker that has stopped, and will run again in %s (%s)", words.Age(f.Until.Sub(now)), f.Limit)
 	if e.Task.ClaimExpired {
-		outlook = "no worker has taken over"
+		f.Message = rowsText(n, "", true, "has", "have") + " an expired claim, and no worker has taken over"
+	}
+	if e.Task.ClaimExpired && busy {
+		action = "wait for a free slot, and make sure that a worker runs their type"
 	} else if f.Until.Sub(now) > time.Minute { // never for Outrider's own table, whose stuck_after is not a setting
 		action = "wait, or lower stuck_after to just above the worker's timeout, and reload"
 	}
-	f.Message = rowsText(store.Count{N: int64(len(tasks))}, "", true, "is", "are") + " claimed by a worker that has stopped, and " + outlook
 	return f.remedy(action+"; to see them", "outrider list --state running")
 }
 

@@ -66,7 +66,7 @@ func TestLongRunningTaskIsNamed(t *testing.T) {
 		equal(f, "tasks that have missed their renewals", after(`claimed_at = `+f.taskTimeAgo(41*time.Second)), ops.Finding{})
 		equal(f, "their limit", f.reason(b.service, "stuck-publishing").Limit, "stuck_after: 1m0s")
 		equal(f, "tasks whose worker has crashed", after(`claimed_at = `+f.taskTimeAgo(2*time.Minute)), ops.Finding{})
-		equal(f, "their cause", f.reason(b.service, "stuck-publishing").Message, "3 tasks are claimed by a worker that has stopped, and no worker has taken over")
+		equal(f, "their cause", f.reason(b.service, "stuck-publishing").Message, "3 tasks have an expired claim, and no worker has taken over")
 	})
 }
 

@@ -181,11 +181,15 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 			slices.ContainsFunc(x.settings.of(e.Destination, e.Type), func(s processSettings) bool { return s.Destination == f.Destination })
 		switch {
 		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ" && f.Code != "other-publisher":
+		case f.Code == "retries-starved":
+			if e.Task != nil && e.Task.BehindNewFor > unexplainedAge && f.concerns(e.Type) {
+				found = append(found, f)
+			}
 		case f.Code == "delivery-failing":
-			if e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) && !hasCode(found, "worker-absent") {
+			if !hasCode(found, "retries-starved") && e.State != store.Scheduled && x.settings.serves(e.Type) && !hasCode(found, f.Code) && !hasCode(found, "worker-absent") {
 				found = append(found, x.currentError(failing)...)
 			}
-		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since):
+		case f.Code == "stuck-publishing" && e.State == store.InHand && e.Task != nil && !f.Since.IsZero() && !e.Task.ClaimedAt.After(f.Since) && !hasCode(found, f.Code):
 			found = append(found, f)
 		case f.Code == "stuck-publishing" && f.Destination == "" && e.Task == nil && failing.State == store.InHand && e.Reason != store.ReasonClaimNeverExpires:
 			found = append(found, f)

@@ -40,7 +40,11 @@ func taskStateText(e store.Entry) string {
 	if attempt := t.AttemptText(); attempt != "" {
 		text += " for attempt " + attempt
 	}
-	text += ", and has not recorded the outcome yet."
+	if claimExpired(e) {
+		text += ", but the claim expired " + words.Relative(e.Task.ClaimedAt.Add(e.Task.StuckAfter)) + " without an outcome. A worker takes it over when its slots and limits allow."
+	} else {
+		text += ", and has not recorded the outcome yet."
+	}
 	if cancelRequested(e) {
 		text += " Its cancellation was requested " + words.Relative(t.CancelRequestedAt) +
 			". It is canceled when its handler has ended, unless its worker receives a success."

@@ -96,6 +96,9 @@ func (q *Queries) verdict(v evidence) Resend {
 	case v.Erased:
 		r.Verdict = "impossible"
 		r.Text += " Its row or payload was removed, so it can be sent again only from an archive."
+	case claimExpired(v.Entry):
+		r.Verdict = "unnecessary"
+		r.Text += " Its claim has expired, so a worker takes it over."
 	case v.State == store.InHand && v.Task != nil && v.Reason != store.ReasonClaimNeverExpires:
 		r.Verdict = "unnecessary"
 		r.Text += " A worker has started it."

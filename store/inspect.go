@@ -152,6 +152,8 @@ type DestinationStatus struct {
 	// FirstTasks has, for a long backlog of tasks, the first MaxRows of each unfinished state among those that
 	// were examined, in the order of their IDs. A Scan for the first ones of a state could read the whole backlog.
 	FirstTasks []TaskRow `json:"-"`
+	// NewFirst is nil unless tasks are pending in a table whose new tasks go before all others.
+	NewFirst *NewTasksFirst `json:"-"`
 	// Schedules has the recurring tasks, by name.
 	Schedules []ScheduleStatus `json:"schedules,omitempty"`
 	// IncludeSQL is a statement that makes the excluded events pending, to be run

@@ -54,6 +54,8 @@ type TaskDetails struct {
 	ClaimExpired bool
 	// StuckAfter is the time from ClaimedAt until that claim expires. It is set only for a running task.
 	StuckAfter time.Duration
+	// BehindNewFor is for how long a pending task has been due, if all new tasks go before it; see NewTasksFirst.
+	BehindNewFor time.Duration
 
 	DueAt, StartedAt, FinishedAt time.Time
 
@@ -92,6 +94,17 @@ type TaskQueue struct {
 	// Rest reports that these are further tasks of the type, whose groups and priorities were not read.
 	Rest  bool
 	Tasks Count
+}
+
+// NewTasksFirst describes the due tasks of an adopted table without a claim order. Its workers claim a task that was
+// retried, snoozed or given a time only while no new task is waiting.
+type NewTasksFirst struct {
+	// ClaimOrder is the line of the mapping that ends this.
+	ClaimOrder string
+	// NewTypes has the types of the new tasks that were examined.
+	NewTypes map[string]bool
+	// Behind has up to MaxRows of the other tasks.
+	Behind []Entry
 }
 
 // TaskRow is the row ID and the state of a task.

@@ -5,6 +5,7 @@ sources:
     table:
       name: website_category_classification_outbox
       order: [created_at]
+      # claim_order: [created_at] # without it, retries wait until no new task does
       aggregate_id: website_id
       status: {publishing: PROCESSING, published: COMPLETED, failed: FAILED, discarded: COMPLETED} # the enum has no fifth value
       attempts: attempt_count

@@ -107,6 +107,8 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 		d.Attempt++
 	}
 	switch e.State {
+	case store.Pending:
+		d.BehindNewFor = s.behindNewFor(r, status)
 	case store.InHand:
 		d.CancelRequestedAt, d.StuckAfter = timeOf(stored.cancelRequestedAt), s.o.StuckAfter
 		d.ClaimExpired = status.claimedAt.Valid && status.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()
