@@ -292,6 +292,9 @@ func TestTaskFailsIfTheTableRejectsItsExtraRun(t *testing.T) {
 		if x := take(t, db.tasks(t, table, 0)); x == nil || x.Row != "4" {
 			t.Fatalf("took %+v, want row 4", x)
 		}
+		if x := take(t, db.tasks(t, table, 0)); x != nil {
+			t.Fatalf("took %+v, which has no attempts left", x)
+		}
 		s := db.open(t, table)
 		expectFailed(t, s, "1:worker_died", "2:other", "3:claim_rejected")
 		expectRetried(t, s, "1", 1)

@@ -103,16 +103,15 @@ func take(t testing.TB, q store.Tasks, of ...string) *store.Task {
 	return x
 }
 
-// Tasks come as they are due: those never tried, then the oldest try, then the oldest task,
-// whether they failed or their worker died.
+// An expired claim is first. Tasks that were never tried follow, and then those whose last try is oldest.
 func TestTasksComeInOrder(t *testing.T) {
 	onWebsites(t, func(t *testing.T, db *database) {
 		want := []string{4: ""}
-		want[2] = db.website(t, "PENDING", 2, 900, 5000)
-		want[1] = db.website(t, "PENDING", 0, 0, 10)
+		want[3] = db.website(t, "PENDING", 2, 900, 5000)
+		want[2] = db.website(t, "PENDING", 0, 0, 10)
 		want[4] = db.website(t, "PENDING", 1, 700, 9000)
-		want[0] = db.website(t, "PENDING", 0, 0, 20)
-		want[3] = db.website(t, "PROCESSING", 1, 800, 100)
+		want[1] = db.website(t, "PENDING", 0, 0, 20)
+		want[0] = db.website(t, "PROCESSING", 1, 800, 100)
 		for _, other := range []struct {
 			status    string
 			attempted int
@@ -125,7 +124,7 @@ func TestTasksComeInOrder(t *testing.T) {
 			if x == nil || x.ID != id {
 				t.Fatalf("%d: took %+v, want %s", i, x, id)
 			}
-			if x.AggregateID == "" || x.AggregateType != "website" || x.Again != (i == 3) || x.Attempts != []int{1, 1, 3, 2, 2}[i] {
+			if x.AggregateID == "" || x.AggregateType != "website" || x.Again != (i == 0) || x.Attempts != []int{2, 1, 1, 3, 2}[i] {
 				t.Errorf("%d: %+v, again %v", i, x.Record, x.Again)
 			}
 		}

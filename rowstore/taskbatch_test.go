@@ -44,13 +44,13 @@ func endAll(t *testing.T, q store.Tasks, tasks []*store.Task) (results []error, 
 func TestBatchKeepsTheOrderOfTasks(t *testing.T) {
 	onWebsites(t, func(t *testing.T, db *database) {
 		want := [][]string{
+			{db.website(t, "PROCESSING", 1, 800, 50)},
 			{db.website(t, "PENDING", 0, 0, 30), db.website(t, "PENDING", 0, 0, 20)}, {db.website(t, "PENDING", 0, 0, 10)},
-			{db.website(t, "PENDING", 1, 950, 50), db.website(t, "PENDING", 2, 900, 50)},
-			{db.website(t, "PROCESSING", 1, 800, 50)}, {db.website(t, "PENDING", 1, 700, 50)},
+			{db.website(t, "PENDING", 1, 950, 50), db.website(t, "PENDING", 2, 900, 50), db.website(t, "PENDING", 1, 700, 50)},
 		}
 		q := db.tasks(t, websites, 10*time.Minute)
 		var all []*store.Task
-		for i, size := range []int{2, 5, 5, 5, 5} {
+		for i, size := range []int{5, 2, 5, 5} {
 			var ids []string
 			for _, x := range takeBatch(t, q, size) {
 				ids, all = append(ids, x.ID), append(all, x)

@@ -126,7 +126,7 @@ func TestAdoptedTableCountsOnlyUnexpiredClaims(t *testing.T) {
 		q, params := p.tasks(t, jobTable(), 0), store.TakeParams{Type: "mail", Concurrency: []store.TaskConcurrency{slotsOf("", 2, "mail", "site")}}
 		claimed, _ := expectLimited(t, q, params, "1 2", "")
 		expectLimited(t, q, params, "", store.LimitConcurrency)
-		p.exec(t, `update jobs set claimed_at = '2020-01-01' where id = 1`)
+		p.exec(t, `update jobs set claimed_at = '2020-01-01', task_type = 'site' where id = 1`) // this worker would recover a mail first
 		expectLimited(t, q, params, "3", "")
 
 		params.Batch = &store.TaskBatch{Size: 10, Successes: []*store.TaskSuccess{{Task: claimed[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
@@ -236,10 +236,13 @@ func TestRetryEndsTheDebtOfItsWorker(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		addOfTypes(t, o, db, 2, "a", "b", "exempt")
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
-		a := store.TakeParams{Type: "a", Cost: store.Rate{Name: "first", Every: time.Hour}}
-		b := store.TakeParams{Type: "b", Cost: store.Rate{Name: "second", Every: time.Hour}}
+		a := store.TakeParams{Type: "a", Cost: store.Rate{Name: "first", Every: time.Minute}}
+		b := store.TakeParams{Type: "b", Cost: store.Rate{Name: "second", Every: time.Minute}}
 		expectLimited(t, q, a, "1", "")
 		expectLimited(t, q, b, "3", "")
+		noError(t, q.AdjustCost(t.Context(), "first", time.Hour))
+		noError(t, q.AdjustCost(t.Context(), "second", time.Hour))
+		db.shiftRates(t, time.Minute)
 		operator := db.open(t, rowstore.OutboxTasks).(store.Operator)
 		retry := func(row string) {
 			t.Helper()

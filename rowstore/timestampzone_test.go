@@ -43,7 +43,7 @@ func TestTasksWithLocalTimeInTimestamps(t *testing.T) {
 				table := websites
 				table.TimestampZone = &rowstore.TimestampZone{Zone: name, Columns: []string{"created_at", "attempted_at"}}
 				q := db.tasks(t, table, 10*time.Minute)
-				for _, want := range []string{rested, abandoned} {
+				for _, want := range []string{abandoned, rested} {
 					x := take(t, q)
 					if x == nil || x.AggregateID != want || (time.Since(x.CreatedAt)-time.Hour).Abs() > 5*time.Minute {
 						t.Fatalf("got %+v, want task %s, created an hour ago", x, want)

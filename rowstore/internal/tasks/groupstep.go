@@ -111,7 +111,7 @@ func (s *surveyStep) readStarts(t *state.Tx, names map[groupKey]string, now int6
 	s.starts = map[groupKey]time.Time{}
 	for key, name := range names {
 		wait := time.Duration(times[name]-now) * time.Microsecond
-		if wait <= 0 || wait > s.every+claimAhead*time.Microsecond { // a claim lowers a time that a slower rate has left
+		if wait <= 0 || wait > s.every+time.Duration(claimAhead)*time.Microsecond { // a claim lowers a time that a slower rate has left
 			wait, s.claimable = 0, true
 		}
 		s.starts[key] = readAt.Add(wait)
