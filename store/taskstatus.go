@@ -103,7 +103,7 @@ type NewTasksFirst struct {
 	ClaimOrder string
 	// NewTypes has the types of the new tasks that were examined.
 	NewTypes map[string]bool
-	// Behind has up to MaxRows of the other tasks.
+	// Behind has up to MaxRows of the other tasks. Of their details, only BehindNewFor is set.
 	Behind []Entry
 }
 

@@ -210,7 +210,7 @@ func (c *counter) add(r *entryRow) {
 	case store.Pending:
 		if d.Pending.N++; c.snap.o.HasWorkers() {
 			c.queues.add(r.queue, 1)
-			c.addToOrder(e)
+			c.addToOrder(r)
 		}
 		if head := c.snap.live.Heads[e.Key]; e.Reason != reasonNew && (head == nil || !cause.KeyAdvances(head.Is(state.Publishing), head.Class, head.Message)) {
 			c.blocked[e.Key] = true

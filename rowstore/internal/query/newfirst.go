@@ -15,21 +15,21 @@ func claimsNewFirst(m *mapping.Mapping) bool {
 	return m.HasWorkers() && !m.NativeTasks && len(m.ClaimOrder) == 0 && due != nil && due.Nullable
 }
 
-// behindNewFor returns the value of TaskDetails.BehindNewFor for a pending task.
+// behindNewFor returns the value of TaskDetails.BehindNewFor.
 func (s *snapshot) behindNewFor(r *entryRow, status *rowStatus) time.Duration {
 	due := r.NextAttempt
 	if s.o.NextAttempt == "" && status.claimedAt.Valid {
 		due = status.claimedAt.Int64 + s.o.RetryDelay(r.Record.Type).Microseconds()
 	}
-	if due == 0 || !claimsNewFirst(s.o.Mapping) {
+	if due == 0 || r.entry.State != store.Pending || !claimsNewFirst(s.o.Mapping) {
 		return 0
 	}
 	return mapping.Duration(max(1, s.now-due))
 }
 
 // addToOrder records a pending task in DestinationStatus.NewFirst.
-func (c *counter) addToOrder(e *store.Entry) {
-	m, d := c.snap.o.Mapping, &c.total
+func (c *counter) addToOrder(r *entryRow) {
+	m, d, e := c.snap.o.Mapping, &c.total, r.entry
 	if !claimsNewFirst(m) {
 		return
 	}
@@ -37,10 +37,11 @@ func (c *counter) addToOrder(e *store.Entry) {
 		d.NewFirst = &store.NewTasksFirst{ClaimOrder: "claim_order: [" + strings.Join(byAge(m), ", ") + "]", NewTypes: map[string]bool{}}
 	}
 	switch order := d.NewFirst; {
-	case e.Task.BehindNewFor == 0:
+	case r.behindNewFor == 0:
 		order.NewTypes[e.Type] = true
 	case len(order.Behind) < store.MaxRows:
-		order.Behind = append(order.Behind, *e)
+		e.Task = &store.TaskDetails{BehindNewFor: r.behindNewFor}
+		order.Behind = append(order.Behind, e)
 	}
 }
 

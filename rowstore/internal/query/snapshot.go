@@ -39,6 +39,8 @@ type entryRow struct {
 	mapping.Row
 	entry store.Entry
 	queue queueKey // of a task
+
+	behindNewFor time.Duration // see store.TaskDetails
 }
 
 func (in *Inspector) snapshot(ctx context.Context) (*snapshot, error) {
@@ -190,6 +192,7 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 	for i := range rows {
 		rows[i].entry = s.entry(&rows[i].Row, &statuses[i], states[rows[i].Key])
 		rows[i].queue = newQueueKey(rows[i].entry.Type, statuses[i].task.group.String, int(statuses[i].task.priority.Int64))
+		rows[i].behindNewFor = s.behindNewFor(&rows[i], &statuses[i])
 		if s.taskColumns.tasks {
 			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i])
 		}

@@ -83,7 +83,7 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 	d := &store.TaskDetails{
 		Attempt: r.Record.Attempts, MaxAttempts: cmp.Or(r.MaxAttempts, int(stored.maxAttempts.Int64)), Worker: stored.worker.String,
 		ClaimedBy: status.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
-		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
+		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64), BehindNewFor: r.behindNewFor,
 	}
 	if s.o.NativeTasks {
 		d.UniqueKey, d.KeyFreed, d.Superseded = e.AggregateID, stored.failedKey.Valid && e.State == store.Failed, stored.superseded
@@ -107,8 +107,6 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 		d.Attempt++
 	}
 	switch e.State {
-	case store.Pending:
-		d.BehindNewFor = s.behindNewFor(r, status)
 	case store.InHand:
 		d.CancelRequestedAt, d.StuckAfter = timeOf(stored.cancelRequestedAt), s.o.StuckAfter
 		d.ClaimExpired = status.claimedAt.Valid && status.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()

@@ -17,6 +17,9 @@ import (
 const (
 	// A step of a survey reads surveyRows of the index. While the survey hurries, it reads hurriedRows every surveyPause.
 	surveyRows, hurriedRows, surveyPause = 250, 5000, 25 * time.Millisecond
+	// After a step that has found all groups waiting, the survey rests for surveyRest times its duration, and at most
+	// maxSurveyRest. The tasks of other types would otherwise cause a step with each of their claims.
+	surveyRest, maxSurveyRest = 19, time.Second
 	// lateRows is how many IDs below the highest one a step reads again, because inserts can commit out of order.
 	lateRows = 200
 	// maxSurveyAge is the pause after which a survey begins anew, instead of reading all that has happened meanwhile.
@@ -44,6 +47,7 @@ type groupSurvey struct {
 	wanted bool                   // a step precedes the next claim
 	starts map[groupKey]time.Time // the groups that had a ready task, by the clock of this process
 	at     surveyPosition
+	rests  time.Time // until then, only a due group or a caller that expects a task causes a step
 }
 
 // surveyPosition is what one step passes to the next.
@@ -97,6 +101,13 @@ func (s *groupSurvey) recheck(key groupKey) {
 	}
 }
 
+// rest returns how long the next step can be postponed, if that is positive.
+func (s *groupSurvey) rest() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Until(s.rests)
+}
+
 // begin returns the position of a step, if one is wanted.
 func (s *groupSurvey) begin() (at surveyPosition, wanted bool) {
 	s.mu.Lock()
@@ -115,8 +126,12 @@ func (s *groupSurvey) end(step *surveyStep) bool {
 		delete(s.starts, key)
 	}
 	maps.Copy(s.starts, step.starts)
-	s.at = step.at
-	return len(s.starts) > 0 && s.at.laps == 0 && !step.claimable
+	s.at, s.rests = step.at, time.Time{}
+	allWait := len(s.starts) > 0 && s.at.laps == 0 && !step.claimable
+	if allWait {
+		s.rests = time.Now().Add(min(surveyRest*time.Since(s.at.began), maxSurveyRest))
+	}
+	return allWait
 }
 
 // groupsWait takes a step of the survey, if that is wanted. It returns 0 if the claim is needed, and otherwise when to
@@ -126,6 +141,9 @@ func (c *claimer) groupsWait(ctx context.Context, p store.TakeParams, forecast *
 		return 0, nil
 	}
 	s := c.limits.surveyOf(p)
+	if rest := s.rest(); rest > 0 && forecast != nil && len(p.Batch.Successes) == 0 && len(s.due()) == 0 {
+		return min(rest, s.want()), nil
+	}
 	at, wanted := s.begin()
 	if !wanted {
 		return 0, nil
