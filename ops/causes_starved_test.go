@@ -48,6 +48,7 @@ func TestStarvedRetryRunsWithTheAdvisedClaimOrder(t *testing.T) {
 			f := openDatabase(t, "sqlite")
 			table := adoptedJobs(f)
 			c.change(&table)
+			f.exec(`insert into jobs (id, kind, status, attempts, created_at, claimed_at) select '3', kind, 'RUNNING', 0, created_at, created_at from jobs where id = '2'`)
 			b := f.openJobs(table)
 			starved := f.reason(b.service, "retries-starved")
 			cause, remedy := starved.Brief()
@@ -66,9 +67,9 @@ func TestStarvedRetryRunsWithTheAdvisedClaimOrder(t *testing.T) {
 				Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
 			}).Tasks(f.Context(), "tasks", time.Minute)
 			f.check(err)
-			first, _, err := queue.Take(f.Context(), store.TakeParams{})
+			claimed, _, err := queue.Take(f.Context(), store.TakeParams{})
 			f.check(err)
-			equal(f, "the first task", first.Row, "1")
+			equal(f, "the first task", claimed[0].Row, "1")
 		})
 	}
 }

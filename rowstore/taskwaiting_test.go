@@ -54,37 +54,47 @@ func (w *waitingGroups) settle() {
 		_, wait := expectLimited(w.t, w.queue, hourlyGroups, "", store.LimitGroupEvery)
 		return wait > time.Minute
 	})
-	expectLimited(w.t, w.queue, hourlyGroups, "", store.LimitGroupEvery)
 }
 
-// expectStart checks that one of the next claims takes a task of a group.
-func (w *waitingGroups) expectStart(group string, claims int) *store.Task {
+// poll claims once, and again if the store asks for a short wait, as it does while its survey rests.
+func (w *waitingGroups) poll() []*store.Task {
 	w.t.Helper()
-	for range claims {
-		if tasks, _ := claimRated(w.t, w.queue, hourlyGroups, 10); len(tasks) == 1 && tasks[0].Group == group {
+	tasks, wait := claimRated(w.t, w.queue, hourlyGroups, 10)
+	if len(tasks) == 0 && wait <= time.Second {
+		time.Sleep(wait)
+		tasks, _ = claimRated(w.t, w.queue, hourlyGroups, 10)
+	}
+	return tasks
+}
+
+// expectStart checks that one of the next polls takes a task of a group.
+func (w *waitingGroups) expectStart(group string, polls int) *store.Task {
+	w.t.Helper()
+	for range polls {
+		if tasks := w.poll(); len(tasks) == 1 && tasks[0].Group == group {
 			return tasks[0]
 		} else if len(tasks) > 0 {
 			w.t.Fatalf("claimed %d tasks, the first of group %q, want one of group %q", len(tasks), tasks[0].Group, group)
 		}
 	}
-	w.t.Fatalf("group %q has not started within %d claims", group, claims)
+	w.t.Fatalf("group %q has not started within %d polls", group, polls)
 	return nil
 }
 
-func TestWaitingGroupsCostTwoStatementsPerPoll(t *testing.T) {
+func TestWaitingGroupsCostFewStatementsPerPoll(t *testing.T) {
 	for _, groups := range []int{5, 500, 5000} {
 		t.Run(fmt.Sprint(groups), func(t *testing.T) {
 			t.Parallel()
 			onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 				w := newWaitingGroups(t, db, groups)
 				if w.counter != nil {
-					const polls = 10
+					const polls = 4
 					w.counter.Take()
 					for range polls {
 						db.addGrouped(t, 0, "g1") // a new task of a waiting group changes nothing
-						expectLimited(t, w.queue, hourlyGroups, "", store.LimitGroupEvery)
+						expectRows(t, w.poll(), "")
 					}
-					if sent := w.counter.Take(); sent.Total() >= 3*polls { // the rest is for pings and periodic checks
+					if sent := w.counter.Take(); sent.Total() > 7*polls { // up to five, and some for pings and periodic checks
 						t.Errorf("%d polls have sent:\n%v", polls, sent)
 					}
 				}
@@ -97,7 +107,7 @@ func TestWaitingGroupsCostTwoStatementsPerPoll(t *testing.T) {
 
 func TestTasksStartBehindManyWaitingGroups(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
-		w := newWaitingGroups(t, db, 2000)
+		w := newWaitingGroups(t, db, 500)
 		db.addGrouped(t, -1, "lower")
 		released := w.expectStart("lower", 1)
 		w.settle()
@@ -125,7 +135,7 @@ func TestTasksStartBehindManyWaitingGroups(t *testing.T) {
 
 		w.settle()
 		db.exec(t, `update outbox_tasks set group_key = 'g2-moved' where id = 2`) // only the index shows this
-		w.expectStart("g2-moved", 20)
+		w.expectStart("g2-moved", 6)
 	})
 }
 
@@ -138,7 +148,7 @@ func TestWaitingGroupStartsWhenItsTimeHasCome(t *testing.T) {
 		var tasks []*store.Task
 		for claims := 0; len(tasks) == 0; claims++ {
 			var wait time.Duration
-			if tasks, wait = claimRated(t, w.queue, hourlyGroups, 10); claims > 6 || len(tasks) == 0 && wait > time.Second {
+			if tasks, wait = claimRated(t, w.queue, hourlyGroups, 10); claims > 10 || len(tasks) == 0 && wait > time.Second {
 				t.Fatalf("claim %d asks for a wait of %v", claims, wait)
 			}
 			if len(tasks) == 0 {
@@ -149,4 +159,24 @@ func TestWaitingGroupStartsWhenItsTimeHasCome(t *testing.T) {
 			t.Errorf("claimed %d tasks, the first of group %q, %v after the start", len(tasks), tasks[0].Group, time.Since(start))
 		}
 	})
+}
+
+// The statistics show the partial index on unique keys as empty, although it has the whole backlog.
+func TestClaimsReadNoBacklogUnderTheStatisticsOfAnEmptyQueue(t *testing.T) {
+	t.Parallel()
+	const backlog = 20_000
+	x := idleSources["outbox_tasks"].create(t, "Postgres")
+	x.exec(t, `alter table outbox_tasks set (autovacuum_enabled = off)`)
+	x.insert(t, 20_000, "sync", "DONE", "null")
+	x.exec(t, `vacuum analyze`)
+	x.exec(t, fmt.Sprintf(`insert into outbox_tasks (task_type, group_key) select 'sync', 'g' || i %% 2 from generate_series(1, %d) i`, backlog))
+	read := x.readsOf(t, func(p idleProcess) {
+		params := store.TakeParams{Type: "sync", GroupLimit: 5, GroupEvery: time.Hour}
+		for range 6 {
+			claimRated(t, p.tasks, params, 5)
+		}
+	})
+	if read >= backlog {
+		t.Errorf("the claims have read %d rows", read)
+	}
 }

@@ -107,7 +107,7 @@ func (c Costs) Register(t *Tx, taskType, name string) error {
 	return c.types.Extend(t, map[string]time.Duration{key: registered})
 }
 
-// Adjust implements AdjustCost for a worker with a rate. Unless it must raise the cost to that rate, it uses no
+// Adjust implements store.Tasks.AdjustCost for a worker with a rate. Unless it must raise the cost to that rate, it uses no
 // transaction, so that a frozen worker holds no lock.
 func (c Costs) Adjust(ctx context.Context, db *DB, name string, perSecond float64, by time.Duration) error {
 	var latest Charge

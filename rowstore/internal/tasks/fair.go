@@ -61,8 +61,8 @@ func (f *fairFinder) candidates() string {
 
 // forbidSorting makes PostgreSQL follow the order of an index. If the table was analyzed without a backlog, it can
 // otherwise sort one. Only a pool with a pipeline is known to disable JIT, which a sort that remains would trigger.
-func (f *fairFinder) forbidSorting(t *claimTx) error {
-	if o := f.finder.m; !o.NativeTasks || o.Kind() != outrider.Postgres || !t.Pipelined() {
+func forbidSorting(t *state.Tx, m *mapping.Mapping) error {
+	if !m.NativeTasks || m.Kind() != outrider.Postgres || !t.Pipelined() {
 		return nil
 	}
 	_, err := t.Exec(`set local enable_sort = off`)

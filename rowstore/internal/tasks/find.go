@@ -164,7 +164,16 @@ func (f *finder) expiredInOrder(allowed filter, order rangeOrder) indexRange {
 	if allowed.noRecovery {
 		where += ` and 1 = 0`
 	}
-	return indexRange{order.status.Claimed + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args, order.terms, false}
+	return indexRange{claimedRange(m, order.status) + m.Where.Owned + where + ` and ` + m.Times.Compare(m.ClaimedAt, `<=`, f.ago(m.StuckAfter)), args, order.terms, false}
+}
+
+// claimedRange returns the condition for the claimed tasks. Under statistics from an empty queue, PostgreSQL would read the
+// whole backlog from the partial index on unique keys. It cannot prove that this index has the rows of a range.
+func claimedRange(m *mapping.Mapping, status *mapping.Conditions) string {
+	if m.NativeTasks && m.Kind() == outrider.Postgres {
+		return `status between 'RUNNING' and 'RUNNING'`
+	}
+	return status.Claimed
 }
 
 // expired locks the tasks of expiredRange.

@@ -1,13 +1,17 @@
 package tasks
 
 import (
+	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -54,9 +58,22 @@ func (s *surveyStep) query(limit int) (query string, args []any) {
 	}
 	expired := s.finder.expiredRange(filter{onlyType: r.taskType})
 	add(otherWork, s.finder.inOrder(expired)+` limit 1`, expired.args...)
-	add(otherWork, r.dueWithin(s.finder.ahead, ``)+` limit 1`)
+	add(otherWork, r.dueWithin(0, ``)+` limit 1`)
 	return `select part, priority, group_key, count(*), ` + o.Now() + `, ` + newest + `, coalesce((select changes from {sources} where source = ` + o.Literal(o.Source) + `), 0)
 		from (` + strings.Join(parts, ` union all `) + `) parts group by part, priority, group_key order by part, priority desc, group_key desc`, args
+}
+
+// read runs the step. Only PostgreSQL needs a transaction, for forbidSorting.
+func (s *surveyStep) read(ctx context.Context) error {
+	o, at := s.tasks.o, s.at
+	if o.Kind() == outrider.Postgres {
+		err := o.DB.WritePipelined(ctx, func(t *state.Tx) error { return errors.Join(forbidSorting(t, o.Mapping), s.run(t)) })
+		if !errors.Is(err, sqldb.ErrNotPipelined) {
+			return err
+		}
+	}
+	s.at = at
+	return o.DB.Read(ctx, s.run)
 }
 
 // run reads the groups, and then their next starts.

@@ -17,7 +17,7 @@ import (
 const (
 	// A step of a survey reads surveyRows of the index. While the survey hurries, it reads hurriedRows every surveyPause.
 	surveyRows, hurriedRows, surveyPause = 250, 5000, 25 * time.Millisecond
-	// After a step that has found all groups waiting, the survey rests for surveyRest times its duration, and at most
+	// After a step that has found all groups waiting in a long index, the survey rests for surveyRest times its duration, and at most
 	// maxSurveyRest. The tasks of other types would otherwise cause a step with each of their claims.
 	surveyRest, maxSurveyRest = 19, time.Second
 	// lateRows is how many IDs below the highest one a step reads again, because inserts can commit out of order.
@@ -35,7 +35,7 @@ type groupKey struct {
 // groupSurvey remembers when the groups of one type can start under their rate, so that claims need not search for them.
 //
 // Any number of groups can be waiting, and a claim skips only maxWaitingGroups. Once it has left the others, or has
-// found only waiting ones, a step of the survey precedes the next claim. The step takes two statements and no lock. It
+// found only waiting ones, a step of the survey precedes the next claim. The step takes two queries and no lock. It
 // reads the groups of new tasks, those whose remembered time has come, and the next part of the index. If none of them
 // can start, there is no claim. Otherwise the claim is offered those that can. For example, with 5,000 groups that
 // each start once an hour, a new group is offered after one step, and each of the others when its hour is over.
@@ -47,7 +47,7 @@ type groupSurvey struct {
 	wanted bool                   // a step precedes the next claim
 	starts map[groupKey]time.Time // the groups that had a ready task, by the clock of this process
 	at     surveyPosition
-	rests  time.Time // until then, only a due group or a caller that expects a task causes a step
+	rests  time.Time // until then, only a due group causes a step
 }
 
 // surveyPosition is what one step passes to the next.
@@ -101,21 +101,14 @@ func (s *groupSurvey) recheck(key groupKey) {
 	}
 }
 
-// rest returns how long the next step can be postponed, if that is positive.
-func (s *groupSurvey) rest() time.Duration {
+// begin returns the position of a step, and how long it can be postponed, if that is positive.
+func (s *groupSurvey) begin() (at surveyPosition, rest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Until(s.rests)
-}
-
-// begin returns the position of a step, if one is wanted.
-func (s *groupSurvey) begin() (at surveyPosition, wanted bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if wanted, s.wanted = s.wanted, false; wanted && (len(s.starts) == 0 || time.Since(s.at.began) > maxSurveyAge) {
+	if s.wanted = false; len(s.starts) == 0 || time.Since(s.at.began) > maxSurveyAge {
 		s.starts, s.at = map[groupKey]time.Time{}, surveyPosition{after: indexStart, laps: 1}
 	}
-	return s.at, wanted
+	return s.at, time.Until(s.rests)
 }
 
 // end records a step, and reports whether the survey knows that all groups wait.
@@ -128,40 +121,43 @@ func (s *groupSurvey) end(step *surveyStep) bool {
 	maps.Copy(s.starts, step.starts)
 	s.at, s.rests = step.at, time.Time{}
 	allWait := len(s.starts) > 0 && s.at.laps == 0 && !step.claimable
-	if allWait {
+	if allWait && s.at.after != indexStart {
 		s.rests = time.Now().Add(min(surveyRest*time.Since(s.at.began), maxSurveyRest))
 	}
 	return allWait
 }
 
-// groupsWait takes a step of the survey, if that is wanted. It returns 0 if the claim is needed, and otherwise when to
-// ask again. It then also corrects the forecast, which can be nil, so that waiting groups let the source become idle.
-func (c *claimer) groupsWait(ctx context.Context, p store.TakeParams, forecast *store.TaskForecast) (time.Duration, error) {
+// surveys reports whether a step of the survey precedes the next claim of a type.
+func (c *claimer) surveys(p store.TakeParams) bool {
 	if p.GroupEvery == 0 {
+		return false
+	}
+	s := c.shared.surveyOf(p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wanted
+}
+
+// groupsWait takes a step of the survey, if that is wanted. It returns 0 if the claim is needed, and otherwise when to ask again.
+func (c *claimer) groupsWait(ctx context.Context, p store.TakeParams) (time.Duration, error) {
+	if !c.surveys(p) {
 		return 0, nil
 	}
-	s := c.limits.surveyOf(p)
-	if rest := s.rest(); rest > 0 && forecast != nil && len(p.Batch.Successes) == 0 && len(s.due()) == 0 {
+	s, records := c.shared.surveyOf(p), len(p.Successes) > 0
+	due := s.due()
+	at, rest := s.begin()
+	if rest > 0 && len(due) == 0 && !records {
 		return min(rest, s.want()), nil
 	}
-	at, wanted := s.begin()
-	if !wanted {
-		return 0, nil
-	}
-	forecast = cmp.Or(forecast, &store.TaskForecast{})
-	step := &surveyStep{tasks: c.fair.index.of(nil, filter{onlyType: p.Type}), finder: c.finder.after(forecast.Within), every: p.GroupEvery, at: at, due: s.due()}
-	if err := c.o.DB.Read(dbserver.Trust(ctx, dbserver.TrustWhileIdle), step.run); err != nil {
+	step := &surveyStep{tasks: c.fair.index.of(nil, filter{onlyType: p.Type}), finder: c.finder, every: p.GroupEvery, at: at, due: due}
+	if err := step.read(dbserver.Trust(ctx, dbserver.TrustWhileIdle)); err != nil {
 		return 0, fmt.Errorf("rowstore: read the waiting groups: %w", err)
 	}
-	if !s.end(step) || len(p.Batch.Successes) > 0 {
+	if !s.end(step) || records {
 		return 0, nil
 	}
-	wait := s.want()
-	if len(s.due()) > 0 { // more groups were due than one step reads
-		wait = time.Millisecond
+	if wait := s.want(); len(s.due()) == 0 {
+		return wait, nil
 	}
-	if forecast.Due != nil {
-		forecast.Due[p.Type] = wait <= forecast.Within
-	}
-	return wait, nil
+	return time.Millisecond, nil // more groups were due than one step reads
 }

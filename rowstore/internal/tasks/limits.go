@@ -57,6 +57,7 @@ type sharedLimits struct {
 	registered sharedMap[[2]string, bool] // by type and cost
 	waited     sharedMap[string, int64]   // when this process last waited for each cost
 	costRates  sharedMap[string, float64] // the rate of each cost in this process, at which its adjustments count
+	freed      freedSlots
 	prunedAt   atomic.Pointer[time.Time]
 }
 
