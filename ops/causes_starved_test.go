@@ -57,6 +57,9 @@ func TestStarvedRetryRunsWithTheAdvisedClaimOrder(t *testing.T) {
 			if table.CreatedAt != "" {
 				equal(f, "the cause of the delay", f.reason(b.service, "sla-exceeded").Because, "retries-starved")
 			}
+			report, err := b.service.Diagnose(f.Context(), ops.DoctorRequest{})
+			f.check(err)
+			f.wantText("the doctor's report", fmt.Sprint(report.Findings), "retries-starved", "claim_order: ["+c.order+"]")
 			f.wantText("the retry's explanation", fmt.Sprint(b.explanation(f.Context(), "1").Reasons), "retries_starved", "claim_order: ["+c.order+"]", "no such site")
 			equal(f, "the new task starves", strings.Contains(fmt.Sprint(b.explanation(f.Context(), "2").Reasons), "retries_starved"), false)
 
