@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider/internal/recurrence"
-	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
+	"github.com/outrider-dev/outrider/rowstore/internal/schedules"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -22,22 +22,22 @@ func (*Tasks) ValidateSchedule(s store.Schedule) error {
 
 // RunSchedules implements store.Tasks.
 func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
-	return q.queue.RunSchedules(ctx, p)
+	return q.schedules.RunSchedules(ctx, p)
 }
 
 // CheckSchedules returns an error with a hint if the table is adopted, or if the migration or the
 // privileges for recurring tasks are missing. It changes nothing.
-func (s *Store) CheckSchedules(ctx context.Context) error { return tasks.CheckSchedules(ctx, s.outbox) }
+func (s *Store) CheckSchedules(ctx context.Context) error { return schedules.Check(ctx, s.outbox) }
 
 // StoresSchedules implements store.ScheduleOperator. It is true only for OutboxTasks.
 func (s *Store) StoresSchedules() bool { return s.outbox.NativeTasks }
 
 // HasSchedule implements store.ScheduleOperator.
 func (s *Store) HasSchedule(ctx context.Context, name string) (bool, error) {
-	return tasks.HasSchedule(ctx, s.outbox, name)
+	return schedules.Has(ctx, s.outbox, name)
 }
 
 // StartSchedule implements store.ScheduleOperator.
 func (s *Store) StartSchedule(ctx context.Context, name string, record store.ApplyFunc) (taskID string, err error) {
-	return tasks.StartSchedule(ctx, s.outbox, name, record)
+	return schedules.Start(ctx, s.outbox, name, record)
 }

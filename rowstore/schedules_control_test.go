@@ -166,8 +166,7 @@ func TestScheduleSpellings(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 		q, status := db.tasks(t, rowstore.OutboxTasks, time.Hour), db.scheduleStatus(t)
 		db.exec(t, `insert into outbox_task_schedules (name, task_type, cron, zone, planned_rule, problem) values
-			('off', 'a', '-', 'Asia/Seoul', null, null), ('step', 'a', '0 0 */24 29 2 *', null, null, null),
-			('refused', 'a', '0 0 */24 29 2 *', null, '0 0 */24 29 2 *||0', 'cron is "0 0 */24 29 2 *"; step (24) must be less than range size (24)')`)
+			('off', 'a', '-', 'Asia/Seoul', null, null), ('step', 'a', '0 0 */24 29 2 *', null, null, null)`)
 		var log strings.Builder
 		run := func(cron string) {
 			t.Helper()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+	"github.com/outrider-dev/outrider/rowstore/internal/schedules"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
 	"github.com/outrider-dev/outrider/store"
@@ -26,7 +27,8 @@ const ClassDeferred = state.ClassDeferred
 // written if the version, or else claimed_at, has changed since the claim.
 type Tasks struct {
 	*openTable
-	queue *tasks.Queue
+	queue     *tasks.Queue
+	schedules *schedules.Runner
 }
 
 // openTable promotes the fields and methods of Table to Tasks, with the defaults filled in.
@@ -41,7 +43,7 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	return &Tasks{s.table, queue}, nil
+	return &Tasks{s.table, queue, schedules.New(s.outbox)}, nil
 }
 
 // Features implements store.Tasks. Delays require Table.NextAttempt or Table.Workers, and shared holds require

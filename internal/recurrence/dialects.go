@@ -18,9 +18,6 @@ const (
 	weekdayField = 5
 )
 
-// OversizedStep is part of the error with which earlier releases refuse what Portable replaces.
-const OversizedStep = "must be less than range size"
-
 // Portable replaces each step that exceeds its range, as in 0/60, with the first value of that range.
 // Spring accepts such steps; the library does not. Any other
 // expression is returned unchanged.

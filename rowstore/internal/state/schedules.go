@@ -18,9 +18,6 @@ const declarationTTL = time.Minute
 // It corresponds to ScheduleDefinition.RuleKey.
 const ScheduleRuleChanged = `coalesce(planned_rule, '') <> concat(coalesce(cron, ''), '|', coalesce(zone, ''), '|', coalesce(every_seconds, 0))`
 
-// ScheduleStepRefused is the condition that a worker of an earlier release has refused an oversized step.
-const ScheduleStepRefused = `problem like '%` + recurrence.OversizedStep + `%'`
-
 // ScheduleRow is a row of {schedules}. Times are microseconds since 1970, and zero values stand for NULL.
 type ScheduleRow struct {
 	ScheduleDefinition

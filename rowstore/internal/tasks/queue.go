@@ -32,13 +32,12 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Queue has the methods of store.Tasks for one table.
+// Queue has the methods of store.Tasks for one table, apart from those for schedules.
 type Queue struct {
 	*claimer  // Take and Forecast
 	*renewer  // Renew and CountAttempt
 	*recorder // Complete and End
 	*cleaner  // Clean
-	*recurrer // RunSchedules
 
 	o           *state.Outbox
 	survey      *tablecheck.Survey
@@ -88,7 +87,7 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 	claims := &claimer{o: o, finder: finder, fair: newFairFinder(o, finder, types), types: types, recovery: recovery{o, owners, attempts},
 		recorder: outcomes, attempts: attempts, shared: &sharedLimits{o: o, isolation: isolated}, isolation: isolated, owners: owners,
 		contents: contents, reuse: reuse, watcher: watcher.Of(finder.watchedTasks()), readsHolds: sharesHolds}
-	return &Queue{claimer: claims, renewer: newRenewer(o, owners), recorder: outcomes, cleaner: &cleaner{o, security}, recurrer: newRecurrer(o),
+	return &Queue{claimer: claims, renewer: newRenewer(o, owners), recorder: outcomes, cleaner: &cleaner{o, security},
 		o: o, survey: survey, destination: destination}, nil
 }
 

@@ -1,4 +1,5 @@
-package tasks
+// Package schedules enqueues the occurrences of recurring tasks in outbox_tasks.
+package schedules
 
 import (
 	"cmp"
@@ -29,22 +30,23 @@ const (
 	scheduleBatch = 200
 )
 
-// recurrer finds the schedules that need a change. recur_plan.go decides the change, and
-// recur_enqueue.go writes it.
-type recurrer struct {
+// Runner finds the schedules that need a change. plan.go decides the change, and
+// enqueue.go writes it.
+type Runner struct {
 	writer scheduleWriter
 
 	mu       sync.Mutex
-	checked  bool // CheckSchedules has succeeded since the last error
+	checked  bool // Check has succeeded since the last error
 	recorded map[state.ScheduleDefinition]bool
 }
 
-func newRecurrer(o *state.Outbox) *recurrer {
-	return &recurrer{writer: scheduleWriter{o}, recorded: map[state.ScheduleDefinition]bool{}}
+// New returns the Runner of one worker.
+func New(o *state.Outbox) *Runner {
+	return &Runner{writer: scheduleWriter{o}, recorded: map[state.ScheduleDefinition]bool{}}
 }
 
 // RunSchedules implements store.Tasks.
-func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
+func (c *Runner) RunSchedules(ctx context.Context, p store.ScheduleParams) (store.ScheduleResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p.MaxWait = cmp.Or(p.MaxWait, schedulePoll)
@@ -69,10 +71,10 @@ func (c *recurrer) RunSchedules(ctx context.Context, p store.ScheduleParams) (st
 }
 
 // read returns the rows that the worker declares, followed by those that need a change before the next poll.
-func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []state.ScheduleRow, err error) {
+func (c *Runner) read(ctx context.Context, p store.ScheduleParams) (rows []state.ScheduleRow, err error) {
 	o := c.writer.o
 	if len(p.Declared) > 0 && !c.checked {
-		if err := CheckSchedules(ctx, o); err != nil {
+		if err := Check(ctx, o); err != nil {
 			return nil, err
 		}
 		c.checked = true
@@ -86,7 +88,7 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 	}
 	declared, args := inOr(o, `name`, names, `1 = 0`)
 	runs, types := inOr(o, `task_type`, p.Types, `1 = 1`)
-	wanted := state.ScheduleRuleChanged + ` or ` + state.ScheduleStepRefused
+	wanted := state.ScheduleRuleChanged
 	if !p.Paused {
 		wanted += ` or next_at <= ` + nowPlus(o, p.MaxWait)
 	}
@@ -110,7 +112,7 @@ func (c *recurrer) read(ctx context.Context, p store.ScheduleParams) (rows []sta
 }
 
 // run applies a step to each declaration and each other row. A row that fails does not stop the others.
-func (c *recurrer) run(ctx context.Context, p store.ScheduleParams, rows []state.ScheduleRow, result *store.ScheduleResult) (err error) {
+func (c *Runner) run(ctx context.Context, p store.ScheduleParams, rows []state.ScheduleRow, result *store.ScheduleResult) (err error) {
 	pass := schedulePass{writer: c.writer, result: result, log: cmp.Or(p.Logger, c.writer.o.Log), readAt: time.Now()}
 	for _, s := range p.Declared {
 		var found *state.ScheduleRow

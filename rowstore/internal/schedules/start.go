@@ -1,4 +1,4 @@
-package tasks
+package schedules
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// HasSchedule implements store.ScheduleOperator.
-func HasSchedule(ctx context.Context, o *state.Outbox, name string) (bool, error) {
+// Has implements store.ScheduleOperator.
+func Has(ctx context.Context, o *state.Outbox, name string) (bool, error) {
 	if present, err := o.Steering.Present(ctx); !present {
 		return false, err
 	}
@@ -20,8 +20,8 @@ func HasSchedule(ctx context.Context, o *state.Outbox, name string) (bool, error
 	return n > 0, explainScheduleDenial(err)
 }
 
-// StartSchedule implements store.ScheduleOperator.
-func StartSchedule(ctx context.Context, o *state.Outbox, name string, record store.ApplyFunc) (taskID string, err error) {
+// Start implements store.ScheduleOperator.
+func Start(ctx context.Context, o *state.Outbox, name string, record store.ApplyFunc) (taskID string, err error) {
 	if present, err := o.Steering.Present(ctx); err != nil {
 		return "", err
 	} else if !present {

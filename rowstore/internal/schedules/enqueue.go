@@ -1,4 +1,4 @@
-package tasks
+package schedules
 
 import (
 	"context"
@@ -141,9 +141,9 @@ func (w scheduleWriter) insertLast(t *state.Tx, r state.ScheduleRow) error {
 	return err
 }
 
-// CheckSchedules returns an error with a hint unless the table has the migration, and the role has
+// Check returns an error with a hint unless the table has the migration, and the role has
 // the privileges, that recurring tasks need. It changes nothing.
-func CheckSchedules(ctx context.Context, o *state.Outbox) error {
+func Check(ctx context.Context, o *state.Outbox) error {
 	if err := o.Steering.Require(ctx, "recurring tasks"); err != nil {
 		return err
 	}
