@@ -49,7 +49,7 @@ type DestinationPause struct {
 	By          string    `json:"by"`
 	Reason      string    `json:"reason,omitempty"`
 	At          time.Time `json:"at"`
-	// Confirmation is nil only in the response of an older server.
+	// Confirmation is never nil.
 	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
 	// Scope is set for the pause of tasks.
 	Scope PauseScope `json:"scope,omitzero"`
@@ -124,11 +124,10 @@ const defaultQueue = "tasks"
 func (p *Pauses) requireDestination(ctx context.Context, name string) error {
 	known := append(convertAll(p.cfg.Doctor.Destinations, func(d DoctorDestination) string { return d.Name }), p.cfg.Workers...)
 	paused, err := p.table().List(ctx)
-	inspector := p.cfg.optional.inspector
-	if err != nil || inspector == nil || slices.Contains(known, name) || slices.ContainsFunc(paused, func(p pauses.Pause) bool { return p.Destination == name }) {
+	if err != nil || slices.Contains(known, name) || slices.ContainsFunc(paused, func(p pauses.Pause) bool { return p.Destination == name }) {
 		return err
 	}
-	status, err := inspector.Status(ctx)
+	status, err := p.cfg.store.Status(ctx)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (db *database) deliverToInbox(t *testing.T, table rowstore.Table) (handled 
 	s, sk := db.open(t, table), memsink.New(memsink.Config{})
 	defer s.Close()
 	drain(t, s, sk)
-	consumer, err := inbox.New(db.dialect)
+	consumer, err := inbox.NewWithConfig(inbox.Config{Dialect: db.dialect})
 	noError(t, err)
 	for _, m := range sk.Messages() {
 		noError(t, inTx(db.DB, func(tx *sql.Tx) error {
@@ -65,7 +65,7 @@ func TestNewEventNeverGetsADeliveredID(t *testing.T) {
 			if len(old) != 15 || len(handled) != 5 {
 				t.Fatalf("%s: the inbox handled %d of 15 old events and %d of 5 new ones", name, len(old), len(handled))
 			}
-			found, err := db.open(t, table).(store.RowFinder).FindRows(t.Context(), []string{old[14], handled[0]})
+			found, err := db.open(t, table).(store.SQLStore).FindRows(t.Context(), []string{old[14], handled[0]})
 			if err != nil || fmt.Sprint(found) != "[11]" {
 				t.Errorf("%s: a lost event and a new one are found in the rows %v: %v", name, found, err)
 			}
@@ -74,7 +74,7 @@ func TestNewEventNeverGetsADeliveredID(t *testing.T) {
 				t.Errorf("%s: %d events got new IDs when they were sent again", name, len(again))
 			}
 			db.exec(t, `update `+table.Name+` set payload = null`) // as retention erases it
-			if found, err := db.open(t, table).(store.RowFinder).FindRows(t.Context(), handled[:1]); err != nil || fmt.Sprint(found) != "[11]" {
+			if found, err := db.open(t, table).(store.SQLStore).FindRows(t.Context(), handled[:1]); err != nil || fmt.Sprint(found) != "[11]" {
 				t.Errorf("%s: an erased event is found in the rows %v: %v", name, found, err)
 			}
 		}
