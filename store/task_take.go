@@ -94,6 +94,10 @@ type TaskGroup struct{ Type, Group string }
 type Rate struct {
 	Name  string
 	Every time.Duration // from one beginning to the next
+
+	// PerSecond is set only in TakeParams.Cost. It is the amount that the cost allows per second, by which
+	// the store recognizes that a debt has arisen under a lower rate. 0: unknown.
+	PerSecond float64
 }
 
 // Pace describes when a worker can start further tasks: the first one After the call of Take, and the others Every apart.

@@ -39,6 +39,9 @@ func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]*store.Task, 
 	if err := c.maintain(ctx, p); err != nil {
 		return nil, store.TakeWait{}, err
 	}
+	if wait, err := c.groupsWait(ctx, p); wait > 0 || err != nil {
+		return nil, store.TakeWait{For: wait, Reached: store.ReachedLimit{Limit: store.LimitGroupEvery}}, err
+	}
 	if err := r.run(ctx); err != nil {
 		return nil, store.TakeWait{}, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
 	}

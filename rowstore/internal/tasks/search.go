@@ -25,7 +25,7 @@ func (c *claimer) prefetch(t *claimTx, p store.TakeParams, limits *claimLimits, 
 			return err
 		}
 	}
-	if err := c.fair.forbidSorting(t); err != nil {
+	if err := forbidSorting(t.Tx, c.o.Mapping); err != nil {
 		return err
 	}
 	allowed, ok := c.allowedTypes(t, p)
