@@ -30,7 +30,7 @@ func (f *fixture) openJobs(table rowstore.Table) *bulkFixture {
 	s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, table)
 	f.check(err)
 	f.Cleanup(func() { s.Close() })
-	return withoutWorker(f, table.Name, store.Store(s).(bulkStore))
+	return withoutWorker(f, table.Name, s)
 }
 
 func TestStarvedRetryRunsWithTheAdvisedClaimOrder(t *testing.T) {

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -59,7 +60,7 @@ func (x readyIndex) due(isolated []mapping.SortKey) lookup[mapping.SortKey] {
 // dueWithin returns the part after FROM of a query for the tasks that can be promoted after some time, in order.
 func (x readyIndex) dueWithin(d time.Duration, where string) string {
 	if x.o.Kind() == outrider.MySQL {
-		return x.timed + `wait_until <= ` + nowPlus(x.o, d) + where + ` order by wait_until`
+		return x.timed + `wait_until <= ` + x.o.Now() + ` + ` + strconv.FormatInt(d.Microseconds(), 10) + where + ` order by wait_until`
 	}
 	return x.timed + x.o.Times.Compare(x.o.NextAttempt, `<=`, d) + where + ` order by available_at`
 }
