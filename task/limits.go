@@ -49,7 +49,7 @@ func (k *kind) setLimits(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	k.cost = store.Rate{Name: cfg.Name, Every: charge}
+	k.cost = store.Rate{Name: cfg.Name, Every: charge, PerSecond: cfg.Cost.Rate}
 	const needsGroups = " requires the table outbox_tasks, because other tables store no groups"
 	switch native := cfg.Tasks.Features().Native; {
 	case !native && k.GroupConcurrency > 0:

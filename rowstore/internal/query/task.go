@@ -83,7 +83,7 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 	d := &store.TaskDetails{
 		Attempt: r.Record.Attempts, MaxAttempts: cmp.Or(r.MaxAttempts, int(stored.maxAttempts.Int64)), Worker: stored.worker.String,
 		ClaimedBy: status.claimedBy.String, StartedAt: timeOf(stored.startedAt), DueAt: r.Record.AvailableAt,
-		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64),
+		Group: state.GroupOf(stored.group.String), Priority: int(stored.priority.Int64), BehindNewFor: r.behindNewFor,
 	}
 	if s.o.NativeTasks {
 		d.UniqueKey, d.KeyFreed, d.Superseded = e.AggregateID, stored.failedKey.Valid && e.State == store.Failed, stored.superseded

@@ -22,6 +22,7 @@ func (c *claimer) Forecast(ctx context.Context, claims []store.TakeParams, withi
 		return nil
 	}
 	forecast, finder := map[string]bool{}, c.finder.after(within)
+	claims = slices.DeleteFunc(slices.Clone(claims), c.surveys) // Take asks the survey instead
 	for types := range slices.Chunk(claims, typesPerForecast) {
 		var readOnly bool
 		var args []any

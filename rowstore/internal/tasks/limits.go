@@ -52,9 +52,11 @@ type sharedLimits struct {
 	o         *state.Outbox
 	isolation *isolation
 	rates     sharedMap[store.Rate, *sharedRate]
+	surveys   sharedMap[store.Rate, *groupSurvey]
 
 	registered sharedMap[[2]string, bool] // by type and cost
-	waited     sharedMap[string, int64]   // see costLimit
+	waited     sharedMap[string, int64]   // when this process last waited for each cost
+	costRates  sharedMap[string, float64] // the rate of each cost in this process, at which its adjustments count
 	freed      freedSlots
 	prunedAt   atomic.Pointer[time.Time]
 }
@@ -64,7 +66,8 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 	c := &claimLimits{taskType: p.Type}
 	groups := &groupLock{rateLock: rateLock{source: "groups of " + s.o.Source, name: p.Type}}
 	if p.GroupEvery > 0 { // it must be first, because its reserve can return errContended
-		c.groups.rate = &groupRate{o: s.o, groupLock: groups, taskType: p.Type, every: storekit.CeilMicros(p.GroupEvery), next: map[string]int64{}}
+		c.groups.rate = &groupRate{o: s.o, groupLock: groups, taskType: p.Type, every: storekit.CeilMicros(p.GroupEvery),
+			survey: s.surveyOf(p), next: map[string]int64{}}
 		c.all = append(c.all, c.groups.rate)
 	}
 	if p.GroupLimit > 0 {
@@ -75,7 +78,9 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		c.all = append(c.all, &sharedSlots{row: rateLock{source: "slots of " + s.o.Source, name: l.Name}, index: i, limit: l.Limit, tasks: runningTasks{s, l.Types, false}})
 	}
 	if p.Cost.Every > 0 {
-		c.all = append(c.all, &costLimit{row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name}, charge: storekit.CeilMicros(p.Cost.Every), waited: &s.waited})
+		s.costRates.set(p.Cost.Name, p.Cost.PerSecond)
+		c.all = append(c.all, &costLimit{sharedLimits: s, row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name},
+			charge: storekit.CeilMicros(p.Cost.Every), perSecond: p.Cost.PerSecond})
 	}
 	owners := []string{p.Type}
 	for _, higher := range p.YieldTo {
@@ -95,6 +100,12 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		err = errors.Join(err, l.lock(t))
 	}
 	return c, err
+}
+
+func (s *sharedLimits) surveyOf(p store.TakeParams) *groupSurvey {
+	key := store.Rate{Name: p.Type, Every: p.GroupEvery}
+	s.surveys.m.LoadOrStore(key, &groupSurvey{})
+	return s.surveys.get(key)
 }
 
 // maintain does the work for the limits of a type that must not delay other workers' claims.
@@ -147,10 +158,15 @@ func (c *claimLimits) foundNothing(t *claimTx) time.Duration {
 		return 0
 	}
 	c.reached = store.ReachedLimit{Limit: store.LimitGroupEvery}
-	if t.leftGroups {
-		return groupSweepPause
+	rate := c.groups.rate
+	wait, others := time.Duration(due-rate.now)*time.Microsecond, rate.survey.want()
+	switch {
+	case !t.leftGroups:
+		return wait
+	case rate.lowered:
+		return surveyPause
 	}
-	return time.Duration(due-c.groups.rate.now) * time.Microsecond
+	return min(wait, others)
 }
 
 // reserve gives the first of the planned starts to some tasks. After errContended, it has written nothing.

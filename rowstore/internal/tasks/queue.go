@@ -99,7 +99,7 @@ func (q *Queue) Features() store.TaskFeatures {
 
 // AdjustCost implements store.Tasks.
 func (q *Queue) AdjustCost(ctx context.Context, name string, by time.Duration) error {
-	if err := q.o.DB.Read(ctx, func(t *state.Tx) error { return q.o.Costs.Adjust(t, name, by) }); err != nil {
+	if err := q.o.Costs.Adjust(ctx, q.o.DB, name, q.shared.costRates.get(name), by); err != nil {
 		return fmt.Errorf("rowstore: adjust a cost: %w", err)
 	}
 	return nil

@@ -110,7 +110,7 @@ func (r runningTasks) lookup() lookup[runningTask] {
 	var task runningTask
 	scanner := m.Keys.Scanner()
 	dest := scanner.Dest(&task.group, &task.fence)
-	return lookup[runningTask]{query: `select ` + m.Keys.Columns() + `, ` + group + `, ` + ownership{m: m}.fence() + ` from ` + m.ByStatus + ` where ` + m.Where.Claimed + where + ` limit ?`, args: args,
+	return lookup[runningTask]{query: `select ` + m.Keys.Columns() + `, ` + group + `, ` + ownership{m: m}.fence() + ` from ` + m.ByStatus + ` where ` + claimedRange(m, m.Where) + where + ` limit ?`, args: args,
 		scan: func(rows *sql.Rows) (runningTask, error) {
 			err := rows.Scan(dest...)
 			task.id = m.Keys.IDKey(scanner.Key())
