@@ -107,11 +107,12 @@ func (m *taskModel) moveTask(t outrider.Task) {
 
 func (m *taskModel) retryTask(r *taskRow) {
 	m.logf("retry %v", r)
-	at := m.timed(func() {
+	debt := m.costUsedUntil()
+	at, onRates := m.onRateClock(func() {
 		_, err := m.db.service.Retry(m.db.ctx, taskOperator, ops.ChangeRequest{ID: r.ID})
 		m.must(err)
 	})
-	m.mayEndDebt(r, at)
+	m.mayEndDebt(r, debt, onRates)
 	if r.status == failedTask {
 		r.attempts, r.freed = 0, m.holder(r.Task) != nil
 		r.superseded = r.superseded || r.freed

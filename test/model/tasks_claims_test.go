@@ -8,6 +8,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
 )
 
 // take returns all tasks that one call claims.
@@ -19,8 +20,10 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 			return !refused
 		}
 	}
-	sent.Rates = m.sinceLastShift(p.Rates)
-	at := m.timed(func() { claimed, wait, err = in.queue.Take(m.db.ctx, sent) })
+	at, onRates := m.onRateClock(func() {
+		sent.Rates = m.sinceLastShift(p.Rates)
+		claimed, wait, err = in.queue.Take(m.db.ctx, sent)
+	})
 	m.must(err)
 	stored := m.read()
 	free := p.Size
@@ -37,15 +40,16 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 	}
 	for _, t := range claimed {
 		m.claim(in, t, at)
-		m.checkGroupRate(t, at)
+		m.checkGroupRate(t, onRates)
 	}
 	for _, t := range claimed {
 		m.checkOrder(t, at)
 		m.checkTurn(t, at)
 	}
 	if len(claimed) > 0 {
-		m.checkRates(p.Rates, claimed, at)
-		m.checkCost(p.Type, len(claimed), at)
+		m.planStarts(in, p, claimed, onRates)
+		m.checkRates(p.Rates, claimed, onRates)
+		m.checkCost(p.Type, len(claimed), onRates)
 	} else if r := m.startable(p.Type, at); r != nil && wait.For == 0 && free > 0 && !refused {
 		m.violate("T1: a claim found nothing, although %v can start", r)
 	}
@@ -65,7 +69,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 }
 
 func (m *taskModel) forecast(in *instance, claims []store.TakeParams, within time.Duration) (forecast map[string]bool) {
-	at := m.timed(func() { forecast = in.queue.Forecast(m.db.ctx, claims, within) })
+	at, _ := m.onRateClock(func() { forecast = in.queue.Forecast(m.db.ctx, claims, within) })
 	for taskType, due := range forecast {
 		if r := m.startable(taskType, at); r != nil && !due {
 			m.violate("T1: the forecast found nothing, although %v can start", r)
@@ -130,7 +134,7 @@ func (m *taskModel) hasSlot(r *taskRow) bool {
 // startable returns the task of a type that certainly could have been claimed and has the highest priority, or nil.
 func (m *taskModel) startable(taskType string, at span) (best *taskRow) {
 	for _, r := range m.rows {
-		if r.Type == taskType && r.status == pendingTask && r.due.to.Before(at.from) && m.hasSlot(r) && m.ratesAllow(r, at) && (best == nil || r.Priority > best.Priority) {
+		if r.Type == taskType && r.status == pendingTask && r.due.to.Before(at.from) && m.hasSlot(r) && m.ratesAllow(r, m.rateCall) && (best == nil || r.Priority > best.Priority) {
 			best = r
 		}
 	}
@@ -200,13 +204,16 @@ func (m *taskModel) countAttempt(in *instance, t *store.Task) (err error) {
 
 // started checks the handlers of a group and of the shared slots, including those whose worker has ended.
 func (m *taskModel) started(t *store.Task, others []string) {
-	m.logf("start %s", shortID(t.ID))
+	m.logf("start %s %s group=%q", shortID(t.ID), t.Type, t.Group)
 	running := m.rowsWhere(func(r *taskRow) bool {
 		return slices.Contains(others, r.ID) && r.Type == t.Type && r.Group == t.Group && !r.gaveUpSlot
 	})
 	r, limit := m.claimedRow(t), m.groupLimitOf(t.Type)
-	if r == nil {
+	if m.checkStart(t); r == nil {
 		return
+	}
+	if m.checkNotStopped(r); !r.replaced() && r.attempts != t.Attempts {
+		m.violate("T5: attempt %d of %v started with %d attempts stored", t.Attempts, r, r.attempts)
 	}
 	if r.claim.started = true; !r.replaced() && t.Group != "" && limit > 0 && len(running) >= limit {
 		m.violate("T6: task %s started while the handler of %v was running", shortID(t.ID), running[0])
@@ -274,7 +281,13 @@ func (m *taskModel) checkOutcome(c *taskClaim, o store.Outcome) {
 		want = store.Outcome{State: store.Failed, Attempts: m.maxAttempts}
 	case c.returned == nil && o.State == store.Pending:
 		want = store.Outcome{State: store.Pending, Attempts: attempt - 1}
-		m.counts.released++
+		if m.counts.released++; c.stopSeen {
+			m.counts.stopped++
+		}
+	case c.stopSeen && o.State == store.Discarded && (c.returned == nil || *c.returned != nil):
+		want.State = store.Discarded
+	case c.returned != nil && errors.Is(*c.returned, task.ErrCanceled):
+		want.State = store.Discarded
 	case c.returned == nil, *c.returned != nil && o.Class == "":
 		want.Attempts--
 	case *c.returned == nil:

@@ -87,17 +87,32 @@ func (d *taskDB) empty() error {
 	return err
 }
 
-// advance makes time pass, by moving the stored times into the past.
+// advance makes time pass, by moving the stored times of the tasks into the past.
 func (d *taskDB) advance(by time.Duration) error {
 	amount := fmt.Sprint(by.Microseconds())
-	rates := `update outbox_task_rates set next_at = next_at - ` + amount + ` where next_at > 0`
 	interval := `interval ` + amount + ` microsecond`
 	if d.dialect == outrider.Postgres {
 		amount = `interval '` + amount + ` microseconds'`
 		interval = amount
 	}
-	return d.exec(rates, strings.ReplaceAll(`update outbox_tasks set available_at = available_at - X, reached_at = reached_at - X,
+	return d.exec(strings.ReplaceAll(`update outbox_tasks set available_at = available_at - X, reached_at = reached_at - X,
 		claimed_at = claimed_at - X, done_at = done_at - X, created_at = created_at - `+interval, "X", amount))
+}
+
+// advanceRates does the same for the limits. by can be negative.
+func (d *taskDB) advanceRates(by time.Duration) error {
+	return d.exec(fmt.Sprintf(`update outbox_task_rates set next_at = next_at - (%d) where next_at > 0`, by.Microseconds()))
+}
+
+// costUsedUntil returns the zero time if the cost has no stored time.
+func (d *taskDB) costUsedUntil() (until time.Time, _ error) {
+	err := d.query(`select next_at from outbox_task_rates where source like 'costs of %' and next_at > 0`, func(r *sql.Rows) error {
+		var micros int64
+		err := r.Scan(&micros)
+		until = time.UnixMicro(micros)
+		return err
+	})
+	return until, err
 }
 
 // ageClaim moves the time of one claim into the past.

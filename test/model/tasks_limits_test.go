@@ -18,23 +18,17 @@ type providerLimits struct {
 	highCharge, lowCharge time.Duration
 }
 
-// newProviderLimits leaves every other block of six seeds without limits. In the others, each seed has at least one.
-func newProviderLimits(s taskSetup, seed uint64) (l providerLimits) {
-	if (seed-1)/6%2 == 0 {
-		return l
+func newProviderLimits(s taskSetup, r *rand.Rand) (l providerLimits) {
+	if s.limitSet.has(byWorkerSlots) {
+		l.workerSlots = 1 + r.IntN(3)
 	}
-	r := rand.New(rand.NewPCG(seed, 1))
-	has := func(limit uint64) bool { return seed%3 == limit || r.IntN(3) == 0 }
-	if has(1) {
-		l.workerSlots, l.lowSlots = 1+r.IntN(3), r.IntN(2)
-		if r.IntN(4) == 0 {
-			l.workerSlots, l.lowSlots = 0, 1
-		}
+	if s.limitSet.has(byTypeSlots) {
+		l.lowSlots = 1
 	}
-	if has(2) {
+	if s.limitSet.has(byGroupRate) {
 		l.groupEvery = s.scaled(25 * time.Second)
 	}
-	if has(0) {
+	if s.limitSet.has(byCost) {
 		l.highCharge = s.scaled(6 * time.Second)
 		l.lowCharge = oneOf(r, 0, l.highCharge/2, l.highCharge)
 	}
@@ -73,11 +67,17 @@ func (l providerLimits) leavesSlot(taskType string, others []*taskRow) bool {
 	return (l.workerSlots == 0 || len(others) < l.workerSlots) && (l.lowSlots == 0 || taskType != lowType || len(low) < l.lowSlots)
 }
 
-// limitState is what the limits have admitted.
+// A claim can use costCredit of a cost's past besides one charge, and costBatch of its future.
+const costCredit, costBatch = 4 * time.Second, 100 * time.Millisecond
+
+// limitState is what the limits have admitted. Its times are by the clock of the rates.
 type limitState struct {
-	groupStarts []groupStart
-	handlers    int  // that have returned
-	paid        span // contains the time until which the cost is used
+	groupStarts  []groupStart
+	handlers     int       // that have returned
+	paid         span      // contains the time until which the cost is used
+	charged      time.Time // that time after the last claim; any further debt comes from reports
+	chargedTypes []string  // of all claims
+	refunds      []refund
 }
 
 type groupStart struct {
@@ -102,31 +102,55 @@ func (m *taskModel) checkGroupRate(t *store.Task, at span) {
 		return
 	}
 	for _, s := range m.startsIn(t.Type, t.Group) {
-		if early := s.at.from.Add(m.groupEvery - 30*time.Millisecond).Sub(at.to); early > 0 && !s.released && !t.Again {
+		if early := s.at.from.Add(m.groupEvery - catchUp).Sub(at.to); early > 0 && !s.released && !t.Again {
 			m.violate("T6: task %s was claimed %v before its group's next start", shortID(t.ID), early)
 		}
 	}
-	m.groupStarts = append(m.groupStarts, groupStart{task: t, at: span{at.from, t.Start.Add(m.elapsed + at.to.Sub(at.from))}})
+	m.groupStarts = append(m.groupStarts, groupStart{task: t, at: span{at.from, t.Start.Add(m.rateShift + at.to.Sub(at.from))}})
 }
 
-// checkCost checks that earlier starts and reports are paid for. Unused time counts for four seconds and one charge, and
-// a claim can use a tenth of a second ahead.
+// checkCost checks that earlier starts and reports are paid for.
 func (m *taskModel) checkCost(taskType string, tasks int, at span) {
 	charge := m.chargeOf(taskType)
 	if charge == 0 {
 		return
 	}
-	m.paid = span{latest(m.paid.from, at.from.Add(-4*time.Second-charge)), at.to}
-	if last := m.paid.plus(time.Duration(tasks-1) * charge); m.paid.from.After(at.to) || last.from.After(at.to.Add(100*time.Millisecond)) {
+	m.paid = span{latest(m.paid.from, at.from.Add(-costCredit-charge)), at.to}
+	if last := m.paid.plus(time.Duration(tasks-1) * charge); m.paid.from.After(at.to) || last.from.After(at.to.Add(costBatch)) {
 		m.violate("T6: %d tasks were claimed, although the cost is used for another %v", tasks, m.paid.from.Sub(at.to))
 	}
 	m.paid = m.paid.plus(time.Duration(tasks) * charge)
+	m.charged, m.chargedTypes = m.costUsedUntil(), append(m.chargedTypes, taskType)
 }
 
-// mayEndDebt follows an operator's retry.
-func (m *taskModel) mayEndDebt(r *taskRow, at span) {
-	if m.chargeOf(r.Type) > 0 && m.paid.to.Sub(at.from) > 5*time.Second {
-		m.paid.from = time.Time{}
+// costUsedUntil reads the stored time of the cost, which is zero if there is none.
+func (m *taskModel) costUsedUntil() time.Time {
+	if m.highCharge == 0 {
+		return time.Time{}
+	}
+	until, err := m.db.costUsedUntil()
+	if m.must(err); until.IsZero() {
+		return until
+	}
+	return until.Add(m.rateShift)
+}
+
+// mayEndDebt checks an operator's retry, before which the cost was used until some time. Only the retry of a waiting task
+// ends a debt, and only the part that reports have caused.
+func (m *taskModel) mayEndDebt(r *taskRow, before time.Time, at span) {
+	may := r.status == pendingTask && m.chargeOf(r.Type) > 0 && before.Sub(m.charged) > store.MinCostDebt && before.Sub(at.from) > store.MinCostDebt
+	switch after := m.costUsedUntil(); {
+	case after.Equal(before):
+		if may && before.Sub(at.to) > store.MinCostDebt && slices.Contains(m.chargedTypes, r.Type) {
+			m.violate("T6: the retry of %v has left a debt of %v from reports", r, before.Sub(m.charged))
+		}
+	case !may:
+		m.violate("T6: the retry of %v has ended a debt of %v, of which reports caused %v", r, before.Sub(at.from), before.Sub(m.charged))
+	case !after.Equal(m.charged) && (!after.IsZero() || m.charged.After(at.to)):
+		m.violate("T6: after the retry of %v, the cost is used for %v, but the estimates need %v", r, after.Sub(at.from), m.charged.Sub(at.from))
+	default:
+		m.paid = span{m.charged, m.charged}
+		m.counts.debtsEnded++
 	}
 }
 
@@ -159,16 +183,13 @@ func (in *instance) AdjustCost(_ context.Context, name string, by time.Duration)
 	return in.call(func() error {
 		m := in.walk.taskModel
 		m.logf("adjust the cost by %v", by)
-		at := m.timed(func() { m.must(in.queue.AdjustCost(m.db.ctx, name, by)) })
-		if by > 0 && !m.paid.from.IsZero() { // a retry can have deleted the row
-			m.paid.from = latest(m.paid.from, at.from)
-		}
+		_, at := m.onRateClock(func() { m.must(in.queue.AdjustCost(m.db.ctx, name, by)) })
 		if by > 0 {
-			m.paid.to = latest(m.paid.to, at.to)
+			m.paid = span{latest(m.paid.from, at.from), latest(m.paid.to, at.to)}
+		} else {
+			m.refunds = append(m.refunds, refund{m.elapsed, -by})
 		}
-		if m.paid.to = m.paid.to.Add(by); !m.paid.from.IsZero() {
-			m.paid.from = m.paid.from.Add(by)
-		}
+		m.paid = m.paid.plus(by)
 		in.unadjusted -= by
 		return nil
 	})

@@ -21,11 +21,17 @@ type taskModel struct {
 	rows    []*taskRow
 	lastID  int
 	elapsed time.Duration // how far the stored times have been moved
-	shifts  int           // how often
+
+	began     time.Time     // the zero of the virtual clock on that of the rates
+	rateShift time.Duration // how far the stored times of the rates have been moved
+	shifts    int           // how often
+	rateCall  span          // the latest call of onRateClock
 
 	limitState
 	counts     *queueCounts
-	starts     map[string][]ratedStart // by the name of the rate
+	starts     map[string][]ratedStart     // by the name of the rate
+	planned    map[*store.Task]*timedStart // all claims
+	calls      []*timedStart               // those whose handlers have started, in that order
 	discard    *bulkDiscard
 	occurrence struct {
 		count    int
@@ -70,6 +76,9 @@ type taskClaim struct {
 
 	madeAt  time.Duration // taskModel.elapsed
 	started bool
+
+	stopAskedAt *time.Duration // taskModel.elapsed when canceled was set
+	stopSeen    bool           // its worker has read that request
 }
 
 func (r *taskRow) unfinished() bool { return r.status != doneTask && r.status != discardedTask }
@@ -82,7 +91,7 @@ func (r *taskRow) String() string {
 func shortID(id string) string { return id[max(0, len(id)-4):] }
 
 func newTaskModel(db *taskDB, setup taskSetup, counts *queueCounts) *taskModel {
-	m := &taskModel{taskSetup: setup, db: db, counts: counts, starts: map[string][]ratedStart{}}
+	m := &taskModel{taskSetup: setup, db: db, counts: counts, began: time.Now(), starts: map[string][]ratedStart{}, planned: map[*store.Task]*timedStart{}}
 	m.must(db.empty())
 	return m
 }
@@ -100,8 +109,30 @@ func (m *taskModel) advanceTo(elapsed time.Duration) {
 	if by := (elapsed - m.elapsed).Truncate(time.Microsecond); by > 0 {
 		m.must(m.db.advance(by))
 		m.elapsed += by
+	}
+}
+
+func (m *taskModel) virtualNow() time.Time { return m.began.Add(m.elapsed) }
+
+// onRateClock runs a call that reads the times of the limits, and returns its span by the clock of the tasks and by that of the rates.
+//
+// The database's clock continues while the virtual one stands still. That time would count toward each interval, and handlers would
+// start too close together on the virtual clock. The clock of the rates is therefore set back to the virtual one before each call.
+// That makes the store forget the gaps between a type's starts, so a walk that has such gaps lets the clock run ahead a little.
+func (m *taskModel) onRateClock(call func()) (at, onRates span) {
+	var slack time.Duration
+	if m.sharedRate && m.lowRate {
+		slack = m.workerEvery() / 4
+	}
+	by := m.virtualNow().Sub(time.Now().Add(m.rateShift)).Truncate(time.Microsecond)
+	if m.limitSet.has(byWorkerRate|byTypeRate|byGroupRate|byCost) && (by > 0 || by < -slack) {
+		m.must(m.db.advanceRates(by))
+		m.rateShift += by
 		m.shifts++
 	}
+	at = m.timed(call)
+	m.rateCall = at.plus(m.rateShift - m.elapsed)
+	return at, m.rateCall
 }
 
 func (m *taskModel) logf(format string, args ...any) {
@@ -163,6 +194,7 @@ func (m *taskModel) adopt(stored map[string]storedTask, t outrider.Task, due spa
 
 // compare checks that the table holds exactly the model's tasks. invariant names what a difference violates.
 func (m *taskModel) compare(invariant string, stored map[string]storedTask) {
+	m.noteStopRequests()
 	stored = maps.Clone(stored)
 	for _, r := range m.rows {
 		if want := (storedTask{r.ID, r.status, r.attempts}); stored[r.row] != want {

@@ -15,6 +15,9 @@ type queueCounts struct {
 	refused    int // claims that ended before a task that must not wait for a slot
 	reserved   int // starts after the first of a claim
 	released   int
+	debtsEnded int
+	stopped    int                     // releases after a request to stop
+	spaced     map[limitSet]int        // handlers that started less than one and a half intervals after another
 	reached    map[store.TaskLimit]int // claims that a limit has left empty
 }
 
@@ -65,14 +68,11 @@ type ratedStart struct {
 	claim span
 }
 
-// checkRates checks that starts are at least an interval apart, and at most a second ahead. A store converts them
-// from the database's clock, with an error that is the same for a whole claim, and less than its duration.
+// checkRates checks that starts are at least an interval apart, where the instance's rate has not stretched them. A store converts
+// them from the database's clock, with an error that is the same for a whole claim, and less than its duration.
 func (m *taskModel) checkRates(rates []store.Rate, claimed []*store.Task, at span) {
 	for i, t := range claimed {
-		start := ratedStart{t, t.Start.Add(m.elapsed), at}
-		if start.at.Before(at.from) || start.at.After(at.to.Add(time.Second)) {
-			m.violate("T6: task %s starts %v after its claim", shortID(t.ID), start.at.Sub(at.from))
-		}
+		start := ratedStart{t, t.Start.Add(m.rateShift), at}
 		if i > 0 && len(rates) > 0 {
 			m.counts.reserved++
 		}
@@ -82,6 +82,7 @@ func (m *taskModel) checkRates(rates []store.Rate, claimed []*store.Task, at spa
 				if other.claim != at {
 					margin = at.to.Sub(at.from) + other.claim.to.Sub(other.claim.from)
 				}
+				margin += max(m.planned[t].stretch, m.planned[other.task].stretch)
 				if gap := start.at.Sub(other.at).Abs(); gap+margin < rate.Every {
 					m.violate("T6: the tasks %s and %s start %v apart under the rate %q", shortID(other.task.ID), shortID(t.ID), gap, rate.Name)
 				}

@@ -27,21 +27,24 @@ var (
 func TestTasks(t *testing.T) {
 	seeds := *taskSeeds
 	if seeds == 0 {
-		seeds = testkit.Form(9, 40)
+		seeds = testkit.Form(len(shortFormLimits), limitCycle)
 	}
 	for name, dialect := range map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL} {
 		t.Run(name, func(t *testing.T) {
 			parallelIfLong(t)
 			db := openTaskDB(t, dialect)
-			total := queueCounts{reached: map[store.TaskLimit]int{}}
+			total := queueCounts{reached: map[store.TaskLimit]int{}, spaced: map[limitSet]int{}}
 			for seed := *firstTaskSeed; seed < *firstTaskSeed+seeds; seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) { walkTasks(t, db, uint64(seed), &total) })
 			}
 			t.Logf("%+v", total)
-			if total.walks >= 6 && !t.Failed() && min(total.prefetched, total.reserved, total.released) == 0 {
+			if t.Failed() || total.walks < limitCycle && (*firstTaskSeed != 1 || total.walks < len(shortFormLimits)) {
+				return
+			}
+			if min(total.prefetched, total.reserved, total.released, total.stopped) == 0 {
 				t.Error("the walks have not used all functions of the queue")
 			}
-			if total.walks >= 9 && !t.Failed() && len(total.reached) < 3 {
+			if len(total.reached) < 3 || len(total.spaced) < 4 {
 				t.Error("the walks have not reached all limits")
 			}
 		})
@@ -54,26 +57,42 @@ const (
 	taskKeep                = time.Minute
 	// minBacklog is the number of new tasks of each type to which a walk with a backlog returns.
 	minBacklog = 6
+	// rushRounds is how often the handlers end during a rush.
+	rushRounds = 12
 )
 
 // taskSetup is the configuration that all workers of a walk share.
 type taskSetup struct {
+	limitSet                                       limitSet
 	concurrency, prefetch, groupLimit, maxAttempts int
 	sharedRate, lowRate                            bool
+	instanceEvery                                  time.Duration
 	// backlog keeps tasks pending, and shortens the walk's times so much that workers claim tasks ahead.
 	backlog bool
 	providerLimits
 }
 
 func newTaskSetup(r *rand.Rand, seed uint64) taskSetup {
-	s := taskSetup{concurrency: 1 + r.IntN(4), groupLimit: r.IntN(3), maxAttempts: 3, sharedRate: seed%3 == 0, lowRate: r.IntN(5) == 0}
+	set := limitsOf(seed)
+	s := taskSetup{limitSet: set, concurrency: 1 + r.IntN(4), maxAttempts: 3, sharedRate: set.has(byWorkerRate), lowRate: set.has(byTypeRate)}
 	if s.backlog = seed%2 == 0; s.backlog {
 		s.concurrency, s.prefetch, s.maxAttempts = max(2, s.concurrency), 1+r.IntN(4), 2
-		s.lowRate = s.lowRate || s.sharedRate && r.IntN(3) == 0
 	}
-	s.providerLimits = newProviderLimits(s, seed)
+	if set.has(byGroupSlots) {
+		s.groupLimit = 1 + r.IntN(2)
+	}
+	if set.has(byInstanceRate) { // it is slower or faster than the other rates; the fastest puts several tasks into a claim
+		s.instanceEvery = oneOf(r, 2*time.Second, 9*time.Second)
+		if s.backlog {
+			s.instanceEvery = oneOf(r, 20*time.Millisecond, 200*time.Millisecond, 400*time.Millisecond)
+		}
+	}
+	s.providerLimits = newProviderLimits(s, r)
 	return s
 }
+
+func (s taskSetup) workerEvery() time.Duration { return s.scaled(4 * time.Second) }
+func (s taskSetup) lowEvery() time.Duration    { return s.scaled(8 * time.Second) }
 
 func (s taskSetup) scaled(d time.Duration) time.Duration {
 	if s.backlog {
@@ -93,7 +112,7 @@ func (s taskSetup) groupLimitOf(taskType string) int {
 }
 
 func (s taskSetup) hasRate(taskType string) bool {
-	return s.sharedRate || s.lowRate && taskType == lowType
+	return s.sharedRate || s.instanceEvery > 0 || s.lowRate && taskType == lowType
 }
 
 // sharesLimit reports whether the low type can use what the high one needs.
@@ -129,7 +148,7 @@ func (w *taskWalk) run() {
 	steps := []func(){
 		w.enqueue, w.enqueue, w.enqueue, w.enqueue, w.replace, w.replace, w.replace, w.cancel, w.move,
 		w.finish, w.finish, w.finish, w.finish, w.wait, w.wait, w.wake, w.wake, w.crash, w.restart,
-		w.bulkStep, w.bulkStep, w.bulkStep, w.operate, func() { w.outside.do(w.clean) }, func() { w.outside.do(w.makeOccurrenceDue) },
+		w.bulkStep, w.bulkStep, w.bulkStep, w.operate, w.stopWaiting, func() { w.outside.do(w.clean) }, func() { w.outside.do(w.makeOccurrenceDue) },
 	}
 	if w.backlog {
 		steps = append(steps, w.turnOver, w.turnOver, w.turnOver, w.turnOver, w.turnOver, w.wait, w.wait, func() { w.outside.do(w.expireAbandoned) })
@@ -145,6 +164,7 @@ func (w *taskWalk) run() {
 	for i := 0; i < length && w.settled(); i++ {
 		oneOf(w.rand, steps...)()
 	}
+	w.rush()
 	w.drain()
 	for _, in := range w.instances {
 		in.kill()
@@ -192,12 +212,15 @@ func (w *taskWalk) enqueue() {
 	}
 }
 
-// refill adds tasks that are due. Most have no group or priority, so that their order is defined.
+// refill adds tasks that are due. They have no priority, and most have no group unless groups have a limit, so that their order is defined.
 func (w *taskWalk) refill() {
 	for _, taskType := range []string{highType, lowType} {
 		due := w.rowsWhere(func(r *taskRow) bool { return r.Type == taskType && r.status == pendingTask && !r.timed })
 		for range minBacklog - len(due) {
 			t := outrider.Task{Type: taskType, Group: oneOf(w.rand, "", "", "", "acme")}
+			if w.limitSet.has(byGroupRate | byGroupSlots) {
+				t.Group = oneOf(w.rand, "", "acme", "acme", "globex")
+			}
 			w.outside.do(func() { w.addTask(t) })
 		}
 	}
@@ -208,6 +231,32 @@ func (w *taskWalk) refill() {
 func (w *taskWalk) turnOver() {
 	if w.refill(); w.settled() {
 		w.finish()
+	}
+}
+
+// rush ends handlers in quick succession under a backlog, so that only the limits delay the starts of all instances.
+func (w *taskWalk) rush() {
+	for round := 0; w.limitSet != 0 && round < rushRounds && w.settled(); round++ {
+		if round%4 == 0 {
+			w.refill()
+		}
+		if w.settled() {
+			w.finish()
+		}
+		if w.settled() && round%3 == 2 {
+			oneOf(w.rand, w.stopWaiting, w.stopWaiting, w.retryWaiting)()
+		}
+		synctestSleep(w.scaled(oneOf(w.rand, 2*time.Second, 7*time.Second, 15*time.Second)))
+		w.wake()
+	}
+	w.settled()
+}
+
+// retryWaiting follows the advice for a wrong report of a cost.
+func (w *taskWalk) retryWaiting() {
+	if rows := w.rowsWhere(func(r *taskRow) bool { return r.status == pendingTask }); len(rows) > 0 {
+		row := oneOf(w.rand, rows...)
+		w.outside.do(func() { w.retryTask(row) })
 	}
 }
 

@@ -49,10 +49,15 @@ func (o *outside) enter() *outside {
 // do first lets the database catch up with the virtual clock.
 func (o *outside) do(f func()) {
 	elapsed := time.Since(o.began)
-	o.calls <- func() {
+	o.look(func() {
 		o.model.advanceTo(elapsed)
 		f()
-	}
+	})
+}
+
+// look is for a function that does not use the database.
+func (o *outside) look(f func()) {
+	o.calls <- f
 	<-o.done
 }
 
@@ -69,6 +74,10 @@ type instance struct {
 
 	reported   map[*store.Task]bool
 	unadjusted time.Duration // what AdjustCost has yet to receive
+
+	stopChecks   int           // calls of StopRequests
+	horizon      time.Duration // the longest store.TakeParams.Ahead
+	slowestClaim time.Duration // by the virtual clock
 }
 
 func (w *taskWalk) startInstance() *instance {
@@ -79,10 +88,13 @@ func (w *taskWalk) startInstance() *instance {
 	c := task.Config{Tasks: in, Concurrency: w.concurrency, Prefetch: w.prefetch, MaxAttempts: w.maxAttempts, Timeout: 24 * time.Hour, Grace: time.Second,
 		Poll: 45 * time.Second, Logger: slog.New(slog.DiscardHandler)}
 	if w.sharedRate {
-		c.SharedRate = 1 / w.scaled(4*time.Second).Seconds()
+		c.SharedRate = 1 / w.workerEvery().Seconds()
 	}
 	if w.lowRate {
-		low.SharedRate = 1 / w.scaled(8*time.Second).Seconds()
+		low.SharedRate = 1 / w.lowEvery().Seconds()
+	}
+	if w.instanceEvery > 0 {
+		c.Rate = 1 / w.instanceEvery.Seconds()
 	}
 	w.configure(&c, &high, &low)
 	c.Types = map[string]task.Type{highType: high, lowType: low}
@@ -115,9 +127,12 @@ func (in *instance) call(f func() error) error {
 }
 
 // Take is slow at times under a limit that the types share, so that the claims of several instances interleave.
+// Under an instance's rate, a slow claim also makes the worker claim its next tasks further ahead.
 func (in *instance) Take(_ context.Context, p store.TakeParams) (claimed []*store.Task, wait store.TakeWait, err error) {
-	if in.walk.sharesLimit() && in.latency.IntN(3) == 0 {
-		synctestSleep(in.walk.scaled(2 * time.Second))
+	if (in.walk.sharesLimit() || in.walk.instanceEvery > 0) && in.latency.IntN(3) == 0 {
+		latency := in.walk.scaled(oneOf(in.latency, 2*time.Second, 5*time.Second))
+		in.walk.outside.look(func() { in.slowestClaim = max(in.slowestClaim, latency) })
+		synctestSleep(latency)
 	}
 	now := time.Now()
 	err = in.call(func() (err error) {
@@ -168,6 +183,7 @@ func (in *instance) RunSchedules(_ context.Context, p store.ScheduleParams) (res
 func (*instance) Features() store.TaskFeatures { return store.TaskFeatures{Native: true, Delays: true} }
 
 // handle acts as a request to the endpoint, whose handler continues if the worker stops waiting.
+// The handler obeys a request to stop its task.
 func (in *instance) handle(ctx context.Context, t *store.Task) error {
 	if in.dead.Load() {
 		return nil
@@ -186,14 +202,17 @@ func (in *instance) handle(ctx context.Context, t *store.Task) error {
 	in.walk.outside.do(func() { in.walk.started(t, others) })
 	select {
 	case <-run.ended:
-		in.walk.outside.do(func() {
-			in.walk.returned(t, run.err)
-			in.report(ctx, t)
-		})
-		return run.err
 	case <-ctx.Done():
-		return task.ErrorOf(sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errors.New("the request was canceled")})
+		if !errors.Is(context.Cause(ctx), task.ErrCanceled) {
+			return task.ErrorOf(sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errors.New("the request was canceled")})
+		}
+		in.walk.endpoint.end(t.ID, task.ErrCanceled)
 	}
+	in.walk.outside.do(func() {
+		in.walk.returned(t, run.err)
+		in.report(ctx, t)
+	})
+	return run.err
 }
 
 // endpoint is the application. Like the clients, it does not start a task that is running.
@@ -233,9 +252,11 @@ func (e *endpoint) running() []string {
 func (e *endpoint) end(id string, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.runs[id].err = err
-	close(e.runs[id].ended)
-	delete(e.runs, id)
+	if run := e.runs[id]; run != nil {
+		run.err = err
+		close(run.ended)
+		delete(e.runs, id)
+	}
 }
 
 func (e *endpoint) succeedFromNow() {
