@@ -36,26 +36,32 @@ type timedStart struct {
 // planStarts checks that a claim has followed the worker's pace and horizon. at is by the clock of the rates.
 func (m *taskModel) planStarts(in *instance, p store.TakeParams, claimed []*store.Task, at span) {
 	in.horizon = max(in.horizon, p.Ahead) // a claim can fill a gap that an earlier one has left
+	var shared time.Duration
+	for _, rate := range p.Rates {
+		shared = max(shared, rate.Every)
+	}
 	for i, t := range claimed {
-		s := &timedStart{task: t, instance: in, order: len(m.planned), blur: at.to.Sub(m.virtualNow()), stretch: time.Duration(i) * p.Pace.Every}
+		paced := time.Duration(i) * p.Pace.Every
+		s := &timedStart{task: t, instance: in, order: len(m.planned), blur: at.to.Sub(m.virtualNow()), stretch: max(0, paced-time.Duration(i)*shared)}
 		m.planned[t] = s
 		switch start := t.Start.Add(m.rateShift); {
-		case start.Before(at.from.Add(p.Pace.After + s.stretch)):
+		case start.Before(at.from.Add(p.Pace.After + paced)):
 			m.violate("T6: task %s is to start %v after its claim, before its turn under the pace %+v", shortID(t.ID), start.Sub(at.from), p.Pace)
 		case len(p.Rates) > 0 && start.After(at.to.Add(min(in.horizon, claimHorizon)+s.stretch)):
 			m.violate("T6: task %s is to start %v after its claim, beyond the horizon of %v", shortID(t.ID), start.Sub(at.to), in.horizon)
-		case len(p.Rates) > 0 && s.stretch >= in.claimWindow():
-			m.violate("T6: the instance's rate delays task %s by %v within its claim", shortID(t.ID), s.stretch)
+		case len(p.Rates) > 0 && paced >= in.claimWindow():
+			m.violate("T6: the instance's rate delays task %s by %v within its claim", shortID(t.ID), paced)
 		}
 	}
 }
 
 // claimWindow returns for how long a period a claim can take tasks under an instance's rate beside a shared one.
 func (in *instance) claimWindow() time.Duration {
-	if in.walk.sharedRate || in.walk.lowEvery() < in.walk.instanceEvery {
-		return min(max(50*time.Millisecond, 4*in.slowestClaim), 500*time.Millisecond)
+	window := 200 * time.Millisecond
+	if in.walk.sharedRate || in.walk.lowEvery() < in.walk.instanceEvery { // otherwise that rate stretches no claim
+		window = 50 * time.Millisecond
 	}
-	return in.walk.lowEvery()
+	return min(max(window, 4*in.slowestClaim), 500*time.Millisecond)
 }
 
 // checkStart compares the call of a handler with the earlier ones, under each limit that concerns time.
@@ -70,10 +76,10 @@ func (m *taskModel) checkStart(t *store.Task) {
 		if m.runsAlone(t) || m.runsAlone(earlier.task) {
 			continue
 		}
-		blur := earlier.blur + s.blur
-		m.checkGap(byWorkerRate, earlier, s, m.workerEvery(), blur+earlier.stretch)
+		blur, stretch := earlier.blur+s.blur, max(earlier.stretch, s.stretch) // a stretched task can fall behind the next
+		m.checkGap(byWorkerRate, earlier, s, m.workerEvery(), blur+stretch)
 		if sameType && t.Type == lowType {
-			m.checkGap(byTypeRate, earlier, s, m.lowEvery(), blur+earlier.stretch)
+			m.checkGap(byTypeRate, earlier, s, m.lowEvery(), blur+stretch)
 		}
 		// A recovered task does not wait for its group, but delays the tasks that are claimed after it.
 		if recovered := t.Again && s.order > earlier.order || earlier.task.Again && earlier.order > s.order; sameType && t.Group != "" && t.Group == earlier.task.Group && !recovered {
