@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -36,11 +37,15 @@ var websites = rowstore.Table{
 type backlog struct {
 	dialect   outrider.Dialect
 	adopted   bool // the tasks are in websites
-	groups    int  // only on PostgreSQL
-	instances int  // default: 1
+	groups    int
+	instances int // default: 1
 	worker    service.Worker
 	job       task.Type // the limits of the type job
 	slowRate  float64   // of a second type, slow; 0: there is none
+
+	slowPriority int
+	slowTime     time.Duration // of its handler; default: backlogHandlerTime
+	seconds      float64       // default: backlogSeconds
 }
 
 // start is the call of a handler.
@@ -48,6 +53,7 @@ type start struct {
 	at       time.Time
 	instance int
 	slow     bool
+	group    string
 }
 
 // starts are in chronological order.
@@ -70,11 +76,11 @@ func (s starts) peak() (most int) {
 }
 
 // measuredTime is the length of a measurement after its warm-up.
-func measuredTime() time.Duration {
-	return time.Duration(backlogSeconds * *scale * float64(time.Second))
+func (c backlog) measuredTime() time.Duration {
+	return time.Duration(cmp.Or(c.seconds, backlogSeconds) * *scale * float64(time.Second))
 }
 
-func (s starts) perSecond() float64 { return float64(len(s)) / measuredTime().Seconds() }
+func (c backlog) perSecond(s starts) float64 { return float64(len(s)) / c.measuredTime().Seconds() }
 
 func (c backlog) newDatabase(b *testing.B) *database {
 	d := newDatabase(b, c.dialect)
@@ -96,7 +102,7 @@ func (c backlog) fill(d *database, n int) {
 	}
 	group := `''`
 	if c.groups > 0 {
-		group = fmt.Sprintf(`(generate_series %% %d)::text`, c.groups)
+		group = fmt.Sprintf(`concat('', mod(row_number() over (), %d))`, c.groups)
 	}
 	d.exec(`truncate outbox_tasks`)
 	for name := range c.types() {
@@ -109,20 +115,24 @@ func (c backlog) fill(d *database, n int) {
 func (c backlog) types() map[string]task.Type {
 	types := map[string]task.Type{"job": c.job}
 	if c.slowRate > 0 {
-		types["slow"] = task.Type{SharedRate: c.slowRate}
+		types["slow"] = task.Type{SharedRate: c.slowRate, Priority: c.slowPriority}
 	}
 	return types
 }
 
-func (c backlog) startInstance(d *database, record func(taskType string)) (stop func()) {
+func (c backlog) startInstance(d *database, record func(*store.Task)) (stop func()) {
 	config := service.Config{Worker: c.worker, Tasks: c.types()}
 	if c.adopted {
 		config.Table = new(websites)
 	}
 	for name, t := range config.Tasks {
-		t.Do = func(context.Context, *store.Task) error {
-			record(name)
-			time.Sleep(backlogHandlerTime)
+		takes := backlogHandlerTime
+		if name == "slow" {
+			takes = cmp.Or(c.slowTime, takes)
+		}
+		t.Do = func(_ context.Context, started *store.Task) error {
+			record(started)
+			time.Sleep(takes)
 			return nil
 		}
 		config.Tasks[name] = t
@@ -133,15 +143,15 @@ func (c backlog) startInstance(d *database, record func(taskType string)) (stop 
 // run returns all starts, and those of the measurement.
 func (c backlog) run(d *database) (all, measured starts) {
 	// This is more than one instance can run without a limit.
-	tasks := d.concurrency * int((backlogWarmUp+measuredTime()+3*time.Second)/backlogHandlerTime)
+	tasks := d.concurrency * int((backlogWarmUp+c.measuredTime()+3*time.Second)/backlogHandlerTime)
 	c.fill(d, tasks)
 	var mu sync.Mutex
 	var stops []func()
 	for instance := range max(1, c.instances) {
-		stops = append(stops, c.startInstance(d, func(taskType string) {
+		stops = append(stops, c.startInstance(d, func(t *store.Task) {
 			mu.Lock()
 			defer mu.Unlock()
-			all = append(all, start{time.Now(), instance, taskType == "slow"})
+			all = append(all, start{time.Now(), instance, t.Type == "slow", t.Group})
 		}))
 	}
 	testkit.Until(d, "the first handler", func() bool {
@@ -150,7 +160,7 @@ func (c backlog) run(d *database) (all, measured starts) {
 		return len(all) > 0
 	})
 	from := time.Now().Add(backlogWarmUp)
-	to := from.Add(measuredTime())
+	to := from.Add(c.measuredTime())
 	time.Sleep(time.Until(to))
 	var stopping sync.WaitGroup
 	for _, stop := range stops {
@@ -171,12 +181,12 @@ func (c backlog) benchmarkRate(b *testing.B) {
 	var peak, slowPeak int
 	for b.Loop() {
 		all, measured := c.run(d)
-		shares = append(shares, measured.perSecond()/backlogRate)
-		slowShares = append(slowShares, measured.where(isSlow).perSecond()/c.slowRate)
+		shares = append(shares, c.perSecond(measured)/backlogRate)
+		slowShares = append(slowShares, c.perSecond(measured.where(isSlow))/c.slowRate)
 		peak, slowPeak = max(peak, all.peak()), max(slowPeak, all.where(isSlow).peak())
 		for instance := range c.instances {
 			own := measured.where(func(s start) bool { return s.instance == instance })
-			instanceShares = append(instanceShares, own.perSecond()/measured.perSecond())
+			instanceShares = append(instanceShares, c.perSecond(own)/c.perSecond(measured))
 		}
 	}
 	b.Logf("shares: %.3f", shares)
