@@ -33,7 +33,7 @@ var shortFormLimits = []limitSet{
 	byInstanceRate | byGroupRate,
 	byWorkerSlots | byGroupRate,
 	byWorkerRate | byInstanceRate,
-	byGroupSlots | byCost,
+	byTypeSlots | byGroupSlots,
 	byTypeRate | byWorkerSlots,
 	byTypeSlots | byCost,
 }

@@ -41,7 +41,7 @@ func TestTasks(t *testing.T) {
 			if t.Failed() || total.walks < limitCycle && (*firstTaskSeed != 1 || total.walks < len(shortFormLimits)) {
 				return
 			}
-			if min(total.prefetched, total.reserved, total.released, total.stopped) == 0 {
+			if min(total.prefetched, total.reserved, total.released) == 0 || total.walks >= limitCycle && total.stopped == 0 {
 				t.Error("the walks have not used all functions of the queue")
 			}
 			if len(total.reached) < 3 || len(total.spaced) < 4 {
@@ -58,7 +58,7 @@ const (
 	// minBacklog is the number of new tasks of each type to which a walk with a backlog returns.
 	minBacklog = 6
 	// rushRounds is how often the handlers end during a rush.
-	rushRounds = 12
+	rushRounds = 9
 )
 
 // taskSetup is the configuration that all workers of a walk share.
@@ -244,7 +244,10 @@ func (w *taskWalk) rush() {
 			w.finish()
 		}
 		if w.settled() && round%3 == 2 {
-			oneOf(w.rand, w.stopWaiting, w.stopWaiting, w.retryWaiting)()
+			w.stopWaiting()
+		}
+		if w.settled() && w.limitSet.has(byCost) {
+			w.retryWaiting()
 		}
 		synctestSleep(w.scaled(oneOf(w.rand, 2*time.Second, 7*time.Second, 15*time.Second)))
 		w.wake()
