@@ -154,7 +154,7 @@ func TestLargeClaimIsRecordedWhole(t *testing.T) {
 	const size = 101
 	onProxiedTasks(t, testkit.Variants(t, serverKinds...), func(t *testing.T, p *proxiedTasks) {
 		p.insert(t, "outbox_tasks", 3*size, `'', null`)
-		q, params := p.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Size: size}
+		q, params := p.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Size: size, AnyOrder: true}
 		for _, x := range takeBatch(t, q, size) {
 			params.Successes = append(params.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 		}

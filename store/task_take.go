@@ -15,6 +15,9 @@ type TakeParams struct {
 	// Size is the most tasks that the caller can accept, and at least 1. It includes the slots of Successes.
 	Size int
 
+	// AnyOrder reports that the caller runs so many tasks at once that the order within one claim does not matter.
+	AnyOrder bool
+
 	// Successes are recorded in the transaction of the claim, which saves a commit. For each one that
 	// Take does not record, it claims one task less.
 	Successes []*TaskSuccess

@@ -13,6 +13,8 @@ import (
 const (
 	// groupSearchPause is for how many times its duration a search that has found no due group is not repeated.
 	groupSearchPause = 4
+	// With manySlots, tasks start in so quick a succession that their order within a claim cannot be observed.
+	manySlots = 64
 	// longDebt is the debt, besides one estimate, from which a worker warns.
 	longDebt = time.Minute
 )
@@ -149,7 +151,7 @@ func (r *round) params(k *kindState, plan claimPlan) store.TakeParams {
 	p := k.takeParams()
 	p.Size, p.Ahead, p.Pace, p.MaxAttempts = plan.size, r.seen.horizon(), k.pace(), k.MaxAttempts
 	p.Except, p.Singly, p.Unrecorded = slices.Sorted(maps.Keys(r.held)), r.refusals.Paced, r.unrecorded
-	p.NoRecovery = r.noRecovery
+	p.NoRecovery, p.AnyOrder = r.noRecovery, min(k.Concurrency, r.cfg.Concurrency) >= manySlots
 	if r.offers != nil {
 		p.Successes = r.offers.successes
 	}

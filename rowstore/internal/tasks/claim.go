@@ -39,6 +39,9 @@ func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]*store.Task, 
 	if err := c.maintain(ctx, p); err != nil {
 		return nil, store.TakeWait{}, err
 	}
+	if reached := c.shared.fullSlots(ctx, p); reached.Limit != "" {
+		return nil, store.TakeWait{Reached: reached}, nil
+	}
 	if wait, err := c.groupsWait(ctx, p); wait > 0 || err != nil {
 		return nil, store.TakeWait{For: wait, Reached: store.ReachedLimit{Limit: store.LimitGroupEvery}}, err
 	}

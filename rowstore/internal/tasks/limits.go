@@ -57,6 +57,7 @@ type sharedLimits struct {
 	registered sharedMap[[2]string, bool] // by type and cost
 	waited     sharedMap[string, int64]   // when this process last waited for each cost
 	costRates  sharedMap[string, float64] // the rate of each cost in this process, at which its adjustments count
+	filled     sharedMap[string, bool]    // whether each limit on slots was full after the last claim
 	freed      freedSlots
 	prunedAt   atomic.Pointer[time.Time]
 }
@@ -74,8 +75,8 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		c.groups.slots = &groupSlots{groupLock: groups, limit: p.GroupLimit, tasks: runningTasks{s, []string{p.Type}, true}}
 		c.all = append(c.all, c.groups.slots)
 	}
-	for i, l := range p.Concurrency {
-		c.all = append(c.all, &sharedSlots{row: rateLock{source: "slots of " + s.o.Source, name: l.Name}, index: i, limit: l.Limit, tasks: runningTasks{s, l.Types, false}})
+	for i := range p.Concurrency {
+		c.all = append(c.all, s.slots(p, i))
 	}
 	if p.Cost.Every > 0 {
 		s.costRates.set(p.Cost.Name, p.Cost.PerSecond)

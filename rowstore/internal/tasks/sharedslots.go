@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"context"
 	"database/sql"
 	"math"
 	"slices"
@@ -22,6 +23,7 @@ type sharedSlots struct {
 	row          rateLock
 	index, limit int
 	tasks        runningTasks
+	free         int // set by narrow
 }
 
 func (l *sharedSlots) lock(t *claimTx) error {
@@ -30,33 +32,61 @@ func (l *sharedSlots) lock(t *claimTx) error {
 	return err
 }
 
-func (l *sharedSlots) narrow(t *claimTx, a *allowance) error {
-	if err := l.row.check(t.Tx); err != nil {
-		return err
-	}
+// count returns the number of free slots, and whether a claim is useless because there is none and no task can pass on its own.
+func (l *sharedSlots) count(t *claimTx) (free int, full bool, _ error) {
 	running, err := l.tasks.read(t)
-	if err != nil {
-		return err
-	}
-	if len(running) >= l.limit {
+	if err == nil && len(running) >= l.limit {
 		err = l.tasks.freed.refresh(t, l.tasks.o)
 	}
-	free := l.limit - len(slices.DeleteFunc(running, l.tasks.freed.has))
-	if free <= 0 {
-		free, a.reached = 0, store.ReachedLimit{Limit: store.LimitConcurrency, Index: l.index}
-		if l.tasks.o.NativeTasks {
-			free, a.onlyRecovery = 1, true
-		}
+	expired := slices.ContainsFunc(running, func(task runningTask) bool { return task.expired })
+	free = l.limit - len(slices.DeleteFunc(running, l.tasks.freed.has))
+	l.tasks.filled.set(l.row.name, free <= 0)
+	return free, free <= 0 && !expired, err
+}
+
+func (l *sharedSlots) narrow(t *claimTx, a *allowance) (err error) {
+	var full bool
+	if l.free, full, err = l.count(t); l.free <= 0 {
+		a.reached, a.onlyRecovery = store.ReachedLimit{Limit: store.LimitConcurrency, Index: l.index}, true
 	}
-	a.tasks = min(a.tasks, free)
-	return err
+	if err != nil || full { // a claim that would take nothing must not repeat its attempt to lock the limit
+		a.tasks = 0
+		return err
+	}
+	a.tasks = min(a.tasks, max(l.free, 1))
+	return l.row.check(t.Tx)
 }
 
 func (l *sharedSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	for _, c := range claims {
 		c.slot.limited = l.tasks.o.NativeTasks
 	}
+	l.tasks.filled.set(l.row.name, len(claims) >= l.free)
 	return l.row.certify(t.Tx)
+}
+
+func (s *sharedLimits) slots(p store.TakeParams, i int) *sharedSlots {
+	l := p.Concurrency[i]
+	return &sharedSlots{row: rateLock{source: "slots of " + s.o.Source, name: l.Name}, index: i, limit: l.Limit, tasks: runningTasks{s, l.Types, false}}
+}
+
+// fullSlots returns a limit that certainly leaves a claim empty, or the zero value. It counts again only those that were full,
+// and takes no lock. Workers that wait for a slot would otherwise keep the lock from the one that has a slot to fill.
+func (s *sharedLimits) fullSlots(ctx context.Context, p store.TakeParams) store.ReachedLimit {
+	for i, l := range p.Concurrency {
+		if len(p.Successes) > 0 || !s.filled.get(l.Name) {
+			continue
+		}
+		var full bool
+		err := s.o.DB.Read(ctx, func(t *state.Tx) (err error) {
+			_, full, err = s.slots(p, i).count(&claimTx{Tx: t})
+			return err
+		})
+		if full && err == nil { // the claim reports an error
+			return store.ReachedLimit{Limit: store.LimitConcurrency, Index: i}
+		}
+	}
+	return store.ReachedLimit{}
 }
 
 // freedSlots remembers the claims whose slots are free although their rows are still claimed. A handler
@@ -93,9 +123,10 @@ type runningTasks struct {
 }
 
 type runningTask struct {
-	id    mapping.SortKey // see mapping.Keys.IDKey
-	group string
-	fence sql.NullString
+	id      mapping.SortKey // see mapping.Keys.IDKey
+	group   string
+	fence   sql.NullString
+	expired bool
 }
 
 func (r runningTasks) lookup() lookup[runningTask] {
@@ -104,13 +135,15 @@ func (r runningTasks) lookup() lookup[runningTask] {
 		group = `group_key`
 	}
 	where, args := ofTypes(m, r.types)
+	expired := m.Times.Compare(m.ClaimedAt, `<=`, -m.StuckAfter)
 	if !m.NativeTasks {
-		where += m.Where.Owned + ` and not (` + m.Times.Compare(m.ClaimedAt, `<=`, -m.StuckAfter) + `)`
+		where += m.Where.Owned + ` and not (` + expired + `)`
 	}
 	var task runningTask
 	scanner := m.Keys.Scanner()
-	dest := scanner.Dest(&task.group, &task.fence)
-	return lookup[runningTask]{query: `select ` + m.Keys.Columns() + `, ` + group + `, ` + ownership{m: m}.fence() + ` from ` + m.ByStatus + ` where ` + claimedRange(m, m.Where) + where + ` limit ?`, args: args,
+	dest := scanner.Dest(&task.group, &task.fence, &task.expired)
+	return lookup[runningTask]{query: `select ` + m.Keys.Columns() + `, ` + group + `, ` + ownership{m: m}.fence() + `, case when ` + expired + ` then 1 else 0 end
+		from ` + m.ByStatus + ` where ` + claimedRange(m, m.Where) + where + ` limit ?`, args: args,
 		scan: func(rows *sql.Rows) (runningTask, error) {
 			err := rows.Scan(dest...)
 			task.id = m.Keys.IDKey(scanner.Key())
