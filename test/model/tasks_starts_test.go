@@ -49,7 +49,7 @@ func (m *taskModel) planStarts(in *instance, p store.TakeParams, claimed []*stor
 			m.violate("T6: task %s is to start %v after its claim, before its turn under the pace %+v", shortID(t.ID), start.Sub(at.from), p.Pace)
 		case len(p.Rates) > 0 && start.After(at.to.Add(min(in.horizon, claimHorizon)+s.stretch)):
 			m.violate("T6: task %s is to start %v after its claim, beyond the horizon of %v", shortID(t.ID), start.Sub(at.to), in.horizon)
-		case len(p.Rates) > 0 && paced >= in.claimWindow():
+		case len(p.Rates) > 0 && paced >= in.claimWindow(), p.Pace.Every > shared && len(p.Rates) > 0 && paced >= 50*time.Millisecond:
 			m.violate("T6: the instance's rate delays task %s by %v within its claim", shortID(t.ID), paced)
 		}
 	}
