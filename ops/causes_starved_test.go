@@ -66,9 +66,11 @@ func TestStarvedRetryRunsWithTheAdvisedClaimOrder(t *testing.T) {
 			table.ClaimOrder = strings.Split(regexp.MustCompile(`claim_order: \[(.*)]`).FindStringSubmatch(remedy)[1], ", ")
 			b = f.openJobs(table)
 			equal(f, "the finding with that order", f.reason(b.service, "retries-starved"), ops.Finding{})
-			queue, err := b.events.(interface {
+			jobs, ok := b.events.(interface {
 				Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
-			}).Tasks(f.Context(), "tasks", time.Minute)
+			})
+			equal(f, "the store has tasks", ok, true)
+			queue, err := jobs.Tasks(f.Context(), "tasks", time.Minute)
 			f.check(err)
 			claimed, _, err := queue.Take(f.Context(), store.TakeParams{})
 			f.check(err)

@@ -34,7 +34,7 @@ func (f *fixture) openTasks() (s store.SQLStore) {
 		s, err = sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, rowstore.OutboxTasks)
 	}
 	f.check(err)
-	f.Cleanup(func() { s.(store.SQLStore).Close() })
+	f.Cleanup(func() { _ = s.Close() })
 	return s
 }
 
