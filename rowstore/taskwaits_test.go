@@ -40,6 +40,9 @@ func TestExtraAttemptIsCountedWhenItStarts(t *testing.T) {
 			claim(2, true)
 			claim(2, true)
 			noError(t, q.CountAttempt(t.Context(), claim(2, true)))
+			if name == "outbox_tasks" && strings.Count(p.text(t, `select errors from outbox_tasks where status = 'RUNNING'`), "worker_died") != 1 {
+				t.Error("crashes before a start are recorded as failed attempts")
+			}
 			last := claim(3, true)
 			noError(t, q.CountAttempt(t.Context(), last))
 			noError(t, q.End(t.Context(), last, store.Outcome{State: store.Published, Attempts: 3}))
@@ -146,6 +149,21 @@ func TestReportFreesOnlyTheSlotOfItsClaim(t *testing.T) {
 			expectLimited(t, q, params, "1", "")
 			expectLimited(t, p.tasks(t, table, 0), params, "", store.LimitConcurrency)
 		}
+	})
+}
+
+// A crash also leaves the claims whose outcomes waited for a lock, so more claims can expire than there are slots.
+func TestRecoveryKeepsTheSharedLimit(t *testing.T) {
+	onAllTasks(t, func(t *testing.T, db *database) {
+		db.addGrouped(t, 0, "- - - - - -")
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "sync", Concurrency: []store.TaskConcurrency{slotsOf("", 2)}}
+		takeBatch(t, q, 5)
+		db.exec(t, `update outbox_tasks set claimed_at = `+db.taskTime(-time.Hour)+` where status = 'RUNNING'`)
+		first, _ := expectLimited(t, q, p, "1", "")
+		expectLimited(t, q, p, "2", "")
+		expectLimited(t, q, p, "", store.LimitConcurrency)
+		p.Successes = []*store.TaskSuccess{{Task: first[0], Outcome: store.Outcome{State: store.Published, Attempts: 2}}}
+		expectLimited(t, q, p, "3", "")
 	})
 }
 

@@ -64,10 +64,10 @@ func (s *situation) claimSize(i int, full []*kindState) claimPlan {
 	if room <= 0 || k.held {
 		return plan
 	}
-	for i, b := range k.backlogs {
+	for rate, b := range k.backlogs {
 		window, lead := s.pacing(k, b)
 		if b.needed >= lead {
-			return claimPlan{rate: &k.backlogs[i], retryAt: s.now.Add(max(b.first, b.needed-lead, time.Millisecond))}
+			return claimPlan{rate: &k.backlogs[rate], retryAt: s.now.Add(max(b.first, b.needed-lead, time.Millisecond))}
 		}
 		room = min(room, 1+int((window-1)/max(1, b.pacer.every)))
 	}
@@ -124,7 +124,10 @@ func (s *situation) horizon() time.Duration {
 }
 
 // pacing returns the claim window under one rate, and how short its backlog must be for a claim.
-// The window is long enough for the next claim to end before the waiting tasks have started.
+//
+// At 100 tasks a second, a worker usually claims 20 tasks whenever fewer than 20 are waiting. The window is shorter where waiting
+// tasks keep something from others: the slots of other types, or the shared limits of other workers. It is longer if claims
+// are slow, because the next claim must end before the waiting tasks have started.
 func (s *situation) pacing(k *kindState, b backlog) (window, lead time.Duration) {
 	p := b.pacer
 	exact := s.pacesExactly() && (p.ofType || !p.shared)

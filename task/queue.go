@@ -130,7 +130,7 @@ func (q *startQueue) assignSlots() {
 	var full *kind
 	for i := 0; i < len(q.queued) && q.slots.total.occupied() < q.slots.size; {
 		j := q.queued[i]
-		if j.kind == full || !q.slots.mayTake(j.kind, q.slots.keptFrom(j.kind, q.kinds)) {
+		if j.kind == full || !q.slots.mayTake(j.kind, q.slots.keptFromQueued(j.kind, q.kinds)) {
 			full = j.kind
 			i++
 			continue

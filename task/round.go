@@ -122,8 +122,9 @@ func (r *round) ask(ctx context.Context, i int, plan claimPlan) (claimed, ends b
 	cancel()
 	r.claimTook.Store(int64(time.Since(began)))
 	r.logAvailability(ctx, k.kind, err)
-	recorded := r.answer()
-	switch needsSlot := k.prefetchAt != prefetchAt; {
+	// The plan was wrong if a success still has its slot, or if kind.admit has met a task that cannot be prefetched.
+	replan := !r.answer() || k.prefetchAt != prefetchAt
+	switch {
 	case err != nil: // it may concern only this type
 		r.postpone(k.kind, r.cfg.Poll)
 	case len(tasks) > 0:
@@ -131,20 +132,20 @@ func (r *round) ask(ctx context.Context, i int, plan claimPlan) (claimed, ends b
 		r.enqueue(k.kind, tasks, plan)
 		r.endTurn(i)
 		return true, true
-	case needsSlot:
-		k.idleAt, recorded = time.Time{}, false
+	case k.prefetchAt != prefetchAt:
+		k.idleAt = time.Time{}
 	case wait.Reached.Limit != "":
 		r.waitForLimit(k.kind, wait)
 	case wait.For > 0:
 		k.slowestSharedRate().delayed(wait.For)
 		r.postpone(k.kind, r.varied(wait.For))
-	case recorded:
+	case !replan:
 		r.foundNothing(k.kind)
 	}
-	if !recorded { // fewer slots are free than the plan has assumed
+	if replan {
 		r.retryIn(0)
 	}
-	return false, !recorded
+	return false, replan
 }
 
 func (r *round) params(k *kindState, plan claimPlan) store.TakeParams {

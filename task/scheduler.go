@@ -24,6 +24,7 @@ import (
 //  3. The worker has not asked since the task became due, or the forecast did not show it yet. See idlePolls.
 //  4. The store has given the claim other tasks or none: one of the shared limits in kind.takeParams is reached, a type with a
 //     higher priority needs it, the task's group is held or blocked, or other tasks go first. See round.ask.
+//     The task of a crashed worker is due when its claim has expired, and then goes before the others of its type.
 //  5. The task is claimed, and waits for a slot or for its start. See startQueue.
 //
 // Worker.Waits reports the limits among these reasons.

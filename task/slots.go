@@ -84,8 +84,8 @@ func (s *slots) mayTake(k *kind, kept int) bool {
 	return s.total.occupied()+kept < s.size && s.kinds[k.index].count.occupied() < k.Concurrency
 }
 
-// keptFrom returns how many slots the queued jobs of a kind must leave free. They can always have one, because they are already claimed.
-func (s *slots) keptFrom(k *kind, all []*kind) (n int) {
+// keptFromQueued returns how many slots the queued jobs of a kind must leave free. They can always have one, because they are already claimed.
+func (s *slots) keptFromQueued(k *kind, all []*kind) (n int) {
 	for _, other := range all {
 		if use := &s.kinds[other.index]; k.respects(other) {
 			n += max(0, use.share-use.count.occupied())

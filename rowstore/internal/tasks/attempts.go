@@ -75,8 +75,14 @@ func (a storedAttempt) addInterruption(change *state.Change) error {
 		Message: "the worker stopped before the handler had ended; this used no attempt"})
 }
 
-// addCrash adds the attempt whose claim has expired.
+// addCrash adds the attempt whose claim has expired. If that attempt already has its crash, the claim
+// belonged to an extra attempt that had not started.
 func (a storedAttempt) addCrash(change *state.Change) error {
+	var last store.AttemptError
+	lines := strings.TrimSpace(a.earlierErrors)
+	if json.Unmarshal([]byte(lines[strings.LastIndexByte(lines, '\n')+1:]), &last) == nil && last.Attempt == a.number && last.Class == string(sink.ClassWorkerDied) {
+		return nil
+	}
 	return a.add(change, a.renewed, store.AttemptError{Class: string(sink.ClassWorkerDied), Message: "the worker crashed or its claim expired"})
 }
 

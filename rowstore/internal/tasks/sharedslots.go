@@ -32,16 +32,20 @@ func (l *sharedSlots) lock(t *claimTx) error {
 	return err
 }
 
-// count returns the number of free slots, and whether a claim is useless because there is none and no task can pass on its own.
+// count returns the number of free slots, and whether a claim is useless.
+//
+// Without a free slot, a claim can still recover an expired one, which passes on its own. More claims than the limit
+// can expire, because a crashed worker also leaves those whose slots it had freed. Their recovery waits for the live ones.
 func (l *sharedSlots) count(t *claimTx) (free int, full bool, _ error) {
 	running, err := l.tasks.read(t)
 	if err == nil && len(running) >= l.limit {
 		err = l.tasks.freed.refresh(t, l.tasks.o)
 	}
-	expired := slices.ContainsFunc(running, func(task runningTask) bool { return task.expired })
-	free = l.limit - len(slices.DeleteFunc(running, l.tasks.freed.has))
+	running = slices.DeleteFunc(running, l.tasks.freed.has)
+	free = l.limit - len(running)
 	l.tasks.filled.set(l.row.name, free <= 0)
-	return free, free <= 0 && !expired, err
+	live := slices.DeleteFunc(running, func(task runningTask) bool { return task.expired })
+	return free, len(live) >= l.limit, err
 }
 
 func (l *sharedSlots) narrow(t *claimTx, a *allowance) (err error) {
