@@ -2,6 +2,7 @@ package pgstore_test
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -46,7 +47,7 @@ func (n node) up(t *testing.T, set migrate.Set, version int) {
 	if _, err := migrate.Up(t.Context(), n.db, o); err != nil {
 		t.Fatal(err)
 	}
-	if err := migrate.Check(t.Context(), n.db, o); err != nil && version != 1 { // which only the migrations accept
+	if err := migrate.Check(t.Context(), n.db, o); err != nil && (version == 0 || !errors.Is(err, migrate.ErrOlder)) { // tests of migrations start from old versions
 		t.Fatal(err)
 	}
 }

@@ -416,7 +416,7 @@ type Outcome struct {
 	Attempted Delivery
 
 	// Hold, for a task, is how long no worker may claim another of its type. It applies
-	// only to a TaskHolder that shares holds.
+	// only with TaskFeatures.SharedHolds.
 	Hold time.Duration
 	// GroupHold is the same for the tasks of its type and group.
 	GroupHold time.Duration
