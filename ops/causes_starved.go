@@ -9,8 +9,9 @@ import (
 
 // starves reports whether a due task cannot start while new tasks keep waiting. Its error, if it has one, is then not
 // what delays it. A worker that lists its types claims each separately, so only new tasks of the same type go first.
+// The tasks of a held type wait for the hold, whose cause is their error.
 func starves(e *store.Entry, d store.DestinationStatus, settings settingsInUse) bool {
-	if d.NewFirst == nil || e.Task == nil || e.Task.BehindNewFor <= unexplainedAge || !settings.serves(e.Type) {
+	if d.NewFirst == nil || e.Task == nil || e.Task.BehindNewFor <= unexplainedAge || !settings.serves(e.Type) || d.HeldTypes[e.Type] > 0 {
 		return false
 	}
 	runsAnyType := func(w processSettings) bool { return w.Type == "" }
