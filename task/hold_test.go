@@ -87,7 +87,7 @@ func runHeld(t *testing.T, span time.Duration, n, instances int, c Config, prepa
 		}
 		var running sync.WaitGroup
 		defer running.Wait()
-		c.Tasks, c.Logger = q, slog.New(slog.DiscardHandler)
+		c.Tasks, c.Logger, c.Poll = q, slog.New(slog.DiscardHandler), time.Second // hours of polls take real time
 		for range instances {
 			w, err := New(c)
 			if err != nil {
