@@ -37,9 +37,11 @@ func TestSharedLimitsThroughPauseAndReload(t *testing.T) {
 		}
 		b.run(grants.Viewer, "status") // within the SLA, a limit is no reason for exit code 1
 		b.run(grants.Operator, "retry", "5000")
-		testkit.Until(t, "the end of the debt", func() bool { return b.starts.Load() == before+2 })
+		if b.awaitPage("/api/v1/events/5000/explanation", "cost.rate: 1/h"); b.starts.Load() != before+1 {
+			t.Fatal("the retry has forgiven an estimate")
+		}
 
-		b.reload(groups)
+		b.reload("cost: {rate: 100/s, estimate: 1}, " + groups) // the debt is paid at the new rate
 		b.awaitStarts(20)
 	})
 }
