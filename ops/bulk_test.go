@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/archive"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -237,7 +238,7 @@ func TestCleanupWithoutBulkTables(t *testing.T) {
 		t.Fatalf("cleanup could not read the operations, but returned %+v, %v", r, err)
 	}
 	b.exec(`delete from outbox_migrations where version >= 5`)
-	equal(b.fixture, "deleted before the migration", b.run(cleaner, nil).Deleted, 3)
-	_, err := b.service.Preview(t.Context(), bulkRequester, redriveAll)
-	b.wantError(err, ops.ErrNoOpsTables, "")
+	if r, err := cleaner.RunOnce(t.Context(), ops.RunOptions{}); !errors.Is(err, migrate.ErrOlder) || r.Deleted != 0 {
+		t.Fatalf("cleanup on an old schema returned %+v, %v", r, err)
+	}
 }
