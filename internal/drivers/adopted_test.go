@@ -144,7 +144,7 @@ func TestLockedTaskIsNotBlamedOnItsWorker(t *testing.T) {
 			return strings.Contains(withCode(a.reasons(), "stuck-publishing").Message, "claimed rows of table outbox_events, including row "+id)
 		})
 		a.check(tx.Rollback())
-		a.contains("the message", withCode(a.reasons(), "stuck-publishing").Message, "a worker that has stopped")
+		a.contains("the message", withCode(a.reasons(), "stuck-publishing").Message, "an expired claim, and no worker has taken over")
 	})
 }
 

@@ -68,6 +68,8 @@ func TestRetryEndsADebtWithoutTheOpsTables(t *testing.T) {
 			s.settings = ", cost: {rate: 1/h, estimate: 1}"
 			s.start(nil)
 			s.awaitRows(1, `status = 'DONE'`)
+			rates := map[string]string{"jobs": "outbox_row_rates", "outbox_tasks": "outbox_task_rates"}[table]
+			s.exec(`update ` + rates + ` set next_at = 1 where source like 'cost charges of %'`) // the whole debt now comes from reports
 			s.awaitOutput(`1 task: due now`, "retry", "3")
 			s.awaitCalls(troubled, 2)
 		})
