@@ -20,7 +20,7 @@ const (
 )
 
 // round asks the kinds for tasks in the order of their turns, until a claim finds some. claimSize decides how many each may
-// have. The round carries that out, and remembers in the kind why a claim was empty, so that it is not repeated in vain.
+// have. The round carries that out, and remembers in the kind why a claim was empty, so that it does not repeat a claim that would be empty.
 type round struct {
 	*scheduler
 	seen    situation

@@ -22,7 +22,7 @@ const (
 	surveyRest, maxSurveyRest = 19, time.Second
 	// lateRows is how many IDs below the highest one a step reads again, because inserts can commit out of order.
 	lateRows = 200
-	// maxSurveyAge is the pause after which a survey begins anew, instead of reading all that has happened meanwhile.
+	// maxSurveyAge is the pause after which a survey starts again, instead of reading all that has happened meanwhile.
 	maxSurveyAge = time.Minute
 )
 
