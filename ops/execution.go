@@ -33,8 +33,6 @@ type execution struct {
 
 	protectionErr error  // of the latest updateProtection
 	released      string // see Run.Released
-
-	noOperations bool // the tables of bulk operations do not exist
 }
 
 // execute performs a run if the job has been idle for interval, which is 0 for a manual run.

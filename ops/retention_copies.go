@@ -26,12 +26,12 @@ type copySweep struct {
 
 // trimOperations removes expired previews and the payloads of canceled replays, in case no Runner does.
 func (e *execution) trimOperations(ctx context.Context) error {
-	if e.DryRun || e.noOperations {
+	if e.DryRun {
 		return nil
 	}
 	return e.step(ctx, func() error {
 		err := e.db.Retention.TrimOperations(ctx, e.cfg.Job)
-		if err != nil && !e.db.Operations.Missing(ctx) {
+		if err != nil {
 			return wrap("trim old bulk operations", err)
 		}
 		return nil
@@ -40,7 +40,7 @@ func (e *execution) trimOperations(ctx context.Context) error {
 
 // removeCopies follows the erasure and deletion of a cleanup run.
 func (e *execution) removeCopies(ctx context.Context) error {
-	if e.DryRun || e.noOperations {
+	if e.DryRun {
 		return nil
 	}
 	err := copySweep{e.db, e.cfg.Job, e.store, e.cfg.Policy.Archive != nil, e.step}.run(ctx)

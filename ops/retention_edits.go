@@ -8,12 +8,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// eraseSegment is Retainer.ErasePayloads, and also erases the payloads that edit operations
+// eraseSegment is SQLStore.ErasePayloads, and also erases the payloads that edit operations
 // keep for the same events.
 func (e *execution) eraseSegment(ctx context.Context, s store.Segment, record store.TxFunc) error {
-	if e.noOperations {
-		return e.store.ErasePayloads(ctx, s, record)
-	}
 	edits, err := e.db.Retention.StoredEdits(ctx, e.cfg.Job)
 	if err != nil {
 		return wrap("list edited payloads", err)

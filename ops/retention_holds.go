@@ -11,13 +11,10 @@ import (
 // needs. A store accepts only whole segments. The rows of a partition are not known
 // here, so any such operation holds it.
 func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segment, hold opsdb.Hold) ([]store.Segment, error) {
-	if e.noOperations || len(segments) == 0 {
+	if len(segments) == 0 {
 		return segments, nil
 	}
 	holds, err := e.db.Retention.HoldsRows(ctx, e.cfg.Job, hold)
-	if e.noOperations = err != nil && e.db.Operations.Missing(ctx); e.noOperations {
-		return segments, nil
-	}
 	if err != nil || !holds {
 		return segments, wrap("check for unfinished operations", err)
 	}
