@@ -9,7 +9,7 @@ lint-go:
 	@export CGO_ENABLED=0 GOMEMLIMIT=6GiB && \
 		tool=$$(scripts/tools run golangci-lint-$$($(GO) env GOVERSION) 'GOBIN=$$1 go install -ldflags=-s $(GOLANGCI)') && "$$tool/golangci-lint" run $(LINT)
 
-GOLANGCI = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+GOLANGCI = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 .PHONY: lint-shell
 lint-shell:

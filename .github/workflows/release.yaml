@@ -23,16 +23,16 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
           cache: false
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
           package-manager-cache: false
       - uses: goreleaser/goreleaser-action@v7
         with:
@@ -78,7 +78,7 @@ jobs:
       - if: matrix.registry == 'npm'
         uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
       - if: matrix.registry == 'npm'
         run: npm install --global --ignore-scripts npm@11.19.1

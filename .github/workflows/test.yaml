@@ -28,7 +28,7 @@ jobs:
     timeout-minutes: 90
     # The test servers are installed from Debian 12 packages.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --shm-size=1g
     env:
       OUTRIDER_SERVERS_DIR: /var/tmp/outrider-servers
@@ -39,7 +39,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
