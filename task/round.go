@@ -51,12 +51,12 @@ func (s *scheduler) claim(ctx context.Context) (wait time.Duration, claimed bool
 	return time.Until(r.retryAt), claimed
 }
 
-// look reads the situation, and takes the offers that it counts.
-func (r *round) look() {
+// look reads the situation, and takes the offers that it counts. It reports whether a job has ended since the last look.
+func (r *round) look() (changed bool) {
 	r.queue.mu.Lock()
 	defer r.queue.mu.Unlock()
-	r.drainChanges()
 	r.seen, r.offers, r.noRecovery = r.situation(r.held), r.queue.takeOffers(), r.queue.suspects.exclusive()
+	return r.drainChanges()
 }
 
 func (r *round) answer() (recorded bool) {
@@ -97,7 +97,9 @@ func (r *round) askAll(ctx context.Context) (claimed bool) {
 			if claimed, ends := r.ask(ctx, i, plan); ends {
 				return claimed
 			}
-			r.look()
+			if r.look() { // a kind that the round has passed may have room now
+				r.retryIn(0)
+			}
 		}
 	}
 	return false

@@ -40,3 +40,20 @@ func TestStopLetsAClaimFinish(t *testing.T) {
 		}
 	}
 }
+
+// Each task of the type a fails while the worker asks for the type b, which has none.
+func TestSlotThatIsFreedDuringAClaimIsFilledAtOnce(t *testing.T) {
+	q := &queue{}
+	q.add("a-1", "a-2", "a-3")
+	do := func(ctx context.Context, _ *store.Task) error {
+		pause(ctx, 5*time.Millisecond)
+		return Reject(nil)
+	}
+	runFor(t, q, time.Second, nil, func(c *Config) {
+		c.Tasks, c.Poll, c.Concurrency = slowClaims{q, 10 * time.Millisecond}, time.Hour, 2
+		c.Do, c.Types = nil, map[string]Type{"a": {Do: do, Priority: 1, Concurrency: 1}, "b": {Do: do}}
+	})
+	if len(q.ended) != 3 {
+		t.Errorf("before the next poll, the outcomes are %q", q.ended)
+	}
+}
