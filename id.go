@@ -3,11 +3,11 @@ package outrider
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
+	"uuid"
 )
 
 // NewID makes an event id: a UUID of version 7 (RFC 9562). Of two calls in one
@@ -33,25 +33,11 @@ func (s *idSource) next(now time.Time) string {
 			break
 		}
 	}
-	var u [16]byte
+	var u uuid.UUID
 	binary.BigEndian.PutUint64(u[:8], t>>12<<16|0x7000|t&0xfff)
 	_, _ = rand.Read(u[8:]) // never fails: the process ends instead
 	u[8] = u[8]&0x3f | 0x80
-	return formatID(u)
-}
-
-func formatID(u [16]byte) string {
-	var b [36]byte
-	hex.Encode(b[0:8], u[0:4])
-	b[8] = '-'
-	hex.Encode(b[9:13], u[4:6])
-	b[13] = '-'
-	hex.Encode(b[14:18], u[6:8])
-	b[18] = '-'
-	hex.Encode(b[19:23], u[8:10])
-	b[23] = '-'
-	hex.Encode(b[24:36], u[10:16])
-	return string(b[:])
+	return u.String()
 }
 
 // ParseID checks that s is a UUID in its text form of 36 characters, of any
@@ -60,15 +46,11 @@ func formatID(u [16]byte) string {
 // would drop all such events but the first.
 func ParseID(s string) (string, error) {
 	const want = "expected a UUID such as 0190163d-8694-739b-aea5-966c26f8ad91"
-	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
+	u, err := uuid.Parse(s)
+	if err != nil || len(s) != 36 {
 		return "", fmt.Errorf("%.40q is not a valid id: %s", s, want)
 	}
-	digits := s[0:8] + s[9:13] + s[14:18] + s[19:23] + s[24:]
-	var u [16]byte
-	if _, err := hex.Decode(u[:], []byte(digits)); err != nil {
-		return "", fmt.Errorf("%.40q is not a valid id: %s", s, want)
-	}
-	if u == [16]byte{} {
+	if u == uuid.Nil() {
 		return "", fmt.Errorf("the nil UUID is not allowed: %s", want)
 	}
 	return strings.ToLower(s), nil

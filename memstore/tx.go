@@ -2,13 +2,12 @@ package memstore
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
+	"uuid"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -98,7 +97,7 @@ func makeRow(id int64, e outrider.Event, now time.Time) (*row, error) {
 	r := &row{id: id, record: outrider.Record{Event: e, Row: strconv.FormatInt(id, 10), CreatedAt: now}}
 	rec := &r.record
 	if rec.ID == "" {
-		rec.ID = newID()
+		rec.ID = uuid.New().String()
 	}
 	if rec.ContentType == "" {
 		rec.ContentType = "application/json"
@@ -121,30 +120,4 @@ func makeRow(id int64, e outrider.Event, now time.Time) (*row, error) {
 		rec.Lane = outrider.Lane(rec.Key)
 	}
 	return r, nil
-}
-
-// newID is a random UUID.
-func newID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	b[6] = b[6]&0x0f | 0x40
-	b[8] = b[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[0:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
-// watcher is one call of Watch.
-type watcher struct{ notify func() }
-
-// Watch implements store.Watcher.
-func (s *Store) Watch(ctx context.Context, notify func()) error {
-	w := &watcher{notify}
-	s.mu.Lock()
-	s.watchers[w] = struct{}{}
-	s.mu.Unlock()
-	notify() // of what was committed before it was listening
-	<-ctx.Done()
-	s.mu.Lock()
-	delete(s.watchers, w)
-	s.mu.Unlock()
-	return ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+	"uuid"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -26,7 +27,7 @@ type row struct {
 // setID accepts a UUID as text, or as the 16 bytes of a MySQL column.
 func (r *row) setID(id []byte) {
 	if r.id = string(id); len(id) == 16 {
-		r.id = fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+		r.id = uuid.UUID(id).String()
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"strconv"
-	"strings"
+	"uuid"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -29,13 +29,7 @@ func Format(id any) string {
 }
 
 // FormatUUID formats 16 bytes.
-func FormatUUID(b []byte) string {
-	text := hex.AppendEncode(make([]byte, 0, 36), b[:4])
-	for _, group := range [][]byte{b[4:6], b[6:8], b[8:10], b[10:]} {
-		text = hex.AppendEncode(append(text, '-'), group)
-	}
-	return string(text)
-}
+func FormatUUID(b []byte) string { return uuid.UUID(b).String() }
 
 // ParseUUID returns the bytes of a UUID.
 func ParseUUID(text string) (u [16]byte, ok bool) {
@@ -43,7 +37,7 @@ func ParseUUID(text string) (u [16]byte, ok bool) {
 	if err != nil {
 		return u, false
 	}
-	_, err = hex.Decode(u[:], []byte(strings.ReplaceAll(id, "-", "")))
+	u, err = uuid.Parse(id)
 	return u, err == nil
 }
 
