@@ -39,11 +39,10 @@ func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]*store.Task, 
 	if err := c.maintain(ctx, p); err != nil {
 		return nil, store.TakeWait{}, err
 	}
-	if reached := c.shared.fullSlots(ctx, p); reached.Limit != "" {
-		return nil, store.TakeWait{Reached: reached}, nil
-	}
-	if wait, err := c.groupsWait(ctx, p); wait > 0 || err != nil {
-		return nil, store.TakeWait{For: wait, Reached: store.ReachedLimit{Limit: store.LimitGroupEvery}}, err
+	if wait, err := c.knownWait(ctx, p); wait != (store.TakeWait{}) || err != nil {
+		c.watcher.Claimed(0, false)
+		c.contention.end(p.Type)
+		return nil, wait, err
 	}
 	if err := r.run(ctx); err != nil {
 		return nil, store.TakeWait{}, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
@@ -59,6 +58,17 @@ func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]*store.Task, 
 		r.wait = time.Millisecond // the search has not seen the successes, on which the mapping's condition can depend
 	}
 	return nil, store.TakeWait{For: r.wait, Reached: r.limits.reached}, nil
+}
+
+// knownWait returns the result of a claim that a limit would leave empty, or else the zero value. It takes no lock.
+func (c *claimer) knownWait(ctx context.Context, p store.TakeParams) (wait store.TakeWait, err error) {
+	if wait.Reached = c.shared.fullSlots(ctx, p); wait.Reached.Limit != "" {
+		return wait, nil
+	}
+	if wait.For, err = c.groupsWait(ctx, p); wait.For > 0 {
+		wait.Reached.Limit = store.LimitGroupEvery
+	}
+	return wait, err
 }
 
 // maintain does the periodic work of a table, because workers have no other occasion for it. It usually runs no statement.
