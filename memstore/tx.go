@@ -121,3 +121,20 @@ func makeRow(id int64, e outrider.Event, now time.Time) (*row, error) {
 	}
 	return r, nil
 }
+
+// watcher is one call of Watch.
+type watcher struct{ notify func() }
+
+// Watch implements store.Watcher.
+func (s *Store) Watch(ctx context.Context, notify func()) error {
+	w := &watcher{notify}
+	s.mu.Lock()
+	s.watchers[w] = struct{}{}
+	s.mu.Unlock()
+	notify() // of what was committed before it was listening
+	<-ctx.Done()
+	s.mu.Lock()
+	delete(s.watchers, w)
+	s.mu.Unlock()
+	return ctx.Err()
+}
