@@ -23,7 +23,7 @@ func TestMinimumVersionsAreDocumented(t *testing.T) {
 		}
 		for _, page := range []string{"docs/guides/go.md", "docs/internals/dependencies.md"} {
 			if row := "| " + label + " | " + required[1] + " |"; !strings.Contains(doctest.Read(t, page).Text, row) {
-				t.Errorf("%s lacks the row %s; raise a version only for a feature or a fix that Outrider needs", page, row)
+				t.Errorf("%s lacks the row %s", page, row)
 			}
 		}
 	}
