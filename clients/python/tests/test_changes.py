@@ -1,6 +1,6 @@
 """Canceling, moving and replacing tasks, with every driver and with the fakes."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -9,7 +9,7 @@ from outrider import ConfigurationError, Outbox, Task, new_id
 from outrider.testing import FakeAsyncOutbox, FakeOutbox, read_tasks
 from servers import new_database
 
-AT = datetime(2031, 2, 3, 4, 5, 6, 789, timezone.utc)
+AT = datetime(2031, 2, 3, 4, 5, 6, 789, UTC)
 KEY = "🎉 %s ?"
 CHANGED = [("moved", None, "a", 1, AT), (KEY, {"v": 2}, "7", -2, None)]
 

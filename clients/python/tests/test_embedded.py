@@ -325,8 +325,6 @@ else:
 
 
 def stop_after_first_line(url: str, thread: str, number: int) -> None:
-    if thread != "main" and (3, 12) <= sys.version_info < (3, 12, 3):
-        pytest.skip("this Python cannot start threads during its exit")
     command = [sys.executable, "-c", STOPPED_WORKER, url, thread]
     env = os.environ | {"PYTHONPATH": str(Path(outrider.__file__).parents[1])}
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}

@@ -3,7 +3,7 @@
 import os
 import subprocess
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from uuid import UUID
 
 import pytest
@@ -13,7 +13,7 @@ from outrider import ConfigurationError, Outbox, Task, TaskStatus, ValidationErr
 from outrider.testing import FakeAsyncOutbox, FakeOutbox
 from servers import Database, new_database
 
-AT = datetime(2040, 2, 3, 4, 5, 6, 789, timezone.utc)
+AT = datetime(2040, 2, 3, 4, 5, 6, 789, UTC)
 TEXT = "김 🎉 %s ?"
 
 

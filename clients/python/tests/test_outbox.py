@@ -3,7 +3,7 @@
 import asyncio
 import gc
 from contextlib import suppress
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 
 import psycopg
 import pytest
@@ -68,7 +68,7 @@ async def test_all_fields_arrive_unchanged(db):
         )
         assert (json.payload, json.key) == ({"text": AWKWARD}, "1")
         assert json.headers == {"schema_version": "2", "traceparent": TRACE}
-        assert timedelta(hours=4) < json.available_at - datetime.now(timezone.utc) <= timedelta(hours=5)
+        assert timedelta(hours=4) < json.available_at - datetime.now(UTC) <= timedelta(hours=5)
         assert (empty.body, null.body, null.available_at) == (b"", None, None)
 
 

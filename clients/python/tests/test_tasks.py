@@ -367,7 +367,7 @@ def test_deadline(case: dict) -> None:
     call_flask(
         tasks, "POST", signed("T", b"") | ({"outrider-deadline": case["header"]} if "header" in case else {}), b""
     )
-    assert seen == [datetime.fromisoformat(case["deadline"].replace("Z", "+00:00")) if "deadline" in case else None]
+    assert seen == [datetime.fromisoformat(case["deadline"]) if "deadline" in case else None]
 
 
 @cases("responses", "attempts")
@@ -404,7 +404,7 @@ def test_request_fields_and_trace(call):
     tasks, seen = Tasks(SECRET), []
 
     @tasks.handler("영수증")
-    def handle(payload: bytes, task: "TaskRequest"):
+    def handle(payload: bytes, task: "TaskRequest"):  # noqa: UP037 (applications can quote annotations)
         seen.append(
             (payload, task.id, task.unique_key, task.attempt, trace.get_current_span().get_span_context().span_id)
         )
@@ -493,6 +493,20 @@ def test_handler_that_would_not_run_is_refused():
     ):
         with pytest.raises(ConfigurationError):
             tasks.handler(task_type)(function)
+
+
+def test_only_the_annotations_of_supplied_arguments_must_resolve():
+    def handle(payload: int, client: OnlyForTypeChecker = None) -> OnlyForTypeChecker:  # noqa: F821
+        return str(payload + 1)
+
+    def unresolved(payload: list[OnlyForTypeChecker]):  # noqa: F821
+        pass
+
+    tasks = Tasks(SECRET)
+    tasks.handler("T")(handle)
+    assert run_task(tasks, Task("T", payload=1)).message == "2"
+    with pytest.raises(ConfigurationError, match="OnlyForTypeChecker"):
+        tasks.handler("U")(unresolved)
 
 
 def test_wrapped_async_handler_is_awaited():

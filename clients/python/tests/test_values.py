@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 from dataclasses import dataclass, field
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -30,11 +30,11 @@ from outrider.testing import (
 )
 from test_tasks import SECRET
 
-NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=timezone.utc)
+NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
 NAIVE = NOW.replace(tzinfo=None)
 
 
-class Status(str, enum.Enum):
+class Status(str, enum.Enum):  # noqa: UP042 (unlike that of a StrEnum, its str() is not its value)
     PAID = "paid"
 
 
@@ -51,7 +51,7 @@ class Order:
     at: datetime
     due: date | None
     prices: dict[int, Price]
-    parts: list["Order"] = field(default_factory=list)
+    parts: list["Order"] = field(default_factory=list)  # noqa: UP037 (applications can quote annotations)
 
 
 PART = Order(UUID(int=2), Decimal("0.10"), Status.PAID, NOW, None, {})
@@ -227,7 +227,7 @@ class Invoice(pydantic.BaseModel):
     fees: dict[str, list[Fee]]
     pair: tuple[float, Decimal]
     payout: Payout
-    previous: "Invoice | None" = None
+    previous: Invoice | None = None
 
 
 @dataclass

@@ -55,16 +55,12 @@ def outbox_for(config):
     return Outbox(schema=config.get("schema"), payload_column=config.get("payload", "bytea"), limits=Limits(**limits))
 
 
-def instant(text):
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
-
-
 def message(kind, members):
     values = {snake(name): value for name, value in members.items()}
     if "delay_micros" in values:
         values["delay"] = timedelta(microseconds=values.pop("delay_micros"))
     if "available_at" in values:
-        values["available_at"] = instant(values["available_at"])
+        values["available_at"] = datetime.fromisoformat(values["available_at"])
     return kind(**values)
 
 
@@ -87,7 +83,7 @@ def assert_arguments(args, wanted):
         elif "json" in expected:
             assert json.loads(actual) == expected["json"]
         else:
-            assert actual == instant(expected["time"])
+            assert actual == datetime.fromisoformat(expected["time"])
 
 
 @cases("statements", "cases")

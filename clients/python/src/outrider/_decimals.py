@@ -3,7 +3,6 @@
 import collections.abc
 import dataclasses
 import functools
-import types
 import typing
 from collections.abc import Iterator
 from decimal import Decimal
@@ -49,7 +48,7 @@ def quote_decimals(value: Any, kinds: list[Any]) -> Any:
 def _alternatives(kind: Any) -> Iterator[Any]:
     """Expand unions, and remove whatever only wraps a type."""
     origin, args = typing.get_origin(kind), typing.get_args(kind)
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         inner = args
     elif origin is typing.Annotated or getattr(origin, "_name", "") in ("Required", "NotRequired", "ReadOnly"):
         inner = args[:1]

@@ -9,15 +9,15 @@ from contextlib import ExitStack, suppress
 from datetime import timedelta
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import asyncio
 
 from ._databases import database_url
 from ._errors import ConfigurationError
 from ._handlers import in_thread
 from ._tasks import Tasks
-
-if TYPE_CHECKING:
-    from ._loops import Wait
+lazy from ._loops import Wait, wait_on
+lazy from ._supervisor import supervise
 
 test_deliveries: list[object] = []  # those that are running
 
@@ -42,7 +42,7 @@ def run(
     create_tables: bool = False,
     background_start: bool = False,
     config: str | os.PathLike[str] | None = None,
-) -> "Embedded":
+) -> Embedded:
     """Run the tasks and deliver the events during an async with or with block, through a child process.
 
     database is a URL (a string, or an object of SQLAlchemy or Pydantic), or a Django connection, whose settings are
@@ -105,7 +105,6 @@ def run_forever(database: object, tasks: Tasks | None = None, **options: Any) ->
     """Like run, but block until SIGTERM or SIGINT, and return after a graceful stop.
 
     In another thread, as under Django's autoreloader, it handles no signals, and stops when the main thread ends.
-    Python 3.12.0 to 3.12.2 cannot start threads during that stop, so a handler that needs a new one then fails.
     """
     if threading.current_thread() is not threading.main_thread():
         return run(database, tasks, **options)._run_until_exit()
@@ -147,10 +146,8 @@ class Embedded:
         self._tasks = tasks
         self._running = ExitStack()
 
-    def _spawn(self, wait: "Wait | None") -> Callable[[], None]:
+    def _spawn(self, wait: Wait | None) -> Callable[[], None]:
         """Return a function that waits for the child's start. __exit__ ends that wait."""
-        from ._supervisor import supervise
-
         self._owner = os.getpid()
         if test_deliveries:
             return lambda: None
@@ -171,8 +168,6 @@ class Embedded:
             stopped.wait()
 
     def __enter__(self) -> None:
-        import asyncio
-
         with suppress(RuntimeError):  # no loop is running
             asyncio.get_running_loop()
             raise ConfigurationError("on an event loop, use async with outrider.run(...)")
@@ -188,10 +183,6 @@ class Embedded:
             self._running.close()
 
     async def __aenter__(self) -> None:
-        import asyncio
-
-        from ._loops import wait_on
-
         start = self._spawn(wait_on(asyncio.get_running_loop()))
         try:
             await in_thread(start)
@@ -200,6 +191,4 @@ class Embedded:
             raise
 
     async def __aexit__(self, *error: object) -> None:
-        import asyncio
-
         await asyncio.shield(in_thread(self.__exit__))

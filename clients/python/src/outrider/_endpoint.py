@@ -4,8 +4,9 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from urllib.parse import unquote
+lazy import asyncio  # slow to import, and not needed by synchronous applications
 
 from ._errors import SignatureError
 from ._handlers import Handler, Outcome, Retry, TaskRequest
@@ -72,7 +73,7 @@ def content_length(headers: Mapping[str, bytes]) -> int | None:
 def _deadline(millis: bytes) -> datetime | None:
     if not millis.isdigit() or len(millis) > 14:
         return None
-    return datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=int(millis))
+    return datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=int(millis))
 
 
 def _max_attempts(number: bytes) -> int | None:
@@ -183,8 +184,6 @@ class Endpoint:
             self._running.end(request)
 
     async def serve_async(self, headers: Mapping[str, bytes], body: bytes) -> Response:
-        import asyncio  # slow to import, and not needed by synchronous applications
-
         route = self._route(headers, body)
         if isinstance(route, Response):
             return route

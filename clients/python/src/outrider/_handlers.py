@@ -6,6 +6,7 @@ import math
 import os
 import re
 import typing
+from annotationlib import Format
 from collections.abc import Awaitable, Callable, Mapping
 from contextvars import copy_context
 from dataclasses import dataclass, field, replace
@@ -13,6 +14,8 @@ from datetime import datetime, timedelta
 from decimal import Decimal
 from functools import cache
 from typing import Any, Literal
+lazy import asyncio  # slow to import, and not needed by synchronous applications
+lazy from concurrent.futures import ThreadPoolExecutor
 
 from . import _payloads
 from ._costs import CostMeter
@@ -20,10 +23,6 @@ from ._errors import ConfigurationError
 from ._rows import DEFAULT_CONTENT_TYPE
 from ._schedules import Schedule
 from ._tracing import continued_trace
-
-if typing.TYPE_CHECKING:
-    import asyncio
-    from concurrent.futures import Executor
 
 _MAX_CONCURRENCY = 10_000  # of a worker
 
@@ -186,7 +185,8 @@ class Handler:
             raise ConfigurationError(f"handler {name} is a generator, so a call would not run it")
         self._arguments: dict[str, _payloads.Decoder | None] = {}  # None stands for the TaskRequest
         try:
-            for position, parameter in enumerate(inspect.signature(function).parameters.values()):
+            signature = inspect.signature(function, annotation_format=Format.FORWARDREF)
+            for position, parameter in enumerate(signature.parameters.values()):
                 if parameter.kind is parameter.POSITIONAL_ONLY:
                     raise TypeError(f"{parameter.name} is positional-only")
                 if type(parameter.default).__module__ == "fastapi.params":
@@ -257,17 +257,13 @@ def _annotation(function: Callable[..., object], parameter: inspect.Parameter) -
 
 
 @cache
-def _threads(process: int) -> "Executor":
+def _threads(process: int) -> ThreadPoolExecutor:
     """It starts a thread only if none is idle. A forked process needs its own."""
-    from concurrent.futures import ThreadPoolExecutor
-
     return ThreadPoolExecutor(_MAX_CONCURRENCY, f"outrider-{process}")
 
 
-def in_thread(function: Callable[[], object]) -> "asyncio.Future[object]":
+def in_thread(function: Callable[[], object]) -> asyncio.Future[object]:
     """Unlike asyncio.to_thread, leave the loop's few threads to the application, whose name lookups need them."""
-    import asyncio  # slow to import, and not needed by synchronous applications
-
     return asyncio.wrap_future(_threads(os.getpid()).submit(copy_context().run, function))
 
 
@@ -276,6 +272,4 @@ async def await_value(awaitable: Awaitable[object]) -> object:
 
 
 def wait_in_new_loop(awaitable: Awaitable[object]) -> object:
-    import asyncio
-
     return asyncio.run(await_value(awaitable))

@@ -46,7 +46,7 @@ def _encode(response: Response) -> bytes:
 
 class _Connection(StreamRequestHandler):
     disable_nagle_algorithm = True
-    server: "Listener"
+    server: Listener
 
     def handle(self) -> None:
         try:

@@ -64,6 +64,6 @@ class Interrupter:
             with suppress(RuntimeError):  # the loop has closed
                 task.get_loop().call_soon_threadsafe(self._cancel, task)
 
-    def _cancel(self, task: "asyncio.Task[Any]") -> None:
+    def _cancel(self, task: asyncio.Task[Any]) -> None:
         if task in self._running:
             task.cancel()

@@ -117,7 +117,7 @@ def from_json(body: bytes, number: type[float] = float) -> Any:
 def is_json(body: bytes) -> bool:
     try:
         json.loads(body.decode(), parse_constant=_refuse_constant, parse_int=str)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True
 
@@ -192,8 +192,6 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
 
     known has the dataclasses seen so far, which may be recursive. It also has Decimal if the payload needs Number.
     """
-    if isinstance(kind, str):  # Python 3.10 does not resolve the name in list["Order"]
-        kind = next((seen for seen in known if seen.__name__ == kind), kind)
     origin, args = typing.get_origin(kind) or kind, typing.get_args(kind)
     if kind in (Any, object):
         return lambda value: _plain(value) if Decimal in known else value
@@ -204,14 +202,14 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
     if kind is float:
         return lambda value: float(_expect(value, float, int))
     if kind in (datetime, date, time):
-        return lambda value: kind.fromisoformat(_expect(value, str).replace("Z", "+00:00"))
+        return lambda value: kind.fromisoformat(_expect(value, str))
     if kind is Decimal:
         return known.setdefault(Decimal, _decimal)
     if kind is UUID:
         return lambda value: UUID(str(_expect(value, str, int, float)))
     if origin is typing.Literal:
         return lambda value: args[args.index(value)]
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         return _union([_converter(arg, known) for arg in args])
     if origin is tuple and args and args[-1] is not ...:
         items = [_converter(arg, known) for arg in args]

@@ -49,7 +49,7 @@ def check_models(value: object) -> None:
 def _decoder(kind: type) -> Decoder | None:
     try:
         return decoder(kind)
-    except (TypeError, NameError):  # no handler can have this annotation
+    except TypeError, NameError:  # no handler can have this annotation
         return None
 
 

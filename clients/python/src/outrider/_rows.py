@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TypeVar
 from uuid import UUID
 
@@ -260,6 +260,6 @@ def _schedule(delay: object, available_at: object) -> tuple[int, datetime | None
     if not isinstance(available_at, datetime) or available_at.utcoffset() is None:
         raise ValidationError("available_at", "must be a datetime with a time zone")
     try:
-        return 0, available_at.astimezone(timezone.utc)
+        return 0, available_at.astimezone(UTC)
     except OverflowError:
         raise ValidationError("available_at", "is outside the years 1 to 9999") from None

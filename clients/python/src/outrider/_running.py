@@ -1,7 +1,7 @@
 """The tasks whose handlers run in this process."""
 
 import threading
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from ._handlers import TaskRequest
 
@@ -9,9 +9,7 @@ _UNIQUE = "outrider-unique"
 
 
 def _holds(request: TaskRequest, unique: str) -> bool:
-    return request.headers.get(_UNIQUE) == unique and (
-        request.deadline is None or request.deadline > datetime.now(timezone.utc)
-    )
+    return request.headers.get(_UNIQUE) == unique and (request.deadline is None or request.deadline > datetime.now(UTC))
 
 
 class RunningTasks:

@@ -63,7 +63,7 @@ def _ed25519_check(key: bytes) -> _Check:
         for signature in [s for s in signatures if s.startswith(b"v1a,")][:_MAX_SIGNATURES]:
             try:
                 public_key.verify(base64.b64decode(signature[4:], validate=True), message)
-            except (InvalidSignature, ValueError):
+            except InvalidSignature, ValueError:
                 continue
             return True
         return False

@@ -4,7 +4,7 @@ import re
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from enum import Enum
 from functools import lru_cache
 from itertools import count
@@ -12,7 +12,7 @@ from itertools import count
 from ._errors import ConfigurationError, MissingTableError, ValidationError
 from ._rows import AVAILABLE_AT, CONTENT_TYPE, GROUP, HEADERS, KEY, MICROSECOND, PRIORITY, Row, text_size
 
-EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class Syntax(Enum):
@@ -129,7 +129,6 @@ _CASTS = {
     "available_at": "::timestamptz",
     "priority": "::smallint",
 }
-_MYSQL = Syntax.MYSQL  # looking up an Enum member is slow before Python 3.12
 MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))"
 DO_NOTHING = " ON CONFLICT DO NOTHING"
 
@@ -167,7 +166,7 @@ class InsertBuilder:
             if row.columns or self._tasks or self._payload_column == "json":
                 return [self._insert(syntax, rows, row.columns)]
             # One event without options is the most frequent call, and needs none of the general bookkeeping.
-            row_id = bytes.fromhex(row.id.replace("-", "")) if syntax is _MYSQL else row.id
+            row_id = bytes.fromhex(row.id.replace("-", "")) if syntax is Syntax.MYSQL else row.id
             args: list[object] = [row_id, row.aggregate_type, row.aggregate_id, row.type, row.payload]
             return [Insert(self._cached_sql(syntax, 0, (False,), False), args, 1, False)]
         return [self._insert(syntax, batch, columns) for batch, columns in self._split(syntax, rows)]

@@ -6,7 +6,7 @@ import json
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, fields, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, Literal, TypeVar
 from uuid import UUID
 
@@ -79,9 +79,6 @@ class EnqueuedTask(_Enqueued):
     priority: int = 0
 
 
-_Item = TypeVar("_Item", EnqueuedEvent, EnqueuedTask)
-
-
 def _common(values: Sequence[Any]) -> dict[str, Any]:
     row_id, kind, body, content_type, headers, available_at = values
     if body is not None:
@@ -110,7 +107,7 @@ def _task(values: Sequence[Any]) -> EnqueuedTask:
 
 
 def _values(row: Row) -> tuple[object, ...]:
-    at = datetime.now(timezone.utc) + timedelta(microseconds=row.delay) if row.delay else row.available_at
+    at = datetime.now(UTC) + timedelta(microseconds=row.delay) if row.delay else row.available_at
     micros = None if at is None else (at - EPOCH) // timedelta(microseconds=1)
     return row.id, row.type, row.payload, row.content_type, row.headers, micros
 
@@ -173,7 +170,7 @@ async def read_tasks_async(outbox: Outbox | AsyncOutbox, tx: object) -> list[Enq
     return [_task(row) for row in await _read_async(tx, outbox, outbox._tasks.table)]
 
 
-def assert_enqueued(items: Iterable[_Item], type: str, **expected: object) -> _Item:
+def assert_enqueued[Item: (EnqueuedEvent, EnqueuedTask)](items: Iterable[Item], type: str, **expected: object) -> Item:
     """Assert that exactly one event or task has the type and the expected fields, and return it.
 
     The expected values may have the types that Event and Task accept, such as a dataclass for the payload.
@@ -251,7 +248,7 @@ class _Recorder(BaseOutbox):
         for task in reversed(self.tasks):
             key = task.type, task.unique_key
             if task.id == lookup if isinstance(lookup, str) else key == (lookup.type, lookup.unique_key):
-                later = task.available_at is not None and task.available_at > datetime.now(timezone.utc)
+                later = task.available_at is not None and task.available_at > datetime.now(UTC)
                 return TaskStatus(id=task.id, state="Scheduled" if later else "Queued", due_at=task.available_at)
         for task in reversed(self._canceled):
             if task.id == lookup:
@@ -410,11 +407,11 @@ class Delivery:
             problem = f"did not finish in {timeout} s" if "remaining" in dict(rows) else "failed"
             raise AssertionError(f"delivery {problem}:" + "".join(f"\n  {text}" for _, text in rows))
 
-    async def wait_async(self, timeout: float = 30) -> None:
+    async def wait_async(self, timeout: float = 30) -> None:  # noqa: ASYNC109 (the error names the remaining rows)
         """wait for an async with block."""
         await asyncio.to_thread(self.wait, timeout)
 
-    def __enter__(self) -> "Delivery":
+    def __enter__(self) -> Delivery:
         if is_django(self._database):
             _django_tests.check(self._database, self._schema)
         return self._start(self._loop.wait)
@@ -422,7 +419,7 @@ class Delivery:
     def __exit__(self, *error: object) -> None:
         self._running.close()
 
-    async def __aenter__(self) -> "Delivery":
+    async def __aenter__(self) -> Delivery:
         if is_django(self._database):
             await _django_tests.check_async(self._database, self._schema)
         return await asyncio.to_thread(self._start, wait_on(asyncio.get_running_loop()))
@@ -430,7 +427,7 @@ class Delivery:
     async def __aexit__(self, *error: object) -> None:
         await asyncio.to_thread(self._running.close)
 
-    def _start(self, wait: Wait) -> "Delivery":
+    def _start(self, wait: Wait) -> Delivery:
         url = database_url(self._database)
         with ExitStack() as stack:
             if is_django(self._database):

@@ -3,11 +3,9 @@
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import lru_cache
 from importlib import import_module
-from typing import Any, TypeVar
+from typing import Any
 
 from .base import AsyncDriver, Driver
-
-_T = TypeVar("_T")
 
 # The top-level package and the name of a class, and the module and the name of its driver.
 _DRIVERS = {
@@ -59,12 +57,12 @@ def async_driver(tx: object) -> AsyncDriver:
     return result
 
 
-def guarded(tx: object, operation: Callable[[AsyncDriver], Awaitable[_T]]) -> Coroutine[Any, Any, _T]:
+def guarded[T](tx: object, operation: Callable[[AsyncDriver], Awaitable[T]]) -> Coroutine[Any, Any, T]:
     """Return a coroutine for the operation. The transaction cannot commit until the coroutine has started."""
     db = async_driver(tx)
     release = db.guard()
 
-    async def outrider_call() -> _T:  # Python's "never awaited" warning shows this name
+    async def outrider_call() -> T:  # Python's "never awaited" warning shows this name
         release()
         await db.open()
         db.require_transaction()
