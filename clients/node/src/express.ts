@@ -39,7 +39,7 @@ async function respond(handler: FetchHandler, request: ParsedRequest, response: 
 async function call(handler: FetchHandler, request: ParsedRequest, signal: AbortSignal): Promise<Response> {
   const headers = Object.entries(request.headers)
     .filter(([name]) => !name.startsWith(":"))
-    .map(([name, value]) => [name, String(value)]);
+    .map(([name, value]): [string, string] => [name, String(value)]);
   // The endpoints refuse all other methods alike, and the Fetch API forbids some of them.
   if (request.method !== "POST") return handler(new Request("http://localhost/", { method: request.method === "OPTIONS" ? "OPTIONS" : "GET", headers }));
   const kept = [request.rawBody, request.body].find((value) => Buffer.isBuffer(value));

@@ -1,4 +1,3 @@
-import { randomUUID } from "node:crypto";
 import { isAnyArrayBuffer, isDate } from "node:util/types";
 import { messageOf } from "./errors.js";
 
@@ -60,19 +59,12 @@ function inheritsGetter(value: object): boolean {
 /** Parses JSON, and throws on invalid UTF-8 instead of replacing it. */
 export function parseJson(body: Uint8Array): unknown {
   const text = utf8.decode(body);
-  const value: unknown = JSON.parse(text);
-  return /\d{16}/.test(text) ? (parseLongIntegers(text) ?? value) : value;
+  return JSON.parse(text, /\d{16}/.test(text) ? keepDigits : undefined);
 }
 
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-
-/** Parses valid JSON, with a bigint for each integer whose digits a number would change. Returns undefined if there is none. */
-function parseLongIntegers(text: string): unknown {
-  // In Node.js 20, a reviver cannot see a number's text, so such integers become marked strings.
-  const mark = randomUUID();
-  const marked = text.replace(STRING_OR_NUMBER, (token) => (/^-?\d{16,}$/.test(token) && String(Number(token)) !== token ? `"${mark}${token}"` : token));
-  if (marked === text) return undefined;
-  return JSON.parse(marked, (_key, value: unknown) => (typeof value === "string" && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value));
+/** Revives an integer whose digits a number would change as a bigint. */
+function keepDigits(_key: string, value: unknown, { source = "" }: { source?: string } = {}): unknown {
+  return typeof value === "number" && /^-?\d{16,}$/.test(source) && String(value) !== source ? BigInt(source) : value;
 }
 
 /** Returns parsed JSON (undefined if empty), a string for `text/*`, or else the bytes. Throws if the body does not match its type. */
@@ -81,7 +73,7 @@ export function decodePayload(body: Buffer, contentType: string): unknown {
     try {
       return body.length === 0 ? undefined : parseJson(body);
     } catch (error) {
-      throw new SyntaxError(`it is labeled ${contentType}, but is not JSON (${messageOf(error)}); to enqueue other text or bytes, set contentType, for example to text/plain`);
+      throw new SyntaxError(`it is labeled ${contentType}, but is not JSON (${messageOf(error)}); to enqueue other text or bytes, set contentType, for example to text/plain`, { cause: error });
     }
   }
   return /^text\//i.test(contentType) ? utf8.decode(body) : body;
