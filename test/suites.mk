@@ -41,11 +41,11 @@ test-registry: servers ## test the wire format with Apicurio and Confluent's Pyt
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/schemas/run $(ARGS)
 
 .PHONY: test-oidc
-test-oidc: ## test single sign-on against oidc-provider
+test-oidc: node_modules ## test single sign-on against oidc-provider
 	@CGO_ENABLED=0 scripts/test-admin oidc
 
 .PHONY: test-api
-test-api: ## test the admin API against its OpenAPI document with Schemathesis: make test-api EXAMPLES=200
+test-api: python-tools ## test the admin API against its OpenAPI document with Schemathesis: make test-api EXAMPLES=200
 	@CGO_ENABLED=0 scripts/test-admin api
 
 .PHONY: test-clients-matrix

@@ -11,10 +11,13 @@ spring-tools:
 	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
 
 python-tools:
-	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
+	@"$${PYTHON:-python3}" -c 'import sys; sys.exit(sys.version_info < (3, 15))' || \
+		{ echo "The tests need Python 3.15 or later as $${PYTHON:-python3}." >&2; exit 1; }
+	@"$${PYTHON:-python3}" -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
 
 node-tools:
-	@scripts/need npm:npm
+	@node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' && command -v npm >/dev/null || \
+		{ echo "The tests need Node.js 26 or later, with npm." >&2; exit 1; }
 
 .PHONY: example-tools
 example-tools: servers node_modules jdk-and-python
@@ -23,6 +26,5 @@ example-tools: servers node_modules jdk-and-python
 jdk-and-python: spring-tools python-tools
 
 .PHONY: node_modules
-node_modules:
-	@scripts/need npm:npm
+node_modules: node-tools
 	@scripts/tools npm >/dev/null

@@ -8,7 +8,7 @@ cd "$1"
 python3 -m venv .venv
 PLATFORMS=host "$root/clients/python/run" dist .venv/wheels
 .venv/bin/pip install --quiet --disable-pip-version-check --no-compile .venv/wheels/*.whl -r requirements.txt \
-	-c "$root/clients/python/requirements-dev.txt"
+	-c <(grep -v '^Django==' "$root/clients/python/requirements-dev.txt") # only the client's tests need an older Django
 .venv/bin/outrider migrate sql --format django --dialect postgres --set tasks,ops --out websites/migrations
 
 PATH=$(cd "$root/clients/python" && ../../scripts/tools pip requirements-dev.txt)/bin:$PATH
