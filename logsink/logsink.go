@@ -145,7 +145,6 @@ type line struct {
 	CreatedAt     string            `json:"created_at,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	Redelivery    bool              `json:"redelivery,omitempty"`
-	Payload       json.RawMessage   `json:"payload,omitempty"`
 	PayloadBase64 *[]byte           `json:"payload_base64,omitempty"`
 }
 
@@ -169,9 +168,8 @@ func (s *Sink) write(m *sink.Message) sink.Result {
 	if !m.Sequence.IsZero() {
 		l.Sequence = m.Sequence.String()
 	}
-	if utf8.Valid(m.Payload) && json.Valid(m.Payload) {
-		l.Payload = m.Payload
-	} else {
+	isJSON := utf8.Valid(m.Payload) && json.Valid(m.Payload)
+	if !isJSON {
 		p := m.Payload
 		if p == nil {
 			p = []byte{}
@@ -186,6 +184,12 @@ func (s *Sink) write(m *sink.Message) sink.Result {
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(&l); err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
+	}
+	if isJSON { // the encoder would escape U+2028 and U+2029, even in a json.RawMessage
+		s.buf.Truncate(s.buf.Len() - len("}\n"))
+		s.buf.WriteString(`,"payload":`)
+		_ = json.Compact(&s.buf, m.Payload) // it is valid
+		s.buf.WriteString("}\n")
 	}
 	return s.flush()
 }

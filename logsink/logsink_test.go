@@ -164,6 +164,7 @@ func TestTornLineStaysAlone(t *testing.T) {
 func TestPayloadStaysAsItIs(t *testing.T) {
 	for payload, want := range map[string]string{
 		`{"a":"<b>&\u2028é"}`: `"payload":{"a":"<b>&\u2028é"}`,
+		"\"\u2028\u2029\"":    "\"payload\":\"\u2028\u2029\"",
 		"\"\xff\"":            `"payload_base64":"Iv8i"`,
 	} {
 		d := &disk{}
