@@ -28,12 +28,12 @@
 
   <properties>
     <!-- The jar is compiled against the oldest supported line and also runs on Spring Boot 4. -->
-    <spring-boot.version>3.5.7</spring-boot.version>
+    <spring-boot.version>3.5.16</spring-boot.version>
     <spring-boot4.version>4.0.10</spring-boot4.version>
     <jackson3.version>3.1.4</jackson3.version>
     <!-- This module of Spring Boot 4 is needed to compile, but cannot run on 3.5. -->
     <maven.test.dependency.excludes>org.springframework.boot:spring-boot-health</maven.test.dependency.excludes>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
@@ -65,7 +65,7 @@
     <dependency>
       <groupId>org.jspecify</groupId>
       <artifactId>jspecify</artifactId>
-      <version>1.0.0</version>
+      <version>1.0.1</version>
     </dependency>
 
     <dependency>
@@ -249,11 +249,11 @@
     <plugins>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.1</version>
+        <version>3.5.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.14.1</version>
+        <version>3.16.0</version>
         <configuration>
           <parameters>true</parameters>
           <compilerArgs>
@@ -271,11 +271,11 @@
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.4</version>
+        <version>3.7.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.4.2</version>
+        <version>3.5.1</version>
         <configuration>
           <archive>
             <manifest>
@@ -298,11 +298,18 @@
       </plugin>
       <plugin>
         <artifactId>maven-install-plugin</artifactId>
-        <version>3.1.4</version>
+        <version>3.2.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-checkstyle-plugin</artifactId>
         <version>3.6.0</version>
+        <dependencies>
+          <dependency>
+            <groupId>com.puppycrawl.tools</groupId>
+            <artifactId>checkstyle</artifactId>
+            <version>14.6.0</version>
+          </dependency>
+        </dependencies>
         <configuration>
           <configLocation>google_checks.xml</configLocation>
           <violationSeverity>warning</violationSeverity>
@@ -376,16 +383,6 @@
         <spring-boot4.version>4.2.1</spring-boot4.version>
         <jackson3.version>3.1.9</jackson3.version>
       </properties>
-      <dependencyManagement>
-        <dependencies>
-          <!-- Later versions need Java 21. -->
-          <dependency>
-            <groupId>org.jooq</groupId>
-            <artifactId>jooq</artifactId>
-            <version>3.19.39</version>
-          </dependency>
-        </dependencies>
-      </dependencyManagement>
       <dependencies>
         <!-- In this release, the AMQP starter is for AMQP 1.0. -->
         <dependency>

@@ -9,7 +9,8 @@ import java.util.List;
  */
 final class EventStream {
   /** The events that a lease has not passed, and those behind a blocked key. */
-  private static final String POSTGRES_CANDIDATES = """
+  private static final String POSTGRES_CANDIDATES =
+      """
       (select e.id from outbox_leases l
         cross join lateral (select t as low, t as high from pg_snapshot_xip(l.base) t
           union all select pg_snapshot_xmax(l.base), '9223372036854775807'::xid8) unseen
@@ -25,7 +26,8 @@ final class EventStream {
       """.formatted(Backlog.DUE);
 
   /** The same, including events that were committed after one with a higher ID. */
-  private static final String MYSQL_CANDIDATES = """
+  private static final String MYSQL_CANDIDATES =
+      """
       (select id from outbox_events
         where id > (select min(base) >> 16 from outbox_stream_leases) and %s order by id {limit})
       union (select e.id from outbox_stream_gaps g straight_join outbox_events e
@@ -70,7 +72,8 @@ final class EventStream {
       return Backlog.EMPTY;
     }
     // MySQL shows UNKNOWN for the events that only some of a destination's leases have passed.
-    Backlog found = Backlog.of(queries, """
+    Backlog found = Backlog.of(queries,
+        """
         select destination, case when attempts > 0 or reason = 'retry' then created_at
           else greatest(created_at, coalesce(due_at, created_at)) end as since
         from outbox_state where id in (%s) and state in ('PENDING', 'PUBLISHING', 'UNKNOWN')

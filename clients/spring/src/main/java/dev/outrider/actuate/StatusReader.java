@@ -14,14 +14,18 @@ final class StatusReader {
   static final String TASKS = "outbox_tasks";
 
   /** An error or a deferral moves available_at, but the task still waits. */
-  private static final String WAITING_TASKS = """
+  private static final String WAITING_TASKS =
+      """
       select 0 as destination, case when error is null then %s else {created_at} end as since
       from outbox_tasks where status in ('PENDING', 'RUNNING') and (%s or error is not null)
-      order by id {limit}""".formatted(Backlog.SINCE, Backlog.DUE);
+      order by id {limit}
+      """.formatted(Backlog.SINCE, Backlog.DUE);
 
-  private static final String ROW_LAYOUT_EVENTS = """
+  private static final String ROW_LAYOUT_EVENTS =
+      """
       select 0 as destination, %s as since from outbox_events where state = 'PENDING' and %s
-      order by available_at, id {limit}""".formatted(Backlog.SINCE, Backlog.DUE);
+      order by available_at, id {limit}
+      """.formatted(Backlog.SINCE, Backlog.DUE);
 
   private final Queries queries;
   private final Samples samples;

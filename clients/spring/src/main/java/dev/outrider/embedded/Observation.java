@@ -31,25 +31,30 @@ record Observation(String url, String driver, Map<String, String> view) {
             where relkind in ('r', 'p', 'v', 'f') and not relispartition
             and (nspname = any (current_schemas(false))
               or relname in ('outbox_events', 'outbox_tasks'))
-            order by relname not like 'outbox%', 1 limit 20000)""",
+            order by relname not like 'outbox%', 1 limit 20000)
+          """,
           """
           select 'ssl_cipher', coalesce(cipher, '') from pg_stat_ssl
-            where pid = pg_backend_pid() and ssl is not null""",
+            where pid = pg_backend_pid() and ssl is not null
+          """,
           "select 'cluster', system_identifier::text from pg_control_system()"),
       Dialect.MYSQL, List.of(
           """
           show variables where variable_name in ('hostname', 'port', 'server_id', 'server_uuid',
-            'read_only', 'innodb_read_only', 'log_bin', 'wsrep_on', 'lower_case_table_names')""",
+            'read_only', 'innodb_read_only', 'log_bin', 'wsrep_on', 'lower_case_table_names')
+          """,
           "show session status like 'Ssl_cipher'",
           "select 'schema 1', database()",
           """
           select concat('table ', table_schema, '.', table_name), table_type
             from information_schema.tables
-            where table_schema = database() order by 1 limit 20000""",
+            where table_schema = database() order by 1 limit 20000
+          """,
           """
           select concat('table ', table_schema, '.', table_name), table_type
             from information_schema.tables
-            where table_name in ('outbox_events', 'outbox_tasks') limit 20000"""));
+            where table_name in ('outbox_events', 'outbox_tasks') limit 20000
+          """));
 
   static Observation of(DataSource dataSource) {
     return Objects.requireNonNull(

@@ -49,10 +49,12 @@ public final class Database {
     this.jdbc.setExceptionTranslator(new SQLExceptionSubclassTranslator());
   }
 
+  /** Returns the data source that has the tables. */
   public DataSource dataSource() {
     return dataSource;
   }
 
+  /** Returns the schema of the tables, or null for the default of the connection. */
   public @Nullable String schema() {
     return schema;
   }

@@ -25,6 +25,7 @@ public final class InvalidSignatureException extends RuntimeException {
     this.reason = reason;
   }
 
+  /** Returns why the request was refused. */
   public Reason reason() {
     return reason;
   }

@@ -55,6 +55,7 @@ public final class TaskEndpoint extends HttpFilter
     this.maxBody = TaskProtocol.checkMaxBody(maxBody);
   }
 
+  /** Returns the path at which tasks are served. */
   public String path() {
     return path;
   }
