@@ -36,7 +36,8 @@ test-aws: servers ## run the whole conformance suite of the SQS and SNS sinks on
 
 .PHONY: test-registry
 test-registry: servers ## test the wire format with Apicurio and Confluent's Python client
-	@scripts/need java:openjdk-17-jdk-headless mvn:maven curl:curl
+	@scripts/need-java
+	@scripts/need curl:curl
 	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/schemas/run $(ARGS)
 
@@ -91,7 +92,7 @@ test-provider-limits: example-tools ## run only the part of test-slow-api that c
 
 .PHONY: test-publishers
 test-publishers: servers ## verify and replace a Spring Modulith publisher and a JPA poller under load
-	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
+	@scripts/need-java
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/publishers/run -v $(ARGS)
 
 # SQLite is C that was translated to Go, in one package. Tests that use it take three times the processor's time when

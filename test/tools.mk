@@ -8,7 +8,7 @@ chromium: node_modules
 client-tools: spring-tools python-tools node-tools
 
 spring-tools:
-	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
+	@scripts/need-java
 
 python-tools:
 	@python3 -c 'import ensurepip' 2>/dev/null || scripts/need '/usr/lib/python3*/ensurepip:python3-venv'
