@@ -69,8 +69,8 @@ func TestSpringSlowAPIOtherNetworkErrors(t *testing.T) {
 	for name, c := range map[string]struct{ url, setting, want string }{
 		"unknown host":    {"http://classifier.invalid", "", held},
 		"certificate":     {untrusted.URL, "", held},
-		"connect timeout": {"http://" + fullListener(t), "--spring.http.client.connect-timeout=1s", held},
-		"read timeout":    {silent.URL, "--spring.http.client.read-timeout=2s", "attempts = 1 and error like '%ResourceAccessException%'"},
+		"connect timeout": {"http://" + fullListener(t), "--spring.http.clients.connect-timeout=1s", held},
+		"read timeout":    {silent.URL, "--spring.http.clients.read-timeout=2s", "attempts = 1 and error like '%ResourceAccessException%'"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := deploySpring(t, "websites", testdb.MySQL)

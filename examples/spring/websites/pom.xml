@@ -9,11 +9,14 @@
   <artifactId>websites</artifactId>
 
   <properties>
-    <kotlin.version>2.2.21</kotlin.version>
     <kotlin.compiler.daemon>false</kotlin.compiler.daemon>
   </properties>
 
   <dependencies>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-restclient</artifactId>
+    </dependency>
     <dependency>
       <groupId>org.jetbrains.kotlin</groupId>
       <artifactId>kotlin-reflect</artifactId>
@@ -23,7 +26,7 @@
       <artifactId>kotlinx-coroutines-reactor</artifactId>
     </dependency>
     <dependency>
-      <groupId>com.fasterxml.jackson.module</groupId>
+      <groupId>tools.jackson.module</groupId>
       <artifactId>jackson-module-kotlin</artifactId>
     </dependency>
     <dependency>
@@ -42,7 +45,6 @@
         <configuration>
           <args>
             <arg>-Werror</arg>
-            <arg>-Xannotation-default-target=param-property</arg>
           </args>
           <compilerPlugins>
             <plugin>spring</plugin>
@@ -65,7 +67,7 @@
       <plugin>
         <groupId>com.github.gantsign.maven</groupId>
         <artifactId>ktlint-maven-plugin</artifactId>
-        <version>3.5.0</version>
+        <version>3.7.1</version>
         <configuration>
           <includeTestSources>false</includeTestSources>
           <sourceRoots>

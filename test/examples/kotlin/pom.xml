@@ -5,7 +5,7 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.5.7</version>
+    <version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>example</groupId>
@@ -13,7 +13,7 @@
   <version>1</version>
 
   <properties>
-    <kotlin.version>2.2.21</kotlin.version>
+    <java.version>25</java.version>
     <kotlin.compiler.daemon>false</kotlin.compiler.daemon>
     <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
   </properties>
@@ -26,18 +26,18 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-json</artifactId>
+      <artifactId>spring-boot-starter-jackson</artifactId>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-test</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.springframework</groupId>
-      <artifactId>spring-r2dbc</artifactId>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-r2dbc</artifactId>
     </dependency>
     <dependency>
-      <groupId>com.fasterxml.jackson.module</groupId>
+      <groupId>tools.jackson.module</groupId>
       <artifactId>jackson-module-kotlin</artifactId>
     </dependency>
     <dependency>
@@ -55,12 +55,12 @@
     <dependency>
       <groupId>io.kotest</groupId>
       <artifactId>kotest-runner-junit5-jvm</artifactId>
-      <version>5.9.1</version>
+      <version>6.2.3</version>
     </dependency>
     <dependency>
-      <groupId>io.kotest.extensions</groupId>
-      <artifactId>kotest-extensions-spring</artifactId>
-      <version>1.3.0</version>
+      <groupId>io.kotest</groupId>
+      <artifactId>kotest-extensions-spring-jvm</artifactId>
+      <version>6.2.3</version>
     </dependency>
   </dependencies>
 
@@ -73,7 +73,6 @@
         <configuration>
           <args>
             <arg>-Werror</arg>
-            <arg>-Xannotation-default-target=param-property</arg>
           </args>
         </configuration>
       </plugin>

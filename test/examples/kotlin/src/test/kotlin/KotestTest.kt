@@ -11,7 +11,6 @@ import dev.outrider.test.AutoConfigureDelivery
 import dev.outrider.test.Delivery
 import io.kotest.core.spec.style.BehaviorSpec
 import io.kotest.extensions.spring.SpringExtension
-import io.kotest.extensions.spring.SpringTestExtension
 import io.kotest.extensions.spring.SpringTestLifecycleMode
 import org.assertj.core.api.Assertions.assertThat
 import org.slf4j.LoggerFactory
@@ -34,7 +33,7 @@ annotation class DeliversOrders
 
 @DeliversOrders
 class LeafModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
-    extension(SpringExtension)
+    extension(SpringExtension())
     fun warningsOfAwait(): String {
         val log = ListAppender<ILoggingEvent>().apply { start() }
         (LoggerFactory.getLogger(Delivery::class.java) as Logger).addAppender(log)
@@ -54,7 +53,7 @@ class LeafModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
 
 @DeliversOrders
 class RootModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
-    extension(SpringTestExtension(SpringTestLifecycleMode.Root))
+    extension(SpringExtension(SpringTestLifecycleMode.Root))
     Given("an order") {
         When("it is placed") {
             orders.write()

@@ -19,7 +19,7 @@ import kotlin.time.Duration
 import kotlin.time.Duration.Companion.seconds
 import kotlin.time.toJavaDuration
 
-@EnableAutoConfiguration(excludeName = ["org.springframework.boot.autoconfigure.r2dbc.R2dbcAutoConfiguration"])
+@EnableAutoConfiguration(excludeName = ["org.springframework.boot.r2dbc.autoconfigure.R2dbcAutoConfiguration"])
 class WithJdbc
 
 @JsonTypeInfo(use = JsonTypeInfo.Id.SIMPLE_NAME)

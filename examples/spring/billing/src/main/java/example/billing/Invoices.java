@@ -1,24 +1,23 @@
 package example.billing;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.io.IOException;
 import java.math.BigDecimal;
 import org.springframework.jdbc.core.simple.JdbcClient;
 import org.springframework.stereotype.Component;
+import tools.jackson.databind.json.JsonMapper;
 
 @Component
 class Invoices {
   record OrderPlaced(long orderId, BigDecimal total) {}
 
   private final JdbcClient jdbc;
-  private final ObjectMapper json;
+  private final JsonMapper json;
 
-  Invoices(JdbcClient jdbc, ObjectMapper json) {
+  Invoices(JdbcClient jdbc, JsonMapper json) {
     this.jdbc = jdbc;
     this.json = json;
   }
 
-  void add(String message) throws IOException {
+  void add(String message) {
     var order = json.readValue(message, OrderPlaced.class);
     jdbc.sql("insert into invoices (order_id, total) values (?, ?)")
         .params(order.orderId(), order.total())

@@ -1,7 +1,6 @@
 package example.billing;
 
 import dev.outrider.inbox.Idempotent;
-import java.io.IOException;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Profile;
 import org.springframework.kafka.annotation.KafkaListener;
@@ -20,7 +19,7 @@ class KafkaBilling {
 
   @KafkaListener(topics = "order-events", groupId = "billing")
   @Idempotent("billing")
-  void bill(String message) throws IOException {
+  void bill(String message) {
     invoices.add(message);
   }
 

@@ -1,7 +1,6 @@
 package example.billing;
 
 import dev.outrider.inbox.Idempotent;
-import java.io.IOException;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.slf4j.LoggerFactory;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
@@ -22,7 +21,7 @@ class RabbitBilling {
 
   @RabbitListener(queues = "${billing.queue:billing}")
   @Idempotent("billing")
-  void bill(String message) throws IOException {
+  void bill(String message) {
     invoices.add(message);
   }
 

@@ -1,7 +1,5 @@
 package example.orders;
 
-import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.outrider.inbox.Idempotent;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.core.simple.JdbcClient;
@@ -9,21 +7,22 @@ import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.stereotype.Component;
 import org.springframework.util.backoff.FixedBackOff;
+import tools.jackson.databind.json.JsonMapper;
 
 /** An idempotent consumer. It would normally be a separate service with its own database. */
 @Component
 class Billing {
   private final JdbcClient jdbc;
-  private final ObjectMapper json;
+  private final JsonMapper json;
 
-  Billing(JdbcClient jdbc, ObjectMapper json) {
+  Billing(JdbcClient jdbc, JsonMapper json) {
     this.jdbc = jdbc;
     this.json = json;
   }
 
   @KafkaListener(topics = "${topic:order-events}")
   @Idempotent("billing")
-  void bill(String message) throws JsonProcessingException {
+  void bill(String message) {
     var order = json.readValue(message, OrderPlaced.class);
     jdbc.sql("insert into invoices (order_id, total) values (?, ?)")
         .params(order.orderId(), order.total())
