@@ -4,6 +4,7 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
+    <!-- The line that Spring Modulith 2.0 is built for. -->
     <version>4.0.10</version>
     <relativePath/>
   </parent>
@@ -11,6 +12,10 @@
   <artifactId>publishers</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
+
+  <properties>
+    <java.version>25</java.version>
+  </properties>
 
   <modules>
     <module>modulith</module>
@@ -52,6 +57,13 @@
       <plugin>
         <artifactId>maven-checkstyle-plugin</artifactId>
         <version>3.6.0</version>
+        <dependencies>
+          <dependency>
+            <groupId>com.puppycrawl.tools</groupId>
+            <artifactId>checkstyle</artifactId>
+            <version>14.6.0</version>
+          </dependency>
+        </dependencies>
         <configuration>
           <configLocation>google_checks.xml</configLocation>
           <violationSeverity>warning</violationSeverity>
