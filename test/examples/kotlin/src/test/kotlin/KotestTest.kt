@@ -9,9 +9,10 @@ import dev.outrider.task.TaskHandler
 import dev.outrider.task.TaskOutcome
 import dev.outrider.test.AutoConfigureDelivery
 import dev.outrider.test.Delivery
+import io.kotest.core.extensions.ApplyExtension
 import io.kotest.core.spec.style.BehaviorSpec
 import io.kotest.extensions.spring.SpringExtension
-import io.kotest.extensions.spring.SpringTestLifecycleMode
+import io.kotest.extensions.spring.SpringRootTestExtension
 import org.assertj.core.api.Assertions.assertThat
 import org.slf4j.LoggerFactory
 import org.springframework.boot.test.context.SpringBootTest
@@ -32,8 +33,8 @@ class Failing(private val outbox: Outbox, private val transaction: TransactionTe
 annotation class DeliversOrders
 
 @DeliversOrders
+@ApplyExtension(SpringExtension::class)
 class LeafModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
-    extension(SpringExtension())
     fun warningsOfAwait(): String {
         val log = ListAppender<ILoggingEvent>().apply { start() }
         (LoggerFactory.getLogger(Delivery::class.java) as Logger).addAppender(log)
@@ -52,8 +53,8 @@ class LeafModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
 })
 
 @DeliversOrders
+@ApplyExtension(SpringRootTestExtension::class)
 class RootModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
-    extension(SpringExtension(SpringTestLifecycleMode.Root))
     Given("an order") {
         When("it is placed") {
             orders.write()
