@@ -8,7 +8,7 @@ chromium: node_modules
 client-tools: spring-tools python-tools node-tools
 
 spring-tools:
-	@scripts/need javac:openjdk-17-jdk-headless mvn:maven
+	@scripts/need-java
 
 python-tools:
 	@"$${PYTHON:-python3}" -c 'import sys; sys.exit(sys.version_info < (3, 15))' || \
