@@ -33,6 +33,8 @@ type execution struct {
 
 	protectionErr error  // of the latest updateProtection
 	released      string // see Run.Released
+
+	noOperations bool // a dry run has found that the tables of bulk operations do not exist
 }
 
 // execute performs a run if the job has been idle for interval, which is 0 for a manual run.
@@ -48,6 +50,8 @@ func (c *Cleaner) execute(ctx context.Context, o RunOptions, interval time.Durat
 			return Run{Job: c.cfg.Job}, err
 		}
 		work = e.cleanWithLease
+	} else {
+		e.noOperations = e.db.Operations.Missing(ctx)
 	}
 	start := time.Now()
 	err := e.finish(ctx, dbserver.Of(c.cfg.DB).Term().Run(ctx, work)) // its segments and checkpoint describe one server

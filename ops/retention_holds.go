@@ -11,7 +11,7 @@ import (
 // needs. A store accepts only whole segments. The rows of a partition are not known
 // here, so any such operation holds it.
 func (e *execution) withoutHeldRows(ctx context.Context, segments []store.Segment, hold opsdb.Hold) ([]store.Segment, error) {
-	if len(segments) == 0 {
+	if e.noOperations || len(segments) == 0 {
 		return segments, nil
 	}
 	holds, err := e.db.Retention.HoldsRows(ctx, e.cfg.Job, hold)
