@@ -33,7 +33,7 @@ sealed interface Command {
     }
 }
 
-private object Private
+internal object Internal
 
 data class Size(val bytes: Int) {
     companion object {
@@ -41,7 +41,7 @@ data class Size(val bytes: Int) {
     }
 }
 
-private data class Batch(val first: Command.Stop, val rest: List<Command>, val byName: Map<String, Command?>, val private: Private, val size: Size)
+private data class Batch(val first: Command.Stop, val rest: List<Command>, val byName: Map<String, Command?>, val internal: Internal, val size: Size)
 
 data class KotlinWait(val duration: Duration)
 
@@ -89,7 +89,7 @@ class PayloadTest {
     @Test
     fun anObjectArrivesAsItself() = withHandlers { handlers ->
         val commands = listOf(Command.Stop, Command.Pause, Command.Reset)
-        val payloads = commands + Batch(Command.Stop, commands, mapOf("a" to Command.Stop, "b" to null), Private, Size(7))
+        val payloads = commands + Batch(Command.Stop, commands, mapOf("a" to Command.Stop, "b" to null), Internal, Size(7))
         payloads.forEach { handlers.run(it) }
         assertThat(bean.received).isEqualTo(payloads)
     }
