@@ -26,14 +26,7 @@ jobs:
           go-version: '1.27'
           check-latest: true
           cache: false
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 25
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-          package-manager-cache: false
+      - uses: ./.github/actions/toolchains
       - uses: goreleaser/goreleaser-action@v7
         with:
           version: '~> v2.11'
@@ -74,14 +67,14 @@ jobs:
           CENTRAL_PASSWORD: ${{ secrets.CENTRAL_PASSWORD }}
           GPG_PRIVATE_KEY: ${{ secrets.GPG_PRIVATE_KEY }}
           GPG_PASSPHRASE: ${{ secrets.GPG_PASSPHRASE }}
-      # Staged publishing needs Node.js 22.14 and npm 11.15.
+      # Staged publishing needs npm 11.15 or later.
       - if: matrix.registry == 'npm'
         uses: actions/setup-node@v5
         with:
           node-version: 26
           package-manager-cache: false
       - if: matrix.registry == 'npm'
-        run: npm install --global --ignore-scripts npm@11.19.1
+        run: npm install --global --ignore-scripts npm@12.2.3
       - if: matrix.registry == 'npm'
         run: scripts/release npm dist
         env:
