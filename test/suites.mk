@@ -58,7 +58,7 @@ test-plain-sql: servers client-tools ## run the documented INSERT from JDBC, psy
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off
 
 .PHONY: test-analytics
-test-analytics: jdk-and-python ## query Parquet archives with Spark, PyArrow and DuckDB: make test-analytics SPARK=3.5.10
+test-analytics: jdk-and-python ## query Parquet archives with Spark, PyArrow and DuckDB; SPARK selects a version
 	@dir=$$(mktemp -d) && trap "rm -rf $$dir" EXIT && python3 -m venv $$dir && \
 		$$dir/bin/pip install -q --disable-pip-version-check pyspark==$(or $(SPARK),4.3.0) pyarrow==27.0.0 duckdb==2.0.1 && \
 		CGO_ENABLED=0 OUTRIDER_TEST_ANALYTICS=$$dir/bin/python $(GO) test -count=1 -vet=off -v -run TestAnalystsQueryArchives ./test/clients
