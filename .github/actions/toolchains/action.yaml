@@ -21,7 +21,7 @@ runs:
         SHA512: 7d3df2acfb4fd2a6e0e2bd19509e336484cc7c205e6c26bdba4cf5656a6513ee64d97e8de0350eb484b8e905c9b4b0058b9a14086293fed788599b593a3c16ff
       run: |
         cd "$RUNNER_TEMP"
-        curl -fsSL -o maven.tar.gz "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz"
+        curl -fsSL -o maven.tar.gz "https://archive.apache.org/dist/maven/maven-3/$MAVEN/binaries/apache-maven-$MAVEN-bin.tar.gz"
         echo "$SHA512  maven.tar.gz" | sha512sum --check
         tar xzf maven.tar.gz
         echo "$PWD/apache-maven-$MAVEN/bin" >>"$GITHUB_PATH"
