@@ -75,6 +75,15 @@ func TestReadmesShowTestedCode(t *testing.T) {
 	}
 }
 
+func TestSpringGuideShowsTheTestedDeadline(t *testing.T) {
+	tested := doctest.Read(t, "clients/spring/src/test/java/dev/outrider/readme/DeadlinesTest.java").Text
+	blocks := doctest.Read(t, "docs/guides/spring.md").Blocks("java")
+	i := slices.IndexFunc(blocks, func(b doctest.Block) bool { return b.ID == "deadline" })
+	if i < 0 || !strings.Contains(strings.ReplaceAll(tested, "\n  ", "\n"), blocks[i].Code) {
+		t.Error("DeadlinesTest.java lacks the guide's example")
+	}
+}
+
 // Each block of the guide is part of the example that the Spring client's tests run.
 func TestTenantGuideShowsTheExample(t *testing.T) {
 	sources := files(t, func(name string) bool {
