@@ -100,9 +100,10 @@ func TestStarterRunsTheSameStatements(t *testing.T) {
 		t.Fatal(err)
 	}
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	source := strings.ReplaceAll(words(string(java)), ` """`, `"""`) // a text block ends on a line of its own
 	for _, statements := range viewStatements {
 		for _, statement := range statements {
-			if !strings.Contains(words(string(java)), words(statement)+`"`) {
+			if !strings.Contains(source, words(statement)+`"`) {
 				t.Errorf("Observation.java lacks %s", statement)
 			}
 		}
