@@ -79,7 +79,7 @@ func allPoints() (points []point) {
 			add(k, redrive, "bulk", `update \S*outbox_operation_items`)
 		}
 		add(tasks, deliver, "rate", `update \S*rates`)
-		add(tasks, deliver, "group", `select [^;]*group_key from \S*outbox_tasks[^;]*RUNNING.*update \S*outbox_tasks`)
+		add(tasks, deliver, "group", `select [^;]*, group_key, [^;]* else 0 end\s+from \S*outbox_tasks[^;]*RUNNING.*update \S*outbox_tasks`)
 		add(tasks, deliver, "outcome", `update \S*outbox_tasks.*done_at`)
 		add(tasks, recur, "schedule", `insert into \S*outbox_tasks.*update \S*schedules`)
 		add(adoptedTasks, renew, "renewal", `update \S*orders\S* [^;]*set \S*claimed_at`)
