@@ -45,7 +45,11 @@ func TestDrizzle(t *testing.T) {
 		p.writeDrizzleSchema(filter, "orders")
 		p.runDrizzleKit("generate")
 		p.runDrizzleKit("migrate")
-		p.migrateSQL("--format", "drizzle", "--out", "drizzle", "--set", "all")
+		sets := "all"
+		if p.schema == "" {
+			sets = "stream,ops,inbox" // as the guide says, push fails beside the task tables
+		}
+		p.migrateSQL("--format", "drizzle", "--out", "drizzle", "--set", sets)
 		p.writeDrizzleSchema(filter, "orders", "receipts")
 		p.runDrizzleKit("generate")
 		p.runDrizzleKit("migrate")
