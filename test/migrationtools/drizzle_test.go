@@ -61,6 +61,10 @@ func TestDrizzle(t *testing.T) {
 		}
 		_, err := p.db.Exec("select count(*) from pushed")
 		p.must(err)
+		if sets != "all" {
+			p.migrateSQL("--format", "drizzle", "--out", "drizzle", "--set", "tasks")
+			p.runDrizzleKit("migrate")
+		}
 		p.checkDelivery()
 	}, postgresSchema, mysqlSchema, mysqlShared)
 }
