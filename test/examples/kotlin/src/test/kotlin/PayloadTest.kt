@@ -3,6 +3,8 @@ package cases
 import com.fasterxml.jackson.annotation.JsonTypeInfo
 import dev.outrider.InvalidMessageException
 import dev.outrider.Task
+import dev.outrider.json.Jackson2Codec
+import dev.outrider.json.Jackson3Codec
 import dev.outrider.json.PayloadCodecs
 import dev.outrider.task.TaskContext
 import dev.outrider.task.TaskHandler
@@ -34,6 +36,10 @@ sealed interface Command {
 }
 
 internal object Internal
+
+private object Private
+
+private data class Hidden(val private: Private, val commands: List<Command>, val size: Size)
 
 data class Size(val bytes: Int) {
     companion object {
@@ -92,6 +98,14 @@ class PayloadTest {
         val payloads = commands + Batch(Command.Stop, commands, mapOf("a" to Command.Stop, "b" to null), Internal, Size(7))
         payloads.forEach { handlers.run(it) }
         assertThat(bean.received).isEqualTo(payloads)
+    }
+
+    @Test
+    fun aPrivateObjectArrivesAsItselfWithJackson2AndFailsWithJackson3() {
+        val payload = Hidden(Private, listOf(Command.Stop, Command.Pause, Command.Reset), Size(7))
+        val bytes = Jackson2Codec().serialize(payload)
+        assertThat(Jackson2Codec().deserialize(bytes, Hidden::class.java)).isEqualTo(payload)
+        assertThatThrownBy { Jackson3Codec().deserialize(bytes, Hidden::class.java) }.hasStackTraceContaining("IllegalAccessException")
     }
 
     @Test
