@@ -53,8 +53,8 @@ func TestTestsImportNoDriver(t *testing.T) {
 func TestOnlyCloudPackagesLinkACloudSDK(t *testing.T) {
 	t.Parallel()
 	const module = "github.com/outrider-dev/outrider"
-	aws := []string{"sqssink", "snssink", "service/cloud"}
-	google := []string{"pubsubsink", "service/cloud"}
+	aws := []string{"sqssink", "snssink", "service/aws", "service/sqs", "service/sns", "service/cloud", "service/all"}
+	google := []string{"pubsubsink", "service/pubsub", "service/cloud", "service/all"}
 	allowed := map[string][]string{"github.com/aws/": aws, "cloud.google.com/": google, "google.golang.org/api/": google}
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{if ne .Name "main"}}{{.ImportPath}} {{join .Deps " "}}{{end}}`, "./...").Output()
 	if err != nil {

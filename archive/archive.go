@@ -20,19 +20,23 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 
 var (
 	// ErrConfig reports an invalid setting or argument.
-	ErrConfig = errors.New("invalid archive setting")
+	ErrConfig = record.ErrConfig
 	// ErrNotFound reports that no archive has the given name.
 	ErrNotFound = errors.New("no such archive")
 	// ErrCorrupt reports an invalid manifest, or data that differs from its manifest.
-	ErrCorrupt = outrider.WithHint(errors.New("corrupt archive"), "check the storage, and replace the archive with a backup copy")
+	ErrCorrupt = record.ErrCorrupt
 	// ErrNewer reports a manifest version that this build cannot read.
 	ErrNewer = outrider.WithHint(errors.New("unsupported archive version"), "upgrade Outrider to read this archive")
+	// ErrNoParquet reports that an archive in Parquet format is to be read or written without a ParquetCodec.
+	ErrNoParquet = errors.New(`Parquet needs a driver; import "github.com/outrider-dev/outrider/service/parquet", and add parquet.Driver{} ` +
+		`to Drivers of service.Config, or set Parquet of archive.Config to parquetfile.Codec{}`)
 )
 
 // Format is the encoding of an archive's events, and the extension of its data file.
@@ -52,6 +56,16 @@ type Config struct {
 	Source string
 	// Format applies to new archives. Default: JSONL.
 	Format Format
+	// Parquet is required to write that format, and to read archives that have it. Without it, such an
+	// archive is still listed, but reading it returns ErrNoParquet.
+	Parquet ParquetCodec
+}
+
+// ParquetCodec is the Codec of package archive/parquetfile. It is a separate package, so that
+// a program that uses only JSON does not link the Parquet library.
+type ParquetCodec interface {
+	Write(w io.Writer, events Events) error
+	Read(r io.ReaderAt, size int64, yield func(store.Retained) error) error
 }
 
 // nameTime is the format of the time with which an archive's name begins.
@@ -127,6 +141,7 @@ type Archive struct {
 	storage storage
 	source  string
 	format  Format
+	parquet ParquetCodec // may be nil
 }
 
 func newArchive(s storage, c Config) (*Archive, error) {
@@ -139,7 +154,10 @@ func newArchive(s storage, c Config) (*Archive, error) {
 	if c.Format != JSONL && c.Format != Parquet {
 		return nil, fmt.Errorf("%w: format is %q; expected %s or %s", ErrConfig, c.Format, JSONL, Parquet)
 	}
-	return &Archive{storage: s, source: c.Source, format: c.Format}, nil
+	if c.Format == Parquet && c.Parquet == nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, ErrNoParquet)
+	}
+	return &Archive{storage: s, source: c.Source, format: c.Format, parquet: c.Parquet}, nil
 }
 
 // Write stores events as a new archive and returns its name. It calls events once.
@@ -170,7 +188,7 @@ func (a *Archive) Write(ctx context.Context, events Events) (string, error) {
 func (a *Archive) writeData(ctx context.Context, m Manifest, events Events) (Manifest, error) {
 	file, content := newChecksum(), newSummarizer()
 	err := a.storage.writeData(ctx, m, func(w io.Writer) error {
-		return encode(io.MultiWriter(w, file), m.Format, func(yield func(store.Retained) error) error {
+		return a.encode(io.MultiWriter(w, file), m.Format, func(yield func(store.Retained) error) error {
 			return events(content.observe(ctx, yield))
 		})
 	})
@@ -189,10 +207,10 @@ func (a *Archive) writeManifest(ctx context.Context, m Manifest) error {
 	return a.storage.writeManifest(ctx, m.Name, append(data, '\n'))
 }
 
-func encode(w io.Writer, f Format, events Events) error {
+func (a *Archive) encode(w io.Writer, f Format, events Events) error {
 	switch f {
 	case Parquet:
-		return writeParquet(w, events)
+		return a.parquet.Write(w, events)
 	case JSONL:
 		return writeCompressedJSON(w, events)
 	default:

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -99,7 +100,7 @@ func TestFilesArePrivate(t *testing.T) {
 // Users keep archives for years. Never regenerate these files.
 func TestVersion1StaysReadable(t *testing.T) {
 	for _, source := range []string{"jsonl", "parquet"} {
-		a, err := NewDir("testdata/v1", Config{Source: source})
+		a, err := NewDir("testdata/v1", Config{Source: source, Parquet: parquetfile.Codec{}})
 		check(t, err)
 		expectEvents(t, a, samples()...)
 	}

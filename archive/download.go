@@ -75,7 +75,7 @@ func (a *Archive) fetch(ctx context.Context, m Manifest) (*Archive, error) {
 		data = append(data, p...)
 		return len(p), nil
 	}))
-	return &Archive{storage: fetchedStorage{a.storage, data}, source: a.source}, err
+	return &Archive{storage: fetchedStorage{a.storage, data}, source: a.source, parquet: a.parquet}, err
 }
 
 // fetchedStorage has the data of one archive in memory.

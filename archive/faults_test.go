@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/s3bucket"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -161,10 +162,10 @@ func TestUnavailableS3(t *testing.T) {
 	stalled := serve(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
 	bucket := newBucket(t)
 	existing := write(t, newS3(t, bucket, JSONL), sequence(samples()...))
-	for name, change := range map[string]func(*S3Config){
-		"disconnects":    func(c *S3Config) { c.Endpoint = disconnecting },
-		"stalls":         func(c *S3Config) { c.Endpoint, c.Timeout = stalled, 20*time.Millisecond },
-		"rejects secret": func(c *S3Config) { c.SecretAccessKey = "outdated" },
+	for name, change := range map[string]func(*s3bucket.Config){
+		"disconnects":    func(c *s3bucket.Config) { c.Endpoint = disconnecting },
+		"stalls":         func(c *s3bucket.Config) { c.Endpoint, c.Timeout = stalled, 20*time.Millisecond },
+		"rejects secret": func(c *s3bucket.Config) { c.SecretAccessKey = "outdated" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"hash"
 	"time"
 
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -47,9 +48,9 @@ func (s *summarizer) observe(ctx context.Context, next func(store.Retained) erro
 			return err
 		}
 		s.summary.Events++
-		s.summary.Rows.add(escape(e.Record.Row))
-		s.summary.IDs.add(escape(e.Record.ID))
-		s.summary.Created.add(formatTime(e.Record.CreatedAt))
+		s.summary.Rows.add(record.Escape(e.Record.Row))
+		s.summary.IDs.add(record.Escape(e.Record.ID))
+		s.summary.Created.add(record.FormatTime(e.Record.CreatedAt))
 		s.buffer = s.buffer[:0]
 		s.buffer.addIdentity(&e)
 		s.addDetails(&e)

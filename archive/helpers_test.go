@@ -15,9 +15,12 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	_ "modernc.org/sqlite"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
+	"github.com/outrider-dev/outrider/archive/s3bucket"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
@@ -115,23 +118,33 @@ func expectEvents(t *testing.T, a *Archive, want ...store.Retained) Restored {
 func newDir(t testing.TB, f Format) (a *Archive, dir string) {
 	t.Helper()
 	root := filepath.Join(t.TempDir(), "new")
-	a, err := NewDir(root, Config{Source: "shop", Format: f})
+	a, err := NewDir(root, Config{Source: "shop", Format: f, Parquet: parquetfile.Codec{}})
 	check(t, err)
 	return a, filepath.Join(root, "shop")
 }
 
-func newS3(t *testing.T, c S3Config, f Format) *Archive {
+func newS3(t *testing.T, c s3bucket.Config, f Format) *Archive {
 	t.Helper()
-	a, err := NewS3(c, Config{Source: "shop", Format: f})
+	bucket, err := s3bucket.New(c)
+	check(t, err)
+	a, err := NewBucket(bucket, Config{Source: "shop", Format: f, Parquet: parquetfile.Codec{}})
 	check(t, err)
 	return a
 }
 
-func newBucket(t *testing.T) S3Config {
+// bucketClient is for the requests that an archive does not make.
+func bucketClient(t *testing.T, c s3bucket.Config) *minio.Client {
 	t.Helper()
-	c := S3Config{Region: "us-east-1", Bucket: "test-" + strings.ToLower(rand.Text()), Prefix: "/a b/"}
+	client, err := minio.New(strings.TrimPrefix(c.Endpoint, "http://"), &minio.Options{Region: c.Region, Creds: credentials.NewStaticV4(c.AccessKeyID, c.SecretAccessKey, "")})
+	check(t, err)
+	return client
+}
+
+func newBucket(t *testing.T) s3bucket.Config {
+	t.Helper()
+	c := s3bucket.Config{Region: "us-east-1", Bucket: "test-" + strings.ToLower(rand.Text()), Prefix: "/a b/"}
 	c.Endpoint, c.AccessKeyID, c.SecretAccessKey = testdb.S3(t)
-	client, ctx := newS3(t, c, JSONL).storage.(s3Storage).client, context.WithoutCancel(t.Context())
+	client, ctx := bucketClient(t, c), context.WithoutCancel(t.Context())
 	check(t, client.MakeBucket(ctx, c.Bucket, minio.MakeBucketOptions{}))
 	t.Cleanup(func() { check(t, client.RemoveBucket(ctx, c.Bucket)) }) // SeaweedFS also removes the objects
 	return c

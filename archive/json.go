@@ -11,13 +11,14 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // jsonEvent is one line. It has at most one of Payload and PayloadBase64.
 // lineEncoder and lineDecoder repeat its fields, in the same order.
 type jsonEvent struct {
-	fields
+	record.Fields
 	CreatedAt     string  `json:"created_at,omitempty"`
 	AvailableAt   string  `json:"available_at,omitempty"`
 	Payload       *string `json:"payload,omitempty"`
@@ -25,12 +26,12 @@ type jsonEvent struct {
 }
 
 func newJSONEvent(e store.Retained) (*jsonEvent, error) {
-	f, err := newFields(e)
+	f, err := record.NewFields(e)
 	if err != nil {
 		return nil, err
 	}
-	j := &jsonEvent{fields: f, CreatedAt: formatTime(e.Record.CreatedAt), AvailableAt: formatTime(e.Record.AvailableAt)}
-	if text := string(e.Record.Payload); e.Record.Payload != nil && isText(text) {
+	j := &jsonEvent{Fields: f, CreatedAt: record.FormatTime(e.Record.CreatedAt), AvailableAt: record.FormatTime(e.Record.AvailableAt)}
+	if text := string(e.Record.Payload); e.Record.Payload != nil && record.IsText(text) {
 		j.Payload = &text
 	} else {
 		j.PayloadBase64 = e.Record.Payload
@@ -39,15 +40,15 @@ func newJSONEvent(e store.Retained) (*jsonEvent, error) {
 }
 
 func (j *jsonEvent) event() (store.Retained, error) {
-	created, createdErr := parseTime(j.CreatedAt)
-	available, availableErr := parseTime(j.AvailableAt)
+	created, createdErr := record.ParseTime(j.CreatedAt)
+	available, availableErr := record.ParseTime(j.AvailableAt)
 	if err := errors.Join(createdErr, availableErr); err != nil {
 		return store.Retained{}, err
 	}
 	if j.Payload != nil {
-		return j.retained([]byte(*j.Payload), created, available)
+		return j.Retained([]byte(*j.Payload), created, available)
 	}
-	return j.retained(j.PayloadBase64, created, available)
+	return j.Retained(j.PayloadBase64, created, available)
 }
 
 // WriteJSON writes events as uncompressed JSON lines in the archive format, with

@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -83,7 +84,7 @@ func (d *lineDecoder) nullable() *string {
 }
 
 func (d *lineDecoder) state() store.State {
-	state, final := finalStates[d.text()]
+	state, final := record.FinalStates[d.text()]
 	d.expect(final)
 	return state
 }
@@ -111,7 +112,7 @@ func (d *lineDecoder) number(prefix string) int64 {
 }
 
 func (d *lineDecoder) time(prefix string) time.Time {
-	t, err := parseTime(d.optional(prefix))
+	t, err := record.ParseTime(d.optional(prefix))
 	d.expect(err == nil)
 	return t
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -83,7 +84,7 @@ func (c *lineEncoder) nullable(s *string) {
 }
 
 func (c *lineEncoder) state(s store.State) {
-	_, final := finalStates[s.String()]
+	_, final := record.FinalStates[s.String()]
 	c.ok = c.ok && final
 	c.text(s.String())
 }
@@ -96,7 +97,7 @@ func (c *lineEncoder) number(prefix string, n int64) {
 
 func (c *lineEncoder) time(prefix string, t time.Time) {
 	if !t.IsZero() {
-		c.line = append(appendTime(append(c.line, prefix...), t), '"')
+		c.line = append(record.AppendTime(append(c.line, prefix...), t), '"')
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -108,9 +109,9 @@ func FuzzLine(f *testing.F) {
 func TestTimesFollowTheLayout(t *testing.T) {
 	for _, e := range randomEvents(200) {
 		at := e.Record.AvailableAt
-		parsed, err := parseTime(formatTime(at))
-		if err != nil || !parsed.Equal(at) || !at.IsZero() && formatTime(at) != at.UTC().Format(timeLayout) {
-			t.Errorf("%v is written as %q and read as %v, %v", at, formatTime(at), parsed, err)
+		parsed, err := record.ParseTime(record.FormatTime(at))
+		if err != nil || !parsed.Equal(at) || !at.IsZero() && record.FormatTime(at) != at.UTC().Format("2006-01-02T15:04:05.000000000Z") {
+			t.Errorf("%v is written as %q and read as %v, %v", at, record.FormatTime(at), parsed, err)
 		}
 	}
 }

@@ -8,13 +8,15 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/outrider-dev/outrider/archive/parquetfile"
 )
 
 func TestUpgradeByRootKeepsTheOwner(t *testing.T) {
 	t.Parallel()
 	const relayUser = 65532
 	parent := t.TempDir()
-	a, err := NewDir(parent, Config{Source: "shop"})
+	a, err := NewDir(parent, Config{Source: "shop", Parquet: parquetfile.Codec{}})
 	check(t, err)
 	addReleased(t, a)
 	dir := filepath.Join(parent, "shop")

@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/outrider-dev/outrider/archive/parquetfile"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -62,9 +64,9 @@ func chunkValuesOutsideBounds(t *testing.T, chunk *parquet.FileColumnChunk) (out
 func TestParquetBoundsContainEveryValue(t *testing.T) {
 	t.Parallel()
 	var file bytes.Buffer
-	check(t, writeParquet(&file, func(yield func(store.Retained) error) error {
-		// The samples are in both row groups.
-		return errors.Join(sequence(samples()...)(yield), incompressible(rowGroupBytes>>20+1, 1<<20)(yield),
+	check(t, parquetfile.Codec{}.Write(&file, func(yield func(store.Retained) error) error {
+		// The samples are in both row groups, because a group has 16 MiB.
+		return errors.Join(sequence(samples()...)(yield), incompressible(17, 1<<20)(yield),
 			sequence(withDeliveries(samples())...)(yield), yield(event(99, bytes.Repeat([]byte{0xff}, 99))))
 	}))
 	if n := valuesOutsideBounds(t, file.Bytes()); n > 0 {
@@ -90,10 +92,34 @@ func TestParquetEncodingIsDeterministic(t *testing.T) {
 	files := map[string]bool{}
 	for range 20 {
 		var file bytes.Buffer
-		check(t, writeParquet(&file, sequence(withDeliveries(samples())...)))
+		check(t, parquetfile.Codec{}.Write(&file, sequence(withDeliveries(samples())...)))
 		files[file.String()] = true
 	}
 	if len(files) != 1 {
 		t.Errorf("the same events gave %d different files", len(files))
+	}
+}
+
+// A program without the codec can meet Parquet archives that an earlier configuration wrote. It must not skip them.
+func TestParquetArchiveIsAnErrorWithoutTheCodec(t *testing.T) {
+	t.Parallel()
+	writer, dir := newDir(t, Parquet)
+	old := write(t, writer, sequence(event(1, nil))).Name
+	if _, err := NewDir(dir, Config{Source: "shop", Format: Parquet}); !errors.Is(err, ErrNoParquet) {
+		t.Errorf("NewDir for Parquet = %v", err)
+	}
+	a, err := NewDir(filepath.Dir(dir), Config{Source: "shop"})
+	check(t, err)
+	names := []string{old, write(t, a, sequence(event(2, nil))).Name}
+	yield := func(e store.Retained) error {
+		t.Errorf("row %s was yielded as part of an incomplete result", e.Record.Row)
+		return nil
+	}
+	_, verifyErr := a.Verify(t.Context(), old)
+	_, _, searchErr := a.Search(t.Context(), names, func(Bounds) bool { return true }, func(store.Retained) bool { return true }, func(int) {})
+	for _, err := range []error{verifyErr, searchErr, a.ReadEvents(t.Context(), nil, time.Time{}, time.Time{}, yield)} {
+		if !errors.Is(err, ErrNoParquet) || errors.Is(err, ErrCorrupt) {
+			t.Errorf("got %v, want only ErrNoParquet", err)
+		}
 	}
 }

@@ -62,7 +62,7 @@ func TestRemovalNoticesVersioning(t *testing.T) {
 		c := newBucket(t)
 		a := newS3(t, c, JSONL)
 		if versioned {
-			check(t, a.storage.(s3Storage).client.EnableVersioning(t.Context(), c.Bucket))
+			check(t, bucketClient(t, c).EnableVersioning(t.Context(), c.Bucket))
 		}
 		check(t, a.Remove(t.Context(), write(t, a, incompressible(1, 1)).Name))
 		if a.KeepsVersions() != versioned {

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -95,7 +96,7 @@ func copyTest(m Manifest, others []Manifest) func(store.Retained) bool {
 		if len(candidates) == 0 {
 			return false
 		}
-		row, created := escape(e.Record.Row), formatTime(e.Record.CreatedAt)
+		row, created := record.Escape(e.Record.Row), record.FormatTime(e.Record.CreatedAt)
 		return slices.ContainsFunc(candidates, func(s *Summary) bool { return s.Created.mayContain(created) && s.Rows.mayContain(row) })
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,62 +11,21 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/s3bucket"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // serveBucket returns a bucket with a policy, and the settings to use it.
-func serveBucket(t *testing.T, policy func(*http.Request) string) (*faults.Bucket, S3Config) {
+func serveBucket(t *testing.T, policy func(*http.Request) string) (*faults.Bucket, s3bucket.Config) {
 	t.Helper()
 	bucket := &faults.Bucket{Name: "archive", Policy: policy}
 	server := httptest.NewServer(bucket)
 	t.Cleanup(server.Close)
-	return bucket, S3Config{Endpoint: server.URL, Region: "local", Bucket: bucket.Name, AccessKeyID: "id", SecretAccessKey: "secret"}
+	return bucket, s3bucket.Config{Endpoint: server.URL, Region: "local", Bucket: bucket.Name, AccessKeyID: "id", SecretAccessKey: "secret"}
 }
 
-// twoParts yields events that need a multipart upload.
-func twoParts() Events { return incompressible(partBytes>>20+1, 1<<20) }
-
-// The client treats this host name differently. The transport connects only to the mock.
-func TestGoogleCloudStorage(t *testing.T) {
-	t.Parallel()
-	var parts atomic.Int64
-	server := httptest.NewTLSServer(&faults.Bucket{Name: "archive", Policy: func(r *http.Request) string {
-		if r.Host != "archive.storage.googleapis.com" || r.ContentLength < 0 || r.ContentLength > partBytes {
-			return "InvalidRequest"
-		}
-		if r.URL.Query().Has("partNumber") {
-			parts.Add(1)
-		}
-		return ""
-	}})
-	defer server.Close()
-	transport := server.Client().Transport.(*http.Transport)
-	transport.TLSClientConfig.ServerName = "example.com" // in the mock's certificate
-	transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("tcp", server.Listener.Addr().String())
-	}
-	c := S3Config{Endpoint: "https://storage.googleapis.com", Region: "auto", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"}
-	onFormats(t, func(t *testing.T, f Format) {
-		a, err := newS3Archive(c, Config{Source: string(f), Format: f}, transport)
-		check(t, err)
-		check(t, a.CheckWrite(t.Context()))
-		write(t, a, sequence(samples()...))
-		expectEvents(t, a, samples()...)
-
-		parts.Store(0)
-		m := write(t, a, func(yield func(store.Retained) error) error {
-			check(t, incompressible(34, 1<<20)(yield))
-			if parts.Load() == 0 {
-				t.Error("the whole archive was buffered")
-			}
-			return nil
-		})
-		if n, err := a.Verify(t.Context(), m.Name); n != 34 || err != nil {
-			t.Errorf("Verify = %d, %v", n, err)
-		}
-	})
-}
+// twoParts yields events that need a multipart upload, whose parts have 16 MiB.
+func twoParts() Events { return incompressible(17, 1<<20) }
 
 func TestTemporaryKeysExpireDuringUpload(t *testing.T) {
 	t.Parallel()
@@ -80,7 +38,7 @@ func TestTemporaryKeysExpireDuringUpload(t *testing.T) {
 		return ""
 	})
 	c.AccessKeyID, c.SecretAccessKey = "", ""
-	c.Credentials = S3CredentialsFunc(func(context.Context) (string, string, string, error) {
+	c.Credentials = s3bucket.CredentialsFunc(func(context.Context) (string, string, string, error) {
 		return fmt.Sprint("id", session.Load()), "secret", fmt.Sprint("token", session.Load()), nil
 	})
 	a := newS3(t, c, JSONL)
@@ -88,7 +46,7 @@ func TestTemporaryKeysExpireDuringUpload(t *testing.T) {
 	check(t, err)
 
 	for _, cause := range []error{errors.New("the session has expired"), nil} {
-		c.Credentials = S3CredentialsFunc(func(context.Context) (string, string, string, error) { return "", "", "", cause })
+		c.Credentials = s3bucket.CredentialsFunc(func(context.Context) (string, string, string, error) { return "", "", "", cause })
 		before := session.Load()
 		if _, err := newS3(t, c, JSONL).List(t.Context()); err == nil || cause != nil && !errors.Is(err, cause) || session.Load() != before {
 			t.Errorf("without keys: %v after %d requests", err, session.Load()-before)
@@ -157,15 +115,15 @@ func TestCheckWriteOnServer(t *testing.T) {
 
 func TestInvalidS3Settings(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*S3Config){
-		"no credentials":     func(c *S3Config) { c.SecretAccessKey = "" },
-		"two credentials":    func(c *S3Config) { c.Credentials = S3CredentialsFunc(nil) },
-		"unknown encryption": func(c *S3Config) { c.Encryption = "kms" },
-		"key without KMS":    func(c *S3Config) { c.Encryption, c.KMSKeyID = "AES256", "k" },
+	for name, change := range map[string]func(*s3bucket.Config){
+		"no credentials":     func(c *s3bucket.Config) { c.SecretAccessKey = "" },
+		"two credentials":    func(c *s3bucket.Config) { c.Credentials = s3bucket.CredentialsFunc(nil) },
+		"unknown encryption": func(c *s3bucket.Config) { c.Encryption = "kms" },
+		"key without KMS":    func(c *s3bucket.Config) { c.Encryption, c.KMSKeyID = "AES256", "k" },
 	} {
-		c := S3Config{Endpoint: "http://127.0.0.1", Region: "r", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"}
+		c := s3bucket.Config{Endpoint: "http://127.0.0.1", Region: "r", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"}
 		change(&c)
-		if _, err := NewS3(c, Config{Source: "shop"}); !errors.Is(err, ErrConfig) {
+		if _, err := s3bucket.New(c); !errors.Is(err, ErrConfig) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive/internal/record"
 	"github.com/outrider-dev/outrider/internal/filter"
 	"github.com/outrider-dev/outrider/internal/readahead"
 	"github.com/outrider-dev/outrider/store"
@@ -84,8 +85,8 @@ func (s *search) examine(ctx context.Context, d download) error {
 	err := d.from.read(ctx, d.Manifest, func(e store.Retained) error {
 		if s.match(e) {
 			found.Events++
-			found.Rows.add(escape(e.Record.Row))
-			found.Created.add(formatTime(e.Record.CreatedAt))
+			found.Rows.add(record.Escape(e.Record.Row))
+			found.Created.add(record.FormatTime(e.Record.CreatedAt))
 		} else if !hasCopy {
 			hasCopy = mayBeCopy(e)
 		}
@@ -105,7 +106,7 @@ func (s *search) examine(ctx context.Context, d download) error {
 func withSelectionHint(err error, created Range) error {
 	period := "select another period (--where created:SINCE..UNTIL)"
 	if newest, invalid := time.Parse(time.RFC3339, created.Max); invalid == nil {
-		period = fmt.Sprintf("exclude its period (--where '!created:%s..%s')", created.Min, formatTime(newest.Add(time.Microsecond)))
+		period = fmt.Sprintf("exclude its period (--where '!created:%s..%s')", created.Min, record.FormatTime(newest.Add(time.Microsecond)))
 	}
 	return outrider.WithHint(err, cmp.Or(outrider.Hint(err), "check the archive's name and storage")+"; to search the other archives, name them (--archive) or "+period)
 }

@@ -94,7 +94,10 @@ func (a *Archive) decodeData(ctx context.Context, m Manifest, yield func(store.R
 		if !ok {
 			return fmt.Errorf("%w: this storage cannot hold Parquet", ErrCorrupt)
 		}
-		return readParquet(file, m.Bytes, yield)
+		if a.parquet == nil {
+			return ErrNoParquet
+		}
+		return a.parquet.Read(file, m.Bytes, yield)
 	case JSONL:
 		return readCompressedJSON(r, yield)
 	default:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/archive/s3bucket"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -217,8 +218,9 @@ func TestBucketThatRefusesNotes(t *testing.T) {
 		return ""
 	}})
 	defer server.Close()
-	bucket, err := archive.NewS3(archive.S3Config{Endpoint: server.URL, Region: "local", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"},
-		archive.Config{Source: "shop"})
+	storage, err := s3bucket.New(s3bucket.Config{Endpoint: server.URL, Region: "local", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"})
+	f.check(err)
+	bucket, err := archive.NewBucket(storage, archive.Config{Source: "shop"})
 	f.check(err)
 	c := f.cleaner(f.store, ops.Config{Policy: ops.Policy{Archive: bucket, ArchiveKeep: archiveKeep}})
 	f.publish()

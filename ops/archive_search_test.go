@@ -12,6 +12,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
+	"github.com/outrider-dev/outrider/archive/s3bucket"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -42,9 +44,9 @@ func newSearchFixture(b *bulkFixture, format archive.Format) *searchFixture {
 		return ""
 	}})
 	b.Cleanup(server.Close)
-	var err error
-	s.archive, err = archive.NewS3(archive.S3Config{Endpoint: server.URL, Region: "local", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"},
-		archive.Config{Source: "shop", Format: format})
+	storage, err := s3bucket.New(s3bucket.Config{Endpoint: server.URL, Region: "local", Bucket: "archive", AccessKeyID: "id", SecretAccessKey: "secret"})
+	b.check(err)
+	s.archive, err = archive.NewBucket(storage, archive.Config{Source: "shop", Format: format, Parquet: parquetfile.Codec{}})
 	b.check(err)
 	for day := 1; day <= 5; day++ {
 		name, err := s.archive.Write(b.Context(), func(yield func(store.Retained) error) error {

@@ -11,7 +11,7 @@ import (
 
 func TestOutboxReportsThatItDoesNotUseTheAdoptedTable(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	check(t, errorOf(db.Exec("create table order_outbox (id integer primary key, payload text, sent_at timestamp)")))
 	o := open(t, service.Config{Database: url, Destinations: anyDestination, Table: &rowstore.Table{Name: "order_outbox", PublishedAt: "sent_at"}}).Outbox()
 	ctx := t.Context()

@@ -15,7 +15,7 @@ import (
 
 func TestBackoff(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	started := make(chan struct{})
 	c := service.Config{Database: url, Worker: service.Worker{Backoff: task.Backoff{Base: -time.Second}},
 		Tasks: map[string]task.Type{"Mail": {Do: func(context.Context, *store.Task) error {

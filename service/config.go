@@ -46,6 +46,10 @@ type Config struct {
 	// entries stay, at least 1 s. A duplicate that arrives later is processed again. Default: no inbox.
 	InboxRetention time.Duration
 
+	// Drivers are the optional parts that the configuration needs, such as sqlite.Driver{} or
+	// metrics.Driver{}; see Driver. If one is missing, the error of New names it.
+	Drivers []Driver
+
 	// Destinations receive the events. With several, New converts a MySQL outbox to the
 	// stream layout, which requires the PROCESS privilege.
 	Destinations []Destination

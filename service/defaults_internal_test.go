@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/taskfail"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/service/sqlite"
 	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -27,7 +28,7 @@ func TestWorkersHaveTheSameDefaults(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "shop.db")
 	types := map[string]task.Type{"Mail": {Do: func(context.Context, *store.Task) error { return nil }}}
-	c := Config{Database: "sqlite:" + path, Tasks: types}
+	c := Config{Database: "sqlite:" + path, Tasks: types, Drivers: []Driver{sqlite.Driver{}}}
 	fields, err := c.parse()
 	check(err)
 	file, err := config.Parse("f", []byte("sources: [{name: s, sqlite: {path: x}}]\nworkers: [{name: w, url: 'https://example.com/tasks'}]"), os.LookupEnv)

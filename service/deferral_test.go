@@ -17,7 +17,7 @@ import (
 
 func TestPostponedTaskCountsTowardTheSLA(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	svc := open(t, service.Config{Database: url, YAML: []byte("metrics: {database_every: 1s}"), Tasks: map[string]task.Type{"Mail": {
 		Do: func(context.Context, *store.Task) error {
 			return task.Postpone(errors.New("the API is down"), time.Hour)
@@ -35,12 +35,12 @@ func TestPostponedTaskCountsTowardTheSLA(t *testing.T) {
 	_, err = db.Exec(`update outbox_tasks set created_at = created_at - 1000000000`)
 	check(t, err)
 	metrics := regexp.MustCompile(`(?s)outrider_publish_errors_total\{[^}]*error_class="unreachable".*outrider_sla_age_seconds\{[^}]*\} 1\d{3}`)
-	testkit.Until(t, "the metrics have its class and age", func() bool { return metrics.MatchString(get(svc.HealthHandler(), "/metrics", "").Body.String()) })
+	testkit.Until(t, "the metrics have its class and age", func() bool { return metrics.MatchString(get(must(svc.HealthHandler()), "/metrics", "").Body.String()) })
 }
 
 func TestLongResultIsStoredWhole(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	svc := open(t, service.Config{Database: url, Tasks: map[string]task.Type{service.AnyTask: {
 		Do: func(ctx context.Context, t *store.Task) error {
 			if err := task.Result(ctx, string(t.Payload)); err != nil || t.Type == "Return" {

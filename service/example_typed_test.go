@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider/event"
 	"github.com/outrider-dev/outrider/service"
+	"github.com/outrider-dev/outrider/service/sqlite"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -42,6 +43,7 @@ func ExampleNew() {
 	})
 	svc, err := service.New(ctx, service.Config{
 		Database:     "sqlite:" + file,
+		Drivers:      []service.Driver{sqlite.Driver{}},
 		Destinations: []service.Destination{{Name: "search", Func: event.Types(index)}},
 		Tasks:        task.Types(send),
 	})

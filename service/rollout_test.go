@@ -39,7 +39,7 @@ func newRollout(t *testing.T, dialect outrider.Dialect, layout string) *rollout 
 	id := "integer"
 	switch dialect {
 	case outrider.SQLite:
-		r.config.Database, r.db = sqlite(t)
+		r.config.Database, r.db = newSQLite(t)
 	case outrider.Postgres:
 		r.config.Database, id = testdb.Postgres(t), "bigserial"
 		r.db, err = sql.Open("pgx", r.config.Database)
@@ -80,7 +80,7 @@ func (r *rollout) start(types ...string) (stop func()) {
 	}}}
 	svc := open(r.T, c)
 	stop = run(r.T, svc)
-	testkit.Until(r.T, "the instance is ready", func() bool { return get(svc.HealthHandler(), "/readyz", "").Code == http.StatusOK })
+	testkit.Until(r.T, "the instance is ready", func() bool { return get(svc.ProbeHandler(), "/readyz", "").Code == http.StatusOK })
 	return stop
 }
 

@@ -13,7 +13,7 @@ import (
 
 func TestSchedulesFromGoAndTheFile(t *testing.T) {
 	t.Parallel()
-	url, _ := sqlite(t)
+	url, _ := newSQLite(t)
 	signal := func(ran chan struct{}) task.Handler {
 		done := sync.OnceFunc(func() { close(ran) })
 		return func(context.Context, *store.Task) error { done(); return nil }

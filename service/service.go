@@ -13,14 +13,15 @@
 //	mux.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler()))
 //	return svc.Run(ctx)
 //
-// The package links the drivers of all databases and of most brokers. A program that needs only some of
-// them can combine packages relay, task, ops and admin itself. Its dependencies register the SQL
-// drivers pgx, mysql and sqlite, and pages under /debug/ on http.DefaultServeMux, so do not serve that mux.
+// The package links PostgreSQL, MySQL, Kafka and HTTP. A program names any other [Driver] in
+// Config.Drivers. Importing the package registers the SQL drivers pgx and mysql, and nothing on
+// http.DefaultServeMux.
 package service
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"sync/atomic"
@@ -30,6 +31,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 )
 
 // Service is Outrider inside a Go program. Its methods are safe for concurrent use. Any number of
@@ -50,6 +52,9 @@ type Service struct {
 func New(ctx context.Context, c Config) (*Service, error) {
 	cfg, err := c.parse() //nolint:contextcheck // it only looks up port names, which does not block
 	if err != nil {
+		return nil, err
+	}
+	if err := c.link(cfg); err != nil {
 		return nil, err
 	}
 	s := &Service{config: cfg}
@@ -106,7 +111,23 @@ func (s *Service) Handler() http.Handler {
 }
 
 // HealthHandler serves /healthz, /readyz and /metrics. It has no authentication, and shows no
-// payloads, keys or secrets.
-func (s *Service) HealthHandler() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.daemon.Current().Health().ServeHTTP(w, r) })
+// payloads, keys or secrets. It returns an error unless Config.Drivers has the driver of package
+// service/metrics.
+func (s *Service) HealthHandler() (http.Handler, error) {
+	if driverkit.Of(s.config.Drivers).Metrics == nil {
+		return nil, fmt.Errorf("service: %w; for health checks without metrics, use ProbeHandler", driverkit.Missing{"metrics": "HealthHandler"})
+	}
+	return http.HandlerFunc(s.serveHealth), nil
+}
+
+// ProbeHandler serves only /healthz and /readyz, as HealthHandler does. It needs no driver.
+func (s *Service) ProbeHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/healthz", s.serveHealth)
+	mux.HandleFunc("/readyz", s.serveHealth)
+	return mux
+}
+
+func (s *Service) serveHealth(w http.ResponseWriter, r *http.Request) {
+	s.daemon.Current().Health().ServeHTTP(w, r)
 }

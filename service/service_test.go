@@ -25,6 +25,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/service"
+	"github.com/outrider-dev/outrider/service/all"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -50,8 +51,8 @@ func receive[T any](t *testing.T, from <-chan T) (value T) {
 	return value
 }
 
-// sqlite returns the URL of a new database, and the application's connection to it.
-func sqlite(t *testing.T) (string, *sql.DB) {
+// newSQLite returns the URL of a new database, and the application's connection to it.
+func newSQLite(t *testing.T) (string, *sql.DB) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "shop.db")
 	db, err := sql.Open("sqlite", file+"?_pragma=busy_timeout(30000)&_txlock=immediate")
@@ -68,6 +69,7 @@ func open(t *testing.T, c service.Config) *service.Service {
 	if c.File == "" {
 		c.YAML = []byte(patient.YAML(string(c.YAML)))
 	}
+	c.Drivers = []service.Driver{all.Driver{}}
 	svc, err := service.New(t.Context(), c)
 	check(t, err)
 	t.Cleanup(func() { check(t, svc.Close()) })
@@ -123,7 +125,7 @@ func (c *closeCounter) Close(context.Context) error {
 
 func TestEachKindOfDestinationReceivesEventsEnqueuedBeforeRun(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	arrived := make(chan string, 10)
 	report := func(_ context.Context, m sink.Message) error {
 		arrived <- m.Type + " to " + m.To
@@ -156,7 +158,7 @@ func TestEachKindOfDestinationReceivesEventsEnqueuedBeforeRun(t *testing.T) {
 	if w := get(svc.Handler(), "/api/v1/doctor", token); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "destination-unavailable") {
 		t.Errorf("doctor: %d %s", w.Code, w.Body)
 	}
-	if w := get(svc.HealthHandler(), "/metrics", ""); !strings.Contains(w.Body.String(), `destination="func"`) {
+	if w := get(must(svc.HealthHandler()), "/metrics", ""); !strings.Contains(w.Body.String(), `destination="func"`) {
 		t.Errorf("metrics: %d %s", w.Code, w.Body)
 	}
 	if stop(); own.closed.Load() > 0 {
@@ -169,7 +171,7 @@ func TestEachKindOfDestinationReceivesEventsEnqueuedBeforeRun(t *testing.T) {
 
 func TestFileConfiguresGoDestinationsAndWorkers(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	file := filepath.Join(filepath.Dir(strings.TrimPrefix(url, "sqlite:")), "outrider.yaml")
 	check(t, os.WriteFile(file, []byte(patient.YAML(`
 sources: [{name: shop, sqlite: {path: shop.db}}]
@@ -204,7 +206,7 @@ workers: [{name: tasks, retry_delay: 10ms, poll: 10ms}]
 
 func TestInterruptedTaskUsesNoAttempt(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	started := make(chan struct{})
 	svc := open(t, service.Config{Database: url, YAML: []byte("relay: {soft_timeout: 1ms}"), Worker: service.Worker{Timeout: time.Hour},
 		Tasks: map[string]task.Type{"Slow": {MaxAttempts: 1, Do: func(ctx context.Context, _ *store.Task) error {
@@ -244,7 +246,7 @@ func TestHandlerRequiresAuthentication(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c.Database, _ = sqlite(t)
+			c.Database, _ = newSQLite(t)
 			c.Destinations, c.Prefix = anyDestination, "/outbox"
 			if w := get(open(t, c.Config).Handler(), "/outbox/api/v1/status", c.token); w.Code != c.want {
 				t.Errorf("got %d, want %d: %s", w.Code, c.want, w.Body)
@@ -263,11 +265,12 @@ func TestSkipMigrations(t *testing.T) {
 
 func TestSecretsAreNotLogged(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	const password = "s3cret-password"
 	lines, logged := io.Pipe()
 	defer lines.Close()
 	svc, err := service.New(t.Context(), service.Config{
+		Drivers:  []service.Driver{all.Driver{}},
 		Database: url, Logger: slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelError})),
 		YAML:  []byte(patient.YAML("admin: {oidc: {issuer: 'https://id.invalid', client_id: a, client_secret: " + password + ", redirect_url: 'https://shop.invalid/login/callback'}, grants: [{user: kim}]}")),
 		Tasks: map[string]task.Type{"Mail": {Do: func(context.Context, *store.Task) error { return task.Reject(errors.New("refused " + password)) }}},
@@ -322,7 +325,7 @@ func TestInvalidConfigurationCreatesNothing(t *testing.T) {
 		"admin.hosts: cannot be":         {Tasks: anyTasks, AdminToken: access.NewToken(), YAML: []byte("admin: {hosts: [shop]}")},
 	} {
 		dir := t.TempDir()
-		c.Database = "sqlite:" + filepath.Join(dir, "shop.db")
+		c.Database, c.Drivers = "sqlite:"+filepath.Join(dir, "shop.db"), []service.Driver{all.Driver{}}
 		if _, err := service.New(t.Context(), c); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -330,4 +333,11 @@ func TestInvalidConfigurationCreatesNothing(t *testing.T) {
 			t.Errorf("%s: the database was created", want)
 		}
 	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }

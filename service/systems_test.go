@@ -99,7 +99,7 @@ func TestOrderOutboxWithAPoolsURLAndAFileWithoutAnAddress(t *testing.T) {
 
 func TestTypedTaskWithOptionsAndASchedule(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	echo := func(ctx context.Context, t *task.Of[Order]) error { return task.Result(ctx, t.Group+"/"+t.Args.ID) }
 	svc := open(t, service.Config{Database: url, Tasks: task.Types(SendReceipt.Handle(echo).With(task.Type{Schedule: task.Schedule{Every: time.Second}}).With(task.Type{MaxAttempts: 3}))})
 	tx, err := db.BeginTx(t.Context(), nil)

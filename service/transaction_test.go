@@ -15,7 +15,7 @@ func errorOf[T any](_ T, err error) error { return err }
 
 func TestWritesRefuseAPool(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	o := open(t, service.Config{Database: url, Destinations: anyDestination, Tasks: anyTasks}).Outbox()
 	ctx, mail := t.Context(), outrider.Task{Type: "Mail", Unique: "1"}
 	write := func(tx outrider.Execer, want error) {
@@ -52,7 +52,7 @@ func TestWritesRefuseAPool(t *testing.T) {
 
 func TestCompleteRefusesAPool(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	statuses := make(chan string, 1)
 	svc := open(t, service.Config{Database: url, Tasks: map[string]task.Type{"Mail": {Do: func(ctx context.Context, _ *store.Task) error {
 		if err := task.Complete(ctx, db); !errors.Is(err, outrider.ErrNoTransaction) {

@@ -22,7 +22,7 @@ import (
 
 func TestHandlersContinueTheTrace(t *testing.T) {
 	t.Parallel()
-	url, db := sqlite(t)
+	url, db := newSQLite(t)
 	spans := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
 	handle := func(ctx context.Context, t *store.Task) error {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
+	"github.com/outrider-dev/outrider/archive/s3bucket"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -80,7 +82,7 @@ func (b *bench) search(ctx context.Context) error {
 
 // searchFullArchives uses a directory, because the bucket's contents would count as memory.
 func (b *bench) searchFullArchives(ctx context.Context, d *database, format archive.Format) error {
-	a, err := archive.NewDir(b.dir, archive.Config{Source: rand.Text(), Format: format})
+	a, err := archive.NewDir(b.dir, archive.Config{Source: rand.Text(), Format: format, Parquet: parquetfile.Codec{}})
 	if err != nil {
 		return err
 	}
@@ -104,7 +106,11 @@ func (b *bench) searchBucket(ctx context.Context, d *database) error {
 	bucket := &distantBucket{Bucket: faults.Bucket{Name: "archive"}}
 	server := httptest.NewServer(bucket)
 	defer server.Close()
-	a, err := archive.NewS3(archive.S3Config{Endpoint: server.URL, Region: "local", Bucket: bucket.Name, AccessKeyID: "id", SecretAccessKey: "secret"}, archive.Config{Source: "bench"})
+	storage, err := s3bucket.New(s3bucket.Config{Endpoint: server.URL, Region: "local", Bucket: bucket.Name, AccessKeyID: "id", SecretAccessKey: "secret"})
+	if err != nil {
+		return err
+	}
+	a, err := archive.NewBucket(storage, archive.Config{Source: "bench"})
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -196,7 +197,7 @@ type rowStore interface {
 
 func (h *history) withStore(use func(rowStore)) {
 	h.t.Helper()
-	c, err := config.Load(h.config)
+	c, err := alldrivers.Link(config.Load(h.config))
 	h.check(err)
 	s, err := drivers.OpenStore(h.t.Context(), c.Sources[0], slog.New(slog.DiscardHandler))
 	h.check(err)

@@ -36,7 +36,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	mux := http.NewServeMux() // the default one has debug pages
+	mux := http.NewServeMux()
 	mux.Handle("POST /orders/{id}", orders(db, svc.Outbox()))
 	mux.Handle("/outbox/", http.StripPrefix("/outbox", svc.Handler()))
 	go func() { log.Fatal(http.ListenAndServe(cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8080"), mux)) }()

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/retention"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -30,7 +31,7 @@ destinations: [{name: out, log: {}, from: earliest}]
 // archivePayload writes an archive with one event, and returns its name.
 func archivePayload(t *testing.T, file string, payload []byte) string {
 	t.Helper()
-	c, err := config.Load(file)
+	c, err := alldrivers.Link(config.Load(file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +124,7 @@ func TestArchiveSettingsAreChecked(t *testing.T) {
 		"{s3: {region: eu-west-1, bucket: b, aws: {profile: p}, encryption: kms}}":                  "s3.encryption",
 		"{s3: {region: eu-west-1, bucket: b, aws: {profile: p}, kms_key_id: k}}":                    "s3.kms_key_id",
 	} {
-		if _, err := config.Load(archiveConfig(t, "sqlite", "sqlite:shop.db", settings)); err == nil || !strings.Contains(err.Error(), key) {
+		if _, err := alldrivers.Link(config.Load(archiveConfig(t, "sqlite", "sqlite:shop.db", settings))); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("archive: %s: got %v, want an error at %s", settings, err, key)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
@@ -96,7 +97,7 @@ func failed(t *testing.T, dsn string) map[string]int64 {
 func massFailure(t *testing.T, dsn string, n int) {
 	t.Helper()
 	mustRun(t, "migrate", "up", "--db", dsn)
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +262,7 @@ func testBulk(t *testing.T, dsn string) { //nolint:thelper // the body of a test
 // execute runs a statement.
 func execute(t *testing.T, dsn, statement string) {
 	t.Helper()
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
@@ -28,7 +29,7 @@ func addWaiting(t *testing.T, r *retentionDB) {
 	r.exec(t, `insert into outbox_events (aggregate_type, aggregate_id, event_type, payload)
 		values ('order', '1', 'Paid', '{}'), ('order', '2', 'Paid', '{}'), ('order', '3', 'Paid', '{}')`)
 	log := slog.New(slog.DiscardHandler)
-	c, err := config.Adhoc(r.relay, "")
+	c, err := alldrivers.Link(config.Adhoc(r.relay, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/retention"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -94,7 +95,7 @@ func (r *retentionDB) stateTable(name string) string {
 
 func (r *retentionDB) connect(t *testing.T, dsn string) {
 	t.Helper()
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +232,7 @@ func wantFailure(t *testing.T, code int, want string, args ...string) {
 // wantArchived checks the number of distinct payloads in the archives of the file's first job.
 func (r *retentionDB) wantArchived(t *testing.T, file string, want int) {
 	t.Helper()
-	c, err := config.Load(file)
+	c, err := alldrivers.Link(config.Load(file))
 	if err != nil {
 		t.Fatal(err)
 	}

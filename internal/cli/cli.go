@@ -19,7 +19,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/drivers/cloud"
 )
 
 // Run runs the command line and returns the exit code.
@@ -32,7 +31,6 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 type exit int
 
 func run(a *command.Invocation, args []string) (code int) {
-	drivers.UseCloud(cloud.Drivers{})
 	a.Redact = output.RedactArguments(args)
 	a.JSON = asksForJSON(args)
 	var c commands

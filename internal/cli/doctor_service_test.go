@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/ops"
@@ -19,7 +20,7 @@ import (
 
 func serviceOfFile(t *testing.T, file string) *drivers.Service {
 	t.Helper()
-	c, err := config.Load(file)
+	c, err := alldrivers.Link(config.Load(file))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/service"
+	"github.com/outrider-dev/outrider/service/all"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -21,6 +22,7 @@ import (
 func runFailingService(t *testing.T, dsn, file string) {
 	t.Helper()
 	svc, err := service.New(t.Context(), service.Config{
+		Drivers:  []service.Driver{all.Driver{}},
 		Database: dsn, File: file, Logger: slog.New(slog.DiscardHandler), Worker: service.Worker{RetryDelay: time.Hour, SLA: 3 * time.Hour},
 		Tasks: map[string]task.Type{"Classify": {Do: func(context.Context, *store.Task) error { return errors.New("invalid_api_key") }}},
 	})

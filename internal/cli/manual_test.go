@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -81,7 +82,7 @@ var sqlParameter = regexp.MustCompile(`\$\d|\?`)
 // runManualSQL runs a block in one session, with a JSON string for every parameter.
 func runManualSQL(t *testing.T, dsn string, b doctest.Block) {
 	t.Helper()
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

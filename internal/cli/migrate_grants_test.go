@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/inbox"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -197,7 +198,7 @@ func TestGrantsForAdoptedTable(t *testing.T) {
 }
 
 func (g *grantedDB) source(role grants.Role) *config.Source {
-	c, err := config.Adhoc(g.dsn(role), "")
+	c, err := alldrivers.Link(config.Adhoc(g.dsn(role), ""))
 	g.check(err)
 	return &c.Sources[0]
 }

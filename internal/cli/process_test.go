@@ -29,6 +29,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -156,7 +157,7 @@ func (p *process) signalUntil(t *testing.T, s os.Signal, text string) {
 // enqueue adds events of a few keys to an outbox.
 func enqueue(t *testing.T, dsn string, count int) {
 	t.Helper()
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

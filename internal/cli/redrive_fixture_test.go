@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/memsink"
@@ -62,7 +63,7 @@ func (r *redriveDB) check(err error) {
 
 func (r *redriveDB) startRelay() {
 	log := slog.New(slog.DiscardHandler)
-	c, err := config.Adhoc(r.relay, "")
+	c, err := alldrivers.Link(config.Adhoc(r.relay, ""))
 	r.check(err)
 	st, err := drivers.OpenStore(r.t.Context(), c.Sources[0], log)
 	r.check(err)

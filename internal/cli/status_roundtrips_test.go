@@ -17,6 +17,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
@@ -92,7 +93,7 @@ func (r randomIDTable) settle(events int, prefix string, match func(*outrider.Re
 	r.Helper()
 	r.add(events, events, prefix)
 	log := slog.New(slog.DiscardHandler)
-	c, err := config.Load(r.file)
+	c, err := alldrivers.Link(config.Load(r.file))
 	r.check(err)
 	st, err := drivers.OpenStore(r.Context(), c.Sources[0], log)
 	r.check(err)

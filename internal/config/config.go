@@ -53,6 +53,9 @@ type Config struct {
 	// Workers that run tasks by calling the application over HTTP.
 	Workers []Worker `yaml:"workers"`
 
+	// Drivers are the optional drivers of the program; see driverkit.Link. This package does not use them.
+	Drivers any
+
 	file      string
 	inProgram bool // Program.Parse returned it
 	partial   bool // ProgramFile.ForReports returned it
@@ -212,6 +215,9 @@ type Source struct {
 
 	// Pool is set if the components of a process share the source's connections; see drivers.SharePools.
 	Pool *connpool.Pool
+
+	// Drivers is Config.Drivers.
+	Drivers any
 
 	missingDestination              string // is registered for the adopted table, but not configured
 	tasksOnly, inboxOnly, secondary bool
@@ -419,6 +425,9 @@ type Destination struct {
 	// Time after which the results of a batch are saved without waiting for a slow message. Only
 	// that message's key continues to wait.
 	SlowAfter time.Duration `yaml:"slow_after" default:"1s" min:"1ms" max:"1h"`
+
+	// Drivers is Config.Drivers.
+	Drivers any
 }
 
 // Route sends matching events to one target.

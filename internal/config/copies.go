@@ -90,7 +90,7 @@ func (c *Config) CopiesOf(origin Source) (Source, bool) {
 func (s *Source) CopySource() Source {
 	derived := Source{
 		Name: s.Name + CopiesSuffix, Capture: "trigger", CaptureOptions: &CaptureOptions{Start: "now"}, Captured: s.Table,
-		Schemas: s.Schemas, Operations: s.Operations, Retention: copyRetention(s.Retention), Copies: &Copies{Origin: *s},
+		Schemas: s.Schemas, Operations: s.Operations, Retention: copyRetention(s.Retention), Copies: &Copies{Origin: *s}, Drivers: s.Drivers,
 	}
 	if s.MySQL != nil {
 		derived.MySQL = new(*s.MySQL)

@@ -65,7 +65,7 @@ func (h hostChecker) relayFiles() {
 	}
 	for i, d := range h.Destinations {
 		if check := d.Sink().traits().checkFiles; check != nil {
-			check(h, fmt.Sprintf("destinations[%d].%s", i, d.sinkKey()))
+			check(h, fmt.Sprintf("destinations[%d].%s", i, d.SinkKey()))
 		}
 	}
 }

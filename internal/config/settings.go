@@ -28,7 +28,7 @@ func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 		s := ops.DeliverySettings{Destination: d.Name, Match: d.Match.String(), Order: d.Order, Timeout: fmt.Sprint("publish_timeout: ", d.PublishTimeout)}
 		if sink := d.Sink(); sink != nil {
 			if t := sink.traits(); t.timeout > 0 && t.timeout <= d.PublishTimeout {
-				s.Timeout = fmt.Sprintf("%s.%s: %v", d.sinkKey(), t.timeoutKey, t.timeout)
+				s.Timeout = fmt.Sprintf("%s.%s: %v", d.SinkKey(), t.timeoutKey, t.timeout)
 			}
 			s.Target = c.visibleTargets(d)
 		}

@@ -83,11 +83,12 @@ func (b sinkBlock) allocate() Sink {
 // Sink returns the sink block of a valid destination.
 func (d Destination) Sink() Sink { return d.givenSinks()[0].Sink }
 
-func (d Destination) sinkKey() string { return d.givenSinks()[0].key }
+// SinkKey returns the key of the destination's sink block, such as kafka.
+func (d Destination) SinkKey() string { return d.givenSinks()[0].key }
 
 // MessagingSystem returns the name of the destination's sink in traces.
 func (d Destination) MessagingSystem() string {
-	return cmp.Or(d.Sink().traits().traceName, d.sinkKey())
+	return cmp.Or(d.Sink().traits().traceName, d.SinkKey())
 }
 
 // Limits returns the limits of the destination's sink, for the diagnosis of a backlog.

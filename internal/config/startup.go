@@ -184,7 +184,7 @@ var zoneOffset = regexp.MustCompile(`^[+-]\d\d:\d\d$`)
 
 // destinationDriver reports the error of a sink at the target or the block that causes it.
 func (k startupChecker) destinationDriver(path string, d Destination, check func(Destination) error) {
-	block, d := path+"."+d.sinkKey(), d.withoutTLS()
+	block, d := path+"."+d.SinkKey(), d.withoutTLS()
 	if !k.sound(block) || check(d) == nil {
 		return
 	}

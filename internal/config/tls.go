@@ -34,7 +34,7 @@ func (c *Config) TLSBlocks() (blocks []TLSBlock) {
 	}
 	for i, d := range c.Destinations {
 		if t := d.Sink().traits().tls; t != nil {
-			add(*t, "destination/"+d.Name, "destinations[%d].%s.tls", i, d.sinkKey())
+			add(*t, "destination/"+d.Name, "destinations[%d].%s.tls", i, d.SinkKey())
 		}
 		add(d.Kafka.oauthTLS(), "oauth/"+d.Name, "destinations[%d].kafka.sasl.oauth.tls", i)
 	}

@@ -151,7 +151,7 @@ func (a *advisor) destinationAdvice(path string, d Destination) {
 			"remove it; before the first start, mark the rows that must not be sent as delivered")
 	}
 	t := d.Sink().traits()
-	key := path + "." + d.sinkKey() + "." + t.timeoutKey
+	key := path + "." + d.SinkKey() + "." + t.timeoutKey
 	if _, given := a.at[key]; given && t.timeout > d.PublishTimeout {
 		a.warn(CodeConflict, key, fmt.Sprintf("is %v, but publish_timeout cancels the whole batch after %v", t.timeout, d.PublishTimeout),
 			"raise the destination's publish_timeout")

@@ -8,14 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/capture/pgcdc"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 )
 
@@ -29,7 +28,7 @@ type captureService struct {
 	nextEvent int64
 }
 
-func (d *Daemon) addCapture(s *source, c *config.Config, registry *prometheus.Registry) error {
+func (d *Daemon) addCapture(s *source, c *config.Config, registry driverkit.Registry) error {
 	if s.conf.Captured == nil {
 		return nil
 	}

@@ -5,22 +5,20 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 )
 
 // certificates watches the files of all tls blocks, and exports their state.
 type certificates struct {
 	watchers               map[string]*tlsfiles.Watcher // by owner
-	invalid, start, expiry *prometheus.Desc
+	invalid, start, expiry *driverkit.Metric
 }
 
 func newCertificates(blocks []config.TLSBlock, log *slog.Logger) *certificates {
-	gauge := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc("outrider_tls_"+name, help, []string{"owner"}, nil)
+	gauge := func(name, help string) *driverkit.Metric {
+		return sharedLabels{}.metric("tls_"+name, help, "owner")
 	}
 	c := &certificates{
 		watchers: map[string]*tlsfiles.Watcher{},
@@ -29,7 +27,7 @@ func newCertificates(blocks []config.TLSBlock, log *slog.Logger) *certificates {
 		expiry:   gauge("certificate_expiry_timestamp_seconds", "Expiry time of the last valid cert_file."),
 	}
 	for _, b := range blocks {
-		if w := tlsfiles.NewWatcher(*drivers.TLS(b.TLS), log.With("owner", b.Owner, "key", b.Path)); w != nil {
+		if w := tlsfiles.NewWatcher(*driverkit.TLS(b.TLS), log.With("owner", b.Owner, "key", b.Path)); w != nil {
 			c.watchers[b.Owner] = w
 		}
 	}
@@ -45,19 +43,19 @@ func (c *certificates) run(ctx context.Context) {
 	running.Wait()
 }
 
-// Describe implements prometheus.Collector.
-func (c *certificates) Describe(out chan<- *prometheus.Desc) {
-	describe(out, c.invalid, c.start, c.expiry)
+// Describe implements driverkit.Collector.
+func (c *certificates) Describe() []*driverkit.Metric {
+	return []*driverkit.Metric{c.invalid, c.start, c.expiry}
 }
 
-// Collect implements prometheus.Collector.
-func (c *certificates) Collect(out chan<- prometheus.Metric) {
+// Collect implements driverkit.Collector.
+func (c *certificates) Collect(report driverkit.Report) {
 	for owner, w := range c.watchers {
 		state := w.State()
-		out <- prometheus.MustNewConstMetric(c.invalid, prometheus.GaugeValue, boolValue(state.Invalid), owner)
+		report(c.invalid, boolValue(state.Invalid), owner)
 		if !state.NotAfter.IsZero() {
-			out <- prometheus.MustNewConstMetric(c.start, prometheus.GaugeValue, float64(state.NotBefore.Unix()), owner)
-			out <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(state.NotAfter.Unix()), owner)
+			report(c.start, float64(state.NotBefore.Unix()), owner)
+			report(c.expiry, float64(state.NotAfter.Unix()), owner)
 		}
 	}
 }

@@ -10,9 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
+	"github.com/outrider-dev/outrider/internal/drivers/promregistry"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 )
 
@@ -28,14 +26,14 @@ func TestRunningDaemonReportsAFailedRotation(t *testing.T) {
 listen: off
 sources: [{name: s, sqlite: {path: DIR/outbox.db}}]
 destinations: [{name: orders, to: %q, http: {tls: {cert_file: %q, key_file: %q}}}]`, receiver.URL, cert, key))
-		registry := prometheus.NewRegistry()
+		registry := promregistry.New("")
 		d.check(registry.Register(d.certificates))
 		expectAfter := func(wait time.Duration, invalid int) {
 			t.Helper()
 			time.Sleep(wait)
 			synctest.Wait()
 			metrics := httptest.NewRecorder()
-			promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(metrics, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", http.NoBody))
+			registry.Handler().ServeHTTP(metrics, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", http.NoBody))
 			if want := fmt.Sprintf(`outrider_tls_files_invalid{owner="destination/orders"} %d`, invalid); !strings.Contains(metrics.Body.String(), want) {
 				t.Errorf("the metrics lack %s:\n%s", want, metrics.Body)
 			}

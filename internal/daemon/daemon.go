@@ -14,17 +14,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
-	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -146,7 +144,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err := d.traceSinks(ctx, o.Config, sinks); err != nil {
 		return nil, err
 	}
-	registry := newRegistry(o.Version)
+	registry := newRegistry(o.Config, o.Version)
 	d.certificates = newCertificates(o.Config.TLSBlocks(), d.log)
 	if err := registry.Register(d.certificates); err != nil {
 		return nil, err
@@ -159,7 +157,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	if err := d.addInboxes(ctx, o.Config, registry); err != nil {
 		return nil, err
 	}
-	d.health = d.handler(registry)
+	d.health = d.handler(registry.Handler())
 	if o.Config.Listen != config.Off {
 		if err := d.listen(ctx, o.Config.Listen); err != nil {
 			return nil, err
@@ -204,24 +202,24 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 
 // connect says how a source is relayed, and where to: sinks are those of all
 // destinations.
-func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink, registry *prometheus.Registry) error {
+func (d *Daemon) connect(s *source, c *config.Config, sinks map[string]sink.Sink, registry driverkit.Registry) error {
 	s.engine = relayConfig(c.Relay, s.log)
 	for _, dest := range c.Destinations {
 		if dest.Source == s.conf.Name && !s.conf.IsTasks() {
 			s.engine.Destinations = append(s.engine.Destinations, relayDestination(dest, sinks))
 		}
 	}
-	s.metrics = relayprom.New(relayprom.Config{Source: s.conf.Label(), EventTypes: c.Metrics.EventTypes})
+	var err error
+	if s.metrics, err = registry.Relay(s.conf.Label(), c.Metrics.EventTypes); err != nil {
+		return err
+	}
 	s.engine.Hooks = s.metrics.Hooks()
 	claimed := s.engine.Hooks.Claim
 	s.engine.Hooks.Claim = func(destination string, events int, took time.Duration) {
 		d.announce() // before the first event is sent
 		claimed(destination, events, took)
 	}
-	if err := registry.Register(s.metrics); err != nil {
-		return err
-	}
-	if c.ServesMetrics() && c.Metrics.DatabaseEvery > 0 {
+	if collectsDatabaseMetrics(c) {
 		s.gauges = newDatabaseGauges(s.conf.Label(), s.openFigures, c.Metrics, s.log)
 		if err := registry.Register(s.gauges); err != nil {
 			return err

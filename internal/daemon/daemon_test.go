@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memstore"
@@ -54,7 +55,7 @@ func TestCleanupsRunInReverse(t *testing.T) {
 
 func load(t *testing.T, text string) *config.Config {
 	t.Helper()
-	c, err := config.Parse("outrider.yaml", []byte(text), os.LookupEnv)
+	c, err := alldrivers.Link(config.Parse("outrider.yaml", []byte(text), os.LookupEnv))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +160,7 @@ func TestStartErrors(t *testing.T) {
 // up migrates a database.
 func up(t *testing.T, dsn string) {
 	t.Helper()
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,12 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/idle"
-	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -26,14 +24,14 @@ type databaseGauges struct {
 	inspector figures // nil: not open
 	every     time.Duration
 	log       *slog.Logger
-	source    prometheus.Labels
+	source    sharedLabels
 	types     []string // of events that have a name in event_type
 
-	oldestPending, oldestBlocked, oldestFailed        *prometheus.Desc
-	pending, publishing, waiting, scheduled, failed   *prometheus.Desc
-	blockedKeys, isEstimate, errorsTotal, lastSuccess *prometheus.Desc
-	oldestTransaction, stuck, expired                 *prometheus.Desc
-	tableBytes, deadTuples, partitions, lastPartition *prometheus.Desc
+	oldestPending, oldestBlocked, oldestFailed        *driverkit.Metric
+	pending, publishing, waiting, scheduled, failed   *driverkit.Metric
+	blockedKeys, isEstimate, errorsTotal, lastSuccess *driverkit.Metric
+	oldestTransaction, stuck, expired                 *driverkit.Metric
+	tableBytes, deadTuples, partitions, lastPartition *driverkit.Metric
 
 	// collected passes each status to serviceGauges, unless they are behind.
 	collected chan store.Status
@@ -55,16 +53,14 @@ type figures interface {
 func newDatabaseGauges(source string, open func(context.Context) (figures, error), m config.Metrics, log *slog.Logger) *databaseGauges {
 	g := &databaseGauges{
 		open: open, every: m.DatabaseEvery, log: log, collected: make(chan store.Status, 1),
-		source: prometheus.Labels{"source": source},
+		source: sharedLabels{"source": source},
 	}
 	for _, t := range m.EventTypes {
-		if t != relayprom.Other && !slices.Contains(g.types, t) {
+		if t != driverkit.OtherType && !slices.Contains(g.types, t) {
 			g.types = append(g.types, t)
 		}
 	}
-	of := func(name, help string, by ...string) *prometheus.Desc {
-		return prometheus.NewDesc("outrider_"+name, help, by, g.source)
-	}
+	of := g.source.metric
 	const by = "destination"
 	g.oldestPending = of("oldest_pending_timestamp_seconds", "Creation time of the oldest event that is due for delivery or waiting for a retry, or 0 if there is none.", by)
 	g.oldestBlocked = of("oldest_blocked_timestamp_seconds", "Creation time of the oldest event blocked by a failed or retrying event of the same key, or 0 if there is none.", by)
@@ -180,22 +176,19 @@ func (g *databaseGauges) figures(ctx context.Context) (s store.Status, took time
 	return s, time.Since(began), err
 }
 
-// Describe implements prometheus.Collector.
-func (g *databaseGauges) Describe(ch chan<- *prometheus.Desc) {
-	describe(ch, g.oldestPending, g.oldestBlocked, g.oldestFailed, g.pending, g.publishing, g.waiting, g.scheduled, g.expired, g.failed,
+// Describe implements driverkit.Collector.
+func (g *databaseGauges) Describe() []*driverkit.Metric {
+	return []*driverkit.Metric{g.oldestPending, g.oldestBlocked, g.oldestFailed, g.pending, g.publishing, g.waiting, g.scheduled, g.expired, g.failed,
 		g.blockedKeys, g.isEstimate, g.oldestTransaction, g.errorsTotal, g.lastSuccess,
-		g.stuck, g.tableBytes, g.deadTuples, g.partitions, g.lastPartition)
+		g.stuck, g.tableBytes, g.deadTuples, g.partitions, g.lastPartition}
 }
 
-// Collect implements prometheus.Collector. It asks no database.
-func (g *databaseGauges) Collect(ch chan<- prometheus.Metric) {
+// Collect implements driverkit.Collector. It asks no database.
+func (g *databaseGauges) Collect(report driverkit.Report) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	gauge := func(d *prometheus.Desc, v float64, by ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, by...)
-	}
-	ch <- prometheus.MustNewConstMetric(g.errorsTotal, prometheus.CounterValue, float64(g.errors))
-	gauge(g.lastSuccess, unix(g.at))
+	report(g.errorsTotal, float64(g.errors))
+	report(g.lastSuccess, unix(g.at))
 	if g.overdue(g.at) {
 		return
 	}
@@ -205,40 +198,40 @@ func (g *databaseGauges) Collect(ch chan<- prometheus.Metric) {
 		}
 		return unix(g.at.Add(-age))
 	}
-	gauge(g.oldestTransaction, since(g.status.OldestTransaction))
+	report(g.oldestTransaction, since(g.status.OldestTransaction))
 	if s := g.status.Storage; s.Bytes > 0 {
-		gauge(g.tableBytes, float64(s.Bytes))
+		report(g.tableBytes, float64(s.Bytes))
 		if s.Partitions > 0 {
-			gauge(g.deadTuples, float64(s.DeadRows))
-			gauge(g.partitions, float64(s.Partitions))
-			gauge(g.lastPartition, float64(s.LastPartitionIDs))
+			report(g.deadTuples, float64(s.DeadRows))
+			report(g.partitions, float64(s.Partitions))
+			report(g.lastPartition, float64(s.LastPartitionIDs))
 		}
 	}
 	for _, d := range g.status.Destinations {
-		gauge(g.oldestPending, since(d.OldestPending), d.Name)
-		gauge(g.oldestBlocked, since(d.OldestBlocked), d.Name)
-		gauge(g.oldestFailed, since(d.OldestFailed), d.Name)
+		report(g.oldestPending, since(d.OldestPending), d.Name)
+		report(g.oldestBlocked, since(d.OldestBlocked), d.Name)
+		report(g.oldestFailed, since(d.OldestFailed), d.Name)
 		estimate := false
 		for _, c := range []struct {
-			desc  *prometheus.Desc
+			desc  *driverkit.Metric
 			count store.Count
 		}{
 			{g.pending, d.Pending}, {g.publishing, d.Publishing}, {g.stuck, d.Stuck}, {g.waiting, d.Waiting},
 			{g.scheduled, d.Scheduled}, {g.expired, d.Expired}, {g.blockedKeys, d.BlockedKeys},
 		} {
-			gauge(c.desc, float64(c.count.N), d.Name)
+			report(c.desc, float64(c.count.N), d.Name)
 			estimate = estimate || c.count.Estimate
 		}
 		estimate = estimate || d.Failed.Estimate
 		if !d.FailedUnknown { // alerts would take the first count for new failures
 			others := d.Failed.N
 			for _, t := range g.types {
-				gauge(g.failed, float64(d.FailedByType[t]), d.Name, t)
+				report(g.failed, float64(d.FailedByType[t]), d.Name, t)
 				others -= d.FailedByType[t]
 			}
-			gauge(g.failed, float64(max(0, others)), d.Name, relayprom.Other)
+			report(g.failed, float64(max(0, others)), d.Name, driverkit.OtherType)
 		}
-		gauge(g.isEstimate, boolValue(estimate), d.Name)
+		report(g.isEstimate, boolValue(estimate), d.Name)
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/drivers/promregistry"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -32,7 +34,12 @@ func always(f figures) func(context.Context) (figures, error) {
 func (i *inspector) Status(context.Context) (store.Status, error) { return i.status, i.err }
 
 // shown is what a collector shows, a line each.
-func shown(t *testing.T, c prometheus.Collector) []string {
+func shown(t *testing.T, c driverkit.Collector) []string {
+	t.Helper()
+	return gathered(t, promregistry.Collector(c))
+}
+
+func gathered(t *testing.T, c prometheus.Collector) []string {
 	t.Helper()
 	r := prometheus.NewPedanticRegistry()
 	if err := r.Register(c); err != nil {

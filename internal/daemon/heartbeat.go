@@ -4,52 +4,64 @@ import (
 	"context"
 	"database/sql"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/relay"
 )
 
 // heartbeat writes events into an outbox and records their delivery, which tests
 // the whole path even when the application writes nothing.
 type heartbeat struct {
-	event     outrider.Event
-	every     time.Duration
-	delivered *prometheus.GaugeVec
-	interval  prometheus.Gauge
+	event outrider.Event
+	every time.Duration
+	// delivered has the time of the last delivery in Unix nanoseconds, or 0, for each destination that
+	// selects heartbeats. Only observe changes the map.
+	delivered map[string]*atomic.Int64
+
+	last, interval *driverkit.Metric
 }
 
 func newHeartbeat(source string, every time.Duration) *heartbeat {
-	labels := prometheus.Labels{"source": source}
-	h := &heartbeat{
+	metric := sharedLabels{"source": source}.metric
+	return &heartbeat{
 		// Unordered, so that a failed heartbeat does not block the next one.
-		event: outrider.Event{AggregateType: "outrider", AggregateID: source, Type: drivers.HeartbeatType, Unordered: true, Payload: []byte("{}")},
-		every: every,
-		delivered: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "outrider_canary_last_timestamp_seconds", ConstLabels: labels,
-			Help: "Time at which this relay last delivered a heartbeat event, or 0 if it has not. Use the maximum of all relays."}, []string{"destination"}),
-		interval: prometheus.NewGauge(prometheus.GaugeOpts{Name: "outrider_canary_interval_seconds", ConstLabels: labels,
-			Help: "Configured interval between heartbeat events."}),
+		event:     outrider.Event{AggregateType: "outrider", AggregateID: source, Type: drivers.HeartbeatType, Unordered: true, Payload: []byte("{}")},
+		every:     every,
+		delivered: map[string]*atomic.Int64{},
+		last:      metric("canary_last_timestamp_seconds", "Time at which this relay last delivered a heartbeat event, or 0 if it has not. Use the maximum of all relays.", "destination"),
+		interval:  metric("canary_interval_seconds", "Configured interval between heartbeat events."),
 	}
-	h.interval.Set(every.Seconds())
-	return h
+}
+
+// Describe implements driverkit.Collector.
+func (h *heartbeat) Describe() []*driverkit.Metric { return []*driverkit.Metric{h.last, h.interval} }
+
+// Collect implements driverkit.Collector.
+func (h *heartbeat) Collect(report driverkit.Report) {
+	report(h.interval, h.every.Seconds())
+	for destination, at := range h.delivered {
+		report(h.last, float64(at.Load())/1e9, destination)
+	}
 }
 
 // observe makes a relay report the heartbeats that it delivers.
 func (h *heartbeat) observe(c *relay.Config) {
 	for _, d := range c.Destinations {
 		if d.Select.Match(&outrider.Record{Event: h.event}) {
-			h.delivered.WithLabelValues(d.Name)
+			h.delivered[d.Name] = new(atomic.Int64)
 		}
 	}
 	next := c.Hooks.Event
 	c.Hooks.Event = func(destination string, rec *outrider.Record, o relay.EventOutcome) {
-		if o.Outcome == relay.Published && rec.Type == drivers.HeartbeatType {
-			h.delivered.WithLabelValues(destination).SetToCurrentTime()
+		if o.Outcome == relay.Published && rec.Type == drivers.HeartbeatType && h.delivered[destination] != nil {
+			h.delivered[destination].Store(time.Now().UnixNano())
 		}
 		next(destination, rec, o)
 	}

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/relay"
@@ -109,7 +106,7 @@ func advised(text, hint string) string {
 
 // handler serves the endpoint. It says nothing that has to be kept from who can
 // reach it: no payloads, keys or secrets.
-func (d *Daemon) handler(gatherer prometheus.Gatherer) http.Handler {
+func (d *Daemon) handler(metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, http.StatusOK, map[string]string{"status": "live", "version": d.version})
@@ -122,7 +119,7 @@ func (d *Daemon) handler(gatherer prometheus.Gatherer) http.Handler {
 		}
 		answer(w, code, ready)
 	})
-	mux.Handle("GET /metrics", promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, "outrider\n\n/healthz  liveness check\n/readyz   readiness check\n/metrics  Prometheus metrics\n")
 	})

@@ -3,15 +3,14 @@ package daemon
 import (
 	"context"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 )
 
 // addInboxes adds the cleanup of the sources that have only an inbox. They are not among d.sources,
 // because they have no relay. A failure prevents the start only if there is no other source.
-func (d *Daemon) addInboxes(ctx context.Context, c *config.Config, registry *prometheus.Registry) error {
+func (d *Daemon) addInboxes(ctx context.Context, c *config.Config, registry driverkit.Registry) error {
 	for _, conf := range config.InboxSources(c.Sources) {
 		s := &source{conf: conf, log: d.log.With("source", conf.Name)}
 		if len(c.Sources) == 1 {

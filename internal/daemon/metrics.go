@@ -1,22 +1,56 @@
 package daemon
 
 import (
-	"runtime"
+	"net/http"
+	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
 )
 
-// newRegistry is what /metrics shows, to begin with: the program itself.
-func newRegistry(version string) *prometheus.Registry {
-	r := prometheus.NewRegistry()
-	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "outrider_build_info", Help: "Always 1. The version label identifies the Outrider build.",
-		ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version()},
-	})
-	build.Set(1)
-	r.MustRegister(build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return r
+// newRegistry returns the registry of the metrics driver, or one that discards everything.
+func newRegistry(c *config.Config, version string) driverkit.Registry {
+	if create := driverkit.Of(c.Drivers).Metrics; create != nil {
+		return create(version)
+	}
+	return noMetrics{}
+}
+
+// collectsDatabaseMetrics is false if the results of those queries could not be read.
+func collectsDatabaseMetrics(c *config.Config) bool {
+	return c.ServesMetrics() && c.Metrics.DatabaseEvery > 0 && driverkit.Of(c.Drivers).Metrics != nil
+}
+
+// noMetrics is the driverkit.Registry and driverkit.RelayMetrics of a program without the metrics
+// driver. Such a program cannot serve /metrics: listen and Service.HealthHandler both refuse it.
+type noMetrics struct{}
+
+func (noMetrics) Register(driverkit.Collector) error { return nil }
+
+func (m noMetrics) Relay(string, []string) (driverkit.RelayMetrics, error) { return m, nil }
+
+func (noMetrics) Tasks(string) (func(*store.Task, store.Outcome, time.Duration), error) {
+	return func(*store.Task, store.Outcome, time.Duration) {}, nil
+}
+
+func (noMetrics) Handler() http.Handler { return http.NotFoundHandler() }
+
+func (noMetrics) WatchHealth(func() relay.Health) {}
+
+// Hooks sets those that the daemon wraps or calls.
+func (noMetrics) Hooks() relay.Hooks {
+	return relay.Hooks{Claim: func(string, int, time.Duration) {}, Event: func(string, *outrider.Record, relay.EventOutcome) {}}
+}
+
+// sharedLabels are the constant labels of a collector's metrics.
+type sharedLabels map[string]string
+
+// metric describes the metric outrider_NAME.
+func (l sharedLabels) metric(name, help string, labels ...string) *driverkit.Metric {
+	return &driverkit.Metric{Name: "outrider_" + name, Help: help, Labels: labels, Constant: l}
 }
 
 func boolValue(set bool) float64 {
@@ -24,10 +58,4 @@ func boolValue(set bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-func describe(out chan<- *prometheus.Desc, all ...*prometheus.Desc) {
-	for _, d := range all {
-		out <- d
-	}
 }

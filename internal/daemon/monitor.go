@@ -6,11 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
 )
@@ -31,7 +30,7 @@ type monitor struct {
 }
 
 // addMonitor must be called before the source's relay is created, because it adds hooks.
-func (d *Daemon) addMonitor(s *source, c *config.Config, registry *prometheus.Registry) (err error) {
+func (d *Daemon) addMonitor(s *source, c *config.Config, registry driverkit.Registry) (err error) {
 	m := &monitor{config: c, source: s}
 	d.monitors = append(d.monitors, m)
 	if c.Metrics.SampleEvery > 0 {
@@ -46,7 +45,7 @@ func (d *Daemon) addMonitor(s *source, c *config.Config, registry *prometheus.Re
 	if s.conf.Heartbeat != nil {
 		m.heartbeat = newHeartbeat(s.conf.Name, s.conf.Heartbeat.Every)
 		m.heartbeat.observe(&s.engine)
-		err = errors.Join(err, registry.Register(m.heartbeat.delivered), registry.Register(m.heartbeat.interval))
+		err = errors.Join(err, registry.Register(m.heartbeat))
 	}
 	return err
 }

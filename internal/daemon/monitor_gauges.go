@@ -8,11 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/ops"
-	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -22,25 +20,29 @@ type serviceGauges struct {
 	base *databaseGauges
 	pool func() *worker.Pool // returns nil unless the source's workers have started
 
-	slaMaxAge, slaAge, oldestPublishing, partitionsEnd, clockSkew, paused, remaining *prometheus.Desc
-	failingSchedules, skippingSchedules                                              *prometheus.Desc
+	slaMaxAge, slaAge, oldestPublishing, partitionsEnd, clockSkew, paused, remaining *driverkit.Metric
+	failingSchedules, skippingSchedules                                              *driverkit.Metric
 
 	latest atomic.Pointer[gaugeSnapshot]
 }
 
 type gaugeSnapshot struct {
 	at      time.Time
-	metrics []prometheus.Metric
+	samples []sample
 }
 
-func (s *gaugeSnapshot) add(d *prometheus.Desc, value float64, labels ...string) {
-	s.metrics = append(s.metrics, prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...))
+type sample struct {
+	metric *driverkit.Metric
+	value  float64
+	labels []string
+}
+
+func (s *gaugeSnapshot) add(d *driverkit.Metric, value float64, labels ...string) {
+	s.samples = append(s.samples, sample{d, value, labels})
 }
 
 func newServiceGauges(base *databaseGauges) *serviceGauges {
-	gauge := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("outrider_"+name, help, labels, base.source)
-	}
+	gauge := base.source.metric
 	return &serviceGauges{
 		base:              base,
 		slaMaxAge:         gauge("sla_max_age_seconds", "Longest time that an event should wait for delivery.", "destination", "event_type"),
@@ -84,10 +86,10 @@ func (g *serviceGauges) refresh(ctx context.Context, service *ops.Service, statu
 func (g *serviceGauges) addSLAs(ctx context.Context, s *gaugeSnapshot, service *ops.Service, status store.Status) error {
 	report, err := service.SLAOf(ctx, status)
 	for _, a := range report.Ages {
-		if a.Type == relayprom.Other { // an embedded relay can record it, but the label value is taken
+		if a.Type == driverkit.OtherType { // an embedded relay can record it, but the label value is taken
 			continue
 		}
-		eventType := cmp.Or(a.Type, relayprom.Other)
+		eventType := cmp.Or(a.Type, driverkit.OtherType)
 		s.add(g.slaMaxAge, a.MaxAgeSeconds, a.Destination, eventType)
 		s.add(g.slaAge, a.AgeSeconds, a.Destination, eventType)
 	}
@@ -166,18 +168,18 @@ func (g *serviceGauges) addOperations(ctx context.Context, s *gaugeSnapshot, ser
 	return nil
 }
 
-// Describe implements prometheus.Collector.
-func (g *serviceGauges) Describe(out chan<- *prometheus.Desc) {
-	describe(out, g.slaMaxAge, g.slaAge, g.oldestPublishing, g.partitionsEnd, g.clockSkew, g.paused, g.remaining, g.failingSchedules, g.skippingSchedules)
+// Describe implements driverkit.Collector.
+func (g *serviceGauges) Describe() []*driverkit.Metric {
+	return []*driverkit.Metric{g.slaMaxAge, g.slaAge, g.oldestPublishing, g.partitionsEnd, g.clockSkew, g.paused, g.remaining, g.failingSchedules, g.skippingSchedules}
 }
 
-// Collect implements prometheus.Collector. It omits stale values.
-func (g *serviceGauges) Collect(out chan<- prometheus.Metric) {
+// Collect implements driverkit.Collector. It omits stale values.
+func (g *serviceGauges) Collect(report driverkit.Report) {
 	g.base.mu.Lock()
 	defer g.base.mu.Unlock()
 	if s := g.latest.Load(); s != nil && !g.base.overdue(s.at) {
-		for _, m := range s.metrics {
-			out <- m
+		for _, m := range s.samples {
+			report(m.metric, m.value, m.labels...)
 		}
 	}
 }

@@ -102,7 +102,7 @@ destinations:
 	waitForGauge("outrider_sla_max_age_seconds{destination=paid,event_type=other,source=s} 300")
 	waitForGauge("outrider_bulk_operation_remaining{source=s,verb=redrive} 0")
 	testkit.Until(t, "the matching destination delivers a heartbeat", func() bool {
-		series := shown(t, m.heartbeat.delivered)
+		series := slices.DeleteFunc(shown(t, m.heartbeat), func(s string) bool { return strings.Contains(s, "interval") })
 		return len(series) == 1 && !strings.HasSuffix(series[0], " 0")
 	})
 	if warnings := d.file("warnings"); strings.Contains(warnings, "samples") {
@@ -139,7 +139,7 @@ func TestInboxMetric(t *testing.T) {
 	for i := 0; i < 3 && err == nil; i++ {
 		_, err = in.Once(t.Context(), outrider.WithoutTransaction(db), "billing", "1", func() error { return nil })
 	}
-	if got := shown(t, relayprom.NewInbox(in, "billing")); err != nil || got[0] != "outrider_inbox_duplicates_total{consumer=billing} 2" {
+	if got := gathered(t, relayprom.NewInbox(in, "billing")); err != nil || got[0] != "outrider_inbox_duplicates_total{consumer=billing} 2" {
 		t.Errorf("%v, %v", got, err)
 	}
 }

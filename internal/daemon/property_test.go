@@ -19,7 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/drivers/cloud"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
@@ -33,7 +33,6 @@ var (
 // The test continues until each kind of block has been part of a configuration that started.
 func TestAcceptedConfigurationsStart(t *testing.T) {
 	t.Parallel()
-	drivers.UseCloud(cloud.Drivers{})
 	g := newGenerator(t, map[string]string{
 		"sqlite":   fmt.Sprintf("path: %q", filepath.Join(t.TempDir(), "shop.db")),
 		"postgres": fmt.Sprintf("dsn: %q", testdb.Postgres(t)),
@@ -54,7 +53,7 @@ func TestAcceptedConfigurationsStart(t *testing.T) {
 		}
 		g.Rand, g.table = rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("events_", seed)
 		text := g.file()
-		c, err := config.Parse("outrider.yaml", []byte(text), os.LookupEnv)
+		c, err := alldrivers.Link(config.Parse("outrider.yaml", []byte(text), os.LookupEnv))
 		if err != nil {
 			continue
 		}

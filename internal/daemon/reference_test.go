@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/inbox"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/promregistry"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/relayprom"
@@ -32,12 +33,12 @@ func TestReference(t *testing.T) {
 	hooks.Settle("orders", 1, 0)
 	tasks.Ended(&store.Task{Record: &outrider.Record{}}, store.Outcome{}, 0)
 
-	gauges, heartbeat := newDatabaseGauges("shop", nil, config.Metrics{}, nil), newHeartbeat("shop", 0)
-	page := metricsSection(t, "Database metrics", gauges, newServiceGauges(gauges)) +
-		metricsSection(t, "Relay metrics", relays, heartbeat.delivered, heartbeat.interval, newSchemaErrors("shop"), newRegistry("")) +
-		metricsSection(t, "Capture metrics", newCaptureMetrics("shop")) +
-		metricsSection(t, "Retention metrics", newRetentionMetrics("shop", "outbox_events")) +
-		metricsSection(t, "Certificate metrics", newCertificates(nil, nil)) +
+	gauges, own := newDatabaseGauges("shop", nil, config.Metrics{}, nil), promregistry.Collector
+	page := metricsSection(t, "Database metrics", own(gauges), own(newServiceGauges(gauges))) +
+		metricsSection(t, "Relay metrics", relays, own(newHeartbeat("shop", 0)), own(newSchemaErrors("shop")), promregistry.New("")) +
+		metricsSection(t, "Capture metrics", own(newCaptureMetrics("shop"))) +
+		metricsSection(t, "Retention metrics", own(newRetentionMetrics("shop", "outbox_events"))) +
+		metricsSection(t, "Certificate metrics", own(newCertificates(nil, nil))) +
 		metricsSection(t, "Task metrics", tasks) +
 		metricsSection(t, "Inbox metrics", relayprom.NewInbox(&inbox.Inbox{}, "billing"))
 	doctest.CheckGenerated(t, "docs/reference/metrics.md", page, *update)

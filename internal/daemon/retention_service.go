@@ -6,12 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 )
 
 // retentionService runs a cleanup job in the background. Its failures
@@ -24,10 +23,10 @@ type retentionService struct {
 	log         *slog.Logger
 }
 
-func (d *Daemon) addRetention(s *source, c *config.Config, registry *prometheus.Registry) error {
+func (d *Daemon) addRetention(s *source, c *config.Config, registry driverkit.Registry) error {
 	for _, job := range drivers.CleanupJobs(c, s.conf) {
 		r := &retentionService{job: job, source: s, metrics: newRetentionMetrics(s.conf.Name, job.Table), log: s.log.With("job", job.Table)}
-		if c.ServesMetrics() && c.Metrics.DatabaseEvery > 0 {
+		if collectsDatabaseMetrics(c) {
 			r.statusEvery = c.Metrics.DatabaseEvery
 		}
 		if err := registry.Register(r.metrics); err != nil {
@@ -48,7 +47,7 @@ func (r *retentionService) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		r.metrics.failures.Inc()
+		r.metrics.failures.Add(1)
 		r.log.Error("cleanup cannot start and will be retried; delivery is not affected", "error", err, "hint", outrider.Hint(err), "in", delay)
 		if !ctxtime.Sleep(ctx, delay) {
 			return
@@ -68,7 +67,7 @@ func (s *source) waitForRelay(ctx context.Context) bool {
 
 // serve runs the job until ctx ends, or returns the reason why it cannot start.
 func (r *retentionService) serve(ctx context.Context) error {
-	c, err := r.job.Open(ctx, r.source.log, r.metrics.recordProgress, func(error) { r.metrics.failures.Inc() })
+	c, err := r.job.Open(ctx, r.source.log, r.metrics.recordProgress, func(error) { r.metrics.failures.Add(1) })
 	if err != nil {
 		return err
 	}

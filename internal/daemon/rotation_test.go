@@ -79,12 +79,12 @@ func TestRegistryCredentialsRotate(t *testing.T) {
 		r := newRotation(t)
 		c := load(t, fmt.Sprintf("sources: [{name: s, sqlite: {path: x}, schemas: {registry: {url: %q, %s, %s: {file: %[4]q}, headers: [{name: Pool-Id, value: {file: %[4]q}}]}}}]",
 			r.server.URL, r.tls(), login, r.secret)+toLog)
-		schemas, err := drivers.OpenSchemas(c.Sources[0].Schemas)
+		schemas, err := drivers.OpenSchemas(c.Sources[0])
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.verify(func() {
-			if err := schemas.Registry.Check(t.Context()); err != nil {
+			if err := schemas.CheckRegistry(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		})

@@ -11,9 +11,9 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
-	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -28,7 +28,7 @@ const (
 type source struct {
 	conf    config.Source
 	log     *slog.Logger
-	metrics *relayprom.Metrics
+	metrics driverkit.RelayMetrics
 	gauges  *databaseGauges // nil: none
 	engine  relay.Config    // all but the store
 	workers sourceWorkers
@@ -84,7 +84,7 @@ func (s *source) prepare() error {
 	if err != nil {
 		return s.failed(err)
 	}
-	s.metrics.Watch(r)
+	s.metrics.WatchHealth(r.Health)
 	s.relay.Store(r)
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 )
@@ -54,7 +55,7 @@ func serve(t *testing.T, d *Daemon) {
 // add commits an event, and gives its id.
 func add(t *testing.T, dsn string) (id string) {
 	t.Helper()
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,14 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/worker"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/relay"
-	"github.com/outrider-dev/outrider/relayprom"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -61,7 +59,7 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 
 // connectWorkers gives the workers their sinks, and reports their outcomes to the relay's hooks,
 // so that the same charts and alerts cover events and tasks.
-func (s *source) connectWorkers(c *config.Config, sinks map[string]sink.Sink, registry *prometheus.Registry) error {
+func (s *source) connectWorkers(c *config.Config, sinks map[string]sink.Sink, registry driverkit.Registry) error {
 	labeled := slices.Clone(c.Metrics.EventTypes)
 	for i, e := range s.workers.config.Endpoints {
 		s.workers.config.Endpoints[i].Sink = sinks[e.Name]
@@ -69,8 +67,8 @@ func (s *source) connectWorkers(c *config.Config, sinks map[string]sink.Sink, re
 			labeled = append(labeled, t.Name)
 		}
 	}
-	metrics := relayprom.NewTasks(s.conf.Label())
-	unlabeled := &store.Task{Record: &outrider.Record{Event: outrider.Event{Type: relayprom.Other}}}
+	count, err := registry.Tasks(s.conf.Label())
+	unlabeled := &store.Task{Record: &outrider.Record{Event: outrider.Event{Type: driverkit.OtherType}}}
 	s.workers.config.Ended = func(queue string, t *store.Task, o store.Outcome, took time.Duration) {
 		if o.State != store.Discarded && !o.Snoozed { // a snooze is neither an error nor a retry
 			s.engine.Hooks.Event(queue, t.Record, eventOutcome(t, o))
@@ -78,9 +76,9 @@ func (s *source) connectWorkers(c *config.Config, sinks map[string]sink.Sink, re
 		if !slices.Contains(labeled, t.Type) && s.conf.Table.Type != "="+t.Type {
 			t = unlabeled
 		}
-		metrics.Ended(t, o, took)
+		count(t, o, took)
 	}
-	return registry.Register(metrics)
+	return err
 }
 
 func eventOutcome(t *store.Task, o store.Outcome) relay.EventOutcome {

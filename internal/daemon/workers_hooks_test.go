@@ -3,8 +3,6 @@ package daemon
 import (
 	"testing"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/relay"
@@ -17,7 +15,7 @@ func TestSnoozeIsNotCountedAsARetry(t *testing.T) {
 	var counted []relay.EventOutcome
 	s := &source{conf: config.Source{Table: &rowstore.OutboxTasks}}
 	s.engine.Hooks.Event = func(_ string, _ *outrider.Record, o relay.EventOutcome) { counted = append(counted, o) }
-	if err := s.connectWorkers(&config.Config{}, nil, prometheus.NewRegistry()); err != nil {
+	if err := s.connectWorkers(&config.Config{}, nil, noMetrics{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, o := range []store.Outcome{{State: store.Waiting, Deferred: true, Snoozed: true}, {State: store.Waiting, Class: "other"}} {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -103,7 +104,7 @@ func (a *adopted) count(from string) (n int) {
 func (a *adopted) configure(mapping, rest string) {
 	a.Helper()
 	var err error
-	a.config, err = config.Parse("outrider.yaml", fmt.Appendf(nil, "sources:\n  - {name: shop, %s, table: {%s}}\n%s", a.database, mapping, rest), os.LookupEnv)
+	a.config, err = alldrivers.Link(config.Parse("outrider.yaml", fmt.Appendf(nil, "sources:\n  - {name: shop, %s, table: {%s}}\n%s", a.database, mapping, rest), os.LookupEnv))
 	a.check(err)
 }
 

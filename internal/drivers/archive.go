@@ -6,6 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider/archive"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -13,7 +14,8 @@ import (
 // OpenArchive returns the archives of a source, or of its tasks after src.OfTasks.
 // It performs no I/O. db is the source's database, which only a table archive uses.
 func OpenArchive(src config.Source, c *config.Archive, db *sql.DB) (*archive.Archive, error) {
-	files := archive.Config{Source: src.Name}
+	drivers := driverkit.Of(src.Drivers)
+	files := archive.Config{Source: src.Name, Parquet: drivers.Parquet}
 	if src.Table == &rowstore.OutboxTasks {
 		files.Source += ".tasks" // source names contain no dots
 	}
@@ -24,30 +26,18 @@ func OpenArchive(src config.Source, c *config.Archive, db *sql.DB) (*archive.Arc
 	case c.Table:
 		return archive.NewTable(db, src.Dialect(), files.Source)
 	case c.S3 != nil:
-		return openBucket(c.S3, files)
+		var keys driverkit.AWSKeySource
+		if c.S3.AWS != nil {
+			keys = drivers.AWSKeys(c.S3.AWS, c.S3.Region)
+		}
+		bucket, err := drivers.S3(c.S3, keys)
+		if err != nil {
+			return nil, err
+		}
+		return archive.NewBucket(bucket, files)
 	default:
 		return archive.NewDir(string(c.Dir), files)
 	}
-}
-
-func openBucket(s *config.S3, files archive.Config) (*archive.Archive, error) {
-	bucket := archive.S3Config{
-		Endpoint: s.URL(), Region: s.Region, Bucket: s.Bucket, Prefix: s.Prefix, Encryption: s.Encryption, KMSKeyID: s.KMSKeyID,
-	}
-	if s.AWS == nil {
-		bucket.AccessKeyID, bucket.AccessKeyIDSource = s.AccessKeyID.Reveal(), s.AccessKeyID.Source()
-		bucket.SecretAccessKey, bucket.SecretAccessKeySource = s.SecretAccessKey.Reveal(), s.SecretAccessKey.Source()
-		return archive.NewS3(bucket, files)
-	}
-	current, err := AWSKeysOf(s.AWS, s.Region)
-	if err != nil {
-		return nil, err
-	}
-	bucket.Credentials = archive.S3CredentialsFunc(func(ctx context.Context) (id, key, token string, err error) {
-		keys, err := current(ctx)
-		return keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, err
-	})
-	return archive.NewS3(bucket, files)
 }
 
 // archiveCatalog implements ops.ArchiveCatalog and its optional interfaces.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 // The check makes no connections, so these addresses are only text.
@@ -27,7 +28,7 @@ func checkedFile(t *testing.T, source, rest string) *config.Config {
 	if err := os.WriteFile(filepath.Join(dir, "text"), []byte("neither a key nor a certificate"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := config.Parse("outrider.yaml", []byte(strings.ReplaceAll("sources:\n- {name: s, "+source+"}\ndestinations:\n"+rest, "DIR", dir)), os.LookupEnv)
+	c, err := alldrivers.Link(config.Parse("outrider.yaml", []byte(strings.ReplaceAll("sources:\n- {name: s, "+source+"}\ndestinations:\n"+rest, "DIR", dir)), os.LookupEnv))
 	if err != nil {
 		t.Fatal(err)
 	}

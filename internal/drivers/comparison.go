@@ -2,7 +2,6 @@ package drivers
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -10,27 +9,27 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/readback"
-	"github.com/outrider-dev/outrider/schema"
 )
 
 // OpenComparison starts to compare the messages of a destination with those of another
 // publisher. It returns messages.ErrUnreadable if the destination's broker cannot be read.
 func OpenComparison(ctx context.Context, src config.Source, d config.Destination, o messages.Options, log *slog.Logger) (_ *messages.Comparison, err error) {
 	driver := sinkDriverOf(d, io.Discard, log)
-	if driver.compared == nil {
+	if driver.Compared == nil {
 		return nil, messages.ErrUnreadable
 	}
-	destination := messages.Destination{Match: d.Match, Routes: d.Rules(), Dialect: src.Dialect(), Keys: *driver.compared}
+	destination := messages.Destination{Match: d.Match, Routes: d.Rules(), Dialect: src.Dialect(), Keys: *driver.Compared}
 	destination.Current = currentSettings(src, d, destination.Keys)
 	if d.Validates() && d.Validate != "warn" {
-		schemas, err := OpenSchemas(src.Schemas)
+		schemas, err := OpenSchemas(src)
 		if err != nil {
 			return nil, err
 		}
 		destination.Encode = newReadOnlyEncoder(schemas, d).encode
 	}
-	if destination.Sink, err = driver.open(); err != nil {
+	if destination.Sink, err = driver.Open(); err != nil {
 		return nil, Explain(err)
 	}
 	comparison, err := messages.Open(ctx, destination, o)
@@ -64,7 +63,7 @@ func currentSettings(src config.Source, d config.Destination, keys messages.Keys
 type readOnlyEncoder struct {
 	schemas     *Schemas
 	destination *config.Destination
-	delivery    schema.Delivery
+	delivery    driverkit.Delivery
 }
 
 func newReadOnlyEncoder(schemas *Schemas, d config.Destination) readOnlyEncoder {
@@ -82,11 +81,11 @@ func (e readOnlyEncoder) encode(ctx context.Context, r *outrider.Record, target 
 	}
 	for ctx.Err() == nil {
 		encoded, err := e.delivery.Validate(r, target) //nolint:contextcheck // it waits only briefly, and the loop checks ctx
-		switch {
+		switch unavailable, loading := e.schemas.Unavailable(err); {
 		case err == nil:
 			return encoded, nil
-		case errors.Is(err, schema.ErrLoading): // Validate has already waited briefly
-		case errors.As(err, new(*schema.UnavailableError)):
+		case loading: // Validate has already waited briefly
+		case unavailable:
 			return nil, fmt.Errorf("cannot encode row %s: %w", r.Row, err)
 		default:
 			return nil, &readback.RejectedError{Err: err}

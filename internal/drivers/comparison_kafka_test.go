@@ -17,6 +17,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/sink"
@@ -255,7 +256,7 @@ func TestComparisonCreatesNoTopic(t *testing.T) {
 // publishWithOutrider sends the rows through the destination's own sink.
 func publishWithOutrider(t *testing.T, destination string, rows []messages.Row) {
 	t.Helper()
-	c, err := config.Parse("outrider.yaml", []byte("sources: [{name: s, "+postgresSource+"}]\ndestinations: [{name: d, "+destination+"}]"), os.LookupEnv)
+	c, err := alldrivers.Link(config.Parse("outrider.yaml", []byte("sources: [{name: s, "+postgresSource+"}]\ndestinations: [{name: d, "+destination+"}]"), os.LookupEnv))
 	if err != nil {
 		t.Fatal(err)
 	}

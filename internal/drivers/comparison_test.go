@@ -14,6 +14,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 const comparedRows = 12
@@ -37,7 +38,7 @@ func orderRows(name string) []messages.Row {
 
 func tryComparison(t *testing.T, destination string, o messages.Options) (*messages.Comparison, error) {
 	t.Helper()
-	c, err := config.Parse("outrider.yaml", []byte("sources: [{name: s, "+postgresSource+"}]\ndestinations: [{name: d, "+destination+"}]"), os.LookupEnv)
+	c, err := alldrivers.Link(config.Parse("outrider.yaml", []byte("sources: [{name: s, "+postgresSource+"}]\ndestinations: [{name: d, "+destination+"}]"), os.LookupEnv))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -119,7 +119,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 	}
 	for _, d := range c.DestinationsOf(src.Name) {
 		cfg.Doctor.Destinations = append(cfg.Doctor.Destinations, doctorDestination(c, d, cfg.Logger))
-		if diagnose := sinkDriverOf(d, nil, cfg.Logger).diagnose; diagnose != nil {
+		if diagnose := sinkDriverOf(d, nil, cfg.Logger).Diagnose; diagnose != nil {
 			cfg.Doctor.Checks = append(cfg.Doctor.Checks, ops.Check{Name: "settings of destination " + d.Name, Run: diagnose})
 		}
 	}
@@ -129,7 +129,7 @@ func configureDiagnosis(cfg *ops.ServiceConfig, c *config.Config, src config.Sou
 }
 
 func doctorDestination(c *config.Config, d config.Destination, log *slog.Logger) ops.DoctorDestination {
-	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).maxBytes,
+	dest := ops.DoctorDestination{Name: d.Name, MaxBytes: sinkDriverOf(d, nil, log).MaxBytes,
 		Open: func() (sink.Sink, error) { return OpenSink(d, io.Discard, log) },
 		Check: func(ctx context.Context) error {
 			if err := reachDestination(ctx, d, log); err != nil || d.DeadLetter == nil {

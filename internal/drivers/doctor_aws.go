@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -29,7 +30,8 @@ func (s sourceChecks) awsCredentials(ctx context.Context) ([]ops.Finding, error)
 	var wg sync.WaitGroup
 	for i, b := range blocks {
 		wg.Go(func() {
-			f := awsFinding(ctx, b)
+			source := driverkit.Of(s.source.Drivers).AWSKeys(b.AWSLogin, "") // the check of the configuration has supplied the region
+			f := awsFinding(ctx, source, b)
 			f.Message, f.Destination = b.Key+": "+f.Message, b.Destination
 			findings[i] = f
 		})
@@ -38,12 +40,8 @@ func (s sourceChecks) awsCredentials(ctx context.Context) ([]ops.Finding, error)
 	return findings, nil
 }
 
-func awsFinding(ctx context.Context, b config.AWSBlock) ops.Finding {
-	var keys AWSKeys
-	source, err := AWSKeysOf(b.AWSLogin, "") // the check of the configuration has supplied the region
-	if err == nil {
-		keys, err = source(ctx)
-	}
+func awsFinding(ctx context.Context, source driverkit.AWSKeySource, b config.AWSBlock) ops.Finding {
+	keys, err := source(ctx)
 	if err != nil {
 		f := ops.ErrorFinding("aws-credentials-unavailable", err)
 		if strings.HasPrefix(b.Key, "retention.") { // delivery continues

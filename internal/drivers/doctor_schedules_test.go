@@ -14,6 +14,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -73,8 +74,8 @@ func TestDoctorChecksSchedules(t *testing.T) {
 		_, err = migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Tasks, To: test.version})
 		must(err)
 		must(db.Close())
-		c, err := config.Parse("outrider.yaml", fmt.Appendf(nil, "sources: [{name: s, sqlite: {path: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, %s}]",
-			path, server.URL+test.path, test.settings), os.LookupEnv)
+		c, err := alldrivers.Link(config.Parse("outrider.yaml", fmt.Appendf(nil, "sources: [{name: s, sqlite: {path: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, %s}]",
+			path, server.URL+test.path, test.settings), os.LookupEnv))
 		must(err)
 		var got []string
 		must(WithDoctor(t.Context(), c, c.Sources[0].TaskTable(), slog.New(slog.DiscardHandler), func(d *ops.Doctor) error {

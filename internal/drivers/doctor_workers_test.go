@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 )
@@ -57,8 +58,8 @@ func TestDoctorProbesWorkers(t *testing.T) {
 		{"/by/{type}", "types: [Mail]", nil},
 		{"/by/{type}", "", []string{"endpoint-not-found "}},
 	} {
-		c, err := config.Parse("outrider.yaml", fmt.Appendf(nil, "sources: [{name: s, sqlite: {path: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, %s}]",
-			path, server.URL+test.path, test.settings), os.LookupEnv)
+		c, err := alldrivers.Link(config.Parse("outrider.yaml", fmt.Appendf(nil, "sources: [{name: s, sqlite: {path: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, %s}]",
+			path, server.URL+test.path, test.settings), os.LookupEnv))
 		must(err)
 		var got []string
 		must(WithDoctor(t.Context(), c, c.Sources[0].TaskTable(), slog.New(slog.DiscardHandler), func(d *ops.Doctor) error {

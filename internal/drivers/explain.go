@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
-	"modernc.org/sqlite"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/mystore"
@@ -27,7 +26,7 @@ func Explain(err error) error {
 	if err == nil || outrider.Hint(err) != "" {
 		return err
 	}
-	var lite *sqlite.Error
+	var lite interface{ Code() int } // the error type of the SQLite driver, which this package does not link
 	switch {
 	case errors.As(err, new(*mysql.MySQLError)):
 		return mystore.Explain(err)

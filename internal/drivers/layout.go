@@ -35,12 +35,12 @@ func EnsureStreamLayout(ctx context.Context, db *sql.DB, destinations []config.D
 
 // ReadLayout connects to a MySQL source and returns the layout of its native outbox.
 func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {
-	return mysqlDatabase{s.MySQL, s.Pool}.readLayout(ctx)
+	return mysqlOf(s).readLayout(ctx)
 }
 
 // requireStreamLayout refuses an outbox that migrate up has not converted yet, or cannot convert.
 func requireStreamLayout(ctx context.Context, s config.Source) error {
-	db, err := mysqlDatabase{s.MySQL, s.Pool}.openDB(forOperations)
+	db, err := mysqlOf(s).openDB(forOperations)
 	if err != nil {
 		return err
 	}

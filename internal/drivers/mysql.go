@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/mylogin"
 	"github.com/outrider-dev/outrider/migrate"
@@ -19,7 +20,12 @@ import (
 // mysqlDatabase is MySQL or MariaDB.
 type mysqlDatabase struct {
 	*config.MySQL
-	pool *connpool.Pool // may be nil
+	pool    *connpool.Pool // may be nil
+	drivers *driverkit.Set
+}
+
+func mysqlOf(s config.Source) mysqlDatabase {
+	return mysqlDatabase{s.MySQL, s.Pool, driverkit.Of(s.Drivers)}
 }
 
 func (c mysqlDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.SQLStore, error) {
@@ -76,7 +82,7 @@ func (c mysqlDatabase) login() (dsn string, source secret.Source, err error) {
 	if c.AWS == nil {
 		return dsn, source, nil
 	}
-	source, err = newRDSLogin(c.AWS, dsn, source, parseMySQLForRDS)
+	source, err = newRDSLogin(c.drivers.AWS, c.AWS, dsn, source, parseMySQLForRDS)
 	dsn, _, _ = strings.Cut(dsn, "#")
 	return withParameter(dsn, "allowCleartextPasswords", "true"), source, err // the source requires TLS
 }

@@ -26,7 +26,7 @@ func checkLogCaptureSession(ctx context.Context, s config.Source) error {
 			return Explain(err)
 		}
 	}
-	dsn, err := postgresDatabase{Postgres: s.Postgres}.currentDSN(ctx)
+	dsn, err := postgresOf(s).currentDSN(ctx)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (s sourceChecks) pooler(ctx context.Context) ([]ops.Finding, error) {
 	}
 	cause := "transaction_mode is set"
 	if !c.TransactionMode {
-		dsn, err := postgresDatabase{Postgres: c}.currentDSN(ctx)
+		dsn, err := postgresOf(s.source).currentDSN(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -21,7 +22,12 @@ import (
 
 type postgresDatabase struct {
 	*config.Postgres
-	pool *connpool.Pool // may be nil
+	pool    *connpool.Pool // may be nil
+	drivers *driverkit.Set
+}
+
+func postgresOf(s config.Source) postgresDatabase {
+	return postgresDatabase{s.Postgres, s.Pool, driverkit.Of(s.Drivers)}
 }
 
 func (c postgresDatabase) openStore(ctx context.Context, table *rowstore.Table, inspect bool, log *slog.Logger) (store.SQLStore, error) {
@@ -87,7 +93,7 @@ func (c postgresDatabase) dsnSource() (secret.Source, error) {
 	if c.AWS == nil {
 		return c.DSN.Source(), nil
 	}
-	return newRDSLogin(c.AWS, c.DSN.Reveal(), c.DSN.Source(), parsePostgresForRDS)
+	return newRDSLogin(c.drivers.AWS, c.AWS, c.DSN.Reveal(), c.DSN.Source(), parsePostgresForRDS)
 }
 
 // currentDSN is for connections that are opened immediately.

@@ -17,16 +17,11 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/sqldb/pglogin"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/secret"
 )
-
-// RDSAccount is what an IAM authentication token is valid for.
-type RDSAccount struct {
-	// Address is host:port.
-	Address, Region, User string
-}
 
 var (
 	errRDSPassword = outrider.WithHint(errors.New("a password cannot be combined with IAM authentication"), "remove the password from the DSN, or remove the aws block")
@@ -44,7 +39,7 @@ type rdsDSN struct {
 
 // rdsLogin is a secret.Source of DSNs whose password is a new token.
 type rdsLogin struct {
-	cloud   Cloud
+	sdk     driverkit.AWS
 	aws     *config.AWSLogin
 	region  string
 	loaded  rdsDSN
@@ -53,7 +48,7 @@ type rdsLogin struct {
 }
 
 // newRDSLogin checks dsn. It contacts no service.
-func newRDSLogin(aws *config.AWSLogin, dsn string, changes secret.Source, parse func(string) (rdsDSN, error)) (secret.Source, error) {
+func newRDSLogin(sdk driverkit.AWS, aws *config.AWSLogin, dsn string, changes secret.Source, parse func(string) (rdsDSN, error)) (secret.Source, error) {
 	loaded, err := parse(dsn)
 	if err != nil {
 		return nil, err
@@ -62,11 +57,7 @@ func newRDSLogin(aws *config.AWSLogin, dsn string, changes secret.Source, parse 
 	if region == "" {
 		return nil, errRDSRegion
 	}
-	cloud, err := cloudFor("IAM authentication")
-	if err != nil {
-		return nil, err
-	}
-	return &rdsLogin{cloud: cloud, aws: aws, region: region, loaded: loaded, changes: changes, parse: parse}, nil
+	return &rdsLogin{sdk: sdk, aws: aws, region: region, loaded: loaded, changes: changes, parse: parse}, nil
 }
 
 // Current implements secret.Source.
@@ -75,7 +66,7 @@ func (l *rdsLogin) Current(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token, err := l.cloud.RDSToken(ctx, l.aws, RDSAccount{Address: dsn.address, Region: l.region, User: dsn.user})
+	token, err := l.sdk.RDSToken(ctx, l.aws, driverkit.RDSAccount{Address: dsn.address, Region: l.region, User: dsn.user})
 	if err != nil {
 		return "", err
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
@@ -27,14 +28,14 @@ func TestCleanupRefusesSharedTable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			database := create(t)
 			job := func(other string) CleanupJob {
-				c, err := config.Parse("outrider.yaml", fmt.Appendf(nil, `
+				c, err := alldrivers.Link(config.Parse("outrider.yaml", fmt.Appendf(nil, `
 sources:
   - {name: mail, %s, table: {name: events, published_at: mailed_at, zone: UTC, unit: ms}, retention: {published: 1d}}
   - {name: search, %s, table: {name: events, published_at: indexed_at}}
 destinations:
   - {name: mail, source: mail, log: {}}
   - {name: search, source: search, log: {}}
-`, database, other), os.LookupEnv)
+`, database, other), os.LookupEnv))
 				if err != nil {
 					t.Fatal(err)
 				}

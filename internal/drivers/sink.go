@@ -8,35 +8,16 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 // sinkCheckTimeout limits CheckSink.
 const sinkCheckTimeout = 10 * time.Second
 
-// sinkDriver opens and checks the sink of one destination. Only open is required.
-type sinkDriver struct {
-	open func() (sink.Sink, error)
-	// validate checks the settings. It is needed if open has effects, such as connecting.
-	validate func() error
-	// reach is doctor's check of the destination. The default is open followed by CheckSink.
-	reach func(context.Context) error
-	// diagnose returns further findings for doctor.
-	diagnose func(context.Context) ([]ops.Finding, error)
-	// maxBytes is the configured size limit of a message, the broker's default, or 0 if there is none.
-	maxBytes int64
-	// checkInBackground is CloudSink.CheckInBackground.
-	checkInBackground bool
-	// compared is set if the sink implements readback.Sink. It names the sink's settings.
-	compared *messages.Keys
-}
-
 // OpenSink opens a destination's sink. A log destination without a file writes to stdout.
 func OpenSink(d config.Destination, stdout io.Writer, log *slog.Logger) (sink.Sink, error) {
-	s, err := sinkDriverOf(d, stdout, log).open()
+	s, err := sinkDriverOf(d, stdout, log).Open()
 	if err != nil {
 		return nil, Explain(err)
 	}
@@ -60,7 +41,7 @@ func CheckSink(ctx context.Context, s sink.Sink) error {
 
 // ChecksInBackground reports whether a relay may use a destination's sink while CheckSink runs.
 func ChecksInBackground(d config.Destination) bool {
-	return sinkDriverOf(d, nil, slog.New(slog.DiscardHandler)).checkInBackground
+	return sinkDriverOf(d, nil, slog.New(slog.DiscardHandler)).CheckInBackground
 }
 
 // checkSinkSettings validates the settings of a destination's sinks. It has no effects.
@@ -71,10 +52,10 @@ func checkSinkSettings(ctx context.Context, d config.Destination) error {
 		}
 	}
 	driver := sinkDriverOf(d, nil, slog.New(slog.DiscardHandler))
-	if driver.validate != nil {
-		return driver.validate()
+	if driver.Validate != nil {
+		return driver.Validate()
 	}
-	s, err := driver.open()
+	s, err := driver.Open()
 	if err == nil {
 		_ = s.Close(ctx) // it has no connections
 	}
@@ -82,7 +63,7 @@ func checkSinkSettings(ctx context.Context, d config.Destination) error {
 }
 
 func reachDestination(ctx context.Context, d config.Destination, log *slog.Logger) error {
-	if reach := sinkDriverOf(d, nil, log).reach; reach != nil {
+	if reach := sinkDriverOf(d, nil, log).Reach; reach != nil {
 		return Explain(reach(ctx))
 	}
 	s, err := OpenSink(d, nil, log)
@@ -91,15 +72,4 @@ func reachDestination(ctx context.Context, d config.Destination, log *slog.Logge
 	}
 	defer s.Close(ctx) //nolint:errcheck // nothing was sent
 	return CheckSink(ctx, s)
-}
-
-// TLS converts a tls block. It returns nil if t is nil.
-func TLS(t *config.TLS) *sink.TLS {
-	if t == nil {
-		return nil
-	}
-	return &sink.TLS{
-		CAFile: string(t.CAFile), CertFile: string(t.CertFile), KeyFile: string(t.KeyFile),
-		ServerName: t.ServerName, InsecureSkipVerify: t.InsecureSkipVerify,
-	}
 }

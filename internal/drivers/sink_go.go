@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/sink"
 )
 
-func goDriver(c *config.GoSink) sinkDriver {
-	return sinkDriver{
-		open:     func() (sink.Sink, error) { return borrowedSink{c.Sink}, nil },
-		validate: func() error { return nil },
+func goDriver(c *config.GoSink) driverkit.Sink {
+	return driverkit.Sink{
+		Open:     func() (sink.Sink, error) { return borrowedSink{c.Sink}, nil },
+		Validate: func() error { return nil },
 	}
 }
 

@@ -7,15 +7,16 @@ import (
 
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/secret"
 	"github.com/outrider-dev/outrider/sink"
 )
 
-func httpDriver(c *config.HTTP, d config.Destination) sinkDriver {
-	return sinkDriver{
-		open: func() (sink.Sink, error) { return newHTTP(c, d) },
-		reach: func(ctx context.Context) error {
+func httpDriver(c *config.HTTP, d config.Destination) driverkit.Sink {
+	return driverkit.Sink{
+		Open: func() (sink.Sink, error) { return newHTTP(c, d) },
+		Reach: func(ctx context.Context) error {
 			s, err := newHTTP(c, d)
 			if err != nil {
 				return err
@@ -37,7 +38,7 @@ func newHTTP(c *config.HTTP, d config.Destination) (*httpsink.Sink, error) {
 func httpConfig(c *config.HTTP, d config.Destination) (httpsink.Config, error) {
 	cfg := httpsink.Config{
 		URLs: d.Rules(), Format: httpsink.Format(c.Format), Source: c.Source, Headers: map[string]string{},
-		Timeout: c.Timeout, MaxPerHost: c.MaxPerHost, MaxPerSecond: c.MaxPerSecond, MaxInFlight: c.MaxInFlight, TLS: TLS(c.TLS),
+		Timeout: c.Timeout, MaxPerHost: c.MaxPerHost, MaxPerSecond: c.MaxPerSecond, MaxInFlight: c.MaxInFlight, TLS: driverkit.TLS(c.TLS),
 		Success: c.Success, AnswerType: c.AnswerType, HeaderSources: map[string]secret.Source{},
 	}
 	loaded := httpsink.Config{Headers: cfg.Headers}

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
 	"github.com/outrider-dev/outrider/internal/capture/debezium"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/drivers/kafkalogin"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/kafkasink"
@@ -19,15 +20,15 @@ import (
 	"github.com/outrider-dev/outrider/sink"
 )
 
-func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) sinkDriver {
+func kafkaDriver(c *config.Kafka, d config.Destination, log *slog.Logger) driverkit.Sink {
 	keys := messages.Keys{Partitioner: "kafka.partitioner", Format: "kafka.format", EventSource: "kafka.event_source", Tombstones: "kafka.tombstones"}
 	if c.Debezium == nil {
 		keys.KeyFormat = "kafka.key_format"
 	}
-	return sinkDriver{
-		open: func() (sink.Sink, error) { return newKafka(c, d, log) }, maxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20),
-		compared: &keys,
-		reach: func(ctx context.Context) error {
+	return driverkit.Sink{
+		Open: func() (sink.Sink, error) { return newKafka(c, d, log) }, MaxBytes: cmp.Or(int64(c.MaxMessageBytes), 1<<20),
+		Compared: &keys,
+		Reach: func(ctx context.Context) error {
 			s, err := newKafka(c, d, log)
 			if err != nil {
 				return err
@@ -43,7 +44,7 @@ func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ *kafka
 		Brokers: c.Brokers, ClientID: c.ClientID, Topics: d.Rules(), Compression: c.Compression,
 		Linger: c.Linger, DeliveryTimeout: c.DeliveryTimeout, MaxMessageBytes: int(c.MaxMessageBytes),
 		TopicRefresh: c.TopicRefresh, Partitioner: c.Partitioner, PartitionHeader: c.PartitionHeader, KeyFormat: c.KeyFormat, Timestamp: c.Timestamp,
-		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: TLS(c.TLS), Logger: log,
+		Format: c.Format, Source: c.Source, Tombstones: c.Tombstones, TLS: driverkit.TLS(c.TLS), Logger: log,
 	}
 	if t := c.CreateTopics; t != nil {
 		cfg.CreateTopics = &kafkasink.TopicCreation{ByBroker: t.ByBroker, Partitions: int32(t.Partitions),
@@ -61,23 +62,20 @@ func newKafka(c *config.Kafka, d config.Destination, log *slog.Logger) (_ *kafka
 			return nil, err
 		}
 	}
-	if cfg.SASL, err = kafkaLogin(c.SASL); err != nil {
+	if cfg.SASL, err = kafkaLogin(c.SASL, driverkit.Of(d.Drivers)); err != nil {
 		return nil, err
 	}
 	return kafkasink.New(cfg)
 }
 
 // kafkaLogin converts a sasl block. It contacts no service.
-func kafkaLogin(c *config.SASL) (*kafkasink.SASL, error) {
+func kafkaLogin(c *config.SASL, drivers *driverkit.Set) (*kafkasink.SASL, error) {
 	if c == nil {
 		return nil, nil
 	}
 	login := &kafkasink.SASL{Mechanism: c.Mechanism, User: c.User, Password: c.Password.Reveal(), PasswordSource: c.Password.Source()}
 	if c.AWS != nil {
-		var err error
-		if login.AWS, err = mskLogin(c.AWS, ""); err != nil {
-			return nil, err
-		}
+		login.AWS = mskLogin(drivers.AWSKeys(c.AWS, ""))
 	}
 	if c.Mechanism == "OAUTHBEARER" {
 		token, err := tokenSource(c)
@@ -98,22 +96,18 @@ func tokenSource(c *config.SASL) (secret.Source, error) {
 	if o == nil {
 		return secret.Func(func(ctx context.Context) (string, error) { return c.Token.Current(ctx), nil }), nil
 	}
-	files, err := tlsfiles.Load(TLS(o.TLS))
+	files, err := tlsfiles.Load(driverkit.TLS(o.TLS))
 	if err != nil {
 		return nil, fmt.Errorf("sasl.oauth: %w", err)
 	}
 	return &kafkalogin.OAuthClient{TokenURL: o.TokenURL, ID: o.ClientID, Secret: o.ClientSecret.Current, Scopes: o.Scopes, Audience: o.Audience, TLS: files}, nil
 }
 
-func mskLogin(c *config.AWSLogin, region string) (*kafkasink.AWS, error) {
-	keys, err := AWSKeysOf(c, region)
-	if err != nil {
-		return nil, err
-	}
+func mskLogin(keys driverkit.AWSKeySource) *kafkasink.AWS {
 	return &kafkasink.AWS{Credentials: func(ctx context.Context) (kafkasink.AWSCredentials, error) {
 		k, err := keys(ctx)
 		return kafkasink.AWSCredentials{AccessKeyID: k.AccessKeyID, SecretAccessKey: k.SecretAccessKey, SessionToken: k.SessionToken}, err
-	}}, nil
+	}}
 }
 
 func isTombstone(k *config.Kafka, r *outrider.Record) bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/logsink"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
@@ -18,17 +19,17 @@ import (
 const hintLogFile = "check that the file's directory exists and is writable"
 
 // logDriver validates and reaches nothing, because opening would create the file. Package config checks its path.
-func logDriver(c *config.LogSink, d config.Destination, stdout io.Writer) sinkDriver {
-	return sinkDriver{
-		open: func() (sink.Sink, error) {
+func logDriver(c *config.LogSink, d config.Destination, stdout io.Writer) driverkit.Sink {
+	return driverkit.Sink{
+		Open: func() (sink.Sink, error) {
 			s, err := newLog(c, d, stdout)
 			if err = Explain(err); err != nil && outrider.Hint(err) == "" {
 				err = outrider.WithHint(err, hintLogFile)
 			}
 			return s, err
 		},
-		validate: func() error { return nil },
-		reach:    func(context.Context) error { return nil },
+		Validate: func() error { return nil },
+		Reach:    func(context.Context) error { return nil },
 	}
 }
 

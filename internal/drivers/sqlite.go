@@ -8,23 +8,21 @@ import (
 	"net/url"
 	"path/filepath"
 
-	_ "modernc.org/sqlite" // database/sql's "sqlite"
-
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore"
-	"github.com/outrider-dev/outrider/sqlitestore"
 	"github.com/outrider-dev/outrider/store"
 )
 
-type sqliteDatabase struct{ *config.SQLite }
+// sqliteDatabase requires the driver of package service/sqlite, which also links the one that openDB names.
+type sqliteDatabase struct {
+	*config.SQLite
+	drivers *driverkit.Set
+}
 
 func (c sqliteDatabase) openStore(ctx context.Context, table *rowstore.Table, _ bool, log *slog.Logger) (store.SQLStore, error) {
-	cfg := sqlitestore.Config{Path: string(c.Path), MaxReaders: c.MaxReaders, BusyTimeout: c.BusyTimeout, BusyPoll: c.BusyPoll, IdlePoll: c.IdlePoll, Logger: log}
-	if table != nil {
-		return sqlitestore.OpenTable(ctx, cfg, *table)
-	}
-	return sqlitestore.OpenStream(ctx, cfg)
+	return c.drivers.SQLite(ctx, c.SQLite, table, log)
 }
 
 // openDB uses the settings that the manual recommends for applications.

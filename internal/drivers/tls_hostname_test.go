@@ -15,6 +15,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit/testtls"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -33,7 +34,7 @@ func TestSinksVerifyTheConfiguredHostName(t *testing.T) {
 				ca := testtls.NewAuthority(t)
 				host, handshake := acceptOneHandshake(t, ca.Server(name), c.greeting)
 				file := fmt.Sprintf("{sources: [{name: s, sqlite: {path: a.db}}], destinations: [{name: d, to: %q, %s: {%s, tls: {ca_file: %q}}}]}", c.to, c.kind, c.settings, ca.File)
-				cfg, err := config.Parse("f", []byte(strings.ReplaceAll(file, "HOST", host)), os.LookupEnv)
+				cfg, err := alldrivers.Link(config.Parse("f", []byte(strings.ReplaceAll(file, "HOST", host)), os.LookupEnv))
 				if err != nil {
 					t.Fatal(err)
 				}

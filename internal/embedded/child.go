@@ -25,6 +25,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/migrate"
 )
@@ -141,7 +142,7 @@ func (c *child) loadConfig(notice func(string)) (text string, err error) {
 		return "", err
 	}
 	text = draft.YAML()
-	c.config, err = draft.Parse()
+	c.config, err = alldrivers.Link(draft.Parse())
 	return text, err
 }
 

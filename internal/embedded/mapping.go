@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 // LoadMapping reads a file for embedded mode without the application. Its first source gets the address dsn.
@@ -33,7 +34,7 @@ func LoadMapping(file, dsn string, tasks bool) (*config.Config, error) {
 			destination.Map("log")
 		}
 	}
-	parsed, err := draft.Parse()
+	parsed, err := alldrivers.Link(draft.Parse())
 	if err == nil {
 		parsed.Destinations = nil
 	}

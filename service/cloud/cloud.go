@@ -1,18 +1,24 @@
-// Package cloud adds the features that require the SDKs of AWS and Google Cloud to package service:
-// SQS, SNS and Pub/Sub destinations, AWS roles and profiles, and RDS IAM authentication.
+// Package cloud adds everything that requires the SDK of AWS or Google Cloud to package service.
+// It combines the drivers of packages aws, sqs, sns and pubsub.
 //
-//	cloud.Enable()
-//	svc, err := service.New(ctx, config)
-//
-// A program that does not import this package does not link those SDKs. To link only one of them,
-// create the sink with its own package, and pass it as service.Destination.Sink.
+//	service.Config{Drivers: []service.Driver{cloud.Driver{}}, ...}
 package cloud
 
 import (
-	"github.com/outrider-dev/outrider/internal/drivers"
-	clouddrivers "github.com/outrider-dev/outrider/internal/drivers/cloud"
+	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/service/aws"
+	"github.com/outrider-dev/outrider/service/pubsub"
+	"github.com/outrider-dev/outrider/service/sns"
+	"github.com/outrider-dev/outrider/service/sqs"
 )
 
-// Enable makes the features available to every Service that this process creates afterwards.
-// It contacts no service, and can be called more than once.
-func Enable() { drivers.UseCloud(clouddrivers.Drivers{}) }
+// Driver is the service.Driver for AWS and Google Cloud.
+type Driver struct{}
+
+// AddTo implements service.Driver.
+func (Driver) AddTo(s *driverkit.Set) {
+	aws.Driver{}.AddTo(s)
+	sqs.Driver{}.AddTo(s)
+	sns.Driver{}.AddTo(s)
+	pubsub.Driver{}.AddTo(s)
+}

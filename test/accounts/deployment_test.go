@@ -21,6 +21,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon/private"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -115,7 +116,7 @@ func (d *deployment) install(dsn string) {
 }
 
 func (d *deployment) connect(dsn string) {
-	c, err := config.Adhoc(dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(dsn, ""))
 	check(d.t, err)
 	db, _, err := drivers.OpenDB(c.Sources[0])
 	check(d.t, err)

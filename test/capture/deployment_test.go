@@ -24,6 +24,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -157,7 +158,7 @@ func (d *deployment) awaitReady() {
 // console serves the web console and the admin API, and returns their URL.
 func (d *deployment) console() string {
 	d.t.Helper()
-	c, err := config.Load(d.path("outrider.yaml"))
+	c, err := alldrivers.Link(config.Load(d.path("outrider.yaml")))
 	check(d.t, err)
 	service, err := drivers.OpenService(d.t.Context(), c, c.Sources[0], slog.New(slog.DiscardHandler))
 	check(d.t, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -48,7 +49,7 @@ func TestAnalystsQueryArchives(t *testing.T) {
 // archiveOrders writes one archive. Rows 100 to 119 have large payloads.
 func archiveOrders(t *testing.T, dir string, format archive.Format, eventType string, from, to int) *archive.Archive {
 	t.Helper()
-	a, err := archive.NewDir(dir, archive.Config{Source: "shop", Format: format})
+	a, err := archive.NewDir(dir, archive.Config{Source: "shop", Format: format, Parquet: parquetfile.Codec{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -30,7 +31,7 @@ func TestDuckDBReadsArchives(t *testing.T) {
 	binary := store.Retained{Record: outrider.Record{Row: "2", Event: outrider.Event{ID: "\xff", Payload: []byte{0, 0xff}}}}
 	dir := t.TempDir()
 	for _, format := range []archive.Format{archive.JSONL, archive.Parquet} {
-		a, err := archive.NewDir(dir, archive.Config{Source: "shop", Format: format})
+		a, err := archive.NewDir(dir, archive.Config{Source: "shop", Format: format, Parquet: parquetfile.Codec{}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -91,7 +92,7 @@ func (db *database) dsn(role grants.Role) string {
 
 func (db *database) connect(role grants.Role) *sql.DB {
 	if db.connections[role] == nil {
-		c, err := config.Adhoc(db.dsn(role), "")
+		c, err := alldrivers.Link(config.Adhoc(db.dsn(role), ""))
 		check(db.t, err)
 		connection, _, err := drivers.OpenDB(c.Sources[0])
 		check(db.t, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/service"
+	"github.com/outrider-dev/outrider/service/all"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -133,6 +134,7 @@ func runService(d *deployment, c service.Config) *service.Service {
 	if c.File == "" {
 		c.YAML = []byte(patient.YAML(string(c.YAML)))
 	}
+	c.Drivers = []service.Driver{all.Driver{}}
 	svc, err := service.New(d.t.Context(), c)
 	check(d.t, err)
 	stopped := make(chan error)

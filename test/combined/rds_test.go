@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -58,7 +59,7 @@ func (d *deployment) useRDS() {
 		d.db.exec(superuser, "alter user %s identified by ''", d.db.user(role))
 		address := *d.db.url
 		address.User = url.User(d.db.user(role))
-		c, err := config.Adhoc(address.String(), "")
+		c, err := alldrivers.Link(config.Adhoc(address.String(), ""))
 		check(d.t, err)
 		connection, _, err := drivers.OpenDB(c.Sources[0])
 		check(d.t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -84,7 +85,7 @@ func (d *drill) createDatabase() {
 		d.dsn = "sqlite:" + d.path("shop.db")
 		d.writeFile("shop.db", "")
 	}
-	c, err := config.Adhoc(d.dsn, "")
+	c, err := alldrivers.Link(config.Adhoc(d.dsn, ""))
 	d.check(err)
 	d.db, _, err = drivers.OpenDB(c.Sources[0])
 	d.check(err)
@@ -241,7 +242,7 @@ func (d *drill) awaitLanes() {
 func (d *drill) awaitState(state string, want int) {
 	d.t.Helper()
 	if d.kind != "tasks" {
-		c, err := config.Load(d.path("outrider.yaml"))
+		c, err := alldrivers.Link(config.Load(d.path("outrider.yaml")))
 		d.check(err)
 		service, err := drivers.OpenService(d.t.Context(), c, c.Sources[0], slog.New(slog.DiscardHandler))
 		d.check(err)

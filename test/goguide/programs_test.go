@@ -3,6 +3,7 @@ package goguide
 import (
 	"context"
 	"database/sql"
+	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
@@ -64,7 +65,7 @@ func smallProgram(t *testing.T, id, set, call string) string {
 // withImports makes a main package of declarations.
 func withImports(code string) string {
 	const importable = "context crypto/tls database/sql errors fmt io log net net/http os os/signal strconv strings syscall time " +
-		". ./kafkasink ./migrate ./mystore ./pgstore ./relay ./rowstore ./service ./task"
+		". ./event ./kafkasink ./migrate ./mystore ./pgstore ./relay ./rowstore ./service ./task"
 	for name := range strings.FieldsSeq(strings.ReplaceAll(importable, ".", module)) {
 		if regexp.MustCompile(`\b` + path.Base(name) + `\.[A-Z]`).MatchString(code) {
 			code = fmt.Sprintf("import %q\n", name) + code
@@ -151,8 +152,44 @@ func (p program) awaitLog(name, want string) {
 
 // The builds run in turn, so that each finds the packages of the previous one in the cache.
 func TestPrograms(t *testing.T) {
-	for name, test := range map[string]func(program){"first task": firstTask, "small worker": smallWorker, "small relay": smallRelay, "new name": newName} {
+	for name, test := range map[string]func(program){"readme": readme, "first task": firstTask, "small worker": smallWorker, "small relay": smallRelay, "new name": newName} {
 		t.Run(name, func(t *testing.T) { test(program{t, t.TempDir(), testdb.Postgres(t)}) })
+	}
+}
+
+// readme builds the README's program, and checks what it links and what it serves on the default mux.
+func readme(p program) {
+	source := withImports(doctest.Read(p.T, "README.md").Blocks("go")[0].Code + `func main() {
+		if len(os.Args) == 1 {
+			svc, _ := open(context.Background(), nil)
+			http.ListenAndServe(os.Getenv("LISTEN"), svc.Handler())
+			svc.Run(context.Background())
+		}
+		for _, path := range []string{"/debug/vars", "/debug/requests", "/debug/events", "/debug/pprof/"} {
+			r, _ := http.NewRequest("GET", path, nil)
+			_, route := http.DefaultServeMux.Handler(r)
+			fmt.Print(route)
+		}
+		fmt.Print(sql.Drivers())
+	}`)
+	p.check(p.build(source))
+	binary := filepath.Join(p.dir, "shop")
+	if out, err := exec.CommandContext(p.Context(), binary, "routes").Output(); err != nil || string(out) != "[mysql pgx pgx/v5]" {
+		p.Errorf("the routes and SQL drivers are %s: %v", out, err)
+	}
+	info, err := buildinfo.ReadFile(binary)
+	p.check(err)
+	optional := regexp.MustCompile(`sqlite|redis|nats|rabbitmq|parquet|minio|grpc|protobuf|prometheus|opentelemetry|jsonschema|avro|aws|google`)
+	for _, dependency := range info.Deps {
+		if optional.MatchString(dependency.Path) {
+			p.Errorf("the program links %s", dependency.Path)
+		}
+	}
+	file, err := os.Stat(binary)
+	p.check(err)
+	p.Logf("%.1f MB, %d modules", float64(file.Size())/1e6, len(info.Deps))
+	if len(info.Deps) < 10 || len(info.Deps) > 35 || file.Size() > 40e6 {
+		p.Error("want 10 to 35 modules, and at most 40 MB")
 	}
 }
 

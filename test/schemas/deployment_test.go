@@ -18,6 +18,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -51,7 +52,7 @@ func deploy(t *testing.T, source, destination string) *deployment {
 	d := &deployment{t: t, address: fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t))}
 	d.write("outrider.yaml", patient.YAML(fmt.Sprintf("listen: %s\nsources: [{name: shop, %s}]\ndestinations: [{name: out, from: earliest, retry: {max_attempts: 1}, %s}]\n",
 		d.address, source, destination)))
-	c, err := config.Load("outrider.yaml")
+	c, err := alldrivers.Link(config.Load("outrider.yaml"))
 	check(t, err)
 	d.expect("migrate up", "exit 0")
 	d.expect("migrate up --set ops", "exit 0")

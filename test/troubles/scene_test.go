@@ -19,6 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/service"
+	"github.com/outrider-dev/outrider/service/all"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
@@ -151,6 +152,7 @@ func (s *scene) startGo(timeout time.Duration, handle func(context.Context) erro
 
 func (s *scene) run(c service.Config) {
 	c.SkipMigrations, c.Logger = true, slog.New(slog.NewTextHandler(s, nil))
+	c.Drivers = []service.Driver{all.Driver{}}
 	instance, err := service.New(s.Context(), c)
 	s.must(err)
 	var running sync.WaitGroup

@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -34,7 +35,7 @@ func (t *Table) canComplete(f *config.ProgramFile) bool {
 }
 
 func (t *Table) loadProgramFile(f *config.ProgramFile) (*config.Config, error) {
-	c, err := f.ForReports(t.DB, t.Schema)
+	c, err := alldrivers.Link(f.ForReports(t.DB, t.Schema))
 	if err != nil {
 		return nil, err
 	}

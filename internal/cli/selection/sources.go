@@ -7,6 +7,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/cli/command"
 	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 // config is the file, or one made up for --db.
@@ -62,9 +63,9 @@ func (t *Table) readFileOrDB() (*config.Config, error) {
 		return nil, command.Usagef("no database specified: use --db DSN or --config FILE")
 	}
 	if t.DB == "" {
-		return config.Load(t.File)
+		return alldrivers.Link(config.Load(t.File))
 	}
-	c, err := config.AdhocInSchema(t.DB, t.Schema, "")
+	c, err := alldrivers.Link(config.AdhocInSchema(t.DB, t.Schema, ""))
 	if err != nil {
 		return nil, command.AsUsage(err)
 	}

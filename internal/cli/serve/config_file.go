@@ -8,6 +8,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 // configFile is the file from which a daemon reloads its configuration.
@@ -23,7 +24,7 @@ func (f *configFile) loader(t *selection.Table, base daemon.Options) func() (dae
 		return nil
 	}
 	return func() (daemon.Options, error) {
-		cfg, err := config.Load(f.path)
+		cfg, err := alldrivers.Link(config.Load(f.path))
 		if err != nil {
 			return daemon.Options{}, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -39,7 +40,7 @@ func (c *Dev) Run(t *selection.Table) (*output.Result, error) {
 	if c.To == "" && c.TaskURL == "" {
 		return nil, command.Usagef("missing flags: --to=URL or --task-url=URL")
 	}
-	cfg, err := config.AdhocInSchema(c.DB, c.Schema, c.To)
+	cfg, err := alldrivers.Link(config.AdhocInSchema(c.DB, c.Schema, c.To))
 	if err == nil && c.TaskURL != "" {
 		err = cfg.AddWorker(c.TaskURL, os.Getenv("WEBHOOK_SECRET"))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/selection"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 // Run is the command run.
@@ -42,7 +43,7 @@ func (c *Run) Run(t *selection.Table) (*output.Result, error) {
 	if c.Watch {
 		from.watcher = newFileWatcher(c.File)
 	}
-	cfg, err := config.Load(c.File)
+	cfg, err := alldrivers.Link(config.Load(c.File))
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/cli/output"
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 )
 
 // Config is the command config.
@@ -91,7 +92,7 @@ func writeRoutes(w io.Writer, routes []routeView) {
 }
 
 func (c *validateCmd) Run(a *command.Invocation) (*output.Result, error) {
-	cfg, err := config.Load(c.File)
+	cfg, err := alldrivers.Link(config.Load(c.File))
 	var warnings []config.Warning
 	if err == nil {
 		a.Redact = cfg.Redact
