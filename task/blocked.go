@@ -24,7 +24,7 @@ const (
 func (s *scheduler) block(j *job) {
 	q := s.queue
 	q.change(func() {
-		if j.stage == recording && q.slots.total[blocked] < maxBlocked && time.Since(j.progress.ended) >= max(blockedAfter, s.cfg.Every) {
+		if j.stage == recording && q.slots.total[blocked] < maxBlocked && time.Since(j.ended) >= max(blockedAfter, s.cfg.Every) {
 			q.settle(j, blocked)
 			signal(q.changed)
 		}

@@ -2,16 +2,21 @@ package task
 
 import (
 	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/taskcost"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // job is a claimed task, from its claim until it no longer counts toward the worker's limits.
 type job struct {
-	hand
+	*store.Task
 
 	// These fields do not change once the job is in the queue.
+	tasks      store.Tasks
 	kind       *kind
 	claimed    time.Time
 	prefetched bool // it was claimed without a slot, and can wait for one
@@ -23,11 +28,22 @@ type job struct {
 	aloneBy  time.Time // if it runs alone, the time at which it stops waiting for the other tasks; otherwise zero
 	cohort   *cohort   // the jobs that were started with it
 
-	stage    stage     // only slots.move changes it
-	suspect  bool      // it counts in suspects.admitted
-	checked  time.Time // it had no request to stop at this time
-	progress progress
-	success  store.TaskSuccess // set once it is offered; the claim that has taken it sets Recorded
+	stage     stage             // only slots.move changes it
+	suspect   bool              // it counts in suspects.admitted
+	checked   time.Time         // it had no request to stop at this time
+	started   time.Time         // when its handler began, or zero
+	ended     time.Time         // when it got its outcome, or zero
+	recordErr error             // of the last attempt to record that outcome
+	success   store.TaskSuccess // set once it is offered; the claim that has taken it sets Recorded
+
+	// The job's goroutine shares these fields with its handler, with the renewal of its claim, and with watchStops.
+	until     time.Time               // when the claim expires; only keep changes it
+	cancel    context.CancelCauseFunc // ends the handler's context; set before the job's goroutine starts
+	canceled  atomic.Bool             // see watchStops
+	cost      taskcost.Meter
+	mu        sync.Mutex // guards the following fields while the handler runs
+	result    string
+	completed bool // Complete was called
 }
 
 // cohort counts those of some jobs, which were started together, whose handlers have not returned.
@@ -36,7 +52,7 @@ type cohort struct{ running int }
 func newJob(t *store.Task, k *kind, tasks store.Tasks) *job {
 	now := time.Now()
 	t.MaxAttempts, t.Start = cmp.Or(t.MaxAttempts, k.MaxAttempts), later(t.Start, now)
-	return &job{hand: hand{tasks: tasks, Task: t, until: t.Until}, kind: k, claimed: now, checked: now}
+	return &job{Task: t, tasks: tasks, until: t.Until, kind: k, claimed: now, checked: now}
 }
 
 // alone reports whether the job runs apart from other suspects.

@@ -68,22 +68,21 @@ var rules = map[taskfail.Kind]struct {
 
 // try runs a task, and returns its outcome and whether that shows that its endpoint works.
 func (w *Worker) try(ctx, own context.Context, j *job) (_ store.Outcome, responded bool) {
-	h := &j.hand
 	if o, runs := w.prepare(own, j); !runs {
 		return o, false
 	}
-	err := w.do(own, h, j.kind)
-	if err == nil && h.completed {
+	err := w.do(own, j)
+	if err == nil && j.completed {
 		err = errNotCommitted // or else this outcome changes nothing
 	}
 	if err == nil {
-		return store.Outcome{State: store.Published, Attempts: h.Attempts, Message: h.result}, true
+		return store.Outcome{State: store.Published, Attempts: j.Attempts, Message: j.result}, true
 	}
 	f := *taskfail.Of(err)
 	if errors.Is(err, errStopped) {
 		f.Kind = kindAfterStop(&f)
 	}
-	return w.failed(ctx, h, j.kind, err, &f), f.Kind == taskfail.ErrorResponse || f.Kind == taskfail.SnoozeResponse
+	return w.failed(ctx, j, err, &f), f.Kind == taskfail.ErrorResponse || f.Kind == taskfail.SnoozeResponse
 }
 
 // prepare counts an attempt that the claim has not counted. It returns the outcome of a task whose handler must not run.
@@ -125,30 +124,30 @@ func kindAfterStop(f *taskfail.Failure) taskfail.Kind {
 }
 
 // failed applies the rules to a handler's error, which contains f.
-func (w *Worker) failed(ctx context.Context, h *hand, k *kind, err error, f *taskfail.Failure) store.Outcome {
+func (w *Worker) failed(ctx context.Context, j *job, err error, f *taskfail.Failure) store.Outcome {
 	rule := rules[f.Kind]
-	o := store.Outcome{State: store.Waiting, Attempts: h.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
-	if rule.attempt == attemptLimited && holdsGroup(h.Task, f) {
+	o := store.Outcome{State: store.Waiting, Attempts: j.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
+	if rule.attempt == attemptLimited && holdsGroup(j.Task, f) {
 		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
 	}
 	var verdict refusal.Verdict
-	if rule.attempt == attemptLimited && !h.canceled.Load() && !errors.Is(err, errStopped) {
-		verdict = w.recordPostponement(h.Task, f)
+	if rule.attempt == attemptLimited && !j.canceled.Load() && !errors.Is(err, errStopped) {
+		verdict = w.recordPostponement(j.Task, f)
 	}
 	if f.Kind == taskfail.HoldType && max(verdict.Hold, o.Due) > 0 { // otherwise the retry delay applies
-		o.Due = max(o.Due, verdict.Hold+w.timeForAnotherTask(k))
+		o.Due = max(o.Due, verdict.Hold+w.timeForAnotherTask(j.kind))
 	}
 	switch {
-	case h.canceled.Load():
+	case j.canceled.Load():
 		o.State = store.Discarded
 	case rule.attempt == attemptFree, rule.attempt == attemptLimited && !verdict.Counts:
 		o.Attempts--
 		rule.stored.apply(&o, f, ctx.Err() != nil)
-		rule.slot.apply(&o, cmp.Or(f.Timeout, k.Timeout))
-	case rule.attempt == attemptFinal, h.LastAttempt():
+		rule.slot.apply(&o, cmp.Or(f.Timeout, j.kind.Timeout))
+	case rule.attempt == attemptFinal, j.LastAttempt():
 		o.State = store.Failed
 	default:
-		o.Due = max(o.Due, w.cfg.Backoff.delay(h.Attempts))
+		o.Due = max(o.Due, w.cfg.Backoff.delay(j.Attempts))
 	}
 	return o
 }

@@ -168,7 +168,7 @@ func (q *startQueue) startDue(now time.Time) (next time.Time) {
 				return false
 			}
 			j.useRates(now)
-			j.cohort, j.progress.started = together, now
+			j.cohort, j.started = together, now
 			together.running++
 			q.slots.move(j, running)
 			q.launch(j)
@@ -182,7 +182,7 @@ func (q *startQueue) startDue(now time.Time) (next time.Time) {
 // is offered, the result is what its goroutine must wait for.
 func (q *startQueue) ended(j *job, o store.Outcome, took time.Duration, offer bool) (pending *offers) {
 	q.change(func() {
-		if j.progress.ended = time.Now(); j.cohort != nil {
+		if j.ended = time.Now(); j.cohort != nil {
 			j.cohort.running--
 		}
 		if o.Unstarted {

@@ -13,11 +13,10 @@ import (
 // because a lock or an outage that prevents the write also keeps other workers from the task. It gives up
 // then only if the worker is stopping.
 func (s *scheduler) end(ctx context.Context, j *job, o store.Outcome) bool {
-	w, h := s.Worker, &j.hand
 	if o.KeepSlot == 0 && (!j.Again || o.State != store.Pending) { // otherwise a handler of the task may still be running
 		j.Blocked = func() { s.block(j) }
 	}
-	detached, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(h.until), storeTimeout))
+	detached, deadline := context.WithoutCancel(ctx), time.Now().Add(max(time.Until(j.until), storeTimeout))
 	for delay := 50 * time.Millisecond; ; delay = min(2*delay, 5*time.Second) {
 		began := time.Now()
 		parent, timeout := detached, min(storeTimeout, deadline.Sub(began))
@@ -25,13 +24,13 @@ func (s *scheduler) end(ctx context.Context, j *job, o store.Outcome) bool {
 			parent, timeout = ctx, storeTimeout
 		}
 		ending, cancel := context.WithTimeout(parent, timeout)
-		err := w.cfg.Tasks.End(ending, h.Task, o)
+		err := s.cfg.Tasks.End(ending, j.Task, o)
 		cancel()
-		h.completed = errors.Is(err, store.ErrCompleted)
-		if err == nil || h.completed {
+		j.completed = errors.Is(err, store.ErrCompleted)
+		if err == nil || j.completed {
 			return true
 		}
-		log, late := w.cfg.Logger.With("id", h.ID, "row", h.Row), !time.Now().Before(deadline)
+		log, late := s.cfg.Logger.With("id", j.ID, "row", j.Row), !time.Now().Before(deadline)
 		switch {
 		case errors.Is(err, store.ErrFenced):
 			log.Warn("task outcome discarded because the worker no longer holds its claim, for example after a change to the row or a failover")
@@ -46,7 +45,7 @@ func (s *scheduler) end(ctx context.Context, j *job, o store.Outcome) bool {
 			log.Error("cannot record the task outcome; the task will run again", "error", err)
 			return false
 		}
-		s.queue.change(func() { j.progress.err = err })
+		s.queue.change(func() { j.recordErr = err })
 		pause(parent, delay-time.Since(began))
 	}
 }

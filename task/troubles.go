@@ -20,26 +20,19 @@ const (
 	troubleWriteTimeout             = 2 * time.Second
 )
 
-// progress has what the troubles of a job depend on. A time is zero until it is known.
-type progress struct {
-	started time.Time // its handler
-	ended   time.Time // when it got its outcome
-	err     error     // of the last try to record that
-}
-
 // trouble returns an empty Kind if there is none. A blocked outcome is reported at once if other workers can use its slot.
 func (j *job) trouble() (t store.TaskTrouble) {
-	switch p := j.progress; {
+	switch {
 	case j.stage == resting:
-	case !p.ended.IsZero():
-		if age, freed := time.Since(p.ended), j.stage == blocked; age >= store.LateOutcome || freed && len(j.kind.sharedSlots) > 0 {
+	case !j.ended.IsZero():
+		if age, freed := time.Since(j.ended), j.stage == blocked; age >= store.LateOutcome || freed && len(j.kind.sharedSlots) > 0 {
 			t = store.TaskTrouble{Kind: store.TroubleUnrecorded, Age: age, SlotFreed: freed}
 		}
-		if t.Kind != "" && p.err != nil {
-			t.Error = p.err.Error()
+		if t.Kind != "" && j.recordErr != nil {
+			t.Error = j.recordErr.Error()
 		}
-	case j.stage == running && time.Since(p.started)-j.kind.Timeout >= lateHandler:
-		t.Kind, t.Age = store.TroubleOverdue, time.Since(p.started)-j.kind.Timeout
+	case j.stage == running && time.Since(j.started)-j.kind.Timeout >= lateHandler:
+		t.Kind, t.Age = store.TroubleOverdue, time.Since(j.started)-j.kind.Timeout
 	case j.alone() && !j.BadGateway: // that has its own report
 		t.Kind, t.Age = store.TroubleLastAttempt, time.Since(j.claimed)
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -29,27 +27,8 @@ var errNoReturn = errors.New("the handler exited without returning (runtime.Goex
 
 var errNotCommitted = errors.New("the transaction passed to Complete was not committed")
 
-// hand is a task in a handler's hands.
-type hand struct {
-	tasks store.Tasks
-	*store.Task
-	mu        sync.Mutex
-	until     time.Time // when others take it
-	result    string
-	completed bool                    // Complete was called
-	canceled  atomic.Bool             // see watchStops
-	cancel    context.CancelCauseFunc // ends the handler's context; set before the job's goroutine starts
-	cost      taskcost.Meter
-}
-
-type handKey struct{}
-
-func of(ctx context.Context) (*hand, error) {
-	if h, ok := ctx.Value(handKey{}).(*hand); ok {
-		return h, nil
-	}
-	return nil, errNoHandler
-}
+// jobKey finds the job in the context of its handler.
+type jobKey struct{}
 
 // Complete notes that the task is done in the transaction that writes what came of it: both
 // exist, or neither does, however often the task is done. ctx is the Handler's. Call it last,
@@ -61,22 +40,22 @@ func of(ctx context.Context) (*hand, error) {
 // rolled back, and with it what was written. On PostgreSQL with repeatable read, a transaction that
 // began long before has to begin anew: the task was renewed since.
 func Complete(ctx context.Context, tx outrider.Execer) error {
-	h, err := of(ctx)
-	if err != nil {
-		return err
+	j, ok := ctx.Value(jobKey{}).(*job)
+	if !ok {
+		return errNoHandler
 	}
 	if err := outrider.CheckTransaction(tx); err != nil {
 		return fmt.Errorf("task: Complete: %w", err)
 	}
-	h.mu.Lock()
-	result := h.result
-	h.mu.Unlock()
-	if err := h.tasks.Complete(ctx, tx, h.Task, result); err != nil {
+	j.mu.Lock()
+	result := j.result
+	j.mu.Unlock()
+	if err := j.tasks.Complete(ctx, tx, j.Task, result); err != nil {
 		return err
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.completed = true
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.completed = true
 	return nil
 }
 
@@ -84,13 +63,13 @@ func Complete(ctx context.Context, tx outrider.Execer) error {
 // something else than a failure. It is kept once the task is done, by tables with a column for
 // it. Call it before Complete. A text that exceeds 1 MiB or its column is stored with outrider.TruncatedMark at its end.
 func Result(ctx context.Context, text string) error {
-	h, err := of(ctx)
-	if err != nil {
-		return err
+	j, ok := ctx.Value(jobKey{}).(*job)
+	if !ok {
+		return errNoHandler
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.result = text
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.result = text
 	return nil
 }
 
@@ -150,16 +129,16 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 
 // do calls the handler. A panic is an error, and so is
 // the end of the goroutine, as by a test that fails.
-func (w *Worker) do(ctx context.Context, h *hand, k *kind) error {
-	deadline := time.Now().Add(k.Timeout)
-	own, stop := context.WithDeadlineCause(taskcost.With(context.WithValue(ctx, handKey{}, h), &h.cost), deadline, k.timedOut)
+func (w *Worker) do(ctx context.Context, j *job) error {
+	deadline := time.Now().Add(j.kind.Timeout)
+	own, stop := context.WithDeadlineCause(taskcost.With(context.WithValue(ctx, jobKey{}, j), &j.cost), deadline, j.kind.timedOut)
 	defer stop()
-	defer h.keepLater(ctx, k.Timeout+w.cfg.Grace)() // a handler that ignores its context can still succeed
+	defer j.keepLater(ctx, j.kind.Timeout+w.cfg.Grace)() // a handler that ignores its context can still succeed
 	returned := make(chan error, 1)
 	go func() {
 		err := errNoReturn
 		defer func() { returned <- err }()
-		err = w.recordRefusal(h.Task, taskfail.Guard(w.cfg.Logger, "task handler panicked", h.ID, func() error { return k.Do(own, h.Task) }))
+		err = w.recordRefusal(j.Task, taskfail.Guard(w.cfg.Logger, "task handler panicked", j.ID, func() error { return j.kind.Do(own, j.Task) }))
 	}()
 	err := <-returned
 	if !time.Now().Before(deadline) { // a connection can report the deadline before the context does
@@ -184,14 +163,14 @@ func withGrace(ctx, end context.Context, grace time.Duration) (_ context.Context
 
 // keepLater runs keep for at most limit, until stop is called. Most tasks end before their first
 // renewal, so it starts no goroutine until then.
-func (h *hand) keepLater(ctx context.Context, limit time.Duration) (stop func()) {
+func (j *job) keepLater(ctx context.Context, limit time.Duration) (stop func()) {
 	keeping, end := context.WithCancel(context.WithoutCancel(ctx))
 	deadline, over := time.Now().Add(limit), make(chan struct{})
-	timer := time.AfterFunc(min(time.Until(h.until)/10, time.Second), func() {
+	timer := time.AfterFunc(min(time.Until(j.until)/10, time.Second), func() {
 		defer close(over)
 		keeping, end := context.WithDeadline(keeping, deadline)
 		defer end()
-		h.keep(keeping, h.cancel)
+		j.keep(keeping)
 	})
 	return func() {
 		if end(); !timer.Stop() {
@@ -202,27 +181,27 @@ func (h *hand) keepLater(ctx context.Context, limit time.Duration) (stop func())
 
 // keep renews a task for as long as it is in hand. Where that cannot be, the handler is to end
 // shortly before others take it.
-func (h *hand) keep(ctx context.Context, cancel context.CancelCauseFunc) {
-	early := min(time.Until(h.until)/10, 5*time.Second)
+func (j *job) keep(ctx context.Context) {
+	early := min(time.Until(j.until)/10, 5*time.Second)
 	for {
-		left := time.Until(h.until) - early
+		left := time.Until(j.until) - early
 		if left <= 0 {
-			cancel(timeoutError{", because its claim could not be extended (stuck_after)"})
+			j.cancel(timeoutError{", because its claim could not be extended (stuck_after)"})
 			return
 		}
 		if !pause(ctx, min(left, max(left/3, early))) {
 			return
 		}
 		renewing, stop := context.WithTimeout(ctx, max(left/3, early))
-		until, err := h.tasks.Renew(renewing, h.Task)
+		until, err := j.tasks.Renew(renewing, j.Task)
 		stop()
 		switch {
-		case err == nil && until.After(h.until):
-			h.until = until
+		case err == nil && until.After(j.until):
+			j.until = until
 		case errors.Is(err, store.ErrCompleted):
 			return
 		case errors.Is(err, store.ErrFenced):
-			cancel(errLost)
+			j.cancel(errLost)
 			return
 		}
 	}
