@@ -197,10 +197,9 @@ func New(cfg Config) (*Worker, error) {
 	if cfg.Tasks == nil || (cfg.Do == nil) == (len(cfg.Types) == 0) {
 		return nil, errors.New("task: Config requires Tasks and exactly one of Types and Do")
 	}
-	for _, n := range []float64{float64(cfg.Every), float64(cfg.MaxAttempts), float64(cfg.Grace), float64(cfg.Concurrency), float64(cfg.Prefetch), float64(cfg.SharedConcurrency), float64(cfg.Timeout), float64(cfg.Poll), float64(cfg.Keep), cfg.Rate, cfg.SharedRate} {
-		if n < 0 || math.IsNaN(n) {
-			return nil, errors.New("task: numbers and durations in Config must not be negative")
-		}
+	if min(cfg.Concurrency, cfg.Prefetch, cfg.SharedConcurrency, cfg.MaxAttempts) < 0 ||
+		min(cfg.Every, cfg.Grace, cfg.Timeout, cfg.Poll, cfg.Keep) < 0 || !(min(cfg.Rate, cfg.SharedRate) >= 0) { // a rate can be NaN
+		return nil, errors.New("task: numbers and durations in Config must not be negative")
 	}
 	if cfg.Prefetch > 0 && cfg.Every > 0 {
 		return nil, errors.New("task: Config.Prefetch cannot be combined with Every")
@@ -208,19 +207,16 @@ func New(cfg Config) (*Worker, error) {
 	if err := errors.Join(cfg.Backoff.validate(cfg.Tasks.Features()), cfg.Cost.validate()); err != nil {
 		return nil, err
 	}
-	orDefault(&cfg.Concurrency, 1)
-	orDefault(&cfg.Timeout, taskfail.DefaultTimeout)
-	orDefault(&cfg.MaxAttempts, 5)
-	if orDefault(&cfg.MaxPostponements, 20); cfg.MaxPostponements < 0 {
+	cfg.Concurrency = cmp.Or(cfg.Concurrency, 1)
+	cfg.Timeout = cmp.Or(cfg.Timeout, taskfail.DefaultTimeout)
+	cfg.MaxAttempts = cmp.Or(cfg.MaxAttempts, 5)
+	if cfg.MaxPostponements = cmp.Or(cfg.MaxPostponements, 20); cfg.MaxPostponements < 0 {
 		cfg.MaxPostponements = math.MaxInt
 	}
-	orDefault(&cfg.Grace, 30*time.Second)
-	orDefault(&cfg.Poll, taskfail.DefaultPoll)
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
+	cfg.Grace = cmp.Or(cfg.Grace, 30*time.Second)
+	cfg.Poll = cmp.Or(cfg.Poll, taskfail.DefaultPoll)
 	cfg.Replaces = slices.Clone(cfg.Replaces)
-	cfg.Logger = errtext.WithDetails(cfg.Logger)
+	cfg.Logger = errtext.WithDetails(cmp.Or(cfg.Logger, slog.Default()))
 	w := &Worker{cfg: cfg, features: cfg.Tasks.Features(), wake: make(chan struct{}, 1)}
 	w.adjustments.added = make(chan struct{}, 1)
 	types := cfg.Types
@@ -236,9 +232,9 @@ func New(cfg Config) (*Worker, error) {
 				return nil, errors.New("task: Config.WrapHandler has returned nil")
 			}
 		}
-		orDefault(&t.Concurrency, cfg.Concurrency)
-		orDefault(&t.Timeout, cfg.Timeout)
-		orDefault(&t.MaxAttempts, cfg.MaxAttempts)
+		t.Concurrency = cmp.Or(t.Concurrency, cfg.Concurrency)
+		t.Timeout = cmp.Or(t.Timeout, cfg.Timeout)
+		t.MaxAttempts = cmp.Or(t.MaxAttempts, cfg.MaxAttempts)
 		k := kind{Type: t, name: name, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
 		if err := k.setLimits(&cfg); err != nil {
 			return nil, fmt.Errorf("task: Config.Types: %s: %w", name, err)
@@ -249,12 +245,6 @@ func New(cfg Config) (*Worker, error) {
 		return nil, err
 	}
 	return w, nil
-}
-
-func orDefault[T int | time.Duration](p *T, to T) {
-	if *p == 0 {
-		*p = to
-	}
 }
 
 // each is the time from one beginning to the next.
