@@ -138,7 +138,7 @@ func (s *situation) pacing(k *kindState, b backlog) (window, lead time.Duration)
 		window = min(window, time.Duration(s.equalShare())*min(p.every, window)/3)
 	}
 	switch window = min(max(window, minClaimWindow, 4*s.claimTook), maxClaimWindow); {
-	case exact && len(k.rates) > 0: // the pacer delays the later tasks of a claim beyond their shared starts, by up to one window
+	case exact && len(k.limits.Rates) > 0: // the pacer delays the later tasks of a claim beyond their shared starts, by up to one window
 		return minClaimWindow, window
 	case !exact && !p.ofType && b.tasks == 0: // no other task can use the slot meanwhile
 		return window, maxHorizon

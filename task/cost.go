@@ -69,12 +69,12 @@ func (w *Worker) settleCost(j *job, o store.Outcome, report taskcost.Report) flo
 		w.cfg.Logger.Warn("reported cost ignored, because it is not a number from 0 to 1e15", "id", j.ID, "row", j.Row, "cost", report.Invalid)
 	}
 	if j.kind.charged() && (report.Valid || o.Deferred || o.Unstarted) {
-		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - j.kind.cost.Every)
+		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - j.kind.limits.Cost.Every)
 	}
 	if j.kind.charged() && report.Valid {
 		w.usage.add(&w.usage.cost, j.Task.Type, report.Cost)
 	} else if j.kind.charged() && !o.Deferred && !o.Unstarted {
-		w.usage.add(&w.usage.cost, j.Task.Type, j.kind.cost.Every.Seconds()*w.cfg.Cost.Rate)
+		w.usage.add(&w.usage.cost, j.Task.Type, j.kind.limits.Cost.Every.Seconds()*w.cfg.Cost.Rate)
 	}
 	return report.Cost
 }

@@ -13,11 +13,9 @@ import (
 type kind struct {
 	// New sets these fields, which then never change.
 	Type
-	name        string // empty for Config.Do
-	rates       []store.Rate
-	sharedSlots []store.TaskConcurrency
-	cost        store.Rate // its Every is 0 unless the kind is charged
-	timedOut    error      // the cause with which Timeout ends a context
+	name     string           // empty for Config.Do
+	limits   store.TakeParams // the type and its shared limits, with which each claim begins
+	timedOut error            // the cause with which Timeout ends a context
 
 	// Each run has its own copy of the kind, and sets these fields once.
 	index  int // in slots.kinds
@@ -33,23 +31,28 @@ type kind struct {
 
 // setLimits gives a kind the limits that its claims pass to the store. The worker's precede the type's.
 func (k *kind) setLimits(cfg *Config) error {
+	p := &k.limits
+	p.Type, p.GroupLimit = k.name, k.GroupConcurrency
+	if k.GroupRate > 0 {
+		p.GroupEvery = each(k.GroupRate)
+	}
 	if cfg.SharedRate > 0 {
-		k.rates = append(k.rates, store.Rate{Name: cfg.Name, Every: each(cfg.SharedRate)})
+		p.Rates = append(p.Rates, store.Rate{Name: cfg.Name, Every: each(cfg.SharedRate)})
 	}
 	if k.SharedRate > 0 {
-		k.rates = append(k.rates, store.Rate{Name: k.name, Every: each(k.SharedRate)})
+		p.Rates = append(p.Rates, store.Rate{Name: k.name, Every: each(k.SharedRate)})
 	}
 	if cfg.SharedConcurrency > 0 {
-		k.sharedSlots = append(k.sharedSlots, store.TaskConcurrency{Name: cfg.Name, Types: slices.Sorted(maps.Keys(cfg.Types)), Limit: cfg.SharedConcurrency})
+		p.Concurrency = append(p.Concurrency, store.TaskConcurrency{Name: cfg.Name, Types: slices.Sorted(maps.Keys(cfg.Types)), Limit: cfg.SharedConcurrency})
 	}
 	if k.SharedConcurrency > 0 {
-		k.sharedSlots = append(k.sharedSlots, store.TaskConcurrency{Name: k.name, Types: []string{k.name}, Limit: k.SharedConcurrency})
+		p.Concurrency = append(p.Concurrency, store.TaskConcurrency{Name: k.name, Types: []string{k.name}, Limit: k.SharedConcurrency})
 	}
 	charge, err := cfg.Cost.chargeOf(k.CostEstimate)
 	if err != nil {
 		return err
 	}
-	k.cost = store.Rate{Name: cfg.Name, Every: charge, PerSecond: cfg.Cost.Rate}
+	p.Cost = store.Rate{Name: cfg.Name, Every: charge, PerSecond: cfg.Cost.Rate}
 	const needsGroups = " requires the table outbox_tasks, because other tables store no groups"
 	switch native := cfg.Tasks.Features().Native; {
 	case !native && k.GroupConcurrency > 0:
@@ -60,25 +63,16 @@ func (k *kind) setLimits(cfg *Config) error {
 	return nil
 }
 
-func (k *kind) charged() bool { return k.cost.Every > 0 }
+func (k *kind) charged() bool { return k.limits.Cost.Every > 0 }
 
 // countsClaims reports whether a kind has a shared limit other than a rate. Such a limit counts a task from its claim.
 func (k *kind) countsClaims() bool {
-	return len(k.sharedSlots) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
-}
-
-// takeParams returns the type and the limits of a kind.
-func (k *kind) takeParams() store.TakeParams {
-	p := store.TakeParams{Type: k.name, Rates: k.rates, Concurrency: k.sharedSlots, Cost: k.cost, GroupLimit: k.GroupConcurrency}
-	if k.GroupRate > 0 {
-		p.GroupEvery = each(k.GroupRate)
-	}
-	return p
+	return len(k.limits.Concurrency) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
 }
 
 // yieldTo returns the entry of store.TakeParams.YieldTo for a higher kind, unless k shares no limit with it.
 func (w *Worker) yieldTo(k, higher *kind) (p store.TakeParams, shares bool) {
-	p = higher.takeParams()
+	p = higher.limits
 	if w.cfg.SharedRate > 0 {
 		p.Rates, shares = p.Rates[1:], true
 	}

@@ -50,10 +50,8 @@ func (w *Worker) recordPostponement(t *store.Task, f *taskfail.Failure) refusal.
 // task waits that much longer, because its priority could otherwise make it the first each time.
 func (w *Worker) timeForAnotherTask(k *kind) time.Duration {
 	interval := w.cfg.Every
-	for _, rate := range []float64{w.cfg.Rate, w.cfg.SharedRate, k.SharedRate} {
-		if rate > 0 {
-			interval = max(interval, each(rate))
-		}
+	for _, p := range k.pacers {
+		interval = max(interval, p.every)
 	}
 	return interval + w.cfg.Poll + refusal.ProbeInterval
 }

@@ -110,7 +110,7 @@ func (r *round) forecast(within time.Duration) map[string]bool {
 	defer cancel()
 	claims := make([]store.TakeParams, len(r.kinds))
 	for i, k := range r.queue.kinds {
-		claims[i] = k.takeParams()
+		claims[i] = k.limits
 	}
 	return r.cfg.Tasks.Forecast(ctx, claims, within)
 }
@@ -151,7 +151,7 @@ func (r *round) ask(ctx context.Context, i int, plan claimPlan) (claimed, ends b
 }
 
 func (r *round) params(k *kindState, plan claimPlan) store.TakeParams {
-	p := k.takeParams()
+	p := k.limits
 	p.Size, p.Ahead, p.Pace, p.MaxAttempts = plan.size, r.seen.horizon(), k.pace(), k.MaxAttempts
 	p.Except, p.Singly, p.Unrecorded = slices.Sorted(maps.Keys(r.held)), r.refusals.Paced, r.unrecorded
 	p.NoRecovery, p.AnyOrder = r.noRecovery, min(k.Concurrency, r.cfg.Concurrency) >= manySlots
@@ -208,7 +208,7 @@ func (r *round) noteStarts(k *kindState, tasks []*store.Task, p store.TakeParams
 	} else if p.Pace.Every > 0 {
 		k.pacers[len(k.pacers)-1].delayed(time.Until(paced))
 	}
-	if len(k.rates) > 0 {
+	if len(k.limits.Rates) > 0 {
 		k.notBefore = last.Add(p.Ahead/5 + r.jitter - p.Ahead)
 	}
 }
@@ -250,7 +250,7 @@ func (r *round) waitForLimit(k *kind, wait store.TakeWait) {
 
 // waitForCost postpones all charged kinds to the same time, so that they keep their order.
 func (r *round) waitForCost(k *kind, wait store.TakeWait) {
-	if debt := wait.Reached.For; debt > longDebt+k.cost.Every && time.Until(k.reached.current().Until) < longDebt/2 {
+	if debt := wait.Reached.For; debt > longDebt+k.limits.Cost.Every && time.Until(k.reached.current().Until) < longDebt/2 {
 		r.cfg.Logger.Warn("reported costs delay the next task", "for", debt.Round(time.Second), "hint", "if a report was wrong, retry a waiting task")
 	}
 	wait.For = r.varied(wait.For)

@@ -22,7 +22,7 @@ import (
 //  2. The worker asks for no task of this type: the type is held, has all its slots, has enough tasks waiting for a rate, or
 //     other types go first. See claimSize.
 //  3. The worker has not asked since the task became due, or the forecast did not show it yet. See idlePolls.
-//  4. The store has given the claim other tasks or none: one of the shared limits in kind.takeParams is reached, a type with a
+//  4. The store has given the claim other tasks or none: one of the shared limits in kind.limits is reached, a type with a
 //     higher priority needs it, the task's group is held or blocked, or other tasks go first. See round.ask.
 //     The task of a crashed worker is due when its claim has expired, and then goes before the others of its type.
 //  5. The task is claimed, and waits for a slot or for its start. See startQueue.
@@ -156,7 +156,7 @@ func (s *scheduler) situation(held map[string]time.Duration) situation {
 func (s *scheduler) endWaitsForRefunds() {
 	start, cost := s.startReturned.Swap(false), s.adjustments.refunded.Swap(false)
 	for _, k := range s.kinds {
-		if start && len(k.rates) > 0 || cost && k.charged() {
+		if start && len(k.limits.Rates) > 0 || cost && k.charged() {
 			k.notBefore = time.Time{}
 		}
 		for i := 0; start && i < len(k.pacers); i++ {

@@ -25,7 +25,7 @@ func (j *job) trouble() (t store.TaskTrouble) {
 	switch {
 	case j.stage == resting:
 	case !j.ended.IsZero():
-		if age, freed := time.Since(j.ended), j.stage == blocked; age >= store.LateOutcome || freed && len(j.kind.sharedSlots) > 0 {
+		if age, freed := time.Since(j.ended), j.stage == blocked; age >= store.LateOutcome || freed && len(j.kind.limits.Concurrency) > 0 {
 			t = store.TaskTrouble{Kind: store.TroubleUnrecorded, Age: age, SlotFreed: freed}
 		}
 		if t.Kind != "" && j.recordErr != nil {
