@@ -68,13 +68,15 @@ func (w *Worker) settleCost(j *job, o store.Outcome, report taskcost.Report) flo
 	if report.Invalid != "" {
 		w.cfg.Logger.Warn("reported cost ignored, because it is not a number from 0 to 1e15", "id", j.ID, "row", j.Row, "cost", report.Invalid)
 	}
-	if j.kind.charged() && (report.Valid || o.Deferred || o.Unstarted) {
-		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - j.kind.limits.Cost.Every)
-	}
-	if j.kind.charged() && report.Valid {
-		w.usage.add(&w.usage.cost, j.Task.Type, report.Cost)
-	} else if j.kind.charged() && !o.Deferred && !o.Unstarted {
-		w.usage.add(&w.usage.cost, j.Task.Type, j.kind.limits.Cost.Every.Seconds()*w.cfg.Cost.Rate)
+	switch charge := j.kind.limits.Cost.Every; {
+	case charge == 0:
+	case report.Valid:
+		w.adjustments.add(w.cfg.Cost.duration(report.Cost) - charge)
+		w.usage.add(w.usage.cost, j.Type, report.Cost)
+	case o.Deferred, o.Unstarted:
+		w.adjustments.add(-charge)
+	default:
+		w.usage.add(w.usage.cost, j.Type, charge.Seconds()*w.cfg.Cost.Rate)
 	}
 	return report.Cost
 }

@@ -218,6 +218,7 @@ func New(cfg Config) (*Worker, error) {
 	cfg.Replaces = slices.Clone(cfg.Replaces)
 	cfg.Logger = errtext.WithDetails(cmp.Or(cfg.Logger, slog.Default()))
 	w := &Worker{cfg: cfg, features: cfg.Tasks.Features(), wake: make(chan struct{}, 1)}
+	w.usage.slot, w.usage.cost = means{}, means{}
 	w.adjustments.added = make(chan struct{}, 1)
 	types := cfg.Types
 	if cfg.Do != nil {

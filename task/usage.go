@@ -46,7 +46,7 @@ func (w *Worker) Usage() Usage {
 // usageMeter computes a Usage. It is safe for concurrent use.
 type usageMeter struct {
 	mu          sync.Mutex
-	slot, cost  means
+	slot, cost  means // New creates them
 	activeAt    time.Time
 	published   Usage
 	publishedAt time.Time // zero if the next read must publish the means
@@ -55,29 +55,11 @@ type usageMeter struct {
 type mean struct {
 	value float64
 	n     int
-	noted float64 // the value when add last reported it
+	noted float64 // the value when add last caused a publication
 }
 
 // means has one for each type.
 type means map[string]mean
-
-// add reports whether the mean has changed too much to wait for usageInterval.
-func (m *means) add(taskType string, value float64) (changed bool) {
-	if *m == nil {
-		*m = means{}
-	}
-	x, known := (*m)[taskType]
-	if !known && len(*m) >= maxUsageTypes {
-		return false
-	}
-	x.n = min(x.n+1, usageMemory)
-	x.value += (value - x.value) / float64(x.n)
-	if changed = !known || math.Abs(x.value-x.noted) > x.noted*usageChange; changed {
-		x.noted = x.value
-	}
-	(*m)[taskType] = x
-	return changed
-}
 
 func (u *usageMeter) claimed() {
 	u.mu.Lock()
@@ -94,15 +76,24 @@ func (u *usageMeter) ended(j *job, took, refill time.Duration) {
 	if !j.prefetched { // otherwise another task was waiting for the slot
 		slot = max(slot, time.Since(later(j.claimed, j.Start))) + refill
 	}
-	u.add(&u.slot, j.Task.Type, float64(slot))
+	u.add(u.slot, j.Task.Type, float64(slot))
 }
 
-func (u *usageMeter) add(to *means, taskType string, value float64) {
+// add adds a value to the slot or cost means of u. The next read publishes them if one has changed too much to wait for usageInterval.
+func (u *usageMeter) add(to means, taskType string, value float64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.activeAt = time.Now(); to.add(taskType, value) {
-		u.publishedAt = time.Time{}
+	u.activeAt = time.Now()
+	x, known := to[taskType]
+	if !known && len(to) >= maxUsageTypes {
+		return
 	}
+	x.n = min(x.n+1, usageMemory)
+	x.value += (value - x.value) / float64(x.n)
+	if !known || math.Abs(x.value-x.noted) > x.noted*usageChange {
+		x.noted, u.publishedAt = x.value, time.Time{}
+	}
+	to[taskType] = x
 }
 
 // read also returns for how long no task has started or ended.
