@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/outrider-dev/outrider/internal/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
@@ -143,7 +142,9 @@ func (w *Worker) failed(ctx context.Context, j *job, err error, f *taskfail.Fail
 	case rule.attempt == attemptFree, rule.attempt == attemptLimited && !verdict.Counts:
 		o.Attempts--
 		rule.stored.apply(&o, f, ctx.Err() != nil)
-		rule.slot.apply(&o, cmp.Or(f.Timeout, j.kind.Timeout))
+		if rule.slot != slotFreed {
+			o.KeepSlot, o.Unstarted = cmp.Or(f.Timeout, j.kind.Timeout), rule.slot == slotKeptForEarlier
+		}
 	case rule.attempt == attemptFinal, j.LastAttempt():
 		o.State = store.Failed
 	default:
@@ -155,14 +156,7 @@ func (w *Worker) failed(ctx context.Context, j *job, err error, f *taskfail.Fail
 func (r storeRule) apply(o *store.Outcome, f *taskfail.Failure, stopping bool) {
 	switch r {
 	case storeError:
-	case storePostponement:
-		markDeferred(o)
-	case storeNothing, storeSnooze:
-		markDeferred(o)
-		o.Class, o.Snoozed = "", r == storeSnooze
-	case storeDeferral:
-		markDeferred(o)
-		o.Class, o.Message = taskfail.ClassDeferred, f.Error()
+		return
 	case storeInterruption:
 		o.Class, o.Message = string(sink.ClassStopped), cause.Interrupted
 		o.Interrupted = true
@@ -170,21 +164,15 @@ func (r storeRule) apply(o *store.Outcome, f *taskfail.Failure, stopping bool) {
 		if !stopping { // only the endpoint is stopping, so this worker would send the task again
 			o.Due = taskfail.MinDelay
 		}
+		return
+	case storePostponement:
+	case storeNothing, storeSnooze:
+		o.Class, o.Snoozed = "", r == storeSnooze
+	case storeDeferral:
+		o.Class, o.Message = taskfail.ClassDeferred, f.Error()
 	}
-}
-
-func markDeferred(o *store.Outcome) {
 	o.Deferred = true
-	if o.Due > 0 {
+	if o.Due = max(o.Due, 0); o.Due > 0 {
 		o.Due = max(o.Due, taskfail.MinDelay)
-	} else {
-		o.Due = 0
 	}
-}
-
-func (r slotRule) apply(o *store.Outcome, timeout time.Duration) {
-	if r != slotFreed {
-		o.KeepSlot = timeout
-	}
-	o.Unstarted = r == slotKeptForEarlier
 }
