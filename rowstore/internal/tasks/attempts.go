@@ -51,16 +51,9 @@ func (l attemptLog) queue(t *state.Tx, claims []*claim, found func(*claim, store
 		return nil
 	}
 	var a storedAttempt
-	index, scanner := byRow(o.Mapping, claims), o.Keys.Scanner()
-	dest := scanner.Dest(&a.earlierErrors, &a.number, &a.worker, &a.started, &a.renewed, &a.now)
+	scan := scanByRow(o.Mapping, claims, found, &a, &a.earlierErrors, &a.number, &a.worker, &a.started, &a.renewed, &a.now)
 	in, args := o.Keys.In(keysOf(claims))
-	return t.Queue(func(r *sql.Rows) error {
-		err := r.Scan(dest...)
-		for _, c := range index[o.Keys.IDKey(scanner.Key())] {
-			found(c, a)
-		}
-		return err
-	}, `select `+o.Keys.Columns()+`, coalesce(errors, ''), attempts, coalesce(worker, ''), `+o.Times.WallMicros(o.ClaimedAt, `started_at`)+`, `+
+	return t.Queue(scan, `select `+o.Keys.Columns()+`, coalesce(errors, ''), attempts, coalesce(worker, ''), `+o.Times.WallMicros(o.ClaimedAt, `started_at`)+`, `+
 		o.Times.Micros(o.ClaimedAt)+`, `+o.Now()+` from `+o.ByID+` where `+in, args...)
 }
 

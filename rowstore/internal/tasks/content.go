@@ -1,8 +1,6 @@
 package tasks
 
 import (
-	"database/sql"
-
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -30,22 +28,13 @@ func (g contentGuard) queueWhere(t *state.Tx, claims []*claim, where string, whe
 		return nil
 	}
 	var row content
-	index, scanner := byRow(m, claims), m.Keys.Scanner()
-	dest := scanner.Dest(&row.fingerprint)
+	dest, use := any(&row.fingerprint), found
 	if m.Kind() == outrider.SQLite {
-		dest = scanner.Dest(&row.text)
+		dest, use = &row.text, func(c *claim, row content) { found(c, content{mapping.HashText(row.text), row.text}) }
 	}
+	scan := scanByRow(m, claims, use, &row, dest)
 	in, args := m.Keys.In(keysOf(claims))
-	return t.Queue(func(r *sql.Rows) error {
-		err := r.Scan(dest...)
-		if m.Kind() == outrider.SQLite {
-			row.fingerprint = mapping.HashText(row.text)
-		}
-		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
-			found(c, row)
-		}
-		return err
-	}, `select `+m.Keys.Columns()+`, `+m.Fingerprint.Stored+` from `+m.ByID+` where `+m.Narrow(in, where), append(args, whereArgs...)...)
+	return t.Queue(scan, `select `+m.Keys.Columns()+`, `+m.Fingerprint.Stored+` from `+m.ByID+` where `+m.Narrow(in, where), append(args, whereArgs...)...)
 }
 
 // afterClaim records the content of new claims. Their rows have been locked since they were read.

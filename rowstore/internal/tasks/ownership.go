@@ -67,14 +67,22 @@ func keysOf(claims []*claim) []mapping.SortKey {
 	return keys
 }
 
-// byRow indexes claims by mapping.Keys.IDKey. A row can have a lost claim besides its current one.
-func byRow(m *mapping.Mapping, claims []*claim) map[mapping.SortKey][]*claim {
-	index := make(map[mapping.SortKey][]*claim, len(claims))
+// scanByRow returns the scan function of a query for the rows of some tasks, which selects mapping.Keys.Columns and then
+// the fields of row that are in dest. It calls found for each claim of a row, which can have a lost one besides its current one.
+func scanByRow[T any](m *mapping.Mapping, claims []*claim, found func(*claim, T), row *T, dest ...any) func(*sql.Rows) error {
+	index, scanner := make(map[mapping.SortKey][]*claim, len(claims)), m.Keys.Scanner()
 	for _, c := range claims {
 		id := m.Keys.IDKey(c.row.Key)
 		index[id] = append(index[id], c)
 	}
-	return index
+	all := scanner.Dest(dest...)
+	return func(r *sql.Rows) error {
+		err := r.Scan(all...)
+		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
+			found(c, *row)
+		}
+		return err
+	}
 }
 
 // ownership checks whether a worker still owns a task.
@@ -130,34 +138,35 @@ type storedClaim struct {
 	canceled  bool // its cancellation is requested
 }
 
+// claimColumns has the columns from which a storedClaim is made.
+type claimColumns struct {
+	owner             sql.NullString
+	number, claimedAt sql.NullInt64
+	canceled          bool
+}
+
 // queueStored queues a query that calls found for those of some tasks whose rows are claimed. lock is a locking clause or "".
 func (w ownership) queueStored(t *state.Tx, claims []*claim, lock string, found func(*claim, storedClaim)) error {
 	m := w.m
-	var owner sql.NullString
-	var number, claimedAt sql.NullInt64
-	index, scanner := byRow(m, claims), m.Keys.Scanner()
-	columns, dest := m.Text(m.ClaimedBy), scanner.Dest(&owner)
+	var row claimColumns
+	columns, dest := m.Text(m.ClaimedBy), []any{&row.owner}
 	if m.ClaimedBy == "" {
-		columns, dest = w.fence()+`, `+m.Times.Micros(m.ClaimedAt), scanner.Dest(&number, &claimedAt)
+		columns, dest = w.fence()+`, `+m.Times.Micros(m.ClaimedAt), []any{&row.number, &row.claimedAt}
 	}
-	var canceled bool
 	if w.steering.Detected() {
-		columns, dest = columns+`, cancel_requested_at is not null`, append(dest, &canceled)
+		columns, dest = columns+`, cancel_requested_at is not null`, append(dest, &row.canceled)
 	}
-	in, args := m.Keys.In(keysOf(claims))
-	return t.Queue(func(r *sql.Rows) error {
-		err := r.Scan(dest...)
-		stored := storedClaim{fence: owner.String, canceled: canceled}
+	scan := scanByRow(m, claims, func(c *claim, row claimColumns) {
+		stored := storedClaim{fence: row.owner.String, canceled: row.canceled}
 		if m.ClaimedBy == "" {
-			stored.fence, stored.claimedAt = number.Int64, claimedAt.Int64
+			stored.fence, stored.claimedAt = row.number.Int64, row.claimedAt.Int64
 		} else if m.NativeTasks {
-			stored.fence, stored.replaced = cutReplaced(owner.String)
+			stored.fence, stored.replaced = cutReplaced(row.owner.String)
 		}
-		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
-			found(c, stored)
-		}
-		return err
-	}, `select `+m.Keys.Columns()+`, `+columns+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Claimed)+lock, args...)
+		found(c, stored)
+	}, &row, dest...)
+	in, args := m.Keys.In(keysOf(claims))
+	return t.Queue(scan, `select `+m.Keys.Columns()+`, `+columns+` from `+m.ByID+` where `+m.Narrow(in, m.Where.Claimed)+lock, args...)
 }
 
 // queueFences queues the query that sets the fences of new claims, for a table without claimed_by.
@@ -215,19 +224,18 @@ func (w ownership) whySkipped(t *state.Tx, claims []*claim) (map[*claim]error, e
 // queueUncompleted queues a query that calls found for the tasks that were not completed under their claims.
 // A deleted row counts as completed, and so does a completed row that does not record its worker.
 func (w ownership) queueUncompleted(t *state.Tx, claims []*claim, found func(*claim)) error {
-	m, index, scanner := w.m, byRow(w.m, claims), w.m.Keys.Scanner()
-	var done bool
-	var owner sql.NullString
-	dest := scanner.Dest(&done, &owner)
+	m := w.m
+	type completion struct {
+		done  bool
+		owner sql.NullString
+	}
+	var row completion
 	_, overwritten := m.Spec.OnDelivery[m.ClaimedBy]
-	in, args := m.Keys.In(keysOf(claims))
-	return t.Queue(func(r *sql.Rows) error {
-		err := r.Scan(dest...)
-		for _, c := range index[m.Keys.IDKey(scanner.Key())] {
-			if !done || m.ClaimedBy != "" && !overwritten && c.fence != owner.String {
-				found(c)
-			}
+	scan := scanByRow(m, claims, func(c *claim, row completion) {
+		if !row.done || m.ClaimedBy != "" && !overwritten && c.fence != row.owner.String {
+			found(c)
 		}
-		return err
-	}, `select `+m.Keys.Columns()+`, case when `+m.Where.StatusIs(m.Status.Published)+` then 1 else 0 end, `+m.Text(m.ClaimedBy)+` from `+m.ByID+` where `+in, args...)
+	}, &row, &row.done, &row.owner)
+	in, args := m.Keys.In(keysOf(claims))
+	return t.Queue(scan, `select `+m.Keys.Columns()+`, case when `+m.Where.StatusIs(m.Status.Published)+` then 1 else 0 end, `+m.Text(m.ClaimedBy)+` from `+m.ByID+` where `+in, args...)
 }
