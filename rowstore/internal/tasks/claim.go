@@ -17,7 +17,6 @@ type claimer struct {
 	o          *state.Outbox
 	finder     *finder
 	fair       *fairFinder
-	types      *typeTurns
 	recovery   recovery
 	recorder   *recorder
 	attempts   attemptLog

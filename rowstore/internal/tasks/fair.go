@@ -22,7 +22,7 @@ const (
 type fairFinder struct {
 	index  readyIndex
 	finder *finder
-	types  *typeTurns
+	types  typeTurns
 	order  *dueOrder
 	basic  basicSearch
 	head   headSearch
@@ -43,9 +43,9 @@ func (s *sharedMap[K, V]) get(key K) V {
 
 func (s *sharedMap[K, V]) set(key K, value V) { s.m.Store(key, value) }
 
-func newFairFinder(o *state.Outbox, finder *finder, types *typeTurns) *fairFinder {
+func newFairFinder(o *state.Outbox, finder *finder) *fairFinder {
 	order := &dueOrder{}
-	return &fairFinder{index: newReadyIndex(o), finder: finder, types: types, order: order,
+	return &fairFinder{index: newReadyIndex(o), finder: finder, order: order,
 		basic: basicSearch{o, finder, order}, head: headSearch{order: order}, groups: groupTurns{order: order}}
 }
 

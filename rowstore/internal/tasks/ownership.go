@@ -22,9 +22,9 @@ import (
 type claim struct {
 	row        state.Row
 	group      string
-	storedType string // before an override
 	priority   int
 	inTurn     bool   // it uses the turn of its type and group
+	storedType string // that type, before an override; set with inTurn
 	turnEnds   string // see turn.after
 	slot       groupSlot
 	reserved   reservation

@@ -79,12 +79,12 @@ func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, securi
 		return nil, fmt.Errorf("rowstore: tasks: %w", err)
 	}
 	isolated, contents := &isolation{o: o}, contentGuard{o.Mapping}
-	finder, types, attempts := newFinder(o.Mapping, retryDelay), &typeTurns{}, newAttemptLog(o)
+	finder, attempts := newFinder(o.Mapping, retryDelay), newAttemptLog(o)
 	outcomes := &recorder{o: o, retryDelay: retryDelay, isolation: isolated, owners: owners, contents: contents, attempts: attempts, reuse: reuse,
 		qualified: o.Rows.InSchema(schema), writesHolds: sharesHolds}
 	outcomes.batches.run = outcomes.settle
 	outcomes.singles.run, outcomes.singles.limit = outcomes.settle, 1
-	claims := &claimer{o: o, finder: finder, fair: newFairFinder(o, finder, types), types: types, recovery: recovery{o, owners, attempts},
+	claims := &claimer{o: o, finder: finder, fair: newFairFinder(o, finder), recovery: recovery{o, owners, attempts},
 		recorder: outcomes, attempts: attempts, shared: &sharedLimits{o: o, isolation: isolated}, isolation: isolated, owners: owners,
 		contents: contents, reuse: reuse, watcher: watcher.Of(finder.watchedTasks()), readsHolds: sharesHolds}
 	return &Queue{claimer: claims, renewer: newRenewer(o, owners), recorder: outcomes, cleaner: &cleaner{o, security},

@@ -42,7 +42,7 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	c := &claim{}
 	err := r.Scan(rows, &c.row)
 	lastError := state.StoredText(r.m, r.m.Error, r.lastError.String)
-	c.storedType, c.group, c.priority = c.row.Record.Type, r.group, r.priority
+	c.group, c.priority = r.group, r.priority
 	if r.failedKey.Valid {
 		c.row.Record.AggregateID = r.failedKey.String
 	}
