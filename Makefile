@@ -93,7 +93,7 @@ test-clients: servers client-tools ## lint, type-check and test the Spring, Node
 .PHONY: lint
 lint: fmt-check lint-layout lint-go lint-js lint-shell lint-workflows ## check formatting and the layout, and run golangci-lint, ShellCheck, ESLint, tsc and actionlint
 
-GO_SOURCES = $(filter-out node_modules/ clients/,$(wildcard *.go */))
+GO_SOURCES = $(filter-out clients/,$(wildcard *.go */))
 
 .PHONY: fmt
 fmt: ## format all Go files

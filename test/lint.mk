@@ -25,7 +25,7 @@ ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 .PHONY: lint-js
 lint-js: node_modules
-	npm run --silent lint
+	npm --prefix test run --silent lint
 
 .PHONY: fmt-check
 fmt-check:

@@ -27,4 +27,4 @@ jdk-and-python: spring-tools python-tools
 
 .PHONY: node_modules
 node_modules: node-tools
-	@scripts/tools npm >/dev/null
+	@cd test && ../scripts/tools npm >/dev/null

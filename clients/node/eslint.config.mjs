@@ -1,5 +1,9 @@
-import js from "@eslint/js";
-import tseslint from "typescript-eslint";
+import { createRequire } from "node:module";
+
+// The linter's packages are those of test/package.json.
+const require = createRequire(new URL("../../test/package.json", import.meta.url));
+const js = require("@eslint/js");
+const tseslint = require("typescript-eslint");
 
 export default tseslint.config(
   js.configs.recommended,

@@ -1,6 +1,7 @@
 import js from "@eslint/js";
 import globals from "globals";
 
+// The patterns are relative to the root of the repository, where make lint-js runs ESLint.
 const assets = "admin/internal/console/assets/*.js";
 
 /** @type {import("eslint").Linter.Config[]} */
@@ -10,5 +11,5 @@ export default [
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   { ignores: [assets], languageOptions: { globals: globals.node } },
   // Browser tests contain functions that run in the page.
-  { files: [assets, "test/browser/*.mjs"], languageOptions: { globals: globals.browser } },
+  { files: [assets, "**/browser/*.mjs"], languageOptions: { globals: globals.browser } },
 ];
