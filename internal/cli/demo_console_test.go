@@ -83,7 +83,7 @@ func TestDemoConsole(t *testing.T) {
 	await("/operations/"+id, `Succeeded <b class="good">`)
 
 	// Neither a test message nor a pause may count as a violation when the demo ends.
-	read(browser.PostForm(console+"/actions/test", url.Values{"subject": {"broker"}}))
-	read(browser.PostForm(console+"/actions/pause", url.Values{"subject": {"broker"}}))
-	await("/api/v1/events?limit=10&where=destination:broker+state:pending", "next_cursor")
+	read(browser.PostForm(console+"/actions/test", url.Values{"subject": {"receiver"}}))
+	read(browser.PostForm(console+"/actions/pause", url.Values{"subject": {"receiver"}}))
+	await("/api/v1/events?limit=10&where=destination:receiver+state:pending", "next_cursor")
 }

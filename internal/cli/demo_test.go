@@ -12,15 +12,15 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
-// The relay is killed, the broker stopped, the way made slow and a message
-// poisoned, and the broker is down when the shop closes: nothing is lost, out of order, or sent though it was rolled back.
+// The relay is killed, the receiver stopped and slowed, and a message
+// poisoned, and the receiver is down when the shop closes: nothing is lost, out of order, or sent though it was rolled back.
 func TestDemo(t *testing.T) {
 	testkit.Timed(t, "the demo")
 	t.Setenv(asProgram, "1") // for the relay and the operator's commands
 	var out, log bytes.Buffer
 	code := Run(t.Context(), []string{
 		"demo", "--for", "4s", "--assert", "-o", "json", "--rate", "50",
-		"--script", "500ms poison, 1s kill, 1500ms stop-broker, 2500ms start-broker, 3s slow, 3500ms stop-broker",
+		"--script", "500ms poison, 1s kill, 1500ms stop-receiver, 2500ms start-receiver, 3s slow, 3500ms stop-receiver",
 	}, strings.NewReader(""), &out, &log)
 	if code != 0 {
 		t.Fatalf("exit %d\n%s", code, log.String())
@@ -32,7 +32,7 @@ func TestDemo(t *testing.T) {
 	if !v.OK || v.Kills != 1 || v.Outages != 2 || v.Skipped != 1 || v.Committed == 0 || v.RolledBack == 0 || v.First <= 0 || v.Delivered+v.Skipped != v.Committed {
 		t.Errorf("%+v\n%s", v, log.String())
 	}
-	for _, line := range []string{"killed the relay", "restarting it", "is FAILED (oversize) and blocks customer-", "outrider skip ", "the broker is running again"} {
+	for _, line := range []string{"killed the relay", "restarting it", "is FAILED (oversize) and blocks customer-", "outrider skip ", "the receiver is running again"} {
 		if !strings.Contains(log.String(), line) {
 			t.Errorf("nothing was said of %q:\n%s", line, log.String())
 		}

@@ -80,16 +80,16 @@ func TestDemoKeys(t *testing.T) {
 	s.press("k", "killed the relay")
 	s.wait("restarting it")
 	s.press("x", "running, pid ") // no key of ours
-	s.press("b", "the broker is stopped")
+	s.press("b", "the receiver is stopped")
 	s.wait("down")
-	s.press("b", "the broker is running again")
+	s.press("b", "the receiver is running again")
 	s.press("p", "enqueueing a poison message")
 	s.wait("is FAILED (oversize) and blocks customer-")
 	s.wait("outrider skip ")
-	s.press("s", "delay to the broker set")
+	s.press("s", "the receiver is slow")
 	s.wait("slow")
-	s.press("s", "delay to the broker removed")
-	s.press("q", "the relay was killed once, the broker stopped once")
+	s.press("s", "the receiver is fast again")
+	s.press("q", "the relay was killed once, the receiver stopped once")
 	<-read
 	if err := cmd.Wait(); err != nil {
 		s.mu.Lock()

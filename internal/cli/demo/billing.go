@@ -1,12 +1,9 @@
 package demo
 
 import (
-	"context"
 	"encoding/json"
-	"net"
 	"net/http"
 	"sync/atomic"
-	"time"
 )
 
 // flakyEvery is the number of orders for each temporary error of the billing service.
@@ -23,27 +20,15 @@ type invoice struct {
 // billing is a webhook receiver with faults, which gives the console failures to show.
 // The ledger does not count its deliveries.
 type billing struct {
-	url      string
-	server   http.Server
-	served   chan error
+	server
 	orders   atomic.Int64
 	repaired atomic.Bool // only invalid invoices are still rejected
 }
 
-func startBilling(ctx context.Context) (*billing, error) {
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	b := &billing{url: "http://" + listener.Addr().String() + "/events", served: make(chan error, 1)}
-	b.server.Handler, b.server.ReadHeaderTimeout = b, time.Minute
-	go func() { b.served <- b.server.Serve(listener) }()
-	return b, nil
-}
-
-func (b *billing) stop() {
-	_ = b.server.Close() // no request needs to finish
-	<-b.served           //nolint:errcheck // http.ErrServerClosed
+func newBilling() *billing {
+	b := &billing{}
+	b.handler = b
+	return b
 }
 
 func (b *billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -34,11 +34,11 @@ const (
 // situation is what the board shows beside the report.
 type situation struct {
 	Report
-	relay  int // pid, 0: none
-	broker bool
-	slow   bool
-	rate   int
-	phase  string
+	relay    int // pid, 0: none
+	receiver bool
+	slow     bool
+	rate     int
+	phase    string
 }
 
 // say notes something that happened.
@@ -147,23 +147,23 @@ func (b *board) picture(at time.Duration, s situation) string {
 	if s.relay == 0 {
 		relay = red + "stopped" + plain
 	}
-	broker := green + "up" + plain
+	receiver := green + "up" + plain
 	switch {
-	case !s.broker:
-		broker = red + "down" + plain
+	case !s.receiver:
+		receiver = red + "down" + plain
 	case s.slow:
-		broker = yellow + "slow" + plain
+		receiver = yellow + "slow" + plain
 	}
 	fmt.Fprintf(&w, "%soutrider demo%s   %s   %s\n\n", bold, plain, at.Round(time.Second), s.phase)
 	fmt.Fprintf(&w, "  shop      %d orders per second, one in ten rolled back; SQLite\n", s.rate)
 	fmt.Fprintf(&w, "  relay     %s\n", relay)
-	fmt.Fprintf(&w, "  broker    %s; NATS JetStream\n", broker)
+	fmt.Fprintf(&w, "  receiver  %s; HTTP\n", receiver)
 	fmt.Fprintf(&w, "  console   %s%s%s\n\n", bold, b.console, plain)
 	fmt.Fprintf(&w, "  committed   %9d        lost           %s\n", s.Committed, good(s.Lost))
 	fmt.Fprintf(&w, "  delivered   %9d        out of order   %s\n", s.Delivered, good(s.Breaks))
 	fmt.Fprintf(&w, "  waiting     %9d        duplicates     %9d\n", s.Waiting, s.Duplicates)
 	fmt.Fprintf(&w, "  skipped     %9d        rolled back    %9d, %s\n\n", s.Skipped, s.RolledBack, neverSent(s.Ghosts))
-	fmt.Fprintf(&w, "  commit to consumer     p50 %s   p95 %s   p99 %s\n\n", millis(s.P50), millis(s.P95), millis(s.P99))
+	fmt.Fprintf(&w, "  commit to receiver     p50 %s   p95 %s   p99 %s\n\n", millis(s.P50), millis(s.P95), millis(s.P99))
 	shown := latestLines
 	if n := b.rows(); n > 0 {
 		shown = min(max(0, n-otherLines), latestLines)
@@ -176,7 +176,7 @@ func (b *board) picture(at time.Duration, s situation) string {
 		}
 		fmt.Fprintf(&w, "%s%s%s\n", dim, text, plain)
 	}
-	fmt.Fprintf(&w, "\n  %sk%s kill -9 the relay   %sb%s stop or start the broker   %sp%s poison message   %ss%s slow or fast   %sq%s quit\n",
+	fmt.Fprintf(&w, "\n  %sk%s kill -9 the relay   %sb%s stop or start the receiver   %sp%s poison message   %ss%s slow or fast   %sq%s quit\n",
 		bold, plain, bold, plain, bold, plain, bold, plain, bold, plain)
 	return w.String()
 }

@@ -53,17 +53,17 @@ func (d *demo) startConsole(ctx context.Context) (stop func(), err error) {
 	}, nil
 }
 
-// resumeBroker ends a pause from the console, which would hold back the last orders.
-func (d *demo) resumeBroker(ctx context.Context) {
-	result, err := d.service.ResumeDestination(ctx, automation, ops.PauseRequest{Destination: "broker", Reason: "The demo is ending"})
+// resumeReceiver ends a pause from the console, which would hold back the last orders.
+func (d *demo) resumeReceiver(ctx context.Context) {
+	result, err := d.service.ResumeDestination(ctx, automation, ops.PauseRequest{Destination: "receiver", Reason: "The demo is ending"})
 	if err == nil && result.Changed { // it fails if the relay has not registered the destination yet
-		d.board.say("resumed delivery to the broker, which was paused in the console")
+		d.board.say("resumed delivery to the receiver, which was paused in the console")
 	}
 }
 
 // recordDiscards keeps a poison message that was discarded in the console from counting as lost.
 func (d *demo) recordDiscards(ctx context.Context) {
-	discarded, err := d.service.Events(ctx, ops.EventsRequest{Where: "state:discarded destination:broker", Descending: true})
+	discarded, err := d.service.Events(ctx, ops.EventsRequest{Where: "state:discarded destination:receiver", Descending: true})
 	if err != nil {
 		return // the caller polls
 	}

@@ -1,7 +1,7 @@
 // Package demo shows the whole on one machine, without a server: a shop that
-// places orders in SQLite, a relay in a process of its own, a broker, and a
-// consumer that compares what it gets with what was committed. Relay and broker
-// can be killed while it runs.
+// places orders in SQLite, a relay in a process of its own, and an HTTP receiver
+// that compares what it gets with what was committed. The relay can be killed and
+// the receiver stopped while it runs.
 package demo
 
 import (
@@ -58,8 +58,7 @@ type demo struct {
 	board    *board
 	ledger   *ledger
 	shop     *shop
-	broker   *broker
-	proxy    *proxy
+	receiver *receiver
 	relay    *relay
 	billing  *billing
 	service  *drivers.Service
@@ -72,12 +71,8 @@ type demo struct {
 	began    time.Time
 }
 
-const (
-	// slowWay is how long a slow way is, in each direction.
-	slowWay = 150 * time.Millisecond
-	// resolveAfter is for how long a blocked key is left for people to see.
-	resolveAfter = 1500 * time.Millisecond
-)
+// resolveAfter is for how long a blocked key is left for people to see.
+const resolveAfter = 1500 * time.Millisecond
 
 // Run runs the demonstration and reports how it ended. The error says that it
 // could not be run, not that something was lost.
@@ -108,28 +103,17 @@ func (d *demo) run(ctx context.Context) (Report, error) {
 	// What carries events goes on when the shop has closed.
 	carry, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	d.broker = &broker{dir: filepath.Join(d.dir, "broker")}
-	if err := d.broker.start(); err != nil {
-		return Report{}, fmt.Errorf("broker: %w", err)
+	d.receiver, d.billing = newReceiver(d.ledger), newBilling()
+	if err := d.receiver.start(ctx); err != nil {
+		return Report{}, fmt.Errorf("receiver: %w", err)
 	}
-	defer d.broker.stop()
-	consumer, err := newConsumer(ctx, d.broker.address(), d.ledger)
-	if err != nil {
-		return Report{}, fmt.Errorf("consumer: %w", err)
-	}
-	consumed := make(chan struct{})
-	go func() { consumer.run(carry); close(consumed) }()
-	defer func() { stop(); <-consumed }()
-	if d.proxy, err = newProxy(ctx, d.broker.address()); err != nil {
-		return Report{}, err
-	}
-	defer d.proxy.close()
+	defer d.receiver.stop()
 	closeShop, err := d.openShop(ctx)
 	if err != nil {
 		return Report{}, err
 	}
 	defer closeShop()
-	if d.billing, err = startBilling(carry); err != nil {
+	if err := d.billing.start(ctx); err != nil {
 		return Report{}, fmt.Errorf("billing: %w", err)
 	}
 	defer d.billing.stop()
@@ -226,10 +210,10 @@ func (d *demo) open(ctx context.Context) error {
 			}
 			return fmt.Errorf("shop: %w", err)
 		case <-step:
-			d.do(script[0].Action)
+			d.do(ctx, script[0].Action)
 			script = script[1:]
 		case k := <-d.Keys:
-			if d.key(k) {
+			if d.key(ctx, k) {
 				return nil
 			}
 		case <-redraw.C:
@@ -267,61 +251,61 @@ func (d *demo) sell(ctx context.Context) error {
 }
 
 // key does what a key stands for, and reports whether that is to quit.
-func (d *demo) key(k byte) bool {
+func (d *demo) key(ctx context.Context, k byte) bool {
 	const ctrlC, ctrlD = 3, 4
 	switch k {
 	case 'q', ctrlC, ctrlD:
 		return true
 	case 'k':
-		d.do(Kill)
+		d.do(ctx, Kill)
 	case 'b':
-		if d.broker.up() {
-			d.do(StopBroker)
+		if d.receiver.up() {
+			d.do(ctx, StopReceiver)
 		} else {
-			d.do(StartBroker)
+			d.do(ctx, StartReceiver)
 		}
 	case 'p':
-		d.do(Poison)
+		d.do(ctx, Poison)
 	case 's':
-		if d.proxy.slow() {
-			d.do(Fast)
+		if d.receiver.slow.Load() {
+			d.do(ctx, Fast)
 		} else {
-			d.do(Slow)
+			d.do(ctx, Slow)
 		}
 	}
 	return false
 }
 
-func (d *demo) do(a Action) {
+func (d *demo) do(ctx context.Context, a Action) {
 	switch a {
 	case Kill:
 		d.relay.kill()
-	case StopBroker:
-		if d.broker.up() {
+	case StopReceiver:
+		if d.receiver.up() {
 			d.stops++
-			d.board.say("the broker is stopped; events wait in the outbox without using up retry attempts")
-			d.broker.stop()
+			d.board.say("the receiver is stopped; events wait in the outbox without using up retry attempts")
+			d.receiver.stop()
 		}
-	case StartBroker:
-		if !d.broker.up() {
-			if err := d.broker.start(); err != nil {
-				d.board.say("the broker cannot be started: %v", err)
+	case StartReceiver:
+		if !d.receiver.up() {
+			if err := d.receiver.start(ctx); err != nil {
+				d.board.say("the receiver cannot be started: %v", err)
 				return
 			}
-			d.board.say("the broker is running again")
+			d.board.say("the receiver is running again")
 		}
 	case Poison:
 		select {
 		case d.poison <- struct{}{}:
-			d.board.say("enqueueing a poison message: it exceeds the broker's limit of %d KiB", maxPayload>>10)
+			d.board.say("enqueueing a poison message: it exceeds the receiver's limit of %d KiB", maxPayload>>10)
 		default: // plenty of it already
 		}
 	case Slow:
-		d.proxy.delay.Store(int64(slowWay))
-		d.board.say("network delay to the broker set to %v in each direction", slowWay)
+		d.receiver.slow.Store(true)
+		d.board.say("the receiver is slow; each response takes %v", 2*slowDelay)
 	case Fast:
-		d.proxy.delay.Store(0)
-		d.board.say("network delay to the broker removed")
+		d.receiver.slow.Store(false)
+		d.board.say("the receiver is fast again")
 	}
 }
 
@@ -339,7 +323,7 @@ func (d *demo) report() Report {
 
 func (d *demo) show() {
 	d.board.show(situation{
-		Report: d.report(), relay: d.relay.pid(), broker: d.broker.up(), slow: d.proxy.slow(),
+		Report: d.report(), relay: d.relay.pid(), receiver: d.receiver.up(), slow: d.receiver.slow.Load(),
 		rate: d.Rate, phase: d.phase,
 	})
 }
@@ -347,15 +331,15 @@ func (d *demo) show() {
 // drain lets what is committed arrive: whatever was broken is mended first.
 func (d *demo) drain(ctx context.Context) {
 	d.phase = "closed; delivering the remaining events"
-	d.do(StartBroker)
-	if d.proxy.slow() {
-		d.do(Fast)
-	}
-	d.board.say("the shop is closed; %s left to deliver", counted(d.report().Waiting))
 	// A person who pressed Ctrl-C still sees the end of it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.Drain)
 	defer cancel()
-	d.resumeBroker(ctx)
+	d.do(ctx, StartReceiver)
+	if d.receiver.slow.Load() {
+		d.do(ctx, Fast)
+	}
+	d.board.say("the shop is closed; %s left to deliver", counted(d.report().Waiting))
+	d.resumeReceiver(ctx)
 	resolved := make(chan struct{})
 	go func() { d.resolve(ctx); close(resolved) }()
 	defer func() { cancel(); <-resolved }()
@@ -369,7 +353,7 @@ func (d *demo) drain(ctx context.Context) {
 			d.board.say("%s not delivered within %v", counted(d.report().Waiting), d.Drain)
 			return
 		case k := <-d.Keys:
-			if d.key(k) {
+			if d.key(ctx, k) {
 				d.left = true
 				return
 			}
@@ -384,8 +368,7 @@ func (d *demo) drain(ctx context.Context) {
 // errLost says that a promise was broken.
 var errLost = errors.New("delivery guarantee violated")
 
-// firstWithin is far more than the first event takes on any machine. What it
-// takes on one is in docs/benchmarks.md.
+// firstWithin is far more than the first event takes on any machine.
 const firstWithin = 30 * time.Second
 
 // Verdict is nil if nothing was lost, out of order or sent though rolled back,

@@ -134,10 +134,14 @@ func TestPercentiles(t *testing.T) {
 }
 
 func TestParseScript(t *testing.T) {
-	got, err := ParseScript(" 4s stop-broker, 2s kill,6500ms start-broker, ")
-	want := []Step{{2 * time.Second, Kill}, {4 * time.Second, StopBroker}, {6500 * time.Millisecond, StartBroker}}
+	got, err := ParseScript(" 4s stop-receiver, 2s kill,6500ms start-receiver, ")
+	want := []Step{{2 * time.Second, Kill}, {4 * time.Second, StopReceiver}, {6500 * time.Millisecond, StartReceiver}}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
+	}
+	got, err = ParseScript("2s kill, 4s stop-broker, 6500ms start-broker")
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Errorf("aliases: %v\n%s", err, diff)
 	}
 	for _, bad := range []string{"kill", "2 kill", "-1s kill", "2s dance", "2s kill now"} {
 		if _, err := ParseScript(bad); err == nil {
@@ -215,10 +219,10 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 }
 
 func TestBoard(t *testing.T) {
-	b := &board{live: true, console: "http://127.0.0.1:40123", latest: []string{"   2.0s  killed the relay (kill -9 4711)", "   4.0s  the broker is stopped"}}
+	b := &board{live: true, console: "http://127.0.0.1:40123", latest: []string{"   2.0s  killed the relay (kill -9 4711)", "   4.0s  the receiver is stopped"}}
 	r := Report{Committed: 1234, Delivered: 1200, Waiting: 33, Skipped: 1, Duplicates: 12, RolledBack: 137,
 		P50: 2400 * time.Microsecond, P95: 31 * time.Millisecond, P99: 1200 * time.Millisecond}
-	got := b.picture(62*time.Second, situation{Report: r, relay: 4712, broker: true, slow: true, rate: 100, phase: "open"})
+	got := b.picture(62*time.Second, situation{Report: r, relay: 4712, receiver: true, slow: true, rate: 100, phase: "open"})
 	r.Lost, r.Breaks, r.Ghosts = 2, 1, 3
 	got += "----\n" + b.picture(63*time.Second, situation{Report: r, rate: 100, phase: "closed"})
 	got += "----\n" + summaryLine(situation{Report: r}) + "\n"

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ledger compares what the shop committed with what the consumer got. It is the
+// ledger compares what the shop committed with what the receiver got. It is the
 // judge of the demonstration, and knows nothing of how events travel.
 type ledger struct {
 	mu         sync.Mutex
@@ -37,7 +37,7 @@ type event struct {
 	committed, rolledBack, delivered, poison, skipped bool
 }
 
-// key is what the consumer knows of a customer.
+// key is what the receiver knows of a customer.
 type key struct {
 	high   int          // the highest n that was delivered
 	gaps   map[int]bool // below high, and not delivered
@@ -106,7 +106,7 @@ func (l *ledger) skip(id string) {
 	}
 }
 
-// deliver notes what the consumer got.
+// deliver notes what the receiver got.
 func (l *ledger) deliver(id string, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

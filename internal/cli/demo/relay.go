@@ -47,9 +47,9 @@ sources:
     operations: {approval: {above: 20}}
     retention: {published: %v, tasks: {done: 5m}, every: 1m, archive: {dir: archive}}
 destinations:
-  - name: broker
-    nats: {urls: [%q], ack_timeout: 2s}
-    to: "shop.{aggregate_type}"
+  - name: receiver
+    http: {allow: [127.0.0.1/32]}
+    to: %q
     sla: {max_age: 30s}
     breaker: {base: 100ms, cap: 500ms}
   - name: billing
@@ -64,7 +64,7 @@ const keepPublished = 5 * time.Minute
 
 // configuration returns relayFile with a retention period for published events.
 func (d *demo) configuration(keep time.Duration) []byte {
-	return fmt.Appendf(nil, relayFile, d.database, keep, "nats://"+d.proxy.address(), d.billing.url)
+	return fmt.Appendf(nil, relayFile, d.database, keep, d.receiver.url(), d.billing.url())
 }
 
 func newRelay(dir string, configuration []byte, command command, events func(string, ...any)) (*relay, error) {

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,17 +20,20 @@ type Action string
 
 // The actions.
 const (
-	Kill        Action = "kill"         // kill -9 the relay
-	StopBroker  Action = "stop-broker"  // take the broker down
-	StartBroker Action = "start-broker" // and bring it back
-	Poison      Action = "poison"       // commit an event that the broker refuses
-	Slow        Action = "slow"         // make the way to the broker slow
-	Fast        Action = "fast"         // and fast again
+	Kill          Action = "kill"           // kill -9 the relay
+	StopReceiver  Action = "stop-receiver"  // take the receiver down
+	StartReceiver Action = "start-receiver" // and bring it back
+	Poison        Action = "poison"         // commit an event that the receiver refuses
+	Slow          Action = "slow"           // make the receiver slow
+	Fast          Action = "fast"           // and fast again
 )
 
-var actions = []Action{Kill, StopBroker, StartBroker, Poison, Slow, Fast}
+var actions = []Action{Kill, StopReceiver, StartReceiver, Poison, Slow, Fast}
 
-// ParseScript reads steps like "2s kill, 4s stop-broker, 6s start-broker".
+// aliases are further names of actions. The manual of 0.9.0 shows them.
+var aliases = map[string]Action{"stop-broker": StopReceiver, "start-broker": StartReceiver}
+
+// ParseScript reads steps like "2s kill, 4s stop-receiver, 6s start-receiver".
 func ParseScript(s string) ([]Step, error) {
 	var steps []Step
 	for part := range strings.SplitSeq(s, ",") {
@@ -44,7 +48,7 @@ func ParseScript(s string) ([]Step, error) {
 		if err != nil || at < 0 {
 			return nil, fmt.Errorf("invalid time %q: expected a duration, such as 2s", words[0])
 		}
-		a := Action(words[1])
+		a := cmp.Or(aliases[words[1]], Action(words[1]))
 		if !slices.Contains(actions, a) {
 			return nil, fmt.Errorf("unknown action %q: expected one of %s", words[1], actionNames())
 		}

@@ -24,7 +24,7 @@ const (
 	customers = 20
 	// rollBackEvery is how many transactions come to one that is rolled back.
 	rollBackEvery = 10
-	// poisonBytes is more than the broker takes.
+	// poisonBytes is more than the receiver takes.
 	poisonBytes = maxPayload + 1<<10
 )
 

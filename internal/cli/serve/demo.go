@@ -24,15 +24,15 @@ import (
 // Demo is the command demo.
 type Demo struct {
 	For    *time.Duration `placeholder:"DURATION" help:"Stop placing orders after this time. Default: run until q is pressed or the process is interrupted."`
-	Script string         `placeholder:"STEPS" help:"Timed actions, for example \"2s kill, 4s stop-broker, 6s start-broker, 7s poison, 8s slow, 9s fast\"."`
+	Script string         `placeholder:"STEPS" help:"Timed actions, for example \"2s kill, 4s stop-receiver, 6s start-receiver, 7s poison, 8s slow, 9s fast\"."`
 	Assert bool           `help:"Exit with an error if an event is lost, delivered out of order or sent after a rollback, or if the first delivery takes more than 30 s without a crash or outage."`
 	Rate   int            `default:"100" help:"Orders per second, 1 to 1000."`
 }
 
 func (*Demo) Help() string {
 	return "A simulated shop writes each order and its event to SQLite in one transaction. " +
-		"A relay process delivers the events to an embedded broker, and a consumer compares them with the committed orders. " +
-		"You can kill the relay, stop the broker or enqueue a poison message, and check that no event is lost. " +
+		"A relay process delivers the events to an HTTP receiver, which compares them with the committed orders. " +
+		"You can kill the relay, stop the receiver or enqueue a poison message, and check that no event is lost. " +
 		"The demo prints the address of a web console, in which you can resolve the failures of a second destination."
 }
 
@@ -109,7 +109,7 @@ func WriteDemo(w io.Writer, v DemoView) {
 	if v.First > 0 {
 		fmt.Fprintf(w, "the first event was delivered %.1f s after the start\n", v.First)
 	}
-	fmt.Fprintf(w, "the relay was killed %s, the broker stopped %s\n", times(v.Kills), times(v.Outages))
+	fmt.Fprintf(w, "the relay was killed %s, the receiver stopped %s\n", times(v.Kills), times(v.Outages))
 	const db = "--db postgres://user@localhost:5432/app"
 	build, program := Invoked(os.Args[0])
 	fmt.Fprintf(w, "\nTo try Outrider on your own database:\n%s  %[2]s migrate up %[3]s\n  %[2]s dev %[3]s --to log:\n  %[2]s status %[3]s\n", build, program, db)
