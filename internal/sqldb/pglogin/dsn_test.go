@@ -8,19 +8,23 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-func TestParseDSNNamesTheCause(t *testing.T) {
+func TestParseDSNGivesAHintWithoutThePassword(t *testing.T) {
 	t.Parallel()
 	const base = "postgres://app:hunter2@db/shop"
 	for dsn, want := range map[string]string{
 		base + "?sslmode=disable\r":                         "a line end",
 		base + "\n":                                         "a line end",
 		"postgres://app:hunter2\r\n@db/shop":                "a line end",
-		base + "?connect_timeout=5&sslmode=strict":          "the setting sslmode is invalid",
-		base + "?sslmode=disable&connect_timeout=5s":        "the setting connect_timeout is invalid",
-		base + "?target_session_attrs=hunter2":              "the setting target_session_attrs is invalid",
-		base + "?sslmode=verify-full&sslrootcert=/no/file":  "the setting sslrootcert is invalid",
-		"host=db password=hunter2 sslmode=strict":           "the setting sslmode is invalid",
+		base + "?connect_timeout=5&sslmode=strict":          "sslmode",
+		base + "?sslmode=disable&connect_timeout=5s":        "check parameters",
+		base + "?target_session_attrs=hunter2":              "check parameters",
+		base + "?sslmode=verify-full&sslrootcert=/no/file":  "certificate files",
+		"host=db password=hunter2 sslmode=strict":           "sslmode",
 		"postgres://app:hunter2@db:port/shop?sslmode=allow": "percent-encoded",
+		"postgres://app:hunter2%zz@db/shop":                 "percent-encoded",
+		"postgres://app:top@hunter2@db/shop":                "percent-encoded",
+		"host=db password='top hunter2":                     "postgres://USER",
+		"host=db password=top hunter2":                      "postgres://USER",
 	} {
 		_, err := ParseDSN(dsn)
 		if !errors.Is(err, ErrDSN) {
