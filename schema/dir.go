@@ -121,7 +121,13 @@ func readSchema(name string, r io.ReadCloser) (string, error) {
 	if len(data) > MaxSchemaBytes {
 		err = fmt.Errorf("%s is larger than %d bytes", name, MaxSchemaBytes)
 	}
-	return string(textfile.Decode(data)), errors.Join(err, r.Close())
+	if err = errors.Join(err, r.Close()); err != nil {
+		return "", err
+	}
+	if data, err = textfile.Decode(data); err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return string(data), nil
 }
 
 // resolve returns the target of a reference, which is a path or an absolute URL.

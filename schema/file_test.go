@@ -21,7 +21,7 @@ func TestFileEncodings(t *testing.T) {
 		"T/1.avsc":  `{"type": "record", "name": "T", "fields": [{"name": "n", "type": "int"}]}`,
 		"T/1.proto": `syntax = "proto3"; message T { int32 n = 1; }`,
 	} {
-		for _, saved := range []string{"\ufeff" + text, inUTF16(binary.LittleEndian, "\ufeff"+text), inUTF16(binary.BigEndian, "\ufeff"+text), inUTF16(binary.LittleEndian, text)} {
+		for _, saved := range []string{"\ufeff" + text, inUTF16(binary.LittleEndian, "\ufeff"+text), inUTF16(binary.BigEndian, "\ufeff"+text)} {
 			s, err := dirOf(file, saved, "_shared/n.json", inUTF16(binary.LittleEndian, "\ufeff"+`{"type":"integer"}`)).Load(t.Context(), Ref{"T", "1"})
 			if wantError(t, err, ""); err == nil {
 				wantError(t, s.Validate([]byte(`{"n":true}`), ""), "/n: ")
@@ -39,6 +39,7 @@ func TestFileErrorsNameTheLineAndTheCause(t *testing.T) {
 		{"T/1.json", "{\n“type”: 1}", "T/1.json: line 2: JSON requires straight double quotes"},
 		{"T/1.json", "{\n\"a\": 1\n\"b\": 2}", "T/1.json: line 3: invalid character"},
 		{"T/1.json", "{\n\"a\": {\n", "T/1.json: line 2: the file ends before"},
+		{"T/1.json", inUTF16(binary.LittleEndian, "{}"), "T/1.json: the file is not UTF-8, or UTF-16 with a byte order mark"},
 		{"T/1.json", " \n", "T/1.json: the file is empty"},
 		{"T/1.json", "{\"properties\": {\n\"a/b\": {\n\"minimum\": null}}}", "T/1.json: line 3: /properties/a~1b/minimum: expected number, got null"},
 		{"T/1.json", "{\"anyOf\": [{},\n{\"type\": \"text\"}]}", "T/1.json: line 2: /anyOf/1/type: is not an allowed value; expected one of: array, boolean"},

@@ -43,10 +43,14 @@ func ReadText(r io.Reader) ([]byte, error) {
 	if len(data) > maxFile {
 		return nil, fmt.Errorf("the file exceeds %d bytes", maxFile)
 	}
-	return plainText(data), err
+	if err != nil {
+		return nil, err
+	}
+	return plainText(data)
 }
 
 // plainText removes what Windows tools add: a byte order mark, UTF-16 and carriage returns.
-func plainText(data []byte) []byte {
-	return bytes.ReplaceAll(textfile.Decode(data), []byte("\r\n"), []byte("\n"))
+func plainText(data []byte) ([]byte, error) {
+	text, err := textfile.Decode(data)
+	return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), err
 }

@@ -50,7 +50,13 @@ func (k kind) String() string {
 }
 
 // parse reads one YAML document.
-func parse(data []byte) (*node, *Problem) { return new(converter).parse(plainText(data)) }
+func parse(data []byte) (*node, *Problem) {
+	text, err := plainText(data)
+	if err != nil {
+		return nil, &Problem{Line: 1, Message: err.Error()}
+	}
+	return new(converter).parse(text)
+}
 
 func (c *converter) parse(data []byte) (n *node, err *Problem) {
 	// The library has been seen to panic on texts that no person writes.

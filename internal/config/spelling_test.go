@@ -99,6 +99,7 @@ func TestRefusedSpellings(t *testing.T) {
 		{nested, "aliases expand to more than 10000 values or 256KiB"},
 		{"x-a: &a " + strings.Repeat("x", 100000) + "\nx-b: [*a, *a, *a]", "f:2: aliases expand"},
 		{"listen:\u00a0off\nlog: {}", "non-breaking"},
+		{"l\x00o\x00g\x00:\x00", "f:1: the file is not UTF-8, or UTF-16 with a byte order mark"},
 		{"x-a: &a [*a]", "the alias refers to no earlier value"},
 		{"x-a: &a 1\nlog:\n  <<: *a", "f:3: the merge key << requires a map"},
 		{"relay: {grace: PT}", "expected a duration"},

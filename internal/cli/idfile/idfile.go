@@ -98,7 +98,7 @@ func checkID(id string) (problem string) {
 	switch {
 	case id == "":
 		return "the column of the IDs is empty"
-	case !utf8.ValidString(id):
+	case strings.ContainsRune(id, utf8.RuneError): // invalid UTF-8, or what remains of invalid UTF-16
 		return "it is not UTF-8 text"
 	case strings.ContainsFunc(id, unicode.IsControl):
 		return "it contains a line break or control character; check its quotes"

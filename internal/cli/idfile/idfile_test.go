@@ -29,7 +29,8 @@ func TestParse(t *testing.T) {
 		"CR":                 {"<1>\r<2>\r", "[<1> <2>] [1 2]"},
 		"by hand":            {"\ufeff# rows; all\r\n\"3\",\r\n\r\n '4'\u00a0\n  # end", "[3 4] [2 4]"},
 		"UTF-16":             {inUTF16(binary.LittleEndian, "\ufeffid\tnote\r\n<1>\t확인\r\n"), "[<1>] [2]"},
-		"UTF-16 without BOM": {inUTF16(binary.BigEndian, "3\n4"), "[3 4] [1 2]"},
+		"UTF-16BE":           {inUTF16(binary.BigEndian, "\ufeff3\n4"), "[3 4] [1 2]"},
+		"end-of-file mark":   {"3\r\n4\r\n\x1a", "[3 4] [1 2]"},
 		"header":             {"id,note\n<1>,checked\n<2>,\"a, b\nc\"\n7,\n,\n", "[<1> <2> 7] [2 3 5]"},
 		"title":              {"sep=;\nFailed orders, May;;\n;;\nAmount;Event ID;id\n1,5;<1>;3\n2,5;<2>;4\n", "[<1> <2>] [5 6]"},
 		"no header":          {"<1>,3\n<2>,4\n", "[<1> <2>] [1 2]"},
@@ -63,7 +64,10 @@ func TestParseNamesTheProblem(t *testing.T) {
 		"3\n\xfc\n":                  "line 2",
 		strings.Repeat("x", 256):     "more than 255 bytes",
 		"PK\x03\x04\x14\x00":         "save the sheet as CSV",
-		"\xff\xfe\x00\x003\x00\x00 ": "not UTF-8 or UTF-16",
+		"\xff\xfe\x00\x003\x00\x00 ": "save it as UTF-8",
+		"3\x00\n\x004\x00":           "UTF-16 with a byte order mark",
+		"\x003\x00\n\x004":           "UTF-16 with a byte order mark",
+		"\xff\xfe1\x002":             "is not an ID: it is not UTF-8 text",
 	} {
 		if _, err := Parse([]byte(expand(file)), 3); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", file, err, want)

@@ -35,7 +35,10 @@ func (c *Adopt) readQuery(t *selection.Table, db *sql.DB, dialect outrider.Diale
 		if err != nil {
 			return nil, err
 		}
-		text = string(textfile.Decode(data))
+		if data, err = textfile.Decode(data); err != nil {
+			return nil, command.Usagef("--query %q: %v", c.Query, err)
+		}
+		text = string(data)
 	}
 	table, err := pollquery.ReadTable(t.Ctx, db, dialect, c.Table)
 	if err != nil {

@@ -3,25 +3,21 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
-	"unicode/utf16"
+	"errors"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Decode converts UTF-16 to UTF-8, and removes a byte order mark. It recognizes UTF-16 by that
-// mark, or by a first character from ASCII. Line ends are not changed.
-func Decode(data []byte) []byte {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(data) < 2 || len(data)%2 != 0 {
-			break
-		}
-		if first := order.Uint16(data); first == 0xfeff || first > 0 && first < 0x80 {
-			units := make([]uint16, len(data)/2)
-			for i := range units {
-				units[i] = order.Uint16(data[2*i:])
-			}
-			data = []byte(string(utf16.Decode(units)))
-			break
-		}
+// ErrEncoding reports a file with NUL characters, which is how UTF-16 appears without its byte order mark.
+var ErrEncoding = errors.New("the file is not UTF-8, or UTF-16 with a byte order mark; save it as UTF-8")
+
+// Decode removes a byte order mark, and converts the file to UTF-8 if the mark is that of UTF-16.
+// It changes neither line ends nor the bytes of other encodings. Its only error is ErrEncoding.
+func Decode(data []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil || bytes.IndexByte(text, 0) >= 0 {
+		return nil, ErrEncoding
 	}
-	return bytes.TrimPrefix(data, []byte("\ufeff"))
+	return text, nil
 }
