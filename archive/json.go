@@ -15,7 +15,6 @@ import (
 )
 
 // jsonEvent is one line. It has at most one of Payload and PayloadBase64.
-// lineEncoder and lineDecoder repeat its fields, in the same order.
 type jsonEvent struct {
 	fields
 	CreatedAt     string  `json:"created_at,omitempty"`
@@ -53,13 +52,10 @@ func (j *jsonEvent) event() (store.Retained, error) {
 // WriteJSON writes events as uncompressed JSON lines in the archive format, with
 // one call to w.Write per line.
 func WriteJSON(w io.Writer, events Events) error {
-	var fast lineEncoder
-	return events(func(e store.Retained) (err error) {
-		line, ok := fast.encode(&e)
-		if !ok {
-			if line, err = marshalLine(e); err != nil {
-				return err
-			}
+	return events(func(e store.Retained) error {
+		line, err := marshalLine(e)
+		if err != nil {
+			return err
 		}
 		_, err = w.Write(line)
 		return err
@@ -86,16 +82,13 @@ func unmarshalLine(line []byte) (store.Retained, error) {
 	return j.event()
 }
 
-func readJSON(r io.Reader, yield func(store.Retained) error) (err error) {
-	var fast lineDecoder
+func readJSON(r io.Reader, yield func(store.Retained) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 64<<10), math.MaxInt)
 	for lines.Scan() {
-		e, ok := fast.decode(lines.Text())
-		if !ok {
-			if e, err = unmarshalLine(lines.Bytes()); err != nil {
-				return cmp.Or(lines.Err(), err) // a read error truncates the last line
-			}
+		e, err := unmarshalLine(lines.Bytes())
+		if err != nil {
+			return cmp.Or(lines.Err(), err) // a read error truncates the last line
 		}
 		if err := yield(e); err != nil {
 			return err

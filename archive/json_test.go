@@ -1,9 +1,8 @@
 package archive
 
 import (
-	"bytes"
 	"math/rand/v2"
-	"slices"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -44,49 +43,41 @@ func randomEvents(n int) []store.Retained {
 	return events
 }
 
-// expectSameDecoding compares the decoders, and reports whether the fast one accepted the line.
-func expectSameDecoding(t *testing.T, d *lineDecoder, line []byte) bool {
+// expectRoundTrip checks that an event survives encoding and decoding.
+func expectRoundTrip(t *testing.T, want store.Retained) {
 	t.Helper()
-	got, ok := d.decode(string(line))
-	if !ok {
-		return false
-	}
-	want, err := unmarshalLine(line)
+	line, err := marshalLine(want)
+	check(t, err)
+	got, err := unmarshalLine(line)
 	exceptPayload := func(p cmp.Path) bool { return p.Last().String() != ".Payload" }
 	if diff := cmp.Diff(want, got, cmp.FilterPath(exceptPayload, cmpopts.EquateEmpty())); err != nil || diff != "" {
 		t.Fatalf("%s\n%v\n%s", line, err, diff)
 	}
-	return true
 }
 
-func TestFastPathsAgreeWithEncodingJSON(t *testing.T) {
-	var encoder lineEncoder
-	var decoder lineDecoder
+func TestLinesKeepSpecialCharacters(t *testing.T) {
 	for _, e := range randomEvents(500) {
-		want, err := marshalLine(e)
-		check(t, err)
-		plain := !bytes.Contains(want, []byte(`"percent_encoded":true`))
-		if got, ok := encoder.encode(&e); ok != plain || ok && !bytes.Equal(got, want) {
-			t.Fatalf("got %v, %swant %s", ok, got, want)
-		}
-		if ok := expectSameDecoding(t, &decoder, want[:len(want)-1]); ok != plain {
-			t.Fatalf("accepted: %v, line: %s", ok, want)
-		}
+		expectRoundTrip(t, e)
 	}
 }
 
-func TestFastDecoderAcceptsNoInvalidLine(t *testing.T) {
+// Other programs read these lines, so a new version of the encoder must not change them.
+func TestLinesKeepTheirBytes(t *testing.T) {
+	want, err := os.ReadFile("testdata/lines.jsonl")
+	check(t, err)
+	var got strings.Builder
+	check(t, WriteJSON(&got, sequence(randomEvents(20)...)))
+	if diff := cmp.Diff(string(want), got.String()); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestTruncatedLineIsAnError(t *testing.T) {
 	line, err := marshalLine(samples()[0])
 	check(t, err)
-	line = line[:len(line)-1]
-	var decoder lineDecoder
-	for i := range line {
-		if expectSameDecoding(t, &decoder, line[:i]) {
+	for i := range len(line) - 1 {
+		if _, err := unmarshalLine(line[:i]); err == nil {
 			t.Fatalf("accepted %s", line[:i])
-		}
-		expectSameDecoding(t, &decoder, slices.Concat(line[:i], line[i+1:]))
-		for _, insert := range []string{`"`, `\`, "0", "+", ",", "\t", "\xff", `\ud83c\udf89`} {
-			expectSameDecoding(t, &decoder, slices.Concat(line[:i], []byte(insert), line[i:]))
 		}
 	}
 }
@@ -101,7 +92,9 @@ func FuzzLine(f *testing.F) {
 	f.Add([]byte(`{"payload":` + testkit.Fill(`[`, 1<<20)))
 	f.Fuzz(func(t *testing.T, line []byte) {
 		testkit.LimitCost(t)
-		expectSameDecoding(t, new(lineDecoder), line)
+		if e, err := unmarshalLine(line); err == nil {
+			expectRoundTrip(t, e)
+		}
 	})
 }
 
