@@ -50,7 +50,7 @@ func (c *converter) alias(n *ast.AliasNode) (*node, *Problem) {
 func (c *converter) clone(n *node) *node {
 	c.values++
 	c.bytes += len(n.text)
-	out := &node{position: n.position, kind: n.kind, text: n.text}
+	out := &node{position: n.position, kind: n.kind, text: n.text, unquoted: n.unquoted}
 	for _, e := range n.entries {
 		c.bytes += len(e.key)
 		out.entries = append(out.entries, entry{e.position, e.key, c.clone(e.value)})

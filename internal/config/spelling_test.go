@@ -148,3 +148,14 @@ func TestEitherZoneKeyAnswersAJDBCURL(t *testing.T) {
 		}
 	}
 }
+
+func TestAliasedTableKeepsItsAnswers(t *testing.T) {
+	c := settingsOf(t, `
+sources:
+- {name: a, sqlite: {path: a}, table: &table {name: t, key: (none)}}
+- {name: b, sqlite: {path: b}, table: *table}
+destinations: [{name: a, source: a, log: {}}, {name: b, source: b, log: {}}]`)
+	if got := c.Sources[1].Table.Key; got != "" {
+		t.Errorf("the second table reads its key from the column %s", got)
+	}
+}
