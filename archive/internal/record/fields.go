@@ -35,8 +35,7 @@ type Fields struct {
 	PercentEncoded bool                      `json:"percent_encoded,omitempty" parquet:"percent_encoded"`
 }
 
-// FinalStates are the states that an archive can contain, by their stored names.
-var FinalStates = map[string]store.State{
+var finalStates = map[string]store.State{
 	"PUBLISHED": store.Published, "DISCARDED": store.Discarded, "EXCLUDED": store.Excluded,
 }
 
@@ -51,7 +50,7 @@ func NewFields(e store.Retained) (Fields, error) {
 		Attempts: int64(r.Attempts), Starts: int64(r.Starts), WaitedNanos: int64(r.Waited),
 	}
 	for destination, state := range e.States {
-		if _, ok := FinalStates[state.String()]; !ok {
+		if _, ok := finalStates[state.String()]; !ok {
 			return Fields{}, fmt.Errorf("row %q is %s for destination %q; only finished events can be archived", r.Row, state, destination)
 		}
 		f.States[destination] = state.String()
@@ -75,7 +74,7 @@ func (f *Fields) Retained(payload []byte, created, available time.Time) (store.R
 	}
 	states := make(map[string]store.State, len(f.States))
 	for destination, name := range f.States {
-		state, ok := FinalStates[name]
+		state, ok := finalStates[name]
 		if !ok {
 			invalid = fmt.Errorf("unknown state %q", name)
 		}

@@ -37,11 +37,11 @@ func FormatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return string(AppendTime(make([]byte, 0, 64), t))
+	return string(appendTime(make([]byte, 0, 64), t))
 }
 
-// AppendTime writes timeLayout by way of RFC 3339, for which package time has a fast path.
-func AppendTime(b []byte, t time.Time) []byte {
+// appendTime writes timeLayout by way of RFC 3339, for which package time has a fast path.
+func appendTime(b []byte, t time.Time) []byte {
 	b = t.UTC().AppendFormat(b, time.RFC3339)
 	zone := len(b) - 1
 	b = strconv.AppendInt(b[:zone], int64(t.Nanosecond())+1e9, 10)
