@@ -20,7 +20,7 @@ func TestDemo(t *testing.T) {
 	var out, log bytes.Buffer
 	code := Run(t.Context(), []string{
 		"demo", "--for", "4s", "--assert", "-o", "json", "--rate", "50",
-		"--script", "500ms poison, 1s kill, 1500ms stop-receiver, 2500ms start-receiver, 3s slow, 3500ms stop-receiver",
+		"--script", "500ms poison, 1s kill, 1500ms stop-broker, 2500ms start-broker, 3s slow, 3500ms stop-broker",
 	}, strings.NewReader(""), &out, &log)
 	if code != 0 {
 		t.Fatalf("exit %d\n%s", code, log.String())

@@ -9,7 +9,7 @@ import { launch } from "./chromium.mjs";
 const CHART_WINDOW_MS = 60_000;
 
 const [binary, directory] = process.argv.slice(2);
-const demo = spawn(binary, ["demo", "--script", "22s stop-receiver, 26s start-receiver, 42s poison"], { stdio: ["ignore", "pipe", "inherit"] });
+const demo = spawn(binary, ["demo", "--script", "22s stop-broker, 26s start-broker, 42s poison"], { stdio: ["ignore", "pipe", "inherit"] });
 const exited = once(demo, "exit");
 
 /** @type {string} */

@@ -8,6 +8,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/daemon"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -17,7 +18,7 @@ var silent = slog.New(slog.DiscardHandler)
 // startConsole serves the web console, and starts the activity that it shows. The
 // console runs in this process, so it stays available when the relay is killed.
 func (d *demo) startConsole(ctx context.Context) (stop func(), err error) {
-	cfg, err := config.Load(d.relay.file) //nolint:contextcheck // it only reads files
+	cfg, err := alldrivers.Link(config.Load(d.relay.file)) //nolint:contextcheck // it only reads files
 	if err != nil {
 		return nil, err
 	}

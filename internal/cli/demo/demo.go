@@ -16,6 +16,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/config"
 	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -141,7 +142,7 @@ func (d *demo) run(ctx context.Context) (Report, error) {
 
 // openShop makes the database with the outbox and the shop's own tables.
 func (d *demo) openShop(ctx context.Context) (func(), error) {
-	cfg, err := config.Adhoc("sqlite:"+d.database, "") //nolint:contextcheck // a port is looked up in a file, if at all
+	cfg, err := alldrivers.Link(config.Adhoc("sqlite:"+d.database, "")) //nolint:contextcheck // a port is looked up in a file, if at all
 	if err != nil {
 		return nil, err
 	}

@@ -134,7 +134,7 @@ func TestPercentiles(t *testing.T) {
 }
 
 func TestParseScript(t *testing.T) {
-	got, err := ParseScript(" 4s stop-receiver, 2s kill,6500ms start-receiver, ")
+	got, err := ParseScript(" 4s stop-broker, 2s kill,6500ms start-broker, ")
 	want := []Step{{2 * time.Second, Kill}, {4 * time.Second, StopReceiver}, {6500 * time.Millisecond, StartReceiver}}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)

@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,20 +19,17 @@ type Action string
 
 // The actions.
 const (
-	Kill          Action = "kill"           // kill -9 the relay
-	StopReceiver  Action = "stop-receiver"  // take the receiver down
-	StartReceiver Action = "start-receiver" // and bring it back
-	Poison        Action = "poison"         // commit an event that the receiver refuses
-	Slow          Action = "slow"           // make the receiver slow
-	Fast          Action = "fast"           // and fast again
+	Kill          Action = "kill"         // kill -9 the relay
+	StopReceiver  Action = "stop-broker"  // take the receiver down
+	StartReceiver Action = "start-broker" // and bring it back
+	Poison        Action = "poison"       // commit an event that the receiver refuses
+	Slow          Action = "slow"         // make the receiver slow
+	Fast          Action = "fast"         // and fast again
 )
 
 var actions = []Action{Kill, StopReceiver, StartReceiver, Poison, Slow, Fast}
 
-// aliases are further names of actions. The manual of 0.9.0 shows them.
-var aliases = map[string]Action{"stop-broker": StopReceiver, "start-broker": StartReceiver}
-
-// ParseScript reads steps like "2s kill, 4s stop-receiver, 6s start-receiver".
+// ParseScript reads steps like "2s kill, 4s stop-broker, 6s start-broker".
 func ParseScript(s string) ([]Step, error) {
 	var steps []Step
 	for part := range strings.SplitSeq(s, ",") {
@@ -48,7 +44,7 @@ func ParseScript(s string) ([]Step, error) {
 		if err != nil || at < 0 {
 			return nil, fmt.Errorf("invalid time %q: expected a duration, such as 2s", words[0])
 		}
-		a := cmp.Or(aliases[words[1]], Action(words[1]))
+		a := Action(words[1])
 		if !slices.Contains(actions, a) {
 			return nil, fmt.Errorf("unknown action %q: expected one of %s", words[1], actionNames())
 		}
