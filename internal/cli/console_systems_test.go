@@ -25,7 +25,7 @@ type consoleTable struct {
 	name   string
 	tasks  bool
 	insert string // %d is the row's number
-	// failed and unfinished are from clauses. The second also has the rows that wait for a retry.
+	// failed and unfinished are from clauses. The second also has the rows that wait for a retry, or are being sent.
 	failed, unfinished string
 }
 
@@ -116,7 +116,7 @@ func (s *consoleSystem) defineTables(t *testing.T, example string) string {
 	default:
 		s.tables = []consoleTable{{
 			name: "outbox_events", insert: "insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('order', '%d', 'OrderPlaced', '{}')",
-			failed: "outbox_exceptions where state = 'FAILED'", unfinished: "outbox_exceptions where state in ('FAILED', 'WAITING')",
+			failed: "outbox_exceptions where state = 'FAILED'", unfinished: "outbox_exceptions where state in ('FAILED', 'WAITING', 'PUBLISHING')",
 		}, {
 			name: "outbox_tasks", tasks: true, insert: "insert into outbox_tasks (task_type, payload) values ('SendMail', '%d')",
 			failed: "outbox_tasks where status = 'FAILED'", unfinished: "outbox_tasks where status not in ('DONE', 'DISCARDED')",
