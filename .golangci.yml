@@ -165,7 +165,7 @@ linters:
       - linters: [thelper]
         source: (^\s.*|[:=(] ?)func\((t|b|tb) \*?testing\.
       # A command's methods implement the interfaces of its caller, and its help describes it.
-      - path: ^internal/cli/
+      - path: ^internal/app/cli/
         linters: [revive]
         source: ^func \(.*\) (Run|Help|Scope|Selection)\(
       # Writing to a person and ending the process is what these are for.

@@ -4,7 +4,7 @@ GO ?= go
 # What to test, and more flags for go test: make test PKG=./store/... ARGS='-run Claim -v'
 # Without PKG, make test runs the core tests of test/core.txt instead.
 # Packages start in this order, so the longest come first.
-PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/cli ./rowstore ./test/... ./internal/daemon ./internal/capture/pgcdc \
+PKG ?= ./test/chaos ./pgstore ./test/compat ./internal/app/cli ./rowstore ./test/... ./internal/app/daemon ./internal/app/pgcdc \
 	./mystore ./sqlitestore ./kafkasink ./migrate ./ops ./bench/... ./examples/... ./relay ./...
 ARGS ?=
 # Of one package's tests. A test that hangs must end well before the whole run is given up.
@@ -22,7 +22,7 @@ QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PA
 # Test builds raise the product's short time limits (ctxtime.Limit), except in the packages whose subject is time.
 MODULE = github.com/outrider-dev/outrider
 MIN_LIMIT = 15s
-PATIENT := -ldflags=-X=$(MODULE)/internal/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep -x '[a-z][^ ]*' test/timed.txt))
+PATIENT := -ldflags=-X=$(MODULE)/internal/timing/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep -x '[a-z][^ ]*' test/timed.txt))
 CHECKS_IN_GO = test-previous-release test-client-delivery check test-again lint-layout test-all test-stall test-go test-concurrent test-timed test-spring-shutdown test-race test-relay-race test-reports test-node-libraries test-python-libraries lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-slow-api test-provider-limits test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)

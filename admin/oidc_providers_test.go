@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/ops"
 )

@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/readahead"
+	"github.com/outrider-dev/outrider/internal/opskit/readahead"
 )
 
 // downloadBytes bounds the data that is held in memory. A larger file is streamed.

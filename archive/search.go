@@ -9,8 +9,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/archive/internal/record"
-	"github.com/outrider-dev/outrider/internal/filter"
-	"github.com/outrider-dev/outrider/internal/readahead"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/readahead"
 	"github.com/outrider-dev/outrider/store"
 )
 

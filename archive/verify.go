@@ -7,7 +7,7 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/outrider-dev/outrider/internal/readahead"
+	"github.com/outrider-dev/outrider/internal/opskit/readahead"
 	"github.com/outrider-dev/outrider/store"
 )
 

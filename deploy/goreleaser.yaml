@@ -27,8 +27,8 @@ archives:
       - deploy/systemd
       - deploy/prometheus/alerts.yaml
       - deploy/grafana
-      - {src: internal/cli/completion/outrider.*, dst: completions, strip_parent: true}
-      - {src: internal/config/outrider.schema.json, strip_parent: true}
+      - {src: internal/app/cli/completion/outrider.*, dst: completions, strip_parent: true}
+      - {src: internal/app/config/outrider.schema.json, strip_parent: true}
 
 nfpms:
   - formats: [deb, rpm]
@@ -46,11 +46,11 @@ nfpms:
     contents:
       - {src: deploy/systemd/outrider.service, dst: /usr/lib/systemd/system/outrider.service}
       - {src: deploy/systemd/outrider.env, dst: /etc/outrider/outrider.env, type: config|noreplace, file_info: {mode: 0600}}
-      - {src: internal/cli/completion/outrider.bash, dst: /usr/share/bash-completion/completions/outrider}
-      - {src: internal/cli/completion/outrider.fish, dst: /usr/share/fish/vendor_completions.d/outrider.fish}
-      - {src: internal/cli/completion/outrider.zsh, dst: /usr/share/zsh/vendor-completions/_outrider, packager: deb}
-      - {src: internal/cli/completion/outrider.zsh, dst: /usr/share/zsh/site-functions/_outrider, packager: rpm}
-      - {src: internal/config/outrider.schema.json, dst: /usr/share/outrider/outrider.schema.json}
+      - {src: internal/app/cli/completion/outrider.bash, dst: /usr/share/bash-completion/completions/outrider}
+      - {src: internal/app/cli/completion/outrider.fish, dst: /usr/share/fish/vendor_completions.d/outrider.fish}
+      - {src: internal/app/cli/completion/outrider.zsh, dst: /usr/share/zsh/vendor-completions/_outrider, packager: deb}
+      - {src: internal/app/cli/completion/outrider.zsh, dst: /usr/share/zsh/site-functions/_outrider, packager: rpm}
+      - {src: internal/app/config/outrider.schema.json, dst: /usr/share/outrider/outrider.schema.json}
       - {src: LICENSE, dst: /usr/share/doc/outrider/copyright}
       - {src: docs, dst: /usr/share/doc/outrider/docs, type: tree}
 

@@ -13,7 +13,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/typed"
+	"github.com/outrider-dev/outrider/internal/taskkit/typed"
 )
 
 // Definition is an event type whose payload is a T. It is immutable.

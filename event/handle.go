@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/outrider-dev/outrider/internal/typed"
+	"github.com/outrider-dev/outrider/internal/taskkit/typed"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
 	"github.com/outrider-dev/outrider/tasksink"

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/secret"

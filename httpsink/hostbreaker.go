@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/backoff"
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/timing/backoff"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // Cancel asks the endpoint to stop the handler of a task, with a signed OPTIONS request. It returns nil

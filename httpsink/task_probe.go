@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/cause"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/taskkit/recurrence"
 )
 
 // ErrInvalidSchedules means that an endpoint answered the probe with a list of schedules that cannot be read.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/readback"
+	"github.com/outrider-dev/outrider/internal/sinkkit/readback"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/readback"
+	"github.com/outrider-dev/outrider/internal/sinkkit/readback"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/readahead"
+	"github.com/outrider-dev/outrider/internal/opskit/readahead"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/filter"
-	"github.com/outrider-dev/outrider/internal/readahead"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/readahead"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 

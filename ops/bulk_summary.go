@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -3,7 +3,7 @@ package ops
 import (
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 

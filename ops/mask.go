@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"

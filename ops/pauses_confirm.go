@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/ops/internal/drain"
 	"github.com/outrider-dev/outrider/store"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 

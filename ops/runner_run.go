@@ -8,8 +8,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 )
 

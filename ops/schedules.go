@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pauses"
-	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
+	"github.com/outrider-dev/outrider/internal/taskkit/recurrence"
 	"github.com/outrider-dev/outrider/ops/internal/opsdb"
 	"github.com/outrider-dev/outrider/store"
 )

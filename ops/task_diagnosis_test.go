@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/ops"
 )
 

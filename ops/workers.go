@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 )
 
 // Worker is a process that runs tasks.

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )

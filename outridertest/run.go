@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/emptytasks"
-	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/taskkit/emptytasks"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )

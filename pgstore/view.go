@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/storekit/override"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // inspectTimeout limits each query of an operator.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 )
 
 const acceptLoss = `to accept the loss, add "replicas: 0" under redis (in a URL, ?replicas=0; in package redissink, AcceptLoss)`

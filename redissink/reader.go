@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/readback"
+	"github.com/outrider-dev/outrider/internal/sinkkit/readback"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/backoff"
+	"github.com/outrider-dev/outrider/internal/timing/backoff"
 )
 
 func (r Retry) backoff(n int) time.Duration { return doubled(r.Base, r.Cap, n-1) }

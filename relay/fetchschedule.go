@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/idle"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 	"github.com/outrider-dev/outrider/store"
 )
 

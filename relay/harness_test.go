@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/backoff"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/timing/backoff"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/memstore"
 	"github.com/outrider-dev/outrider/sink"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/backoff"
+	"github.com/outrider-dev/outrider/internal/timing/backoff"
 )
 
 // probePolicy chooses each probe among the claimed records. Probes alternate between the newest

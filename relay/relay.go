@@ -27,7 +27,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/idle"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 )
 
 // Relay is one relay. Make it with New.

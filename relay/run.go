@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/idle"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 	"github.com/outrider-dev/outrider/store"
 )
 

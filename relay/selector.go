@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/capture/header"
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/sink"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/taskkit/recurrence"
 	"github.com/outrider-dev/outrider/rowstore/internal/schedules"
 	"github.com/outrider-dev/outrider/store"
 )

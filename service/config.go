@@ -13,8 +13,8 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/task"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/service/sqlite"
 	"github.com/outrider-dev/outrider/sqlitestore"

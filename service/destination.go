@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 )
 
 // Driver is an optional part of a Service. PostgreSQL, MySQL, Kafka, HTTP, the log, functions, and

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/config"
+	"github.com/outrider-dev/outrider/internal/app/config"
 )
 
 // redactedError is an error whose message does not contain the configuration's secrets.

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/taskkit/recurrence"
 	"github.com/outrider-dev/outrider/task"
 )
 

@@ -27,11 +27,11 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/daemon"
+	"github.com/outrider-dev/outrider/internal/app/drivers"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/internal/buildinfo"
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/daemon"
-	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
 )
 
 // Service is Outrider inside a Go program. Its methods are safe for concurrent use. Any number of

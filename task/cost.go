@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/taskcost"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcost"
 	"github.com/outrider-dev/outrider/store"
 )
 

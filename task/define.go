@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/typed"
+	"github.com/outrider-dev/outrider/internal/taskkit/typed"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/idle"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 )
 
 // idlePolls decides how a scheduler asks for the types that had no task, and how soon it asks again.

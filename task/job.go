@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/taskcost"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcost"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 )
 
 // withSettings lets operators see which types the worker runs, and with which limits.

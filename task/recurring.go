@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/idle"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -30,10 +30,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
-	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/emptytasks"
+	"github.com/outrider-dev/outrider/internal/taskkit/emptytasks"
 	"github.com/outrider-dev/outrider/logsink"
 	"github.com/outrider-dev/outrider/store"
 )

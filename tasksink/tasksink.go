@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/taskfail"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
 )

@@ -15,7 +15,7 @@ GOLANGCI = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 lint-shell:
 	@scripts/need shellcheck:shellcheck
 	@shellcheck -x .ci/run $$(find scripts -maxdepth 1 -type f -perm -u+x) scripts/clusters/* clients/*/run clients/spring/package-embedded clients/spring/central test/*/run test/*/*.sh test/compat/build \
-		test/deploy/helm test/deploy/packages test/deploy/release deploy/package/*.sh internal/cli/completion/*.bash
+		test/deploy/helm test/deploy/packages test/deploy/release deploy/package/*.sh internal/app/cli/completion/*.bash
 
 .PHONY: lint-workflows
 lint-workflows:

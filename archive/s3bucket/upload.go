@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/outrider-dev/outrider/archive/internal/record"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // partBytes is the upload buffer. S3 allows 10,000 parts, or 156 GiB per archive.

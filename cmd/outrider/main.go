@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/outrider-dev/outrider/internal/cli"
+	"github.com/outrider-dev/outrider/internal/app/cli"
 )
 
 func main() {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/internal/storekit"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 const (

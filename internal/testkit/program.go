@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // Program returns the path of the outrider binary: OUTRIDER_BIN, or else a build of the working tree.

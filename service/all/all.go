@@ -6,7 +6,7 @@
 package all
 
 import (
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/service/cloud"
 	"github.com/outrider-dev/outrider/service/metrics"
 	"github.com/outrider-dev/outrider/service/nats"

@@ -9,9 +9,9 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/feature/rds/auth"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/awslogin"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/awslogin"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 )
 
 // Driver is the service.Driver for the credentials of the AWS SDK.

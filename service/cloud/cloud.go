@@ -5,7 +5,7 @@
 package cloud
 
 import (
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/service/aws"
 	"github.com/outrider-dev/outrider/service/pubsub"
 	"github.com/outrider-dev/outrider/service/sns"

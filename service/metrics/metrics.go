@@ -6,8 +6,8 @@
 package metrics
 
 import (
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
-	"github.com/outrider-dev/outrider/internal/drivers/promregistry"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/drivers/promregistry"
 )
 
 // Driver is the service.Driver for Prometheus metrics.

@@ -22,8 +22,8 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"golang.org/x/time/rate"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/relayotel"
 	"github.com/outrider-dev/outrider/sink"
 )

@@ -6,7 +6,7 @@ package parquet
 
 import (
 	"github.com/outrider-dev/outrider/archive/parquetfile"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 )
 
 // Driver is the service.Driver for archives in Parquet format.

@@ -11,8 +11,8 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/pubsubsink"
 	"github.com/outrider-dev/outrider/sink"

@@ -4,8 +4,8 @@
 package rabbitmq
 
 import (
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/rabbitsink"
 	"github.com/outrider-dev/outrider/sink"
 	"log/slog"

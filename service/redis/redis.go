@@ -6,9 +6,9 @@ package redis
 import (
 	"log/slog"
 
-	"github.com/outrider-dev/outrider/internal/adopt/verify/messages"
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/adopt/verify/messages"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 	"github.com/outrider-dev/outrider/redissink"
 	"github.com/outrider-dev/outrider/sink"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/outrider-dev/outrider/archive"
 	"github.com/outrider-dev/outrider/archive/s3bucket"
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 )
 
 // Driver is the service.Driver for archives in a bucket.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // twoHosts is Outrider's own table, with a destination for a host that gets an import and for an idle one.

@@ -20,11 +20,11 @@ import (
 	"github.com/goccy/go-yaml"
 	_ "github.com/jackc/pgx/v5/stdlib" // the applications' driver
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/mystore"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/idle"
+	"github.com/outrider-dev/outrider/internal/timing/idle"
 	"github.com/outrider-dev/outrider/kafkasink"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/natssink"

@@ -15,11 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/outrider-dev/outrider/internal/cli"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/cli"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 const publisherQuery = "select id, aggregate_id, payload from shop_outbox where status = 'PENDING' and channel = 'web' order by id limit 100"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 )
 

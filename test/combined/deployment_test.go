@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/cli"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/cli"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"

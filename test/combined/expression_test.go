@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 )
 
 // expressionColumns are those that only SQL expressions read in the adopted table.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // Event types.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 )
 
 // While tasks wait only for the worker's rate, a lower type gets none of it, even if it has a rate of its own.

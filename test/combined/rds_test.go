@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/config"
-	"github.com/outrider-dev/outrider/internal/drivers"
-	"github.com/outrider-dev/outrider/internal/drivers/alldrivers"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers"
+	"github.com/outrider-dev/outrider/internal/app/drivers/alldrivers"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 )

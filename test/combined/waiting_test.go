@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 const backlogSlots = 4

@@ -12,7 +12,7 @@
 // After a release, run these commands in the project root. Then append the release to releases, and empty upgradeSteps.
 //
 //	git archive --format=tar.gz -9 -o test/compat/testdata/COMMIT.tar.gz COMMIT -- go.mod go.sum '*.go' '*.sql' '*.tmpl' \
-//		admin/internal/console internal/cli/completion internal/config/outrider.schema.json internal/buildinfo/archive.txt \
+//		admin/internal/console internal/app/cli/completion internal/app/config/outrider.schema.json internal/buildinfo/archive.txt \
 //		':!*_test.go' ':!*/testdata/*' ':!test' ':!bench' ':!examples' ':!deploy' ':!clients'
 //
 //	git archive --format=tar.gz -9 -o test/compat/testdata/manual.tar.gz COMMIT -- README.md 'docs/*.md' examples \

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/outrider-dev/outrider/internal/app/cli"
+	"github.com/outrider-dev/outrider/internal/app/debezium/connector"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
-	"github.com/outrider-dev/outrider/internal/capture/debezium/connector"
-	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"

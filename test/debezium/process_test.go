@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/app/cli"
 	"github.com/outrider-dev/outrider/internal/capture/capturetest"
-	"github.com/outrider-dev/outrider/internal/cli"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"

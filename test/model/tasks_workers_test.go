@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/httpsink"
-	"github.com/outrider-dev/outrider/internal/emptytasks"
+	"github.com/outrider-dev/outrider/internal/taskkit/emptytasks"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/service/all"
 	"github.com/outrider-dev/outrider/store"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbcheck"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 

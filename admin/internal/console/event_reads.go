@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 

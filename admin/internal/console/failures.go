@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/admin/internal/web"
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/ops"
 )
 

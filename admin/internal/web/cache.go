@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 // Together, these limit the time to a finding to five seconds.

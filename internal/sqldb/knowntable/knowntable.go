@@ -1,7 +1,7 @@
 // Package knowntable recognizes the tables in which a library keeps work that is not meant for a
 // broker. A relay that finished those rows would prevent that work from being done.
 //
-// Package internal/adopt/library has the complete mappings of these tables.
+// Package internal/app/adopt/library has the complete mappings of these tables.
 package knowntable
 
 import (

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/ctxtime"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
 const (

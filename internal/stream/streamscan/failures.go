@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/store"
 )
 

@@ -22,7 +22,7 @@ func TestChangeSelectsItsChecks(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{
 		"outbox.go":                                "lint ./., test ./., test ./test/enqueue",
-		"docs/tutorial.md":                         "test ./internal/cli TestManualCommandsExist TestManualSQLRuns, test ./internal/cli TestTutorial, test ./internal/config TestManualExamplesAreValid",
+		"docs/tutorial.md":                         "test ./internal/app/cli TestManualCommandsExist TestManualSQLRuns, test ./internal/app/cli TestTutorial, test ./internal/app/config TestManualExamplesAreValid",
 		"go.mod":                                   "lint ./..., test ./...",
 		"deploy/package/postinstall.sh":            "make lint-shell",
 		"internal/stream/mystream/tx.go":           "lint ./internal/stream/mystream, test ./mystore",

@@ -14,23 +14,23 @@ func (l layer) has(name string) bool {
 	return regexp.MustCompile("^(" + l.packages + ")$").MatchString(name)
 }
 
-// layers are in order from the top. A package can import from its own layer and those below it.
+// layers are in order from the top. A package belongs to the first that matches, and
+// can import from its own layer and those below it.
 var layers = []layer{
 	{"main", `cmd/outrider`},
-	{"commands", `internal/cli`},
-	{"command families", `internal/cli/(demo|inspect|migration|operate|retention|serve|setup)`},
-	{"command support", `internal/cli/(command|output|selection)`},
-	{"embedding", `service(/cloud)?|internal/embedded`},
-	{"daemon", `internal/daemon`},
-	{"drivers", `internal/drivers(/cloud)?`},
-	{"program", `internal/(adopt(/.+)?|daemon/(worker|private)|capture/(pgcdc|debezium(/.+)?)|cli/follow|drivers/(grants|kafkalogin|awslogin))`},
-	{"configuration", `internal/config`},
+	{"commands", `internal/app/cli`},
+	{"command families", `internal/app/cli/(demo|inspect|migration|operate|retention|serve|setup)`},
+	{"command support", `internal/app/cli/(command|output|selection)`},
+	{"embedding", `service|internal/app/embedded`},
+	{"daemon", `internal/app/daemon`},
+	{"built-in drivers", `internal/app/drivers`},
+	{"optional drivers", `service/.+|internal/app/drivers/alldrivers`},
+	{"parts of the program", `internal/app/.+`},
 	{"admin", `admin(/.+)?`},
-	{"operate", `ops(/internal/.+)?|archive|relayprom|relayotel|outriderotel|internal/filter`},
-	{"engine", `relay|task|event|schema(/internal/subset)?|[a-z]+store|[a-z]+sink|rowstore/internal/.+|internal/stream/(logstore|mystream)`},
-	{"support", `migrate|schema/internal/ecmaregexp|internal/((sqldb|storekit|sinkkit)(/.+)?|stream/(myorder|myconvert|streamscan)|capture(/header)?|` +
-		`observed|readback|cli/(completion|idfile|migrationfiles)|config/dburl|text/(errtext|shell|textfile|yamltext)|backoff|buildinfo|cause|ctxtime|idle|pauses|readahead|recurrence|taskcost|taskfail|typed)`},
-	{"contract", `store|sink|route|secret|inbox|outriderpgx|internal/text/(redact|regexlimit|words)`},
+	{"operate", `(ops|archive)(/.+)?|relayprom|relayotel|outriderotel`},
+	{"engine", `relay|task|event|(schema|[a-z]+store|[a-z]+sink)(/.+)?|internal/stream/(logstore|mystream)`},
+	{"support", `migrate|internal/(buildinfo|capture|opskit|sinkkit|sqldb|storekit|stream|taskkit|timing)(/.+)?|internal/text/errtext`},
+	{"contract", `store|sink|route|secret|inbox|outriderpgx|internal/text/.+`},
 	{"root", `\.`},
 }
 
@@ -45,7 +45,7 @@ var rowStoreGroups = []layer{
 	{"values", `rowstore/internal/(catalog|usersql)`},
 }
 
-var testSupport = layer{"test support", `sinktest|outridertest|internal/(emptytasks|testkit(/.+)?|capture/capturetest)`}
+var testSupport = layer{"test support", `sinktest|outridertest|internal/(taskkit/emptytasks|testkit(/.+)?|capture/capturetest)`}
 
 func isProduct(name string) bool { return !isFree(name) && !testSupport.has(name) }
 

@@ -27,12 +27,10 @@ var importRules = []struct{ layer, denied, reason string }{
 	{`internal/storekit`, `.+store|relay.*`, "the stores depend on it"},
 	{`memstore`, `internal/storekit`, "it is an independent reference for the SQL stores"},
 	{`.+sink`, `.*store|relay.*|migrate`, "sinks are independent of storage and the relay"},
-	{`[^/]+`, `internal/(cli|config|daemon|drivers|cli/demo|adopt)`, "libraries do not depend on the program"},
-	{`internal/(cli|config|daemon|adopt|cli/demo)`, `(pg|my|sqlite)store|.+sink`, "only internal/drivers opens stores and sinks"},
+	{`internal/app/(cli|config|daemon|adopt|cli/demo)`, `(pg|my|sqlite)store|.+sink`, "only the drivers open stores and sinks"},
+	{`internal/app/config`, `internal/app/[^/]+|internal/app/drivers/.+|archive.*|schema|relay(prom|otel)`, "every driver depends on it"},
+	{`internal/app/drivers`, `service/.+|internal/app/drivers/alldrivers`, "a program would link the optional drivers"},
 }
-
-// embeddedProgram is the public form of the daemon, so it imports the program and links all drivers.
-const embeddedProgram = "service"
 
 // free are programs beside the product, which may use any part of it.
 var free = []string{"bench", "examples/", "test/"}
@@ -86,7 +84,7 @@ func TestImportDirection(t *testing.T) {
 		layer := regexp.MustCompile("^(" + rule.layer + ")$")
 		denied := regexp.MustCompile("^(" + rule.denied + ")$")
 		for name, p := range all {
-			if isFree(name) || name == embeddedProgram || !layer.MatchString(name) {
+			if isFree(name) || !layer.MatchString(name) {
 				continue
 			}
 			for _, path := range p.Imports {
@@ -100,7 +98,7 @@ func TestImportDirection(t *testing.T) {
 
 func TestOneClientFamilyPerPackage(t *testing.T) {
 	for name, p := range packages(t) {
-		if isFree(name) || strings.HasPrefix(name, "internal/cli") || slices.Contains([]string{embeddedProgram, "service/cloud", "internal/drivers", "internal/drivers/cloud", "internal/daemon", "internal/embedded", "cmd/outrider", "internal/testkit/testdb", "internal/capture/capturetest"}, name) {
+		if isFree(name) || strings.HasPrefix(name, "internal/app/") || strings.HasPrefix(name, "service") || slices.Contains([]string{"cmd/outrider", "internal/testkit/testdb", "internal/capture/capturetest"}, name) {
 			continue
 		}
 		var found []string

@@ -15,12 +15,12 @@ func productSources(t *testing.T) map[string]string {
 	})
 }
 
-// A sink is its package, a file in internal/config, a file in internal/drivers, and its entries in
-// the two lists. These sinks have no features elsewhere in the program, so nothing else names them.
+// A sink is its package, a file and a field in internal/app/config, and a package under service.
+// These sinks have no features elsewhere in the program, so nothing else names them.
 func TestSinksStayInTheirFiles(t *testing.T) {
 	t.Parallel()
 	block := regexp.MustCompile(`\.(Redis|NATS|RabbitMQ)\b`)
-	allowed := regexp.MustCompile(`^internal/(config|drivers)/(sink_(redis|nats|rabbitmq)|drivers)\.go$`)
+	allowed := regexp.MustCompile(`^internal/app/config/sink_(redis|nats|rabbitmq)\.go$`)
 	for name, text := range productSources(t) {
 		if found := block.FindString(text); found != "" && strings.HasPrefix(name, "internal/") && !allowed.MatchString(name) {
 			t.Errorf("%s names the block %s; use Destination.Sink, or move the code to that sink's files", name, found[1:])

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/relay"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 )
 
 const (

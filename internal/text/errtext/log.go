@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/route"
 )
 

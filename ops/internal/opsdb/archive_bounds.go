@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
 )
 
 // The bounds of an archive are a second row of outbox_archive_records. Its table_name has

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/filter"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
 )
 
 // A removal is a row of outbox_archive_records like that of an archive's bounds, but with removedPrefix.

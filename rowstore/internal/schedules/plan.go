@@ -3,7 +3,7 @@ package schedules
 import (
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/recurrence"
+	"github.com/outrider-dev/outrider/internal/taskkit/recurrence"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 

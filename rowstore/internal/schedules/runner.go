@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"

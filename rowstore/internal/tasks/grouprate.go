@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 

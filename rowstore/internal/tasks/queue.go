@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/pauses"
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/internal/sqldb/connpool"
 	"github.com/outrider-dev/outrider/rowstore/internal/catalog"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/ctxtime"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 

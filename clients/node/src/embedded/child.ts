@@ -8,7 +8,7 @@ const START_MS = 60_000;
 const STOP_MARGIN_MS = 5000;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** A run of `outrider embedded`, whose protocol is in internal/embedded/README.md. */
+/** A run of `outrider embedded`, whose protocol is in internal/app/embedded/README.md. */
 export class Child {
   /** Resolves to the reason for the end of the process. */
   readonly ended: Promise<OutriderError>;

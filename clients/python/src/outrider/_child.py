@@ -1,4 +1,4 @@
-"""The child process outrider embedded. internal/embedded/README.md specifies its protocol."""
+"""The child process outrider embedded. internal/app/embedded/README.md specifies its protocol."""
 
 import json
 import logging

@@ -16,7 +16,7 @@ import org.springframework.jdbc.core.JdbcTemplate;
 
 /** What a real connection of the application sees. The child compares the view with its own. */
 record Observation(String url, String driver, Map<String, String> view) {
-  /** The same statements as in internal/embedded/view.go. */
+  /** The same statements as in internal/app/embedded/view.go. */
   private static final Map<Dialect, List<String>> STATEMENTS = Map.of(
       Dialect.POSTGRES, List.of(
           """

@@ -1,0 +1,39 @@
+package serve
+
+import (
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/outrider-dev/outrider/internal/app/cli/command"
+	"github.com/outrider-dev/outrider/internal/app/cli/output"
+	"github.com/outrider-dev/outrider/internal/app/embedded"
+	"github.com/outrider-dev/outrider/internal/buildinfo"
+)
+
+// The child shares the application's memory, so it collects garbage more often than a separate relay.
+const (
+	embeddedMemory    = 80 << 20
+	embeddedGCPercent = 50
+)
+
+// Embedded is for the clients, which start it as their child process.
+type Embedded struct{}
+
+func (*Embedded) Run(a *command.Invocation) (*output.Result, error) {
+	// A terminal signals the whole process group, but the parent must lead the shutdown.
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(a.Ctx, syscall.SIGTERM)
+	defer stop()
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(embeddedMemory)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(embeddedGCPercent)
+	}
+	if !embedded.Run(ctx, embedded.UntilOrphaned(a.Ctx, a.In), a.Out, buildinfo.Version()) {
+		return nil, &command.ExitError{Code: command.ExitFailed}
+	}
+	return nil, nil
+}

@@ -1,0 +1,179 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/httpsink"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/task"
+)
+
+// timeoutMargin lets a request end before the scheduler cancels it. Only the request knows
+// whether it reached the application.
+const timeoutMargin = 5 * time.Second
+
+// worker sends tasks to one endpoint.
+type worker struct {
+	Endpoint
+	pool      *Pool
+	claims    *claims
+	scheduler *task.Worker
+	log       *slog.Logger
+}
+
+func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Worker) (w *worker, err error) {
+	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
+	w.claims = &claims{Tasks: tasks, retryDelay: e.RetryDelay, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims.gateway = &gatewayErrors{concurrency: e.Concurrency, tasks: map[string]gatewayHistory{}}
+	w.claims.schedules = &declarations{endpoint: e}
+	margin := timeoutMargin
+	if e.Handlers != nil {
+		margin = 0
+	}
+	c := task.Config{
+		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
+		Rate: e.InstanceRate.PerSecond, SharedRate: e.Rate.PerSecond, MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: p.ended, Logger: w.log,
+		Shutdown: p.canceled, Replaces: replaces,
+	}
+	if e.Backoff != nil {
+		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
+	}
+	if e.Cost != nil {
+		c.Cost = task.Cost{Rate: e.Cost.Rate.PerSecond, Estimate: float64(e.Cost.Estimate)}
+	}
+	for _, t := range e.Types {
+		typed := task.Type{Do: w.handlerOf(t.Name), Priority: t.Priority, Concurrency: t.Concurrency, SharedRate: t.Rate.PerSecond,
+			SharedConcurrency: t.SharedConcurrency, GroupRate: t.GroupRate.PerSecond,
+			GroupConcurrency: t.GroupConcurrency, Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
+		if t.Cost != nil {
+			typed.CostEstimate = new(float64(t.Cost.Estimate))
+		}
+		c.Types[t.Name] = typed
+	}
+	if len(e.Types) == 0 {
+		c.Do = w.handlerOf("")
+	} else {
+		c.Name = "worker:" + e.Name
+	}
+	w.scheduler, err = task.New(c)
+	return w, err
+}
+
+// handle implements task.Handler.
+func (w *worker) handle(ctx context.Context, t *store.Task) error {
+	if t.Canceled {
+		return w.cancelInterrupted(ctx, t)
+	}
+	r := w.checkRoute(ctx, t, w.sendDetectingCrashes(ctx, t))
+	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
+		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t)}
+	}
+	w.claims.breaker.record(r)
+	switch {
+	case errors.Is(r.Err, httpsink.ErrTaskRunning):
+		return w.stillRunning(t, r.Err)
+	case errors.Is(r.Err, httpsink.ErrTaskInterrupted), errors.As(r.Err, new(taskfail.WaitError)):
+		return task.ErrorOf(r)
+	case r.Class == sink.ClassThrottled && t.Group != "":
+		return &taskfail.Failure{Kind: taskfail.GroupThrottled, Err: r.Err, Class: r.Class, After: cmp.Or(r.RetryAfter, w.RetryDelay)}
+	case r.Status == sink.NotSent, r.Class == sink.ClassThrottled, w.hasWrongURL(ctx, t, r):
+		return w.refused(ctx, t, r)
+	case r.Status == sink.Delivered:
+		return task.Result(ctx, r.Receipt)
+	}
+	f := taskfail.OfResult(w.attributeRejection(r))
+	if r.Status == sink.Retry {
+		f.Kind = taskfail.ErrorResponse
+	}
+	return f
+}
+
+// attributeRejection marks a 422 response in embedded mode, so that reports do not mention an endpoint that the user has never seen.
+func (w *worker) attributeRejection(r sink.Result) sink.Result {
+	if w.ReportedTarget != "" && taskfail.ResponseOf(r.Err).Status == http.StatusUnprocessableEntity {
+		status, body, _ := strings.Cut(r.Err.Error(), ": ")
+		r.Err = errors.New(strings.TrimSuffix(status+": "+cause.HandlerRejected+": "+body, ": "))
+	}
+	return r
+}
+
+// checkRoute gives a 405, or a 400 with an HTML page, the result of a 404 if the probe gets the same response.
+// The framework then refuses the route or host, whatever the task.
+func (w *worker) checkRoute(ctx context.Context, t *store.Task, r sink.Result) sink.Result {
+	response := taskfail.ResponseOf(r.Err)
+	if response.Status != http.StatusMethodNotAllowed && !response.MayRefuseHost() {
+		return r
+	}
+	if _, err := w.probe(ctx, t); taskfail.ResponseOf(err) != response {
+		return r
+	}
+	r.Status, r.Class = sink.Retry, sink.ClassNoTarget
+	r.Err = fmt.Errorf(cause.HTTPStatus+"%d"+cause.AlsoToProbe+": %s", response.Status, strings.TrimPrefix(r.Err.Error(), cause.HTTPStatus))
+	return r
+}
+
+// hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
+func (w *worker) hasWrongURL(ctx context.Context, t *store.Task, r sink.Result) bool {
+	if r.Status != sink.Retry || r.Class != sink.ClassNoTarget || r.MayHaveArrived {
+		return false
+	}
+	handled, _ := w.probe(ctx, t) // empty after an error
+	return !slices.Contains(handled, t.Type)
+}
+
+func (w *worker) probe(ctx context.Context, t *store.Task) (handled []string, _ error) {
+	ctx, done := w.pool.begin(ctx)
+	defer done()
+	return w.HandledTypes(ctx, t.Record)
+}
+
+// refusesType probes the endpoint, and reports whether it lacks the handler of a task or rejects
+// the worker's signature.
+func (w *worker) refusesType(ctx context.Context, t *store.Task) bool {
+	handled, err := w.probe(ctx, t)
+	return errors.Is(err, httpsink.ErrProbeRejected) || err == nil && !slices.Contains(handled, t.Type)
+}
+
+// refused describes a refusal to the scheduler, which compares it with the results of other tasks.
+func (w *worker) refused(ctx context.Context, t *store.Task, r sink.Result) error {
+	certain := r.Status == sink.NotSent && w.refusesType(ctx, t)
+	refused := refusal.Refusal{Row: t.ID, Group: t.Type, Result: r, Allowance: refusal.Allowance(r.Class), RetryDelay: w.RetryDelay, Pace: true, Certain: certain}
+	return &taskfail.Failure{Kind: taskfail.Refused, Err: r.Err, Refusal: &refused}
+}
+
+// outage returns nil unless the endpoint is down, or refuses a task type.
+func (w *worker) outage() *fault {
+	down := w.claims.breaker.outage()
+	if since, err := w.scheduler.Outage(); down == nil && err != nil && w.Handlers == nil {
+		return &fault{err, since}
+	}
+	return down
+}
+
+// stillRunning defers a task until its endpoint is asked again whether an earlier handler has ended.
+func (w *worker) stillRunning(t *store.Task, err error) error {
+	delay := max(min(w.RetryDelay, taskfail.ResendInterval), taskfail.MinDelay)
+	return &taskfail.Failure{Kind: taskfail.Running, Err: err, After: delay, Timeout: w.timeoutOf(t)}
+}
+
+func (w *worker) timeoutOf(t *store.Task) time.Duration {
+	if i := slices.IndexFunc(w.Types, func(k config.TaskType) bool { return k.Name == t.Type }); i >= 0 {
+		return cmp.Or(w.Types[i].Timeout, w.Timeout)
+	}
+	return w.Timeout
+}

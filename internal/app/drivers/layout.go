@@ -1,0 +1,59 @@
+package drivers
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/stream/myorder"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// UsesStreamLayout reports whether the set positions applies to a source: its configuration
+// requires the stream layout, or its MySQL outbox has been converted or is being converted.
+func UsesStreamLayout(ctx context.Context, db *sql.DB, s config.Source) (bool, error) {
+	if !s.IsMySQLOutbox() || s.NeedsStreamLayout() {
+		return s.NeedsStreamLayout(), nil
+	}
+	layout, err := migrate.ReadLayout(ctx, db)
+	return err == nil && layout != migrate.RowLayout, err
+}
+
+// EnsureStreamLayout creates the native outbox of a MySQL database if it is missing, and gives it
+// the stream layout. destinations are the ones that will read it; see migrate.ConvertOptions.
+func EnsureStreamLayout(ctx context.Context, db *sql.DB, destinations []config.Destination) (migrate.Conversion, error) {
+	var o migrate.ConvertOptions
+	for _, d := range destinations {
+		o.Destinations = append(o.Destinations, d.Name)
+	}
+	return migrate.Convert(ctx, db, o)
+}
+
+// ReadLayout connects to a MySQL source and returns the layout of its native outbox.
+func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {
+	return mysqlOf(s).readLayout(ctx)
+}
+
+// requireStreamLayout refuses an outbox that migrate up has not converted yet, or cannot convert.
+func requireStreamLayout(ctx context.Context, s config.Source) error {
+	db, err := mysqlOf(s).openDB(forOperations)
+	if err != nil {
+		return err
+	}
+	defer db.Close() // nothing was written
+	layout, err := migrate.ReadLayout(ctx, db)
+	if err != nil || layout == migrate.StreamLayout {
+		return err
+	}
+	err = cmp.Or(checkStreamServer(ctx, db), layout.Require(migrate.StreamLayout))
+	return outrider.WithHint(fmt.Errorf("the configuration requires the stream layout, but %w", err), outrider.Hint(err))
+}
+
+// checkStreamServer returns an error with a hint if a cluster does not allow the stream layout.
+func checkStreamServer(ctx context.Context, db *sql.DB) error {
+	return myorder.CheckServer(sqldb.New(db, outrider.MySQL, sqldb.Options{}).With(ctx))
+}

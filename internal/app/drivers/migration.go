@@ -1,0 +1,218 @@
+package drivers
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/capture"
+	"github.com/outrider-dev/outrider/migrate"
+)
+
+// MigrateOptions adjust a Migration. Without CreateOnly and AtStartup, it upgrades what exists.
+type MigrateOptions struct {
+	// Warn receives the warnings of the installation of a trigger or slot.
+	Warn func(string)
+	// CreateOnly leaves existing tables and existing capture unchanged.
+	CreateOnly bool
+	// AtStartup applies the sets with migrate.UpAtStartup. It requires Postponed.
+	AtStartup bool
+	// Postponed receives the reason for each migration that AtStartup leaves to the operator.
+	Postponed func(error)
+}
+
+func (m MigrateOptions) upAtStartup(ctx context.Context, db *sql.DB, o migrate.Options) ([]migrate.Step, error) {
+	result, err := migrate.UpAtStartup(ctx, db, o)
+	if err == nil && result.Postponed != nil {
+		m.Postponed(result.Postponed)
+	}
+	return result.Steps, err
+}
+
+// LayoutChoice determines whether a Migration gives a MySQL outbox the stream layout.
+type LayoutChoice int
+
+// The values of LayoutChoice.
+const (
+	KeepLayout     LayoutChoice = iota
+	LayoutOfSource              // see UsesStreamLayout
+	StreamLayout
+)
+
+// A Migration is the plan for one source. Apply runs its parts in this order: the sets, the
+// conversion to the stream layout, capture, and copies.
+type Migration struct {
+	MigrateOptions
+	Source config.Source
+	Sets   []migrate.Options
+	// ApplicationSets applies with AtStartup; see StartupMigration.
+	ApplicationSets []migrate.Set
+
+	Layout       LayoutChoice
+	Destinations []config.Destination // see EnsureStreamLayout
+	// BeforeConversion is called if the outbox does not have the stream layout yet.
+	BeforeConversion func()
+
+	Capture bool           // install the source's capture, if it has one
+	Copies  *config.Source // the derived source to install, or nil
+}
+
+// Migrated describes what a Migration did. A pointer is nil if its part did not run.
+type Migrated struct {
+	Steps      map[migrate.Set][]migrate.Step // of Migration.Sets
+	Deferred   []DeferredSet
+	Conversion *migrate.Conversion
+	Capture    *capture.Result
+	Copies     *CopyInstallation
+}
+
+// DeferredSet is a set that CreateOnly did not upgrade.
+type DeferredSet struct {
+	Set     migrate.Set `json:"set"`
+	Version int         `json:"version"`
+	Newest  int         `json:"newest"`
+}
+
+// Defers reports whether Deferred has a set.
+func (m *Migrated) Defers(set migrate.Set) bool {
+	return slices.ContainsFunc(m.Deferred, func(d DeferredSet) bool { return d.Set == set })
+}
+
+const createOnlyHint = "first upgrade all relays with the previous configuration; " +
+	"then run migrate up without --create-only, or set migration.onUpgrade=before in the Helm chart"
+
+// Apply migrates the source's database. After an error, the result has the sets that were completed.
+func (m Migration) Apply(ctx context.Context, db *sql.DB) (Migrated, error) {
+	r := &migrationRun{m, db, Migrated{Steps: map[migrate.Set][]migrate.Step{}}}
+	for _, part := range []func(context.Context) error{r.applySets, r.convert, r.installCapture, r.installCopies} {
+		err := part(ctx)
+		if m.CreateOnly && errors.Is(err, capture.ErrOutdated) {
+			err = outrider.WithHint(err, createOnlyHint) // replaces the advice to run migrate up
+		}
+		if err != nil {
+			return r.done, err
+		}
+	}
+	return r.done, nil
+}
+
+// migrationRun is one call of Apply.
+type migrationRun struct {
+	Migration
+	db   *sql.DB
+	done Migrated
+}
+
+func (r *migrationRun) applySets(ctx context.Context) error {
+	for _, o := range r.Sets {
+		steps, err := r.applySet(ctx, o)
+		if err != nil && len(r.Sets) > 1 {
+			return fmt.Errorf("set %s: %w", o.Set, err)
+		} else if err != nil {
+			return err
+		}
+		r.done.Steps[o.Set] = steps
+	}
+	return nil
+}
+
+func (r *migrationRun) applySet(ctx context.Context, o migrate.Options) ([]migrate.Step, error) {
+	if !r.CreateOnly && !r.AtStartup {
+		return migrate.Up(ctx, r.db, o)
+	}
+	state, err := migrate.Versions(ctx, r.db, o)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.AtStartup && state.Version > 0 && state.TooOld == nil && slices.Contains(r.ApplicationSets, o.Set):
+		return nil, nil
+	case r.AtStartup:
+		return r.upAtStartup(ctx, r.db, o)
+	case state.Version > 0:
+		if state.Version < state.Newest && !r.done.Defers(o.Set) {
+			r.done.Deferred = append(r.done.Deferred, DeferredSet{o.Set, state.Version, state.Newest})
+		}
+		return nil, migrate.Check(ctx, r.db, o) // a failure stops a rollout whose relays could not start
+	}
+	return migrate.Up(ctx, r.db, o)
+}
+
+// convert installs or upgrades the stream layout.
+func (r *migrationRun) convert(ctx context.Context) error {
+	switch r.Layout {
+	case KeepLayout:
+		return nil
+	case LayoutOfSource:
+		if uses, err := UsesStreamLayout(ctx, r.db, r.Source); !uses {
+			return err
+		}
+	}
+	layout, err := migrate.ReadLayout(ctx, r.db)
+	if err != nil {
+		return err
+	}
+	if skip, err := r.skipsConversion(ctx, layout); skip || err != nil {
+		return err
+	}
+	if layout != migrate.StreamLayout {
+		r.BeforeConversion()
+	}
+	conversion, err := EnsureStreamLayout(ctx, r.db, r.Destinations)
+	r.done.Conversion = &conversion
+	return err
+}
+
+// skipsConversion reports whether the options rule out migrate.Convert, which also upgrades tables.
+// With CreateOnly, it fails if an outbox that existed before would have to be converted.
+func (r *migrationRun) skipsConversion(ctx context.Context, layout migrate.Layout) (bool, error) {
+	positions := migrate.Options{Dialect: outrider.MySQL, Set: migrate.Positions}
+	switch {
+	case r.AtStartup && layout == migrate.StreamLayout:
+		_, err := r.applySet(ctx, positions)
+		return true, err
+	case !r.CreateOnly, len(r.done.Steps[migrate.Stream]) > 0:
+		return false, nil
+	case layout == migrate.StreamLayout:
+		_, err := r.applySet(ctx, positions)
+		return true, err
+	}
+	state, err := migrate.Versions(ctx, r.db, migrate.Options{Dialect: outrider.MySQL})
+	if err != nil || state.Version == 0 {
+		return false, err
+	}
+	return true, outrider.WithHint(errors.New("the stream layout is required, but --create-only does not convert an existing outbox"), createOnlyHint)
+}
+
+func (r *migrationRun) installCapture(ctx context.Context) error {
+	src := r.Source
+	if !r.Capture || src.Captured == nil {
+		return nil
+	}
+	if err := StartRefusal(ctx, src); err != nil { // a trigger copies rows before any relay starts
+		return err
+	}
+	for _, set := range []migrate.Set{migrate.Capture, migrate.Ops} { // a resync requires the audit log
+		if _, err := r.applySet(ctx, migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}); err != nil {
+			return err
+		}
+	}
+	installer := CaptureAdmin(r.db, src.Dialect())
+	installer.Warn, installer.CreateOnly = r.Warn, r.CreateOnly
+	result, err := installer.Install(ctx, CaptureSpec(src))
+	r.done.Capture = &result
+	return err
+}
+
+func (r *migrationRun) installCopies(ctx context.Context) (err error) {
+	if r.Copies == nil {
+		return nil
+	}
+	if r.done.Copies, err = InstallCopies(ctx, *r.Copies, r.MigrateOptions); err != nil {
+		return fmt.Errorf("prepare table %s for its further destinations: %w", r.Source.Table.Name, err)
+	}
+	return nil
+}

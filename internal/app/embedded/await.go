@@ -1,0 +1,176 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/daemon"
+	"github.com/outrider-dev/outrider/internal/app/drivers"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/opskit/filter"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
+	"github.com/outrider-dev/outrider/ops"
+	"github.com/outrider-dev/outrider/store"
+)
+
+const (
+	awaitPoll = 10 * time.Millisecond
+	maxRows   = 1000
+)
+
+// awaiter waits for the work that a test has committed.
+type awaiter struct {
+	*child
+	daemon *daemon.Supervisor
+	events *recorder
+	tables []*drivers.Service // those of tasks first, because a task can publish an event
+	// earlier has the rows that earlier tests have left.
+	earlier map[rowKey]bool
+}
+
+type rowKey struct{ kind, row, id string }
+
+// serve answers each request with the rows that remain, the failed ones, and then the message settled.
+func (a *awaiter) serve(ctx context.Context, requests <-chan request) {
+	defer func() {
+		for _, t := range a.tables {
+			t.Close()
+		}
+	}()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-requests:
+			if err := a.await(ctx, r); err != nil {
+				a.out.send("remaining", a.config.Redact("cannot read the tables: "+err.Error()))
+			}
+			a.out.send("settled", "")
+		}
+	}
+}
+
+func (a *awaiter) open(ctx context.Context) error {
+	for _, source := range a.config.WithTaskTables(a.config.Sources...)[len(a.tables):] {
+		table, err := drivers.OpenService(ctx, a.config, source, a.log)
+		if err != nil {
+			return err
+		}
+		a.tables = append(a.tables, table)
+	}
+	slices.SortStableFunc(a.tables, func(x, y *drivers.Service) int { return cmp.Compare(kindOf(y), kindOf(x)) })
+	return nil
+}
+
+func kindOf(table *drivers.Service) string {
+	if table.Config().Tasks {
+		return "task"
+	}
+	return "event"
+}
+
+func (a *awaiter) await(ctx context.Context, r request) error {
+	if err := a.open(ctx); err != nil {
+		return err
+	}
+	var settled bool
+	remaining := map[rowKey]string{}
+	for deadline := time.Now().Add(time.Duration(r.AwaitMillis) * time.Millisecond); ; {
+		// A task that ends during the queries can have added rows that they missed.
+		before := a.completed()
+		if err := a.findUnfinished(ctx, remaining); err != nil {
+			return err
+		}
+		if settled = len(remaining) == 0 && a.completed() == before; settled || time.Now().After(deadline) || !ctxtime.Sleep(ctx, awaitPoll) {
+			break
+		}
+		clear(remaining)
+	}
+	if !settled && len(remaining) == 0 {
+		a.out.send("remaining", "the handlers keep adding tasks")
+	}
+	a.events.endWait(r.Begin, remaining)
+	failed := map[rowKey]string{}
+	err := a.find(ctx, "state:failed", failed)
+	for kind, rows := range map[string]map[rowKey]string{"remaining": remaining, "failure": failed} {
+		for _, key := range slices.SortedFunc(maps.Keys(rows), func(x, y rowKey) int { return filter.CompareRows(x.row, y.row) }) {
+			a.earlier[key] = r.Begin
+			a.out.send(kind, rows[key])
+		}
+	}
+	return err
+}
+
+func (a *awaiter) completed() (n uint64) {
+	for _, s := range a.daemon.Current().Ready().Sources {
+		for _, d := range s.Destinations {
+			n += d.Delivered
+		}
+	}
+	return n
+}
+
+// findUnfinished includes snoozed tasks, which are scheduled. Its first query omits the scheduled
+// rows, because they could fill the page.
+func (a *awaiter) findUnfinished(ctx context.Context, found map[rowKey]string) error {
+	const active = "state:pending,waiting,publishing"
+	if err := a.find(ctx, active, found); err != nil || len(found) > 0 {
+		return err
+	}
+	return a.find(ctx, active+",scheduled", found)
+}
+
+// find describes the rows that match, among the newest of each table, except scheduled ones that have
+// never run. It makes the waiting and snoozed ones due.
+func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]string) error {
+	for _, table := range a.tables {
+		page, err := table.Events(ctx, ops.EventsRequest{Where: where, Descending: true, Limit: maxRows})
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Events {
+			key := rowKey{kindOf(table), e.Row, e.EventID}
+			scheduled := e.State == "SCHEDULED"
+			if a.earlier[key] || scheduled && (e.Task == nil || e.Task.StartedAt.IsZero()) {
+				continue
+			}
+			found[key] = describeRow(key.kind, e)
+			if scheduled || e.State == "WAITING" {
+				if _, err := table.Config().Store.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row, KeepAttempts: true}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func describeRow(kind string, e ops.Event) string {
+	state := e.State
+	if e.Task != nil {
+		state = e.Task.State
+	}
+	text := fmt.Sprintf("%s %s (row %s) is %s", kind, e.Type, e.Row, strings.ToLower(state))
+	if detail := cmp.Or(cause.Display(e.Message), e.Reason); detail != "" {
+		text += ": " + detail
+	}
+	return strings.Join(strings.Fields(text), " ")
+}
+
+// continueRowIDs undoes a test's TRUNCATE with RESTART IDENTITY, after which no relay would start.
+// It ignores errors, because the relay reports a database that it cannot use.
+func continueRowIDs(ctx context.Context, source config.Source) {
+	if source.Postgres == nil || source.Table != nil {
+		return
+	}
+	if db, _, err := drivers.OpenDB(source); err == nil {
+		defer db.Close()
+		_, _ = db.ExecContext(ctx, `select setval('outbox_events_id_seq', seen_id) from outbox_source, outbox_events_id_seq where seen_id > last_value`)
+	}
+}
