@@ -133,7 +133,8 @@ func TestIndexListsEveryPage(t *testing.T) {
 }
 
 func TestPackageMapIsComplete(t *testing.T) {
-	listed := doctest.Read(t, "CONTRIBUTING.md").Spans()
+	tree := doctest.Read(t, "CONTRIBUTING.md").Blocks("text")[0].Code
+	listed := strings.Fields(strings.ReplaceAll(tree, ",", " "))
 	for _, p := range packagePaths(t) {
 		name := strings.TrimPrefix(p, module+"/")
 		// An entry that ends with a slash covers a whole directory.
