@@ -35,7 +35,7 @@ var (
 	// ErrNewer reports a manifest version that this build cannot read.
 	ErrNewer = outrider.WithHint(errors.New("unsupported archive version"), "upgrade Outrider to read this archive")
 	// ErrNoParquet reports that an archive in Parquet format is to be read or written without a ParquetCodec.
-	ErrNoParquet = errors.New(`Parquet needs a driver; import "github.com/outrider-dev/outrider/service/parquet", and add parquet.Driver{} ` +
+	ErrNoParquet = errors.New(`the Parquet format needs a driver; import "github.com/outrider-dev/outrider/service/parquet", and add parquet.Driver{} ` +
 		`to Drivers of service.Config, or set Parquet of archive.Config to parquetfile.Codec{}`)
 )
 

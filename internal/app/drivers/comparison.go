@@ -80,7 +80,7 @@ func (e readOnlyEncoder) encode(ctx context.Context, r *outrider.Record, target 
 		return r, nil
 	}
 	for ctx.Err() == nil {
-		encoded, err := e.delivery.Validate(r, target) //nolint:contextcheck // it waits only briefly, and the loop checks ctx
+		encoded, err := e.delivery.Validate(r, target) // it waits only briefly, and the loop checks ctx
 		switch unavailable, loading := e.schemas.Unavailable(err); {
 		case err == nil:
 			return encoded, nil
