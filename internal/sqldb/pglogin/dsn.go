@@ -3,6 +3,7 @@ package pglogin
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"regexp"
 
 	"github.com/jackc/pgx/v5"
@@ -30,6 +31,9 @@ func ParseDSN(dsn string) (*pgx.ConnConfig, error) {
 		return nil, ErrDSN
 	}
 	c, err := pgx.ParseConfig(dsn)
+	if file, ok := errors.AsType[*fs.PathError](err); ok { // the DSN is well formed, so its path is no part of a password
+		return nil, outrider.WithHint(fmt.Errorf("%w: %w", ErrDSN, file), "check that this host has the file that sslrootcert, sslcert or sslkey names, in the DSN or its PG environment variable")
+	}
 	if err != nil {
 		return nil, ErrDSN // pgx's error quotes the DSN, and cannot mask the password of a malformed one
 	}
