@@ -24,7 +24,7 @@ import (
 // Demo is the command demo.
 type Demo struct {
 	For    *time.Duration `placeholder:"DURATION" help:"Stop placing orders after this time. Default: run until q is pressed or the process is interrupted."`
-	Script string         `placeholder:"STEPS" help:"Timed actions, for example \"2s kill, 4s stop-broker, 6s start-broker, 7s poison, 8s slow, 9s fast\"."`
+	Script string         `placeholder:"STEPS" help:"Timed actions, for example \"2s kill, 4s stop-broker, 6s start-broker, 7s poison, 8s slow, 9s fast\". The actions stop-broker and start-broker apply to the receiver."`
 	Assert bool           `help:"Exit with an error if an event is lost, delivered out of order or sent after a rollback, or if the first delivery takes more than 30 s without a crash or outage."`
 	Rate   int            `default:"100" help:"Orders per second, 1 to 1000."`
 }
