@@ -35,8 +35,8 @@ var (
 	// ErrNewer reports a manifest version that this build cannot read.
 	ErrNewer = outrider.WithHint(errors.New("unsupported archive version"), "upgrade Outrider to read this archive")
 	// ErrNoParquet reports that an archive in Parquet format is to be read or written without a ParquetCodec.
-	ErrNoParquet = errors.New(`the Parquet format needs a driver; import "github.com/outrider-dev/outrider/service/parquet", and add parquet.Driver{} ` +
-		`to Drivers of service.Config, or set Parquet of archive.Config to parquetfile.Codec{}`)
+	ErrNoParquet = outrider.WithHint(errors.New(`the Parquet format needs a driver; import "github.com/outrider-dev/outrider/service/parquet", and add parquet.Driver{} `+
+		`to Drivers of service.Config, or set Parquet of archive.Config to parquetfile.Codec{}`), "add the driver, or use the outrider command with the configuration file")
 )
 
 // Format is the encoding of an archive's events, and the extension of its data file.

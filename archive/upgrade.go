@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -89,4 +90,19 @@ func (a *Archive) StrayFiles(ctx context.Context) ([]string, error) {
 		}
 	}
 	return stray, nil
+}
+
+// HasParquetFiles reports whether the source's directory has Parquet files of either version. It reads none of them.
+func (a *Archive) HasParquetFiles(ctx context.Context) (bool, error) {
+	s, ok := a.storage.(fileStorage)
+	if !ok {
+		return false, nil
+	}
+	for _, dir := range []string{parquetDir, ""} {
+		files, err := s.list(ctx, dir)
+		if found := slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix(file, "."+string(Parquet)) }); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
 }

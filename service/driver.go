@@ -1,10 +1,12 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
 )
 
@@ -29,15 +31,19 @@ type Driver interface {
 }
 
 // link gives the configuration its drivers, or names those that are missing.
-func (c Config) link(cfg *config.Config) error {
-	var drivers []driverkit.Driver
+func (c Config) link(ctx context.Context, cfg *config.Config) error {
+	var named []driverkit.Driver
 	for _, d := range c.Drivers {
 		if d == nil {
 			return errors.New("service: Config.Drivers has a nil element")
 		}
-		drivers = append(drivers, d)
+		named = append(named, d)
 	}
-	if err := driverkit.Link(cfg, drivers...); err != nil {
+	err := driverkit.Link(cfg, named...)
+	if err == nil {
+		err = drivers.CheckStoredFormats(ctx, cfg)
+	}
+	if err != nil {
 		return fmt.Errorf("service: %w", err)
 	}
 	return nil

@@ -54,7 +54,7 @@ func New(ctx context.Context, c Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.link(cfg); err != nil {
+	if err := c.link(ctx, cfg); err != nil {
 		return nil, err
 	}
 	s := &Service{config: cfg}

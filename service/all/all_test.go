@@ -21,6 +21,8 @@ import (
 	redisclient "github.com/redis/go-redis/v9"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/archive"
+	"github.com/outrider-dev/outrider/archive/parquetfile"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/awstest"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
@@ -44,6 +46,7 @@ import (
 	"github.com/outrider-dev/outrider/service/sqlite"
 	"github.com/outrider-dev/outrider/service/sqs"
 	"github.com/outrider-dev/outrider/sink"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // program is a service that needs one optional driver. Its database is PostgreSQL unless a test sets another.
@@ -81,7 +84,7 @@ func (p *program) serve(h http.Handler) string {
 func (p *program) wantRefusal(driver string) {
 	p.Helper()
 	_, err := service.New(p.Context(), p.config)
-	want := fmt.Sprintf(`import "github.com/outrider-dev/outrider/service/%s", and add to service.Config: Drivers: []service.Driver{%[1]s.Driver{}}`, driver)
+	want := fmt.Sprintf(`import "github.com/outrider-dev/outrider/service/%s", and add to service.Config.Drivers: []service.Driver{%[1]s.Driver{}}`, driver)
 	if !strings.HasSuffix(fmt.Sprint(err), want) {
 		p.Fatalf("without the driver: got %v, want %s", err, want)
 	}
@@ -288,6 +291,22 @@ destinations: [{name: orders, log: {}}]`, strings.TrimPrefix(sts, "http://"), aw
 	p.config.Drivers = []service.Driver{aws.Driver{}}
 	if _, err := service.New(t.Context(), p.config); !errors.Is(err, secret.ErrUnavailable) || !strings.Contains(err.Error(), "role/relay") {
 		t.Errorf("got %v, want the failure of STS", err)
+	}
+}
+
+// A replay would need these files, so the program must not learn of the missing driver during an incident.
+func TestStoredParquetArchivesNeedTheirDriver(t *testing.T) {
+	t.Parallel()
+	for source, periods := range map[string]string{"db": "published: 7d", "db.tasks": "tasks: {done: 7d}"} {
+		p, dir := newProgram(t), t.TempDir()
+		p.file("sources: [{retention: {%s, archive: {dir: %q}}}]", periods, dir)
+		earlier, err := archive.NewDir(dir, archive.Config{Source: source, Format: archive.Parquet, Parquet: parquetfile.Codec{}})
+		p.check(err)
+		_, err = earlier.Write(t.Context(), func(func(store.Retained) error) error { return nil })
+		p.check(err)
+		p.wantRefusal("parquet")
+		p.config.Drivers = []service.Driver{parquet.Driver{}}
+		p.run()
 	}
 }
 

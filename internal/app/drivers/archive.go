@@ -3,10 +3,12 @@ package drivers
 import (
 	"context"
 	"database/sql"
+	"time"
 
 	"github.com/outrider-dev/outrider/archive"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers/driverkit"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -38,6 +40,34 @@ func OpenArchive(src config.Source, c *config.Archive, db *sql.DB) (*archive.Arc
 	default:
 		return archive.NewDir(string(c.Dir), files)
 	}
+}
+
+// CheckStoredFormats returns a driverkit.Missing if a program without the Parquet driver has archives
+// in that format, which a replay could not read. A location that cannot be listed in time is no
+// error, because delivery must not depend on the archive.
+func CheckStoredFormats(ctx context.Context, c *config.Config) error {
+	if driverkit.Of(c.Drivers).Parquet != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(5*time.Second))
+	defer cancel()
+	for _, src := range c.Sources {
+		if src.Retention == nil || src.Retention.Archive == nil || src.Retention.Archive.Table {
+			continue
+		}
+		tasks := src
+		tasks.OfTasks()
+		for _, table := range []config.Source{src, tasks} {
+			a, err := OpenArchive(table, src.Retention.Archive, nil)
+			if err != nil {
+				continue // Check reports it with its line
+			}
+			if found, _ := a.HasParquetFiles(ctx); found {
+				return driverkit.Missing{"parquet": "the archive of source " + src.Name + ", which has Parquet files,"}
+			}
+		}
+	}
+	return nil
 }
 
 // archiveCatalog implements ops.ArchiveCatalog and its optional interfaces.

@@ -82,6 +82,6 @@ func (m Missing) Error() string {
 		imports = append(imports, `"github.com/outrider-dev/outrider/service/`+driver+`"`)
 		values = append(values, driver+".Driver{}")
 	}
-	return fmt.Sprintf("%s; import %s, and add to service.Config: Drivers: []service.Driver{%s}",
+	return fmt.Sprintf("%s; import %s, and add to service.Config.Drivers: []service.Driver{%s}",
 		strings.Join(needs, ", and "), strings.Join(imports, " and "), strings.Join(values, ", "))
 }
