@@ -14,7 +14,7 @@
 //	return svc.Run(ctx)
 //
 // The package links PostgreSQL, MySQL, Kafka and HTTP. A program names any other [Driver] in
-// Config.Drivers. Importing the package registers the SQL drivers pgx and mysql, and nothing on
+// Config.Drivers. Importing the package registers the SQL drivers pgx, pgx/v5 and mysql, and nothing on
 // http.DefaultServeMux.
 package service
 

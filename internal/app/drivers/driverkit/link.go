@@ -13,7 +13,7 @@ import (
 // Driver is service.Driver.
 type Driver interface{ AddTo(*Set) }
 
-// Link gives c the drivers. It returns a Missing if c needs others.
+// Link stores the drivers in c. If c needs a driver that is not among them, the error is of type Missing.
 func Link(c *config.Config, drivers ...Driver) error {
 	s := &Set{Sinks: map[string]func(config.Destination, *slog.Logger) Sink{}}
 	for _, d := range drivers {
