@@ -71,7 +71,7 @@ func (o *Outbox) keyedRow(ctx context.Context, tx Execer, call string, t *Task) 
 }
 
 func (o *Outbox) checkKeyed(ctx context.Context, call string, t *Task) (*row, error) {
-	r, refused := o.taskRow(t, o.config.currentTraceparent(ctx))
+	r, refused := o.taskRow(t, "", o.config.currentTraceparent(ctx))
 	switch {
 	case refused != nil:
 	case t.Unique == "":

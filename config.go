@@ -148,6 +148,14 @@ func (c Config) qualify(table string) string {
 	return quoteLiteral(c.Schema) + "." + table
 }
 
+// siblingTable returns the name of a table in the schema of another, whose name is valid.
+func siblingTable(other, table string) string {
+	if schema, after, _ := cutIdentifier(other); after != "" {
+		return quoteLiteral(schema) + "." + table
+	}
+	return table
+}
+
 // quoteLiteral writes a name so that quoteTable reads it as one identifier.
 func quoteLiteral(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 

@@ -43,6 +43,8 @@ const (
 	colAvailableAt
 	colGroup
 	colPriority
+	colBatch
+	colMemberKey
 
 	fixedColumns = 5
 )
@@ -52,7 +54,7 @@ var optional = []struct {
 	name string
 }{
 	{colKey, "event_key"}, {colContentType, "content_type"}, {colHeaders, "headers"}, {colAvailableAt, "available_at"},
-	{colGroup, "group_key"}, {colPriority, "priority"},
+	{colGroup, "group_key"}, {colPriority, "priority"}, {colBatch, "batch"}, {colMemberKey, "member_key"},
 }
 
 func (c columns) count() int {
@@ -70,8 +72,9 @@ const defaultContentType = "application/json"
 // row is an event, or a task, on its way into a statement.
 type row struct {
 	*Event
-	task    *Task // nil: an event
-	index   int   // the position in the caller's list
+	task    *Task  // nil: an event
+	batch   string // of a member
+	index   int    // the position in the caller's list
 	id      string
 	headers string // a JSON object; empty: none
 	needs   columns
@@ -190,7 +193,7 @@ func (o *Outbox) begin(s *statement, rows []row) (end string) {
 		s.WriteString("INSERT INTO " + o.table + " (event_id, aggregate_type, aggregate_id, event_type, payload")
 		return ""
 	}
-	if slices.ContainsFunc(rows, func(r row) bool { return r.task.Unique != "" }) {
+	if slices.ContainsFunc(rows, func(r row) bool { return r.task.Unique != "" || r.task.MemberKey != "" }) {
 		if end = " ON CONFLICT DO NOTHING"; s.dialect == MySQL {
 			end = onDuplicate
 		}
@@ -251,6 +254,12 @@ func (o *Outbox) writeRow(s *statement, r *row, cols columns) {
 	if cols&colPriority != 0 {
 		s.WriteString(", ")
 		s.param(int64(r.task.Priority), "::smallint")
+	}
+	if cols&colBatch != 0 {
+		s.WriteString(", ")
+		s.param(r.batch, "")
+		s.WriteString(", ")
+		s.param(orNull(r.task.MemberKey), "")
 	}
 }
 

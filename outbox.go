@@ -38,6 +38,7 @@ type Outbox struct {
 	// For errors: the field of Config that names the table, and how migrations are called.
 	field, migrate string
 	tasks          *Outbox // the same for the table of tasks
+	batches        string  // the quoted table of batches, in the schema of the tasks
 }
 
 // New makes an Outbox. The database is not asked; a table that is missing shows
@@ -56,6 +57,9 @@ func New(cfg Config) (*Outbox, error) {
 		return nil, err
 	}
 	o := &Outbox{config: cfg, table: table, maxParams: maxParams(cfg.Dialect), maxBytes: maxStatement(cfg.Dialect), field: "Config.Table", migrate: cfg.migrateFlags()}
+	if o.batches, err = quoteTable(cfg.Dialect, siblingTable(cfg.qualify(cfg.Tasks), "outbox_task_batches")); err != nil {
+		return nil, err
+	}
 	t := *o
 	t.table, t.field, t.migrate = tasks, "Config.Tasks", " --set tasks"+o.migrate
 	o.tasks = &t

@@ -56,6 +56,10 @@ type Task struct {
 
 	// Priority orders the due tasks of a type: higher values run first. From -32768 to 32767.
 	Priority int
+
+	// MemberKey identifies a member within its batch, also after it has finished. A second member with
+	// that key is not added. AddToBatch requires it, and calls without a batch refuse it. At most 255 characters.
+	MemberKey string
 }
 
 // AddTasks stores tasks, as Add does events, and tells how many were added: there is none for
@@ -75,30 +79,42 @@ func (o *Outbox) AddTasks(ctx context.Context, tx Execer, tasks ...Task) (added 
 	if tx, err = checkWrite(ctx, tx, "AddTasks"); err != nil {
 		return 0, err
 	}
-	rows, traceparent := make([]row, len(tasks)), o.config.currentTraceparent(ctx)
-	for i := range tasks {
-		r, refused := o.taskRow(&tasks[i], traceparent)
-		if refused != nil {
-			return 0, refused.ofTask(i)
-		}
-		rows[i] = r
-		rows[i].index = i
+	rows, err := o.taskRows(ctx, tasks, "")
+	if err != nil {
+		return 0, err
 	}
 	return o.tasks.writeTasks(ctx, tx, rows)
 }
 
-// taskRow checks a task, and prepares it for a statement.
-func (o *Outbox) taskRow(t *Task, traceparent string) (row, *refusal) {
+// taskRows calls taskRow for each task, and names the first that it refuses.
+func (o *Outbox) taskRows(ctx context.Context, tasks []Task, batch string) ([]row, error) {
+	rows, traceparent := make([]row, len(tasks)), o.config.currentTraceparent(ctx)
+	for i := range tasks {
+		r, refused := o.taskRow(&tasks[i], batch, traceparent)
+		if refused != nil {
+			return nil, refused.ofTask(i)
+		}
+		rows[i] = r
+		rows[i].index = i
+	}
+	return rows, nil
+}
+
+// taskRow checks a task, and prepares it for a statement. batch is empty unless the task is a member of one.
+func (o *Outbox) taskRow(t *Task, batch, traceparent string) (row, *refusal) {
 	e := &Event{
 		ID: t.ID, AggregateType: "task", AggregateID: "task", Type: t.Type, Payload: t.Payload, ContentType: t.ContentType,
 		Headers: t.Headers, Traceparent: cmp.Or(t.Traceparent, traceparent), AvailableAt: t.AvailableAt, Delay: t.Delay,
 	}
-	if refused := cmp.Or(o.config.check(e), checkTask(t)); refused != nil {
+	if refused := cmp.Or(o.config.check(e), checkTask(t), checkMember(t, batch)); refused != nil {
 		return row{}, refused
 	}
 	r := newRow(e)
-	r.task = t
-	r.size += len(t.Unique) + len(t.Group)
+	r.task, r.batch = t, batch
+	r.size += len(t.Unique) + len(t.Group) + len(batch) + len(t.MemberKey)
+	if batch != "" {
+		r.needs |= colBatch | colMemberKey
+	}
 	if t.Group != "" {
 		r.needs |= colGroup
 	}

@@ -109,6 +109,12 @@ type Task struct {
 	// Group is the task's group, or empty.
 	Group string
 
+	// Batch is the name of the batch of which the task is a member, or empty.
+	Batch string
+
+	// Failure is set only in a failure task, which has the payload of the task that has failed.
+	Failure *TaskFailure
+
 	// Again says that whoever had it before has not told what became of it: it may have
 	// been done.
 	Again bool

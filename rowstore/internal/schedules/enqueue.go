@@ -109,23 +109,16 @@ func (w scheduleWriter) lastUnfinished(t *state.Tx, r state.ScheduleRow) (bool, 
 
 // taskStatus returns "" if the task does not exist.
 func (w scheduleWriter) taskStatus(t *state.Tx, id string) (status string, err error) {
-	err = t.Row([]any{&status}, `select status from `+w.o.Quoted+` where task_id = `+taskIDArgument(t), id)
+	err = t.Row([]any{&status}, `select status from `+w.o.Quoted+` where task_id = `+state.TaskIDArgument(t.Dialect), id)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil
 	}
 	return status, err
 }
 
-func taskIDArgument(t *state.Tx) string {
-	if t.Kind() == outrider.MySQL {
-		return `unhex(replace(?, '-', ''))`
-	}
-	return state.TextAs(t.Dialect, "uuid")
-}
-
 // insertLast inserts the task that r.LastTask and r.LastAt describe.
 func (w scheduleWriter) insertLast(t *state.Tx, r state.ScheduleRow) error {
-	o, id := w.o, taskIDArgument(t)
+	o, id := w.o, state.TaskIDArgument(t.Dialect)
 	var payload any
 	placeholder := `?`
 	switch column := o.Columns[o.Payload]; {

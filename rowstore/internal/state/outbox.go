@@ -43,6 +43,7 @@ type Outbox struct {
 	Costs      Costs           // {rates} under two more sources
 	Steering   *Steering
 	FailedKeys *FailedKeys
+	Batches    Batches // {batches}
 	Finisher   *Finisher
 	Revisions  *Revisions
 	Isolation  *Isolation
@@ -59,7 +60,7 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
 	o.GroupRates, o.Costs = Holds{"group rates of " + m.Source}, Costs{Holds{"costs of " + m.Source}, Holds{"cost types of " + m.Source}, Holds{"cost charges of " + m.Source}}
 	o.Rows.schema, o.FailedKeys = o.Steering, &FailedKeys{m, o.Rows, o.Steering}
-	o.Flags = newFlags(m, o.States)
+	o.Flags, o.Batches = newFlags(m, o.States), Batches{o}
 	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}
 	o.Deletions = Deletions{&recordTable[DeletionCount]{m: m, source: "deletions of " + m.Source}}
 	o.Sources = &Sources{m: m, done: o.Done}

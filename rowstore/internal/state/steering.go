@@ -15,13 +15,14 @@ import (
 // steeringRecheck is how soon a running process notices that the migration was applied.
 const steeringRecheck = time.Second
 
-// outcomesRecheck replaces steeringRecheck while only the migration "outcomes" is missing. A table can
+// outcomesRecheck replaces steeringRecheck while only a later migration is missing. A table can
 // stay at that version for long, and each check reads the catalog.
 const outcomesRecheck = 10 * time.Second
 
 // Steering detects the optional migration "steering" of outbox_tasks. It adds groups, priorities,
 // the details of attempts, cancellation of running tasks and the table of schedules. It also detects
-// the next migration, "outcomes", which adds the columns of FailedKeys and of long results.
+// the next migrations: "outcomes" adds the columns of FailedKeys and of long results, and "batches"
+// adds batches and failure tasks.
 type Steering struct {
 	m  *mapping.Mapping
 	db *DB
@@ -29,6 +30,7 @@ type Steering struct {
 	mu       sync.Mutex
 	present  bool
 	outcomes bool
+	batches  bool
 	checked  time.Time // zero if present must be checked again
 }
 
@@ -39,13 +41,13 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	s.mu.Lock()
-	present, outcomes, checked := s.present, s.outcomes, s.checked
+	present, outcomes, batches, checked := s.present, s.outcomes, s.batches, s.checked
 	s.mu.Unlock()
 	recheck := steeringRecheck
 	if present {
 		recheck = outcomesRecheck
 	}
-	if outcomes && !checked.IsZero() || time.Since(checked) < recheck {
+	if batches && !checked.IsZero() || time.Since(checked) < recheck {
 		return present, nil
 	}
 	indexes, err := sqldb.Indexes(s.db.With(ctx), s.m.Dialect, s.m.Name)
@@ -55,7 +57,8 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 	// On MySQL, the migration is not atomic, and this index is its last change.
 	indexed := slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == ReadyIndex || slices.Contains(x.Columns, waitUntil) })
 	keysIndexed := slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == keyIndex || slices.Contains(x.Columns, FailedKeyColumn) })
-	if present && !indexed || outcomes && !keysIndexed { // the features must continue if only an index was dropped
+	batchesIndexed := slices.ContainsFunc(indexes, func(x sqldb.Index) bool { return x.Name == BatchIndex })
+	if present && !indexed || outcomes && !keysIndexed || batches && !batchesIndexed { // the features must continue if only an index was dropped
 		columns, err := s.db.Columns(ctx, s.m.Name)
 		if err != nil {
 			return false, fmt.Errorf("read the columns of %s: %w", s.m.Name, err)
@@ -63,12 +66,12 @@ func (s *Steering) Present(ctx context.Context) (bool, error) {
 		has := func(name string) bool {
 			return slices.ContainsFunc(columns, func(c sqldb.Column) bool { return c.Name == name })
 		}
-		present, outcomes = has(waitUntil), has(FailedKeyColumn)
+		present, outcomes, batches = has(waitUntil), has(FailedKeyColumn), has(FailureColumn)
 	}
-	present, outcomes = present || indexed, outcomes || keysIndexed
+	present, outcomes, batches = present || indexed, outcomes || keysIndexed, batches || batchesIndexed
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.present, s.outcomes, s.checked = present, outcomes, time.Now()
+	s.present, s.outcomes, s.batches, s.checked = present, outcomes, batches, time.Now()
 	return present, nil
 }
 
@@ -84,6 +87,13 @@ func (s *Steering) HasOutcomes() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.outcomes
+}
+
+// HasBatches reports whether the last call of Present found the migration "batches".
+func (s *Steering) HasBatches() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.batches
 }
 
 // keyIndex is an index of the migration "outcomes".
@@ -104,9 +114,9 @@ func (s *Steering) Forget() {
 }
 
 // Refresh is for a change that a stale answer would make wrong. It checks again, unless the table
-// is known to have both migrations.
+// is known to have all migrations.
 func (s *Steering) Refresh(ctx context.Context) error {
-	if !s.HasOutcomes() {
+	if !s.HasBatches() {
 		s.Forget()
 	}
 	_, err := s.Present(ctx)
@@ -115,10 +125,22 @@ func (s *Steering) Refresh(ctx context.Context) error {
 
 // Require returns an error that names a feature, unless the table has the migration.
 func (s *Steering) Require(ctx context.Context, feature string) error {
-	switch present, err := s.Present(ctx); {
-	case err != nil || present:
+	if present, err := s.Present(ctx); err != nil || present {
 		return err
-	case !s.m.NativeTasks:
+	}
+	return s.missing(feature)
+}
+
+// RequireBatches is Require for the migration "batches".
+func (s *Steering) RequireBatches(ctx context.Context, feature string) error {
+	if err := s.Refresh(ctx); err != nil || s.HasBatches() {
+		return err
+	}
+	return s.missing(feature)
+}
+
+func (s *Steering) missing(feature string) error {
+	if !s.m.NativeTasks {
 		return s.m.Unsupported("an adopted table cannot store "+feature, "use the table outbox_tasks")
 	}
 	return outrider.WithHint(fmt.Errorf("table %s needs a migration for %s", s.m.Name, feature),

@@ -1,0 +1,135 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+)
+
+// BatchIndex is the index of outbox_tasks on the batch and status of its members.
+const BatchIndex = "outbox_tasks_batch_idx"
+
+// The values of the column status of {batches}.
+const (
+	BatchOpen      = "OPEN"
+	BatchCompleted = "COMPLETED"
+	BatchCanceled  = "CANCELED"
+)
+
+// Batches reads and ends the rows of {batches}. Its methods need the migration "batches".
+//
+// A batch stores no counter. The task that follows it waits in the batch's row, where no claim, retry or
+// replacement of any release can reach it. Ending a batch moves that task to outbox_tasks, under the lock of
+// the row. An application takes the same lock to add members, so a query that follows the lock sees them all.
+type Batches struct{ o *Outbox }
+
+// Members returns the part of a query from the table to the end of a condition, for the members of a batch that have
+// a status other than DONE. name is an expression.
+func (b Batches) Members(name, status string) string {
+	o := b.o
+	if o.Kind() == outrider.MySQL {
+		return o.ForceIndex(o.Quoted, BatchIndex) + ` where batch = ` + name + ` and batch_status = '` + status + `'`
+	}
+	return o.Quoted + ` where batch = ` + name + ` and nullif(status, 'DONE') = '` + status + `'`
+}
+
+// WaitsFor returns an expression for what the batch with the alias b waits for. That is the first of RUNNING, PENDING,
+// FAILED and DISCARDED that a member has, or NULL if all have completed. A task that still follows another batch is PENDING.
+// It reads at most five index entries, whatever the size of the batch.
+func (b Batches) WaitsFor() string {
+	members := `(select max(nullif(m.status, 'DONE')) from ` + b.o.Quoted + ` m where m.batch = b.name)`
+	if b.o.Kind() == outrider.MySQL { // which would read all members for a maximum in a dependent subquery
+		members = `null`
+		for _, status := range []string{"DISCARDED", "FAILED", "PENDING", "RUNNING"} {
+			members = `(select '` + status + `' from ` + b.Members(`b.name`, status) + ` limit 1), ` + members
+		}
+	}
+	return `coalesce((select 'PENDING' from {batches} c where c.parent = b.name and c.ended_at is null limit 1), ` + members + `)`
+}
+
+// End ends locked batches whose status is OPEN or CANCELED. It enqueues the task that follows each, as discarded if its batch is canceled.
+func (b Batches) End(t *Tx, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	in, args := inNames(names)
+	var followers []NewTask
+	err := t.Rows(func(r *sql.Rows) error {
+		var n NewTask
+		var id, headers, parent sql.NullString
+		err := r.Scan(&id, &n.Type, &n.Payload, &n.ContentType, &headers, &n.Group, &n.Priority, &parent, &n.Canceled)
+		if n.ID, _ = outrider.ParseID(id.String); n.ID == "" { // plain SQL need not give one
+			n.ID = outrider.NewID()
+		}
+		n.Headers, n.Batch = headers.String, parent.String
+		followers = append(followers, n)
+		return err
+	}, `select task_id, task_type, payload, content_type, headers, group_key, priority, parent, status = 'CANCELED'
+		from {batches} where task_type is not null and name `+in, args...)
+	if err = cmp.Or(err, b.o.InsertTasks(t, followers)); err != nil {
+		return err
+	}
+	_, err = t.Exec(`update {batches} set status = case when status = 'OPEN' then 'COMPLETED' else 'CANCELED' end, ended_at = `+t.Now()+`,
+		payload = null, headers = null, problem = null where name `+in, args...)
+	return err
+}
+
+// inNames returns the end of a condition that a column has one of some values.
+func inNames(names []string) (in string, args []any) {
+	for _, name := range names {
+		args = append(args, name)
+	}
+	return `in ` + sqldb.Placeholders(1, len(names)), args
+}
+
+// QueueCanceled queues a query that calls found for those of some batches whose members must not run.
+func (b Batches) QueueCanceled(t *Tx, names []string, found func(name string)) error {
+	if len(names) == 0 {
+		return nil
+	}
+	in, args := inNames(names)
+	return t.Queue(func(r *sql.Rows) error {
+		var name string
+		err := r.Scan(&name)
+		found(name)
+		return err
+	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and name `+in, args...)
+}
+
+// Readable reports whether the table has the migration, and the role can read {batches}. Call it outside a transaction.
+func (b Batches) Readable(ctx context.Context) (bool, error) {
+	if _, err := b.o.Steering.Present(ctx); err != nil || !b.o.Steering.HasBatches() {
+		return false, err
+	}
+	err := b.o.Background.Rows(ctx, nil, `select name from {batches} where 1 = 0`)
+	if sqldb.IsDenied(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Kept returns the condition for the tasks that retention must keep, because their batch has not ended, or "". Deleting a
+// canceled member would complete its batch. A role that cannot read {batches} keeps all members.
+func (b Batches) Kept(ctx context.Context) (string, error) {
+	readable, err := b.Readable(ctx)
+	if err != nil || !b.o.Steering.HasBatches() {
+		return ``, err
+	}
+	batch := b.o.Qualified("batch")
+	if !readable {
+		return batch + ` is not null`, nil
+	}
+	return `case when ` + batch + ` is not null then (select 1 from {batches} b where b.name = ` + batch + ` and b.ended_at is null) end is not null`, nil
+}
+
+// ExplainBatchDenial adds the command that grants a missing privilege for batches or failure tasks.
+func ExplainBatchDenial(err error) error {
+	if sqldb.IsDenied(err) {
+		return outrider.WithHint(fmt.Errorf("the role lacks a privilege for batches and failure handlers: %w", err), "apply the output of outrider migrate grants --with batches")
+	}
+	return err
+}

@@ -1,0 +1,20 @@
+package store
+
+// FailureSuffix follows a task type in the type of its failure tasks, as in ChargeCard.failed.
+const FailureSuffix = ".failed"
+
+// TaskFailure describes the failed task to its failure handler. The column outbox_tasks.failure has it as JSON.
+type TaskFailure struct {
+	// ID, Key, Group and Batch are the ID, unique key, group and batch of the task that has failed.
+	ID    string `json:"id"`
+	Key   string `json:"key,omitempty"`
+	Group string `json:"group,omitempty"`
+	Batch string `json:"batch,omitempty"`
+	// Class is the error class of the last attempt, such as refused or timeout.
+	Class string `json:"class"`
+	// Error is the message of the last attempt, up to MaxMessage bytes. It is not masked, and can quote the payload.
+	Error string `json:"error"`
+	// MayHaveRun is false only if every attempt was rejected, by its handler or because its payload could not be
+	// decoded. After any other error, a timeout or a crash, the work may have taken effect.
+	MayHaveRun bool `json:"may_have_run"`
+}
