@@ -17,6 +17,7 @@ type scriptedStatement struct {
 	SQL    string
 	Args   []any
 	Result *int64
+	Rows   [][]any // of a query that returns more than a row ID
 }
 
 // script is a database that expects statements in order.
@@ -53,6 +54,11 @@ func (s *script) ExecContext(_ context.Context, query string, args []driver.Name
 }
 
 func (s *script) QueryContext(_ context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	if len(s.rest) > 0 && s.rest[0].Rows != nil {
+		rows := &scriptedRows{s.rest[0].Rows}
+		_, err := s.next(query, args)
+		return rows, err
+	}
 	id, err := s.next(query, args)
 	return &idRow{id}, err
 }

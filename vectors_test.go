@@ -45,7 +45,7 @@ func (v vectorConfig) config() Config {
 type vectorRow struct {
 	ID, SchemaVersion, Traceparent                                string
 	AggregateType, AggregateID, Type, Key, ContentType, UniqueKey vectors.Text
-	Group                                                         vectors.Text
+	Group, MemberKey                                              vectors.Text
 	Priority                                                      int
 	Payload                                                       *vectors.Text
 	Headers                                                       map[string]vectors.Text
@@ -72,7 +72,8 @@ func (v vectorRow) event() Event {
 func (v vectorRow) task() Task {
 	e := v.event()
 	task := Task{ID: e.ID, Type: e.Type, Payload: e.Payload, ContentType: e.ContentType, Headers: e.Headers, Traceparent: e.Traceparent,
-		Unique: string(v.UniqueKey), Once: v.Once, Delay: e.Delay, AvailableAt: e.AvailableAt, Group: string(v.Group), Priority: v.Priority}
+		Unique: string(v.UniqueKey), Once: v.Once, Delay: e.Delay, AvailableAt: e.AvailableAt, Group: string(v.Group), Priority: v.Priority,
+		MemberKey: string(v.MemberKey)}
 	if v.SchemaVersion != "" {
 		task = task.WithSchemaVersion(v.SchemaVersion)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -78,6 +79,7 @@ type TaskConfig struct {
 //
 //   - Requests also have the headers Idempotency-Key, Outrider-Attempt, Outrider-Deadline and
 //     Outrider-Row, and Outrider-Max-Attempts if the message has that limit.
+//   - A member of a batch has Outrider-Batch, and a failure task Outrider-Failure.
 //   - A signed request in the Webhook format also has Outrider-Signature, which covers the type
 //     and the aggregate ID.
 //   - An aggregate ID that a header cannot carry is sent in Outrider-Aggregate-Id-Encoded.
@@ -261,6 +263,12 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	}
 	if m.MaxAttempts > 0 {
 		own = append(own, "outrider-max-attempts", strconv.Itoa(m.MaxAttempts))
+	}
+	if m.Batch != "" {
+		own = append(own, "outrider-batch", escape(m.Batch))
+	}
+	if m.Failure != nil {
+		own = append(own, "outrider-failure", base64.StdEncoding.EncodeToString(m.Failure))
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		own = append(own, "outrider-deadline", strconv.FormatInt(deadline.UnixMilli(), 10))

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
@@ -26,7 +27,8 @@ func (s *TaskSink) Cancel(ctx context.Context, task *outrider.Record) error {
 	}
 	defer resp.Body.Close() //nolint:errcheck // it has no content
 	if resp.StatusCode != http.StatusNoContent {
-		return fmt.Errorf("the endpoint did not accept the request to cancel: status %d", resp.StatusCode)
+		err := fmt.Errorf("the endpoint did not accept the request to cancel: status %d", resp.StatusCode)
+		return taskfail.ResponseError{Response: taskfail.Response{Status: resp.StatusCode}, Err: err}
 	}
 	return nil
 }

@@ -182,7 +182,7 @@ func TestPreviewLeavesOutSupersededTasks(t *testing.T) {
 func TestMigrationFreesTheKeysOfFailedTasks(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
 		k.fail("a")
-		k.migrateTo(1)
+		k.migrateTo(2)
 		k.add(0, "a")
 		k.expectFound("a", outrider.TaskFailed)
 		k.expectFound("b", "")
@@ -223,7 +223,7 @@ func TestResultIsStoredWholeOrMarked(t *testing.T) {
 			k.Errorf("a result over the limit is stored with %d bytes, and truncated is %v", len(s.Result), s.ResultTruncated)
 		}
 
-		k.migrateTo(1)
+		k.migrateTo(2)
 		k.worker = k.db.tasks(k, rowstore.OutboxTasks, time.Hour)
 		s := complete("before the migration", strings.Repeat("x", 3015))
 		if short := k.db.dialect == outrider.MySQL; s.ResultTruncated != short || len(s.Result) != map[bool]int{true: 1000, false: 3015}[short] {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+	"github.com/outrider-dev/outrider/rowstore/internal/batches"
 	"github.com/outrider-dev/outrider/rowstore/internal/schedules"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/rowstore/internal/tasks"
@@ -29,6 +30,7 @@ type Tasks struct {
 	*openTable
 	queue     *tasks.Queue
 	schedules *schedules.Runner
+	batches   *batches.Runner
 }
 
 // openTable promotes the fields and methods of Table to Tasks, with the defaults filled in.
@@ -43,7 +45,7 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	return &Tasks{s.table, queue, schedules.New(s.outbox)}, nil
+	return &Tasks{s.table, queue, schedules.New(s.outbox), batches.New(s.outbox)}, nil
 }
 
 // Features implements store.Tasks. Delays require Table.NextAttempt or Table.Workers, and shared holds require
@@ -103,6 +105,24 @@ func (q *Tasks) End(ctx context.Context, task *store.Task, o store.Outcome) erro
 // ReportTroubles implements store.Tasks.
 func (q *Tasks) ReportTroubles(ctx context.Context, troubles map[*store.Task]store.TaskTrouble, lifetime time.Duration) error {
 	return q.queue.ReportTroubles(ctx, troubles, lifetime)
+}
+
+// CheckFailureHandlers implements store.Tasks.
+func (q *Tasks) CheckFailureHandlers(ctx context.Context) error {
+	return q.queue.CheckFailureHandlers(ctx)
+}
+
+// AwaitsHandler reports whether End has delayed the failure task of a task only for handlers that this process has started.
+func (q *Tasks) AwaitsHandler(task *store.Task) bool { return q.queue.AwaitsHandler(task) }
+
+// HandlerEnded makes such a failure task due. Call it when those handlers are known to have ended.
+func (q *Tasks) HandlerEnded(ctx context.Context, task *store.Task) error {
+	return q.queue.HandlerEnded(ctx, task)
+}
+
+// EndBatches implements store.Tasks.
+func (q *Tasks) EndBatches(ctx context.Context, names []string) (int, error) {
+	return q.batches.End(ctx, names)
 }
 
 // Clean implements store.Tasks. It needs published_at, which holds the time of completion.

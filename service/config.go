@@ -16,6 +16,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -239,8 +240,15 @@ func (c Config) worker() (*config.Worker, error) {
 	if b := limits.Backoff; b != (task.Backoff{}) {
 		w.Backoff = &config.TaskBackoff{Base: b.Base, Cap: b.Cap}
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.Tasks)) {
-		t := c.Tasks[name]
+	types := maps.Clone(c.Tasks)
+	for name, t := range c.Tasks {
+		if failures := types[name+store.FailureSuffix]; t.OnFailed != nil && name != AnyTask {
+			failures.Do = t.OnFailed
+			types[name+store.FailureSuffix] = failures
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(types)) {
+		t := types[name]
 		if t.Do != nil && c.WrapHandler != nil {
 			if t.Do = c.WrapHandler(t.Do); t.Do == nil {
 				return nil, errors.New("Config.WrapHandler has returned nil")
@@ -249,7 +257,7 @@ func (c Config) worker() (*config.Worker, error) {
 		w.Handlers[name] = t.Do
 		typed := config.TaskType{
 			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate{PerSecond: t.SharedRate}, Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
-			GroupConcurrency: t.GroupConcurrency, GroupRate: config.Rate{PerSecond: t.GroupRate}, SharedConcurrency: t.SharedConcurrency,
+			GroupConcurrency: t.GroupConcurrency, GroupRate: config.Rate{PerSecond: t.GroupRate}, SharedConcurrency: t.SharedConcurrency, OnFailed: t.OnFailed != nil,
 		}
 		if t.CostEstimate != nil {
 			typed.Cost = &config.TypeCost{Estimate: config.Amount(*t.CostEstimate)}

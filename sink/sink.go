@@ -134,6 +134,10 @@ type Message struct {
 
 	// MaxAttempts is the limit on the attempts of a task. It is 0 for an event.
 	MaxAttempts int
+
+	// Batch is the batch of a task, or empty. Failure is the JSON of a failure task's store.TaskFailure, or nil.
+	Batch   string
+	Failure []byte
 }
 
 // Status is what became of a message.

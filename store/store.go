@@ -439,6 +439,9 @@ type Outcome struct {
 	Unstarted bool
 	// Cost, for a task, is what its handler has reported with task.ReportCost or the header Outrider-Cost. Stores ignore it.
 	Cost float64
+
+	// OnFailed is set for a task that has failed, if its type has a failure handler.
+	OnFailed *FailureRequest
 }
 
 // MaxMessage is how much of an error's text is kept.

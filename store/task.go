@@ -44,7 +44,7 @@ type Tasks interface {
 	// worker can claim it. ErrCompleted and ErrFenced are as in End.
 	Renew(ctx context.Context, t *Task) (until time.Time, err error)
 
-	// StopRequests returns those of some claimed tasks that an operator or the application has asked to stop.
+	// StopRequests returns those of some claimed tasks that an operator or the application has asked to stop, or whose batch is canceled.
 	StopRequests(ctx context.Context, tasks []*Task) ([]*Task, error)
 
 	// Complete notes in a transaction of the caller's that a task is done. ErrFenced: it is
@@ -82,6 +82,14 @@ type Tasks interface {
 	// not an error. The result is valid also with an error.
 	RunSchedules(ctx context.Context, p ScheduleParams) (ScheduleResult, error)
 
+	// CheckFailureHandlers returns an error with a hint unless End can apply Outcome.OnFailed.
+	CheckFailureHandlers(ctx context.Context) error
+
+	// EndBatches completes those of some batches whose members have all completed, and returns how many it has ended. Each
+	// batch ends once, also with concurrent callers and after an error. Without names, it examines a part of all open batches
+	// instead, and discards the members of canceled ones. It requires TaskFeatures.Native.
+	EndBatches(ctx context.Context, names []string) (int, error)
+
 	// Clean removes some of the tasks that were done so long ago, or discarded, and tells how
 	// many; 0: there are no more.
 	Clean(ctx context.Context, keep time.Duration) (int, error)
@@ -111,6 +119,9 @@ type Task struct {
 
 	// Batch is the name of the batch of which the task is a member, or empty.
 	Batch string
+
+	// BatchCanceled reports that the task must not start, because its batch is canceled. End then discards it.
+	BatchCanceled bool
 
 	// Failure is set only in a failure task, which has the payload of the task that has failed.
 	Failure *TaskFailure

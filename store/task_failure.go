@@ -1,5 +1,7 @@
 package store
 
+import "time"
+
 // FailureSuffix follows a task type in the type of its failure tasks, as in ChargeCard.failed.
 const FailureSuffix = ".failed"
 
@@ -17,4 +19,13 @@ type TaskFailure struct {
 	// MayHaveRun is false only if every attempt was rejected, by its handler or because its payload could not be
 	// decoded. After any other error, a timeout or a crash, the work may have taken effect.
 	MayHaveRun bool `json:"may_have_run"`
+}
+
+// FailureRequest asks Tasks.End to enqueue a failure task in the transaction that makes a task FAILED. It enqueues none if
+// the task has been canceled or replaced meanwhile.
+type FailureRequest struct {
+	// Rejected reports that the last attempt has ended with a rejection, so that it had no effect.
+	Rejected bool
+	// Timeout is for how long the failure task waits after an attempt with the class timeout, whose handler can still be running.
+	Timeout time.Duration
 }

@@ -89,7 +89,7 @@ func (d Definition[T]) Handle(handler func(ctx context.Context, t *Of[T]) error)
 	}
 	decoder := typed.NewDecoder[T](d.allowMissing)
 	r.Do = func(ctx context.Context, t *store.Task) error {
-		if len(t.Payload) == 0 && t.Headers[store.HeaderScheduledAt] != "" {
+		if isOccurrence(t) {
 			return handler(ctx, &Of[T]{Task: t})
 		}
 		args, err := decoder.Decode(t.Payload)
@@ -104,10 +104,17 @@ func (d Definition[T]) Handle(handler func(ctx context.Context, t *Of[T]) error)
 	return r
 }
 
+// isOccurrence reports whether a schedule has enqueued a task without a payload.
+func isOccurrence(t *store.Task) bool {
+	return len(t.Payload) == 0 && t.Headers[store.HeaderScheduledAt] != ""
+}
+
 // Registration is a task type with its handler and limits.
 type Registration struct {
 	Name string
 	Type
+
+	failureOf string // set by Definition.OnFailed
 }
 
 // With returns the registration with the limits, priority and schedule of settings. A zero field keeps its earlier value.
@@ -116,7 +123,8 @@ func (r Registration) With(settings Type) Registration {
 	return r
 }
 
-// Types returns the value for Config.Types or service.Config.Tasks. It panics if a name occurs twice.
+// Types returns the value for Config.Types or service.Config.Tasks. It panics if a name occurs twice,
+// or if a type has a failure handler but no handler.
 func Types(registrations ...Registration) map[string]Type {
 	types := make(map[string]Type, len(registrations))
 	for _, r := range registrations {
@@ -124,6 +132,14 @@ func Types(registrations ...Registration) map[string]Type {
 			panic(fmt.Sprintf("task: the type %q has two handlers", r.Name))
 		}
 		types[r.Name] = r.Type
+	}
+	for _, r := range registrations {
+		if failing, exists := types[r.failureOf]; r.failureOf != "" && !exists {
+			panic(fmt.Sprintf("task: the type %q has a failure handler, but no handler", r.failureOf))
+		} else if r.failureOf != "" {
+			failing.OnFailed = r.Do
+			types[r.failureOf] = failing
+		}
 	}
 	return types
 }

@@ -64,7 +64,7 @@ func Send(s sink.Sink, to string) Handler {
 	return func(ctx context.Context, t *store.Task) error {
 		result := make(chan sink.Result, 1)
 		s.Publish(ctx, sink.Batch{
-			Messages: []sink.Message{{Record: t.Record, To: to, Redelivery: t.Again || t.Attempts > 1, MaxAttempts: t.MaxAttempts}},
+			Messages: []sink.Message{taskfail.MessageOf(t, to)},
 			Report:   func(_ int, r sink.Result) { result <- r },
 		})
 		var r sink.Result // Unknown, should the sink have said nothing

@@ -44,6 +44,8 @@ type job struct {
 	mu        sync.Mutex // guards the following fields while the handler runs
 	result    string
 	completed bool // Complete was called
+
+	rejected bool // the handler has rejected the task in time; only the job's goroutine uses it
 }
 
 // cohort counts those of some jobs, which were started together, whose handlers have not returned.

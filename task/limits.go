@@ -13,9 +13,12 @@ import (
 type kind struct {
 	// New sets these fields, which then never change.
 	Type
-	name     string           // empty for Config.Do
-	limits   store.TakeParams // the type and its shared limits, with which each claim begins
-	timedOut error            // the cause with which Timeout ends a context
+	name   string           // empty for Config.Do
+	limits store.TakeParams // the type and its shared limits, with which each claim begins
+	// ofFailures reports that the kind runs failure tasks. They do not call the provider, so the worker's rates, cost and
+	// shared concurrency do not apply to them.
+	ofFailures bool
+	timedOut   error // the cause with which Timeout ends a context
 
 	// Each run has its own copy of the kind, and sets these fields once.
 	index  int // in slots.kinds
@@ -36,14 +39,14 @@ func (k *kind) setLimits(cfg *Config) error {
 	if k.GroupRate > 0 {
 		p.GroupEvery = each(k.GroupRate)
 	}
-	if cfg.SharedRate > 0 {
+	if cfg.SharedRate > 0 && !k.ofFailures {
 		p.Rates = append(p.Rates, store.Rate{Name: cfg.Name, Every: each(cfg.SharedRate)})
 	}
 	if k.SharedRate > 0 {
 		p.Rates = append(p.Rates, store.Rate{Name: k.name, Every: each(k.SharedRate)})
 	}
-	if cfg.SharedConcurrency > 0 {
-		p.Concurrency = append(p.Concurrency, store.TaskConcurrency{Name: cfg.Name, Types: slices.Sorted(maps.Keys(cfg.Types)), Limit: cfg.SharedConcurrency})
+	if cfg.SharedConcurrency > 0 && !k.ofFailures {
+		p.Concurrency = append(p.Concurrency, store.TaskConcurrency{Name: cfg.Name, Types: slices.DeleteFunc(slices.Sorted(maps.Keys(cfg.Types)), cfg.isFailureType), Limit: cfg.SharedConcurrency})
 	}
 	if k.SharedConcurrency > 0 {
 		p.Concurrency = append(p.Concurrency, store.TaskConcurrency{Name: k.name, Types: []string{k.name}, Limit: k.SharedConcurrency})
@@ -52,7 +55,9 @@ func (k *kind) setLimits(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	p.Cost = store.Rate{Name: cfg.Name, Every: charge, PerSecond: cfg.Cost.Rate}
+	if !k.ofFailures {
+		p.Cost = store.Rate{Name: cfg.Name, Every: charge, PerSecond: cfg.Cost.Rate}
+	}
 	const needsGroups = " requires the table outbox_tasks, because other tables store no groups"
 	switch native := cfg.Tasks.Features().Native; {
 	case !native && k.GroupConcurrency > 0:
@@ -72,7 +77,9 @@ func (k *kind) countsClaims() bool {
 
 // yieldTo returns the entry of store.TakeParams.YieldTo for a higher kind, unless k shares no limit with it.
 func (w *Worker) yieldTo(k, higher *kind) (p store.TakeParams, shares bool) {
-	p = higher.limits
+	if p = higher.limits; k.ofFailures || higher.ofFailures {
+		return p, false
+	}
 	if w.cfg.SharedRate > 0 {
 		p.Rates, shares = p.Rates[1:], true
 	}

@@ -33,8 +33,11 @@ func setPacers(cfg *Config, kinds []*kind) {
 		common = append(common, &pacer{every: each(cfg.Rate)})
 	}
 	for _, k := range kinds {
-		if k.pacers = common; k.SharedRate > 0 {
-			k.pacers = append([]*pacer{{every: each(k.SharedRate), shared: true, ofType: true}}, common...)
+		if !k.ofFailures {
+			k.pacers = common
+		}
+		if k.SharedRate > 0 {
+			k.pacers = append([]*pacer{{every: each(k.SharedRate), shared: true, ofType: true}}, k.pacers...)
 		}
 	}
 }

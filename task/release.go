@@ -18,7 +18,7 @@ func (w *Worker) releaseOf(ctx context.Context, j *job) (o store.Outcome, releas
 	switch {
 	case j.deferred:
 		o.State, o.Due = store.Waiting, suspectDelay
-	case j.unwanted, w.mustNotStart(ctx, j):
+	case j.unwanted, j.BatchCanceled && !j.Canceled, w.mustNotStart(ctx, j):
 	case !j.Until.IsZero() && !time.Now().Before(j.Until): // another worker may have claimed it
 		w.cfg.Logger.Warn("task released because its claim expired before the handler could start", "id", j.ID, "row", j.Row)
 		o.Unstarted = false

@@ -48,6 +48,12 @@ type Type struct {
 	// Do does one. Needed.
 	Do Handler
 
+	// OnFailed runs after a task of this type has become FAILED, for any cause but a cancellation. It runs as a task of its
+	// own, whose type has the suffix store.FailureSuffix, and which has the same payload and store.Task.Failure. The
+	// worker's rates, Cost and SharedConcurrency do not apply to it. An entry of Config.Types for that type sets its own limits.
+	// It requires outbox_tasks with the migration batches. Default: none.
+	OnFailed Handler
+
 	// Priority has a type go before those with a lower one. Those with the same take turns.
 	Priority int
 
@@ -184,6 +190,7 @@ type Worker struct {
 	refusals        refusal.Tracker // by task type
 	throttledGroups refusal.Tracker // by groupOf
 	adjustments     adjustments
+	batches         changedBatches
 	usage           usageMeter
 
 	scheduler atomic.Pointer[scheduler] // nil unless Run is running
@@ -220,7 +227,11 @@ func New(cfg Config) (*Worker, error) {
 	w := &Worker{cfg: cfg, features: cfg.Tasks.Features(), wake: make(chan struct{}, 1)}
 	w.usage.slot, w.usage.cost = means{}, means{}
 	w.adjustments.added = make(chan struct{}, 1)
-	types := cfg.Types
+	w.batches.added = make(chan struct{}, 1)
+	types, err := withFailureTypes(&cfg)
+	if err != nil {
+		return nil, err
+	}
 	if cfg.Do != nil {
 		types = map[string]Type{"": {Do: cfg.Do}}
 	}
@@ -236,7 +247,7 @@ func New(cfg Config) (*Worker, error) {
 		t.Concurrency = cmp.Or(t.Concurrency, cfg.Concurrency)
 		t.Timeout = cmp.Or(t.Timeout, cfg.Timeout)
 		t.MaxAttempts = cmp.Or(t.MaxAttempts, cfg.MaxAttempts)
-		k := kind{Type: t, name: name, timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
+		k := kind{Type: t, name: name, ofFailures: cfg.isFailureType(name), timedOut: timeoutError{fmt.Sprintf(" (Timeout: %v)", t.Timeout)}}
 		if err := k.setLimits(&cfg); err != nil {
 			return nil, fmt.Errorf("task: Config.Types: %s: %w", name, err)
 		}
@@ -279,6 +290,7 @@ func (w *Worker) Run(ctx context.Context) {
 	}
 	if w.features.Native {
 		background.Go(func() { w.runSchedules(ctx) })
+		background.Go(func() { w.endBatches(serving) })
 		background.Go(func() { s.watchStops(serving) })
 	}
 	for _, old := range s.replaced {

@@ -59,7 +59,7 @@ var storeLimits = map[store.TaskLimit]Limit{store.LimitConcurrency: LimitSharedC
 // noteLimit records the limit that a claim has reached.
 func (s *scheduler) noteLimit(k *kind, wait store.TakeWait) {
 	reached := wait.Reached
-	ofWorker := reached.Limit == store.LimitCost || reached.Limit == store.LimitConcurrency && reached.Index == 0 && s.cfg.SharedConcurrency > 0
+	ofWorker := reached.Limit == store.LimitCost || reached.Limit == store.LimitConcurrency && reached.Index == 0 && s.cfg.SharedConcurrency > 0 && !k.ofFailures
 	k.reached = reachedLimit{Wait{Type: k.name, Limit: storeLimits[reached.Limit], OfType: !ofWorker}, time.Now().Add(wait.For + rateMemory)}
 	if reached.For > 0 {
 		k.reached.Until = time.Now().Add(reached.For)

@@ -90,6 +90,9 @@ func (w *Worker) attempt(ctx, own context.Context, j *job) (o store.Outcome, too
 	if succeeded || responded || o.State == store.Failed {
 		w.recordResponse(t, began, succeeded)
 	}
+	if o.State == store.Failed {
+		o.OnFailed = j.failureRequest()
+	}
 	if o.State == store.Waiting && w.features.SharedHolds {
 		o.Hold = w.refusals.Share(t.Type)
 	}
@@ -100,6 +103,9 @@ func (w *Worker) attempt(ctx, own context.Context, j *job) (o store.Outcome, too
 func (w *Worker) report(j *job, o store.Outcome, began time.Time) {
 	if j.completed {
 		o = store.Outcome{State: store.Published, Attempts: j.Attempts, Message: j.result, Cost: o.Cost}
+	}
+	if j.Batch != "" && o.State == store.Published {
+		w.batches.add(j.Batch)
 	}
 	w.tell(j.Task, o)
 	if w.cfg.Ended != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin/access"
+	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -95,6 +96,9 @@ func (m merger) worker(p Worker) {
 	for j, t := range w.Types {
 		if p.Handlers[t.Name] == nil && p.Handlers[""] == nil {
 			m.fail(fmt.Sprintf("%s.types[%d]", path, j), fmt.Errorf("%q has no handler in Tasks of the Go program", t.Name))
+		}
+		if t.OnFailed && p.Handlers[t.Name+store.FailureSuffix] == nil && p.Handlers[""] == nil {
+			m.fail(fmt.Sprintf("%s.types[%d].on_failed", path, j), fmt.Errorf("%q has no OnFailed in Tasks of the Go program", t.Name))
 		}
 	}
 	for _, t := range p.Types {

@@ -154,6 +154,10 @@ type TaskType struct {
 
 	// Number of attempts after which a task is marked FAILED.
 	MaxAttempts int `yaml:"max_attempts" means:"the worker's" min:"1" max:"1000000"`
+
+	// When a task of this type becomes FAILED, enqueue a task of the type `NAME.failed` for its failure handler. This
+	// worker runs that type too, without its rates, `cost` and `shared_concurrency`. Requires `outbox_tasks`.
+	OnFailed bool `yaml:"on_failed" default:"false"`
 }
 
 // WorkerHTTP configures a worker's requests.

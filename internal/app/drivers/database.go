@@ -200,6 +200,7 @@ func Deployment(c *config.Config, s config.Source) (d grants.Deployment, err err
 		grants.Outbox:     !onlyTasks && !s.InboxOnly(),
 		grants.Tasks:      onlyTasks || r != nil && r.Tasks != nil || !s.TasksOnly() && len(c.WorkersOf(s.Name)) > 0,
 		grants.Schedules:  slices.ContainsFunc(c.WorkersOf(s.Name), config.Worker.StatesSchedules),
+		grants.Batches:    slices.ContainsFunc(c.WorkersOf(s.Name), config.Worker.HasFailureHandlers),
 		grants.Declared:   slices.ContainsFunc(c.WorkersOf(s.Name), config.Worker.DeclaresSchedules),
 		grants.Ops:        r != nil || s.Operations != nil || s.Captured != nil,
 		grants.Retention:  r != nil,

@@ -99,6 +99,8 @@ type Handler struct {
 	EverySeconds int64  `json:"every_seconds"`
 	// MaxAttempts overrides that of the worker.
 	MaxAttempts *int `json:"max_attempts"`
+	// FailureOf is set for a failure handler. It is the type whose failures the handler receives.
+	FailureOf string `json:"failure_of"`
 }
 
 // request is a later message of the parent.

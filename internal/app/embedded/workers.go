@@ -22,7 +22,7 @@ func (c *configurer) workers() error {
 	if len(c.draft.Items("workers")) == 0 && (!isAdopted(c.first) || len(c.draft.Items("destinations")) == 0) {
 		c.addWorker(c.first)
 	}
-	unserved := slices.Clone(c.Tasks.Handlers)
+	unserved := slices.DeleteFunc(slices.Clone(c.Tasks.Handlers), func(h Handler) bool { return h.FailureOf != "" })
 	for _, w := range c.draft.Items("workers") {
 		w.Default("source", c.first.Text("name"))
 		unserved = slices.DeleteFunc(unserved, func(h Handler) bool { return c.runs(w, h.Type) })
@@ -32,6 +32,9 @@ func (c *configurer) workers() error {
 			return errors.New("a task handler has no type; name one, or set " + c.advice("outrider.embedded.file", c.option("config")) + " to the mapping of a table without types")
 		}
 		c.nativeWorker().Item("types", h.Type)
+	}
+	if err := c.addFailureHandlers(); err != nil {
+		return err
 	}
 	c.addSchedules()
 	if err := c.limitAttempts(); err != nil {
@@ -95,6 +98,23 @@ func (c *configurer) nativeWorker() config.Block {
 	source := c.draft.Item("sources", addedTaskSource)
 	c.connect(source)
 	return c.addWorker(source)
+}
+
+// addFailureHandlers gives each failure handler to the worker of the type whose failures it receives.
+func (c *configurer) addFailureHandlers() error {
+	for _, h := range c.Tasks.Handlers {
+		for _, w := range c.draft.Items("workers") {
+			if h.FailureOf == "" || !c.runs(w, h.FailureOf) {
+				continue
+			}
+			if isAdopted(c.sourceOf(w)) {
+				return fmt.Errorf("the type %q has a failure handler, but its tasks are in an adopted table; failure handlers require outbox_tasks", h.FailureOf)
+			}
+			w.From("the failure handler for "+h.FailureOf).Item("types", h.FailureOf).Set("on_failed", "true")
+			w.Item("types", h.Type)
+		}
+	}
+	return nil
 }
 
 // addSchedules declares each handler's schedule, unless the file has one of that name.

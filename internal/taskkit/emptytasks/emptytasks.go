@@ -68,5 +68,11 @@ func (Queue) RunSchedules(context.Context, store.ScheduleParams) (store.Schedule
 	return store.ScheduleResult{Wait: time.Hour}, nil
 }
 
+// CheckFailureHandlers accepts them.
+func (Queue) CheckFailureHandlers(context.Context) error { return nil }
+
+// EndBatches ends none.
+func (Queue) EndBatches(context.Context, []string) (int, error) { return 0, nil }
+
 // Clean deletes nothing.
 func (Queue) Clean(context.Context, time.Duration) (int, error) { return 0, nil }

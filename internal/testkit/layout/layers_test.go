@@ -38,7 +38,7 @@ var layers = []layer{
 var rowStoreGroups = []layer{
 	{"public", `rowstore`},
 	{"operator actions", `rowstore/internal/(operate|retention)`},
-	{"delivery and queries", `rowstore/internal/(delivery|maintenance|tasks|schedules|query|copysql)`},
+	{"delivery and queries", `rowstore/internal/(delivery|maintenance|tasks|schedules|batches|query|copysql)`},
 	{"shared services", `rowstore/internal/(erasure|history|partition|tablecheck|watch)`},
 	{"state", `rowstore/internal/state`},
 	{"mapping", `rowstore/internal/mapping`},

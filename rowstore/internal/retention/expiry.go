@@ -234,6 +234,9 @@ func (x *expiry) eraseAssignments() string {
 	if x.erasesAttempts {
 		set += `, ` + x.Quote("errors") + ` = null`
 	}
+	if x.Steering.HasBatches() { // it has an error too
+		set += `, ` + state.FailureColumn + ` = null`
+	}
 	if x.Version != "" { // an application must not write back its copy of the row
 		set += `, ` + x.Quote(x.Version) + ` = ` + state.Increment(x.Mapping, x.Version, `0`)
 	}

@@ -118,6 +118,9 @@ func (r *reinserter) statement(event *store.Retained) (statement string, args []
 	}
 	for i := range r.others {
 		c := &r.others[i]
+		if r.NativeTasks && c.Name == "batch" { // that batch has ended, and another one can have its name
+			continue
+		}
 		if text, archived := event.Columns[c.Name]; archived && !c.Generated {
 			add(c, r.columnValue(c, text))
 		} else if c.Name == r.EventID && c.Nullable && !c.Generated {

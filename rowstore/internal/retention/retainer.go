@@ -61,6 +61,11 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 	if retainable := o.Retainable(); retainable != `` {
 		x.keep = append(x.keep, keepRule{where: mapping.Unless(retainable), reason: outsideWhere})
 	}
+	if kept, err := o.Batches.Kept(ctx); err != nil {
+		return nil, err
+	} else if kept != `` {
+		x.keep = append(x.keep, keepRule{where: kept, reason: "in a batch that has not ended"})
+	}
 	if column := o.Content.Unresolved(); column != `null` { // the content could not be archived
 		x.keep = append(x.keep, keepRule{where: column + ` is not null`, reason: "with a value that may refer to a large object"})
 	}

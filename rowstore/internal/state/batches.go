@@ -51,12 +51,21 @@ func (b Batches) WaitsFor() string {
 	return `coalesce((select 'PENDING' from {batches} c where c.parent = b.name and c.ended_at is null limit 1), ` + members + `)`
 }
 
+// AnyMember returns an expression that is NULL unless the batch with the alias b has a member in any state.
+func (b Batches) AnyMember() string {
+	order := ` order by nullif(m.status, 'DONE')` // otherwise PostgreSQL can scan the table
+	if b.o.Kind() == outrider.MySQL {
+		order = ``
+	}
+	return `(select 1 from ` + b.o.Quoted + ` m where m.batch = b.name` + order + ` limit 1)`
+}
+
 // End ends locked batches whose status is OPEN or CANCELED. It enqueues the task that follows each, as discarded if its batch is canceled.
 func (b Batches) End(t *Tx, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	in, args := inNames(names)
+	in, args := InNames(names)
 	var followers []NewTask
 	err := t.Rows(func(r *sql.Rows) error {
 		var n NewTask
@@ -78,8 +87,8 @@ func (b Batches) End(t *Tx, names []string) error {
 	return err
 }
 
-// inNames returns the end of a condition that a column has one of some values.
-func inNames(names []string) (in string, args []any) {
+// InNames returns the end of a condition that a column has one of some values.
+func InNames(names []string) (in string, args []any) {
 	for _, name := range names {
 		args = append(args, name)
 	}
@@ -91,13 +100,13 @@ func (b Batches) QueueCanceled(t *Tx, names []string, found func(name string)) e
 	if len(names) == 0 {
 		return nil
 	}
-	in, args := inNames(names)
-	return t.Queue(func(r *sql.Rows) error {
+	in, args := InNames(names)
+	return ExplainBatchDenial(t.Queue(func(r *sql.Rows) error {
 		var name string
 		err := r.Scan(&name)
 		found(name)
 		return err
-	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and name `+in, args...)
+	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and name `+in, args...))
 }
 
 // Readable reports whether the table has the migration, and the role can read {batches}. Call it outside a transaction.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
+	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -24,6 +25,9 @@ func (q *Queue) StopRequests(ctx context.Context, tasks []*store.Task) ([]*store
 		fences[scanner.Key()], _ = cutReplaced(owner.String)
 		return err
 	}, `select `+o.Keys.Columns()+`, claimed_by from `+o.ByStatus+` where `+o.Where.Claimed+` and cancel_requested_at is not null`)
+	if err == nil {
+		err = q.addCanceledMembers(ctx, tasks, fences)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: read the requests to stop tasks: %w", err)
 	}
@@ -31,4 +35,20 @@ func (q *Queue) StopRequests(ctx context.Context, tasks []*store.Task) ([]*store
 		c, err := claimOf(task)
 		return err != nil || fences[c.row.Key] != c.fence
 	}), nil
+}
+
+// addCanceledMembers adds the fences of the tasks whose batches are canceled.
+func (q *Queue) addCanceledMembers(ctx context.Context, tasks []*store.Task, fences map[mapping.SortKey]any) error {
+	var members []*claim
+	for _, task := range tasks {
+		if c, err := claimOf(task); err == nil && c.batch != "" {
+			members = append(members, c)
+		}
+	}
+	if len(members) == 0 {
+		return nil
+	}
+	return q.o.Background.Read(ctx, func(t *state.Tx) error {
+		return queueInCanceledBatch(t, q.o, members, func(c *claim) { fences[c.row.Key] = c.fence })
+	})
 }

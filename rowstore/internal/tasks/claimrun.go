@@ -200,7 +200,7 @@ func (r *claimRun) write(starts []int64) error {
 		}
 	}
 	if o.ClaimedBy != "" {
-		return nil
+		return queueInCanceledBatch(r.t.Tx, o, r.claims, func(c *claim) { c.batchCanceled = true })
 	}
 	return r.owners.queueFences(r.t.Tx, r.claims)
 }
@@ -227,7 +227,8 @@ func (r *claimRun) tasks() []*store.Task {
 }
 
 func (r *claimRun) task(c *claim) *store.Task {
-	return &store.Task{Record: &c.row.Record, Group: c.group, Again: r.found.expired, Canceled: r.found.stored.canceled, Deferred: c.deferred,
+	return &store.Task{Record: &c.row.Record, Group: c.group, Batch: c.batch, BatchCanceled: c.batchCanceled, Failure: c.failure,
+		Again: r.found.expired, Canceled: r.found.stored.canceled, Deferred: c.deferred,
 		LostConnection: c.lostConnection, Uncounted: c.attemptsAtClaim != c.attemptsAtStart, MaxAttempts: c.row.MaxAttempts,
 		Start: c.start, Until: r.began.Add(r.o.StuckAfter), Driver: c}
 }

@@ -35,6 +35,11 @@ func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	}
 	finished := o.Quoted + ` where (` + o.Where.StatusIs(o.Status.Published) + ` or ` + o.Where.StatusIs(o.Status.Discarded) + `)`
 	expired, retainable := ` and `+o.Times.OldestBefore(o.PublishedAt, keep), o.Retainable()
+	if kept, err := o.Batches.Kept(ctx); err != nil {
+		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
+	} else if kept != `` {
+		finished += ` and not (` + kept + `)`
+	}
 	var n int
 	rejected, err := o.DB.WriteRows(connpool.As(ctx, connpool.Background), func(t *state.Tx) error {
 		keys, err := o.Keys.Select(t, finished+retainable+expired+` limit `+strconv.Itoa(state.MaintenanceBatch)+o.SkipLocked())

@@ -100,6 +100,9 @@ func (r *recorder) write(t *state.Tx, all []*settlement) error {
 	if err := r.writeSuccesses(t, successes); err != nil {
 		return err
 	}
+	if err := r.enqueueFailures(t, all); err != nil {
+		return err
+	}
 	failed := claimsOf(all, func(s *settlement) bool { return s.outcomeOfRow().State == store.Failed })
 	return r.o.FailedKeys.Free(t, keysOf(failed))
 }
@@ -119,6 +122,8 @@ func (r *recorder) changeOf(s *settlement) (change *state.Change, err error) {
 		}
 	case s.deferred && outcome.Deferred && outcome.Class == "": // a snooze shows that the reason for the deferral has ended
 		change = r.unfinished(outcome).Clear(o.Error).Text(o.Error, "")
+	case s.enqueuesFailure():
+		change = r.unfinished(outcome).Set("failure_enqueued", `true`)
 	default:
 		change = r.unfinished(outcome)
 	}

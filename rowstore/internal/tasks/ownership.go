@@ -23,6 +23,8 @@ type claim struct {
 	row        state.Row
 	group      string
 	priority   int
+	batch      string
+	failure    *store.TaskFailure
 	inTurn     bool   // it uses the turn of its type and group
 	storedType string // that type, before an override; set with inTurn
 	turnEnds   string // see turn.after
@@ -40,6 +42,9 @@ type claim struct {
 	// These are the values of the attempts column; see claimRun.countAttempt.
 	attemptsAtClaim, attemptsAtStart int
 
+	delayedFailure atomic.Pointer[string] // the ID of its failure task; see Queue.AwaitsHandler
+
+	batchCanceled  bool // when it was claimed
 	lostConnection bool // see store.Task
 	deferred       bool // the stored error is that of a deferral
 

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -24,6 +25,8 @@ type taskReader struct {
 	priority  int
 	lastError sql.NullString
 	failedKey sql.NullString // of a task that runs while another one holds its key
+	batch     sql.NullString
+	failure   []byte
 }
 
 func newTaskReader(o *state.Outbox) *taskReader {
@@ -35,6 +38,9 @@ func newTaskReader(o *state.Outbox) *taskReader {
 	if o.Steering.HasOutcomes() {
 		r.Also(`, `+state.FailedKeyColumn, &r.failedKey)
 	}
+	if o.Steering.HasBatches() {
+		r.Also(`, batch, `+state.FailureColumn, &r.batch, &r.failure)
+	}
 	return r
 }
 
@@ -42,7 +48,10 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 	c := &claim{}
 	err := r.Scan(rows, &c.row)
 	lastError := state.StoredText(r.m, r.m.Error, r.lastError.String)
-	c.group, c.priority = r.group, r.priority
+	c.group, c.priority, c.batch = r.group, r.priority, r.batch.String
+	if r.failure != nil && json.Unmarshal(r.failure, &c.failure) != nil {
+		c.failure = nil // its handler rejects it
+	}
 	if r.failedKey.Valid {
 		c.row.Record.AggregateID = r.failedKey.String
 	}
@@ -53,6 +62,9 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 
 // lockedColumns lists the columns of outbox_tasks that a subquery must provide for a taskReader.
 func lockedColumns(o *state.Outbox) string {
+	if o.Steering.HasBatches() {
+		return o.Records.Inputs + `, error, group_key, priority, ` + state.FailedKeyColumn + `, batch, ` + state.FailureColumn
+	}
 	if o.Steering.HasOutcomes() {
 		return o.Records.Inputs + `, error, group_key, priority, ` + state.FailedKeyColumn
 	}

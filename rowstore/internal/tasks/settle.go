@@ -153,6 +153,14 @@ func (r *recorder) lock(t *state.Tx, all []*settlement) error {
 		return err
 	}
 	others := claimsOf(all, func(s *settlement) bool { return s.outcome.State != store.Published })
+	err = queueInCanceledBatch(t, r.o, others, func(c *claim) {
+		if stored := of[c].stored; stored != nil {
+			stored.canceled = true
+		}
+	})
+	if err != nil {
+		return err
+	}
 	return r.attempts.queue(t, others, func(c *claim, attempt storedAttempt) { of[c].attempt = attempt })
 }
 
@@ -185,6 +193,7 @@ func (r *recorder) writeSaved(t *state.Tx, saved []state.SavedOutcome) error {
 	for i, one := range saved {
 		c := &claim{}
 		c.row.Key = one.State.Key
+		one.Outcome.OnFailed = nil // an isolated row enqueues no failure task
 		all[i] = &settlement{claim: c, outcome: one.Outcome, stored: &storedClaim{}}
 		of[c] = all[i]
 	}

@@ -20,6 +20,7 @@ type claims struct {
 	retryDelay    time.Duration
 	signalsCancel bool // the endpoint can be asked to stop a handler
 	schedules     *declarations
+	timeoutOf     func(*store.Task) time.Duration
 
 	paused  atomic.Bool
 	failing atomic.Pointer[fault]
@@ -66,6 +67,9 @@ func (c *claims) Forecast(ctx context.Context, types []store.TakeParams, within 
 func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error {
 	if o.Deferred && o.Due == 0 {
 		o.Due = c.retryDelay
+	}
+	if o.OnFailed != nil { // the scheduler's timeout includes a margin
+		o.OnFailed = &store.FailureRequest{Rejected: o.OnFailed.Rejected, Timeout: c.timeoutOf(t)}
 	}
 	return c.Tasks.End(ctx, t, o)
 }

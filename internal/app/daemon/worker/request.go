@@ -46,7 +46,7 @@ func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
 		}
 	})()
 	w.Sink.Publish(request, sink.Batch{ //nolint:contextcheck // ctx ends it through abort
-		Messages: []sink.Message{{Record: t.Record, Redelivery: t.Again || t.Attempts > 1, MaxAttempts: t.MaxAttempts}},
+		Messages: []sink.Message{taskfail.MessageOf(t, "")},
 		Report:   func(_ int, r sink.Result) { result = r },
 	})
 	return result

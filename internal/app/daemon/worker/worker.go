@@ -39,6 +39,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
 	w.claims = &claims{Tasks: tasks, retryDelay: e.RetryDelay, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.gateway = &gatewayErrors{concurrency: e.Concurrency, tasks: map[string]gatewayHistory{}}
+	w.claims.timeoutOf = w.timeoutOf
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -47,7 +48,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
 		Rate: e.InstanceRate.PerSecond, SharedRate: e.Rate.PerSecond, MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
-		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: p.ended, Logger: w.log,
+		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: w.ended, Logger: w.log,
 		Shutdown: p.canceled, Replaces: replaces,
 	}
 	if e.Backoff != nil {
@@ -62,6 +63,9 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 			GroupConcurrency: t.GroupConcurrency, Timeout: cmp.Or(t.Timeout, e.Timeout) + margin, MaxAttempts: t.MaxAttempts}
 		if t.Cost != nil {
 			typed.CostEstimate = new(float64(t.Cost.Estimate))
+		}
+		if t.OnFailed {
+			typed.OnFailed = w.handlerOf(t.Name + store.FailureSuffix)
 		}
 		c.Types[t.Name] = typed
 	}

@@ -36,6 +36,7 @@ const (
 	Schedules  Feature = "schedules"          // recurring tasks, in addition to Tasks
 	Declared   Feature = "endpoint-schedules" // the part of Schedules that workers need for their handlers' declarations
 	TaskLookup Feature = "task-lookup"        // the application reads its tasks, in addition to Tasks
+	Batches    Feature = "batches"            // batches and failure handlers, in addition to Tasks
 	Inbox      Feature = "inbox"
 	Retention  Feature = "retention" // implies Ops
 	Insert     Feature = "insert"    // Outrider itself adds events

@@ -118,7 +118,10 @@ func (p *plan) app() {
 			p.onTables("select ("+column+")", "outbox_tasks")
 		}
 	}
-	if p.Features[TaskLookup] { // on the table too, because the lookups read a column of the steering migration
+	if p.Features[Batches] {
+		p.onTables("select, insert, update", "outbox_task_batches")
+	}
+	if p.Features[TaskLookup] || p.Features[Batches] { // on the table too, because the lookups read a column of the steering migration
 		p.onTables("select", "outbox_tasks")
 	}
 }
@@ -143,6 +146,9 @@ func (p *plan) viewer() {
 		p.onTables("select", append(rowStateTables("outbox_task_"), "outbox_tasks")...)
 	}
 	p.onSchedules("select") // a role that writes the table can enqueue tasks
+	if p.Features[Batches] {
+		p.onTables("select", "outbox_task_batches")
+	}
 	if p.Features[Inbox] {
 		p.onTables("select", "inbox_events")
 	}
@@ -255,6 +261,10 @@ func (p *plan) changeTasks() {
 	p.onTables("select", "outbox_migrations")
 	p.onTables("select, update, delete", "outbox_tasks")
 	p.onTables(readWrite, rowStateTables("outbox_task_")...)
+	if p.Features[Batches] {
+		p.onTables("select, update, delete", "outbox_task_batches")
+		p.onTables("insert", "outbox_tasks")
+	}
 	if p.hasOps() {
 		p.onTables("select", "outbox_overrides", "outbox_pauses")
 	}

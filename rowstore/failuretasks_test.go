@@ -1,0 +1,97 @@
+package rowstore_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/rowstore"
+	"github.com/outrider-dev/outrider/store"
+)
+
+func withFailureHandler(o store.Outcome, rejected bool) store.Outcome {
+	o.OnFailed = &store.FailureRequest{Rejected: rejected, Timeout: time.Hour}
+	return o
+}
+
+func TestFailureTaskDescribesTheFailure(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		const trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+		k.addBatch("up", "", outrider.Task{Type: "charge", Unique: "42", Group: "acme", Payload: []byte{0, 255}, ContentType: "image/png",
+			Headers: map[string]string{"h": "<é>"}, Traceparent: trace})
+		failed := k.run("charge", withFailureHandler(declined, true))
+		x := k.run("charge.failed", withFailureHandler(charged, false))
+		want := store.TaskFailure{ID: failed.ID, Key: "42", Group: "acme", Batch: "up", Class: "invalid", Error: "declined"}
+		if x.Failure == nil || *x.Failure != want || x.ID == failed.ID || x.Batch != "" || x.Group != "acme" {
+			k.Fatalf("got %+v with %+v, want %+v", x, x.Failure, want)
+		}
+		if string(x.Payload) != "\x00\xff" || x.ContentType != "image/png" || x.Headers["h"] != "<é>" || x.Traceparent != trace {
+			k.Fatalf("the failure task has the content %+v", x.Record)
+		}
+		k.expectNone("charge.failed")
+	})
+}
+
+func TestFailureTaskAfterOtherAttempts(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		retryNow := func(class string) {
+			x := k.run("charge", store.Outcome{State: store.Waiting, Attempts: 1, Class: class})
+			k.redrive(1, store.Target{ID: x.ID, KeepAttempts: true})
+		}
+		last := withFailureHandler(store.Outcome{State: store.Failed, Attempts: 2, Class: "refused"}, true)
+		k.add(1, "error first")
+		retryNow("other")
+		k.run("charge", last)
+		if x := k.run("charge.failed", charged); !x.Failure.MayHaveRun {
+			k.Fatal("an earlier attempt may have taken effect")
+		}
+
+		k.add(1, "timeout first")
+		retryNow("timeout")
+		failed := k.run("charge", last)
+		k.expectNone("charge.failed")
+		if !k.worker.AwaitsHandler(failed) {
+			k.Fatal("the failure task does not wait for this worker's handler")
+		}
+		noError(k.T, k.worker.HandlerEnded(k.Context(), failed))
+		k.run("charge.failed", charged)
+
+		k.add(1, "timeout elsewhere")
+		retryNow("timeout")
+		k.db.exec(k, `update outbox_tasks set errors = replace(errors, '"worker":"', '"worker":"other-')`)
+		failed = k.run("charge", last)
+		noError(k.T, k.worker.HandlerEnded(k.Context(), failed))
+		k.expectNone("charge.failed")
+	})
+}
+
+func TestNoFailureTaskForCanceledOrReplacedTask(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		db := outrider.WithoutTransaction(k.db.DB)
+		for key, change := range map[string]func(string) (bool, error){
+			"stopped": func(key string) (bool, error) { return k.outbox.StopTaskByKey(k.Context(), db, "charge", key) },
+			"replaced": func(key string) (bool, error) {
+				return k.outbox.ReplaceTask(k.Context(), db, outrider.Task{Type: "charge", Unique: key, Delay: time.Hour})
+			},
+		} {
+			k.add(1, key)
+			x := take(k.T, k.worker, "charge")
+			_, err := change(key)
+			noError(k.T, err)
+			noError(k.T, k.worker.End(k.Context(), x, withFailureHandler(declined, true)))
+			k.expectNone("charge.failed")
+		}
+	})
+}
+
+func TestFailureHandlersNeedTheMigration(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		noError(k.T, k.worker.CheckFailureHandlers(k.Context()))
+		k.migrateTo(1)
+		err := k.db.tasks(k.T, rowstore.OutboxTasks, 0).CheckFailureHandlers(k.Context())
+		if !strings.Contains(outrider.Hint(err), "outrider migrate up --set tasks") {
+			k.Fatalf("got %v", err)
+		}
+	})
+}
