@@ -14,11 +14,14 @@ import (
 
 var lookupStatement = regexp.MustCompile(`^SELECT .+ AS fallback WHERE (?:id = coalesce\(\(SELECT id FROM .+? WHERE task_type = \S+ AND )?(task_id|unique_key|unique_now) = `)
 
-// ScanRow answers the query of Outbox.FindTask or Outbox.FindTaskByKey. Any other query is an error.
+// ScanRow answers the queries of Outbox.FindTask, Outbox.FindTaskByKey and the calls for batches. Any other query is an error.
 // A task's Delay counts from this call.
 func (r *Recorder) ScanRow(ctx context.Context, dest []any, query string, args ...any) error {
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	if batchQuery.MatchString(query) {
+		return r.scanBatch(dest, query, args)
 	}
 	m := lookupStatement.FindStringSubmatch(query)
 	if m == nil || len(args) == 0 {

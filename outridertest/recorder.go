@@ -20,7 +20,7 @@ import (
 // Outbox.AddTasks, of any dialect, in place of a transaction. The Outbox applies its usual checks,
 // and a task whose type and unique key are already recorded is not added. The calls that change
 // a task treat every recorded task as waiting. FindTask and FindTaskByKey report it as queued,
-// scheduled or canceled. It is safe for concurrent use.
+// scheduled or canceled. It also records batches, and RunAll runs what it has recorded. It is safe for concurrent use.
 type Recorder struct {
 	t testing.TB
 
@@ -28,12 +28,14 @@ type Recorder struct {
 	events   []outrider.Event
 	tasks    []outrider.Task
 	canceled []outrider.Task
+	batches  []*recordedBatch
+	outcomes map[string]Outcome // of RunAll, by task ID
 }
 
 // NewRecorder returns an empty Recorder.
 func NewRecorder(t testing.TB) *Recorder {
 	t.Helper()
-	return &Recorder{t: t}
+	return &Recorder{t: t, outcomes: map[string]Outcome{}}
 }
 
 // Events returns the recorded events in order. ID and ContentType are filled in.
@@ -70,6 +72,9 @@ func (r *Recorder) ExecContext(ctx context.Context, query string, args ...any) (
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if batchStatement.MatchString(query) {
+		return r.execBatch(query, args)
+	}
 	if strings.HasPrefix(query, "UPDATE ") {
 		return r.update(query, args)
 	}
@@ -85,8 +90,9 @@ func (r *Recorder) ExecContext(ctx context.Context, query string, args ...any) (
 		switch {
 		case !isTask:
 			r.events, affected = append(r.events, row.event()), affected+1
-		case row.unique == "" || !slices.ContainsFunc(r.tasks, same):
-			r.tasks, affected = append(r.tasks, row.task()), affected+1
+		case (row.unique == "" || !slices.ContainsFunc(r.tasks, same)) && !r.batch(row.batch).has(row.memberKey):
+			r.add(row.task(), row.batch)
+			affected++
 		case strings.Contains(query, " ON DUPLICATE KEY UPDATE "): // MySQL counts an updated row twice
 			affected += 2
 		}
@@ -166,6 +172,10 @@ func (r *row) setBytes(column string, value []byte) error {
 		r.unique = string(value)
 	case "group_key":
 		r.group = string(value)
+	case "batch":
+		r.batch = string(value)
+	case "member_key":
+		r.memberKey = string(value)
 	case "content_type":
 		r.contentType = string(value)
 	case "payload":

@@ -14,6 +14,7 @@ import (
 type row struct {
 	id, aggregateType, aggregateID, messageType string
 	contentType, unique, group                  string
+	batch, memberKey                            string
 	key                                         *string // nil: the aggregate ID; empty: unordered
 	payload                                     []byte
 	headers                                     map[string]string
@@ -64,6 +65,6 @@ func (r *row) task() outrider.Task {
 	return outrider.Task{
 		ID: r.id, Type: r.messageType, Payload: r.payload, ContentType: cmp.Or(r.contentType, defaultContentType),
 		Headers: r.headers, Traceparent: r.traceparent, Unique: r.unique, Once: r.once, AvailableAt: r.availableAt, Delay: r.delay,
-		Group: r.group, Priority: r.priority,
+		Group: r.group, Priority: r.priority, MemberKey: r.memberKey,
 	}
 }

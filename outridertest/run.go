@@ -74,13 +74,16 @@ type singleTask struct {
 	watcher *Watcher // nil without a database
 	where   string   // selects the task's row
 
-	lastAttempt int // the number of this attempt, or 0 for the first of many
+	attempt, maxAttempts int // 0 for the first of many
+	batch                string
+	failure              *store.TaskFailure
 
 	unclaimed []*store.Task
 	stop      context.CancelFunc
 	outcome   Outcome
-	succeeded bool  // the handler returned nil
-	err       error // of the query that checks the commit
+	class     string // of the outcome
+	succeeded bool   // the handler returned nil
+	err       error  // of the query that checks the commit
 }
 
 // claimTime is longer than any test.
@@ -88,12 +91,12 @@ const claimTime = 24 * time.Hour
 
 func (s *singleTask) run(t testing.TB, handler task.Handler, tsk outrider.Task) Outcome {
 	t.Helper()
-	s.unclaimed = []*store.Task{{Until: time.Now().Add(claimTime), Group: tsk.Group, Record: &outrider.Record{Row: "1", Attempts: max(1, s.lastAttempt), CreatedAt: time.Now(), Event: outrider.Event{
+	s.unclaimed = []*store.Task{{Until: time.Now().Add(claimTime), Group: tsk.Group, Batch: s.batch, Failure: s.failure, Record: &outrider.Record{Row: "1", Attempts: max(1, s.attempt), CreatedAt: time.Now(), Event: outrider.Event{
 		ID: cmp.Or(tsk.ID, outrider.NewID()), AggregateType: "task", AggregateID: tsk.Unique, Type: tsk.Type, Unordered: true,
 		Payload: tsk.Payload, ContentType: cmp.Or(tsk.ContentType, defaultContentType), Headers: tsk.Headers, Traceparent: tsk.Traceparent,
 	}}}}
 	worker, err := task.New(task.Config{
-		Tasks: s, MaxAttempts: cmp.Or(s.lastAttempt, math.MaxInt32), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Tasks: s, MaxAttempts: cmp.Or(s.maxAttempts, math.MaxInt32), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Do: func(ctx context.Context, claimed *store.Task) error {
 			s.outcome.Err = handler(ctx, claimed)
 			s.succeeded = s.outcome.Err == nil
@@ -110,6 +113,11 @@ func (s *singleTask) run(t testing.TB, handler task.Handler, tsk outrider.Task) 
 		t.Fatalf("cannot check whether the handler committed: %v", s.err)
 	}
 	return s.outcome
+}
+
+// rejected reports whether the handler has returned task.Reject.
+func (s *singleTask) rejected() bool {
+	return s.outcome.Err != nil && taskfail.Of(s.outcome.Err).Kind == taskfail.Reject
 }
 
 func (s *singleTask) Take(context.Context, store.TakeParams) ([]*store.Task, store.TakeWait, error) {
@@ -142,7 +150,7 @@ func (s *singleTask) End(_ context.Context, t *store.Task, o store.Outcome) erro
 		s.outcome.State = Completed
 		return store.ErrCompleted
 	}
-	s.outcome.Message, s.outcome.Delay = o.Message, o.Due
+	s.outcome.Message, s.outcome.Delay, s.class = o.Message, o.Due, o.Class
 	if o.Deferred { // the worker can have lengthened it
 		s.outcome.Delay = taskfail.Of(s.outcome.Err).After
 	}

@@ -21,7 +21,7 @@ func Run[T any](t testing.TB, d task.Definition[T], handler func(context.Context
 // RunLastAttempt is like Run, for the fifth of five attempts. An error that uses the attempt therefore fails the task.
 func RunLastAttempt[T any](t testing.TB, d task.Definition[T], handler func(context.Context, *task.Of[T]) error, args T) Outcome {
 	t.Helper()
-	return (&singleTask{lastAttempt: 5}).run(t, d.Handle(handler).Do, encode(t, d, args))
+	return (&singleTask{attempt: 5, maxAttempts: 5}).run(t, d.Handle(handler).Do, encode(t, d, args))
 }
 
 func encode[T any](t testing.TB, d task.Definition[T], args T) outrider.Task {
