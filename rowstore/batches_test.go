@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -296,5 +297,28 @@ func TestEndedBatchIsDeletedAfterItsMembers(t *testing.T) {
 		k.worker = k.db.tasks(k.T, rowstore.OutboxTasks, 0)
 		k.expectBatch("empty", outrider.BatchStatus{})
 		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchCompleted, Total: 1, Completed: 1})
+	})
+}
+
+func TestBatchStatementsOfTheReference(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		if k.db.dialect != outrider.Postgres {
+			k.Skip("the statements are for PostgreSQL")
+		}
+		add, use := doctest.Statements(doctest.SQL(k, "docs/reference/batches.md", "add-batch")), doctest.Statements(doctest.SQL(k, "docs/reference/batches.md", "use-batch"))
+		for _, name := range []string{"up", "canceled"} {
+			k.db.exec(k, add[0], name, "after "+name, `{"n":1}`)
+			k.db.exec(k, use[0], name)
+			k.db.exec(k, add[1], name, "a", name, `{}`)
+			k.db.exec(k, add[1], name, "a", name, `{}`)
+			k.db.exec(k, use[1], name)
+		}
+		k.db.exec(k, use[2], "canceled")
+		k.run("up", charged)
+		k.expectBatch("canceled", outrider.BatchStatus{State: outrider.BatchCanceled, Total: 1, Canceled: 1})
+		if x := k.run("after up", charged); string(x.Payload) != `{"n":1}` {
+			k.Fatalf("the batch is followed by %+v", x.Record)
+		}
+		k.expectNone("after canceled")
 	})
 }

@@ -1,0 +1,63 @@
+package worker_test
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/app/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/store"
+)
+
+func TestFailureTaskWaitsForTheHandler(t *testing.T) {
+	t.Parallel()
+	for name, embedded := range map[string]bool{"embedded": true, "separate": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := newQueue(t)
+			_, err := q.db.ExecContext(t.Context(), `insert into outbox_tasks (task_type, unique_key, batch) values ('A', '42', 'up/é')`)
+			q.must(err)
+			var running atomic.Bool
+			var asked atomic.Int64
+			var failure store.TaskFailure
+			q.configure = func(c *worker.Config) {
+				if c.Endpoints[0].Types[0].Timeout = testkit.Patience; embedded { // only the request times out early
+					c.Endpoints[0].ReportedTarget = "the application"
+				}
+			}
+			running.Store(true)
+			q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case r.Header.Get("Outrider-Cancel") != "" && running.Load():
+					asked.Add(1)
+					w.WriteHeader(http.StatusNoContent)
+				case r.Method != http.MethodPost:
+					w.WriteHeader(http.StatusNotFound)
+				case r.Header.Get("Outrider-Batch") == "up/%C3%A9":
+					_, _ = io.Copy(io.Discard, r.Body)
+					<-r.Context().Done()
+				default:
+					text, err := base64.StdEncoding.DecodeString(r.Header.Get("Outrider-Failure"))
+					if err != nil || json.Unmarshal(text, &failure) != nil || running.Load() {
+						t.Errorf("the failure handler got %q while the handler was running: %t", text, running.Load())
+					}
+				}
+			}), "timeout: 500ms, max_attempts: 1, rate: 1/h, types: [{name: A, on_failed: true}]")
+
+			q.await(1, `task_type = 'A.failed' and status = 'PENDING' and available_at > created_at + 10e6`)
+			if !embedded {
+				return
+			}
+			testkit.Until(t, "the worker has asked twice", func() bool { return asked.Load() > 1 })
+			running.Store(false)
+			q.await(1, `task_type = 'A.failed' and status = 'DONE' and done_at < created_at + 10e6`)
+			if failure.Key != "42" || failure.Batch != "up/é" || failure.Class != "timeout" || !failure.MayHaveRun {
+				t.Errorf("got %+v", failure)
+			}
+		})
+	}
+}
