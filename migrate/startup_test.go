@@ -122,7 +122,8 @@ func TestStartupStopsAtThePreviousRelease(t *testing.T) {
 			s.upTo(o, 1)
 			err := errors.Join(s.start(s.db, o, previous), s.start(s.db, o, previous))
 			mustUp(s.T, s.db, o)
-			if err = errors.Join(err, s.start(s.db, o, previous+1)); err != nil {
+			versions, readErr := migrate.Versions(s.Context(), s.db, o)
+			if err = errors.Join(err, readErr, s.start(s.db, o, versions.Newest)); err != nil {
 				s.Error(err)
 			}
 		}

@@ -41,4 +41,4 @@ alter table outbox_tasks add column batch varchar(255),
     add column failure_enqueued tinyint not null default 0;
 -- The column is NULL outside a batch, so that the claims and outcomes of other tasks do not update its index.
 alter table outbox_tasks add column batch_status varchar(9) generated always as (if(batch is null, null, status)) virtual;
-alter table outbox_tasks add unique index outbox_tasks_member_idx (batch, member_key), add index outbox_tasks_batch_idx (batch, batch_status);
+alter table outbox_tasks add index outbox_tasks_batch_idx (batch, batch_status), add unique index outbox_tasks_member_idx (batch, member_key);

@@ -46,8 +46,8 @@ func (r *Runner) discardSome(ctx context.Context, name string) (more bool, err e
 	rejected, err := o.Background.WriteRows(ctx, func(t *state.Tx) error {
 		children, err := selectNames(t, `parent = ? and ended_at is null and status = 'OPEN'`+limit, name)
 		if more = len(children) == state.MaintenanceBatch; err == nil && len(children) > 0 {
-			in, args := state.InNames(children)
-			_, err = t.Exec(`update {batches} set status = 'CANCELED' where name `+in, args...)
+			in, args := o.Batches.Named(children)
+			_, err = t.Exec(`update {batches} set status = 'CANCELED' where `+in, args...)
 		}
 		if err != nil {
 			return err

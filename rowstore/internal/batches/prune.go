@@ -47,8 +47,8 @@ func (p *pruner) runIfDue(ctx context.Context, o *state.Outbox) error {
 		return err
 	}
 	err = o.Background.Write(ctx, func(t *state.Tx) error {
-		in, args := state.InNames(empty)
-		_, err := t.Exec(`delete from {batches} where ended_at < `+o.NowPlus(-keepEnded)+` and name `+in, args...)
+		in, args := o.Batches.Named(empty)
+		_, err := t.Exec(`delete from {batches} where ended_at < `+o.NowPlus(-keepEnded)+` and `+in, args...)
 		return err
 	})
 	if err == nil && read == sweepPage {

@@ -100,7 +100,7 @@ func (r *Runner) nextPage(ctx context.Context, status string) ([]string, error) 
 // complete ends those of some batches that are open and wait for nothing. It takes no lock for the others.
 func (r *Runner) complete(ctx context.Context, names []string) (ended int, _ error) {
 	for chunk := range slices.Chunk(names, maxNames) {
-		ready, err := selectAmong(r.o.Background.With(ctx), chunk, r.ready())
+		ready, err := r.selectAmong(r.o.Background.With(ctx), chunk, r.ready())
 		if err != nil {
 			return ended, err
 		}
@@ -123,9 +123,9 @@ func (r *Runner) end(ctx context.Context, names []string, condition string) (end
 		return 0, nil
 	}
 	err = r.o.Background.Write(ctx, func(t *state.Tx) error {
-		locked, err := selectAmong(t, names, `1 = 1`+t.SkipLocked())
+		locked, err := r.selectAmong(t, names, `1 = 1`+t.SkipLocked())
 		if err == nil { // a statement of its own, which sees the members that were committed before the lock
-			locked, err = selectAmong(t, locked, condition)
+			locked, err = r.selectAmong(t, locked, condition)
 		}
 		if ended = len(locked); err != nil {
 			return err
@@ -158,13 +158,13 @@ func (r *Runner) recordProblem(ctx context.Context, name string, rejection error
 }
 
 // selectAmong is selectNames for those of some batches that have not ended.
-func selectAmong(q sqldb.Querier, names []string, where string) ([]string, error) {
+func (r *Runner) selectAmong(q sqldb.Querier, names []string, where string) ([]string, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	in, args := state.InNames(names)
+	in, args := r.o.Batches.Named(names)
 	// COALESCE keeps the database from reading the index of all open batches.
-	return selectNames(q, `name `+in+` and coalesce(ended_at, 0) = 0 and `+where, args...)
+	return selectNames(q, in+` and coalesce(ended_at, 0) = 0 and `+where, args...)
 }
 
 // selectNames returns the names of the batches b that satisfy a condition.

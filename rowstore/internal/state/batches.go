@@ -65,7 +65,7 @@ func (b Batches) End(t *Tx, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	in, args := InNames(names)
+	in, args := b.Named(names)
 	var followers []NewTask
 	err := t.Rows(func(r *sql.Rows) error {
 		var n NewTask
@@ -78,21 +78,21 @@ func (b Batches) End(t *Tx, names []string) error {
 		followers = append(followers, n)
 		return err
 	}, `select task_id, task_type, payload, content_type, headers, group_key, priority, parent, status = 'CANCELED'
-		from {batches} where task_type is not null and name `+in, args...)
+		from {batches} where task_type is not null and `+in, args...)
 	if err = cmp.Or(err, b.o.InsertTasks(t, followers)); err != nil {
 		return err
 	}
 	_, err = t.Exec(`update {batches} set status = case when status = 'OPEN' then 'COMPLETED' else 'CANCELED' end, ended_at = `+t.Now()+`,
-		payload = null, headers = null, problem = null where name `+in, args...)
+		payload = null, headers = null, problem = null where `+in, args...)
 	return err
 }
 
-// InNames returns the end of a condition that a column has one of some values.
-func InNames(names []string) (in string, args []any) {
+// Named returns the condition that a row of {batches} has one of some names.
+func (b Batches) Named(names []string) (where string, args []any) {
 	for _, name := range names {
 		args = append(args, name)
 	}
-	return `in ` + sqldb.Placeholders(1, len(names)), args
+	return b.o.InList(`name`, "text", args)
 }
 
 // QueueCanceled queues a query that calls found for those of some batches whose members must not run.
@@ -100,13 +100,13 @@ func (b Batches) QueueCanceled(t *Tx, names []string, found func(name string)) e
 	if len(names) == 0 {
 		return nil
 	}
-	in, args := InNames(names)
+	in, args := b.Named(names)
 	return ExplainBatchDenial(t.Queue(func(r *sql.Rows) error {
 		var name string
 		err := r.Scan(&name)
 		found(name)
 		return err
-	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and name `+in, args...))
+	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and `+in, args...))
 }
 
 // Readable reports whether the table has the migration, and the role can read {batches}. Call it outside a transaction.
