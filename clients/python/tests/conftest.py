@@ -11,7 +11,7 @@ from django.db import connections
 from backends import BACKENDS, SELECTED
 from servers import new_database, server_url
 
-TABLES = ("outbox_events", "outbox_tasks", "inbox_events", "orders")
+TABLES = ("outbox_events", "outbox_tasks", "outbox_task_batches", "inbox_events", "orders")
 
 
 @pytest.fixture(scope="session")

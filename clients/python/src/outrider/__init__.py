@@ -6,16 +6,21 @@ with session.begin():
     outbox.add(session, Event("order", order.id, "OrderPlaced", {"total": order.total}))
 """
 
+from ._batches import BatchState, BatchStatus
 from ._embedded import run, run_forever
 from ._errors import (
+    BatchClosedError,
+    BatchExistsError,
     ConfigurationError,
     MissingTableError,
     NotAwaitedError,
     NoTransactionError,
     OutriderError,
     SignatureError,
+    UniqueKeyTakenError,
     ValidationError,
 )
+from ._failures import TaskFailure
 from ._handlers import Defer, Fail, HoldType, Outcome, Retry, Snooze, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox
@@ -28,6 +33,10 @@ from ._tasks import Tasks
 __all__ = [
     "AsyncInbox",
     "AsyncOutbox",
+    "BatchClosedError",
+    "BatchExistsError",
+    "BatchState",
+    "BatchStatus",
     "ConfigurationError",
     "Defer",
     "Event",
@@ -45,10 +54,12 @@ __all__ = [
     "SignatureError",
     "Snooze",
     "Task",
+    "TaskFailure",
     "TaskRequest",
     "TaskState",
     "TaskStatus",
     "Tasks",
+    "UniqueKeyTakenError",
     "ValidationError",
     "Webhook",
     "WebhookVerifier",

@@ -3,15 +3,12 @@
 A + at the end of claimed_by marks a running task whose row holds a replacement.
 """
 
-from collections.abc import Generator, Sequence
-from contextlib import nullcontext
-from typing import Any, Literal, NamedTuple
+from typing import Literal
 
-from ._drivers.base import AsyncDriver, Driver
 from ._lookup import NEWEST, UNFINISHED, has_id, status_query, to_status
 from ._rows import Row
 from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, id_argument, time_argument
-from ._unique import unless_denied
+from ._steps import Statement, Steps
 
 Call = Literal["cancel", "stop", "move", "replace"]
 
@@ -28,20 +25,8 @@ _LOCK_DUPLICATE = (
 )
 
 
-class _Statement(NamedTuple):
-    sql: str
-    args: Sequence[object]
-    is_query: bool = False
-    optional: bool = False
-    """True for a query that returns no rows if MySQL denies it."""
-
-
-# Yields statements, and receives their rows or their numbers of affected rows.
-_Steps = Generator[_Statement, Any, bool]
-
-
 class Change:
-    """One call. Its steps do no I/O, so that the synchronous and asynchronous drivers share them."""
+    """One call."""
 
     def __init__(self, builder: InsertBuilder, call: Call, target: Row | str | None) -> None:
         """target has the type and unique key. For "stop", it can also be the result of lookup_id."""
@@ -52,37 +37,19 @@ class Change:
             self._builder.table.explain_lookup(error)
         self._builder.table.explain_change(error)
 
-    def run(self, db: Driver) -> bool:
-        steps = self._steps(db.syntax)
-        result: object = None
-        while not isinstance(step := _advance(steps, result), bool):
-            result = ()
-            with unless_denied() if step.optional else nullcontext():
-                result = (db.query if step.is_query else db.execute)(step.sql, step.args)
-        return step
-
-    async def run_async(self, db: AsyncDriver) -> bool:
-        steps = self._steps(db.syntax)
-        result: object = None
-        while not isinstance(step := _advance(steps, result), bool):
-            result = ()
-            with unless_denied() if step.optional else nullcontext():
-                result = await (db.query if step.is_query else db.execute)(step.sql, step.args)
-        return step
-
-    def _steps(self, syntax: Syntax) -> _Steps:
+    def steps(self, syntax: Syntax) -> Steps[bool]:
         if not isinstance(self.target, Row):
             return self.target is not None and (yield from self._stop_by_id(syntax, self.target))
         row, table = self.target, self._builder.table
         assignments, args = self._assignments(row, syntax is Syntax.MYSQL)
 
-        def update(where: str, *values: object) -> _Statement:
+        def update(where: str, *values: object) -> Statement:
             after = f" SET {assignments} WHERE {where} AND {_CONDITIONS[self.call]}"
-            return _Statement(table.statement(syntax, "UPDATE ", after), [*args, *values])
+            return Statement(table.statement(syntax, "UPDATE ", after), [*args, *values])
 
         if syntax is Syntax.MYSQL:  # an UPDATE of an absent key would lock a range of the unique index
             where, key = "task_type = ? AND unique_now = ?", (row.type, f"{row.unique_key}.")
-            found = yield _Statement(table.statement(syntax, "SELECT id FROM ", f" WHERE {where}"), key, is_query=True)
+            found = yield Statement(table.statement(syntax, "SELECT id FROM ", f" WHERE {where}"), key, is_query=True)
             changed = bool(found) and (yield update("id = ?", found[0][0])) > 0
         else:
             where, key = "task_type = ? AND unique_key = ?", (row.type, f"{row.unique_key}")
@@ -93,33 +60,33 @@ class Change:
             return (yield from self._cancel_failed(syntax, row))
         [insert] = self._builder.statements(syntax, [row])
         sql = insert.sql if syntax is Syntax.MYSQL else insert.sql.removesuffix(DO_NOTHING) + _LOCK_DUPLICATE
-        if insert.added((yield _Statement(sql, insert.args))):
+        if insert.added((yield Statement(sql, insert.args))):
             return True
         # The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
         return bool((yield update(where, *key)))
 
-    def _cancel_failed(self, syntax: Syntax, row: Row) -> _Steps:
+    def _cancel_failed(self, syntax: Syntax, row: Row) -> Steps[bool]:
         """Discard the failed task that has freed a key, which an operator could still redrive."""
         table = self._builder.table
         if syntax is not Syntax.MYSQL:  # a denied query would abort the transaction
             check = table.statement(syntax, "SELECT 1 WHERE has_table_privilege(?::text, 'SELECT')")
-            if not (yield _Statement(check, [table.qualified(syntax)], is_query=True)):
+            if not (yield Statement(check, [table.qualified(syntax)], is_query=True)):
                 return False
-        status = to_status((yield _Statement(*status_query(table, syntax, row), is_query=True, optional=True)))
+        status = to_status((yield Statement(*status_query(table, syntax, row), is_query=True, optional=True)))
         if status is None or status.state != "Failed" or status.id is None:
             return False
         return (yield from self._stop_by_id(syntax, status.id))
 
-    def _stop_by_id(self, syntax: Syntax, task_id: str) -> _Steps:
+    def _stop_by_id(self, syntax: Syntax, task_id: str) -> Steps[bool]:
         table, mysql = self._builder.table, syntax is Syntax.MYSQL
         query = table.statement(syntax, "SELECT id FROM ", f" WHERE {has_id(mysql)}{NEWEST}")
-        found = yield _Statement(query, [task_id], is_query=True)
+        found = yield Statement(query, [task_id], is_query=True)
         if not found:
             return False
         # The UPDATE checks the ID again, because a replacement may have taken the row.
         # Without coalesce, MariaDB would use the index of task_id, and lock a range of it.
         after = f" SET {_cancellation(mysql)} WHERE id = ? AND coalesce({has_id(mysql)}, false) AND {UNFINISHED}"
-        return bool((yield _Statement(table.statement(syntax, "UPDATE ", after), [found[0][0], task_id])))
+        return bool((yield Statement(table.statement(syntax, "UPDATE ", after), [found[0][0], task_id])))
 
     def _assignments(self, row: Row, mysql: bool) -> tuple[str, list[object]]:
         if self.call in ("cancel", "stop"):
@@ -154,10 +121,3 @@ def _cancellation(mysql: bool) -> str:
         "unique_kept = (unique_kept AND status = 'RUNNING'), "
         "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'DISCARDED' END"
     )
-
-
-def _advance(steps: _Steps, result: object) -> _Statement | bool:
-    try:
-        return steps.send(result)
-    except StopIteration as end:
-        return bool(end.value)

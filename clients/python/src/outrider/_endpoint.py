@@ -9,6 +9,7 @@ from urllib.parse import unquote
 lazy import asyncio  # slow to import, and not needed by synchronous applications
 
 from ._errors import SignatureError
+from ._failures import parse_failure
 from ._handlers import Handler, Outcome, Retry, TaskRequest
 from ._lookup import TRUNCATED_MARK
 from ._running import RunningTasks
@@ -136,6 +137,9 @@ class Endpoint:
         handler = self._handlers.get(task_type)
         if handler is None:
             return _text(503, f'no handler is registered for the task type "{task_type}"')
+        failure = None
+        if handler.failure_of and not (failure := parse_failure(text.get("outrider-failure", ""))):
+            return _text(422, f'"{task_type}" is a failure task, but the request has no valid header Outrider-Failure')
         unique_key = unquote(text.get("outrider-aggregate-id-encoded", "")) or text.get("outrider-aggregate-id")
         request = TaskRequest(
             id=text["webhook-id"],
@@ -143,10 +147,12 @@ class Endpoint:
             body=body,
             unique_key=unique_key or None,
             schema_version=text.get("outrider-schema-version") or None,
+            batch=unquote(text.get("outrider-batch", "")) or None,
             attempt=int(attempt[:18]) if attempt.isdigit() else 1,
             max_attempts=_max_attempts(headers.get("outrider-max-attempts", b"")),
             deadline=_deadline(headers.get("outrider-deadline", b"")),
             headers=text,
+            _failure=failure,
         )
         if handler.max_attempts not in (None, request.max_attempts) and task_type not in self._warned_types:
             self._warned_types.add(task_type)

@@ -17,7 +17,7 @@ class ValidationError(OutriderError, ValueError):
         self.field = field
         self.problem = problem
         self.index: int | None = None
-        """The position of the event or task in its batch."""
+        """The position of the event or task in its list."""
 
     def __str__(self) -> str:
         position = "" if self.index is None else f"item {self.index}: "
@@ -40,6 +40,33 @@ class NotAwaitedError(OutriderError):
 
 class MissingTableError(OutriderError):
     """A table does not exist. The message names the command that creates it."""
+
+
+class BatchExistsError(OutriderError):
+    """A batch already has the name. Nothing was added, and the transaction is still usable."""
+
+    def __str__(self) -> str:
+        return f"the batch {self.args[0]!r} already exists; give each batch its own name, or use add_to_batch"
+
+
+class BatchClosedError(OutriderError):
+    """A batch has completed, or does not exist. Nothing was added, and the transaction is still usable."""
+
+    def __str__(self) -> str:
+        return (
+            f"the batch {self.args[0]!r} has completed or does not exist; "
+            "add members in the transaction that creates the batch, or in the handler of a member"
+        )
+
+
+class UniqueKeyTakenError(OutriderError):
+    """Another task holds the unique key of a member, so the batch would not wait for that work. Roll back."""
+
+    def __str__(self) -> str:
+        return (
+            f"another task holds the unique key of a member of the batch {self.args[0]!r}; "
+            "roll back, and use member_key instead of unique_key to avoid duplicates within a batch"
+        )
 
 
 class SignatureError(OutriderError):

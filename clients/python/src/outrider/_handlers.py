@@ -3,6 +3,7 @@
 import inspect
 import logging
 import math
+import operator
 import os
 import re
 import typing
@@ -12,7 +13,7 @@ from contextvars import copy_context
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from decimal import Decimal
-from functools import cache
+from functools import cache, reduce
 from typing import Any, Literal
 lazy import asyncio  # slow to import, and not needed by synchronous applications
 lazy from concurrent.futures import ThreadPoolExecutor
@@ -20,6 +21,7 @@ lazy from concurrent.futures import ThreadPoolExecutor
 from . import _payloads
 from ._costs import CostMeter
 from ._errors import ConfigurationError
+from ._failures import TaskFailure
 from ._rows import DEFAULT_CONTENT_TYPE
 from ._schedules import Schedule
 from ._tracing import continued_trace
@@ -29,6 +31,7 @@ _MAX_CONCURRENCY = 10_000  # of a worker
 _log = logging.getLogger("outrider")
 
 _MAX_DELAY = 30 * 24 * 60 * 60  # seconds
+_UNDECODABLE = (ValueError, TypeError, ArithmeticError, RecursionError)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,6 +45,8 @@ class TaskRequest:
     unique_key: str | None
     """The unique key, or an adopted table's aggregate ID."""
     schema_version: str | None = None
+    batch: str | None = None
+    """The name of the batch of which the task is a member."""
     attempt: int
     max_attempts: int | None = None
     """The number of attempts after which the task fails. Workers of earlier releases send none."""
@@ -51,6 +56,7 @@ class TaskRequest:
     """The request's headers, with names in lower case."""
     canceled: bool = field(default=False, compare=False)
     """Becomes True when the worker asks the handler to stop. Raising then cancels the task; returning completes it."""
+    _failure: TaskFailure | None = field(default=None, repr=False)
     _cost: CostMeter = field(default_factory=CostMeter, init=False, repr=False, compare=False)
 
     @property
@@ -175,7 +181,11 @@ def _interpret(request: TaskRequest, result: object) -> Outcome:
 
 
 class Handler:
-    def __init__(self, function: Callable[..., object], schedule: Schedule, max_attempts: int | None) -> None:
+    def __init__(
+        self, function: Callable[..., object], schedule: Schedule, max_attempts: int | None, failure_of: str | None
+    ) -> None:
+        """failure_of is the task type whose failures the function handles, or None for an ordinary handler."""
+        self.failure_of = failure_of
         self._function = function
         self.schedule = schedule
         self.max_attempts = max_attempts
@@ -184,6 +194,7 @@ class Handler:
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise ConfigurationError(f"handler {name} is a generator, so a call would not run it")
         self._arguments: dict[str, _payloads.Decoder | None] = {}  # None stands for the TaskRequest
+        self._failure_argument: str | None = None
         try:
             signature = inspect.signature(function, annotation_format=Format.FORWARDREF)
             for position, parameter in enumerate(signature.parameters.values()):
@@ -197,10 +208,17 @@ class Handler:
                 if has_payload and parameter.default is not parameter.empty:
                     continue
                 annotation = _annotation(function, parameter)
-                if annotation is TaskRequest or (has_payload and position == 1 and annotation is Any):
+                is_second = has_payload and position == 1 and annotation is Any
+                if annotation is TaskFailure or (failure_of and is_second):
+                    if not failure_of or self._failure_argument:
+                        raise TypeError(f"{parameter.name}: only a handler of on_failed takes a TaskFailure, once")
+                    self._failure_argument = parameter.name
+                elif annotation is TaskRequest or is_second or (failure_of and position == 2 and annotation is Any):
                     self._arguments[parameter.name] = None
                 elif has_payload:
                     raise TypeError(f"{parameter.name} is neither the payload nor a TaskRequest")
+                elif failure_of:
+                    self._arguments[parameter.name] = _optional_decoder(parameter.name, annotation)
                 else:
                     self._arguments[parameter.name] = _payloads.decoder(annotation)
         except (TypeError, NameError) as error:
@@ -213,8 +231,10 @@ class Handler:
                 name: decode(request.body, content_type) if decode else request
                 for name, decode in self._arguments.items()
             }
-        except (ValueError, TypeError, ArithmeticError, RecursionError) as error:
+        except _UNDECODABLE as error:
             raise Fail(f"the payload cannot be decoded: {error}") from error
+        if self._failure_argument:
+            arguments[self._failure_argument] = request._failure
         return self._function(**arguments)
 
     def run(self, request: TaskRequest, wait: Callable[[Awaitable[object]], object]) -> Outcome:
@@ -245,6 +265,24 @@ class Handler:
             except (Exception, SystemExit) as error:
                 result = error
             return _outcome(request, result)
+
+
+def _optional_decoder(name: str, annotation: Any) -> _payloads.Decoder:
+    """Return the decoder of a failure handler, which yields None for a payload that cannot be decoded."""
+    if annotation not in (Any, object, bytes):
+        members = typing.get_args(annotation) if typing.get_origin(annotation) is typing.Union else ()
+        if type(None) not in members:
+            raise TypeError(f"{name} is None if the payload cannot be decoded, so add | None to its annotation")
+        annotation = reduce(operator.or_, (member for member in members if member is not type(None)))
+    decode = _payloads.decoder(annotation)
+
+    def decode_or_none(body: bytes, content_type: str) -> Any:
+        try:
+            return decode(body, content_type)
+        except _UNDECODABLE:
+            return None
+
+    return decode_or_none
 
 
 def _annotation(function: Callable[..., object], parameter: inspect.Parameter) -> Any:

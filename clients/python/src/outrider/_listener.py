@@ -71,6 +71,7 @@ class Listener(ThreadingTCPServer):
                 "type": name,
                 **handler.schedule,
                 **({"max_attempts": handler.max_attempts} if handler.max_attempts else {}),
+                **({"failure_of": handler.failure_of} if handler.failure_of else {}),
             }
             for name, handler in tasks._handlers.items()
         ]

@@ -53,6 +53,8 @@ class Task:
     """What the task belongs to, such as an account. A worker can limit the concurrency of each group."""
     priority: int = 0
     """From -32768 to 32767. Among the due tasks of a type, higher values run first."""
+    member_key: str | int | UUID | None = None
+    """Identifies a member within its batch, also after it has finished. A second member with the key is not added."""
     headers: Mapping[str, str] | None = None
     delay: timedelta | None = None
     available_at: datetime | None = None

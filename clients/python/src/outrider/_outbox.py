@@ -5,15 +5,17 @@ from datetime import datetime, timedelta
 from typing import Any, Literal, TypeVar
 from uuid import UUID
 
+from ._batches import Addition, Batches, BatchStatus, new_batch, new_members
 from ._changes import Call, Change
 from ._drivers import async_driver, driver, guarded, transaction
 from ._drivers.base import AsyncDriver
 from ._errors import ConfigurationError
 from ._lookup import Lookup, TaskStatus, lookup_id, status_query, to_status
 from ._messages import LARGEST_KEY, Event, Limits, Task
-from ._rows import Row, RowBuilder
+from ._rows import Row, RowBuilder, batch_text
 from ._sql import InsertBuilder, Syntax, Table
-from ._unique import tasks_to_insert, tasks_to_insert_async
+from ._steps import Steps, run, run_async
+from ._unique import insert_tasks
 
 _T = TypeVar("_T")
 
@@ -38,6 +40,7 @@ class BaseOutbox:
         self._rows = RowBuilder(self._limits, self._json_only)
         self._events = InsertBuilder(Table(schema, "outbox_events", "stream"), payload_column)
         self._tasks = InsertBuilder(Table(schema, "outbox_tasks", "tasks"), payload_column)
+        self._batches = Batches(self._tasks)
 
     def _change(self, call: Call, task: Task) -> Change:
         return Change(self._tasks, call, self._rows.keyed_task(task))
@@ -137,6 +140,53 @@ class Outbox(BaseOutbox):
         """
         return self._find(db, self._rows.keyed_task(Task(task_type, unique_key=unique_key)))
 
+    def add_batch(
+        self, tx: object, name: str, tasks: Iterable[Task], *, then: Task | None = None, parent: str | None = None
+    ) -> int:
+        """Create a batch whose members are tasks, and return how many were added.
+
+        then is enqueued once, when every member has completed. It cannot have a unique key, a member key or a time.
+        A batch without members completes after the commit. parent makes then a member of another batch, which must be
+        open; if that one is canceled, nothing is added.
+
+        Raise BatchExistsError if the name is in use, BatchClosedError for the parent, or UniqueKeyTakenError.
+        The calls for batches need the privileges that outrider migrate grants --with batches prints.
+        """
+        return self._add_members(tx, new_batch(self._rows, name, tasks, then, parent))
+
+    def add_to_batch(self, tx: object, name: str, tasks: Iterable[Task]) -> int:
+        """Add members to an open batch, and return how many were new. Nothing is added to a canceled batch.
+
+        A member's handler can call it before it returns. That handler can run twice, so each task needs a member_key.
+        The batch is locked until the transaction ends. Raise BatchClosedError or UniqueKeyTakenError.
+        """
+        return self._add_members(tx, new_members(self._rows, name, tasks))
+
+    def cancel_batch(self, tx: object, name: str) -> bool:
+        """Cancel a batch, the task that follows it and later additions, and ask the running members to stop.
+
+        For a completed batch, it is stop_task for the task that follows. Return False if there was nothing to cancel.
+        """
+        return self._cancel_batch(tx, batch_text("name", name))
+
+    def find_batch(self, db: object, name: str) -> BatchStatus | None:
+        """Count a batch's members by state, or return None if there is no such batch. It needs no transaction."""
+        return self._find_batch(db, batch_text("name", name))
+
+    def _add_members(self, tx: object, addition: Addition) -> int:
+        return self._run(tx, lambda syntax: self._batches.add(syntax, addition), self._batches.explain)
+
+    def _cancel_batch(self, tx: object, name: str) -> bool:
+        return self._run(tx, lambda syntax: self._batches.cancel(syntax, name), self._batches.explain)
+
+    def _find_batch(self, db: object, name: str) -> BatchStatus | None:
+        conn = driver(db)
+        try:
+            return run(conn, self._batches.find(conn.syntax, name))
+        except Exception as error:
+            self._batches.explain(error)
+            raise
+
     def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
         conn, table = driver(db), self._tasks.table
         try:
@@ -146,13 +196,16 @@ class Outbox(BaseOutbox):
             raise
 
     def _apply(self, tx: object, change: Change) -> bool:
+        return self._run(tx, change.steps, change.explain)
+
+    def _run(self, tx: object, steps: Callable[[Syntax], Steps[_T]], explain: Callable[[Exception], None]) -> _T:
         db = transaction(tx)
         self._check_dialect(db.syntax)
         db.flush()
         try:
-            return change.run(db)
+            return run(db, steps(db.syntax))
         except Exception as error:
-            change.explain(error)
+            explain(error)
             raise
 
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
@@ -161,9 +214,10 @@ class Outbox(BaseOutbox):
         db.flush()
         added = 0
         try:
-            for batch in tasks_to_insert(db, builder.table, rows) if builder is self._tasks else (rows,):
-                for insert in builder.statements(db.syntax, batch):
-                    added += insert.added(db.execute(insert.sql, insert.args))
+            if builder is self._tasks:
+                return run(db, insert_tasks(db.syntax, builder, rows))
+            for insert in builder.statements(db.syntax, rows):
+                added += insert.added(db.execute(insert.sql, insert.args))
         except Exception as error:
             builder.table.explain_write(error)
             raise
@@ -225,7 +279,25 @@ class AsyncOutbox(BaseOutbox):
         """See Outbox.replace_task."""
         return self._apply(tx, self._change("replace", task))
 
+    def add_batch(
+        self, tx: object, name: str, tasks: Iterable[Task], *, then: Task | None = None, parent: str | None = None
+    ) -> Coroutine[Any, Any, int]:
+        """See Outbox.add_batch."""
+        return self._add_members(tx, new_batch(self._rows, name, tasks, then, parent))
+
+    def add_to_batch(self, tx: object, name: str, tasks: Iterable[Task]) -> Coroutine[Any, Any, int]:
+        """See Outbox.add_to_batch."""
+        return self._add_members(tx, new_members(self._rows, name, tasks))
+
+    def cancel_batch(self, tx: object, name: str) -> Coroutine[Any, Any, bool]:
+        """See Outbox.cancel_batch."""
+        return self._cancel_batch(tx, batch_text("name", name))
+
     # A lookup writes nothing, so it needs no commit guard.
+
+    async def find_batch(self, db: object, name: str) -> BatchStatus | None:
+        """See Outbox.find_batch."""
+        return await self._find_batch(db, batch_text("name", name))
 
     async def find_task(self, db: object, task_id: str | UUID) -> TaskStatus | None:
         """See Outbox.find_task."""
@@ -245,14 +317,34 @@ class AsyncOutbox(BaseOutbox):
             table.explain_lookup(error)
             raise
 
+    async def _find_batch(self, db: object, name: str) -> BatchStatus | None:
+        conn = async_driver(db)
+        await conn.open()
+        try:
+            return await run_async(conn, self._batches.find(conn.syntax, name))
+        except Exception as error:
+            self._batches.explain(error)
+            raise
+
+    def _add_members(self, tx: object, addition: Addition) -> Coroutine[Any, Any, int]:
+        return self._run(tx, lambda syntax: self._batches.add(syntax, addition), self._batches.explain)
+
+    def _cancel_batch(self, tx: object, name: str) -> Coroutine[Any, Any, bool]:
+        return self._run(tx, lambda syntax: self._batches.cancel(syntax, name), self._batches.explain)
+
     def _apply(self, tx: object, change: Change) -> Coroutine[Any, Any, bool]:
-        async def apply(db: AsyncDriver) -> bool:
+        return self._run(tx, change.steps, change.explain)
+
+    def _run(
+        self, tx: object, steps: Callable[[Syntax], Steps[_T]], explain: Callable[[Exception], None]
+    ) -> Coroutine[Any, Any, _T]:
+        async def apply(db: AsyncDriver) -> _T:
             self._check_dialect(db.syntax)
             await db.flush()
             try:
-                return await change.run_async(db)
+                return await run_async(db, steps(db.syntax))
             except Exception as error:
-                change.explain(error)
+                explain(error)
                 raise
 
         return guarded(tx, apply)
@@ -260,22 +352,16 @@ class AsyncOutbox(BaseOutbox):
     def _write(
         self, tx: object, builder: InsertBuilder, rows: list[Row], result: Callable[[int], _T]
     ) -> Coroutine[Any, Any, _T]:
-        async def insert_all(db: AsyncDriver, batch: list[Row]) -> int:
-            added = 0
-            for insert in builder.statements(db.syntax, batch):
-                added += insert.added(await db.execute(insert.sql, insert.args))
-            return added
-
         async def write(db: AsyncDriver) -> _T:
             self._check_dialect(db.syntax)
             await db.flush()
             added = 0
             try:
                 if builder is self._tasks:
-                    async for batch in tasks_to_insert_async(db, builder.table, rows):
-                        added += await insert_all(db, batch)
+                    added = await run_async(db, insert_tasks(db.syntax, builder, rows))
                 else:
-                    added = await insert_all(db, rows)
+                    for insert in builder.statements(db.syntax, rows):
+                        added += insert.added(await db.execute(insert.sql, insert.args))
             except Exception as error:
                 builder.table.explain_write(error)
                 raise

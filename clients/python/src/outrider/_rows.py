@@ -20,7 +20,7 @@ RESERVED_HEADERS = frozenset(
 MICROSECOND = timedelta(microseconds=1)
 
 # Bits for the optional columns. A statement names a column only if one of its rows needs it.
-KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT, GROUP, PRIORITY = 1, 2, 4, 8, 16, 32
+KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT, GROUP, PRIORITY, BATCH, MEMBER_KEY = 1, 2, 4, 8, 16, 32, 64, 128
 
 NOT_A_HEADER_VALUE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udfff]|^[ \t]|[ \t]$")
 _HEADER_NAME = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
@@ -46,6 +46,8 @@ class Row:
     once: bool = False
     group: str = ""
     priority: int = 0
+    batch: str | None = None
+    member_key: str | None = None
     content_type: str = DEFAULT_CONTENT_TYPE
     headers: str | None = None
     delay: int = 0
@@ -56,7 +58,8 @@ class Row:
         """Return the bytes of the payload and all strings."""
         content_type = self.content_type if self.columns & CONTENT_TYPE else None
         texts = (self.id, self.type, self.aggregate_type, self.aggregate_id, self.key, self.unique_key, self.headers)
-        return len(self.payload or b"") + len("".join(filter(None, (*texts, self.group, content_type))).encode())
+        optional = (self.group, content_type, self.batch, self.member_key)
+        return len(self.payload or b"") + len("".join(filter(None, texts + optional)).encode())
 
 
 def text_size(field: str, value: object, limit: int | None = None) -> int:
@@ -105,6 +108,16 @@ def _identifier(field: str, value: object) -> str:
     raise ValidationError(field, f"must be a string, an integer or a UUID, not {type(value).__name__}")
 
 
+def batch_text(field: str, value: object) -> str:
+    """Check the name of a batch, or the key of a member."""
+    text = _required(field, _identifier(field, value), None)
+    if len(text) > _MAX_TASK_TEXT:
+        raise ValidationError(field, f"has {len(text)} characters, at most {_MAX_TASK_TEXT} are allowed")
+    if text.endswith(" "):  # MySQL ignores trailing spaces in comparisons
+        raise ValidationError(field, "ends with a space")
+    return text
+
+
 def _check_http_value(field: str, value: str) -> None:
     """A worker sends a task's type and headers as HTTP headers."""
     if NOT_A_HEADER_VALUE.search(value):
@@ -125,8 +138,20 @@ class RowBuilder:
     def events(self, events: Iterable[Event]) -> list[Row]:
         return self._build(events, Event, self._event)
 
-    def tasks(self, tasks: Iterable[Task]) -> list[Row]:
-        return self._build(tasks, Task, self._task)
+    def tasks(self, tasks: Iterable[Task], batch: str | None = None) -> list[Row]:
+        """batch is the checked name of the batch of which the tasks are members."""
+        return self._build(tasks, Task, lambda task: self._task(task, batch))
+
+    def follower(self, task: Task) -> Row:
+        """Check the task that follows a batch. Nothing may delay it, or drop it as a duplicate."""
+        try:
+            [row] = self.tasks((task,))
+        except ValidationError as error:
+            raise ValidationError(f"then.{error.field}", error.problem) from None
+        for field in "unique_key", "delay", "available_at":
+            if getattr(row, field):
+                raise ValidationError(f"then.{field}", "cannot be used for the task that follows a batch")
+        return row
 
     def keyed_task(self, task: Task) -> Row:
         """Check the task of a call that finds it by type and unique key."""
@@ -165,7 +190,7 @@ class RowBuilder:
             row.columns |= KEY
         return row
 
-    def _task(self, task: Task) -> Row:
+    def _task(self, task: Task, batch: str | None) -> Row:
         row = self._common(task)
         unique_key = "" if task.unique_key is None else _identifier("unique_key", task.unique_key)
         text_size("unique_key", unique_key)
@@ -184,6 +209,13 @@ class RowBuilder:
             raise ValidationError("priority", "must be an integer from -32768 to 32767")
         row.priority = int(task.priority)
         row.columns |= (GROUP if row.group else 0) | (PRIORITY if row.priority else 0)
+        if task.member_key is not None and task.member_key != "":
+            if batch is None:
+                raise ValidationError("member_key", "requires a batch; pass the task to add_batch or add_to_batch")
+            row.member_key = batch_text("member_key", task.member_key)
+        if batch is not None:
+            row.batch = batch
+            row.columns |= BATCH | MEMBER_KEY
         return row
 
     def _common(self, message: Event | Task) -> Row:

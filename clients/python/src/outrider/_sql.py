@@ -10,7 +10,19 @@ from functools import lru_cache
 from itertools import count
 
 from ._errors import ConfigurationError, MissingTableError, ValidationError
-from ._rows import AVAILABLE_AT, CONTENT_TYPE, GROUP, HEADERS, KEY, MICROSECOND, PRIORITY, Row, text_size
+from ._rows import (
+    AVAILABLE_AT,
+    BATCH,
+    CONTENT_TYPE,
+    GROUP,
+    HEADERS,
+    KEY,
+    MEMBER_KEY,
+    MICROSECOND,
+    PRIORITY,
+    Row,
+    text_size,
+)
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -84,6 +96,13 @@ class Table:
         self.explain(error)
         self._explain_denial(error, "grant SELECT on the table: outrider migrate grants --with task-lookup")
 
+    def explain_batch(self, error: Exception) -> None:
+        """Like explain. Batches need an optional migration and optional privileges."""
+        if error_code(error) in ("42P01", 1146):
+            remedy = f"upgrade all workers, and then run: {self._migration(error)}"
+            raise MissingTableError(f"{self.name} does not exist, so batches need a migration; {remedy}") from error
+        self._explain_denial(error, "grant the privileges for batches: outrider migrate grants --with batches")
+
     def _explain_denial(self, error: Exception, remedy: str) -> None:
         if error_code(error) in ("42501", 1044, 1142, 1143):
             raise ConfigurationError(f"the database user lacks a privilege on {self.name}; {remedy}") from error
@@ -119,6 +138,8 @@ _OPTIONAL = (
     (AVAILABLE_AT, "available_at"),
     (GROUP, "group_key"),
     (PRIORITY, "priority"),
+    (BATCH, "batch"),
+    (MEMBER_KEY, "member_key"),
 )
 _CASTS = {
     "event_id": "::uuid",
@@ -131,6 +152,7 @@ _CASTS = {
 }
 MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))"
 DO_NOTHING = " ON CONFLICT DO NOTHING"
+ON_DUPLICATE = " ON DUPLICATE KEY UPDATE asked = asked + 1"
 
 
 def id_argument(row: Row, mysql: bool) -> object:
@@ -196,7 +218,7 @@ class InsertBuilder:
             row_id, payload = id_argument(row, mysql), self.payload_argument(row)
             if self._tasks:
                 args += (row_id, row.type, payload, row.unique_key, row.once)
-                unique = unique or row.unique_key is not None
+                unique = unique or row.unique_key is not None or row.member_key is not None
             else:
                 args += (row_id, row.aggregate_type, row.aggregate_id, row.type, payload)
             delayed.append(row.delay > 0)
@@ -214,6 +236,8 @@ class InsertBuilder:
                 args.append(row.group)
             if columns & PRIORITY:
                 args.append(row.priority)
+            if columns & BATCH:
+                args += (row.batch, row.member_key)
         build = self._cached_sql if len(rows) <= 200 else self._sql
         return Insert(build(syntax, columns, tuple(delayed), unique), args, len(rows), unique and mysql)
 
@@ -238,5 +262,5 @@ class InsertBuilder:
         forms = {d: f"({', '.join(self.placeholder(name, mysql, d) for name in names)})" for d in (False, True)}
         after = f" ({', '.join(names)}) VALUES {', '.join(forms[d] for d in delayed)}"
         if unique:
-            after += " ON DUPLICATE KEY UPDATE asked = asked + 1" if mysql else DO_NOTHING
+            after += ON_DUPLICATE if mysql else DO_NOTHING
         return self.table.statement(syntax, "INSERT INTO ", after)

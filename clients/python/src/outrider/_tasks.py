@@ -8,9 +8,10 @@ from typing import TypeVar
 from ._asgi import AsgiApplication
 from ._endpoint import Endpoint
 from ._errors import ConfigurationError
+from ._failures import MAX_TYPE, SUFFIX
 from ._handlers import Handler
 from ._rows import NOT_A_HEADER_VALUE
-from ._schedules import schedule
+from ._schedules import Schedule, schedule
 from ._signatures import Keys, NoKeys
 from ._wsgi import WsgiApplication
 
@@ -60,14 +61,35 @@ class Tasks:
             raise ConfigurationError('name the task type, as in @tasks.handler("SendReceipt")')
         if not task_type or NOT_A_HEADER_VALUE.search(task_type):
             raise ConfigurationError(f"a worker cannot send the task type {task_type!r} in a header")
+        return self._register(task_type, schedule(cron, zone, every), max_attempts, None)
+
+    def on_failed(self, task_type: str, *, max_attempts: int | None = None) -> Callable[[_Function], _Function]:
+        """Register the function that runs when a task of a type has become FAILED. Register its handler first.
+
+        It may take the payload, a TaskFailure and a TaskRequest. The payload is None if it cannot be decoded, so its
+        annotation must allow that. The function runs as a task of the type task_type + ".failed", with the usual
+        outcomes, and can run twice. A separate worker needs types[].on_failed.
+        """
+        if not isinstance(task_type, str):
+            raise ConfigurationError('name the task type, as in @tasks.on_failed("SendReceipt")')
+        if task_type not in self._handlers:
+            raise ConfigurationError(f"the task type {task_type!r} has no handler; register it before on_failed")
+        if self._handlers[task_type].failure_of:
+            raise ConfigurationError(f"{task_type!r} is a failure task, which cannot have a failure handler")
+        if len(task_type) > MAX_TYPE:
+            raise ConfigurationError(f"a task type with a failure handler has at most {MAX_TYPE} characters")
+        return self._register(task_type + SUFFIX, {}, max_attempts, task_type)
+
+    def _register(
+        self, task_type: str, recurrence: Schedule, max_attempts: int | None, failure_of: str | None
+    ) -> Callable[[_Function], _Function]:
         if max_attempts is not None and (type(max_attempts) is not int or max_attempts < 1):
             raise ConfigurationError(f"max_attempts must be a positive integer, not {max_attempts!r}")
-        recurrence = schedule(cron, zone, every)
 
         def register(function: _Function) -> _Function:
             if task_type in self._handlers:
                 raise ConfigurationError(f"the task type {task_type!r} already has a handler")
-            self._handlers[task_type] = Handler(function, recurrence, max_attempts)
+            self._handlers[task_type] = Handler(function, recurrence, max_attempts, failure_of)
             return function
 
         return register

@@ -4,12 +4,11 @@ Under REPEATABLE READ, an INSERT of a duplicate locks the end of the table until
 Known duplicates are therefore counted by primary key instead.
 """
 
-from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator
 
-from ._drivers.base import AsyncDriver, Driver
 from ._rows import Row
-from ._sql import Syntax, Table, error_code
+from ._sql import InsertBuilder, Syntax, Table
+from ._steps import Statement, Steps
 
 _MAX_LOOKUP = 100
 # The comment disables the lookup on MariaDB 11.6.2 and later, where a snapshot makes concurrent updates fail.
@@ -18,30 +17,24 @@ _FIND = " WHERE task_type = ? AND unique_now = ? /*M!110602 AND FALSE */"
 _COUNT = " SET asked = asked + 1 WHERE id = ? AND unique_now IS NOT NULL"
 
 
-def tasks_to_insert(db: Driver, table: Table, rows: list[Row]) -> Iterator[list[Row]]:
-    """Count the known duplicates, and yield the other tasks in lock order. Insert each list before taking the next."""
-    for group, sql, args in _lookups(db.syntax, table, rows):
-        found: Sequence[Sequence[int]] = ()
-        with unless_denied():
-            found = db.query(sql, args) if sql else ()
+def insert_tasks(syntax: Syntax, builder: InsertBuilder, rows: list[Row]) -> Steps[int]:
+    """Count the known duplicates, insert the other tasks in lock order, and return how many were new."""
+    added = 0
+    for group, sql, args in _lookups(syntax, builder.table, rows):
+        found = (yield Statement(sql, args, is_query=True, optional=True)) if sql else ()
         start = 0
         for position, row_id in sorted(map(tuple, found)):
-            yield group[start:position]
-            start = position + db.execute(table.statement(db.syntax, "UPDATE ", _COUNT), (row_id,))
-        yield group[start:]
+            added += yield from _insert(syntax, builder, group[start:position])
+            start = position + (yield Statement(builder.table.statement(syntax, "UPDATE ", _COUNT), (row_id,)))
+        added += yield from _insert(syntax, builder, group[start:])
+    return added
 
 
-async def tasks_to_insert_async(db: AsyncDriver, table: Table, rows: list[Row]) -> AsyncIterator[list[Row]]:
-    """See tasks_to_insert."""
-    for group, sql, args in _lookups(db.syntax, table, rows):
-        found: Sequence[Sequence[int]] = ()
-        with unless_denied():
-            found = await db.query(sql, args) if sql else ()
-        start = 0
-        for position, row_id in sorted(map(tuple, found)):
-            yield group[start:position]
-            start = position + await db.execute(table.statement(db.syntax, "UPDATE ", _COUNT), (row_id,))
-        yield group[start:]
+def _insert(syntax: Syntax, builder: InsertBuilder, rows: list[Row]) -> Steps[int]:
+    added = 0
+    for insert in builder.statements(syntax, rows):
+        added += insert.added((yield Statement(insert.sql, insert.args)))
+    return added
 
 
 def _index_key(row: Row) -> tuple[str, ...]:
@@ -72,13 +65,3 @@ def _groups(rows: list[Row]) -> Iterator[list[Row]]:
             start = i
         previous = key or previous
     yield rows[start:]
-
-
-@contextmanager
-def unless_denied() -> Iterator[None]:
-    """Ignore a missing SELECT privilege, which leaves the transaction usable."""
-    try:
-        yield
-    except Exception as error:
-        if error_code(error) not in (1142, 1143):
-            raise

@@ -11,11 +11,14 @@ from typing import Any, Literal, TypeVar
 from uuid import UUID
 
 from . import _django_tests, _payloads
+from ._batches import Addition, BatchStatus
 from ._changes import Change
 from ._child import Child
 from ._databases import database_url, is_django
 from ._drivers import async_driver, driver
 from ._embedded import test_deliveries
+from ._errors import BatchClosedError, BatchExistsError, UniqueKeyTakenError
+from ._failures import SUFFIX, TaskFailure
 from ._handlers import Handler, Outcome, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
@@ -31,6 +34,7 @@ from ._test_loop import ApplicationLoop, wait_in_thread
 
 __all__ = [
     "Delivery",
+    "EnqueuedBatch",
     "EnqueuedEvent",
     "EnqueuedTask",
     "FakeAsyncInbox",
@@ -38,6 +42,7 @@ __all__ = [
     "FakeInbox",
     "FakeOutbox",
     "assert_enqueued",
+    "failure_task",
     "read_events",
     "read_events_async",
     "read_tasks",
@@ -77,6 +82,19 @@ class EnqueuedTask(_Enqueued):
     once: bool
     group: str | None = None
     priority: int = 0
+    batch: str | None = None
+    member_key: str | None = None
+    failure: TaskFailure | None = None
+    """Set only by failure_task."""
+
+
+@dataclass(kw_only=True)
+class EnqueuedBatch:
+    """A batch of a fake outbox. Its members are in the outbox's list of tasks."""
+
+    then: EnqueuedTask | None
+    parent: str | None
+    canceled: bool = False
 
 
 def _common(values: Sequence[Any]) -> dict[str, Any]:
@@ -102,8 +120,9 @@ def _event(values: Sequence[Any]) -> EnqueuedEvent:
 
 
 def _task(values: Sequence[Any]) -> EnqueuedTask:
-    key, once, group, priority = values[6:]
-    return EnqueuedTask(**_common(values[:6]), unique_key=key, once=bool(once), group=group or None, priority=priority)
+    key, once, group, priority, batch, member_key = values[6:]
+    options = {"group": group or None, "priority": priority, "batch": batch, "member_key": member_key}
+    return EnqueuedTask(**_common(values[:6]), unique_key=key, once=bool(once), **options)
 
 
 def _values(row: Row) -> tuple[object, ...]:
@@ -113,16 +132,17 @@ def _values(row: Row) -> tuple[object, ...]:
 
 
 def _recorded_task(row: Row) -> EnqueuedTask:
-    return _task((*_values(row), row.unique_key, row.once, row.group, row.priority))
+    return _task((*_values(row), row.unique_key, row.once, row.group, row.priority, row.batch, row.member_key))
 
 
 def _select(syntax: Syntax, outbox: BaseOutbox, table: Table) -> str:
     kind, rest = "event", "aggregate_type, aggregate_id, event_key"
     where = ""
     if table.migration_set == "tasks":
-        kind, rest = "task", "unique_key, unique_kept, group_key, priority"
+        kind, rest = "task", "unique_key, unique_kept, group_key, priority, batch, member_key"
         # The join supplies the columns that an older table lacks.
-        where = " NATURAL LEFT JOIN (SELECT '' AS group_key, 0 AS priority) absent WHERE status <> 'DISCARDED'"
+        absent = "'' AS group_key, 0 AS priority, NULL AS batch, NULL AS member_key"
+        where = f" NATURAL LEFT JOIN (SELECT {absent}) absent WHERE status <> 'DISCARDED'"
     columns = f"{kind}_id, {kind}_type, payload, content_type, headers, available_at"
     if syntax is not Syntax.MYSQL:  # casts, because drivers decode uuid, json and timestamptz differently
         payload = "payload::text" if outbox._json_only else "payload"
@@ -208,6 +228,7 @@ class _Recorder(BaseOutbox):
         super().__init__(payload_column=payload_column, limits=limits)
         self.events: list[EnqueuedEvent] = []
         self.tasks: list[EnqueuedTask] = []
+        self.batches: dict[str, EnqueuedBatch] = {}
         self._canceled: list[EnqueuedTask] = []
 
     def _record(self, builder: InsertBuilder, rows: list[Row]) -> int:
@@ -237,7 +258,7 @@ class _Recorder(BaseOutbox):
                 elif change.call == "move":
                     self.tasks[i] = replace(task, available_at=given.available_at)
                 else:
-                    self.tasks[i] = replace(given, once=task.once)
+                    self.tasks[i] = replace(given, once=task.once, batch=task.batch, member_key=task.member_key)
                 return True
         if change.call == "replace":
             self.tasks.append(given)
@@ -255,9 +276,55 @@ class _Recorder(BaseOutbox):
                 return TaskStatus(id=task.id, state="Canceled", due_at=task.available_at)
         return None
 
+    def _record_members(self, addition: Addition) -> int:
+        """Treat every batch as open until it is canceled."""
+        name = addition.name
+        if addition.open_batch is not None:
+            if addition.open_batch not in self.batches:
+                raise BatchClosedError(addition.open_batch)
+            if self.batches[addition.open_batch].canceled:
+                return 0
+        if addition.creates:
+            if name in self.batches:
+                raise BatchExistsError(name)
+            then = _recorded_task(replace(addition.then, batch=addition.parent)) if addition.then else None
+            self.batches[name] = EnqueuedBatch(then=then, parent=addition.parent)
+        known = {task.member_key for task in self.tasks + self._canceled if task.batch == name and task.member_key}
+        rows = [row for row in addition.members if row.member_key not in known]
+        if self._record(self._tasks, rows) < len(rows):
+            raise UniqueKeyTakenError(name)
+        return len(rows)
+
+    def _record_batch_cancellation(self, name: str) -> bool:
+        if name not in self.batches or self.batches[name].canceled:
+            return False
+        batch = self.batches[name]
+        batch.canceled = True
+        self._canceled += [task for task in self.tasks if task.batch == name] + ([batch.then] if batch.then else [])
+        self.tasks[:] = [task for task in self.tasks if task.batch != name]
+        for child_name, child in self.batches.items():
+            if child.parent == name:
+                self._record_batch_cancellation(child_name)
+        return True
+
+    def _recorded_batch(self, name: str) -> BatchStatus | None:
+        batch = self.batches.get(name)
+        if batch is None:
+            return None
+        pending = sum(task.batch == name for task in self.tasks)
+        pending += sum(child.parent == name and not child.canceled for child in self.batches.values())
+        canceled = sum(task.batch == name for task in self._canceled)
+        return BatchStatus(
+            state="Canceled" if batch.canceled else "Open",
+            total=pending + canceled,
+            pending=pending,
+            canceled=canceled,
+            then_id=batch.then.id if batch.then else None,
+        )
+
 
 class FakeOutbox(_Recorder, Outbox):
-    """Validates like Outbox, and records in the lists events and tasks. It ignores tx, so nothing rolls back."""
+    """Validates like Outbox, and records in events, tasks and batches. It ignores tx, so nothing rolls back."""
 
     def _write(self, tx: object, builder: InsertBuilder, rows: list[Row]) -> int:
         return self._record(builder, rows)
@@ -267,6 +334,15 @@ class FakeOutbox(_Recorder, Outbox):
 
     def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
         return self._recorded_status(lookup)
+
+    def _add_members(self, tx: object, addition: Addition) -> int:
+        return self._record_members(addition)
+
+    def _cancel_batch(self, tx: object, name: str) -> bool:
+        return self._record_batch_cancellation(name)
+
+    def _find_batch(self, db: object, name: str) -> BatchStatus | None:
+        return self._recorded_batch(name)
 
 
 class FakeAsyncOutbox(_Recorder, AsyncOutbox):
@@ -280,6 +356,15 @@ class FakeAsyncOutbox(_Recorder, AsyncOutbox):
 
     async def _find(self, db: object, lookup: Lookup) -> TaskStatus | None:
         return self._recorded_status(lookup)
+
+    async def _add_members(self, tx: object, addition: Addition) -> int:
+        return self._record_members(addition)
+
+    async def _cancel_batch(self, tx: object, name: str) -> bool:
+        return self._record_batch_cancellation(name)
+
+    async def _find_batch(self, db: object, name: str) -> BatchStatus | None:
+        return self._recorded_batch(name)
 
 
 class FakeInbox(Inbox):
@@ -324,24 +409,51 @@ class FakeAsyncInbox(AsyncInbox):
         self.handled.discard(inbox_key(consumer, event_id))
 
 
+def _enqueued(task: Task | EnqueuedTask) -> EnqueuedTask:
+    if isinstance(task, EnqueuedTask):
+        return task
+    outbox = FakeOutbox(limits=Limits(max_payload=None))
+    outbox.add_task(None, task)
+    return outbox.tasks[0]
+
+
+def failure_task(
+    task: Task | EnqueuedTask, error: str = "", *, error_class: str = "refused", may_have_run: bool = True
+) -> EnqueuedTask:
+    """Return the task that a worker enqueues when task fails. Pass it to run_task to call the failure handler."""
+    failed = _enqueued(task)
+    failure = TaskFailure(
+        id=failed.id or new_id(),
+        unique_key=failed.unique_key,
+        group=failed.group,
+        batch=failed.batch,
+        error_class=error_class,
+        error=error,
+        may_have_run=may_have_run,
+    )
+    unbatched = replace(failed, once=False, available_at=None, batch=None, member_key=None)
+    return replace(unbatched, id=new_id(), type=failed.type + SUFFIX, unique_key=failure.id, failure=failure)
+
+
 def _attempt(
     tasks: Tasks, task: Task | EnqueuedTask, attempt: int, max_attempts: int | None
 ) -> tuple[Handler, TaskRequest]:
-    if isinstance(task, Task):
-        outbox = FakeOutbox(limits=Limits(max_payload=None))
-        outbox.add_task(None, task)
-        task = outbox.tasks[0]
+    task = _enqueued(task)
     if task.type not in tasks._handlers:
         raise LookupError(f"no handler is registered for the task type {task.type!r}")
+    if tasks._handlers[task.type].failure_of and not task.failure:
+        raise TypeError(f"{task.type!r} is a failure task; create it with failure_task")
     return tasks._handlers[task.type], TaskRequest(
         id=task.id or new_id(),
         type=task.type,
         body=task.body or (b"{}" if "json" in task.content_type.lower() else b""),  # as the worker sends it
         unique_key=task.unique_key,
         schema_version=task.headers.get("schema_version"),
+        batch=task.batch,
         attempt=attempt,
         max_attempts=max_attempts or tasks._handlers[task.type].max_attempts,
         headers={"content-type": task.content_type} | {name.lower(): value for name, value in task.headers.items()},
+        _failure=task.failure,
     )
 
 

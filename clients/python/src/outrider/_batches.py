@@ -1,0 +1,197 @@
+"""Creating, extending, reading and canceling a batch. The task that follows a batch waits in the batch's row."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from itertools import batched
+from typing import Any, Literal
+
+from ._changes import Change
+from ._errors import BatchClosedError, BatchExistsError, UniqueKeyTakenError, ValidationError
+from ._messages import Task
+from ._rows import Row, RowBuilder, batch_text
+from ._sql import DO_NOTHING, ON_DUPLICATE, InsertBuilder, Syntax
+from ._steps import Statement, Steps
+from ._unique import insert_tasks
+
+_MAX_LOOKUP = 500  # member keys in one query
+_COUNTS = {
+    "pending": "PENDING",
+    "running": "RUNNING",
+    "completed": "DONE",
+    "failed": "FAILED",
+    "canceled": "DISCARDED",
+}
+
+BatchState = Literal["Open", "Completed", "Canceled"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class BatchStatus:
+    """What find_batch returns. Retention deletes members only after their batch has ended."""
+
+    state: BatchState
+    total: int
+    """The sum of the other counts."""
+    pending: int = 0
+    """Members that are queued, scheduled or retrying, or that follow a batch which is still open."""
+    running: int = 0
+    completed: int = 0
+    failed: int = 0
+    canceled: int = 0
+    then_id: str | None = None
+    """The ID of the task that follows the batch. find_task finds it once the batch has ended."""
+
+
+@dataclass(frozen=True, slots=True)
+class Addition:
+    """The checked arguments of add_batch or add_to_batch."""
+
+    name: str
+    members: list[Row]
+    creates: bool
+    then: Row | None = None
+    parent: str | None = None
+
+    @property
+    def open_batch(self) -> str | None:
+        """The batch that must be open."""
+        return self.parent if self.creates else self.name
+
+
+def new_batch(builder: RowBuilder, name: str, tasks: Iterable[Task], then: Task | None, parent: str | None) -> Addition:
+    name = batch_text("name", name)
+    if parent is not None:
+        parent = batch_text("parent", parent)
+        if then is None:
+            raise ValidationError("parent", "requires then")
+    follower = None if then is None else builder.follower(then)
+    return Addition(name, _distinct(builder.tasks(tasks, name)), True, follower, parent)
+
+
+def new_members(builder: RowBuilder, name: str, tasks: Iterable[Task]) -> Addition:
+    name = batch_text("name", name)
+    rows = builder.tasks(tasks, name)
+    for index, row in enumerate(rows):
+        if row.member_key is None:
+            error = ValidationError("member_key", "is required; use a key that is the same if the caller runs again")
+            error.index = index
+            raise error
+    return Addition(name, _distinct(rows), False)
+
+
+def _distinct(rows: list[Row]) -> list[Row]:
+    first: dict[str | int, Row] = {}
+    for index, row in enumerate(rows):
+        first.setdefault(row.member_key or index, row)
+    return list(first.values())
+
+
+def _text(value: Any) -> Any:
+    return value.decode() if isinstance(value, bytes) else value
+
+
+def _follower_id(syntax: Syntax) -> str:
+    return "task_id" if syntax is Syntax.MYSQL else "task_id::text"
+
+
+class Batches:
+    def __init__(self, tasks: InsertBuilder) -> None:
+        self._tasks = tasks
+        self._table = replace(tasks.table, name="outbox_task_batches")
+
+    def explain(self, error: Exception) -> None:
+        self._table.explain_batch(error)
+        self._tasks.table.explain_write(error)
+
+    def add(self, syntax: Syntax, addition: Addition) -> Steps[int]:
+        if addition.open_batch is not None:  # the lock keeps workers from completing the batch
+            lock = self._table.statement(syntax, "SELECT status FROM ", " WHERE name = ? FOR UPDATE")
+            found = yield Statement(lock, [addition.open_batch], is_query=True)
+            status = _text(found[0][0]) if found else None
+            if status == "CANCELED":
+                return 0
+            if status != "OPEN":
+                raise BatchClosedError(addition.open_batch)
+        rows = addition.members
+        if addition.creates:
+            if (yield self._insert(syntax, addition)) != 1:
+                raise BatchExistsError(addition.name)
+        elif syntax is Syntax.MYSQL:  # an INSERT of a duplicate would lock the end of the table
+            known = yield from self._stored_keys(syntax, addition.name, rows)
+            rows = [row for row in rows if row.member_key not in known]
+        added = yield from insert_tasks(syntax, self._tasks, rows)
+        # The INSERT drops a duplicate of either key. With a unique key, the batch would not wait for that work.
+        if added < len(rows) and any(row.unique_key for row in rows):
+            stored = yield from self._stored_keys(syntax, addition.name, rows)
+            if len(stored) < len(rows):
+                raise UniqueKeyTakenError(addition.name)
+        return added
+
+    def _insert(self, syntax: Syntax, addition: Addition) -> Statement:
+        """Return an INSERT that affects exactly one row if the name is new."""
+        columns: list[tuple[str, str, object]] = [("name", "", addition.name)]
+        if then := addition.then:
+            columns += [
+                ("task_id", "::uuid", then.id),
+                ("task_type", "", then.type),
+                ("payload", "::bytea", then.payload),
+                ("content_type", "", then.content_type),
+                ("headers", "::json", then.headers),
+                ("group_key", "", then.group),
+                ("priority", "::smallint", then.priority),
+                ("parent", "", addition.parent),
+            ]
+        names, casts, args = zip(*columns, strict=True)
+        mysql = syntax is Syntax.MYSQL
+        values = ", ".join("?" if mysql else f"?{cast}" for cast in casts)
+        after = f" ({', '.join(names)}) VALUES ({values}){ON_DUPLICATE if mysql else DO_NOTHING}"
+        return Statement(self._table.statement(syntax, "INSERT INTO ", after), args)
+
+    def _stored_keys(self, syntax: Syntax, name: str, rows: list[Row]) -> Steps[set[str]]:
+        column = "CAST(member_key AS BINARY)" if syntax is Syntax.MYSQL else "member_key"
+        stored: set[str] = set()
+        for keys in batched((row.member_key for row in rows if row.member_key), _MAX_LOOKUP, strict=False):
+            where = f" WHERE batch = ? AND member_key IN ({', '.join('?' * len(keys))})"
+            query = self._tasks.table.statement(syntax, f"SELECT {column} FROM ", where)
+            found = yield Statement(query, [name, *keys], is_query=True)
+            stored.update(_text(key) for [key] in found)
+        return stored
+
+    def find(self, syntax: Syntax, name: str) -> Steps[BatchStatus | None]:
+        status = "batch_status" if syntax is Syntax.MYSQL else "status"  # the column of the index
+        counts = ", ".join(f"count(CASE WHEN {status} = '{value}' THEN 1 END) AS {n}" for n, value in _COUNTS.items())
+        query = self._table.statement(
+            syntax,
+            f"SELECT b.status, {_follower_id(syntax)} AS task_id, (SELECT count(*) FROM ",
+            " AS c WHERE c.parent = b.name AND c.ended_at IS NULL) AS waiting, m.* FROM ",
+            f" AS b, (SELECT {counts} FROM ",
+        )
+        query += self._tasks.table.statement(syntax, "", " WHERE batch = ?) AS m WHERE b.name = ?")
+        found = yield Statement(query, [name, name], is_query=True)
+        if not found:
+            return None
+        state, then_id, waiting, pending, running, completed, failed, canceled = map(_text, found[0])
+        pending += waiting
+        if state == "CANCELED":  # no worker starts these, but they may not have been discarded yet
+            pending, failed, canceled = 0, 0, canceled + pending + failed
+        return BatchStatus(
+            state=state.capitalize(),
+            total=pending + running + completed + failed + canceled,
+            pending=pending,
+            running=running,
+            completed=completed,
+            failed=failed,
+            canceled=canceled,
+            then_id=then_id,
+        )
+
+    def cancel(self, syntax: Syntax, name: str) -> Steps[bool]:
+        query = self._table.statement(syntax, f"SELECT {_follower_id(syntax)} FROM ", " WHERE name = ?")
+        find = Statement(query, [name], is_query=True)
+        if syntax is Syntax.MYSQL and not (yield find):  # an UPDATE of an absent name would block new batches
+            return False
+        update = self._table.statement(syntax, "UPDATE ", " SET status = 'CANCELED' WHERE name = ? AND status = 'OPEN'")
+        if (yield Statement(update, [name])):
+            return True
+        found = yield find
+        return (yield from Change(self._tasks, "stop", _text(found[0][0]) if found else None).steps(syntax))
