@@ -3,10 +3,12 @@ import { invalidOption } from "./config.js";
 import { CostMeter } from "./cost.js";
 import { messageOf, SignatureError } from "./errors.js";
 import { type Incoming, type IncomingHeaders, type Reply, type Serve, toResponse } from "./exchange.js";
+import { FAILURE_SUFFIX, parseFailure, type TaskFailure } from "./failure.js";
 import { isHeaderValue, TextHeaders } from "./header.js";
 import type { AnyTasks } from "./message.js";
 import { completion, exception, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, textResponse } from "./outcome.js";
 import { decodePayload, JSON_TYPE, type Received } from "./payload.js";
+import { characters } from "./row.js";
 import { RunningTasks } from "./running.js";
 import { describeSchedules, type Schedule } from "./schedule.js";
 import { CANCEL, PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
@@ -34,6 +36,8 @@ export interface Task<Payload = unknown> extends Delivery<Payload> {
   /** The task's unique key, or the `aggregate_id` of an adopted table. It is signed. */
   uniqueKey: string | undefined;
   schemaVersion: string | undefined;
+  /** The name of the batch of which the task is a member. */
+  batch?: string | undefined;
   /** Starts at 1. */
   attempt: number;
   /** The number of attempts after which the task fails. Workers of earlier releases send none. */
@@ -53,6 +57,11 @@ export interface TaskAttempt<Payload = unknown> extends Task<Payload> {
   reportCost: (cost: number | bigint | null | undefined) => void;
 }
 
+/** What a failure handler receives. `payload` is that of the failed task, or undefined if it cannot be decoded. */
+export interface FailureAttempt<Payload = unknown> extends TaskAttempt<Payload | undefined> {
+  failure: TaskFailure;
+}
+
 /**
  * Does the work. Returning completes it, and a returned string is stored as the task's result.
  * Throw or return `Retry`, `Snooze`, `Defer`, `HoldType` or `Fail` for another outcome.
@@ -67,8 +76,46 @@ export type Handler<Message extends Delivery, Parsed extends Delivery = Message>
 /** One handler for each task type. A function receives the payload's JSON form, in which a Date is a string. */
 export type TaskHandlers<Tasks = AnyTasks> = { [Type in keyof Tasks]: Handler<TaskAttempt<Received<Tasks[Type]>>, TaskAttempt<Tasks[Type]>> };
 
+/** What runs the tasks of one type. */
+export interface Route {
+  handler: Handler<TaskAttempt>;
+  maxAttempts: number | undefined;
+  /** For a failure handler, the type whose failures it handles. */
+  failureOf?: string;
+}
+
+/** Checks the handlers, and returns the route of each type, including those of failure tasks. */
+export function routesOf(handlers: TaskHandlers): Map<string, Route> {
+  const routes = new Map<string, Route>();
+  for (const [type, handler] of Object.entries(handlers)) {
+    if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
+    checkHandler(`handlers.${type}`, handler);
+    const { [MAX_ATTEMPTS]: maxAttempts, [ON_FAILED]: onFailed } = settingsOf(handler);
+    routes.set(type, { handler, maxAttempts });
+    if (!onFailed) continue;
+    const failureType = type + FAILURE_SUFFIX;
+    if (Object.hasOwn(handlers, failureType)) throw invalidOption(`handlers.${failureType}`, `conflicts with the failure handler of ${type}, whose tasks have that type`);
+    if (characters(failureType) > 255) throw invalidOption(`handlers.${type}`, "has a failure handler, so its type can have at most 248 characters");
+    const parsing = typeof handler === "function" ? onFailed : { parse: handler.parse.bind(handler), run: onFailed };
+    routes.set(failureType, { handler: parsing, maxAttempts: settingsOf(onFailed)[MAX_ATTEMPTS], failureOf: type });
+  }
+  return routes;
+}
+
+/** Returns the list of handlers in the settings of a child process. */
+export function describeHandlers(handlers: TaskHandlers): { type: string; max_attempts: number | undefined; failure_of: string | undefined }[] {
+  return Array.from(routesOf(handlers), ([type, route]) => ({ type, max_attempts: route.maxAttempts, failure_of: route.failureOf }));
+}
+
 // A bundler can create several copies of this module.
 const MAX_ATTEMPTS = Symbol.for("outrider.maxAttempts");
+const ON_FAILED = Symbol.for("outrider.onFailed");
+
+/** What `withMaxAttempts` and `withFailureHandler` attach to a handler. */
+interface Settings {
+  [MAX_ATTEMPTS]?: number | undefined;
+  [ON_FAILED]?: ((task: TaskAttempt) => unknown) | undefined;
+}
 
 /**
  * Returns a copy of a handler whose tasks fail after this number of attempts, in place of the `maxAttempts` of `start`.
@@ -79,13 +126,31 @@ export function withMaxAttempts<Payload>(maxAttempts: number, handler: Extract<H
 export function withMaxAttempts(maxAttempts: number, handler: Handler<TaskAttempt>): Handler<TaskAttempt> {
   if (!Number.isSafeInteger(maxAttempts) || maxAttempts < 1) throw invalidOption("maxAttempts", "of withMaxAttempts must be a positive integer");
   checkHandler("handler of withMaxAttempts", handler);
-  const copy = typeof handler === "function" ? handler.bind(undefined) : { parse: handler.parse.bind(handler), run: handler.run.bind(handler) };
-  return Object.assign(copy, { [MAX_ATTEMPTS]: maxAttempts });
+  return copyWith(handler, { [MAX_ATTEMPTS]: maxAttempts });
 }
 
-/** Returns the limit that `withMaxAttempts` has given to a handler. */
-export function maxAttemptsOf(handler: unknown): number | undefined {
-  return (Object(handler) as { [MAX_ATTEMPTS]?: number })[MAX_ATTEMPTS];
+/**
+ * Returns a copy of a handler with a function that runs when one of its tasks has become FAILED. The handler's `parse` applies to both.
+ * The function runs as a task of the type `TYPE.failed`, with the usual outcomes, and can run twice. A separate worker needs `types[].on_failed`.
+ */
+export function withFailureHandler<Payload, Result>(handler: (task: TaskAttempt<Payload>) => Result, onFailed: (task: FailureAttempt<Payload>) => unknown): typeof handler;
+export function withFailureHandler<Payload>(handler: Extract<Handler<TaskAttempt<Payload>>, { run: unknown }>, onFailed: (task: FailureAttempt<Payload>) => unknown): typeof handler;
+export function withFailureHandler(handler: Handler<TaskAttempt>, onFailed: (task: FailureAttempt) => unknown): Handler<TaskAttempt> {
+  checkHandler("handler of withFailureHandler", handler);
+  if (typeof onFailed !== "function") throw invalidOption("onFailed", "of withFailureHandler must be a function");
+  if (settingsOf(handler)[ON_FAILED]) throw invalidOption("handler of withFailureHandler", "already has a failure handler");
+  if (settingsOf(onFailed)[ON_FAILED]) throw invalidOption("onFailed", "of withFailureHandler cannot have a failure handler itself");
+  return copyWith(handler, { [ON_FAILED]: onFailed as Settings[typeof ON_FAILED] });
+}
+
+function copyWith(handler: Handler<TaskAttempt>, settings: Settings): Handler<TaskAttempt> {
+  const copy = typeof handler === "function" ? handler.bind(undefined) : { parse: handler.parse.bind(handler), run: handler.run.bind(handler) };
+  const { [MAX_ATTEMPTS]: maxAttempts, [ON_FAILED]: onFailed } = settingsOf(handler);
+  return Object.assign(copy, { [MAX_ATTEMPTS]: maxAttempts, [ON_FAILED]: onFailed }, settings);
+}
+
+function settingsOf(handler: object): Settings {
+  return handler;
 }
 
 export interface EndpointOptions {
@@ -107,8 +172,8 @@ export function taskEndpoint<Tasks = AnyTasks>(
   options: EndpointOptions & { handlers: TaskHandlers<Tasks>; schedules?: Partial<Record<keyof Tasks, Schedule>> | undefined },
 ): FetchHandler {
   const serve = serveTasks(options);
-  for (const [type, handler] of Object.entries(options.handlers)) {
-    if (maxAttemptsOf(handler)) console.warn(`outrider: withMaxAttempts has no effect on ${type} in taskEndpoint; set types[].max_attempts in the worker's configuration`);
+  for (const [type, route] of routesOf(options.handlers as TaskHandlers)) {
+    if (route.maxAttempts) console.warn(`outrider: withMaxAttempts has no effect on ${type} in taskEndpoint; set types[].max_attempts in the worker's configuration`);
   }
   return toFetch(serve);
 }
@@ -119,18 +184,17 @@ function toFetch(serve: Serve): FetchHandler {
 
 /** `taskEndpoint` without the Fetch API. */
 export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>>[0], warn: (message: string) => unknown = console.warn): Serve {
-  const handlers = new Map(Object.entries(options.handlers as TaskHandlers));
-  for (const [type, handler] of handlers) {
-    if (!type || !isHeaderValue(type)) throw invalidOption("handlers", `has the type ${JSON.stringify(type)}, which a header cannot carry`);
-    checkHandler(`handlers.${type}`, handler);
-  }
-  const schedules = JSON.stringify({ schedules: describeSchedules(options.schedules ?? {}, handlers) });
+  const routes = routesOf(options.handlers as TaskHandlers);
+  const schedules = JSON.stringify({ schedules: describeSchedules(options.schedules ?? {}, new Map(Object.entries(options.handlers))) });
   const running = new RunningTasks();
   const dispatch = async (request: Incoming, body: Buffer, meter: CostMeter): Promise<Reply> => {
     const { headers } = request;
     const type = textHeader(headers, "outrider-type");
-    const handler = handlers.get(type);
-    if (!handler) return textResponse(503, `this endpoint has no handler for the task type ${type}`);
+    const route = routes.get(type);
+    if (!route) return textResponse(503, `this endpoint has no handler for the task type ${type}`);
+    const failed = route.failureOf && parseFailure(textHeader(headers, "outrider-failure"));
+    if (route.failureOf && !failed) return textResponse(422, `${type} is a failure task, but the request has no valid header Outrider-Failure`);
+    const batch = unescape(textHeader(headers, "outrider-batch")) || undefined;
     const uniqueKey = unescape(textHeader(headers, "outrider-aggregate-id-encoded")) || textHeader(headers, "outrider-aggregate-id") || undefined;
     const schemaVersion = textHeader(headers, "outrider-schema-version") || undefined;
     const millis = textHeader(headers, "outrider-deadline");
@@ -151,7 +215,8 @@ export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>
       const reportCost = (cost: unknown): void => {
         meter.add(id, cost);
       };
-      return await run(handler, { headers, signal: controller.signal }, body, { type, uniqueKey, schemaVersion, deadline, attempt, maxAttempts, lastAttempt, reportCost });
+      const details = { type, uniqueKey, schemaVersion, batch, deadline, attempt, maxAttempts, lastAttempt, reportCost, ...(failed && { failure: failed }) };
+      return await run(route.handler, { headers, signal: controller.signal }, body, details);
     } finally {
       request.signal.removeEventListener("abort", disconnect);
       running.end(id);
@@ -168,7 +233,7 @@ export function serveTasks<Tasks>(options: Parameters<typeof taskEndpoint<Tasks>
       return meter.annotate(reply);
     }
     if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? cancel(running.controller(textHeader(headers, "webhook-id")));
-    return unauthorized(probes, headers, RECOGNIZED) ?? answerProbe(headers, [...handlers.keys()], schedules);
+    return unauthorized(probes, headers, RECOGNIZED) ?? answerProbe(headers, [...routes.keys()], schedules);
   };
 }
 
@@ -199,7 +264,8 @@ function cancel(task: AbortController | undefined): Reply {
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
 export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Received<Payload>>, Delivery<Payload>> }): FetchHandler {
   checkHandler("handler", options.handler);
-  if (maxAttemptsOf(options.handler)) throw invalidOption("handler", "cannot use withMaxAttempts, which is for tasks; set max_attempts in the destination's configuration");
+  if (settingsOf(options.handler)[ON_FAILED]) throw invalidOption("handler", "cannot use withFailureHandler, which is for tasks");
+  if (settingsOf(options.handler)[MAX_ATTEMPTS]) throw invalidOption("handler", "cannot use withMaxAttempts, which is for tasks; set max_attempts in the destination's configuration");
   return toFetch(endpoint(WEBHOOK, options, (request, body) => run(options.handler as Handler<Delivery>, request, body, {})));
 }
 
@@ -262,7 +328,8 @@ async function run<Message extends Delivery>(handler: Handler<Message>, request:
     payload = decodePayload(body, headers.get("content-type") ?? JSON_TYPE);
     if (typeof handler !== "function") payload = await handler.parse(payload);
   } catch (error) {
-    throw new Fail(`the payload cannot be decoded: ${messageOf(error)}`);
+    if (!("failure" in details)) throw new Fail(`the payload cannot be decoded: ${messageOf(error)}`);
+    payload = undefined;
   }
   const text: Delivery["headers"] = new TextHeaders(headers);
   const message = { id: textHeader(headers, "webhook-id"), payload, body, headers: text, signal, ...details } as Message;

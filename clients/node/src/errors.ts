@@ -11,7 +11,7 @@ export class ValidationError extends OutriderError {
 
   /**
    * @param field the refused property, such as `key` or `headers["x-tenant"]`
-   * @param index the position in the batch
+   * @param index the position in the list
    */
   constructor(
     message: string,
@@ -41,6 +41,33 @@ export class DatabaseError extends OutriderError {
   ) {
     super(message, { cause });
     this.retryable = ["40001", "40P01", "55P03", "1205", "1213"].includes(code ?? "");
+  }
+}
+
+/** A batch already has the name. Nothing was added, and the transaction is still usable. */
+export class BatchExistsError extends OutriderError {
+  override name = "BatchExistsError";
+
+  constructor(readonly batch: string) {
+    super(`outrider: the batch ${JSON.stringify(batch)} already exists; give each batch its own name, or use addToBatch`);
+  }
+}
+
+/** A batch has completed, or does not exist. Nothing was added, and the transaction is still usable. */
+export class BatchClosedError extends OutriderError {
+  override name = "BatchClosedError";
+
+  constructor(readonly batch: string) {
+    super(`outrider: the batch ${JSON.stringify(batch)} has completed or does not exist; add members in the transaction that creates the batch, or in the handler of a member`);
+  }
+}
+
+/** Another task holds the unique key of a member, so the batch would not wait for that work. Roll back. */
+export class UniqueKeyTakenError extends OutriderError {
+  override name = "UniqueKeyTakenError";
+
+  constructor(readonly batch: string) {
+    super(`outrider: another task holds the unique key of a member of the batch ${JSON.stringify(batch)}; roll back, and use memberKey instead of uniqueKey to avoid duplicates within a batch`);
   }
 }
 

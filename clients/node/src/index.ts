@@ -1,17 +1,19 @@
 /** The Node.js client of Outrider. Start with `Outbox` to enqueue, and with `start` and `Inbox` to consume. */
+export type { BatchState, BatchStatus } from "./batch.js";
 export type { Limits, OutboxOptions, TableOptions } from "./config.js";
 export type { Queryable, Transaction } from "./drivers/index.js";
 export type { Logger, StartOptions } from "./embedded/settings.js";
 export { start } from "./embedded/start.js";
 export type { Worker } from "./embedded/start.js";
-export { taskEndpoint, webhookEndpoint, withMaxAttempts } from "./endpoint.js";
-export type { Delivery, EndpointOptions, FetchHandler, Handler, Task, TaskAttempt, TaskHandlers } from "./endpoint.js";
-export { DatabaseError, OutriderError, SignatureError, TransactionRequiredError, ValidationError } from "./errors.js";
+export { taskEndpoint, webhookEndpoint, withFailureHandler, withMaxAttempts } from "./endpoint.js";
+export type { Delivery, EndpointOptions, FailureAttempt, FetchHandler, Handler, Task, TaskAttempt, TaskHandlers } from "./endpoint.js";
+export { BatchClosedError, BatchExistsError, DatabaseError, OutriderError, SignatureError, TransactionRequiredError, UniqueKeyTakenError, ValidationError } from "./errors.js";
 export { toExpress } from "./express.js";
+export type { TaskFailure } from "./failure.js";
 export { newId } from "./id.js";
 export { Inbox } from "./inbox.js";
 export type { TaskState, TaskStatus } from "./lookup.js";
-export type { AnyTasks, Due, MessageOptions, NewEvent, NewTask, TaskOptions } from "./message.js";
+export type { AnyTasks, BatchOptions, Due, MessageOptions, NewEvent, NewTask, TaskOptions } from "./message.js";
 export { Outbox } from "./outbox.js";
 export { Defer, Fail, HoldType, Retry, Snooze } from "./outcome.js";
 export type { Jsonify, Received } from "./payload.js";

@@ -38,7 +38,7 @@ export function lookupId(id: unknown): string | undefined {
 }
 
 /** The libraries return text, bytes and integers in different types. */
-type Value = string | Uint8Array | number | bigint | null;
+export type Value = string | Uint8Array | number | bigint | null;
 
 /** MySQL returns text as bytes, which do not depend on the connection's character set. */
 const EXPRESSIONS = {
@@ -132,7 +132,7 @@ function toStatus(row: StatusRow): TaskStatus {
   };
 }
 
-function text(value: Value): string | undefined {
+export function text(value: Value): string | undefined {
   if (value === null) return undefined;
   return typeof value === "object" ? Buffer.from(value).toString() : String(value);
 }

@@ -40,6 +40,15 @@ export interface TaskOptions extends MessageOptions {
   group?: string | undefined;
   /** From -32768 to 32767. Among the due tasks of a type, higher values run first. Default: 0. */
   priority?: number | undefined;
+  /** Identifies a member within its batch, also after it has finished. A second member with the key is not added. At most 255 characters. */
+  memberKey?: string | undefined;
+}
+
+export interface BatchOptions<Tasks = AnyTasks> {
+  /** The task that is enqueued once, when every member has completed. It cannot have a unique key, a member key or a time. */
+  then?: NewTask<Tasks> | undefined;
+  /** Makes `then` a member of another batch, which must be open. Canceling that batch cancels this one too. */
+  parent?: string | undefined;
 }
 
 /** The earliest time at which a task runs. Without either property, it is due now. */

@@ -1,16 +1,19 @@
 import { channel } from "node:diagnostics_channel";
+import { type Addition, batchName, BatchStatements, type BatchStatus, newBatch, newMembers } from "./batch.js";
 import { type Call, Change, stopById } from "./change.js";
 import { checkDialect, type Config, configure, type OutboxOptions } from "./config.js";
 import { type Queryable, sessionOf, type Transaction } from "./drivers/index.js";
 import { OutriderError } from "./errors.js";
 import { explain } from "./explain.js";
 import { cancelFailed, type Lookup, lookupId, readStatus, type TaskStatus } from "./lookup.js";
-import type { AnyTasks, Due, NewEvent, NewTask } from "./message.js";
+import type { AnyTasks, BatchOptions, Due, NewEvent, NewTask } from "./message.js";
 import { type Row, RowBuilder, type TaskRow } from "./row.js";
-import { Insert, TABLES } from "./statement.js";
+import type { Session } from "./session.js";
+import { BATCH_TABLE, Insert, TABLES } from "./statement.js";
 import { isUnique, sortUnique, withoutDuplicates } from "./unique.js";
 
 const LOOKUP_GRANT = "grant SELECT on the table: outrider migrate grants --with task-lookup";
+const BATCH_GRANT = "grant the privileges for batches: outrider migrate grants --with batches";
 
 /** Announces the rows of each successful call to the recorders of tests. */
 export const enqueued = channel("outrider:enqueued");
@@ -127,6 +130,62 @@ export class Outbox<Tasks = AnyTasks> {
     return this.lookUp(db, new RowBuilder(this.config, "task", 0).keyedTask({ type, uniqueKey }));
   }
 
+  /**
+   * Creates a batch with its members, and returns how many were added. A batch without members completes after the commit.
+   * If `parent` is canceled, nothing is added. The calls for batches need the privileges that `outrider migrate grants --with batches` prints.
+   *
+   * @throws BatchExistsError if the name is in use
+   * @throws BatchClosedError if `parent` has completed or does not exist
+   * @throws UniqueKeyTakenError if another task holds a member's `uniqueKey`
+   */
+  async addBatch(tx: Transaction, name: string, members: readonly NewTask<Tasks>[], options: BatchOptions<Tasks> = {}): Promise<number> {
+    return this.addMembers(tx, newBatch(this.config, name, members, options as BatchOptions));
+  }
+
+  /**
+   * Adds members to an open batch, and returns how many were new. Nothing is added to a canceled batch. The batch is locked until the transaction ends.
+   * A member's handler can call it before it returns. That handler can run twice, so each member needs a `memberKey`.
+   *
+   * @throws BatchClosedError if the batch has completed or does not exist
+   * @throws UniqueKeyTakenError if another task holds a member's `uniqueKey`
+   */
+  async addToBatch(tx: Transaction, name: string, members: readonly (NewTask<Tasks> & { memberKey: string })[]): Promise<number> {
+    return this.addMembers(tx, newMembers(this.config, name, members));
+  }
+
+  /** Counts a batch's members by state, or returns undefined if there is no such batch. It needs no transaction. */
+  async findBatch(db: Queryable, name: string): Promise<BatchStatus | undefined> {
+    return this.withBatch(db, batchName(name), (batch) => batch.find());
+  }
+
+  /**
+   * Cancels a batch, the task that follows it and later additions, and asks the running members to stop.
+   * For a completed batch, it is `stopTask` for the task that follows. Returns false if there was nothing to cancel.
+   */
+  async cancelBatch(tx: Transaction, name: string): Promise<boolean> {
+    return this.withBatch(tx, batchName(name), (batch) => batch.cancel());
+  }
+
+  /** Writes a checked batch, or further members of one. */
+  protected async addMembers(tx: Transaction, addition: Addition): Promise<number> {
+    const added = await this.withBatch(tx, addition.name, (batch, session) => batch.add(addition, (rows) => this.insert(session, "task", rows)));
+    const follower = addition.creates?.follower;
+    if (enqueued.hasSubscribers) enqueued.publish({ outbox: this, schema: this.config.schema, rows: addition.members.concat(follower ?? []) } satisfies Enqueued);
+    return added;
+  }
+
+  private async withBatch<T>(db: Queryable, name: string, call: (batch: BatchStatements, session: Session) => Promise<T>): Promise<T> {
+    const { config } = this;
+    const session = sessionOf(db);
+    checkDialect(config, session.dialect);
+    try {
+      return await call(new BatchStatements(config, session, name), session);
+    } catch (error) {
+      if (error instanceof OutriderError) throw error;
+      throw explain("access", { set: "tasks", name: BATCH_TABLE, schema: config.schema }, error, BATCH_GRANT);
+    }
+  }
+
   /** Reads the task with a checked ID or key. */
   protected async lookUp(db: Queryable, lookup: Lookup): Promise<TaskStatus | undefined> {
     const { config } = this;
@@ -160,6 +219,19 @@ export class Outbox<Tasks = AnyTasks> {
     const { config } = this;
     const session = sessionOf(tx);
     checkDialect(config, session.dialect);
+    let added: number;
+    try {
+      added = await this.insert(session, kind, rows);
+    } catch (error) {
+      if (error instanceof OutriderError) throw error;
+      throw explain("insert into", { set: kind === "event" ? "stream" : "tasks", name: TABLES[kind], schema: config.schema }, error);
+    }
+    if (enqueued.hasSubscribers) enqueued.publish({ outbox: this, schema: config.schema, rows } satisfies Enqueued);
+    return added;
+  }
+
+  private async insert(session: Session, kind: Row["kind"], rows: readonly Row[]): Promise<number> {
+    const { config } = this;
     let added = 0;
     const insertAll = async (batch: readonly Row[]): Promise<void> => {
       for (const insert of Insert.split(config, session, kind, batch)) {
@@ -167,16 +239,10 @@ export class Outbox<Tasks = AnyTasks> {
         added += insert.added(await session.execute(insert.sql, insert.parameters));
       }
     };
-    try {
-      if (rows.length === 0) session.requireTransaction();
-      if (!rows.some(isUnique)) await insertAll(rows);
-      else if (session.dialect === "postgres") await insertAll(sortUnique(rows));
-      else for await (const batch of withoutDuplicates(config, session, sortUnique(rows))) await insertAll(batch);
-    } catch (error) {
-      if (error instanceof OutriderError) throw error;
-      throw explain("insert into", { set: kind === "event" ? "stream" : "tasks", name: TABLES[kind], schema: config.schema }, error);
-    }
-    if (enqueued.hasSubscribers) enqueued.publish({ outbox: this, schema: config.schema, rows } satisfies Enqueued);
+    if (rows.length === 0) session.requireTransaction();
+    if (!rows.some(isUnique)) await insertAll(rows);
+    else if (session.dialect === "postgres") await insertAll(sortUnique(rows));
+    else for await (const batch of withoutDuplicates(config, session, sortUnique(rows))) await insertAll(batch);
     return added;
   }
 }

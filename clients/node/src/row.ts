@@ -37,6 +37,9 @@ export interface TaskRow {
   /** An empty string means none. */
   group: string;
   priority: number;
+  /** Absent outside a batch. */
+  batch?: string | undefined;
+  memberKey?: string | undefined;
 }
 
 export type Row = EventRow | TaskRow;
@@ -44,7 +47,7 @@ export type Row = EventRow | TaskRow;
 const SHARED = ["type", "payload", "id", "contentType", "headers", "schemaVersion", "traceparent", "delayMs", "availableAt"];
 const PROPERTIES = {
   event: new Set(["aggregateType", "aggregateId", ...SHARED, "key", "unordered"]),
-  task: new Set([...SHARED, "uniqueKey", "once", "group", "priority"]),
+  task: new Set([...SHARED, "uniqueKey", "once", "group", "priority", "memberKey"]),
 };
 const RESERVED_HEADERS = ["id", "type", "aggregate_type", "aggregate_id", "content_type", "created_at", "traceparent", "sequence"];
 const MAX_TASK_CHARACTERS = 255;
@@ -61,12 +64,23 @@ export function characters(value: string): number {
   return Array.from(value).length;
 }
 
+/** Returns why a value cannot be the name of a batch or the key of a member, if it cannot. */
+export function batchTextProblem(value: string): string | undefined {
+  const problem = value === "" ? "is empty" : textProblem(value);
+  if (problem) return problem;
+  if (characters(value) > MAX_TASK_CHARACTERS) return `has ${characters(value)} characters, at most ${MAX_TASK_CHARACTERS} are allowed`;
+  // MySQL ignores trailing spaces in comparisons.
+  return value.endsWith(" ") ? "ends with a space" : undefined;
+}
+
 /** Checks one event or task, and converts it to a row. Every method throws ValidationError. */
 export class RowBuilder {
   constructor(
     private readonly config: Config,
     private readonly kind: Row["kind"],
     private readonly index: number,
+    /** Precedes the name of a refused field. */
+    private readonly prefix = "",
   ) {}
 
   event(event: NewEvent): EventRow {
@@ -79,6 +93,30 @@ export class RowBuilder {
   }
 
   task(task: NewTask): TaskRow {
+    const row = this.anyTask(task);
+    if ((task.memberKey ?? "") !== "") this.refuse("memberKey", "requires a batch; pass the task to addBatch or addToBatch as a member");
+    return row;
+  }
+
+  /** Checks a member of a batch. */
+  member(task: NewTask, batch: string, needsKey: boolean): TaskRow {
+    const row = { ...this.anyTask(task), batch };
+    const memberKey = task.memberKey ?? "";
+    if (memberKey === "") return needsKey ? this.refuse("memberKey", "is required; use a key that is the same if the caller runs again") : row;
+    const problem = batchTextProblem(memberKey);
+    return problem ? this.refuse("memberKey", problem) : { ...row, memberKey };
+  }
+
+  /** Checks the task that follows a batch. Nothing may delay it, or drop it as a duplicate. */
+  follower(task: NewTask): TaskRow {
+    const row = this.task(task);
+    for (const field of ["uniqueKey", "delayMs", "availableAt"] as const) {
+      if (task[field]) this.refuse(field, "cannot be used for the task that follows a batch");
+    }
+    return row;
+  }
+
+  private anyTask(task: NewTask): TaskRow {
     this.checkProperties(task);
     const content = this.content(task);
     const uniqueKey = this.text("uniqueKey", task.uniqueKey ?? "");
@@ -111,7 +149,7 @@ export class RowBuilder {
   }
 
   private refuse(field: string, problem: string): never {
-    throw new ValidationError(`outrider: ${this.kind} ${this.index}: ${field} ${problem}`, field, this.index);
+    throw new ValidationError(`outrider: ${this.kind} ${this.index}: ${this.prefix}${field} ${problem}`, this.prefix + field, this.index);
   }
 
   /** A misspelled property would otherwise lose a delay or a key without notice. */

@@ -4,6 +4,7 @@ import type { Content, Row } from "./row.js";
 import type { Parameter, Session } from "./session.js";
 
 export const TABLES = { event: "outbox_events", task: "outbox_tasks" } as const;
+export const BATCH_TABLE = "outbox_task_batches";
 
 const FIXED_COLUMNS = {
   event: ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"],
@@ -27,12 +28,15 @@ const HEADERS = 4;
 const AVAILABLE_AT = 8;
 const GROUP = 16;
 const PRIORITY = 32;
-const OPTIONAL_COLUMNS = Array.from({ length: 64 }, (_, set) =>
-  ["event_key", "content_type", "headers", "available_at", "group_key", "priority"].filter((_name, bit) => set & (1 << bit)),
+const MEMBER = 64 | 128;
+const OPTIONAL_COLUMNS = Array.from({ length: 256 }, (_, set) =>
+  ["event_key", "content_type", "headers", "available_at", "group_key", "priority", "batch", "member_key"].filter((_name, bit) => set & (1 << bit)),
 );
 
 const MAX_BYTES = { postgres: 8 << 20, mysql: 4 << 20 };
 export const DO_NOTHING = " ON CONFLICT DO NOTHING";
+/** The update always changes the row, so the count does not depend on the connection's FOUND_ROWS flag. */
+export const ON_DUPLICATE = " ON DUPLICATE KEY UPDATE asked = asked + 1";
 export const MYSQL_NOW = "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))";
 
 /** Statement texts by their shape. Only small batches recur often enough to be worth keeping. */
@@ -53,7 +57,7 @@ export class Insert {
     private readonly rows: readonly Row[],
     private readonly columns: number,
   ) {
-    this.unique = kind === "task" && rows.some((row) => row.kind === "task" && row.uniqueKey !== null);
+    this.unique = kind === "task" && rows.some((row) => row.kind === "task" && (row.uniqueKey !== null || row.memberKey !== undefined));
     for (const row of rows) this.bind(row);
     this.sql = rows.length <= MAX_CACHED_ROWS ? this.cachedText() : this.text();
   }
@@ -101,6 +105,7 @@ export class Insert {
     if (row.kind === "event") return;
     if (columns & GROUP) parameters.push(row.group);
     if (columns & PRIORITY) parameters.push(BigInt(row.priority));
+    if (columns & MEMBER) parameters.push(row.batch ?? null, row.memberKey ?? null);
   }
 
   private cachedText(): string {
@@ -122,8 +127,7 @@ export class Insert {
     const names = [...FIXED_COLUMNS[kind], ...optionalColumns(this.columns)];
     let position = 0;
     const values = this.rows.map(({ content }) => `(${names.map((name) => placeholder(config, dialect, name, content, ++position)).join(", ")})`);
-    // The update always changes the row, so the count does not depend on the connection's FOUND_ROWS flag.
-    const conflict = mysql ? " ON DUPLICATE KEY UPDATE asked = asked + 1" : DO_NOTHING;
+    const conflict = mysql ? ON_DUPLICATE : DO_NOTHING;
     const table = qualifier(dialect, config.schema) + quote(dialect, TABLES[kind]);
     return `INSERT INTO ${table} (${names.join(", ")}) VALUES ${values.join(", ")}${this.unique ? conflict : ""}`;
   }
@@ -165,7 +169,8 @@ function neededColumns(row: Row): number {
     (headers === null ? 0 : HEADERS) |
     (delayMicros > 0 || availableAt ? AVAILABLE_AT : 0) |
     (row.kind === "task" && row.group ? GROUP : 0) |
-    (row.kind === "task" && row.priority ? PRIORITY : 0)
+    (row.kind === "task" && row.priority ? PRIORITY : 0) |
+    (row.kind === "task" && row.batch ? MEMBER : 0)
   );
 }
 
@@ -175,6 +180,6 @@ function mostBytes(text: string): number {
 
 function sizeOf(row: Row, bytes: (text: string) => number): number {
   const { id, type, payload, contentType, headers } = row.content;
-  const names = row.kind === "event" ? row.aggregateType + row.aggregateId + (row.key ?? "") : (row.uniqueKey ?? "") + row.group;
+  const names = row.kind === "event" ? row.aggregateType + row.aggregateId + (row.key ?? "") : (row.uniqueKey ?? "") + row.group + (row.batch ?? "") + (row.memberKey ?? "");
   return (payload?.length ?? 0) + id.length + bytes(type + names + (contentType === JSON_TYPE ? "" : contentType) + (headers ?? ""));
 }

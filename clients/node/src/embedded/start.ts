@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { invalidOption } from "../config.js";
-import { maxAttemptsOf } from "../endpoint.js";
+import { describeHandlers } from "../endpoint.js";
 import { messageOf } from "../errors.js";
 import type { AnyTasks } from "../message.js";
 import { describeSchedules } from "../schedule.js";
@@ -36,7 +36,7 @@ export async function start<Tasks = AnyTasks>(options: StartOptions<Tasks>): Pro
   if (LEVELS.some((level) => typeof logger[level] !== "function")) throw invalidOption("logger", `needs the methods ${LEVELS.join(", ")}`);
   const settings = runSettings(rest);
   const recurring = describeSchedules(schedules, new Map(Object.entries(handlers)));
-  const types = Object.keys(handlers).map((type) => ({ type, ...recurring.find((schedule) => schedule.type === type), max_attempts: maxAttemptsOf(handlers[type]) }));
+  const types = describeHandlers(handlers).map((handler) => ({ ...handler, ...recurring.find((schedule) => schedule.type === handler.type) }));
   const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) }, (message) => logger.warn(message));
   // With an empty list, the child would claim tasks of all types.
   const tasks = types.length > 0 ? { ...(await listener.listen()), handlers: types } : undefined;

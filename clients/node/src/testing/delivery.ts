@@ -2,7 +2,7 @@ import { AssertionError } from "node:assert";
 import { invalidOption, type OutboxOptions } from "../config.js";
 import { Child } from "../embedded/child.js";
 import { Listener } from "../embedded/listener.js";
-import { type EndpointOptions, maxAttemptsOf, type TaskHandlers } from "../endpoint.js";
+import { describeHandlers, type EndpointOptions, type TaskHandlers } from "../endpoint.js";
 import type { AnyTasks } from "../message.js";
 import { assertOne, type Expected, storedEvent, type StoredEvent } from "./stored.js";
 
@@ -51,9 +51,9 @@ export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<T
     await child.stop(stopMs);
   };
   try {
-    const types = Object.keys(handlers).map((type) => ({ type, max_attempts: maxAttemptsOf(handlers[type]) }));
+    const types = describeHandlers(handlers);
     // Without the list, the child claims all types, so that `settle` can report a missing handler.
-    const tasks = { ...(await listener.listen()), ...(types.some((type) => type.max_attempts) && { handlers: types }) };
+    const tasks = { ...(await listener.listen()), ...(types.some((type) => type.max_attempts ?? type.failure_of) && { handlers: types }) };
     const properties = { "destinations.test.from": "earliest" };
     stopMs = await child.start({ mode: "test", dsn: db, schema, create_tables: true, json_payload: payloadColumn === "json", tasks, properties });
     await child.request({ await_ms: EARLIER_ROWS_MS, begin: true });

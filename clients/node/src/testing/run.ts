@@ -1,9 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { configure } from "../config.js";
-import { maxAttemptsOf, serveTasks, type TaskHandlers } from "../endpoint.js";
+import { routesOf, serveTasks, type TaskHandlers } from "../endpoint.js";
 import { OutriderError } from "../errors.js";
 import { toResponse } from "../exchange.js";
+import { FAILURE_SUFFIX, formatFailure, type TaskFailure } from "../failure.js";
 import { isHeaderName, isHeaderValue } from "../header.js";
+import { newId } from "../id.js";
 import type { AnyTasks, NewTask } from "../message.js";
 import { messageWithCauses } from "../outcome.js";
 import { RowBuilder } from "../row.js";
@@ -24,16 +26,28 @@ const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fa
  * @param maxAttempts the worker's limit, from which the handler's `lastAttempt` follows. Default: that of `withMaxAttempts`.
  */
 export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1, maxAttempts?: number): Promise<TaskOutcome> {
-  const stored = "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
+  const stored = toStored(task);
   const key = randomBytes(32);
   let thrown: { message: string } | undefined; // an exception's own message, without the words for Outrider's reports
   const onError = (error: unknown): void => {
     thrown = { message: messageWithCauses(error) };
   };
   const serve = serveTasks({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError });
-  const response = toResponse(await serve(signedRequest(key, stored, attempt, maxAttempts ?? maxAttemptsOf((handlers as TaskHandlers)[stored.type]))));
+  const response = toResponse(await serve(signedRequest(key, stored, attempt, maxAttempts ?? routesOf(handlers as TaskHandlers).get(stored.type)?.maxAttempts)));
   const cost = response.headers.get("outrider-cost");
   return { ...(await outcomeOf(response)), ...thrown, ...(cost !== null && { cost: Number(cost) }) };
+}
+
+/** Returns the task that a worker enqueues when `task` fails. Pass it to `runTask` to call the failure handler. By default, the work may have run. */
+export function failureTask<Tasks = AnyTasks>(task: NewTask<Tasks> | StoredTask, details: Partial<Pick<TaskFailure, "error" | "errorClass" | "mayHaveRun">> = {}): StoredTask {
+  const { batch, ...failed } = toStored(task);
+  delete failed.memberKey;
+  const failure = { id: failed.id, uniqueKey: failed.uniqueKey, group: failed.group, batch, errorClass: "refused", error: "", mayHaveRun: true, ...details };
+  return { ...failed, id: newId(), type: failed.type + FAILURE_SUFFIX, uniqueKey: failed.id, once: false, availableAt: undefined, failure };
+}
+
+function toStored(task: NewTask | StoredTask): StoredTask {
+  return "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
 }
 
 async function outcomeOf(response: Response): Promise<TaskOutcome> {
@@ -60,6 +74,8 @@ function signedRequest(key: Buffer, task: StoredTask, attempt: number, maxAttemp
     "outrider-aggregate-id": uniqueKey,
     ...(!isHeaderValue(uniqueKey) && { "outrider-aggregate-id-encoded": encodeURIComponent(uniqueKey) }),
     "outrider-schema-version": task.headers["schema_version"] ?? "",
+    ...(task.batch && { "outrider-batch": encodeURIComponent(task.batch) }),
+    ...(task.failure && { "outrider-failure": formatFailure(task.failure) }),
     "outrider-attempt": String(attempt),
     ...(maxAttempts !== undefined && { "outrider-max-attempts": String(maxAttempts) }),
   };

@@ -1,5 +1,6 @@
 import { AssertionError } from "node:assert";
 import { inspect, isDeepStrictEqual } from "node:util";
+import type { TaskFailure } from "../failure.js";
 import { decodePayload } from "../payload.js";
 import type { Content, EventRow, TaskRow } from "../row.js";
 
@@ -30,6 +31,12 @@ export interface StoredTask extends StoredMessage {
   group?: string;
   /** Absent if it is 0. */
   priority?: number;
+  /** Absent outside a batch. */
+  batch?: string;
+  /** Absent if the task has none. */
+  memberKey?: string;
+  /** Set only by `failureTask`. */
+  failure?: TaskFailure;
 }
 
 /** The properties to compare. Plain objects, such as a JSON payload, may have more properties than expected. */
@@ -60,8 +67,9 @@ export function storedEvent({ content, aggregateType, aggregateId, key }: EventR
   return { ...storedMessage(content), aggregateType, aggregateId, key: key === "" ? undefined : (key ?? aggregateId) };
 }
 
-export function storedTask({ content, uniqueKey, once, group, priority }: TaskRow): StoredTask {
-  return { ...storedMessage(content), uniqueKey: uniqueKey ?? undefined, once, ...(group !== "" && { group }), ...(priority !== 0 && { priority }) };
+export function storedTask({ content, uniqueKey, once, group, priority, batch, memberKey }: TaskRow): StoredTask {
+  const optional = { ...(group !== "" && { group }), ...(priority !== 0 && { priority }), ...(batch && { batch }), ...(memberKey && { memberKey }) };
+  return { ...storedMessage(content), uniqueKey: uniqueKey ?? undefined, once, ...optional };
 }
 
 /** Returns the only message that matches, or throws an AssertionError that lists all messages. */

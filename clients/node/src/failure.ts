@@ -1,0 +1,39 @@
+import { parseJson } from "./payload.js";
+
+/** Follows a task type in the type of its failure tasks. */
+export const FAILURE_SUFFIX = ".failed";
+
+/** The task that has become FAILED. The request's signature does not cover these properties. */
+export interface TaskFailure {
+  id: string;
+  uniqueKey: string | undefined;
+  group: string | undefined;
+  batch: string | undefined;
+  /** The class of the last attempt's error, such as `refused` or `timeout`. */
+  errorClass: string;
+  /** The message of the last attempt. It is not masked, and can quote the payload. */
+  error: string;
+  /** False only if every attempt was rejected, by `Fail` or because the payload could not be decoded. */
+  mayHaveRun: boolean;
+}
+
+/** Returns the content of the header `Outrider-Failure`, or undefined if it is not valid. */
+export function parseFailure(header: string): TaskFailure | undefined {
+  let fields: Record<string, unknown>;
+  try {
+    const bytes = Buffer.from(header, "base64");
+    if (bytes.toString("base64") !== header) return undefined;
+    fields = Object(parseJson(bytes)) as typeof fields;
+  } catch {
+    return undefined;
+  }
+  const { id, key = "", group = "", batch = "", class: errorClass, error, may_have_run: mayHaveRun } = fields;
+  if (typeof id !== "string" || !id || typeof errorClass !== "string" || typeof error !== "string" || typeof mayHaveRun !== "boolean") return undefined;
+  if (typeof key !== "string" || typeof group !== "string" || typeof batch !== "string") return undefined;
+  return { id, uniqueKey: key || undefined, group: group || undefined, batch: batch || undefined, errorClass, error, mayHaveRun };
+}
+
+/** The inverse of `parseFailure`. */
+export function formatFailure({ id, uniqueKey, group, batch, errorClass, error, mayHaveRun }: TaskFailure): string {
+  return Buffer.from(JSON.stringify({ id, key: uniqueKey, group, batch, class: errorClass, error, may_have_run: mayHaveRun })).toString("base64");
+}
