@@ -24,6 +24,7 @@ from outrider import (
     OutriderError,
     Retry,
     Task,
+    TaskFailure,
     TaskRequest,
     Tasks,
     run,
@@ -222,3 +223,41 @@ def test_binary_is_found_after_pip_install_target(
         commit(postgres, Event("a", 1, "Sent"))
         delivery.wait()
     assert [event.type for event in delivery.events] == ["Sent"]
+
+
+def test_batch_grows_and_is_followed_once(database: Database) -> None:
+    tasks, outbox, calls = Tasks(), Outbox(), []
+
+    @tasks.handler("Page")
+    def page(number: int, task: TaskRequest) -> None:
+        calls.append(number)
+        with database.connect() as conn:
+            outbox.add_to_batch(conn, task.batch, [Task("Page", 2, member_key=2)])
+            conn.commit()
+
+    tasks.handler("Sum")(lambda name: calls.append(name["of"]))
+    with Delivery(database.url, tasks) as delivery, database.connect() as conn:
+        outbox.add_batch(conn, "outer", [], then=Task("Sum", {"of": "outer"}))
+        outbox.add_batch(conn, "김 %41+", [Task("Page", 1)], then=Task("Sum", {"of": "pages"}), parent="outer")
+        conn.commit()
+        delivery.wait()
+        assert calls == [1, 2, "pages", "outer"]
+        assert outbox.find_batch(conn, "outer").state == "Completed"
+
+
+def test_failure_handler_runs_before_the_wait_reports_the_failure(database: Database) -> None:
+    tasks, failures = Tasks(), []
+
+    @tasks.handler("Pay", max_attempts=2)
+    def pay(receipt: Receipt) -> None:
+        raise Retry("the bank is down")
+
+    @tasks.on_failed("Pay")
+    def failed(receipt: Receipt | None, failure: TaskFailure) -> None:
+        failures.append((failure.unique_key, receipt, failure.may_have_run, "the bank is down" in failure.error))
+
+    with Delivery(database.url, tasks) as delivery:
+        commit(database, Task("Pay", Receipt(7), unique_key="a"), Task("Pay", {"renamed": 7}, unique_key="b"))
+        with pytest.raises(AssertionError, match="delivery failed"):
+            delivery.wait()
+    assert sorted(failures) == [("a", Receipt(7), True, True), ("b", None, False, False)]

@@ -22,6 +22,7 @@ from django.db import connection
 import outrider
 from conftest import empty_database
 from outrider import ConfigurationError, OutriderError, Task, Tasks
+from outrider._endpoint import Endpoint
 from servers import Database, new_database
 from test_delivery import commit
 
@@ -52,6 +53,26 @@ def children(database, monkeypatch):
 
     monkeypatch.setattr(subprocess, "Popen", record)
     return started
+
+
+def test_failure_handler_waits_for_a_handler_that_has_timed_out(database, monkeypatch):
+    tasks, polls, failures, release = Tasks(), SimpleQueue(), SimpleQueue(), threading.Event()
+    tasks.handler("T")(lambda: release.wait(PATIENCE))
+    tasks.on_failed("T")(lambda _, failure: failures.put((failure.error_class, failure.may_have_run)))
+    cancel = Endpoint._cancel
+
+    def record(*args):
+        response = cancel(*args)
+        polls.put(response.status)
+        return response
+
+    monkeypatch.setattr(Endpoint, "_cancel", record)
+    with outrider.run(database.url, tasks, timeout=3, max_attempts=1, concurrency=2):
+        commit(database, Task("T"))
+        assert [polls.get(timeout=PATIENCE) for _ in range(2)] == [204, 204]
+        assert failures.empty()
+        release.set()
+        assert failures.get(timeout=PATIENCE) == ("timeout", True)
 
 
 async def test_stop_cancels_handlers_after_the_wait_and_begins_no_task(database):

@@ -3,11 +3,15 @@
 import json
 import re
 import time
+from dataclasses import asdict
 from datetime import datetime, timedelta
 
 import pytest
 
 from outrider import (
+    BatchClosedError,
+    BatchExistsError,
+    BatchStatus,
     ConfigurationError,
     Event,
     Inbox,
@@ -16,11 +20,13 @@ from outrider import (
     SignatureError,
     Task,
     Tasks,
+    UniqueKeyTakenError,
     ValidationError,
     WebhookVerifier,
     new_id,
 )
 from outrider._drivers.base import Driver
+from outrider._failures import parse_failure
 from outrider._ids import IdSource, parse_id
 from outrider._signatures import Keys, wire_headers
 from outrider._sql import Syntax
@@ -108,11 +114,39 @@ class Script(Recorder):
         expected = self.rest.pop(0)
         assert sql == with_format_placeholders(expected["sql"])
         assert_arguments(args, expected["args"])
-        return expected["result"]
+        return expected["rows"] if "rows" in expected else expected["result"]
 
     def query(self, sql, args=()):
-        row_id = self.execute(sql, args)
-        return [] if row_id is None else [(row_id,)]
+        result = self.execute(sql, args)
+        return [(result,)] if isinstance(result, int) else result or []
+
+
+@cases("batches", "cases")
+def test_batch(case, monkeypatch):
+    monkeypatch.setattr("outrider._outbox.driver", lambda tx: tx)
+    tx, outbox, name = Script(case), outbox_for(case["config"]), case["batch"]
+    members = [message(Task, member) for member in case.get("members", [])]
+    then = message(Task, case["then"]) if "then" in case else None
+    call = {
+        "add": lambda: outbox.add_batch(tx, name, members, then=then, parent=case.get("parent")),
+        "addTo": lambda: outbox.add_to_batch(tx, name, members),
+        "find": lambda: outbox.find_batch(tx, name),
+        "cancel": lambda: outbox.cancel_batch(tx, name),
+    }[case["call"]]
+    errors = {"exists": BatchExistsError, "closed": BatchClosedError, "uniqueTaken": UniqueKeyTakenError}
+    if "returns" in case:
+        wanted = case["returns"]
+        assert call() == (message(BatchStatus, wanted) if isinstance(wanted, dict) else wanted)
+    else:
+        with pytest.raises(errors.get(case.get("error"), ValidationError), match=snake(case.get("refused", "batch"))):
+            call()
+    assert not tx.rest
+
+
+@cases("batches", "failures")
+def test_failure(case):
+    failure, names = parse_failure(case["header"]), {"unique_key": "key", "error_class": "class"}
+    assert (failure and {names.get(k, k): v for k, v in asdict(failure).items() if v is not None}) == case["failure"]
 
 
 @cases("statements", "changes")

@@ -1,6 +1,6 @@
 """Creating, extending, reading and canceling a batch. The task that follows a batch waits in the batch's row."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import batched
 from typing import Any, Literal
@@ -117,14 +117,18 @@ class Batches:
             if (yield self._insert(syntax, addition)) != 1:
                 raise BatchExistsError(addition.name)
         elif syntax is Syntax.MYSQL:  # an INSERT of a duplicate would lock the end of the table
-            known = yield from self._stored_keys(syntax, addition.name, rows)
+            known: set[str] = set()
+            for chunk in batched(rows, _MAX_LOOKUP, strict=False):
+                found = yield self._select_members(syntax, "CAST(member_key AS BINARY)", chunk)
+                known.update(_text(key) for [key] in found)
             rows = [row for row in rows if row.member_key not in known]
         added = yield from insert_tasks(syntax, self._tasks, rows)
         # The INSERT drops a duplicate of either key. With a unique key, the batch would not wait for that work.
         if added < len(rows) and any(row.unique_key for row in rows):
-            stored = yield from self._stored_keys(syntax, addition.name, rows)
-            if len(stored) < len(rows):
-                raise UniqueKeyTakenError(addition.name)
+            for chunk in batched(rows, _MAX_LOOKUP, strict=False):
+                [[present]] = yield self._select_members(syntax, "count(*)", chunk)
+                if present < len(chunk):
+                    raise UniqueKeyTakenError(addition.name)
         return added
 
     def _insert(self, syntax: Syntax, addition: Addition) -> Statement:
@@ -147,15 +151,11 @@ class Batches:
         after = f" ({', '.join(names)}) VALUES ({values}){ON_DUPLICATE if mysql else DO_NOTHING}"
         return Statement(self._table.statement(syntax, "INSERT INTO ", after), args)
 
-    def _stored_keys(self, syntax: Syntax, name: str, rows: list[Row]) -> Steps[set[str]]:
-        column = "CAST(member_key AS BINARY)" if syntax is Syntax.MYSQL else "member_key"
-        stored: set[str] = set()
-        for keys in batched((row.member_key for row in rows if row.member_key), _MAX_LOOKUP, strict=False):
-            where = f" WHERE batch = ? AND member_key IN ({', '.join('?' * len(keys))})"
-            query = self._tasks.table.statement(syntax, f"SELECT {column} FROM ", where)
-            found = yield Statement(query, [name, *keys], is_query=True)
-            stored.update(_text(key) for [key] in found)
-        return stored
+    def _select_members(self, syntax: Syntax, column: str, rows: Sequence[Row]) -> Statement:
+        """Return a query for the stored members that have the keys of rows."""
+        where = f" WHERE batch = ? AND member_key IN ({', '.join('?' * len(rows))})"
+        query = self._tasks.table.statement(syntax, f"SELECT {column} FROM ", where)
+        return Statement(query, [rows[0].batch, *(row.member_key or "" for row in rows)], is_query=True)
 
     def find(self, syntax: Syntax, name: str) -> Steps[BatchStatus | None]:
         status = "batch_status" if syntax is Syntax.MYSQL else "status"  # the column of the index
