@@ -86,7 +86,7 @@ export class BatchStatements {
     this.mysql = dialect === "mysql";
     this.batches = qualifier(dialect, config.schema) + quote(dialect, BATCH_TABLE);
     this.tasks = qualifier(dialect, config.schema) + quote(dialect, TABLES.task);
-    this.followerId = `${this.mysql ? "task_id" : "task_id::text"} AS task_id`;
+    this.followerId = this.mysql ? "task_id" : "task_id::text";
   }
 
   /** @param insert writes tasks, and returns how many were new */
@@ -104,12 +104,15 @@ export class BatchStatements {
       await this.create(creates);
     } else if (this.mysql) {
       // An INSERT of a duplicate would lock the end of the table.
-      const known = await this.storedKeys(members);
+      const known = new Set((await this.selectMembers("CAST(member_key AS BINARY)", members)).map(text));
       members = members.filter((row) => !known.has(row.memberKey));
     }
     const added = await insert(members);
     // The INSERT drops a duplicate of either key. With a unique key, the batch would not wait for that work.
-    if (added < members.length && members.some(isUnique) && (await this.storedKeys(members)).size < members.length) throw new UniqueKeyTakenError(this.name);
+    if (added < members.length && members.some(isUnique)) {
+      const present = (await this.selectMembers("count(*)", members)).reduce<number>((sum, count) => sum + Number(count), 0);
+      if (present < members.length) throw new UniqueKeyTakenError(this.name);
+    }
     return added;
   }
 
@@ -117,7 +120,7 @@ export class BatchStatements {
     const status = this.mysql ? "batch_status" : "status"; // the column of the index
     const counts = Object.entries(COUNTS).map(([name, value]) => `count(CASE WHEN ${status} = '${value}' THEN 1 END) AS ${name}`);
     const [row] = await this.select<"status" | "task_id" | "waiting" | keyof typeof COUNTS>(
-      `SELECT b.status, ${this.followerId}, (SELECT count(*) FROM ${this.batches} AS c WHERE c.parent = b.name AND c.ended_at IS NULL) AS waiting, m.*` +
+      `SELECT b.status, ${this.followerId} AS task_id, (SELECT count(*) FROM ${this.batches} AS c WHERE c.parent = b.name AND c.ended_at IS NULL) AS waiting, m.*` +
         ` FROM ${this.batches} AS b, (SELECT ${counts.join(", ")} FROM ${this.tasks} WHERE batch = ${this.at(1)}) AS m WHERE b.name = ${this.at(2)}`,
       [this.name, this.name],
     );
@@ -153,17 +156,15 @@ export class BatchStatements {
     if ((await this.execute(sql, columns.map(([, , value]) => value))) !== 1) throw new BatchExistsError(this.name);
   }
 
-  /** Returns those keys of rows that the batch's stored members have. */
-  private async storedKeys(rows: readonly TaskRow[]): Promise<Set<string | undefined>> {
-    const keys = rows.flatMap((row) => row.memberKey ?? []);
-    const column = this.mysql ? "CAST(member_key AS BINARY)" : "member_key";
-    const stored = new Set<string | undefined>();
-    for (let start = 0; start < keys.length; start += MAX_LOOKUP) {
-      const chunk = keys.slice(start, start + MAX_LOOKUP);
-      const sql = `SELECT ${column} AS found FROM ${this.tasks} WHERE batch = ${this.at(1)} AND member_key IN (${chunk.map((_key, i) => this.at(i + 2)).join(", ")})`;
-      for (const { found } of await this.select<"found">(sql, [this.name, ...chunk])) stored.add(text(found));
+  /** Returns the values of one column for the stored members that have the keys of rows. */
+  private async selectMembers(column: string, rows: readonly TaskRow[]): Promise<Value[]> {
+    const values: Value[] = [];
+    for (let start = 0; start < rows.length; start += MAX_LOOKUP) {
+      const keys = rows.slice(start, start + MAX_LOOKUP).map((row) => row.memberKey ?? "");
+      const sql = `SELECT ${column} FROM ${this.tasks} WHERE batch = ${this.at(1)} AND member_key IN (${keys.map((_key, i) => this.at(i + 2)).join(", ")})`;
+      for (const row of await this.select(sql, [this.name, ...keys])) values.push(...Object.values(row));
     }
-    return stored;
+    return values;
   }
 
   /** Returns a placeholder. Positions start at 1. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, test, type TestContext } from "node:test";
-import { Fail, HoldType, Outbox, Retry, Snooze, type Transaction, withMaxAttempts } from "../src/index.js";
+import { Fail, HoldType, Outbox, Retry, Snooze, type Transaction, withFailureHandler, withMaxAttempts } from "../src/index.js";
 import { type DeliveryOptions, FakeOutbox, startDelivery } from "../src/testing/index.js";
 import { Database, missing } from "./database.js";
 import { libraries } from "./libraries.js";
@@ -25,6 +25,35 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       t.after(() => delivery.stop());
       return delivery;
     }
+
+    test("a batch grows, and is followed once", async (t) => {
+      const calls: unknown[] = [];
+      const delivery = await start(t, {
+        async Page({ payload, batch = "" }) {
+          calls.push(payload);
+          await commit((tx) => outbox.addToBatch(tx, batch, [{ type: "Page", payload: 2, memberKey: "2" }]));
+        },
+        Sum: ({ payload }) => calls.push(payload),
+      });
+      await commit(async (tx) => {
+        await outbox.addBatch(tx, "outer", [], { then: { type: "Sum", payload: 4 } });
+        await outbox.addBatch(tx, "김 %41+", [{ type: "Page", payload: 1 }], { then: { type: "Sum", payload: 3 }, parent: "outer" });
+      });
+      await delivery.settle();
+      assert.deepEqual(calls, [1, 2, 3, 4]);
+    });
+
+    test("a failure handler runs before settle reports the failure", async (t) => {
+      const failures: unknown[] = [];
+      const Pay = withFailureHandler(
+        () => new Fail("declined"),
+        ({ payload, failure }) => failures.push([payload, failure.uniqueKey, failure.mayHaveRun, failure.error.includes("declined")]),
+      );
+      const delivery = await start(t, { Pay });
+      await commit((tx) => outbox.enqueueTask(tx, { type: "Pay", payload: 7, uniqueKey: "k" }));
+      await assert.rejects(delivery.settle(), /declined/);
+      assert.deepEqual(failures, [[7, "k", false, true]]);
+    });
 
     test("a task is retried at once, its events are recorded, and later work is ignored", async (t) => {
       const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;

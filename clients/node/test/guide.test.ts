@@ -8,8 +8,9 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { drizzle } from "drizzle-orm/node-postgres";
-import { HoldType, Inbox, type TaskHandlers, withMaxAttempts } from "../src/index.js";
-import { runTask } from "../src/testing/index.js";
+import { HoldType, Inbox, type TaskHandlers, withFailureHandler, withMaxAttempts } from "../src/index.js";
+import { failureTask, FakeOutbox, runTask } from "../src/testing/index.js";
+import { recordingConnection } from "./connection.js";
 import { Database, missing } from "./database.js";
 
 const read = (path: string) => readFileSync(join(__dirname, "../../../..", path), "utf8").replace(/^ +/gm, "");
@@ -107,4 +108,24 @@ test("the guide's consumer applies a duplicate once", { skip: missing("postgres"
     },
   });
   assert.deepEqual(invoices, [{ total: 7 }]);
+});
+
+test("the guide's failure handler reports a failure only if nothing was charged", async () => {
+  const [charge, statuses] = [(_order: number, _key: string) => undefined, [] as string[]];
+  const setStatus = (order: number, status: string) => statuses.push(`${order} ${status}`);
+  const handlers: TaskHandlers<{ Charge: { order: number } }> = {
+    Charge: withFailureHandler(
+      ({ id, payload }) => charge(payload.order, id),
+      ({ payload, failure }) => payload && setStatus(payload.order, failure.mayHaveRun ? "in review" : "payment failed"),
+    ),
+  };
+  for (const mayHaveRun of [true, false]) await runTask(handlers, failureTask({ type: "Charge", payload: { order: 7 } }, { mayHaveRun }));
+  assert.deepEqual(statuses, ["7 in review", "7 payment failed"]);
+});
+
+test("the guide's batch has a member for each page", async () => {
+  const [outbox, { tx }, pages, upload] = [new FakeOutbox(), recordingConnection("postgres"), [1, 2], 7];
+  const members = pages.map((page) => ({ type: "Analyze", payload: { page } }));
+  await outbox.addBatch(tx, `upload-${upload}`, members, { then: { type: "Summarize", payload: { upload } } });
+  assert.deepEqual([(await outbox.findBatch(tx, "upload-7"))?.total, outbox.batches.get("upload-7")?.then?.payload], [2, { upload }]);
 });

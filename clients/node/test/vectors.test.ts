@@ -122,6 +122,48 @@ describe("statements.json", () => {
   });
 });
 
+describe("batches.json", () => {
+  const { cases, failures } = load("batches");
+  for (const c of cases) {
+    test(c.name, async () => {
+      const rest = [...c.statements];
+      const mysql = c.config.dialect === "mysql";
+      const query = (query: string | { sql: string }, args: unknown[]) => {
+        const { sql, args: expected, result, rows } = rest.shift();
+        assert.deepEqual([typeof query === "string" ? query : query.sql, args.length], [sql, expected.length]);
+        args.forEach((actual, i) => assertArgument(actual, expected[i]));
+        if (!rows) return Promise.resolve(mysql ? [{ affectedRows: result }] : { rowCount: result });
+        const names = c.call === "cancel" ? ["task_id"] : ["status", "task_id", "waiting", "pending", "running", "completed", "failed", "canceled"];
+        const named = rows.map((row: unknown[]) => Object.fromEntries(row.map((value, i) => [names[i], value])));
+        return Promise.resolve(mysql ? [named] : { rows: named });
+      };
+      const [tx, outbox, members] = [{ ...recordingConnection(c.config.dialect).tx, query }, new Outbox(), (c.members ?? []).map(toMessage)];
+      const calls: Record<string, () => Promise<unknown>> = {
+        add: () => outbox.addBatch(tx, c.batch, members, { then: c.then && toMessage(c.then), parent: c.parent }),
+        addTo: () => outbox.addToBatch(tx, c.batch, members),
+        find: () => outbox.findBatch(tx, c.batch),
+        cancel: () => outbox.cancelBatch(tx, c.batch),
+      };
+      const call = calls[c.call] ?? assert.fail(c.call);
+      const errors: Record<string, string> = { exists: "BatchExistsError", closed: "BatchClosedError", uniqueTaken: "UniqueKeyTakenError" };
+      if (c.refused) await assert.rejects(call, { field: new RegExp(c.refused) });
+      else if (c.error) await assert.rejects(call, { name: errors[c.error] });
+      else assert.deepEqual((await call()) ?? null, c.returns);
+      assert.deepEqual(rest, []);
+    });
+  }
+  for (const c of failures) {
+    test(c.name, async () => {
+      const T = outrider.withFailureHandler(
+        () => undefined,
+        ({ failure: { uniqueKey, errorClass, mayHaveRun, ...rest } }) => JSON.stringify({ ...rest, key: uniqueKey, class: errorClass, may_have_run: mayHaveRun }),
+      );
+      const response = await taskEndpoint({ secrets: SECRET, handlers: { T } })(taskRequest({ type: "T.failed", headers: { "outrider-failure": c.header } }));
+      assert.deepEqual(response.status === 422 ? null : await response.json(), c.failure);
+    });
+  }
+});
+
 describe("limits.json", () => {
   const { cases, configs, reservedHeaders } = load("limits");
   for (const c of cases) {
