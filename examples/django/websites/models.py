@@ -7,3 +7,15 @@ class Website(models.Model):
 
     class Meta:
         db_table = "websites"
+
+
+class Upload(models.Model):
+    name = models.CharField(max_length=200, primary_key=True)
+    summary = models.TextField(default="")
+    error = models.TextField(default="")
+
+
+class Chunk(models.Model):
+    upload = models.ForeignKey(Upload, models.CASCADE)
+    text = models.TextField()
+    analysis = models.TextField(default="")

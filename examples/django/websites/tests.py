@@ -1,11 +1,12 @@
-from unittest.mock import patch
+from contextlib import nullcontext
+from unittest.mock import ANY, patch
 
 import httpx
-from django.db import connection
+from django.db import connection, transaction
 from django.test import TestCase, TransactionTestCase
 from outrider.testing import Delivery, assert_enqueued, read_tasks
 
-from .models import Website
+from .models import Upload, Website
 from .tasks import outbox, tasks
 
 NEWS = httpx.Response(200, text="news", request=httpx.Request("POST", "/"))
@@ -23,3 +24,28 @@ class DeliveryTest(TransactionTestCase):
             self.client.post("/sites/a.example")
             delivery.wait()
         self.assertEqual(Website.objects.get().category, "news")
+
+
+class UploadTest(TransactionTestCase):
+    def process(self, response: httpx.Response, *, cancel: bool = False) -> object:
+        with patch("httpx.post", return_value=response), Delivery(connection, tasks) as delivery:
+            with transaction.atomic():
+                self.client.post("/uploads/a", "line\n" * 25, content_type="text/plain")
+                if cancel:
+                    self.client.post("/uploads/a/cancel")
+            with self.assertRaisesRegex(AssertionError, "failed") if response.is_error else nullcontext():
+                delivery.wait()
+            return self.client.get("/uploads/a/progress").json()
+
+    def test_upload_is_summarized(self) -> None:
+        progress = {"state": "Completed", "completed": 3, "total": 3, "summary": "news", "error": ""}
+        self.assertEqual(self.process(NEWS), progress)
+
+    def test_canceled_upload_is_not_summarized(self) -> None:
+        progress = {"state": "Canceled", "completed": 0, "total": 3, "summary": "", "error": ""}
+        self.assertEqual(self.process(NEWS, cancel=True), progress)
+
+    def test_failed_chunk_is_reported(self) -> None:
+        progress = {"state": "Open", "completed": 0, "total": 3, "summary": "", "error": ANY}
+        self.assertEqual(self.process(httpx.Response(422, text="unreadable")), progress)
+        self.assertIn("unreadable", Upload.objects.get().error)
