@@ -111,7 +111,7 @@ test("the guide's consumer applies a duplicate once", { skip: missing("postgres"
 });
 
 test("the guide's failure handler reports a failure only if nothing was charged", async () => {
-  const [charge, statuses] = [(_order: number, _key: string) => undefined, [] as string[]];
+  const [charge, statuses] = [(order: number, key: string) => `${order} ${key}`, [] as string[]];
   const setStatus = (order: number, status: string) => statuses.push(`${order} ${status}`);
   const handlers: TaskHandlers<{ Charge: { order: number } }> = {
     Charge: withFailureHandler(
