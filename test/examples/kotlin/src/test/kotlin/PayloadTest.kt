@@ -6,7 +6,9 @@ import dev.outrider.Task
 import dev.outrider.json.Jackson2Codec
 import dev.outrider.json.Jackson3Codec
 import dev.outrider.json.PayloadCodecs
+import dev.outrider.task.OnTaskFailed
 import dev.outrider.task.TaskContext
+import dev.outrider.task.TaskFailure
 import dev.outrider.task.TaskHandler
 import dev.outrider.task.TaskHandlers
 import dev.outrider.task.TaskOutcome
@@ -68,6 +70,9 @@ private class Handlers {
     @TaskHandler
     fun javaWait(wait: JavaWait) { received += wait }
 
+    @OnTaskFailed
+    fun waitFailed(wait: JavaWait?, failure: TaskFailure) { received += wait ?: failure.error }
+
     @TaskHandler("Paid")
     fun paid(task: TaskContext) = runBlocking {
         delay(1)
@@ -82,6 +87,11 @@ private class Handlers {
 class Suspending {
     @TaskHandler("Wait")
     suspend fun run() = delay(1)
+}
+
+class NotNullable {
+    @OnTaskFailed
+    fun failed(failure: TaskFailure, wait: JavaWait) {}
 }
 
 class PayloadTest {
@@ -120,6 +130,13 @@ class PayloadTest {
     @Test
     fun aSuspendingHandlerIsToldToBlock() {
         application.withBean(Suspending::class.java).run { assertThat(it.startupFailure).hasStackTraceContaining("in runBlocking") }
+    }
+
+    @Test
+    fun aFailureHandlerTakesANullablePayload() = withHandlers { handlers ->
+        handlers.run(TaskContext.of("JavaWait").withFailure(TaskFailure("1", "", "", "", "refused", "undecodable", false)), "[")
+        assertThat(bean.received).containsExactly("undecodable")
+        application.withBean(NotNullable::class.java).run { assertThat(it.startupFailure).hasStackTraceContaining("declare the parameter as JavaWait?") }
     }
 
     @Test

@@ -17,7 +17,7 @@ public final class InvalidMessageException extends IllegalArgumentException {
     this.field = field;
   }
 
-  /** Returns the position of the event or task in its batch. */
+  /** Returns the position of the event or task in the call, or -1 for an option of a batch. */
   public int getIndex() {
     return index;
   }

@@ -120,6 +120,48 @@ public interface Outbox {
     throw unsupported("findTaskByKey");
   }
 
+  /**
+   * Stores a batch with its members, and returns how many it has added. Members with the same
+   * {@link Task#memberKey} are added once. A batch without members completes after the commit,
+   * unless the transaction adds some. If the batch's parent is canceled, nothing is stored.
+   *
+   * <p>All calls for batches need the migration {@code batches} of the set {@code tasks}, and the
+   * privileges that {@code outrider migrate grants --with batches} prints.
+   *
+   * @throws BatchException.Exists if a batch has the name
+   * @throws BatchException.Closed if the parent has completed or does not exist
+   * @throws BatchException.UniqueTaken if another task holds the unique key of a member
+   */
+  default int enqueueBatch(Batch batch, Collection<Task> members) {
+    throw unsupported("enqueueBatch");
+  }
+
+  /**
+   * Adds members to an open batch, and returns how many were new. A member's handler can call it
+   * before it returns. That handler can run twice, so each member needs a {@link Task#memberKey}.
+   * Nothing is added to a canceled batch. The batch stays locked until the transaction ends.
+   *
+   * @throws BatchException.Closed if the batch has completed or does not exist
+   * @throws BatchException.UniqueTaken if another task holds the unique key of a member
+   */
+  default int addToBatch(String name, Collection<Task> members) {
+    throw unsupported("addToBatch");
+  }
+
+  /** Counts the members of a batch by state, with one query. The call needs no transaction. */
+  default Optional<BatchStatus> findBatch(String name) {
+    throw unsupported("findBatch");
+  }
+
+  /**
+   * Cancels an open batch. After the commit, none of its members starts, running ones are asked to
+   * stop, later additions are dropped, and the task that follows it does not run. If the batch has
+   * completed, this is {@link #stopTask} for that task. Returns false if nothing was canceled.
+   */
+  default boolean cancelBatch(String name) {
+    throw unsupported("cancelBatch");
+  }
+
   private UnsupportedOperationException unsupported(String method) {
     return new UnsupportedOperationException(getClass().getName() + " lacks Outbox." + method);
   }

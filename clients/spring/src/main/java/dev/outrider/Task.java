@@ -9,27 +9,29 @@ public final class Task extends Message<Task> {
   private final boolean once;
   private final @Nullable String group;
   private final int priority;
+  private final @Nullable String memberKey;
 
   private Task(
       Fields fields, @Nullable String uniqueKey, boolean once, @Nullable String group,
-      int priority) {
+      int priority, @Nullable String memberKey) {
     super(fields);
     this.uniqueKey = uniqueKey;
     this.once = once;
     this.group = group;
     this.priority = priority;
+    this.memberKey = memberKey;
   }
 
   /** Creates a task whose type is the {@link MessageType} or simple name of the payload class. */
   public static Task of(Object payload) {
     var fields = new Fields(typeOf(payload, "Task.of(type, payload)"), payload);
     fields.typeDerived = true;
-    return new Task(fields, null, false, null, 0);
+    return new Task(fields, null, false, null, 0, null);
   }
 
   /** Creates a task with the given type. */
   public static Task of(String type, @Nullable Object payload) {
-    return new Task(new Fields(type, payload), null, false, null, 0);
+    return new Task(new Fields(type, payload), null, false, null, 0, null);
   }
 
   /**
@@ -40,13 +42,13 @@ public final class Task extends Message<Task> {
    */
   @CheckReturnValue
   public Task unique(Object key) {
-    return new Task(fields, identifier("uniqueKey", key), once, group, priority);
+    return new Task(fields, identifier("uniqueKey", key), once, group, priority, memberKey);
   }
 
   /** Keeps the unique key in effect after the task is done, until retention deletes it. */
   @CheckReturnValue
   public Task once() {
-    return new Task(fields, uniqueKey, true, group, priority);
+    return new Task(fields, uniqueKey, true, group, priority, memberKey);
   }
 
   /**
@@ -55,13 +57,22 @@ public final class Task extends Message<Task> {
    */
   @CheckReturnValue
   public Task group(Object group) {
-    return new Task(fields, uniqueKey, once, identifier("group", group), priority);
+    return new Task(fields, uniqueKey, once, identifier("group", group), priority, memberKey);
   }
 
   /** Orders the due tasks of a type: higher values run first. From -32768 to 32767; default 0. */
   @CheckReturnValue
   public Task priority(int priority) {
-    return new Task(fields, uniqueKey, once, group, priority);
+    return new Task(fields, uniqueKey, once, group, priority, memberKey);
+  }
+
+  /**
+   * Identifies a member within its {@link Batch}, also after it has finished, in at most 255
+   * characters. A second member with that key is not added. Calls without a batch refuse it.
+   */
+  @CheckReturnValue
+  public Task memberKey(Object key) {
+    return new Task(fields, uniqueKey, once, group, priority, identifier("memberKey", key));
   }
 
   /** Reports whether the type comes from the payload's class. */
@@ -85,9 +96,13 @@ public final class Task extends Message<Task> {
     return priority;
   }
 
+  public @Nullable String getMemberKey() {
+    return memberKey;
+  }
+
   @Override
   Task copy(Fields changed) {
-    return new Task(changed, uniqueKey, once, group, priority);
+    return new Task(changed, uniqueKey, once, group, priority, memberKey);
   }
 
   @Override

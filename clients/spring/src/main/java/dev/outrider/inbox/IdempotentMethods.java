@@ -14,6 +14,7 @@ import org.springframework.util.ClassUtils;
 /** Refuses the {@link Idempotent} methods that the inbox cannot protect. */
 final class IdempotentMethods {
   private static final String TASK_HANDLER = "dev.outrider.task.TaskHandler";
+  private static final String ON_TASK_FAILED = "dev.outrider.task.OnTaskFailed";
   private static final String KAFKA = "org.springframework.kafka.annotation.Kafka";
   private static final String RABBIT = "org.springframework.amqp.rabbit.annotation.Rabbit";
   private static final Set<String> ACKNOWLEDGERS =
@@ -36,7 +37,7 @@ final class IdempotentMethods {
             && !AnnotatedElementUtils.hasAnnotation(beanClass, Async.class),
         method,
         "must not be @Async, because the message would be acknowledged before the commit");
-    if (annotations.isPresent(TASK_HANDLER)) {
+    if (annotations.isPresent(TASK_HANDLER) || annotations.isPresent(ON_TASK_FAILED)) {
       return false;
     }
     require(

@@ -58,6 +58,23 @@ record Checks(String kind, int index, Limits limits) {
     }
   }
 
+  /** Checks a batch's name or a member key. MySQL ignores trailing spaces in comparisons. */
+  void batchText(String field, String value) {
+    taskColumn(field, value);
+    if (value.isEmpty() || value.endsWith(" ")) {
+      throw refuse(field, "is empty or ends with a space", null);
+    }
+  }
+
+  /** Refuses the options that could delay the task after a batch, or drop it as a duplicate. */
+  void follower(Row<Task> row) {
+    String option = row.key() != null ? "uniqueKey"
+        : row.delayMicros() > 0 ? "delay" : row.availableAt() != null ? "availableAt" : null;
+    if (option != null) {
+      throw refuse(option, "cannot be used: this task is enqueued once, when the batch ends", null);
+    }
+  }
+
   /** Returns the delay, rounded up to microseconds. */
   long delayMicros(Message<?> message) {
     Duration delay = message.getDelay();
@@ -90,8 +107,12 @@ record Checks(String kind, int index, Limits limits) {
   }
 
   InvalidMessageException refuse(String field, String problem, @Nullable Throwable cause) {
+    return refuseWith(field, field + " " + problem, cause);
+  }
+
+  InvalidMessageException refuseWith(String field, String message, @Nullable Throwable cause) {
     return new InvalidMessageException(
-        index, field, kind + " " + index + ": " + field + " " + problem, cause);
+        index, field, kind + (index < 0 ? "" : " " + index) + ": " + message, cause);
   }
 
   private void message(Message<?> message) {

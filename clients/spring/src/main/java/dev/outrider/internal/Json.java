@@ -3,6 +3,7 @@ package dev.outrider.internal;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
@@ -14,6 +15,7 @@ public final class Json {
   private static final Pattern SCALAR =
       Pattern.compile("true|false|null|-?(?:0|[1-9]\\d*+)(?:\\.\\d++)?(?:[eE][+-]?\\d++)?");
   private static final Pattern ESCAPE = Pattern.compile("[\"\\\\/bfnrt]|u\\p{XDigit}{4}");
+  private static final Pattern ESCAPED = Pattern.compile("\\\\(" + ESCAPE + ")");
   private static final int MAX_DEPTH = 10_000;
 
   private final String text;
@@ -76,8 +78,48 @@ public final class Json {
     }
   }
 
-  /** Uses an explicit stack of closing brackets, so that deep nesting cannot overflow the JVM's. */
+  /** Reads the strings and booleans of a JSON object. The result is empty for any other input. */
+  public static Map<String, Object> members(byte[] bytes) {
+    var members = new HashMap<String, Object>();
+    var json = new Json(new String(bytes, StandardCharsets.UTF_8));
+    boolean more = isValid(bytes) && json.accept('{') && !json.peek('}');
+    for (; more; more = json.accept(',')) {
+      String name = unquote(json.next());
+      json.accept(':');
+      String value = json.next();
+      if (value.startsWith("\"")) {
+        members.put(name, unquote(value));
+      } else if (value.equals("true") || value.equals("false")) {
+        members.put(name, Boolean.valueOf(value));
+      }
+    }
+    return members;
+  }
+
+  /** Returns the text of the next value of a valid document. */
+  private String next() {
+    int start = position;
+    value();
+    return text.substring(start, position).strip();
+  }
+
+  private static String unquote(String quoted) {
+    return ESCAPED.matcher(quoted.substring(1, quoted.length() - 1)).replaceAll(escape -> {
+      String code = escape.group(1);
+      return Matcher.quoteReplacement(
+          code.length() > 1 ? Character.toString(Integer.parseInt(code.substring(1), 16))
+          : code.equals("/") ? code : escape.group().translateEscapes());
+    });
+  }
+
   private boolean document() {
+    boolean valid = value();
+    skipSpace();
+    return valid && position == text.length();
+  }
+
+  /** Uses an explicit stack of closing brackets, so that deep nesting cannot overflow the JVM's. */
+  private boolean value() {
     var open = new StringBuilder();
     do {
       boolean member = !open.isEmpty() && open.charAt(open.length() - 1) == '}';
@@ -91,8 +133,7 @@ public final class Json {
         return false;
       }
     } while (!open.isEmpty() && open.length() <= MAX_DEPTH);
-    skipSpace();
-    return open.isEmpty() && position == text.length();
+    return open.isEmpty();
   }
 
   private boolean endValue(StringBuilder open) {

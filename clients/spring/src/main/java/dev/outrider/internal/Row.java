@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param key for an event, null means the aggregate ID and empty means unordered; for a task, the
  *     unique key
  * @param headers includes the traceparent
+ * @param batch the batch of which the task is a member
  */
 public record Row<T extends Message<T>>(
     T message,
@@ -21,6 +22,8 @@ public record Row<T extends Message<T>>(
     String contentType,
     Map<String, String> headers,
     long delayMicros,
-    @Nullable Instant availableAt) {
+    @Nullable Instant availableAt,
+    @Nullable String batch,
+    @Nullable String memberKey) {
   public static final String DEFAULT_CONTENT_TYPE = "application/json";
 }

@@ -1,5 +1,6 @@
 package dev.outrider.internal;
 
+import dev.outrider.Batch;
 import dev.outrider.Event;
 import dev.outrider.InvalidMessageException;
 import dev.outrider.Limits;
@@ -43,34 +44,80 @@ public final class RowEncoder {
     for (Event event : events) {
       var check = new Checks("event", rows.size(), limits);
       check.event(event);
-      rows.add(row(event, event.isUnordered() ? "" : emptyToNull(event.getKey()), trace, check));
+      String key = event.isUnordered() ? "" : emptyToNull(event.getKey());
+      rows.add(row(event, key, null, null, trace, check));
     }
     return rows;
   }
 
   /** Converts all tasks, or refuses the first invalid one. */
   public List<Row<Task>> tasks(Collection<Task> tasks) {
+    return tasks(tasks, null);
+  }
+
+  private List<Row<Task>> tasks(Collection<Task> tasks, @Nullable String batch) {
     var rows = new ArrayList<Row<Task>>(tasks.size());
     String trace = trace();
     for (Task task : tasks) {
-      var check = new Checks("task", rows.size(), limits);
-      check.task(task);
-      Row<Task> row = row(task, emptyToNull(task.getUniqueKey()), trace, check);
-      if (row.payload() != null) {
-        checkHandler(row, rows.size());
-      }
-      rows.add(row);
+      rows.add(task(task, batch, trace, new Checks("task", rows.size(), limits)));
     }
     return rows;
   }
 
-  private void checkHandler(Row<Task> row, int index) {
-    try {
-      handlerCheck.accept(row.message(), row.payload());
-    } catch (InvalidMessageException e) {
-      throw new InvalidMessageException(
-          index, e.getField(), "task " + index + ": " + e.getMessage(), e.getCause());
+  /** Converts the members of a batch. Those that are added later need member keys. */
+  public List<Row<Task>> members(String batch, Collection<Task> tasks, boolean needKeys) {
+    List<Row<Task>> rows = tasks(tasks, batchName(batch));
+    for (int i = 0; needKeys && i < rows.size(); i++) {
+      if (rows.get(i).memberKey() == null) {
+        throw new Checks("task", i, limits).refuse(
+            "memberKey", "is required; use a key that is the same if the caller runs again", null);
+      }
     }
+    return rows;
+  }
+
+  /** Returns a batch's name if it is valid. */
+  public String batchName(String name) {
+    new Checks("batch", -1, limits).batchText("name", name);
+    return name;
+  }
+
+  /** Checks the options of a batch, and converts the task that follows it, if it has one. */
+  public @Nullable Row<Task> follower(Batch batch) {
+    if (batch.getParent() != null) {
+      var check = new Checks("batch", -1, limits);
+      check.batchText("parent", batch.getParent());
+      if (batch.getThen() == null) {
+        throw check.refuse("parent", "requires then(task)", null);
+      }
+    }
+    if (batch.getThen() == null) {
+      return null;
+    }
+    var check = new Checks("the task that follows the batch", -1, limits);
+    Row<Task> row = task(batch.getThen(), null, trace(), check);
+    check.follower(row);
+    return row;
+  }
+
+  private Row<Task> task(Task task, @Nullable String batch, @Nullable String trace, Checks check) {
+    check.task(task);
+    String memberKey = emptyToNull(task.getMemberKey());
+    if (memberKey != null) {
+      if (batch == null) {
+        throw check.refuse("memberKey", "is only for a member in enqueueBatch or addToBatch", null);
+      }
+      check.batchText("memberKey", memberKey);
+    }
+    Row<Task> row = row(task, emptyToNull(task.getUniqueKey()), batch, memberKey, trace, check);
+    if (row.payload() != null) {
+      try {
+        handlerCheck.accept(task, row.payload());
+      } catch (InvalidMessageException e) {
+        throw check.refuseWith(e.getField(), e.getMessage(), e.getCause());
+      }
+    }
+    return row;
   }
 
   /** Converts the task of a call that finds it by type and unique key. */
@@ -93,7 +140,8 @@ public final class RowEncoder {
   }
 
   private <T extends Message<T>> Row<T> row(
-      T message, @Nullable String key, @Nullable String trace, Checks check) {
+      T message, @Nullable String key, @Nullable String batch, @Nullable String memberKey,
+      @Nullable String trace, Checks check) {
     UUID id = message.getId();
     String contentType = emptyToNull(message.getContentType());
     return new Row<>(
@@ -104,7 +152,9 @@ public final class RowEncoder {
         contentType == null ? Row.DEFAULT_CONTENT_TYPE : contentType,
         headers(message, trace),
         check.delayMicros(message),
-        check.availableAt(message));
+        check.availableAt(message),
+        batch,
+        memberKey);
   }
 
   private byte @Nullable [] payload(@Nullable Object payload, Checks check) {

@@ -133,11 +133,11 @@ public final class Database {
             }
           });
       if (count > 0 && table != Table.INBOX) {
-        reportWrite(table);
+        reportWrite(table == Table.BATCHES ? Table.TASKS : table);
       }
       return count;
     } catch (DataAccessException e) {
-      throw explain(table, USUAL_GRANTS, e);
+      throw explain(table, grants(table), e);
     }
   }
 
@@ -166,7 +166,11 @@ public final class Database {
 
   /** Runs a query on a table. */
   public <T> List<T> query(Table table, String sql, RowMapper<T> mapper, Object... arguments) {
-    return queryWithGrant(table, USUAL_GRANTS, sql, mapper, arguments);
+    return queryWithGrant(table, grants(table), sql, mapper, arguments);
+  }
+
+  private static String grants(Table table) {
+    return table == Table.BATCHES ? USUAL_GRANTS + " --with batches" : USUAL_GRANTS;
   }
 
   /** Like {@link #query}, with the remedy for a missing privilege. */
@@ -210,6 +214,12 @@ public final class Database {
     if (table == Table.EVENTS && adoptedTable != null) {
       return "this application's relay reads " + adoptedTable + ", and Outbox.publish does not"
           + " write that table; insert the row into " + adoptedTable + " with your own code";
+    }
+    if (table == Table.BATCHES) {
+      return "batches and @OnTaskFailed need a migration; upgrade all instances and workers, and"
+          + " then set outrider.migrations.enabled=true and outrider.migrations.versions.tasks="
+          + (dialect() == Dialect.MYSQL ? 5 : 4) + ", with tasks in outrider.migrations.sets;"
+          + " or run: outrider migrate up" + migrateFlags(table);
     }
     return "create the table: outrider migrate up" + migrateFlags(table)
         + "; or set outrider.migrations.enabled=true, and check that outrider.migrations.sets"

@@ -20,6 +20,7 @@ import org.jspecify.annotations.Nullable;
 /** One multi-row INSERT of events or of tasks. The Go package generates the same statements. */
 final class Insert {
   static final String DO_NOTHING = " ON CONFLICT DO NOTHING";
+  static final String COUNT_DUPLICATE = " ON DUPLICATE KEY UPDATE asked = asked + 1";
   static final String MYSQL_NOW =
       "timestampdiff(microsecond, '1970-01-01 00:00:00', utc_timestamp(6))";
   private static final int MAX_PARAMETERS = 65_535;
@@ -31,7 +32,7 @@ final class Insert {
 
   /** The columns that a statement names only if one of its rows needs them. */
   private enum Column {
-    EVENT_KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT, GROUP_KEY, PRIORITY
+    EVENT_KEY, CONTENT_TYPE, HEADERS, AVAILABLE_AT, GROUP_KEY, PRIORITY, BATCH, MEMBER_KEY
   }
 
   /** A column of a task, with the expression and the argument that write it. */
@@ -131,7 +132,7 @@ final class Insert {
     }
     columns = needed;
     bytes = total;
-    unique |= row.message() instanceof Task && row.key() != null;
+    unique |= row.message() instanceof Task && row.key() != null || row.memberKey() != null;
     return rows.add(values);
   }
 
@@ -155,6 +156,9 @@ final class Insert {
     if (priority(row) != 0) {
       needed.add(Column.PRIORITY);
     }
+    if (row.batch() != null) {
+      needed.addAll(EnumSet.of(Column.BATCH, Column.MEMBER_KEY));
+    }
     return needed;
   }
 
@@ -170,7 +174,7 @@ final class Insert {
     Row<?> row = values.row();
     long size = ID_LENGTH + (row.payload() == null ? 0 : row.payload().length)
         + size(row.message().getType()) + size(row.key()) + size(row.message().getContentType())
-        + size(values.headers()) + size(group(row));
+        + size(values.headers()) + size(group(row)) + size(row.batch()) + size(row.memberKey());
     return row.message() instanceof Event event
         ? size + size(event.getAggregateType()) + size(event.getAggregateId())
         : size;
@@ -224,9 +228,7 @@ final class Insert {
     }
     sql.append(')');
     if (unique) {
-      sql.append(dialect == Dialect.MYSQL
-          ? " ON DUPLICATE KEY UPDATE asked = asked + 1"
-          : DO_NOTHING);
+      sql.append(dialect == Dialect.MYSQL ? COUNT_DUPLICATE : DO_NOTHING);
     }
     return sql.toString();
   }
@@ -237,7 +239,7 @@ final class Insert {
 
   private String expression(Column column, Row<?> row) {
     return switch (column) {
-      case EVENT_KEY, CONTENT_TYPE, GROUP_KEY -> "?";
+      case EVENT_KEY, CONTENT_TYPE, GROUP_KEY, BATCH, MEMBER_KEY -> "?";
       case PRIORITY -> cast("smallint");
       case HEADERS -> cast("json");
       case AVAILABLE_AT -> row.delayMicros() > 0 ? delayExpression() : cast("timestamptz");
@@ -270,6 +272,8 @@ final class Insert {
       case AVAILABLE_AT -> availableAt(values.row());
       case GROUP_KEY -> group(values.row());
       case PRIORITY -> priority(values.row());
+      case BATCH -> values.row().batch();
+      case MEMBER_KEY -> values.row().memberKey();
     };
   }
 

@@ -1,5 +1,7 @@
 package dev.outrider.jdbc;
 
+import dev.outrider.Batch;
+import dev.outrider.BatchStatus;
 import dev.outrider.Event;
 import dev.outrider.Limits;
 import dev.outrider.Outbox;
@@ -86,7 +88,7 @@ public final class JdbcOutbox implements Outbox {
   @Override
   public int enqueueAll(Collection<Task> tasks) {
     database.requireTransaction("Outbox.enqueue");
-    return new UniqueTasks(database, rows -> insert(Table.TASKS, rows)).write(encoder.tasks(tasks));
+    return writeTasks(encoder.tasks(tasks));
   }
 
   @Override
@@ -129,6 +131,40 @@ public final class JdbcOutbox implements Outbox {
   public Optional<TaskStatus> findTaskByKey(String type, Object uniqueKey) {
     Row<Task> row = encoder.keyedTask(Task.of(type, null).unique(uniqueKey));
     return new TaskLookup(database).byKey(row);
+  }
+
+  @Override
+  public int enqueueBatch(Batch batch, Collection<Task> members) {
+    database.requireTransaction("Outbox.enqueueBatch");
+    Row<Task> then = encoder.follower(batch);
+    List<Row<Task>> rows = encoder.members(batch.getName(), members, false);
+    return batches().create(batch, then, rows);
+  }
+
+  @Override
+  public int addToBatch(String name, Collection<Task> members) {
+    database.requireTransaction("Outbox.addToBatch");
+    return batches().add(name, encoder.members(name, members, true));
+  }
+
+  @Override
+  public Optional<BatchStatus> findBatch(String name) {
+    return batches().find(encoder.batchName(name));
+  }
+
+  @Override
+  public boolean cancelBatch(String name) {
+    database.requireTransaction("Outbox.cancelBatch");
+    return batches().cancel(encoder.batchName(name));
+  }
+
+  private Batches batches() {
+    options.requireSupport(database.dialect());
+    return new Batches(database, this::writeTasks);
+  }
+
+  private int writeTasks(List<Row<Task>> tasks) {
+    return new UniqueTasks(database, rows -> insert(Table.TASKS, rows)).write(tasks);
   }
 
   private TaskChange change(String operation, Task task) {

@@ -6,6 +6,7 @@ import org.jspecify.annotations.Nullable;
 public enum Table {
   EVENTS("outbox_events", ""),
   TASKS("outbox_tasks", " --set tasks"),
+  BATCHES("outbox_task_batches", " --set tasks"),
   INBOX("inbox_events", " --set inbox");
 
   final String sqlName;

@@ -16,51 +16,35 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.GenericTypeResolver;
+import org.springframework.core.KotlinDetector;
+import org.springframework.core.MethodParameter;
 import org.springframework.core.ResolvableType;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
-/** A validated {@link TaskHandler} method and the bean on which it runs. */
+/** A validated {@link TaskHandler} or {@link OnTaskFailed} method, and its bean. */
 final class HandlerMethod {
   private static final Set<String> RETURN_TYPES =
       Set.of("void", "java.lang.Void", "kotlin.Unit", TaskOutcome.class.getName());
   private static final int MAX_CAUSES = 20;
+  private static final int MAX_FAILED_TYPE = 255 - TaskFailure.TYPE_SUFFIX.length();
 
   private final Object bean;
   private final String name;
   private final Method method;
   private final @Nullable Type payloadType;
   private final String type;
-  private final @Nullable Schedule schedule;
-  private final boolean allowMissingFields;
+  private final boolean forFailures;
+  private @Nullable Schedule schedule;
+  private boolean allowMissingFields;
 
   HandlerMethod(
       Object bean, Class<?> beanClass, Method declared, TaskHandler annotation,
       UnaryOperator<String> placeholders) {
-    this.bean = bean;
+    this(bean, beanClass, declared, annotation.value(), false);
     allowMissingFields = annotation.allowMissingFields();
-    name = ClassUtils.getQualifiedMethodName(declared, beanClass);
-    requireSynchronous(beanClass, declared);
-    require(
-        !AopUtils.isCglibProxy(bean)
-            || (declared.getModifiers() & (Modifier.FINAL | Modifier.STATIC)) == 0,
-        "would bypass the bean's proxy: it must not be final or static (in Kotlin, make it open)");
-    method = AopUtils.selectInvocableMethod(declared, bean.getClass());
-    ReflectionUtils.makeAccessible(method);
-
-    List<Type> payloads =
-        Arrays.stream(declared.getGenericParameterTypes())
-            .filter(parameter -> parameter != TaskContext.class)
-            .toList();
-    require(payloads.size() <= 1, "may take only a payload and a TaskContext");
-    payloadType =
-        payloads.isEmpty() ? null : GenericTypeResolver.resolveType(payloads.get(0), beanClass);
-    type = annotation.value().isEmpty() ? defaultType() : annotation.value();
-    require(
-        Text.isHeaderValue(type),
-        "has a type that an HTTP header cannot carry: remove control characters and outer spaces");
     try {
       schedule = Schedule.of(
           type, placeholders.apply(annotation.cron()), placeholders.apply(annotation.zone()),
@@ -71,14 +55,67 @@ final class HandlerMethod {
     }
   }
 
+  HandlerMethod(Object bean, Class<?> beanClass, Method declared, OnTaskFailed annotation) {
+    this(bean, beanClass, declared, annotation.value(), true);
+    require(!type.isEmpty(), "needs a task type, as in @OnTaskFailed(\"SendReceipt\")");
+    require(
+        type.codePointCount(0, type.length()) <= MAX_FAILED_TYPE,
+        "has a type of more than " + MAX_FAILED_TYPE + " characters");
+    boolean kotlin = KotlinDetector.isKotlinReflectPresent()
+        && KotlinDetector.isKotlinType(declared.getDeclaringClass());
+    for (int i = 0; i < declared.getParameterCount(); i++) {
+      var parameter = new MethodParameter(declared, i);
+      Class<?> given = parameter.getParameterType();
+      require(
+          !isPayload(given) || !given.isPrimitive() && (!kotlin || parameter.isOptional()),
+          "must accept null for a payload that cannot be decoded: declare the parameter as "
+              + (kotlin ? given.getSimpleName() + "?" : "a class"));
+    }
+  }
+
+  private HandlerMethod(
+      Object bean, Class<?> beanClass, Method declared, String namedType, boolean forFailures) {
+    this.bean = bean;
+    this.forFailures = forFailures;
+    name = ClassUtils.getQualifiedMethodName(declared, beanClass);
+    requireSynchronous(beanClass, declared);
+    require(
+        !AopUtils.isCglibProxy(bean)
+            || (declared.getModifiers() & (Modifier.FINAL | Modifier.STATIC)) == 0,
+        "would bypass the bean's proxy: it must not be final or static (in Kotlin, make it open)");
+    method = AopUtils.selectInvocableMethod(declared, bean.getClass());
+    ReflectionUtils.makeAccessible(method);
+
+    List<Type> payloads =
+        Arrays.stream(declared.getGenericParameterTypes()).filter(this::isPayload).toList();
+    require(
+        payloads.size() <= 1,
+        "may take only a payload" + (forFailures ? ", a TaskFailure" : "") + " and a TaskContext");
+    payloadType =
+        payloads.isEmpty() ? null : GenericTypeResolver.resolveType(payloads.get(0), beanClass);
+    type = namedType.isEmpty() ? defaultType() : namedType;
+    require(
+        Text.isHeaderValue(type),
+        "has a type that an HTTP header cannot carry: remove control characters and outer spaces");
+  }
+
   private HandlerMethod(HandlerMethod sealed, Class<?> subclass) {
     bean = sealed.bean;
     name = sealed.name;
     method = sealed.method;
     payloadType = subclass;
     type = TypeNames.of(subclass);
-    schedule = null;
+    forFailures = sealed.forFailures;
     allowMissingFields = sealed.allowMissingFields;
+  }
+
+  private boolean isPayload(Type parameter) {
+    return parameter != TaskContext.class && !(forFailures && parameter == TaskFailure.class);
+  }
+
+  /** Makes a failure handler accept the payloads that the handler of its type accepts. */
+  void decodeLike(HandlerMethod handler) {
+    allowMissingFields = handler.allowMissingFields;
   }
 
   /** Returns a handler for each concrete subclass of a sealed payload class that names the type. */
@@ -116,7 +153,7 @@ final class HandlerMethod {
     Class<?> payloadClass = payloadClass();
     require(
         !payloadClass.isArray() && !payloadClass.getPackageName().startsWith("java."),
-        "needs a task type, as in @TaskHandler(\"SendReceipt\")");
+        "needs a task type, as in " + annotation() + "(\"SendReceipt\")");
     return TypeNames.of(payloadClass);
   }
 
@@ -124,12 +161,21 @@ final class HandlerMethod {
     return ResolvableType.forType(payloadType).toClass();
   }
 
-  private void require(boolean condition, String problem) {
+  void require(boolean condition, String problem) {
     if (!condition) {
-      throw new IllegalStateException("@TaskHandler " + name + " " + problem);
+      throw new IllegalStateException(annotation() + " " + name + " " + problem);
     }
   }
 
+  private String annotation() {
+    return forFailures ? "@OnTaskFailed" : "@TaskHandler";
+  }
+
+  boolean isForFailures() {
+    return forFailures;
+  }
+
+  /** For a failure handler, returns the type of the tasks that fail. */
   String type() {
     return type;
   }
@@ -152,32 +198,30 @@ final class HandlerMethod {
 
   /** Runs one attempt. Whatever the handler throws becomes an outcome. */
   TaskOutcome run(TaskContext task, byte[] body, PayloadCodec codec) {
+    TaskFailure failure = forFailures ? TaskFailure.of(task) : null;
+    if (forFailures && failure == null) {
+      return TaskOutcome.fail("a failure task needs a valid " + TaskFailure.HEADER + " header");
+    }
     Object payload = null;
     if (payloadType != null) {
       try {
-        boolean isRaw = payloadType == String.class || payloadType == byte[].class;
-        String renamed =
-            allowMissingFields || isRaw ? null : codec.findRenamedField(body, payloadType);
-        if (renamed != null) {
-          // During a deployment, an instance of the other release can run the task.
-          throw new IllegalStateException("the payload does not match " + name + ": a field may"
-              + " have been renamed: " + renamed + "; add @JsonAlias with the other name, or if"
-              + " zero is correct, use @TaskHandler(allowMissingFields = true)");
-        }
-        payload = codec.decode(body, payloadType);
-      } catch (IllegalArgumentException e) {
-        return TaskOutcome.fail("cannot decode the payload: " + e.getMessage()).causedBy(e);
+        payload = decode(body, codec);
       } catch (RuntimeException e) {
-        return outcomeOf(e);
+        if (!forFailures) {
+          return e instanceof IllegalArgumentException
+              ? TaskOutcome.fail("cannot decode the payload: " + e.getMessage()).causedBy(e)
+              : outcomeOf(e);
+        }
       }
-      if (payload == null) {
+      if (payload == null && !forFailures) {
         return TaskOutcome.fail("the payload is null; expected " + payloadType.getTypeName());
       }
     }
     Class<?>[] parameters = method.getParameterTypes();
     Object[] arguments = new Object[parameters.length];
     for (int i = 0; i < arguments.length; i++) {
-      arguments[i] = parameters[i] == TaskContext.class ? task : payload;
+      arguments[i] =
+          isPayload(parameters[i]) ? payload : parameters[i] == TaskContext.class ? task : failure;
     }
     try {
       Object result = method.invoke(bean, arguments);
@@ -187,6 +231,18 @@ final class HandlerMethod {
     } catch (IllegalAccessException e) {
       return outcomeOf(e);
     }
+  }
+
+  private @Nullable Object decode(byte[] body, PayloadCodec codec) {
+    boolean isRaw = payloadType == String.class || payloadType == byte[].class;
+    String renamed = allowMissingFields || isRaw ? null : codec.findRenamedField(body, payloadType);
+    if (renamed != null) {
+      // During a deployment, an instance of the other release can run the task.
+      throw new IllegalStateException("the payload does not match " + name + ": a field may"
+          + " have been renamed: " + renamed + "; add @JsonAlias with the other name, or if"
+          + " zero is correct, use @TaskHandler(allowMissingFields = true)");
+    }
+    return codec.decode(body, payloadType);
   }
 
   private static TaskOutcome outcomeOf(Throwable thrown) {

@@ -24,7 +24,7 @@ record PayloadCheck(Map<String, HandlerMethod> handlers, PayloadCodec codec) {
     HandlerMethod handler = handlers.get(task.getType());
     if (handler == null) {
       for (HandlerMethod other : handlers.values()) {
-        if (other.isNamedAfterPayload() && other.takes(given)) {
+        if (!other.isForFailures() && other.isNamedAfterPayload() && other.takes(given)) {
           throw refuse("type", task.getType() + " has no handler, although " + other
               + " takes a supertype: seal the hierarchy and give each class a unique name or"
               + " @MessageType, or use Task.of(\"" + other.type() + "\", payload)", null);

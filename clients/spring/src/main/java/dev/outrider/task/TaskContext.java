@@ -1,5 +1,7 @@
 package dev.outrider.task;
 
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
@@ -8,6 +10,7 @@ import java.util.OptionalInt;
 import java.util.TreeMap;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
+import org.springframework.util.StringUtils;
 
 /**
  * Describes one attempt to run a task. The signature covers the ID, the type and the aggregate ID.
@@ -21,6 +24,7 @@ import org.jspecify.annotations.Nullable;
 public record TaskContext(
     String id, String type, String aggregateId, int attempt, Map<String, String> headers) {
   private static final String MAX_ATTEMPTS = "Outrider-Max-Attempts";
+  private static final String BATCH = "Outrider-Batch";
 
   /** Copies the headers. */
   public TaskContext {
@@ -39,10 +43,32 @@ public record TaskContext(
 
   /** Returns a copy with another attempt number and limit, for {@link TaskHandlers#run}. */
   public TaskContext withAttempt(int attempt, int maxAttempts) {
+    return new TaskContext(
+        id, type, aggregateId, attempt, headersWith(MAX_ATTEMPTS, Integer.toString(maxAttempts)));
+  }
+
+  /** Returns a copy that is a member of a batch, for {@link TaskHandlers#run}. */
+  public TaskContext withBatch(String batch) {
+    String encoded = URLEncoder.encode(batch, StandardCharsets.UTF_8).replace("+", "%20");
+    return new TaskContext(id, type, aggregateId, attempt, headersWith(BATCH, encoded));
+  }
+
+  /** Returns a copy for which {@link TaskHandlers#run} calls the type's {@link OnTaskFailed}. */
+  public TaskContext withFailure(TaskFailure failure) {
+    return new TaskContext(id, type + TaskFailure.TYPE_SUFFIX, failure.id(), attempt,
+        headersWith(TaskFailure.HEADER, failure.header()));
+  }
+
+  private Map<String, String> headersWith(String name, String value) {
     var changed = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
     changed.putAll(headers);
-    changed.put(MAX_ATTEMPTS, Integer.toString(maxAttempts));
-    return new TaskContext(id, type, aggregateId, attempt, changed);
+    changed.put(name, value);
+    return changed;
+  }
+
+  /** Returns the name of the batch of which the task is a member, or an empty string. */
+  public String batch() {
+    return StringUtils.uriDecode(headers.getOrDefault(BATCH, ""), StandardCharsets.UTF_8);
   }
 
   /**
@@ -57,7 +83,7 @@ public record TaskContext(
 
   /**
    * Reports whether the task becomes FAILED if this attempt fails. It is false if {@link
-   * #maxAttempts} is unknown.
+   * #maxAttempts} is unknown. To act on a failure, use {@link OnTaskFailed}.
    */
   public boolean isLastAttempt() {
     OptionalInt limit = maxAttempts();

@@ -3,6 +3,7 @@ package dev.outrider.task;
 import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
 import dev.outrider.inbox.CurrentMessage;
+import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
@@ -13,6 +14,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
@@ -25,8 +27,8 @@ import org.springframework.util.ClassUtils;
 import org.springframework.util.function.SingletonSupplier;
 
 /**
- * The {@link TaskHandler} methods of an application. In a test, inject this bean and call {@code
- * run}, which runs a handler once without HTTP or a worker.
+ * The {@link TaskHandler} and {@link OnTaskFailed} methods of an application. In a test, inject
+ * this bean and call {@code run}, which runs a handler once without HTTP or a worker.
  */
 public final class TaskHandlers implements SmartInitializingSingleton {
   private static final Log LOG = LogFactory.getLog(TaskHandlers.class);
@@ -81,6 +83,14 @@ public final class TaskHandlers implements SmartInitializingSingleton {
     return byType.obtain().keySet();
   }
 
+  /** Describes the handler of a type to the child process. */
+  Map<String, Object> entry(String type) {
+    HandlerMethod handler = byType.obtain().get(type);
+    return handler.isForFailures()
+        ? Map.of("type", type, "failure_of", handler.type())
+        : Map.of("type", type);
+  }
+
   String describe() {
     return types().equals(Set.of("")) ? "tasks without a type" : "the task types " + types();
   }
@@ -130,26 +140,52 @@ public final class TaskHandlers implements SmartInitializingSingleton {
 
   private static Map<String, HandlerMethod> discover(ConfigurableListableBeanFactory beans) {
     var handlers = new TreeMap<String, HandlerMethod>();
+    var onFailed = new TreeMap<String, HandlerMethod>();
     for (String name : beans.getBeanNamesForType(Object.class)) {
       Class<?> target = AutoProxyUtils.determineTargetClass(beans, name);
       if (target == null || ScopedProxyUtils.isScopedTarget(name)) {
         continue;
       }
       Class<?> beanClass = ClassUtils.getUserClass(target);
-      annotatedMethods(beanClass).forEach((method, annotation) -> {
+      annotatedMethods(beanClass, TaskHandler.class).forEach((method, annotation) -> {
         var handler = new HandlerMethod(
             beans.getBean(name), beanClass, method, annotation,
             text -> Objects.requireNonNullElse(beans.resolveEmbeddedValue(text), ""));
-        HandlerMethod other = handlers.put(handler.type(), handler);
-        if (other != null) {
-          throw new IllegalStateException(
-              "the task type \"%s\" has two handlers: %s and %s"
-                  .formatted(handler.type(), other, handler));
-        }
+        add(handlers, handler.type(), handler);
+      });
+      annotatedMethods(beanClass, OnTaskFailed.class).forEach((method, annotation) -> {
+        var handler = new HandlerMethod(beans.getBean(name), beanClass, method, annotation);
+        add(onFailed, handler.type(), handler);
       });
     }
     addSubclasses(handlers);
+    addFailureHandlers(handlers, onFailed);
     return Collections.unmodifiableMap(handlers);
+  }
+
+  private static void add(Map<String, HandlerMethod> handlers, String type, HandlerMethod handler) {
+    HandlerMethod other = handlers.put(type, handler);
+    if (other != null) {
+      throw new IllegalStateException("the task type \"%s\" has two %s: %s and %s".formatted(
+          type, other.isForFailures() ? "failure handlers" : "handlers", other, handler));
+    }
+  }
+
+  /** A failure handler for a sealed class applies to those of its types that have a handler. */
+  private static void addFailureHandlers(
+      Map<String, HandlerMethod> handlers, Map<String, HandlerMethod> onFailed) {
+    for (HandlerMethod handler : onFailed.values()) {
+      handler.require(
+          Stream.concat(Stream.of(handler), handler.forSubclasses())
+              .anyMatch(covered -> handlers.containsKey(covered.type())),
+          "needs a @TaskHandler for the type \"" + handler.type() + "\" in this application");
+    }
+    addSubclasses(onFailed);
+    onFailed.keySet().retainAll(handlers.keySet());
+    onFailed.forEach((type, handler) -> {
+      handler.decodeLike(handlers.get(type));
+      add(handlers, type + TaskFailure.TYPE_SUFFIX, handler);
+    });
   }
 
   /** A type keeps its own handler. One that several subclasses share gets none. */
@@ -164,12 +200,13 @@ public final class TaskHandlers implements SmartInitializingSingleton {
         });
   }
 
-  private static Map<Method, TaskHandler> annotatedMethods(Class<?> beanClass) {
+  private static <A extends Annotation> Map<Method, A> annotatedMethods(
+      Class<?> beanClass, Class<A> annotation) {
     if (beanClass.getName().startsWith("org.springframework.")) {
       return Map.of();
     }
-    MethodIntrospector.MetadataLookup<TaskHandler> lookup =
-        method -> AnnotatedElementUtils.findMergedAnnotation(method, TaskHandler.class);
+    MethodIntrospector.MetadataLookup<A> lookup =
+        method -> AnnotatedElementUtils.findMergedAnnotation(method, annotation);
     try {
       return MethodIntrospector.selectMethods(beanClass, lookup);
     } catch (IllegalStateException | LinkageError e) {

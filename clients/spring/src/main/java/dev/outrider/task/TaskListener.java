@@ -85,10 +85,10 @@ public final class TaskListener implements SmartLifecycle {
         TaskProtocol.checkMaxBody(options.maxBody()));
   }
 
-  /** Returns the type of each handler, with its schedule if it has one. */
+  /** Returns the type of each handler, with its schedule or the type whose failures it handles. */
   public List<Map<String, Object>> handlers() {
     var byType = new TreeMap<String, Map<String, Object>>();
-    handlers.types().forEach(type -> byType.put(type, Map.of("type", type)));
+    handlers.types().forEach(type -> byType.put(type, handlers.entry(type)));
     handlers.schedules().forEach(schedule -> byType.put(schedule.type(), schedule.entry()));
     return List.copyOf(byType.values());
   }

@@ -54,9 +54,11 @@ public final class DatabaseMessages implements RecordedMessages {
   public List<RecordedTask> tasks() {
     return read(Table.TASKS, (row, index) -> {
       boolean migrated = hasColumn(row, "priority");
+      boolean batches = hasColumn(row, "batch");
       return new RecordedTask(
           fields(row, "task"), row.getString("unique_key"), row.getBoolean("unique_kept"),
-          migrated ? row.getString("group_key") : null, migrated ? row.getInt("priority") : 0);
+          migrated ? row.getString("group_key") : null, migrated ? row.getInt("priority") : 0,
+          batches ? row.getString("batch") : null, batches ? row.getString("member_key") : null);
     });
   }
 

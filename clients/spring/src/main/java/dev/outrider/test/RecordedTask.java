@@ -9,15 +9,19 @@ public final class RecordedTask extends RecordedMessage {
   private final boolean once;
   private final @Nullable String group;
   private final int priority;
+  private final @Nullable String batch;
+  private final @Nullable String memberKey;
 
   RecordedTask(
       Fields fields, @Nullable String uniqueKey, boolean once, @Nullable String group,
-      int priority) {
+      int priority, @Nullable String batch, @Nullable String memberKey) {
     super(fields);
     this.uniqueKey = uniqueKey;
     this.once = once;
     this.group = group == null || group.isEmpty() ? null : group;
     this.priority = priority;
+    this.batch = batch;
+    this.memberKey = memberKey;
   }
 
   public @Nullable String getUniqueKey() {
@@ -36,8 +40,17 @@ public final class RecordedTask extends RecordedMessage {
     return priority;
   }
 
+  /** Returns the name of the batch of which the task is a member, or null. */
+  public @Nullable String getBatch() {
+    return batch;
+  }
+
+  public @Nullable String getMemberKey() {
+    return memberKey;
+  }
+
   RecordedTask movedTo(@Nullable Instant time) {
-    return new RecordedTask(fieldsAt(time), uniqueKey, once, group, priority);
+    return new RecordedTask(fieldsAt(time), uniqueKey, once, group, priority, batch, memberKey);
   }
 
   @Override

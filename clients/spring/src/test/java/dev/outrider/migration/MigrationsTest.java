@@ -2,7 +2,9 @@ package dev.outrider.migration;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
+import dev.outrider.Batch;
 import dev.outrider.Outbox;
 import dev.outrider.Task;
 import dev.outrider.TestDatabase;
@@ -24,6 +26,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
@@ -71,7 +74,7 @@ class MigrationsTest {
     try (var db = TestDatabase.empty(server)) {
       for (int start = 0; start < 2; start++) {
         application(db, ENABLED).run(context -> assertUsable(db, context));
-        assertThat(versions(db)).contains(server == Server.POSTGRES ? "stream 5" : "stream 4", server == Server.POSTGRES ? "tasks 3" : "tasks 4");
+        assertThat(versions(db)).contains(server == Server.POSTGRES ? "stream 5" : "stream 4", server == Server.POSTGRES ? "tasks 4" : "tasks 5");
       }
       application(db, ENABLED).withPropertyValues(latestVersions(db)).run(context -> assertUsable(db, context));
       application(db, ENABLED).run(context -> assertUsable(db, context));
@@ -93,6 +96,27 @@ class MigrationsTest {
       assertThat(versions(db)).containsExactly(previousStream(server), previousTasks(server));
       assertApplicationHistory(db);
       TestDatabase.outrider("migrate", "status", "--db", db.dsn(), "--set", "stream,tasks");
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"POSTGRES, property", "POSTGRES, command", "MYSQL, property", "MYSQL, command", "MARIADB, property"})
+  void batchesWorkAfterTheAdviceOfTheirRefusal(Server server, String remedy) {
+    try (var db = previousDefaults(server)) {
+      application(db, ENABLED, SETS).run(context -> {
+        Outbox outbox = context.getBean(Outbox.class);
+        Runnable enqueue = () -> db.transactions().execute(status -> outbox.enqueueBatch(Batch.named("a"), List.of(Task.of("T", null))));
+        String advice = catchThrowable(enqueue::run).getMessage();
+        assertThatThrownBy(() -> outbox.findBatch("a")).hasMessageContaining("outrider.migrations.versions.tasks=");
+        if (remedy.equals("property")) {
+          var properties = Pattern.compile("outrider\\.[a-z.]+=\\w+").matcher(advice).results().map(MatchResult::group);
+          application(db, properties.toArray(String[]::new)).run(restarted -> assertUsable(db, restarted));
+        } else {
+          TestDatabase.outrider((advice.replaceAll("(?s).* run: outrider ([^(]*) \\(.*", "$1") + " --db " + db.dsn()).split(" "));
+        }
+        enqueue.run();
+        assertThat(outbox.findBatch("a").orElseThrow().pending()).isOne();
+      });
     }
   }
 
