@@ -20,6 +20,7 @@
     <module>websites</module>
     <module>orders</module>
     <module>billing</module>
+    <module>payments</module>
   </modules>
 
   <dependencies>
