@@ -170,6 +170,19 @@ func TestSpringPaymentOutlastsItsLastAttempt(t *testing.T) {
 	p.expect(2, "outbox_tasks where task_type = 'ChargeCard.failed' and status = 'DONE'")
 }
 
+// A separate worker calls the failure handler through Spring MVC.
+func TestSpringPaymentsWithASeparateWorker(t *testing.T) {
+	t.Parallel()
+	p := deployPayments(t)
+	p.configure(p.output("java", p.javaArguments("--outrider.print-config", "--outrider.tasks.listen="+p.address)...))
+	p.start("--outrider.embedded.enabled=false", "--outrider.tasks.secrets=${WEBHOOK_SECRET}")
+	p.outrider("run")
+	p.pay(1, 0)
+	p.awaitCalls(1)
+	p.api.release()
+	p.expectHistory(1, "FAILED")
+}
+
 func TestSpringGuideShowsTheTestedFailureHandlerAndBatch(t *testing.T) {
 	t.Parallel()
 	blocks := doctest.Read(t, "docs/guides/spring.md").Blocks("java")

@@ -6,6 +6,9 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import dev.outrider.Batch;
+import dev.outrider.BatchException;
+import dev.outrider.BatchStatus;
 import dev.outrider.Event;
 import dev.outrider.InvalidMessageException;
 import dev.outrider.Limits;
@@ -19,6 +22,7 @@ import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.OffsetDateTime;
 import java.time.temporal.ChronoUnit;
@@ -28,6 +32,7 @@ import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.function.Function;
@@ -38,11 +43,14 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.function.ThrowingConsumer;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 /** Runs the cases of clients/testdata that concern enqueueing. */
 class VectorsTest {
   private static final ObjectMapper JSON = new ObjectMapper();
   private static final Jackson2Codec CODEC = new Jackson2Codec();
+  private static final List<String> BATCH_COLUMNS = List.of("status", "task_id", "waiting", "pending", "running", "completed", "failed", "canceled");
 
   @TestFactory
   Stream<DynamicTest> statements() throws IOException {
@@ -117,13 +125,54 @@ class VectorsTest {
     });
   }
 
+  @TestFactory
+  Stream<DynamicTest> batches() throws IOException {
+    return cases("batches", "cases", test -> {
+      Iterator<JsonNode> statements = test.get("statements").iterator();
+      DataSource source = scripted(test.at("/config/dialect").asText(), statements);
+      var outbox = new JdbcOutbox(new Database(source, null), CODEC);
+      Supplier<Object> call = () -> new TransactionTemplate(new JdbcTransactionManager(source)).execute(status -> callBatch(outbox, test));
+      if (test.has("refused")) {
+        assertThat(catchThrowableOfType(InvalidMessageException.class, call::get).getField()).isEqualTo(test.get("refused").asText());
+      } else if (test.has("error")) {
+        assertThat(catchThrowableOfType(BatchException.class, call::get).getClass().getSimpleName()).isEqualToIgnoringCase(test.get("error").asText());
+      } else {
+        assertThat(call.get()).isEqualTo(JSON.treeToValue(test.get("returns"), Object.class));
+      }
+      assertThat(statements).isExhausted();
+    });
+  }
+
+  private static Object callBatch(JdbcOutbox outbox, JsonNode test) {
+    String name = text(test, "batch");
+    Batch batch = test.has("then") ? Batch.named(name).then(task(test.get("then"))) : Batch.named(name);
+    List<Task> members = list(test.path("members"), VectorsTest::task);
+    return switch (test.get("call").asText()) {
+      case "add" -> outbox.enqueueBatch(test.has("parent") ? batch.parent(text(test, "parent")) : batch, members);
+      case "addTo" -> outbox.addToBatch(name, members);
+      case "cancel" -> outbox.cancelBatch(name);
+      default -> outbox.findBatch(name).map(VectorsTest::describe).orElse(null);
+    };
+  }
+
+  private static Map<String, Object> describe(BatchStatus batch) {
+    String state = batch.state().name();
+    return Map.of("state", state.charAt(0) + state.substring(1).toLowerCase(Locale.ROOT), "thenId", batch.thenId().toString(), "total", batch.total(),
+        "pending", batch.pending(), "running", batch.running(), "completed", batch.completed(), "failed", batch.failed(), "canceled", batch.canceled());
+  }
+
   /** Returns a data source that expects the statements in order. One handler plays every JDBC role. */
   private static DataSource scripted(String dialect, Iterator<JsonNode> statements) {
     var handler = new InvocationHandler() {
       private final List<Object> arguments = new ArrayList<>();
       private String sql;
       private JsonNode result;
-      private int rows;
+      private Iterator<JsonNode> rows;
+      private JsonNode row;
+
+      private JsonNode column(Object name) {
+        return row.get(name instanceof Integer position ? position - 1 : BATCH_COLUMNS.indexOf(name));
+      }
 
       @Override
       public Object invoke(Object self, Method method, Object[] args) throws IOException {
@@ -136,17 +185,23 @@ class VectorsTest {
           case "executeUpdate", "executeQuery" -> {
             JsonNode expected = statements.next();
             assertStatement(expected, sql, arguments.toArray());
-            result = expected.get("result");
-            rows = result.isNull() ? 0 : 1;
+            result = expected.path("result");
+            rows = (result.isNumber() ? JSON.createArrayNode().add(JSON.createArrayNode().add(result)) : expected.path("rows")).iterator();
           }
+          case "next" -> row = rows.hasNext() ? rows.next() : null;
           default -> { }
         }
         return switch (method.getName()) {
           case "getDatabaseProductName" -> dialect.equals("mysql") ? "MySQL" : "PostgreSQL";
           case "executeUpdate" -> result.asInt();
-          case "getLong" -> result.asLong();
-          case "next" -> rows-- > 0;
+          case "getLong" -> column(args[0]).asLong();
+          case "getInt" -> column(args[0]).asInt();
+          case "getString" -> column(args[0]).textValue();
+          case "getBytes" -> column(args[0]).asText().getBytes(StandardCharsets.UTF_8);
+          case "next" -> row != null;
           case "hashCode" -> 0;
+          case "equals" -> self == args[0];
+          case "getAutoCommit", "isReadOnly", "isWrapperFor", "isClosed" -> false;
           default -> method.getReturnType().isInterface() ? proxy(method.getReturnType(), this) : null;
         };
       }
@@ -241,6 +296,7 @@ class VectorsTest {
     Task task = Task.of(text(node, "type"), value(node.path("payload")));
     task = node.has("uniqueKey") ? task.unique(text(node, "uniqueKey")) : task;
     task = node.has("group") ? task.group(text(node, "group")) : task;
+    task = node.has("memberKey") ? task.memberKey(text(node, "memberKey")) : task;
     task = task.priority(node.path("priority").asInt());
     return options(node.path("once").asBoolean() ? task.once() : task, node);
   }

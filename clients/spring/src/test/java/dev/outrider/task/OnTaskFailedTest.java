@@ -3,7 +3,11 @@ package dev.outrider.task;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
 import dev.outrider.json.Jackson2Codec;
+import java.io.File;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -82,20 +86,32 @@ class OnTaskFailedTest {
 
   @Test
   void readsEscapesAndIgnoresUnknownFields() {
-    run("{\"new\":[{\"id\":\"2\"}], \"id\" : \"1\",\"class\":\"c\",\"error\":\"\\u003c\\/\\t\\\\n\\ud83c\\udf89\",\"may_have_run\":false}");
+    String json = "{\"new\":[{\"id\":\"2\"}], \"id\" : \"1\",\"class\":\"c\",\"error\":\"\\u003c\\/\\t\\\\n\\ud83c\\udf89\",\"may_have_run\":false}";
+    statusFor(Map.of("Outrider-Failure", Base64.getEncoder().encodeToString(json.getBytes(StandardCharsets.UTF_8))));
     assertThat(shop.received).endsWith(new TaskFailure("1", "", "", "", "c", "</\t\\n🎉", false));
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"", "{}", "[]", "{\"id\":", "{\"id\":\"1\",\"class\":\"c\",\"error\":\"e\",\"may_have_run\":\"no\"}"})
-  void rejectsAnInvalidHeader(String json) {
-    assertThat(TaskResponse.of(run(json)).status()).isEqualTo(422);
-    assertThat(shop.received).isEmpty();
+  static Stream<JsonNode> headers() throws IOException {
+    return new ObjectMapper().readTree(new File("../testdata/batches.json")).get("failures").valueStream();
   }
 
-  private TaskOutcome run(String json) {
-    String header = Base64.getEncoder().encodeToString(json.getBytes(StandardCharsets.UTF_8));
-    return handlers.run(new TaskContext("2", "Charge.failed", "1", 1, Map.of("outrider-failure", header)));
+  @ParameterizedTest
+  @MethodSource("headers")
+  void agreesWithTheOtherClients(JsonNode vector) {
+    JsonNode want = vector.get("failure");
+    assertThat(statusFor(Map.of("outrider-failure", vector.get("header").asText()))).isEqualTo(want.isNull() ? 422 : 204);
+    assertThat(shop.received.stream().skip(1)).isEqualTo(want.isNull() ? List.of() : List.of(new TaskFailure(
+        want.get("id").asText(), want.path("key").asText(), want.path("group").asText(), want.path("batch").asText(),
+        want.get("class").asText(), want.get("error").asText(), want.get("may_have_run").asBoolean())));
+  }
+
+  @Test
+  void rejectsRequestWithoutTheHeader() {
+    assertThat(statusFor(Map.of())).isEqualTo(422);
+  }
+
+  private int statusFor(Map<String, String> headers) {
+    return TaskResponse.of(handlers.run(new TaskContext("2", "Charge.failed", "1", 1, headers))).status();
   }
 
   static Stream<Arguments> invalidHandlers() {
