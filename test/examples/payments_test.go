@@ -140,7 +140,8 @@ func TestSpringPayments(t *testing.T) {
 	p.awaitCalls(1)
 	p.must(p.child(app).Kill())
 	killWriter(app)
-	p.exec("update outbox_tasks set claimed_at = claimed_at - interval '1 hour' where status = 'RUNNING'")
+	// A crash allows one extra attempt, which this statement uses up. It also expires the claims.
+	p.exec("update outbox_tasks set attempts = attempts + 1, claimed_at = claimed_at - interval '1 hour' where status = 'RUNNING'")
 	p.start()
 	p.await(together+2, "outbox_tasks where task_type = 'TellCustomer' and status = 'DONE'")
 	p.api.release()
