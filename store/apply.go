@@ -13,7 +13,8 @@ type ApplyFunc func(ctx context.Context, tx outrider.Execer, changed []string) e
 type Action uint8
 
 const (
-	// Redrive makes a FAILED event due, with a new attempt budget.
+	// Redrive makes a FAILED event due, with a new attempt budget. It discards a task's
+	// pending or failed failure task, and leaves the task unchanged while that is running.
 	Redrive Action = iota + 1
 	// Discard makes a FAILED event DISCARDED and unblocks its key.
 	Discard

@@ -15,6 +15,8 @@ type ScanParams struct {
 	// Expired allows a store to omit the rows whose reason is not ReasonExpired.
 	Expired bool
 	Key     string
+	// Batch allows a store to omit the rows that are not members of this batch.
+	Batch string
 	// Rows are at most MaxRows row IDs. Unknown and malformed IDs match nothing.
 	Rows []string
 	// FromRow and ToRow are inclusive bounds of the row ID.

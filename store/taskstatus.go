@@ -65,6 +65,13 @@ type TaskDetails struct {
 	// that a newer task has taken the key since then, so that running this one could repeat its work.
 	KeyFreed, Superseded bool
 
+	// Batch is the batch of which the task is a member.
+	Batch string
+	// FailureOf is set in a failure task. It is the ID of the task that has failed.
+	FailureOf string
+	// FailureTask is nil unless a worker has enqueued a failure task for this one.
+	FailureTask *FailureTask
+
 	Group    string
 	Priority int
 	// Replaced reports that the application has replaced a running task, which runs once more afterward.
@@ -78,6 +85,27 @@ type TaskDetails struct {
 	// are malformed. Only Inspector.Show sets them.
 	Errors           []AttemptError
 	UnreadableErrors int
+}
+
+// TaskPhase is the status of a task, without the distinctions between pending ones.
+type TaskPhase string
+
+// The values of TaskPhase.
+const (
+	PhasePending   TaskPhase = "pending"
+	PhaseRunning   TaskPhase = "running"
+	PhaseCompleted TaskPhase = "completed"
+	PhaseFailed    TaskPhase = "failed"
+	PhaseCanceled  TaskPhase = "canceled"
+)
+
+// FailureTask describes the latest failure task of a task, or an earlier one that is running.
+type FailureTask struct {
+	// Row and Phase are empty if retention has deleted it.
+	Row   string    `json:"row,omitempty"`
+	Phase TaskPhase `json:"phase,omitempty"`
+	// HasRun reports that one of the task's failure tasks has an attempt or has completed, or that all are deleted.
+	HasRun bool `json:"has_run"`
 }
 
 // GroupHold is a group of tasks that no worker claims, because its handler is throttled.

@@ -147,6 +147,8 @@ func (t *term) matches(e *store.Entry, headers map[string]string, now time.Time)
 		return t.hasText(e.ConfirmedBy)
 	case "group":
 		return e.Task != nil && t.hasText(e.Task.Group)
+	case "batch":
+		return e.Task != nil && t.hasText(e.Task.Batch)
 	case "aggregate":
 		return t.hasText(e.AggregateType) || t.hasText(e.AggregateID) || t.hasText(e.AggregateType+"/"+e.AggregateID)
 	case "cause":

@@ -65,6 +65,8 @@ func (v *value) narrow(field string, p *store.ScanParams, now time.Time) {
 		p.Destination = v.pattern[0]
 	case field == "key" && exact:
 		p.Key = v.pattern[0]
+	case field == "batch" && exact:
+		p.Batch = v.pattern[0]
 	case v.expired:
 		p.Expired = true
 	case field == "failed", field == "origin":

@@ -21,7 +21,7 @@ const (
 const Hint = `example: state:failed type:Order* error:"timed out" since:2h; see docs/reference/filters.md`
 
 var fields = []string{
-	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination", "destination_row", "group",
+	"state", "type", "key", "aggregate", "aggregate_type", "aggregate_id", "destination", "destination_row", "group", "batch",
 	"class", "error", "cause", "delivery", "relay", "id", "row", "origin", "since", "until", "created", "failed",
 }
 

@@ -73,6 +73,10 @@ func (op *operation) redrive(t *state.Tx) ([]mapping.SortKey, error) {
 		}
 		keys = mapping.Without(keys, superseded)
 	}
+	keys, obsolete, err := op.lockFailureTasks(t, keys)
+	if err != nil {
+		return nil, err
+	}
 	if err := op.o.FailedKeys.TakeBack(t, keys); err != nil {
 		return nil, err
 	}
@@ -80,6 +84,9 @@ func (op *operation) redrive(t *state.Tx) ([]mapping.SortKey, error) {
 		return nil, err
 	}
 	if err := resetFailed(t, op.o, keys, op.keepAttempts); err != nil {
+		return nil, err
+	}
+	if err := op.discardFailureTasks(t, obsolete); err != nil {
 		return nil, err
 	}
 	// A FAILED row gets a new attempt budget. A waiting row only becomes due.

@@ -47,6 +47,8 @@ func (p *plan) build(ctx context.Context) error {
 			in, args := o.Keys.InIDs(ids)
 			p.ranges = []mapping.Range{{Table: o.ByID, Where: in, Args: args}}
 		}
+	case p.params.Batch != "":
+		return p.addMembers(ctx)
 	case p.params.Expired:
 		if o.ExpiresAt != "" {
 			p.addStatus(mapping.Range{Table: o.ByStatus, Where: o.Where.Expired})

@@ -197,6 +197,9 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 			rows[i].entry.Task = s.taskDetails(&rows[i], &statuses[i])
 		}
 	}
+	if err := s.setFailureTasks(ctx, rows); err != nil {
+		return nil, err
+	}
 	err = s.setReplayTimes(ctx, rows, mapping.SortKey(lastFlag))
 	for i := range rows {
 		if s.taskColumns.tasks && o.NativeTasks {

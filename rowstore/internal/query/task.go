@@ -17,6 +17,7 @@ import (
 // taskColumns selects the columns of store.TaskDetails that a table has. The zero value selects none.
 type taskColumns struct {
 	tasks, steering, errors bool
+	batches                 bool
 	queues                  bool   // only the group and the priority, for entryRow.queue
 	superseded              string // the condition of state.FailedKeys, if the table has its columns
 	wholeResult, longResult bool   // a list has only the start of a result
@@ -28,13 +29,14 @@ type taskRow struct {
 	finishedAt, startedAt, cancelRequestedAt sql.NullInt64
 	maxAttempts, priority                    sql.NullInt64
 	failedKey, longResult                    sql.NullString
-	superseded                               bool
+	batch                                    sql.NullString
+	superseded, isFailure, failureEnqueued   bool
 }
 
 func findTaskColumns(ctx context.Context, o *state.Outbox, whole bool) (taskColumns, error) {
 	steering, err := o.Steering.Present(ctx)
 	c := taskColumns{tasks: o.HasWorkers(), steering: steering, errors: steering && whole, wholeResult: whole, longResult: whole && o.Rows.HasLongResults()}
-	if o.Steering.HasOutcomes() {
+	if c.batches = o.Steering.HasBatches(); o.Steering.HasOutcomes() {
 		c.superseded = o.FailedKeys.SupersededSQL()
 	}
 	return c, err
@@ -66,6 +68,11 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 		add(m.Qualified(state.FailedKeyColumn), &r.failedKey)
 		add(c.superseded, &r.superseded)
 	}
+	if c.batches {
+		add(m.Qualified("batch"), &r.batch)
+		add(m.Qualified(state.FailureColumn)+` is not null`, &r.isFailure) // its text is not masked
+		add(m.Qualified("failure_enqueued"), &r.failureEnqueued)
+	}
 	if c.longResult {
 		add(m.Qualified(state.LongResultColumn), &r.longResult)
 	}
@@ -87,6 +94,12 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 	}
 	if s.o.NativeTasks {
 		d.UniqueKey, d.KeyFreed, d.Superseded = e.AggregateID, stored.failedKey.Valid && e.State == store.Failed, stored.superseded
+	}
+	if d.Batch = stored.batch.String; stored.isFailure {
+		d.FailureOf = d.UniqueKey
+	}
+	if stored.failureEnqueued {
+		d.FailureTask = &store.FailureTask{HasRun: true} // until setFailureTasks finds it
 	}
 	if s.taskColumns.errors {
 		_, attempts := state.CutSnoozeLine(stored.errors.String)
