@@ -33,6 +33,7 @@ type selector struct {
 	batchBytes int
 	summary    selectionSummary
 	order      orderCheck
+	failures   RedriveSelection
 	search     runningSearch
 	validation *previewValidation // nil unless requested
 
@@ -118,6 +119,12 @@ func (s *selector) add(ctx context.Context, e selectedEvent) error {
 	if s.request.Verb.delivers() && isSuperseded(e.Entry) && !s.byID() {
 		s.summary.ineligible.add(supersededReason)
 		return nil
+	}
+	if s.request.Verb.action() == store.Redrive {
+		if reason := s.failures.leavesOut(e.Entry); reason != "" {
+			s.summary.ineligible.add(reason)
+			return nil
+		}
 	}
 	if s.request.Verb == VerbEdit {
 		if err := s.checkEdit(e.Scanned); err != nil {
@@ -212,6 +219,9 @@ func (s *selector) flush(ctx context.Context) error {
 		}
 		if s.request.Verb.delivers() {
 			s.summary.addVerdict(s.ops.queries.verdict(found[n]))
+			if note := redriveNote(e.Entry); note != "" {
+				s.summary.warnings.addBounded(note)
+			}
 			if isSuperseded(e.Entry) {
 				s.summary.warnings.addBounded("A newer task has taken its unique key, so running it can repeat that task's work. It is included because it was selected by its ID.")
 			}

@@ -42,12 +42,15 @@ type ChangeResult struct {
 	// CancelRequested counts the running tasks whose cancellation is requested. They are not
 	// in Changed, because their handlers can still succeed.
 	CancelRequested int `json:"cancel_requested,omitempty"`
+	// Note is Event.RedriveNote for the one task that Retry has changed.
+	Note string `json:"note,omitempty"`
 }
 
 // Retry makes events due now, like store.Operator.Retry. Each destination's change
 // commits with an audit entry. It also works without the ops tables. The error is
 // ErrRefused if a redrive of the same events would require approval, and ErrConflict
-// if the store cannot change a scheduled event.
+// if the store cannot change a scheduled event, if the task's failure handler is running,
+// or if the task still follows a batch.
 func (s *Service) Retry(ctx context.Context, by Actor, r ChangeRequest) (ChangeResult, error) {
 	return directChange{s, by, r, "retry", VerbRedrive, store.Operator.Retry}.run(ctx)
 }
@@ -90,6 +93,14 @@ func (c directChange) run(ctx context.Context) (ChangeResult, error) {
 	if err != nil {
 		return ChangeResult{}, err
 	}
+	if c.service.cfg.Tasks && len(c.Rows) <= 1 && c.Total <= 1 {
+		return c.runOnTask(ctx)
+	}
+	return c.runResolved(ctx)
+}
+
+// runResolved follows the checks of the request.
+func (c directChange) runResolved(ctx context.Context) (ChangeResult, error) {
 	audited, err := c.service.AuditLog.enabled(ctx)
 	if err != nil {
 		return ChangeResult{}, err

@@ -19,8 +19,8 @@ var reasonOrder = []string{
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "retries-starved", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"outcome-unrecorded", "handler-overdue", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
-	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "stuck-publishing", "keys-blocked", "task-running-long",
-	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
+	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "batch-stuck", "stuck-publishing", "keys-blocked", "task-running-long",
+	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "failure-handler-missing", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
 	"task-snoozing-long", "tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "table-unserved", "rows-uncommitted",
 	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
 	"replay-running",
@@ -49,7 +49,7 @@ func (o Overview) Reasons() []Finding { return omitUnfounded(o.allReasons()) }
 
 // allReasons includes the unfounded ones, which apply if the operator ignores their cause.
 func (o Overview) allReasons() []Finding {
-	reasons := slices.Concat(o.tableReasons(), o.relayReasons(), o.pauseReasons(), o.errorReasons(), o.operationReasons())
+	reasons := slices.Concat(o.tableReasons(), o.relayReasons(), o.pauseReasons(), o.errorReasons(), o.operationReasons(), o.Status.Batches.reasons())
 	for _, d := range o.Status.Destinations {
 		reasons = append(reasons, o.backlogReasons(d)...)
 		reasons = append(reasons, scheduleStateReasons(d)...)

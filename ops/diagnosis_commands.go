@@ -1,7 +1,9 @@
 package ops
 
 import (
+	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/outrider-dev/outrider/internal/text/shell"
 )
@@ -17,6 +19,25 @@ func commandOption(name, value string) string {
 	}
 	return " --" + name + " " + shell.Quote(value)
 }
+
+// exactOption is commandOption for a value that must survive the output, which collapses white space
+// and replaces control characters. Such a value is written in the shell's $'...' form.
+func exactOption(name, value string) string {
+	if !strings.Contains(value, "  ") && !strings.ContainsFunc(value, func(r rune) bool { return r != ' ' && (unicode.IsSpace(r) || unicode.IsControl(r)) }) {
+		return commandOption(name, value)
+	}
+	var escaped strings.Builder
+	for _, c := range []byte(value) {
+		if c <= ' ' || c > '~' || c == '\'' || c == '\\' {
+			fmt.Fprintf(&escaped, `\%03o`, c)
+		} else {
+			escaped.WriteByte(c)
+		}
+	}
+	return " --" + name + "=$'" + escaped.String() + "'"
+}
+
+func batchCommand(name, batch string) string { return "outrider " + name + exactOption("batch", batch) }
 
 func rowCommand(name, row string) string {
 	if strings.HasPrefix(row, "-") {

@@ -25,6 +25,8 @@ type DeliverySettings struct {
 	Timeout string
 	// Match and Order are those of a destination.
 	Match, Order string
+	// OnFailed reports that the worker enqueues a failure task when a task of the type fails.
+	OnFailed bool
 }
 
 // settingsInUse are the settings that running processes have reported, or else the configured ones.
@@ -121,6 +123,7 @@ func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findi
 	all := settings.all
 	for i, p := range all {
 		other := slices.IndexFunc(all[i:], func(o processSettings) bool {
+			o.OnFailed = p.OnFailed // missingFailureHandlers reports this difference
 			return p.Destination != "" && o.Destination == p.Destination && o.Type == p.Type && o.DeliverySettings != p.DeliverySettings
 		})
 		if other >= 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination }) {
@@ -133,7 +136,7 @@ func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findi
 			findings = append(findings, f)
 		}
 	}
-	return findings, nil
+	return append(findings, settings.missingFailureHandlers()...), nil
 }
 
 // differingSettings takes the process that agrees with this configuration to be the correct one.

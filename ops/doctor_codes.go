@@ -35,7 +35,7 @@ var findingCodes = map[Severity][]string{
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "deliveries-unrecorded",
 		"task-running-long", "rows-expired", "row-ids-reused", "ids-shared", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "retries-starved", "type-held", "endpoint-not-found", "operation-stopped", "times-in-future",
-		"group-held", "schedule-failing", "schedule-overdue", "schedule-paused", "schedule-ambiguous",
+		"group-held", "batch-stuck", "failure-handler-missing", "schedule-failing", "schedule-overdue", "schedule-paused", "schedule-ambiguous",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",
 		"destination-unordered", "destination-unsubscribed", "config-conflict", "privileges-unverified", "retention-short",
 		"archive-failed", "archive-unavailable", "archive-unwritable", "archives-unrecorded", "event-schemas-unavailable",

@@ -36,6 +36,7 @@ type Finding struct {
 	Type   string    `json:"type,omitempty"`
 	Key    string    `json:"key,omitempty"`
 	Group  string    `json:"group,omitempty"`
+	Batch  string    `json:"batch,omitempty"`
 	Target string    `json:"target,omitempty"`
 	Relay  string    `json:"relay,omitempty"`
 	Limit  string    `json:"limit,omitempty"`

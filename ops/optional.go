@@ -5,7 +5,8 @@ import "github.com/outrider-dev/outrider/store"
 // optionalInterfaces has the interfaces that only some SQL stores implement. A field is nil if
 // the store does not implement its interface.
 type optionalInterfaces struct {
-	historian        store.Historian // masks its receipts
+	batchOperator    store.BatchOperator // only for tasks
+	historian        store.Historian     // masks its receipts
 	partitionLister  store.PartitionLister
 	rebaser          store.Rebaser
 	retirer          store.Retirer

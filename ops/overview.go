@@ -76,6 +76,7 @@ func (s *Service) overview(ctx context.Context) (Overview, error) {
 	o.Status.Processes, _ = s.ProcessesOf(ctx, status) // after an error, the versions are empty
 	o.Causes, o.CausesErr = s.CausesOf(ctx, status, CausesRequest{})
 	o.Status.Conditions = s.conditions(ctx, status)
+	s.setBatches(ctx, &o.Status)
 	if request, ok := o.FailuresRequest(); ok {
 		o.Failures, _ = s.failures(ctx, request, status) // the status has their number
 		for i, g := range o.Failures.Groups {

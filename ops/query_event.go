@@ -27,6 +27,7 @@ func (q *Queries) Event(ctx context.Context, r EventRequest) (EventDetails, erro
 	var out EventDetails
 	for _, d := range details {
 		e := newEventDetail(ctx, d, r.Full)
+		e.Batch = q.batchOf(ctx, d)
 		for i := range e.Destinations {
 			e.Destinations[i].OriginRow = e.OriginRow
 		}
@@ -58,6 +59,7 @@ func (s *Service) Lookup(ctx context.Context, id string) ([]EventDetail, error) 
 	events := make([]EventDetail, len(details))
 	for i, d := range details {
 		e := newEventDetail(ctx, d, true)
+		e.Batch = s.batchOf(ctx, d)
 		e.CreatedAt, e.AvailableAt, e.Destinations = d.Record.CreatedAt, d.Record.AvailableAt, convertAll(d.Entries, newVerbatimEvent)
 		if e.Resend, err = s.verdictsOn(ctx, d); err != nil {
 			return nil, err
@@ -117,6 +119,9 @@ func (q *Queries) details(ctx context.Context, r DiagnosisRequest) ([]store.Deta
 		return nil, err
 	}
 	if len(details) == 0 {
+		if b := q.batchBefore(ctx, r.ID); b != nil {
+			return nil, b.notEnqueued(ErrNotFound, "task "+b.ThenID)
+		}
 		hint := "it may be in another database or table, its transaction may be open or rolled back, retention may have removed it, or a failover or restore may have lost it"
 		if q.cfg.Archive != nil {
 			hint += "; removed rows are in the archive (outrider archive list), from which outrider replay --from-archive sends them again"

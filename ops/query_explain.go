@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,11 +34,16 @@ func (q *Queries) ExplainWith(ctx context.Context, o *Overview, r DiagnosisReque
 
 func (q *Queries) explain(ctx context.Context, r DiagnosisRequest, diagnose func(context.Context) (*Overview, error)) (Explanations, error) {
 	details, err := q.details(ctx, r)
+	if errors.Is(err, ErrNotFound) {
+		if b := q.batchBefore(ctx, r.ID); b != nil {
+			return Explanations{Explanations: []Explanation{}, Batch: b}, nil
+		}
+	}
 	if err != nil {
 		return Explanations{}, err
 	}
 	x := explainer{queries: q, diagnose: diagnose}
-	var out Explanations
+	out := Explanations{Batch: q.batchOf(ctx, details[0])}
 	for _, d := range details {
 		if len(d.Entries) == 0 { // no destination is registered yet
 			rec := &d.Record
@@ -129,6 +135,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	case reason.Code != "queued" || len(out.Reasons) == 0 || hasRun(e):
 		out.Reasons = append(out.Reasons, reason)
 	}
+	out.Reasons = append(out.Reasons, failureReasons(e)...)
 	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))
 	return out, nil
 }

@@ -39,6 +39,7 @@ func (q *Queries) newSearch(ctx context.Context, f filter.Filter, content store.
 	}
 	s.params = f.Params(s.now)
 	s.params.Limit, s.params.Content = store.MaxRows, max(s.params.Content, content)
+	s.done = s.done || s.params.Batch != "" && !q.cfg.Tasks
 	ids, onlyRows := f.IDs()
 	if ids == nil {
 		return s, nil

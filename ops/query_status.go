@@ -10,7 +10,7 @@ import (
 
 // StatusRequest has the options of Queries.Status.
 type StatusRequest struct {
-	// Brief saves the queries for Processes, Capture, Conditions, last deliveries, queued types and the pauses of schedules. It is not sent to a server.
+	// Brief saves the queries for Processes, Capture, Conditions, Batches, last deliveries, queued types and the pauses of schedules. It is not sent to a server.
 	Brief bool `json:"-"`
 }
 
@@ -30,6 +30,8 @@ type SourceStatus struct {
 	// DiscardWrites describes what a discard changes in an adopted table.
 	DiscardWrites string         `json:"discard_writes,omitempty"`
 	Capture       *CaptureStatus `json:"capture,omitempty"`
+	// Batches is nil if no batch of tasks is open.
+	Batches *OpenBatches `json:"batches,omitempty"`
 	// Conditions are the findings that cannot be derived from the other fields. Overview.Reasons includes them.
 	Conditions []Finding `json:"conditions,omitempty"`
 }
@@ -115,6 +117,7 @@ func (q *Queries) status(ctx context.Context, r StatusRequest) (SourceStatus, er
 		q.cfg.Logger.Debug("the versions of relays and workers are unknown", "error", err)
 	}
 	status.Conditions = q.conditions(ctx, s)
+	q.setBatches(ctx, &status)
 	return status, nil
 }
 

@@ -69,6 +69,9 @@ type EventDetails struct {
 
 // EventDetail is an event with its content.
 type EventDetail struct {
+	// Batch is the batch of which a task is a member.
+	Batch *Batch `json:"batch,omitempty"`
+
 	Row           string            `json:"row"`
 	ID            string            `json:"id"`
 	Type          string            `json:"type"`
@@ -181,6 +184,8 @@ type DiagnosisRequest struct {
 // Explanations has one Explanation for each row and destination.
 type Explanations struct {
 	Explanations []Explanation `json:"explanations"`
+	// Batch is the batch of which the task is a member. If there are no Explanations, the task still follows that batch.
+	Batch *Batch `json:"batch,omitempty"`
 	// Notes state what could not be checked.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -202,7 +207,8 @@ type Explanation struct {
 // StateReason is one reason for the state of an event.
 type StateReason struct {
 	// Code is published, failed, discarded, excluded, expired, unmatched, unmapped, needs_rebase, paused, pause_unconfirmed,
-	// breaker_open, failing, no_relay, no_worker, no_lease, gap_limit, blocked, retry, scheduled, publishing or queued.
+	// breaker_open, failing, no_relay, no_worker, no_lease, gap_limit, blocked, retry, scheduled, publishing, queued,
+	// failure_of or failure_task.
 	// Any other is the code of a Finding, with underscores.
 	Code string `json:"code"`
 	Text string `json:"text"`

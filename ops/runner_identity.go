@@ -45,6 +45,8 @@ func (r *operationRun) skipUnchanged(ctx context.Context, items []opsdb.Item) er
 		switch e := entries[i.Row]; {
 		case isReplaced(i, e):
 			changes.Add(i, opsdb.ItemSkipped, replacedBy(e))
+		case failureHandlerRuns(e):
+			changes.Add(i, opsdb.ItemSkipped, failureRunningReason)
 		case isSuperseded(e):
 			changes.Add(i, opsdb.ItemSkipped, supersededReason)
 		default:

@@ -157,6 +157,9 @@ func (c ServiceConfig) withDefaults() ServiceConfig {
 	}
 	db, _ := opsdb.New(c.DB, c.Dialect) // NewService reports the error
 	c.store, c.optional = &maskedStore{c.Store, db, c.Table}, optionalInterfacesOf(c.Store)
+	if c.Tasks {
+		c.optional.batchOperator, _ = c.Store.(store.BatchOperator)
+	}
 	return c
 }
 

@@ -32,6 +32,10 @@ type TaskDetails struct {
 	KeyFreed   bool `json:"key_freed,omitempty"`
 	Superseded bool `json:"superseded,omitempty"`
 
+	Batch       string             `json:"batch,omitempty"`
+	FailureOf   string             `json:"failure_of,omitempty"`
+	FailureTask *store.FailureTask `json:"failure_task,omitempty"`
+
 	CancelRequestedAt time.Time `json:"cancel_requested_at,omitzero"`
 
 	Snooze *store.Snooze `json:"snooze,omitempty"`
@@ -52,6 +56,7 @@ func newTaskDetails(e store.Entry) *TaskDetails {
 		ClaimedAt: jsonTime(t.ClaimedAt), DueAt: jsonTime(t.DueAt), StartedAt: jsonTime(t.StartedAt), FinishedAt: jsonTime(t.FinishedAt),
 		Group: t.Group, Priority: t.Priority, Replaced: t.Replaced, CancelRequestedAt: jsonTime(t.CancelRequestedAt),
 		UnreadableErrors: t.UnreadableErrors, UniqueKey: t.UniqueKey, KeyFreed: t.KeyFreed, Superseded: t.Superseded,
+		Batch: t.Batch, FailureOf: t.FailureOf, FailureTask: t.FailureTask,
 	}
 	if e.State == store.Published {
 		d.Result = e.Reason
@@ -74,7 +79,7 @@ func (d *TaskDetails) stored() *store.TaskDetails {
 		Attempt: d.Attempt, MaxAttempts: d.MaxAttempts, Worker: d.Worker, ClaimedBy: d.ClaimedBy, ClaimedAt: d.ClaimedAt,
 		DueAt: d.DueAt, StartedAt: d.StartedAt, FinishedAt: d.FinishedAt, Group: d.Group, Priority: d.Priority,
 		Replaced: d.Replaced, CancelRequestedAt: d.CancelRequestedAt, Errors: d.Errors, UnreadableErrors: d.UnreadableErrors, UniqueKey: d.UniqueKey,
-		Snooze: d.Snooze, KeyFreed: d.KeyFreed, Superseded: d.Superseded,
+		Snooze: d.Snooze, KeyFreed: d.KeyFreed, Superseded: d.Superseded, Batch: d.Batch, FailureOf: d.FailureOf, FailureTask: d.FailureTask,
 	}
 }
 

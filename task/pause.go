@@ -12,7 +12,7 @@ func (w *Worker) withSettings(ctx context.Context) context.Context {
 	var settings []pauses.Settings
 	var limits []pauses.Limits
 	for _, k := range w.kinds {
-		settings = append(settings, pauses.Settings{Type: k.name, Timeout: "Timeout: " + k.Timeout.String()})
+		settings = append(settings, pauses.Settings{Type: k.name, Timeout: "Timeout: " + k.Timeout.String(), OnFailed: k.OnFailed != nil})
 		limits = append(limits, pauses.Limits{Type: k.name, Concurrency: min(k.Concurrency, w.cfg.Concurrency), GroupConcurrency: k.GroupConcurrency, Rate: k.SharedRate,
 			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every, Prefetch: w.cfg.Prefetch,
 			SharedConcurrency: k.SharedConcurrency, GroupRate: k.GroupRate, CostEstimate: *cmp.Or(k.CostEstimate, &w.cfg.Cost.Estimate),

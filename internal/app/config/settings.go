@@ -19,7 +19,7 @@ func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 			}
 			for _, t := range types {
 				all = append(all, ops.DeliverySettings{Destination: w.Name, Type: t.Name, Target: cmp.Or(w.ReportedTarget, c.visibleTarget(redact.URL(w.URL.String()))),
-					Timeout: fmt.Sprint("timeout: ", cmp.Or(t.Timeout, w.Timeout))})
+					Timeout: fmt.Sprint("timeout: ", cmp.Or(t.Timeout, w.Timeout)), OnFailed: t.OnFailed})
 			}
 		}
 		return all

@@ -63,17 +63,31 @@ func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (find
 		if handled, err = client.HandledTypes(ctx, &outrider.Record{}); err != nil {
 			return append(findings, probeFinding(err))
 		}
+		findings = append(findings, unusedFailureHandlers(w, handled, handled)...)
 	}
 	for _, name := range pending {
 		if !oneURL {
 			if handled, err = client.HandledTypes(ctx, &outrider.Record{Event: outrider.Event{Type: name}}); err != nil {
 				return append(findings, probeFinding(fmt.Errorf("type %q: %w", name, err)))
 			}
+			findings = append(findings, unusedFailureHandlers(w, handled, []string{name})...)
 		}
 		if !slices.Contains(handled, name) {
 			findings = append(findings, ops.Finding{Code: "type-unserved", Type: name,
 				Message: fmt.Sprintf("tasks of the type %q are pending, and the endpoint has no handler for it", name),
 				Fix:     "deploy the handler; until then, the tasks wait and use no attempts"})
+		}
+	}
+	return findings
+}
+
+// unusedFailureHandlers reports those of some types that the worker runs without on_failed, although the endpoint has a failure handler.
+func unusedFailureHandlers(w config.Worker, handled, types []string) (findings []ops.Finding) {
+	for _, name := range types {
+		if failure := name + store.FailureSuffix; slices.Contains(handled, failure) && (len(w.Types) == 0 || w.Runs(name)) && !w.IsFailureType(failure) {
+			findings = append(findings, ops.Finding{Code: "failure-handler-missing", Type: name,
+				Message: fmt.Sprintf("the endpoint has a failure handler for the type %q, which never runs, because the worker lacks on_failed", name),
+				Fix:     fmt.Sprintf("list the type among the worker's types as {name: %q, on_failed: true}", name)})
 		}
 	}
 	return findings

@@ -75,6 +75,7 @@ type Settings struct {
 	Timeout     string `json:"timeout,omitempty"`
 	Match       string `json:"match,omitempty"`
 	Order       string `json:"order,omitempty"`
+	OnFailed    bool   `json:"on_failed,omitempty"`
 }
 
 type settingsKey struct{}
