@@ -27,6 +27,7 @@ func TestBrowser(t *testing.T) {
 			outbox := newLiveOutbox(t, outrider.Postgres, dsn.String())
 			if name == "pages" {
 				outbox.startWorker(t)
+				outbox.addStuckBatch(t, "upload <42>")
 				must(outbox.tasks.Config().DB.Exec(`insert into outbox_task_schedules (name, task_type, cron, zone) values ('NightlyDigest', 'SendDigest', '0 3 * * *', 'Asia/Seoul')`))
 			}
 			console := http.StripPrefix(prefix, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()}))

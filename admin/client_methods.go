@@ -47,6 +47,16 @@ func (c *Client) RetryWaiting(ctx context.Context, _ ops.Actor, r ops.RetryWaiti
 	return api.RetryWaiting.Call(ctx, c.remote, r)
 }
 
+// Batch calls [ops.Queries.Batch].
+func (c *Client) Batch(ctx context.Context, r ops.BatchRequest) (ops.Batch, error) {
+	return api.Batch.Call(ctx, c.remote, r)
+}
+
+// SkipBatch calls [ops.Service.SkipBatch].
+func (c *Client) SkipBatch(ctx context.Context, _ ops.Actor, r ops.SkipBatchRequest) (ops.SkipBatchResult, error) {
+	return api.SkipBatch.Call(ctx, c.remote, r)
+}
+
 // SchemaVersions calls [ops.Queries.SchemaVersions].
 func (c *Client) SchemaVersions(ctx context.Context, r ops.SchemaVersionsRequest) (ops.SchemaVersionList, error) {
 	return api.SchemaVersions.Call(ctx, c.remote, r)

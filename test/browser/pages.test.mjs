@@ -47,6 +47,9 @@ for (const [name, path, text] of [
   ["event", "/event?id=1", "Before and after on this key"],
   ["tasks", "/tasks", "SendReceipt"],
   ["task", "/event?tasks=1&id=2", "at Import.run"],
+  ["member", "/event?tasks=1&id=4", "1 of 2 completed, 1 failed"],
+  ["batches", "/?tasks=1", "Open batches"],
+  ["batch", "/batch?name=upload+%3C42%3E", "Continue without them"],
   ["workers", "/relays?tasks=1", "2 at once per worker"],
   ["keys", "/keys", "order-1"],
   ["operations", "/operations", "Redrive of 3 events"],
@@ -80,6 +83,15 @@ test("the buttons of a schedule are within the width of a phone", async (t) => {
   await capture(page, "phone-schedules");
   await follow(page, "Pause");
   await see(page, "Its occurrences are dropped");
+});
+
+test("a stuck batch continues without its failed member", async () => {
+  await visit(page, "/?tasks=1");
+  await follow(page, "upload <42>");
+  await follow(page, "Continue without them");
+  await see(page, "Members: 1 of 2 completed, 1 failed.");
+  await follow(page, "Continue without them");
+  await see(page, "The batch has completed.");
 });
 
 test("error", async () => {

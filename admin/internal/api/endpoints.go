@@ -41,6 +41,12 @@ var (
 	TestPublish       = post(access.Operator, "testPublish", "/destinations/{destination}/test", "Publish a test message", service.TestPublish)
 )
 
+// Batches of tasks. A name is not part of the path, because it can be any text, such as "..".
+var (
+	Batch     = get("getBatch", "/batch", "Get the progress of a batch of tasks", service.Batch).onTasks()
+	SkipBatch = post(access.Operator, "skipBatch", "/batch/skip", "Complete a batch without its failed and canceled members", service.SkipBatch).onTasks()
+)
+
 // Schedules.
 var (
 	PauseSchedule  = post(access.Operator, "pauseSchedule", "/schedules/{schedule}/pause", "Pause a recurring task", service.PauseSchedule).onTasks()
@@ -86,7 +92,7 @@ func Routes(site *web.Site) []web.Route {
 		Events.forTasks("listTasks", "/tasks", "List the tasks that match a filter"),
 		Event.forTasks("getTask", "/tasks/{id}", "Get a task by task ID or row ID"),
 		SLA, Series, Diagnose, Breakers, Pauses, PauseDestination, ResumeDestination, TestPublish,
-		PauseSchedule, ResumeSchedule, StartSchedule,
+		PauseSchedule, ResumeSchedule, StartSchedule, Batch, SkipBatch,
 		OperationPolicy, ListOperations, GetOperation, OperationItems, OperationPayload,
 		Preview, SearchProgress, StartOperation, ApproveOperation, PauseOperation, ResumeOperation, CancelOperation,
 		RetentionStatus, CleanupHistory, Archives, PauseCleanup, ResumeCleanup, ListAudit, VerifyAudit,

@@ -27,6 +27,10 @@ func actions() []action {
 		done:   "Skipped. This row is not sent, and does not block its key.", run: changeEvent(ops.VerbDiscard, service.Skip), describe: describeSkip,
 		task: wording{"Cancel task", "The task does not run again. If it is running, its handler is asked to stop, and can still succeed.", "The task was canceled."},
 	}, {
+		Name: "skip-batch", Title: "Continue without them", Role: access.Operator, Reason: true, Danger: true, command: "skip", flag: "--batch", back: "/batch",
+		Effect: "The batch completes without its failed and canceled members, and the task that follows it is enqueued. This cannot be undone.",
+		done:   "The batch has completed.", run: call(service.SkipBatch, skipBatchRequest), describe: describeSkipBatch,
+	}, {
 		Name: "note", Title: "Save note", Role: access.Operator, Note: true, command: "note", back: "/failures",
 		Effect: "All users see the note on this group, also if the failure recurs. An empty note removes it.",
 		done:   "The note was saved.", run: call(service.SetFailureNote, noteRequest),

@@ -105,6 +105,8 @@ func (a action) Back(v *view, pairs ...string) string {
 		return v.OperationURL(v.Param("subject"))
 	case "/failures":
 		pairs = append(pairs, "by", v.Param("by"))
+	case "/batch":
+		pairs = append(pairs, "name", v.Params.Get("subject"))
 	case "/event":
 		pairs = append(pairs, "id", v.Param("subject"))
 	}
@@ -116,7 +118,7 @@ func (a action) Command(v *view) string {
 	if a.command == retryWaitingCommand {
 		return v.Command(a.command, "--destination", v.Param("subject"), "--class", v.Param("class"))
 	}
-	return v.command(a.reach, a.command, a.flag, v.Param("subject"), "--destination", v.Param("destination"))
+	return v.command(a.reach, a.command, a.flag, v.Params.Get("subject"), "--destination", v.Param("destination"))
 }
 
 // Notice describes the action that led to this page. It returns nil if there was none.

@@ -33,6 +33,7 @@ type overview struct {
 	Charts       []chart
 	Tasks        *taskSummary // nil unless the page concerns the events of a source with tasks
 	Schedules    []ops.RecurringTask
+	Batches      *ops.OpenBatches
 	Queued       []ops.QueuedType
 	OtherTypes   store.Count
 	Holds        []ops.HeldGroup // without a Group for a whole type
@@ -64,6 +65,7 @@ func loadOverview(ctx context.Context, v *view) (overview, error) {
 	}
 	destinations, destinationsErr := destinationsOf(*diagnosis)
 	o.Verdict, o.Destinations, o.Current = newVerdict(*diagnosis), destinations, diagnosis.Causes
+	o.Batches = diagnosis.Status.Batches
 	if o.Tasks != nil && len(destinations) == 0 && o.Verdict.Tone == "info" { // the application may have no events
 		o.Verdict = verdict{Tone: "info", Text: "Only tasks are being processed: no destination for events is registered."}
 	}

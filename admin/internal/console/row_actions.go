@@ -46,6 +46,9 @@ func describeRow(ctx context.Context, v *view, p *prompt) ([]ops.Explanation, er
 func describeRetry(ctx context.Context, v *view, p *prompt) error {
 	covered, err := describeRow(ctx, v, p)
 	for _, x := range covered {
+		if note := x.Event.RedriveNote(); note != "" {
+			p.Warnings = append(p.Warnings, note)
+		}
 		for _, reason := range remainingReasons(x) {
 			p.Warnings = append(p.Warnings, "It will still wait. "+reason)
 		}
