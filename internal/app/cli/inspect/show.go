@@ -36,6 +36,9 @@ func (c *Show) Run(t *selection.Table) (*output.Result, error) {
 			return nil, err
 		}
 		if len(events) == 0 {
+			if b, err := svc.Batch(ctx, ops.BatchRequest{Then: c.ID}); err == nil {
+				return followerResult(t, batchView{b}, &b), nil
+			}
 			return nil, c.notFound(ctx, t, svc)
 		}
 		var view showView
@@ -103,6 +106,7 @@ func (c *Show) write(t *selection.Table, w io.Writer, r ops.EventDetail) {
 			fmt.Fprintf(w, "to %s: %s %s%s\n", t.Choose("discard it and unblock its key", "cancel it"), t.Hints.Apply("outrider skip"), output.Quote(e.Row), c.only(t, r, e))
 		}
 	}
+	writeBatch(w, r.Batch, t.Args())
 }
 
 func (c *Show) writePayload(w io.Writer, payload []byte) {

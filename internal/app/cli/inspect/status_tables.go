@@ -26,6 +26,7 @@ func WriteStatus(w io.Writer, s ops.SourceStatus, slas ...ops.SLAAge) {
 		fmt.Fprintln(w, "no destinations are registered yet")
 	}
 	writeQueues(w, s.Destinations)
+	writeOpenBatches(w, s.Batches)
 	writeSchedules(w, s.Destinations)
 	writeProcesses(w, s)
 	writeGaps(w, s)

@@ -35,6 +35,8 @@ func taskRows(t *ops.TaskDetails) (rows [][]string) {
 		add("claimed by", t.ClaimedBy)
 		addTime("claim updated", t.ClaimedAt)
 	}
+	add("failure of", t.FailureOf)
+	add("failure task", t.FailureTaskText())
 	add("group", t.Group)
 	if t.Priority != 0 {
 		add("priority", fmt.Sprint(t.Priority))

@@ -22,7 +22,7 @@ func (c *Trace) Run(t *selection.Table) (*output.Result, error) {
 	}
 	return t.Result(r, func(w io.Writer) {
 		for _, item := range r.Traces {
-			c.writeHeading(t, w, item.EventID, item.Row, item.Type)
+			writeHeading(t, w, item.EventID, item.Row, item.Type)
 			writeTrace(w, item)
 		}
 	}, t.RowCommand("show", c.ID)), nil

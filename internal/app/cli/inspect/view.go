@@ -21,6 +21,7 @@ type sourceView struct {
 	Destinations []destinationView `json:"destinations"`
 	Relays       []ops.RelayStatus `json:"relays"`
 	OpenGaps     int               `json:"open_gaps,omitempty"`
+	Batches      *ops.OpenBatches  `json:"batches,omitempty"`
 	Warnings     []string          `json:"warnings,omitempty"`
 	monitorView
 }
@@ -104,6 +105,7 @@ type eventView struct {
 	Destinations  []entryView `json:"destinations"`
 	// Resend has the verdict for each destination.
 	Resend map[string]ops.Resend `json:"resend,omitempty"`
+	Batch  *ops.Batch            `json:"batch,omitempty"`
 }
 
 type showView struct {
@@ -111,7 +113,7 @@ type showView struct {
 }
 
 func viewStatus(source string, s ops.SourceStatus) sourceView {
-	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []ops.RelayStatus{}, OpenGaps: s.OpenGaps, Warnings: s.Warnings}
+	v := sourceView{Source: source, Destinations: []destinationView{}, Relays: []ops.RelayStatus{}, OpenGaps: s.OpenGaps, Batches: s.Batches, Warnings: s.Warnings}
 	for _, d := range s.Destinations {
 		dv := destinationView{
 			Name: d.Name, OldestPending: output.Seconds(output.Duration(d.OldestPendingSeconds)), OldestBlocked: output.Seconds(output.Duration(d.OldestBlockedSeconds)),
@@ -151,7 +153,7 @@ func viewEvent(r ops.EventDetail) eventView {
 		Row: r.Row, Gone: r.Deleted, ID: r.ID, Type: r.Type, AggregateType: r.AggregateType, AggregateID: r.AggregateID,
 		Key: r.Key, Unordered: r.Unordered, ContentType: r.ContentType, Headers: r.Headers,
 		Traceparent: r.Traceparent, Lane: r.Lane, CreatedAt: output.Instant{Time: r.CreatedAt.UTC()},
-		AvailableAt: output.TimeOrNil(r.AvailableAt), Destinations: []entryView{}, Resend: r.Resend,
+		AvailableAt: output.TimeOrNil(r.AvailableAt), Destinations: []entryView{}, Resend: r.Resend, Batch: r.Batch,
 	}
 	v.Payload, v.PayloadBase64 = output.Payload(r.Payload.Bytes())
 	for _, e := range r.Destinations {

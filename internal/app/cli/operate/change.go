@@ -106,7 +106,8 @@ type Skip struct {
 	target
 	wide
 	asPublishedFlag
-	Wait time.Duration `default:"2m" placeholder:"DURATION" help:"How long to wait for the current attempt of a PUBLISHING event to end (default 2m)."`
+	Batch string        `placeholder:"NAME" help:"Let this batch of tasks continue without its failed and canceled members, instead of an ID."`
+	Wait  time.Duration `default:"2m" placeholder:"DURATION" help:"How long to wait for the current attempt of a PUBLISHING event to end (default 2m)."`
 }
 
 func (*Skip) Help() string {
@@ -120,6 +121,9 @@ func (*Skip) Help() string {
 func (c *Skip) Run(t *selection.Table) (*output.Result, error) {
 	if err := c.check(&c.target); err != nil {
 		return nil, err
+	}
+	if c.Batch != "" {
+		return c.skipBatch(t)
 	}
 	if c.All && c.Class == "" && c.Destination == "" {
 		return nil, command.Usagef("skip --all requires --class or --destination")
@@ -213,6 +217,9 @@ func (n *changeNotices) print(t *selection.Table, r ops.ChangeResult) {
 	if r.Changed+r.CancelRequested > 0 && !r.Audited && n.reason != "" && !n.printedAudit {
 		n.printedAudit = true
 		t.Say("warning: the reason was not recorded; to create the audit log, run: %s", output.Runnable("outrider migrate up --set ops", t.HintFlags))
+	}
+	if r.Note != "" {
+		t.Say("note: %s", r.Note)
 	}
 	if r.Writes != "" && !n.printedWrites {
 		n.printedWrites = true

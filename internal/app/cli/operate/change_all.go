@@ -84,6 +84,8 @@ type bulk struct {
 	done    OperatedAll
 
 	superseded int // failed tasks that retry leaves out, because newer tasks have taken their keys
+	failures   ops.RedriveSelection
+	notes      map[string]int // counts the tasks to which each note about failure handlers applies
 }
 
 func (b *bulk) run() (*output.Result, error) {
@@ -96,11 +98,15 @@ func (b *bulk) run() (*output.Result, error) {
 		if b.Destination == "" {
 			b.table.NoteFailedTasks()
 		}
-		b.classes, b.done.Destinations = map[string]bool{}, map[string]int{}
-		switch err := b.freeze(ctx, svc); {
+		b.classes, b.done.Destinations, b.notes = map[string]bool{}, map[string]int{}, map[string]int{}
+		err := b.freeze(ctx, svc)
+		for _, note := range slices.Sorted(maps.Keys(b.notes)) {
+			b.table.Say("note: %s: %s", b.table.Count(b.notes[note]), note)
+		}
+		switch {
 		case err != nil:
 			return nil, err
-		case len(b.found) == 0 && b.superseded > 0:
+		case len(b.found) == 0 && b.superseded+len(b.notes) > 0:
 			return nil, outrider.WithHint(errors.New("no FAILED tasks to retry"+b.leftOut()), "list them: outrider list --state failed"+b.table.Args())
 		case len(b.found) == 0:
 			return nil, b.nothing(ctx, svc)
@@ -129,6 +135,7 @@ func (b *bulk) freeze(ctx context.Context, svc selection.Service) error {
 			case b.Class != "" && b.Class != e.Class:
 			case b.name == retryAll.name && e.Task != nil && e.Task.Superseded:
 				b.superseded++
+			case b.name == retryAll.name && !b.admitRetry(e):
 			default:
 				b.found = append(b.found, failedRow{e.Destination, e.Row})
 			}
@@ -142,6 +149,18 @@ func (b *bulk) freeze(ctx context.Context, svc selection.Service) error {
 		return outrider.WithHint(fmt.Errorf("%w: the FAILED %ss have changed since they were counted", ops.ErrRefused, b.table.Noun()), "count them again: "+b.same())
 	}
 	return nil
+}
+
+// admitRetry reports whether failure handlers permit the retry of a task, and counts the note that applies to it.
+func (b *bulk) admitRetry(e ops.Event) bool {
+	if reason := b.failures.LeavesOut(e); reason != "" {
+		b.notes["left out, because "+reason]++
+		return false
+	}
+	if note := e.RedriveNote(); note != "" {
+		b.notes[note]++
+	}
+	return true
 }
 
 func (b *bulk) apply(ctx context.Context, svc selection.Service) error {

@@ -80,7 +80,7 @@ func OptionIfSet(name, value string) string {
 // remedyCommand matches a command that follows a colon, up to an unquoted semicolon. Its second
 // group has the arguments that follow --.
 var remedyCommand = regexp.MustCompile(
-	`(: outrider (?:failures|list|show|doctor|retry|resume|retire|replay|redrive|discard|restore)\b(?:'[^']*'|\\'|[^';])*?)( -- (?:'[^']*'|\\'|[^';])*)?(;|$)`)
+	`(: outrider (?:failures|list|show|doctor|(?:explain|skip) --batch|retry|resume|retire|replay|redrive|discard|restore)\b(?:'[^']*'|\\'|[^';])*?)( -- (?:'[^']*'|\\'|[^';])*)?(;|$)`)
 
 // WithFlags completes the commands in a fix with the flags that select its table.
 func WithFlags(fix, flags string) string {

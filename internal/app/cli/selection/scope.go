@@ -121,6 +121,11 @@ func (s scoped) search(t *sourceTable, all []*sourceTable) (m *tableMatch, err e
 		_, err := q.GetOperation(ctx, ops.OperationRequest{ID: s.Operation})
 		return nil, err
 	}, s.Event)
+	if err == nil && len(events) == 0 && s.Operation == "" && t.IsTasks() {
+		if _, err := Query(one, Service.Batch, ops.BatchRequest{Then: s.Event}); err == nil { // the task still follows its batch
+			return &tableMatch{table: t, choices: []string{"--tasks"}}, nil
+		}
+	}
 	switch {
 	case errors.Is(err, ops.ErrNotFound), errors.Is(err, ops.ErrNoOpsTables), err == nil && s.Operation == "" && len(events) == 0:
 		return nil, nil

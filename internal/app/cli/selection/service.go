@@ -21,6 +21,7 @@ type Service interface {
 	Events(context.Context, ops.EventsRequest) (ops.EventPage, error)
 	Lookup(ctx context.Context, id string) ([]ops.EventDetail, error)
 	Explain(context.Context, ops.DiagnosisRequest) (ops.Explanations, error)
+	Batch(context.Context, ops.BatchRequest) (ops.Batch, error)
 	Trace(context.Context, ops.DiagnosisRequest) (ops.Traces, error)
 	Failures(context.Context, ops.FailuresRequest) (ops.FailureReport, error)
 	Causes(context.Context, ops.CausesRequest) (ops.CauseReport, error)
@@ -29,6 +30,7 @@ type Service interface {
 
 	Retry(context.Context, ops.Actor, ops.ChangeRequest) (ops.ChangeResult, error)
 	Skip(context.Context, ops.Actor, ops.ChangeRequest) (ops.ChangeResult, error)
+	SkipBatch(context.Context, ops.Actor, ops.SkipBatchRequest) (ops.SkipBatchResult, error)
 	RetryWaiting(context.Context, ops.Actor, ops.RetryWaitingRequest) (ops.RetryWaitingResult, error)
 	PauseDestination(context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error)
 	ResumeDestination(context.Context, ops.Actor, ops.PauseRequest) (ops.PauseResult, error)
