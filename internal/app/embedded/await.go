@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/daemon"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
@@ -82,12 +83,11 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	var settled bool
 	remaining := map[rowKey]string{}
 	for deadline := time.Now().Add(time.Duration(r.AwaitMillis) * time.Millisecond); ; {
-		// A task that ends during the queries can have added rows that they missed.
-		before := a.completed()
-		if err := a.findUnfinished(ctx, remaining); err != nil {
+		var err error
+		if settled, err = a.isSettled(ctx, remaining); err != nil {
 			return err
 		}
-		if settled = len(remaining) == 0 && a.completed() == before; settled || time.Now().After(deadline) || !ctxtime.Sleep(ctx, awaitPoll) {
+		if settled || time.Now().After(deadline) || !ctxtime.Sleep(ctx, awaitPoll) {
 			break
 		}
 		clear(remaining)
@@ -98,6 +98,9 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	a.events.endWait(r.Begin, remaining)
 	failed := map[rowKey]string{}
 	err := a.find(ctx, "state:failed", failed)
+	if err == nil {
+		_, err = a.findBatches(ctx, store.Batch.Stuck, failed)
+	}
 	for kind, rows := range map[string]map[rowKey]string{"remaining": remaining, "failure": failed} {
 		for _, key := range slices.SortedFunc(maps.Keys(rows), func(x, y rowKey) int { return filter.CompareRows(x.row, y.row) }) {
 			a.earlier[key] = r.Begin
@@ -105,6 +108,55 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 		}
 	}
 	return err
+}
+
+// isSettled requires two clean passes between which no task has completed and no batch has ended. A task
+// or a batch that ends during the queries of one pass can have added rows that they missed.
+func (a *awaiter) isSettled(ctx context.Context, remaining map[rowKey]string) (settled bool, err error) {
+	var open [2]int
+	before := a.completed()
+	for pass := range open {
+		if err = a.findUnfinished(ctx, remaining); err == nil {
+			open[pass], err = a.findBatches(ctx, awaitsWorker, remaining)
+		}
+		if err != nil || len(remaining) > 0 {
+			return false, err
+		}
+	}
+	return open[0] == open[1] && a.completed() == before, nil
+}
+
+// awaitsWorker reports that a worker is about to end a batch.
+func awaitsWorker(b store.Batch) bool {
+	return !b.Stuck() && (b.WaitsFor == "" || b.State == outrider.BatchCanceled)
+}
+
+// findBatches describes the batches that have not ended and match. It returns the number of all that have not ended.
+func (a *awaiter) findBatches(ctx context.Context, match func(store.Batch) bool, found map[rowKey]string) (open int, _ error) {
+	for _, table := range a.tables {
+		operator, ok := table.Config().Store.(store.BatchOperator)
+		if !ok {
+			continue
+		}
+		batches, _, err := operator.UnendedBatches(ctx)
+		if err != nil {
+			return 0, err
+		}
+		open += len(batches)
+		for _, b := range batches {
+			if key := (rowKey{kind: "batch", row: b.Name}); match(b) && !a.earlier[key] {
+				found[key] = describeBatch(b)
+			}
+		}
+	}
+	return open, nil
+}
+
+func describeBatch(b store.Batch) string {
+	if !b.Stuck() {
+		return fmt.Sprintf("batch %q waits for a worker to end it", b.Name)
+	}
+	return fmt.Sprintf("batch %q is stuck: %s", b.Name, strings.Join(strings.Fields(cmp.Or(b.Problem, "it waits for "+string(b.WaitsFor)+" members")), " "))
 }
 
 func (a *awaiter) completed() (n uint64) {
@@ -127,7 +179,8 @@ func (a *awaiter) findUnfinished(ctx context.Context, found map[rowKey]string) e
 }
 
 // find describes the rows that match, among the newest of each table, except scheduled ones that have
-// never run. It makes the waiting and snoozed ones due.
+// never run. It makes the waiting and snoozed ones due. A scheduled failure task is described but not
+// made due, because it waits for the end of a handler that has timed out.
 func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]string) error {
 	for _, table := range a.tables {
 		page, err := table.Events(ctx, ops.EventsRequest{Where: where, Descending: true, Limit: maxRows})
@@ -137,11 +190,12 @@ func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]strin
 		for _, e := range page.Events {
 			key := rowKey{kindOf(table), e.Row, e.EventID}
 			scheduled := e.State == "SCHEDULED"
-			if a.earlier[key] || scheduled && (e.Task == nil || e.Task.StartedAt.IsZero()) {
+			unstarted := scheduled && (e.Task == nil || e.Task.StartedAt.IsZero())
+			if a.earlier[key] || unstarted && (e.Task == nil || e.Task.FailureOf == "") {
 				continue
 			}
 			found[key] = describeRow(key.kind, e)
-			if scheduled || e.State == "WAITING" {
+			if scheduled && !unstarted || e.State == "WAITING" {
 				if _, err := table.Config().Store.Retry(ctx, store.Target{Destination: e.Destination, ID: e.Row, KeepAttempts: true}); err != nil {
 					return err
 				}

@@ -11,7 +11,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+	"github.com/outrider-dev/outrider/migrate"
 )
 
 // awaitOnce runs a child until it has answered one wait, and returns its output.
@@ -69,5 +71,35 @@ func TestWaitCountsAttemptsAsProductionDoes(t *testing.T) {
 				t.Error(output)
 			}
 		})
+	}
+}
+
+func TestWaitIncludesBatchesAndFailureTasks(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.Postgres(t)
+	db, err := sql.Open("pgx", dsn)
+	if err == nil {
+		defer db.Close()
+		_, err = migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Tasks})
+	}
+	if err == nil {
+		_, err = db.ExecContext(t.Context(), `
+			insert into outbox_task_batches (name, task_type, parent, status) values
+				('inner', 'Step', 'outer', 'OPEN'), ('outer', 'Last', null, 'OPEN'), ('stuck', 'Never', null, 'OPEN'), ('canceled', null, null, 'CANCELED');
+			insert into outbox_tasks (task_type, status, batch) values ('Chunk', 'DISCARDED', 'stuck');
+			insert into outbox_tasks (task_type, unique_key, failure, available_at, payload) values ('Charge.failed', 'x', '{}', now() + interval '4 s', '{}')`)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{URL: server.URL}})
+	var done, open string
+	err = db.QueryRowContext(t.Context(), `select (select string_agg(task_type, ' ' order by task_type) from outbox_tasks
+		where status = 'DONE' and (failure is null or done_at > created_at + interval '3 s')),
+		(select string_agg(name, ' ') from outbox_task_batches where ended_at is null)`).Scan(&done, &open)
+	if err != nil || done != "Charge.failed Last Step" || open != "stuck" || !strings.Contains(output, "is stuck: it waits for canceled members") {
+		t.Errorf("completed: %s; open batches: %s; %v\n%s", done, open, err, output)
 	}
 }
