@@ -28,3 +28,8 @@ func (s *Store) UnendedBatches(ctx context.Context) (batches []store.Batch, more
 func (s *Store) EndBatch(ctx context.Context, name string, admit func(store.Batch) error, record func(context.Context, outrider.Execer) error) error {
 	return s.operator.EndBatch(ctx, name, admit, record)
 }
+
+// CheckFailureHandlers returns errors.ErrUnsupported, with a hint, if the migration or the privileges for failure handlers are missing. It changes nothing.
+func (s *Store) CheckFailureHandlers(ctx context.Context) error {
+	return s.outbox.Batches.CheckFailureHandlers(ctx)
+}

@@ -109,7 +109,7 @@ func (q *Tasks) ReportTroubles(ctx context.Context, troubles map[*store.Task]sto
 
 // CheckFailureHandlers implements store.Tasks.
 func (q *Tasks) CheckFailureHandlers(ctx context.Context) error {
-	return q.queue.CheckFailureHandlers(ctx)
+	return q.batches.CheckFailureHandlers(ctx)
 }
 
 // AwaitsHandler reports whether End has delayed the failure task of a task only for handlers that this process has started.

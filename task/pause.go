@@ -17,6 +17,9 @@ func (w *Worker) withSettings(ctx context.Context) context.Context {
 			WorkerConcurrency: w.cfg.Concurrency, WorkerRate: w.cfg.SharedRate, InstanceRate: w.cfg.Rate, Every: w.cfg.Every, Prefetch: w.cfg.Prefetch,
 			SharedConcurrency: k.SharedConcurrency, GroupRate: k.GroupRate, CostEstimate: *cmp.Or(k.CostEstimate, &w.cfg.Cost.Estimate),
 			WorkerSharedConcurrency: w.cfg.SharedConcurrency, WorkerCostRate: w.cfg.Cost.Rate, Priority: k.Priority})
+		if last := len(limits) - 1; k.ofFailures {
+			limits[last] = limits[last].OfFailures()
+		}
 	}
 	usage := func() []pauses.Usage {
 		u := w.Usage()

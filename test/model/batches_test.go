@@ -205,8 +205,10 @@ func (w *batchWalk) operate() {
 		action = store.Redrive
 	}
 	changed, err := w.db.table.Apply(w.db.ctx, store.ApplyParams{Action: action, Destination: "tasks", Rows: []string{r.row}, Named: true, Superseded: true}, nil)
-	w.note("action", action, r, changed)
-	w.check(err)
+	if w.note("action", action, r, changed); action == store.Redrive || action == store.Discard {
+		w.check(err)
+	}
+	w.check(err, store.ErrRowRejected) // another task can hold the key of a finished one
 	if action != store.Redrive || r.status != failedTask || len(changed) == 0 {
 		return
 	}
@@ -220,11 +222,11 @@ func (w *batchWalk) operate() {
 func (w *batchWalk) changeBatch() {
 	name := w.anyBatch()
 	if w.rand.IntN(2) == 0 {
-		err := w.skipBatch(name)
+		_, err := w.db.service.SkipBatch(w.db.ctx, taskOperator, ops.SkipBatchRequest{Name: name})
 		if w.note("skip", name, err); err == nil {
 			w.batches[name].skipped = true
 		}
-		w.check(err, ops.ErrRefused, ops.ErrNotFound)
+		w.check(err, ops.ErrConflict, ops.ErrNotFound)
 		return
 	}
 	canceled, err := w.db.outbox.CancelBatch(w.db.ctx, outrider.WithoutTransaction(w.db.pool), name)
@@ -233,8 +235,6 @@ func (w *batchWalk) changeBatch() {
 		w.batches[name].canceled = true
 	}
 }
-
-func (w *batchWalk) skipBatch(string) error { return ops.ErrRefused }
 
 func (w *batchWalk) clean() {
 	n, err := w.workers[0].Clean(w.db.ctx, -time.Second)

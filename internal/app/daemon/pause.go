@@ -57,6 +57,9 @@ func limitsOf(e worker.Endpoint) (limits []pauses.Limits) {
 		if t.Cost != nil {
 			l.CostEstimate = float64(t.Cost.Estimate)
 		}
+		if e.IsFailureType(t.Name) {
+			l = l.OfFailures()
+		}
 		limits = append(limits, l)
 	}
 	return limits

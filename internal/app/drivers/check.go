@@ -18,6 +18,11 @@ func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Wa
 	warnings, err := check(ctx, c, p, p == config.ToValidate)
 	if err == nil && p == config.ToRun {
 		err = refuseSources(ctx, c.Sources)
+		for _, s := range c.WithTaskTables(c.Sources...) {
+			if err == nil {
+				err = refuseFailureHandlers(ctx, c, s)
+			}
+		}
 	}
 	return warnings, err
 }

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/adopt"
@@ -53,6 +54,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(isPostgresStream(s.source) && s.source.Postgres.Doorbell, "doorbell", s.doorbell)
 	add(storeOpen && (s.isRelay() || s.config.Partial()) && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
 	add(storeOpen && (s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks || s.source.Captured != nil), "start", s.start)
+	add(storeOpen && slices.ContainsFunc(s.config.WorkersOf(s.source.Name), config.Worker.HasFailureHandlers), "failure handlers", s.failureHandlers)
 	add(storeOpen, "event IDs", s.eventIDs)
 	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
 	add(s.hasFile() && !ReadsOutbox(s.config, s.source), "unread events", s.unreadEvents)

@@ -174,6 +174,23 @@ func (c *child) describeMigrations(err error) string {
 	return text + "."
 }
 
+// batchesAdvice says how to apply the migration that failure handlers need. The command cannot read the application's settings, so it names the database.
+func (c *child) batchesAdvice() string {
+	advice := "upgrade all instances without the failure handler first, and then "
+	if c.settings.Client == "" {
+		version := 4
+		if c.config != nil && c.config.Sources[0].MySQL != nil {
+			version = 5
+		}
+		advice += fmt.Sprintf("set outrider.migrations.enabled=true and outrider.migrations.versions.tasks=%d, with tasks in outrider.migrations.sets; or ", version)
+	}
+	dsn := "DSN"
+	if login := c.login.dsn.Load(); login != nil {
+		dsn = shell.Quote(ownerDSN(*login))
+	}
+	return advice + "with the login of the tables' owner, run: outrider migrate up --set tasks --db " + dsn
+}
+
 // isDenied reports whether err is about privileges. For a table that does not exist, the hint names USAGE only as a second cause.
 func isDenied(err error) bool {
 	hint := outrider.Hint(err)

@@ -31,6 +31,13 @@ type Limits struct {
 	WrittenCostRate     string `json:"written_cost_rate,omitempty"`
 }
 
+// OfFailures returns the limits without those of the worker that do not apply to failure tasks.
+func (l Limits) OfFailures() Limits {
+	l.WorkerRate, l.InstanceRate, l.WorkerCostRate, l.CostEstimate, l.WorkerSharedConcurrency = 0, 0, 0, 0, 0
+	l.WrittenWorkerRate, l.WrittenInstanceRate, l.WrittenCostRate = "", "", ""
+	return l
+}
+
 // Usage is the stored form of task.Usage. Worker is empty for one from task.New.
 type Usage struct {
 	Worker  string                   `json:"worker,omitempty"`

@@ -44,7 +44,7 @@ func (r *Runner) discardSome(ctx context.Context, name string) (more bool, err e
 	discard := o.Rows.Change().Finish(store.Discarded).Set("unique_kept", `false`) // as the clients' calls cancel a task
 	stop := o.Rows.Change().Set("cancel_requested_at", o.Times.NowPlus(o.ClaimedAt, `0`))
 	rejected, err := o.Background.WriteRows(ctx, func(t *state.Tx) error {
-		children, err := selectNames(t, `parent = ? and ended_at is null and status = 'OPEN'`+limit, name)
+		children, err := selectNames(t, `parent = ? and status = 'OPEN'`+limit, name)
 		if more = len(children) == state.MaintenanceBatch; err == nil && len(children) > 0 {
 			in, args := o.Batches.Named(children)
 			_, err = t.Exec(`update {batches} set status = 'CANCELED' where `+in, args...)

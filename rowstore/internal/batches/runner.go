@@ -44,6 +44,11 @@ type Runner struct {
 // New returns the Runner of one worker.
 func New(o *state.Outbox) *Runner { return &Runner{o: o, after: map[string]string{}} }
 
+// CheckFailureHandlers implements store.Tasks. They need the same migration and privileges as batches.
+func (r *Runner) CheckFailureHandlers(ctx context.Context) error {
+	return r.o.Batches.CheckFailureHandlers(ctx)
+}
+
 // End implements store.Tasks.EndBatches.
 func (r *Runner) End(ctx context.Context, names []string) (ended int, err error) {
 	r.mu.Lock()

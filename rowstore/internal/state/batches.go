@@ -39,7 +39,8 @@ func (b Batches) Members(name, status string) string {
 
 // WaitsFor returns an expression for what the batch with the alias b waits for. That is the first of RUNNING, PENDING,
 // FAILED and DISCARDED that a member has, or NULL if all have completed. A task that still follows another batch is PENDING.
-// It reads at most five index entries, whatever the size of the batch.
+// It reads at most five index entries, whatever the size of the batch. End clears the column parent, because a
+// condition on ended_at would let the database read all open batches instead.
 func (b Batches) WaitsFor() string {
 	members := `(select max(nullif(m.status, 'DONE')) from ` + b.o.Quoted + ` m where m.batch = b.name)`
 	if b.o.Kind() == outrider.MySQL { // which would read all members for a maximum in a dependent subquery
@@ -48,7 +49,7 @@ func (b Batches) WaitsFor() string {
 			members = `(select '` + status + `' from ` + b.Members(`b.name`, status) + ` limit 1), ` + members
 		}
 	}
-	return `coalesce((select 'PENDING' from {batches} c where c.parent = b.name and c.ended_at is null limit 1), ` + members + `)`
+	return `coalesce((select 'PENDING' from {batches} c where c.parent = b.name limit 1), ` + members + `)`
 }
 
 // AnyMember returns an expression that is NULL unless the batch with the alias b has a member in any state.
@@ -83,7 +84,7 @@ func (b Batches) End(t *Tx, names []string) error {
 		return err
 	}
 	_, err = t.Exec(`update {batches} set status = case when status = 'OPEN' then 'COMPLETED' else 'CANCELED' end, ended_at = `+t.Now()+`,
-		payload = null, headers = null, problem = null where `+in, args...)
+		payload = null, headers = null, parent = null, problem = null where `+in, args...)
 	return err
 }
 

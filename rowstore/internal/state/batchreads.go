@@ -32,6 +32,20 @@ func (b Batches) Require(ctx context.Context) error {
 	return unsupportedBatches{b.o.Steering.missing("batches")}
 }
 
+// CheckFailureHandlers returns errors.ErrUnsupported, with a hint, unless the table has the migration and the role can insert tasks.
+func (b Batches) CheckFailureHandlers(ctx context.Context) error {
+	o := b.o
+	if err := o.Steering.Refresh(ctx); err != nil {
+		return err
+	} else if !o.Steering.HasBatches() {
+		return unsupportedBatches{o.Steering.missing("failure handlers")}
+	}
+	return b.Explain(o.DB.Write(ctx, func(t *Tx) error {
+		_, err := t.Exec(`insert into ` + o.Quoted + ` (task_type, failure) select task_type, failure from ` + o.Quoted + ` where 1 = 0`)
+		return err
+	}))
+}
+
 // Explain is ExplainBatchDenial for an operator's call. A denial also matches errors.ErrUnsupported.
 func (Batches) Explain(err error) error {
 	if sqldb.IsDenied(err) {
@@ -89,7 +103,7 @@ func (b Batches) Find(q sqldb.Querier, name string) (store.Batch, error) {
 		counts[status] += n
 		return err
 	}, `select `+column+`, count(*) from `+b.o.ForceIndex(b.o.Quoted, BatchIndex)+` where batch = ? group by `+column+`
-		union all select 'PENDING', count(*) from `+b.o.ForceIndex(`{batches}`, "outbox_task_batches_parent_idx")+` where parent = ? and ended_at is null`, name, name)
+		union all select 'PENDING', count(*) from {batches} where parent = ?`, name, name)
 	p := &store.BatchProgress{Pending: counts["PENDING"], Running: counts["RUNNING"], Completed: counts["DONE"], Failed: counts["FAILED"], Canceled: counts["DISCARDED"]}
 	if p.Total = p.Pending + p.Running + p.Completed + p.Failed + p.Canceled; found[0].State == outrider.BatchCanceled {
 		p.Pending, p.Failed, p.Canceled = 0, 0, p.Canceled+p.Pending+p.Failed // workers may not have discarded them yet

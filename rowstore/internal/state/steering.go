@@ -131,14 +131,6 @@ func (s *Steering) Require(ctx context.Context, feature string) error {
 	return s.missing(feature)
 }
 
-// RequireBatches is Require for the migration "batches".
-func (s *Steering) RequireBatches(ctx context.Context, feature string) error {
-	if err := s.Refresh(ctx); err != nil || s.HasBatches() {
-		return err
-	}
-	return s.missing(feature)
-}
-
 func (s *Steering) missing(feature string) error {
 	if !s.m.NativeTasks {
 		return s.m.Unsupported("an adopted table cannot store "+feature, "use the table outbox_tasks")

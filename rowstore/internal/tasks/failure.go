@@ -98,18 +98,6 @@ func (s *settlement) remainingTimeout(attempts []store.AttemptError, worker stri
 	return remaining, own
 }
 
-// CheckFailureHandlers implements store.Tasks.
-func (q *Queue) CheckFailureHandlers(ctx context.Context) error {
-	o := q.o
-	if err := o.Steering.RequireBatches(ctx, "failure handlers"); err != nil {
-		return err
-	}
-	return state.ExplainBatchDenial(o.DB.Write(ctx, func(t *state.Tx) error {
-		_, err := t.Exec(`insert into ` + o.Quoted + ` (task_type, failure) select task_type, failure from ` + o.Quoted + ` where 1 = 0`)
-		return err
-	}))
-}
-
 // AwaitsHandler reports whether the failure task of a task waits only for handlers that this worker has started.
 func (q *Queue) AwaitsHandler(task *store.Task) bool {
 	c, err := claimOf(task)

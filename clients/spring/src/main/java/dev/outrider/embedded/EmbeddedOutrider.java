@@ -1,6 +1,5 @@
 package dev.outrider.embedded;
 
-import dev.outrider.jdbc.Table;
 import dev.outrider.task.TaskListener;
 import java.time.Duration;
 import java.util.Map;
@@ -200,24 +199,11 @@ public final class EmbeddedOutrider implements SmartLifecycle {
       if (tasksStopped) {
         child.stopTasks();
       }
-      awaitChild();
+      child.awaitStart(startTimeout);
       if (waits && !child.isReady() && stopping.getCount() > 0) {
         launch(false);
       } else if (!waits && mode.equals("run") && !settings.isEmpty()) {
         BypassedOutbox.report(settings.database());
-      }
-    }
-
-    /** Adds the property that applies a migration, for which the child names only the command. */
-    private void awaitChild() {
-      try {
-        child.awaitStart(startTimeout);
-      } catch (IllegalStateException e) {
-        if (!e.getMessage().contains("needs a migration for failure handlers")) {
-          throw e;
-        }
-        throw new IllegalStateException(e.getMessage() + "\nIn Spring, "
-            + settings.database().remedyForMissing(Table.BATCHES));
       }
     }
 
