@@ -29,9 +29,10 @@ func (o *liveOutbox) addStuckBatch(t *testing.T, name string) string {
 func TestConsoleOperatesBatches(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, outbox *liveOutbox) {
 		const name = " <a, b>"
-		must(outbox.tasks.Config().Store.(interface {
+		table, _ := outbox.tasks.Config().Store.(interface {
 			Tasks(context.Context, string, time.Duration) (*rowstore.Tasks, error)
-		}).Tasks(t.Context(), "tasks", time.Minute))
+		})
+		must(table.Tasks(t.Context(), "tasks", time.Minute))
 		then := outbox.addStuckBatch(t, name)
 		o, escaped := operator{t, outbox, newHandler(Config{Sources: outbox.sources(), Access: roleTokens()})}, url.QueryEscape(name)
 

@@ -32,6 +32,7 @@ type uploadAPI struct {
 }
 
 func newUploadAPI(t *testing.T) (api *uploadAPI, url string) {
+	t.Helper()
 	api = &uploadAPI{t: t, gate: make(chan struct{}), held: map[string]int{}, answered: map[string]bool{}, summaries: map[string]map[string]bool{}}
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)

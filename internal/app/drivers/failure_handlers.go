@@ -24,7 +24,7 @@ func refuseFailureHandlers(ctx context.Context, c *config.Config, s config.Sourc
 	defer cancel()
 	st, err := OpenStore(ctx, s, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return nil //nolint:nilerr // the start reports it, or creates the tables
+		return nil // the start reports it, or creates the tables
 	}
 	defer st.Close() //nolint:errcheck // nothing was written
 	if table, ok := st.(interface{ CheckFailureHandlers(context.Context) error }); ok {
@@ -39,7 +39,7 @@ func refuseFailureHandlers(ctx context.Context, c *config.Config, s config.Sourc
 func (s sourceChecks) failureHandlers(ctx context.Context) ([]ops.Finding, error) {
 	err := refuseFailureHandlers(ctx, s.config, s.source)
 	if err == nil || sqldb.IsDenied(err) && !s.mayRunWorkers(ctx) {
-		return nil, nil //nolint:nilerr // an operator's role need not insert tasks
+		return nil, nil // an operator's role need not insert tasks
 	}
 	return []ops.Finding{ConfigFinding(err)}, nil
 }
