@@ -16,7 +16,7 @@ func TestEveryTableIsCovered(t *testing.T) {
 	created := regexp.MustCompile(`(?m)^create (?:unlogged )?table (?:if not exists )?(\w+) \(`)
 	for _, dialect := range []outrider.Dialect{outrider.Postgres, outrider.MySQL} {
 		for _, set := range []migrate.Set{migrate.Stream, migrate.Rows, migrate.Tasks, migrate.Inbox, migrate.Ops} {
-			d := Deployment{Dialect: dialect, Features: map[Feature]bool{Outbox: true, Ops: true, Tasks: true, Schedules: true, Inbox: true}}
+			d := Deployment{Dialect: dialect, Features: map[Feature]bool{Outbox: true, Ops: true, Tasks: true, Schedules: true, Batches: true, Inbox: true}}
 			if set == migrate.Rows {
 				d.Table = &rowstore.Table{Name: "orders"}
 			}
