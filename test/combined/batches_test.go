@@ -40,7 +40,7 @@ func TestBatchesAndFailureHandlers(t *testing.T) {
 				return outrider.Task{Type: placed, Payload: []byte(newEvent(ref).payload())}
 			}
 			unsendable := taskOf("failed-1")
-			unsendable.Headers = map[string]string{"not a token": "x"}
+			unsendable.ID, unsendable.Headers = outrider.NewID(), map[string]string{"not a token": "x"}
 			_, err = outbox.AddBatch(t.Context(), app, outrider.Batch{Name: "up", Then: new(taskOf("then-1"))}, taskOf("member-1"), unsendable)
 			check(t, err)
 			testkit.Eventually(t, func() error {
@@ -53,7 +53,11 @@ func TestBatchesAndFailureHandlers(t *testing.T) {
 			if n := s.webhook.ledger("/tasks").count("then-1", accepted); n > 0 {
 				t.Fatal("the following task has run before the batch has completed")
 			}
-			s.remote(access.Operator, "skip", "--batch", "up", "--reason", "the member cannot be sent").want(t, 0)
+			skip := []string{"skip", "--batch", "up", "--reason", "the member cannot be sent"}
+			s.remote(access.Operator, skip...).want(t, 4) // the policy requires approval to give up a failed task
+			_, err = outbox.StopTask(t.Context(), app, unsendable.ID)
+			check(t, err)
+			s.remote(access.Operator, skip...).want(t, 0)
 			testkit.Until(t, "the following task has run", func() bool { return s.webhook.ledger("/tasks").count("then-1", accepted) == 1 })
 		})
 	}
