@@ -57,7 +57,7 @@ func (o *Outbox) AddBatch(ctx context.Context, tx Execer, batch Batch, members .
 		if n, err := o.tasks.execBatch(ctx, tx, insert); err != nil {
 			return 0, err
 		} else if n != 1 {
-			return 0, WithHint(fmt.Errorf("outrider: batch %q: %w", batch.Name, ErrBatchExists), "give each batch its own name, or use AddToBatch")
+			return 0, WithHint(fmt.Errorf("outrider: batch %q: %w", batch.Name, ErrBatchExists), "use a new name, also after a batch has ended")
 		}
 		return o.tasks.writeMembers(ctx, tx, rows)
 	})

@@ -276,6 +276,9 @@ func (m *migrator) refusePending(ctx context.Context, c *sql.Conn) error {
 			return err
 		}
 	}
+	if err := m.refuseOpenBatches(ctx, c); err != nil {
+		return err
+	}
 	for _, table := range m.set.kept {
 		if m.To >= m.essential() && slices.Contains(m.files[m.To-1].tables, table) {
 			continue

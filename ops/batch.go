@@ -141,10 +141,14 @@ func newBatch(stored store.Batch) Batch {
 			b.Text += "s"
 		}
 	}
+	if b.StuckChild != "" {
+		b.Text += fmt.Sprintf(", one of which follows the stuck batch %q", b.StuckChild)
+		b.Next = batchCommand("explain", b.StuckChild)
+	}
 	if b.CanSkip() {
 		action, verb := "redrive its failed members", VerbRedrive
 		if b.WaitsFor == store.PhaseCanceled {
-			action, verb = "restore its canceled members, and then redrive them", VerbRestore
+			action, verb = "restore its canceled members, except those that follow a canceled batch, and then redrive them", VerbRestore
 		}
 		b.Next = "outrider " + string(verb) + members + " --dry-run"
 		b.Fix = action + ": " + b.Next + "; or let it continue without them: " + batchCommand("skip", b.Name)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -155,6 +156,11 @@ func TestBatchRefusals(t *testing.T) {
 		}
 		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchOpen, Total: 1, Pending: 1})
 
+		if _, err := migrate.Down(k.Context(), k.db.DB, migrate.Options{Dialect: k.db.dialect, Set: migrate.Tasks, To: 3}); !errors.Is(err, migrate.ErrPending) {
+			k.Fatalf("reverting the migration with an open batch returned %v", err)
+		}
+		k.cancelBatch(true, "up")
+		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchCanceled, Total: 1, Canceled: 1})
 		k.migrateTo(1)
 		if _, _, err := k.outbox.FindBatch(k.Context(), k.db.DB, "up"); !strings.Contains(fmt.Sprint(err), "outrider migrate up --set tasks") {
 			k.Fatalf("without the migration: %v", err)
@@ -205,6 +211,16 @@ func TestCancelBatch(t *testing.T) {
 		id := k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchCanceled, Total: 6, Completed: 1, Canceled: 5})
 		if then, _, err := k.outbox.FindTask(k.Context(), k.db.DB, id); then.State != outrider.TaskCanceled || err != nil {
 			k.Fatalf("the task that follows is %+v: %v", then, err)
+		}
+		then, _, err := k.outbox.FindBatch(k.Context(), k.db.DB, "inner")
+		noError(k.T, err)
+		shown, err := k.store.(store.SQLStore).Scan(k.Context(), store.ScanParams{States: []store.State{store.Discarded}})
+		noError(k.T, err)
+		for _, e := range shown.Events { // without its members, that task must never run
+			restored, err := k.store.(store.SQLStore).Apply(k.Context(), store.ApplyParams{Action: store.Restore, Destination: e.Entry.Destination, Rows: []string{e.Entry.Row}}, nil)
+			if follows := e.Entry.EventID == then.ThenID || e.Entry.EventID == id; err != nil || follows != (len(restored) == 0) {
+				k.Errorf("restoring the task %s changed %v: %v", e.Entry.Type, restored, err)
+			}
 		}
 		for _, taskType := range []string{"chunk", "inner", "after inner", "after up"} {
 			k.expectNone(taskType)

@@ -43,6 +43,8 @@ type Batch struct {
 	ThenID   string `json:"then_id,omitempty"`
 	ThenType string `json:"then_type,omitempty"`
 	Parent   string `json:"parent,omitempty"`
+	// StuckChild is a stuck batch whose following task is a member of this one. It is omitted from lists.
+	StuckChild string `json:"stuck_child,omitempty"`
 	// Progress is omitted from lists.
 	Progress *BatchProgress `json:"progress,omitempty"`
 }

@@ -49,7 +49,7 @@ export class BatchExistsError extends OutriderError {
   override name = "BatchExistsError";
 
   constructor(readonly batch: string) {
-    super(`outrider: the batch ${JSON.stringify(batch)} already exists; give each batch its own name, or use addToBatch`);
+    super(`outrider: the batch ${JSON.stringify(batch)} already exists; use a new name, also after a batch has ended`);
   }
 }
 

@@ -23,6 +23,11 @@ func (w Worker) IsFailureType(name string) bool {
 	return ok && slices.ContainsFunc(w.Types, func(t TaskType) bool { return t.Name == failing && t.OnFailed })
 }
 
+// IgnoresFailureHandler reports whether the worker runs a type without on_failed, although the types that its endpoint handles include a failure handler for it.
+func (w Worker) IgnoresFailureHandler(name string, handled []string) bool {
+	return slices.Contains(handled, name+store.FailureSuffix) && w.Runs(name) && !w.IsFailureType(name+store.FailureSuffix)
+}
+
 // failureTypes checks on_failed, and adds the types of the failure tasks that the worker does not list.
 func (k taskChecker) failureTypes(path string, w *Worker, adopted bool) {
 	for i, t := range w.Types {

@@ -84,7 +84,7 @@ func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (find
 // unusedFailureHandlers reports those of some types that the worker runs without on_failed, although the endpoint has a failure handler.
 func unusedFailureHandlers(w config.Worker, handled, types []string) (findings []ops.Finding) {
 	for _, name := range types {
-		if failure := name + store.FailureSuffix; slices.Contains(handled, failure) && (len(w.Types) == 0 || w.Runs(name)) && !w.IsFailureType(failure) {
+		if w.IgnoresFailureHandler(name, handled) {
 			findings = append(findings, ops.Finding{Code: "failure-handler-missing", Type: name,
 				Message: fmt.Sprintf("the endpoint has a failure handler for the type %q, which never runs, because the worker lacks on_failed", name),
 				Fix:     fmt.Sprintf("list the type among the worker's types as {name: %q, on_failed: true}", name)})

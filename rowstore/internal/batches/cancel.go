@@ -11,8 +11,8 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// cancelTime limits the work of one sweep on canceled batches, so that other batches complete on time.
-const cancelTime = 300 * time.Millisecond
+// cancelTime limits the work of one sweep on canceled batches, so that the next one finds the open batches that need it.
+const cancelTime = 5 * time.Second
 
 // cancel discards the members of canceled batches, and ends each batch once none of them is left to run.
 //

@@ -35,7 +35,7 @@ const (
 type Runner struct {
 	o *state.Outbox
 
-	mu      sync.Mutex
+	mu      sync.Mutex        // held during a sweep, which therefore delays no named batch
 	after   map[string]string // by status, the name after which the next sweep continues
 	sweepAt time.Time
 	pruner  pruner
@@ -51,8 +51,6 @@ func (r *Runner) CheckFailureHandlers(ctx context.Context) error {
 
 // End implements store.Tasks.EndBatches.
 func (r *Runner) End(ctx context.Context, names []string) (ended int, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	if _, err := r.o.Steering.Present(ctx); err != nil || !r.o.Steering.HasBatches() {
 		return 0, err
 	}
@@ -70,6 +68,8 @@ func (r *Runner) End(ctx context.Context, names []string) (ended int, err error)
 
 // sweep needs one query if all batches have ended.
 func (r *Runner) sweep(ctx context.Context) (ended int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if time.Now().Before(r.sweepAt) {
 		return 0, nil
 	}

@@ -63,7 +63,7 @@ func (r *Retainer) newExpiry(ctx context.Context, periods store.Periods, payload
 	}
 	if kept, err := o.Batches.Kept(ctx); err != nil {
 		return nil, err
-	} else if kept != `` {
+	} else if kept != `` && !payloads { // a batch needs only the states of its members
 		x.keep = append(x.keep, keepRule{where: kept, reason: "in a batch that has not ended"})
 	}
 	if column := o.Content.Unresolved(); column != `null` { // the content could not be archived

@@ -8,10 +8,14 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/expiry"
 )
 
 // BatchIndex is the index of outbox_tasks on the batch and status of its members.
 const BatchIndex = "outbox_tasks_batch_idx"
+
+// maxContentType is the length of outbox_tasks.content_type on MySQL.
+const maxContentType = 255
 
 // The values of the column status of {batches}.
 const (
@@ -61,7 +65,8 @@ func (b Batches) AnyMember() string {
 	return `(select 1 from ` + b.o.Quoted + ` m where m.batch = b.name` + order + ` limit 1)`
 }
 
-// End ends locked batches whose status is OPEN or CANCELED. It enqueues the task that follows each, as discarded if its batch is canceled.
+// End ends locked batches whose status is OPEN or CANCELED. It enqueues the task that follows each. If the batch is canceled, that
+// task is discarded and erased, so that no restore and redrive can run it without the members.
 func (b Batches) End(t *Tx, names []string) error {
 	if len(names) == 0 {
 		return nil
@@ -75,7 +80,9 @@ func (b Batches) End(t *Tx, names []string) error {
 		if n.ID, _ = outrider.ParseID(id.String); n.ID == "" { // plain SQL need not give one
 			n.ID = outrider.NewID()
 		}
-		n.Headers, n.Batch = headers.String, parent.String
+		if n.Headers, n.Batch = headers.String, parent.String; n.Canceled {
+			n.Payload, n.ContentType = nil, Truncate(expiry.ErasedPrefix+n.ContentType, maxContentType)
+		}
 		followers = append(followers, n)
 		return err
 	}, `select task_id, task_type, payload, content_type, headers, group_key, priority, parent, status = 'CANCELED'
@@ -136,10 +143,12 @@ func (b Batches) Kept(ctx context.Context) (string, error) {
 	return `case when ` + batch + ` is not null then (select 1 from {batches} b where b.name = ` + batch + ` and b.ended_at is null) end is not null`, nil
 }
 
-// ExplainBatchDenial adds the command that grants a missing privilege for batches or failure tasks.
+// ExplainBatchDenial adds the command that grants a missing privilege for batches or failure tasks. It is in the
+// error's text too, because the reports of a failing worker have only that.
 func ExplainBatchDenial(err error) error {
+	const fix = "apply the output of outrider migrate grants --with batches"
 	if sqldb.IsDenied(err) {
-		return outrider.WithHint(fmt.Errorf("the role lacks a privilege for batches and failure handlers: %w", err), "apply the output of outrider migrate grants --with batches")
+		return outrider.WithHint(fmt.Errorf("the role lacks a privilege for batches and failure handlers (%s): %w", fix, err), fix)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -108,6 +109,12 @@ func (b Batches) Find(q sqldb.Querier, name string) (store.Batch, error) {
 	if p.Total = p.Pending + p.Running + p.Completed + p.Failed + p.Canceled; found[0].State == outrider.BatchCanceled {
 		p.Pending, p.Failed, p.Canceled = 0, 0, p.Canceled+p.Pending+p.Failed // workers may not have discarded them yet
 	}
-	found[0].Progress = p
+	if found[0].Progress = p; err != nil || found[0].Ended {
+		return found[0], err
+	}
+	children, err := b.read(q, `{batches} b where b.parent = ? limit `+strconv.Itoa(store.MaxRows), name)
+	if i := slices.IndexFunc(children, store.Batch.Stuck); i >= 0 {
+		found[0].StuckChild = children[i].Name
+	}
 	return found[0], err
 }

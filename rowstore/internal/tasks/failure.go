@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -31,7 +32,7 @@ func (r *recorder) enqueueFailures(t *state.Tx, all []*settlement) error {
 		}
 		failed, attempts := &s.row.Record, s.endedAttempts(r.attempts.worker)
 		failure, err := json.Marshal(store.TaskFailure{ID: failed.ID, Key: failed.AggregateID, Group: s.group, Batch: s.batch, Class: s.outcome.Class,
-			Error: state.Truncate(store.CleanText(s.outcome.Message), store.MaxMessage), MayHaveRun: s.mayHaveRun(attempts)})
+			Error: state.Truncate(store.CleanText(cause.Display(s.outcome.Message)), store.MaxMessage), MayHaveRun: s.mayHaveRun(attempts)})
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ class BatchExistsError(OutriderError):
     """A batch already has the name. Nothing was added, and the transaction is still usable."""
 
     def __str__(self) -> str:
-        return f"the batch {self.args[0]!r} already exists; give each batch its own name, or use add_to_batch"
+        return f"the batch {self.args[0]!r} already exists; use a new name, also after a batch has ended"
 
 
 class BatchClosedError(OutriderError):

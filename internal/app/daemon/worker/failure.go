@@ -2,9 +2,12 @@ package worker
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"net/http"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/store"
@@ -33,4 +36,18 @@ func (w *worker) awaitHandler(t *store.Task) {
 		}
 	}
 	w.scheduler.Wake()
+}
+
+// warnOfUnusedFailureHandlers logs the endpoint's failure handlers that never run. It leaves a URL that depends on the type to doctor.
+func (e Endpoint) warnOfUnusedFailureHandlers(ctx context.Context, log *slog.Logger) {
+	if _, oneURL := e.URL.Constant(); !oneURL {
+		return
+	}
+	handled, _ := e.HandledTypes(ctx, &outrider.Record{}) // empty after an error
+	for _, name := range handled {
+		if e.IgnoresFailureHandler(name, handled) {
+			log.Warn("the endpoint has a failure handler that never runs, because its type lacks on_failed", "type", name,
+				"hint", fmt.Sprintf("list the type among the worker's types as {name: %q, on_failed: true}", name))
+		}
+	}
 }

@@ -4,7 +4,11 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"io"
+	"log/slog"
 	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -59,5 +63,27 @@ func TestFailureTaskWaitsForTheHandler(t *testing.T) {
 				t.Errorf("got %+v", failure)
 			}
 		})
+	}
+}
+
+func TestUnusedFailureHandlerIsLogged(t *testing.T) {
+	t.Parallel()
+	q := newQueue(t)
+	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	q.must(err)
+	t.Cleanup(func() { q.must(file.Close()) })
+	logged := func() string {
+		text, err := os.ReadFile(file.Name())
+		q.must(err)
+		return string(text)
+	}
+	q.declares, q.configure = true, func(c *worker.Config) { c.Logger = slog.New(slog.NewTextHandler(file, nil)) }
+	q.start(q.serve(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Outrider-Probe", "1")
+		_, _ = io.WriteString(w, "A\nA.failed\nB\nB.failed\n")
+	}), "types: [{name: A, on_failed: true}, B]")
+	testkit.Until(t, "the worker has warned", func() bool { return strings.Contains(logged(), "type=B") })
+	if strings.Contains(logged(), "type=A") {
+		t.Error(logged())
 	}
 }

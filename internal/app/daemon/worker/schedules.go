@@ -100,7 +100,9 @@ func (d *declarations) followEndpoint(ctx context.Context, log *slog.Logger) {
 		invalid, unsupported := errors.Is(err, httpsink.ErrInvalidSchedules), lacksProbe(err)
 		switch {
 		case err == nil:
-			d.answer.Store(&schedules)
+			if d.answer.Swap(&schedules) == nil {
+				d.endpoint.warnOfUnusedFailureHandlers(ctx, log)
+			}
 			wait = askSchedulesEvery
 		case unsupported && !d.endpoint.ExpectsSchedules && !d.intercepted.Load():
 			if d.answer.CompareAndSwap(nil, new([]store.Schedule)) { // schedules that have left the file can be pruned

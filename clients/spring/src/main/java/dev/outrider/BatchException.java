@@ -11,7 +11,7 @@ public abstract sealed class BatchException extends RuntimeException {
   public static final class Exists extends BatchException {
     /** Creates the exception for a batch's name. */
     public Exists(String batch) {
-      super(batch, "already exists; give each batch its own name, or use addToBatch");
+      super(batch, "already exists; use a new name, also after a batch has ended");
     }
   }
 
