@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	// batchCheckInterval separates two checks, so that one query covers the members that complete meanwhile.
-	batchCheckInterval = 50 * time.Millisecond
+	// A pause follows each check, so that the next one covers the members that complete meanwhile. It is batchPauseRatio
+	// times as long as the check, within these limits. A worker that ends many batches therefore ends them together.
+	minBatchPause, maxBatchPause = 50 * time.Millisecond, 300 * time.Millisecond
+	batchPauseRatio              = 10
 	// batchSweepInterval is how often a busy worker looks for batches that no outcome has ended.
 	batchSweepInterval = time.Second
 )
@@ -54,11 +56,13 @@ func (w *Worker) endBatches(ctx context.Context) {
 			failing = w.checkBatches(ctx, nil, failing)
 		}
 	})
-	for failing := false; ctx.Err() == nil; pause(ctx, batchCheckInterval) {
+	for failing := false; ctx.Err() == nil; {
 		select {
 		case <-w.batches.added:
 			if names := w.batches.take(); len(names) > 0 {
+				began := time.Now()
 				failing = w.checkBatches(ctx, names, failing)
+				pause(ctx, min(max(batchPauseRatio*time.Since(began), minBatchPause), maxBatchPause))
 			}
 		case <-ctx.Done():
 		}

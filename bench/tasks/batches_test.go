@@ -14,7 +14,7 @@ import (
 )
 
 // batches is goHandlers for members of batches of a size. Each batch is followed by a task, whose completion counts toward the time.
-func (d *database) batches(name string, size int) queue {
+func (d *database) batches(name string, size int, keyed bool) queue {
 	outbox, err := outrider.New(outrider.Config{Dialect: d.dialect})
 	d.check(err)
 	q := d.nativeQueue(name, func(handle func()) func() {
@@ -32,7 +32,10 @@ func (d *database) batches(name string, size int) queue {
 		for first := 0; first < n; first += size {
 			members := make([]outrider.Task, min(size, n-first))
 			for i := range members {
-				members[i] = outrider.Task{Type: "job", Payload: []byte(`{"n": 1}`), MemberKey: fmt.Sprint(i)}
+				members[i] = outrider.Task{Type: "job", Payload: []byte(`{"n": 1}`)}
+				if keyed {
+					members[i].MemberKey = fmt.Sprint(i)
+				}
 			}
 			_, err := outbox.AddBatch(d.Context(), tx, outrider.Batch{Name: fmt.Sprint("upload-", first), Then: &outrider.Task{Type: "then"}}, members...)
 			d.check(err)
@@ -63,9 +66,12 @@ func BenchmarkBatches(b *testing.B) {
 			before.check(err)
 			compareDrains(b, large(b).goHandlers("migrated"), before.goHandlers("before"))
 		})
-		b.Run(name+"/One", func(b *testing.B) {
-			compareDrains(b, large(b).batches("members", million), large(b).goHandlers("plain"))
-		})
-		b.Run(name+"/OfTen", func(b *testing.B) { compareDrains(b, large(b).batches("members", 10), large(b).goHandlers("plain")) })
+		for shape, size := range map[string]int{"One": million, "OfTen": 10} {
+			for keys, keyed := range map[string]bool{"Plain": false, "Keyed": true} {
+				b.Run(name+"/"+shape+"/"+keys, func(b *testing.B) {
+					compareDrains(b, large(b).batches("members", size, keyed), large(b).goHandlers("plain"))
+				})
+			}
+		}
 	}
 }

@@ -31,6 +31,9 @@ func TestEndpointDeclaresSchedules(t *testing.T) {
 			}
 			return
 		}
+		if r.Header.Get("Outrider-Probe") == "" && probes.Load() > 1 { // the probe for failure handlers follows the first answer
+			return
+		}
 		if r.Header.Get("Outrider-Probe") != "schedules" || r.Header.Get("Outrider-Signature") == "" {
 			t.Errorf("the probe has the headers %v", r.Header)
 		}
