@@ -55,7 +55,7 @@ func (cfg *Config) isFailureType(name string) bool {
 
 // withFailureTypes returns Config.Types with an entry for each failure handler, after it has checked that the store supports them.
 //
-//nolint:contextcheck // New has no context, so the check has only a timeout
+//nolint:contextcheck,nolintlint // New has no context; this directive applies to its callers, so it looks unused
 func withFailureTypes(cfg *Config) (map[string]Type, error) {
 	types, needed := maps.Clone(cfg.Types), false
 	for name, t := range cfg.Types {
