@@ -30,7 +30,7 @@ func (q *Queries) traceSettlements(ctx context.Context, t *EventTrace, entries [
 	}
 	var batches []store.SettledBatch
 	if historian := q.cfg.optional.historian; historian == nil {
-		t.addNote("This source does not record delivery batches or receipts.")
+		t.addNote("This source does not record receipts.")
 	} else if batches, err = historian.History(ctx, t.Row); err != nil {
 		t.addNote("Batches could not be read: " + err.Error())
 	}

@@ -227,7 +227,7 @@ func TestWorkerFollowsTheMigration(t *testing.T) {
 		db.addGrouped(t, 0, "- -")
 		running := take(t, q)
 
-		options.To = state.Newest - 2
+		options.To = state.Newest - 3
 		_, err = migrate.Down(t.Context(), db.DB, options)
 		noError(t, err)
 		done := store.Outcome{State: store.Published, Attempts: 1}

@@ -40,7 +40,7 @@ func onBacklogs(t *testing.T, f func(b *taskBacklog)) {
 		noError(t, err)
 		for _, v := range variants {
 			db.exec(t, `delete from outbox_tasks`)
-			if options.To = state.Newest - 2; !v.steering {
+			if options.To = state.Newest - 3; !v.steering {
 				_, err = migrate.Down(t.Context(), db.DB, options)
 				noError(t, err)
 			}

@@ -72,6 +72,11 @@ func (r commandRunner) runAll() {
 	r.follow(slow, "/confirm/", "ops show", "ops pause")
 	r.follow(slow, "/confirm/", "ops resume")
 	r.follow(r.startSlowOperation(), "/confirm/", "ops cancel")
+	if r.table.name == "outbox_tasks" {
+		r.exec(r.t, "insert into outbox_tasks (task_type, batch, status) values ('SendMail', 'an upload', 'DISCARDED')")
+		r.exec(r.t, "insert into outbox_task_batches (name) values ('an upload')")
+		r.follow("/batch?name=an+upload", "/confirm/skip-batch", "explain --batch", "skip --batch")
+	}
 	if len(r.tables) == 1 && !r.table.tasks {
 		r.follow("/tasks", "/confirm/", "migrate up")
 	}
@@ -161,6 +166,11 @@ func (r commandRunner) check(c printedCommand) {
 	case "retry", "skip":
 		r.wantChange(c, r.table.unfinished, -1)
 		r.wantCount(r.t, r.audited(name), 1)
+	case "explain --batch":
+		r.wantOutput(c, "1 canceled")
+	case "skip --batch":
+		r.wantChange(c, "outbox_task_batches where status = 'COMPLETED'", 1)
+		r.wantCount(r.t, r.audited("batch.skip"), 1)
 	case "retry --waiting":
 		r.wantChange(c, r.table.unfinished, r.count(r.t, r.table.failed)-r.count(r.t, r.table.unfinished))
 	case "redrive", "discard", "restore", "replay":

@@ -49,7 +49,7 @@ func (c printedCommand) name() string {
 	if slices.Contains([]string{"ops", "cleanup", "audit", "schema", "migrate"}, name) {
 		name += " " + c.args[1]
 	}
-	for _, flag := range []string{"--waiting", "--schedule", "--test-publish"} {
+	for _, flag := range []string{"--waiting", "--schedule", "--batch", "--test-publish"} {
 		if slices.ContainsFunc(c.args, func(arg string) bool { return strings.HasPrefix(arg, flag) }) {
 			name += " " + flag
 		}

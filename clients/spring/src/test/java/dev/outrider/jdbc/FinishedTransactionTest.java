@@ -9,6 +9,7 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
 
 import com.zaxxer.hikari.HikariDataSource;
+import dev.outrider.Batch;
 import dev.outrider.Outbox;
 import dev.outrider.Task;
 import dev.outrider.TestDatabase;
@@ -77,6 +78,7 @@ class FinishedTransactionTest {
       List<Runnable> writes = List.of(
           () -> outbox.publish("order", 1, "T", null),
           () -> outbox.enqueue(Task.of("T", null)),
+          () -> outbox.enqueueBatch(Batch.named(UUID.randomUUID().toString()), List.of()),
           () -> inbox.once(UUID.randomUUID().toString(), id, () -> {}));
 
       var softly = new SoftAssertions();
