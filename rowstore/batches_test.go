@@ -8,8 +8,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -336,5 +338,40 @@ func TestBatchStatementsOfTheReference(t *testing.T) {
 			k.Fatalf("the batch is followed by %+v", x.Record)
 		}
 		k.expectNone("after canceled")
+	})
+}
+
+func TestErasureIncludesMembersAndFailures(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		secret := outrider.Task{Type: "chunk", Payload: []byte("secret")}
+		k.addBatch("up", "", secret, secret)
+		k.run("chunk", charged)
+		k.run("chunk", withFailureHandler(declined, true))
+		k.run("chunk.failed", charged)
+		table := k.db.open(k.T, rowstore.OutboxTasks).(store.SQLStore)
+		testkit.Until(k, "both finished tasks are erased", func() bool {
+			page, err := table.Segments(k.Context(), store.SegmentParams{Periods: store.Periods{Published: time.Microsecond}, Payloads: true})
+			noError(k.T, err)
+			for _, segment := range page.Segments {
+				noError(k.T, table.ErasePayloads(k.Context(), segment, nil))
+			}
+			return k.db.text(k.T, `select count(*) from outbox_tasks where status = 'DONE' and payload is null and failure is null`) == "2"
+		})
+		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchOpen, Total: 2, Completed: 1, Failed: 1})
+	})
+}
+
+func TestParentNamesItsStuckChild(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		k.addBatch("outer", "")
+		k.addBatch("inner", "outer", members("a")...)
+		for _, want := range []string{"", "inner"} {
+			if want != "" {
+				k.run("chunk", declined)
+			}
+			if got, err := k.store.(store.BatchOperator).FindBatch(k.Context(), "outer"); got.StuckChild != want || err != nil {
+				k.Fatalf("got %+v, want the stuck child %q: %v", got, want, err)
+			}
+		}
 	})
 }

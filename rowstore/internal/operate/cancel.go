@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"errors"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
@@ -12,18 +11,13 @@ import (
 
 const cancelRequestedAt = "cancel_requested_at"
 
-// unsupportedError makes an error match errors.ErrUnsupported without changing its text.
-type unsupportedError struct{ error }
-
-func (e unsupportedError) Unwrap() []error { return []error{e.error, errors.ErrUnsupported} }
-
 // checkCancelRequests returns errors.ErrUnsupported unless the table can store a request.
 func (op *operation) checkCancelRequests(ctx context.Context) error {
 	if _, err := op.o.Steering.Present(ctx); err != nil { // a failure of the check is not a refusal
 		return err
 	}
 	if err := op.o.Steering.Require(ctx, "the cancellation of a running task"); err != nil {
-		return unsupportedError{err}
+		return state.Unsupported(err)
 	}
 	return nil
 }

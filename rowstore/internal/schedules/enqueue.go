@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -119,14 +118,9 @@ func (w scheduleWriter) taskStatus(t *state.Tx, id string) (status string, err e
 // insertLast inserts the task that r.LastTask and r.LastAt describe.
 func (w scheduleWriter) insertLast(t *state.Tx, r state.ScheduleRow) error {
 	o, id := w.o, state.TaskIDArgument(t.Dialect)
-	var payload any
-	placeholder := `?`
-	switch column := o.Columns[o.Payload]; {
-	case r.Payload == "":
-	case strings.HasPrefix(column.BaseType, "json"):
-		payload, placeholder = r.Payload, state.TextAs(t.Dialect, column.BaseType)
-	default:
-		payload = []byte(r.Payload)
+	placeholder, payload := o.PayloadArgument(nil)
+	if r.Payload != "" {
+		placeholder, payload = o.PayloadArgument([]byte(r.Payload))
 	}
 	headers := fmt.Sprintf(`{%q:%q}`, store.HeaderScheduledAt, time.UnixMicro(r.LastAt).UTC().Format(time.RFC3339))
 	_, err := t.Exec(`insert into `+o.Quoted+` (task_id, task_type, payload, headers) values (`+id+`, ?, `+placeholder+`, `+state.TextAs(t.Dialect, "json")+`)`,

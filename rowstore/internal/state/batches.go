@@ -117,8 +117,8 @@ func (b Batches) QueueCanceled(t *Tx, names []string, found func(name string)) e
 	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and `+in, args...))
 }
 
-// Readable reports whether the table has the migration, and the role can read {batches}. Call it outside a transaction.
-func (b Batches) Readable(ctx context.Context) (bool, error) {
+// readable reports whether the table has the migration, and the role can read {batches}. Call it outside a transaction.
+func (b Batches) readable(ctx context.Context) (bool, error) {
 	if _, err := b.o.Steering.Present(ctx); err != nil || !b.o.Steering.HasBatches() {
 		return false, err
 	}
@@ -132,7 +132,7 @@ func (b Batches) Readable(ctx context.Context) (bool, error) {
 // Kept returns the condition for the tasks that retention must keep, because their batch has not ended, or "". Deleting a
 // canceled member would complete its batch. A role that cannot read {batches} keeps all members.
 func (b Batches) Kept(ctx context.Context) (string, error) {
-	readable, err := b.Readable(ctx)
+	readable, err := b.readable(ctx)
 	if err != nil || !b.o.Steering.HasBatches() {
 		return ``, err
 	}

@@ -3,7 +3,6 @@ package state
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -20,17 +19,12 @@ func PhaseOf(status string) store.TaskPhase {
 	}[status]
 }
 
-// unsupportedBatches makes an error match errors.ErrUnsupported without changing its text.
-type unsupportedBatches struct{ error }
-
-func (e unsupportedBatches) Unwrap() []error { return []error{e.error, errors.ErrUnsupported} }
-
 // Require returns errors.ErrUnsupported, with a hint, unless the table has the migration. Call it outside a transaction.
 func (b Batches) Require(ctx context.Context) error {
 	if err := b.o.Steering.Refresh(ctx); err != nil || b.o.Steering.HasBatches() {
 		return err
 	}
-	return unsupportedBatches{b.o.Steering.missing("batches")}
+	return Unsupported(b.o.Steering.missing("batches"))
 }
 
 // CheckFailureHandlers returns errors.ErrUnsupported, with a hint, unless the table has the migration and the role can insert tasks.
@@ -39,7 +33,7 @@ func (b Batches) CheckFailureHandlers(ctx context.Context) error {
 	if err := o.Steering.Refresh(ctx); err != nil {
 		return err
 	} else if !o.Steering.HasBatches() {
-		return unsupportedBatches{o.Steering.missing("failure handlers")}
+		return Unsupported(o.Steering.missing("failure handlers"))
 	}
 	return b.Explain(o.DB.Write(ctx, func(t *Tx) error {
 		_, err := t.Exec(`insert into ` + o.Quoted + ` (task_type, failure) select task_type, failure from ` + o.Quoted + ` where 1 = 0`)
@@ -50,7 +44,7 @@ func (b Batches) CheckFailureHandlers(ctx context.Context) error {
 // Explain is ExplainBatchDenial for an operator's call. A denial also matches errors.ErrUnsupported.
 func (Batches) Explain(err error) error {
 	if sqldb.IsDenied(err) {
-		return unsupportedBatches{ExplainBatchDenial(err)}
+		return Unsupported(ExplainBatchDenial(err))
 	}
 	return err
 }

@@ -55,14 +55,7 @@ func (o *Outbox) InsertTasks(t *Tx, tasks []NewTask) error {
 }
 
 func (o *Outbox) taskValues(n *NewTask) (row string, args []any) {
-	var payload any
-	placeholder := `?`
-	switch column := o.Columns[o.Payload]; {
-	case strings.HasPrefix(column.BaseType, "json"):
-		payload, placeholder = nullIfZero(string(n.Payload)), TextAs(o.Dialect, column.BaseType)
-	case n.Payload != nil:
-		payload = n.Payload
-	}
+	placeholder, payload := o.PayloadArgument(n.Payload)
 	args = []any{n.ID, n.Type, payload, cmp.Or(n.ContentType, "application/json"), nullIfZero(n.Headers), nullIfZero(n.Unique), n.Group, n.Priority,
 		nullIfZero(n.Batch), nullIfZero(n.Failure)}
 	timing := `'PENDING', null, null`
@@ -73,6 +66,17 @@ func (o *Outbox) taskValues(n *NewTask) (row string, args []any) {
 		timing, args = `'PENDING', `+due+`, null`, append(args, dueArgs...)
 	}
 	return `(` + TaskIDArgument(o.Dialect) + `, ?, ` + placeholder + `, ?, ` + TextAs(o.Dialect, "json") + `, ?, ?, ?, ?, ?, ` + timing + `)`, args
+}
+
+// PayloadArgument returns the placeholder and the argument for a value of outbox_tasks.payload, which can be nil.
+func (o *Outbox) PayloadArgument(payload []byte) (placeholder string, arg any) {
+	switch column := o.Columns[o.Payload]; {
+	case strings.HasPrefix(column.BaseType, "json"):
+		return TextAs(o.Dialect, column.BaseType), nullIfZero(string(payload))
+	case payload == nil:
+		return `?`, nil
+	}
+	return `?`, payload
 }
 
 // TaskIDArgument returns the placeholder for a value of outbox_tasks.task_id, whose argument is the UUID as text.

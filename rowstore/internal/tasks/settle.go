@@ -193,7 +193,6 @@ func (r *recorder) writeSaved(t *state.Tx, saved []state.SavedOutcome) error {
 	for i, one := range saved {
 		c := &claim{}
 		c.row.Key = one.State.Key
-		one.Outcome.OnFailed = nil // an isolated row enqueues no failure task
 		all[i] = &settlement{claim: c, outcome: one.Outcome, stored: &storedClaim{}}
 		of[c] = all[i]
 	}

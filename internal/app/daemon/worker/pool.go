@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -73,6 +74,7 @@ type Pool struct {
 
 	canceled context.Context // ends when requests must be abandoned
 	cancel   context.CancelFunc
+	awaiting sync.WaitGroup // the calls of awaitHandler, which end with canceled
 
 	running     atomic.Bool
 	inFlight    atomic.Int64

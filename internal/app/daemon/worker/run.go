@@ -28,6 +28,7 @@ func (p *Pool) Run(ctx context.Context) {
 
 // runWorkers runs the workers, and then stops them in the order that docs/internals/tasks.md describes.
 func (p *Pool) runWorkers(ctx context.Context) {
+	defer p.awaiting.Wait()
 	defer p.Cut()
 	select {
 	case <-p.cfg.Stop:

@@ -31,7 +31,7 @@ func TestEndpointDeclaresSchedules(t *testing.T) {
 			}
 			return
 		}
-		if r.Header.Get("Outrider-Probe") == "" && probes.Load() > 1 { // the probe for failure handlers follows the first answer
+		if r.Header.Get("Outrider-Probe") == "" && r.Header.Get("Outrider-Signature") != "" && probes.Load() == 2 { // the probe for failure handlers follows the first answer
 			return
 		}
 		if r.Header.Get("Outrider-Probe") != "schedules" || r.Header.Get("Outrider-Signature") == "" {
