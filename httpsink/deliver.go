@@ -217,7 +217,7 @@ func failed(ctx context.Context, err error, left bool) sink.Result {
 	case ctx.Err() != nil:
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped}
 	case !left:
-		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, cmp.Or(certificateHint(err), hintReach))}
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, cmp.Or(outrider.Hint(err), certificateHint(err), hintReach))}
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded):
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassTimeout, Err: err}
 	}

@@ -72,6 +72,10 @@ type TaskConfig struct {
 	// AcceptPages lets a successful response complete a task even if its body is an HTML page. By default
 	// that is a failed attempt, unless AnswerType is text/html, because a login page runs no handler.
 	AcceptPages bool
+
+	// Transport, if set, replaces the sink's connections, so that Check and Probe do nothing. If a request
+	// fails after it may have arrived, the transport must have called httptrace.ClientTrace.GotConn.
+	Transport http.RoundTripper
 }
 
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
@@ -97,6 +101,7 @@ type TaskConfig struct {
 //     normally uses no attempt. 409 is Retry.
 type TaskSink struct {
 	webhook     *Sink
+	transport   http.RoundTripper
 	timeouts    map[string]time.Duration
 	unavailable []int
 	sendIDs     bool
@@ -119,7 +124,10 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if c.Unavailable == nil {
 		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 525, 526, 530}
 	}
-	return &TaskSink{webhook, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.AcceptPages || webhook.expectsPages()}, nil
+	if c.Transport == nil {
+		c.Transport = webhook.transport
+	}
+	return &TaskSink{webhook, c.Transport, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.AcceptPages || webhook.expectsPages()}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -129,14 +137,21 @@ func (s *TaskSink) Capabilities() sink.Capabilities { return sink.Capabilities{}
 func (s *TaskSink) Close(ctx context.Context) error { return s.webhook.Close(ctx) }
 
 // Check implements sink.Checker with Sink.Reach.
-func (s *TaskSink) Check(ctx context.Context) error { return s.webhook.Reach(ctx) }
+func (s *TaskSink) Check(ctx context.Context) error {
+	if !s.connects() {
+		return nil
+	}
+	return s.webhook.Reach(ctx)
+}
+
+func (s *TaskSink) connects() bool { return s.transport == http.RoundTripper(s.webhook.transport) }
 
 // Probe checks that each fixed host accepts a connection and keeps it open, which a TCP proxy
 // without a backend does not. It sends nothing.
 func (s *TaskSink) Probe(ctx context.Context) error {
 	for _, rule := range s.webhook.cfg.URLs {
 		u, err := parseURL(constantOrigin.FindString(rule.To.String()))
-		if err != nil {
+		if err != nil || !s.connects() {
 			continue
 		}
 		conn, err := s.webhook.transport.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)))
@@ -180,7 +195,7 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
 	}
-	resp, err := s.webhook.transport.RoundTrip(req)
+	resp, err := s.transport.RoundTrip(req)
 	if errors.Is(err, errForbidden) {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, "if you trust this address, add its network to http.allow")}
 	}

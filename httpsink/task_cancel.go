@@ -21,7 +21,7 @@ func (s *TaskSink) Cancel(ctx context.Context, task *outrider.Record) error {
 		return err
 	}
 	req.Header.Set("Outrider-Cancel", "1")
-	resp, err := s.webhook.transport.RoundTrip(req)
+	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("the request to cancel failed: %.1000s", s.webhook.mask(err.Error()))
 	}

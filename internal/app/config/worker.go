@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"time"
 
@@ -86,6 +87,9 @@ type Worker struct {
 
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers `json:"-"`
+
+	// Transport carries the requests in embedded mode, in place of connections to URL.
+	Transport http.RoundTripper `json:"-"`
 
 	// ReportedTarget replaces URL in diagnoses, if each process has its own.
 	ReportedTarget string `json:"-"`

@@ -76,7 +76,7 @@ func OpenTaskSink(w config.Worker, table *rowstore.Table) (*httpsink.TaskSink, e
 	if err != nil {
 		return nil, err
 	}
-	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable, AcceptPages: !w.HTTP.RejectPages}
+	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable, AcceptPages: !w.HTTP.RejectPages, Transport: w.Transport}
 	c.SendIDs = table != nil && table.Payload == "" && !table.NoPayload
 	if table != nil && table.Set() == rowstore.OutboxTasks.Set() {
 		c.UniqueIn = w.Source

@@ -26,6 +26,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/internal/app/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
+	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/migrate"
@@ -34,6 +35,7 @@ import (
 // child is one run.
 type child struct {
 	version string
+	channel *channel.Channel
 	out     *output
 	input   *input
 	login   login
@@ -49,14 +51,19 @@ type child struct {
 
 // Run reads the settings from in, and delivers until in or ctx ends. It reports an error to the parent, and returns false.
 func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok bool) {
-	c := &child{version: version, out: &output{w: out}, tasksStopped: make(chan struct{}), waitUntil: time.Now().Add(databaseWait)}
-	return c.runAndReport(ctx, in)
+	return newChild(out, version).runAndReport(ctx, in)
+}
+
+func newChild(out io.Writer, version string) *child {
+	parent := channel.New(out)
+	return &child{version: version, channel: parent, out: &output{w: parent}, tasksStopped: make(chan struct{}), waitUntil: time.Now().Add(databaseWait)}
 }
 
 func (c *child) runAndReport(ctx context.Context, in io.Reader) (ok bool) {
 	reading, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	c.input = readInput(reading, in)
+	c.input = readInput(reading, in, c.channel)
+	defer c.finishOutput()
 	err := c.run(ctx)
 	if errors.Is(err, errStopped) {
 		return true
@@ -65,6 +72,21 @@ func (c *child) runAndReport(ctx context.Context, in io.Reader) (ok bool) {
 		c.out.send("failed", c.describeError(err))
 	}
 	return err == nil
+}
+
+// finishOutput waits until the parent has the last messages. A fork of a dead parent can keep the output
+// open without reading it, so the wait is limited once the input has ended.
+func (c *child) finishOutput() {
+	const limit = 5 * time.Second
+	written := c.channel.Finish()
+	select {
+	case <-written:
+	case <-c.channel.Closed():
+		select {
+		case <-written:
+		case <-time.After(limit):
+		}
+	}
 }
 
 // describeError returns an error with its fixes, and without secrets.
@@ -146,7 +168,9 @@ func (c *child) loadConfig(notice func(string)) (text string, err error) {
 		return "", err
 	}
 	text = draft.YAML()
-	c.config, err = alldrivers.Link(draft.Parse())
+	if c.config, err = alldrivers.Link(draft.Parse()); err == nil {
+		c.connectWorkers()
+	}
 	return text, err
 }
 
@@ -260,11 +284,10 @@ func (c *child) awaitReady(ctx context.Context, supervisor *daemon.Supervisor) b
 	}
 }
 
-// readRequests returns at the end of the input.
+// readRequests returns when the parent stops the child.
 func (c *child) readRequests(ctx context.Context, awaits chan<- request, supervisor func() *daemon.Supervisor) {
-	for line := range c.input.lines {
-		var r request
-		err := decode(line, &r)
+	for r := range c.input.requests {
+		err := r.err
 		switch {
 		case err != nil:
 		case r.Database != nil:

@@ -46,12 +46,6 @@ func (c *child) adaptMessages(s Settings) {
 	if s.Client != "" {
 		c.out.hints = clientHints(s, c.config)
 	}
-	for i, w := range c.config.Workers {
-		if s.Tasks != nil && w.URL.String() == s.Tasks.URL { // each instance has another port, which is no misconfiguration
-			c.config.Workers[i].ReportedTarget = "the application"
-			c.config.Workers[i].EndpointSchedules = false // the parent has sent them
-		}
-	}
 }
 
 // hintsFor names a property only if it sets the key in question: some apply only to the first worker or source.

@@ -58,12 +58,12 @@ func (c *configurer) removeSources(unused func(config.Block) bool) error {
 	return nil
 }
 
-// idle serves a parent for which there is nothing to run, until the end of its input.
+// idle serves a parent for which there is nothing to run, until it stops the child.
 func (c *child) idle() {
 	c.out.send("info", errNothingToRun.Error()+", so it delivers nothing")
 	c.reportReady(0)
-	for line := range c.input.lines {
-		if r := (request{}); decode(line, &r) == nil && r.Database == nil && r.Written == nil {
+	for r := range c.input.requests {
+		if r.err == nil && r.Database == nil && r.Written == nil {
 			c.out.send("settled", "")
 		}
 	}

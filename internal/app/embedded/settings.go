@@ -44,6 +44,9 @@ type Settings struct {
 	// MigrationSets is the value of outrider.migrations.sets. The parent decides how far to upgrade these sets.
 	MigrationSets []migrate.Set `json:"migration_sets"`
 
+	// Channel reports that the parent answers calls; see package channel.
+	Channel bool `json:"channel"`
+
 	Kafka *Kafka `json:"kafka"`
 	Tasks *Tasks `json:"tasks"`
 
@@ -83,8 +86,9 @@ type Certificates struct {
 	Key  string `json:"key"`
 }
 
-// Tasks describes the application's endpoint.
+// Tasks describes the application's task handlers.
 type Tasks struct {
+	// URL and Secret are those of an HTTP endpoint. Without them, the child uses the channel.
 	URL    string `json:"url"`
 	Secret string `json:"secret"`
 	// Handlers is empty if the parent does not know them. The worker then runs all types.
@@ -111,12 +115,16 @@ type request struct {
 	Written *written `json:"written"`
 	// Committed is "events" or "tasks", after the parent has committed some.
 	Committed string `json:"committed"`
+	// Stop begins a graceful stop. Replies continue to arrive.
+	Stop bool `json:"stop"`
 	// StopTasks stops the workers gracefully, while the relays continue.
 	StopTasks bool `json:"stop_tasks"`
 	// AwaitMillis is the timeout of a test's wait.
 	AwaitMillis int64 `json:"await_ms"`
 	// Begin makes later waits ignore the rows that remain or have failed after this one.
 	Begin bool `json:"begin"`
+
+	err error // why the message cannot be read
 }
 
 // decode refuses unknown fields, so that an older binary does not ignore a setting of a newer parent.

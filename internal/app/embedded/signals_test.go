@@ -82,12 +82,14 @@ func startSignaling(t *testing.T, dsn, file string) *signalingParent {
 	var running sync.WaitGroup
 	t.Cleanup(func() { pipe.Close(); running.Wait(); server.Close(); db.Close() })
 	running.Go(func() {
-		Run(t.Context(), input, writerFunc(func(line string) {
-			announced.CompareAndSwap(false, line == "signals \n")
-			if strings.Contains(line, `"Placed"`) {
-				p.received.Add(1)
-			} else if strings.HasPrefix(line, "failed") {
-				t.Error(line)
+		Run(t.Context(), input, writerFunc(func(text string) {
+			for line := range strings.Lines(text) {
+				announced.CompareAndSwap(false, line == "signals \n")
+				if strings.Contains(line, `"Placed"`) {
+					p.received.Add(1)
+				} else if strings.HasPrefix(line, "failed") {
+					t.Error(line)
+				}
 			}
 		}), "v1")
 	})

@@ -41,7 +41,8 @@ func startChild(t *testing.T, s Settings, wait time.Duration) *parent {
 	s.Tasks, s.CreateTables = &Tasks{URL: handlers.URL, Handlers: []Handler{{Type: "Job"}}}, true
 	input, pipe := io.Pipe()
 	p := &parent{t: t, input: pipe, ended: make(chan struct{})}
-	c := &child{out: &output{w: writerFunc(p.record)}, tasksStopped: make(chan struct{}), waitUntil: time.Now().Add(wait)}
+	c := newChild(writerFunc(p.record), "")
+	c.waitUntil = time.Now().Add(wait)
 	go func() {
 		defer close(p.ended)
 		p.ok = c.runAndReport(t.Context(), input)

@@ -41,7 +41,7 @@ func (c *configurer) workers() error {
 		return err
 	}
 	for _, w := range c.draft.Items("workers") {
-		w.Set("url", c.Tasks.URL)
+		w.Set("url", c.taskURL())
 		w.Remove("http")
 		w.Map("http").Set("allow", "127.0.0.1/32, ::1/128")
 		if c.Tasks.Secret != "" {
@@ -49,6 +49,31 @@ func (c *configurer) workers() error {
 		}
 	}
 	return c.workerProperties()
+}
+
+// channelURL stands for the channel in a worker's configuration. No such host can exist.
+const channelURL = "http://application.invalid/"
+
+func (s Settings) taskURL() string {
+	if s.Channel && s.Tasks.URL == "" && s.Mode != modePrint {
+		return channelURL
+	}
+	return s.Tasks.URL
+}
+
+// connectWorkers completes the workers that call the parent.
+func (c *child) connectWorkers() {
+	for i := range c.config.Workers {
+		w := &c.config.Workers[i]
+		if c.settings.Tasks == nil || w.URL.String() != c.settings.taskURL() {
+			continue
+		}
+		w.ReportedTarget = "the application"
+		w.EndpointSchedules = false // the parent has sent them
+		if w.URL.String() == channelURL {
+			w.Transport = c.channel
+		}
+	}
 }
 
 func (c *configurer) addWorker(source config.Block) config.Block {

@@ -1,0 +1,58 @@
+package channel
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strconv"
+	"strings"
+
+	"github.com/outrider-dev/outrider"
+)
+
+// RoundTrip implements http.RoundTripper for an httpsink.TaskSink. It turns a task, a request to cancel
+// and a probe into their calls. A task therefore has the same headers, and a reply the same effects, as
+// with a separate worker. As that sink expects, it calls GotConn if a failed request may have arrived.
+func (c *Channel) RoundTrip(req *http.Request) (*http.Response, error) {
+	kind, members, payload, err := describeRequest(req)
+	if err != nil {
+		return nil, err
+	}
+	reply, written, err := c.call(req.Context(), kind, members, payload)
+	if err != nil && !written {
+		return nil, outrider.WithHint(err, "check that the application is running, and that nothing blocks its event loop")
+	} else if err != nil {
+		if trace := httptrace.ContextClientTrace(req.Context()); trace != nil && trace.GotConn != nil {
+			trace.GotConn(httptrace.GotConnInfo{})
+		}
+		return nil, err
+	}
+	response := &http.Response{StatusCode: reply.Status, Status: strconv.Itoa(reply.Status) + " " + http.StatusText(reply.Status),
+		Header: http.Header{"Content-Type": {"text/plain"}}, Body: io.NopCloser(strings.NewReader(reply.Body))}
+	for name, value := range reply.Headers {
+		response.Header.Set(name, value)
+	}
+	if kind == "probe" {
+		response.Header.Set("Outrider-Probe", "1")
+	}
+	return response, nil
+}
+
+func describeRequest(req *http.Request) (kind string, members any, payload []byte, err error) {
+	if req.Method == http.MethodOptions && req.Header.Get("Outrider-Cancel") != "" {
+		return "cancel", map[string]string{"id": req.Header.Get("Webhook-Id")}, nil, nil
+	} else if req.Method == http.MethodOptions {
+		return "probe", struct{}{}, nil, nil
+	}
+	headers := make(map[string]string, len(req.Header))
+	for name, values := range req.Header {
+		name = strings.ToLower(name)
+		headers[name] = cmp.Or(headers[name], values[0])
+	}
+	payload = make([]byte, req.ContentLength)
+	_, err = io.ReadFull(req.Body, payload)
+	return "task", struct {
+		Headers map[string]string `json:"headers"`
+	}{headers}, payload, err
+}
