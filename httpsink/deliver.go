@@ -284,9 +284,6 @@ func (s *Sink) accepts(resp *http.Response) bool {
 // kept is how much of an answer is kept.
 const kept = 1 << 10
 
-// secretForm finds what looks like a secret in an answer: token=..., "password": "...", Bearer ...
-var secretForm = regexp.MustCompile(`(?i)((?:api[_-]?key|token|secret|passw(?:or)?d|authorization|signature|session|cookie)["']?\s*[:=]\s*["']?(?:bearer |basic )?|bearer )[^\s"'&,;<>{}]+`)
-
 // valuesOf finds the values of headers in an answer, however that is written; nil: there is none.
 func valuesOf(headers map[string]string) *regexp.Regexp {
 	var forms []string
@@ -311,7 +308,7 @@ func (s *Sink) mask(text string) string {
 			text = echo.ReplaceAllString(text, "***")
 		}
 	}
-	return secretForm.ReplaceAllString(text, "$1***")
+	return redact.Text(text)
 }
 
 // evidence is what an answer says beside its status, in one line.

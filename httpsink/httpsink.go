@@ -70,6 +70,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sinkkit/fanout"
 	"github.com/outrider-dev/outrider/internal/sinkkit/tlsfiles"
 	"github.com/outrider-dev/outrider/sink"
 )
@@ -128,36 +129,10 @@ func (s *Sink) Close(context.Context) error {
 	return nil
 }
 
-// done is the answer to a message.
-type done struct {
-	i int
-	r sink.Result
-}
-
 // Publish implements sink.Sink.
 func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
-	q := sink.NewQueue(b)
-	answers := make(chan done, s.cfg.MaxInFlight)
-	inFlight := 0
 	var breaker hostBreaker
-	for q.Left() > 0 {
-		for inFlight < s.cfg.MaxInFlight && ctx.Err() == nil {
-			i, ok := q.NextToSend()
-			if !ok {
-				break
-			}
-			inFlight++
-			go func() { answers <- done{i, s.deliver(ctx, &b, &b.Messages[i], &breaker)} }()
-		}
-		if inFlight > 0 {
-			a := <-answers // each ends with ctx, or in time
-			inFlight--
-			q.Done(a.i, a.r)
-		}
-		if ctx.Err() != nil {
-			q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
-		}
-	}
+	fanout.Publish(ctx, b, s.cfg.MaxInFlight, errStopped, func(i int) sink.Result { return s.deliver(ctx, &b, &b.Messages[i], &breaker) })
 }
 
 var (

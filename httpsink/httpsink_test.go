@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
 )
@@ -276,7 +277,7 @@ func TestAnswersAreMasked(t *testing.T) {
 		"bearer abc.def is over":                     "bearer *** is over",
 		"no such order":                              "no such order",
 	} {
-		if got := secretForm.ReplaceAllString(text, "$1***"); got != want {
+		if got := redact.Text(text); got != want {
 			t.Errorf("%q is kept as %q, want %q", text, got, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sinkkit/fanout"
 	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/task"
@@ -81,31 +82,7 @@ var (
 
 // Publish implements sink.Sink.
 func (s *Sink) Publish(ctx context.Context, b sink.Batch) {
-	type done struct {
-		i int
-		r sink.Result
-	}
-	q := sink.NewQueue(b)
-	answers := make(chan done, s.cfg.Concurrency)
-	busy := 0
-	for q.Left() > 0 {
-		for busy < s.cfg.Concurrency && ctx.Err() == nil {
-			i, ok := q.NextToSend()
-			if !ok {
-				break
-			}
-			busy++
-			go func() { answers <- done{i, s.handle(ctx, b.Messages[i], b.MaySend)} }()
-		}
-		if busy > 0 {
-			a := <-answers // each ends with ctx, or in time
-			busy--
-			q.Done(a.i, a.r)
-		}
-		if ctx.Err() != nil {
-			q.Stop(sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errStopped})
-		}
-	}
+	fanout.Publish(ctx, b, s.cfg.Concurrency, errStopped, func(i int) sink.Result { return s.handle(ctx, b.Messages[i], b.MaySend) })
 }
 
 // patience is how long a handler may take to return once its context has ended.

@@ -34,7 +34,9 @@ const databaseForms = "use postgres://user@host:5432/database, mysql://user@host
 func targetForms() string {
 	var forms []string
 	for _, b := range new(Destination).sinkBlocks() {
-		forms = append(forms, b.allocate().traits().urlForm)
+		if form := b.allocate().traits().urlForm; form != "" {
+			forms = append(forms, form)
+		}
 	}
 	return "use " + strings.Join(forms, ", ") + "; the target can be a template, such as {aggregate_type}-events"
 }

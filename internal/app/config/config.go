@@ -362,6 +362,9 @@ type Destination struct {
 	// Writes JSON lines to standard output or a file.
 	Log *LogSink `yaml:"log"`
 
+	// Delivers to a listener of the application, in embedded mode.
+	Listener *Listener `yaml:"listener"`
+
 	// Go is the sink that a Go program supplies.
 	Go *GoSink
 
@@ -371,7 +374,7 @@ type Destination struct {
 
 	// Template for the target: a topic, subject, stream or URL, such as
 	// `"{aggregate_type}-events"`. For RabbitMQ, use `EXCHANGE/ROUTING_KEY` or `/QUEUE`. Quote a
-	// value that contains braces. Every destination except `log` requires either `to` or `routes`.
+	// value that contains braces. Every destination except `log` and `listener` requires either `to` or `routes`.
 	To *route.Template `yaml:"to"`
 
 	// Routing rules, as an alternative to `to`. The first matching rule applies. An event that

@@ -174,6 +174,21 @@ func (b Block) RemoveItems(key string, remove func(Block) bool) {
 	}
 }
 
+// MoveToEnd moves those blocks of a list for which a function returns true behind the others.
+func (b Block) MoveToEnd(key string, move func(Block) bool) {
+	var first, last []*node
+	for _, item := range b.Items(key) {
+		if move(item) {
+			last = append(last, item.n)
+		} else {
+			first = append(first, item.n)
+		}
+	}
+	if len(last) > 0 {
+		child(b.n, key).items = slices.Concat(first, last)
+	}
+}
+
 // Define gives a variable a value that overrides the environment.
 func (d *Draft) Define(name, purpose, value string) {
 	d.variables = slices.DeleteFunc(d.variables, func(v Variable) bool { return v.Name == name })

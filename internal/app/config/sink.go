@@ -26,7 +26,7 @@ type Sink interface {
 	address(target string) string
 }
 
-// sinkTraits is what the code shared by all sinks needs to know about one. The first group is required.
+// sinkTraits is what the code shared by all sinks needs to know about one. The first group is required, except for the sinks that call the application.
 type sinkTraits struct {
 	schemes []string // of --to URLs
 	urlForm string   // an example of such a URL, for error messages

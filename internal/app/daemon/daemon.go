@@ -98,6 +98,7 @@ type Daemon struct {
 	retired        atomic.Bool
 	released       chan struct{}
 	workerCleanups cleanups
+	workersEnded   chan struct{}
 
 	certificates *certificates
 	endpoints    *endpoints
@@ -122,7 +123,8 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	o.Config = drivers.SharePools(o.Config) // a reload has new pools, so it does not wait for the limit
 	d := &Daemon{log: maskedLog(o.Config, o.Logger), version: o.Version, next: o.Next, redact: o.Config.Redact,
-		converted: make(chan struct{}), released: make(chan struct{}), options: o, silences: newSilences(o.Config)}
+		converted: make(chan struct{}), released: make(chan struct{}), workersEnded: make(chan struct{}),
+		options: o, silences: newSilences(o.Config)}
 	if d.endpoints = o.endpoints; d.endpoints == nil {
 		d.endpoints = newEndpoints()
 	}
@@ -274,6 +276,10 @@ func (d *Daemon) Run(ctx context.Context) error {
 			}
 		})
 	}
+	go func() {
+		working.Wait()
+		close(d.workersEnded)
+	}()
 	for _, run := range d.operations {
 		running.Go(func() { run(ctx) })
 	}
@@ -297,9 +303,12 @@ func (d *Daemon) Run(ctx context.Context) error {
 		releaseErr = closeAll(ctx, &d.cleanups)
 	}
 	close(d.released)
-	working.Wait()
+	<-d.workersEnded
 	return errors.Join(errors.Join(errs...), releaseErr, d.Close(ctx))
 }
+
+// WorkersEnded returns a channel that is closed when Run has stopped the workers, which can be before its relays.
+func (d *Daemon) WorkersEnded() <-chan struct{} { return d.workersEnded }
 
 // idle reports whether none of the sources can be served.
 func (d *Daemon) idle() bool {

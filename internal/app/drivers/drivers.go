@@ -23,6 +23,8 @@ func sinkDriverOf(d config.Destination, stdout io.Writer, log *slog.Logger) driv
 		return httpDriver(c, d)
 	case *config.LogSink:
 		return logDriver(c, d, stdout)
+	case *config.Listener:
+		return listenerDriver(c)
 	case *config.GoSink:
 		return goDriver(c)
 	}

@@ -17,6 +17,9 @@ type StartupMigration struct {
 	// ApplicationSets are the sets of the first source whose versions the application chooses.
 	// They are only created, or upgraded if this program could not run on them.
 	ApplicationSets []migrate.Set
+	// Elsewhere has, by source, the registered destinations that the configuration is known to omit.
+	// A conversion of MySQL's outbox keeps their positions instead of refusing it.
+	Elsewhere map[string][]string
 }
 
 // MigrateAll checks c, and creates or upgrades what its sources need for all features: their
@@ -54,6 +57,9 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, sta
 		ApplicationSets: startup.ApplicationSets,
 		Source:          src, Layout: LayoutOfSource, Destinations: c.DestinationsOf(src.Name), Capture: true,
 		BeforeConversion: func() { log.Info("installing the stream layout, which requires the PROCESS privilege") },
+	}
+	for _, name := range startup.Elsewhere[src.Name] {
+		plan.Destinations = append(plan.Destinations, config.Destination{Name: name})
 	}
 	if copies, ok := c.CopiesOf(src); ok {
 		plan.Copies = &copies

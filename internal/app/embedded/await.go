@@ -31,6 +31,8 @@ type awaiter struct {
 	daemon *daemon.Supervisor
 	events *recorder
 	tables []*drivers.Service // those of tasks first, because a task can publish an event
+	// scopes has a term for the filters of each table. It omits the destinations that only other tests serve.
+	scopes map[*drivers.Service]string
 	// earlier has the rows that earlier tests have left.
 	earlier map[rowKey]bool
 }
@@ -64,6 +66,13 @@ func (a *awaiter) open(ctx context.Context) error {
 			return err
 		}
 		a.tables = append(a.tables, table)
+		var names []string
+		for _, d := range a.config.DestinationsOf(source.Name) {
+			names = append(names, d.Name)
+		}
+		if len(names) > 0 && !source.IsTasks() {
+			a.scopes[table] = " destination:" + strings.Join(names, ",")
+		}
 	}
 	slices.SortStableFunc(a.tables, func(x, y *drivers.Service) int { return cmp.Compare(kindOf(y), kindOf(x)) })
 	return nil
@@ -183,7 +192,7 @@ func (a *awaiter) findUnfinished(ctx context.Context, found map[rowKey]string) e
 // made due, because it waits for the end of a handler that has timed out.
 func (a *awaiter) find(ctx context.Context, where string, found map[rowKey]string) error {
 	for _, table := range a.tables {
-		page, err := table.Events(ctx, ops.EventsRequest{Where: where, Descending: true, Limit: maxRows})
+		page, err := table.Events(ctx, ops.EventsRequest{Where: where + a.scopes[table], Descending: true, Limit: maxRows})
 		if err != nil {
 			return err
 		}

@@ -44,8 +44,10 @@ type child struct {
 
 	checkingWrite sync.Mutex // limits checkWrite to one connection
 	settings      Settings
-	tasksStopped  chan struct{} // closed by stopTasks
-	waitUntil     time.Time     // see awaitDatabase
+	tasksStopped  chan struct{}       // closed by stopTasks
+	crashed       chan struct{}       // closed if the parent has died while a listener was running
+	elsewhere     map[string][]string // see drivers.StartupMigration
+	waitUntil     time.Time           // see awaitDatabase
 	ready         sync.Once
 }
 
@@ -56,7 +58,8 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 
 func newChild(out io.Writer, version string) *child {
 	parent := channel.New(out)
-	return &child{version: version, channel: parent, out: &output{w: parent}, tasksStopped: make(chan struct{}), waitUntil: time.Now().Add(databaseWait)}
+	return &child{version: version, channel: parent, out: &output{w: parent}, tasksStopped: make(chan struct{}), crashed: make(chan struct{}),
+		waitUntil: time.Now().Add(databaseWait)}
 }
 
 func (c *child) runAndReport(ctx context.Context, in io.Reader) (ok bool) {
@@ -170,6 +173,7 @@ func (c *child) loadConfig(notice func(string)) (text string, err error) {
 	text = draft.YAML()
 	if c.config, err = alldrivers.Link(draft.Parse()); err == nil {
 		c.connectWorkers()
+		c.connectListeners()
 	}
 	return text, err
 }
@@ -217,9 +221,23 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 			c.out.send("signals", "")
 		}
 		c.reportReady(c.stopLimit())
-		(&awaiter{child: c, daemon: supervisor, events: events, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
+		(&awaiter{child: c, daemon: supervisor, events: events, scopes: map[*drivers.Service]string{}, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
-	return supervisor.Run(ctx)
+	return c.runUntilCrash(ctx, supervisor)
+}
+
+// runUntilCrash runs the daemon. If the parent dies while a listener is running, it lets the workers record
+// their tasks, and then returns without stopping the relays; see channel.Listener.
+func (c *child) runUntilCrash(ctx context.Context, supervisor *daemon.Supervisor) error {
+	ended := make(chan error, 1)
+	go func() { ended <- supervisor.Run(ctx) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-c.crashed:
+		<-supervisor.Current().WorkersEnded()
+		return errors.New("the application has ended while a listener was running")
+	}
 }
 
 // reportReady lets the parent continue its start. stopLimit is the time that a graceful stop can take.
@@ -231,6 +249,10 @@ func (c *child) reportReady(stopLimit time.Duration) {
 func (c *child) start(ctx context.Context, text string, events *recorder, commands *private.Server) (*daemon.Supervisor, error) {
 	s := c.settings
 	if err := c.checkConnection(ctx, s); err != nil {
+		return nil, err
+	}
+
+	if err := c.checkListeners(ctx); err != nil {
 		return nil, err
 	}
 
@@ -252,7 +274,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 		continueRowIDs(ctx, c.config.Sources[0])
 	}
 	if !c.config.InboxOnly() && !slices.ContainsFunc(c.config.Sources, func(s config.Source) bool { return s.Table == nil && len(c.config.DestinationsOf(s.Name)) > 0 }) {
-		hint := "if the application has any, set " + s.advice("outrider.destinations.NAME.to", s.option("to"))
+		hint := "if the application has any, add a listener, or set " + s.advice("outrider.destinations.NAME.to", s.option("to"))
 		if first := c.config.Sources[0]; drivers.TableSet(first) == migrate.Rows {
 			hint = "that call does not write the adopted table " + first.Table.Name
 		}

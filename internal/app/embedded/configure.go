@@ -72,8 +72,8 @@ type configurer struct {
 }
 
 func configure(s Settings, files *certificateFiles, l *login, notice func(string)) (*config.Draft, error) {
-	if len(s.Properties) > maxProperties || s.Tasks != nil && len(s.Tasks.Handlers) > maxProperties {
-		return nil, fmt.Errorf("the application has more than %d outrider.* properties or task handlers", maxProperties)
+	if max(len(s.Properties), len(s.Listeners)) > maxProperties || s.Tasks != nil && len(s.Tasks.Handlers) > maxProperties {
+		return nil, fmt.Errorf("the application has more than %d outrider.* properties, listeners or task handlers", maxProperties)
 	}
 	draft, err := config.NewDraft(cmp.Or(s.FileName, "outrider.yaml"), []byte(s.FileText))
 	if err != nil {
@@ -81,7 +81,8 @@ func configure(s Settings, files *certificateFiles, l *login, notice func(string
 	}
 	c := &configurer{Settings: s, draft: draft, files: files, login: l, notice: notice}
 	for _, step := range []func() error{
-		c.checkOptions, c.source, c.destinationOption, c.destinationProperties, c.workers, c.otherProperties, c.retentionOption, c.destinations, c.inboxes,
+		c.checkOptions, c.source, c.destinationOption, c.addListeners, c.destinationProperties, c.completeListeners,
+		c.workers, c.otherProperties, c.retentionOption, c.destinations, c.inboxes,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -192,7 +193,8 @@ func (c *configurer) destinations() error {
 	for _, d := range c.draft.Items("destinations") {
 		d.Default("source", c.first.Text("name"))
 		switch key := d.SinkKey(); {
-		case c.Mode == modeTest:
+		case d.Has(listenerKey):
+		case c.Mode == modeTest && !c.RealDestinations:
 			d.Remove(key, "wire_format")
 			d.Map("log")
 		case key == "" || key == "kafka" && !d.Map(key).Has("brokers"):

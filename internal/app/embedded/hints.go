@@ -51,10 +51,12 @@ func (c *child) adaptMessages(s Settings) {
 // hintsFor names a property only if it sets the key in question: some apply only to the first worker or source.
 func hintsFor(c *config.Config) Hints {
 	properties := map[string]string{
-		"max_conns":       "outrider.embedded.max-conns",
-		"admin.listen":    "outrider.embedded.console",
-		"sla.max_age":     "outrider.destinations.NAME.sla.max-age",
-		"publish_timeout": "outrider.destinations.NAME.publish-timeout",
+		"max_conns":            "outrider.embedded.max-conns",
+		"admin.listen":         "outrider.embedded.console",
+		"sla.max_age":          "outrider.destinations.NAME.sla.max-age",
+		"listener.concurrency": "outrider.destinations.NAME.listener.concurrency",
+		"listener.timeout":     "outrider.destinations.NAME.listener.timeout",
+		"publish_timeout":      "outrider.destinations.NAME.publish-timeout",
 	}
 	if len(c.Sources) == 1 {
 		properties["retention.archive"] = "outrider.retention.archive"

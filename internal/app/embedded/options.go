@@ -75,8 +75,8 @@ func (c *configurer) checkOptions() error {
 	case c.Tasks != nil && len(c.Tasks.Handlers) == 0: // the worker would claim every type
 		c.Tasks = nil
 	}
-	if c.Tasks == nil && c.Options.To == "" && c.FileText == "" {
-		return fmt.Errorf("there is nothing to run; register a task handler before the start, or set %s", c.option("to"))
+	if c.Tasks == nil && len(c.Listeners) == 0 && c.Options.To == "" && c.FileText == "" {
+		return fmt.Errorf("there is nothing to run; register a task handler or a listener before the start, or set %s", c.option("to"))
 	}
 	return nil
 }

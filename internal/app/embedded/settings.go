@@ -2,7 +2,7 @@
 // what it has, such as its data source and handlers, and this package derives the configuration.
 // README.md specifies the protocol.
 //
-// settings.go has the parent's messages, and output.go the child's. configure.go, options.go, schema.go, workers.go and kafka.go
+// settings.go has the parent's messages, and output.go the child's. configure.go, options.go, schema.go, workers.go, listeners.go and kafka.go
 // derive the configuration. wait.go waits for the database, child.go runs the daemon, signals.go wakes it, shutdown.go has the wait of its stop, and await.go serves a test.
 // The launcher files let an operator run commands, and hints.go adapts messages to them.
 package embedded
@@ -49,6 +49,10 @@ type Settings struct {
 
 	Kafka *Kafka `json:"kafka"`
 	Tasks *Tasks `json:"tasks"`
+	// Listeners require Channel.
+	Listeners []Listener `json:"listeners"`
+	// RealDestinations keeps the sinks of the destinations in the mode test.
+	RealDestinations bool `json:"real_destinations"`
 
 	// Properties has keys that begin with destinations., worker. or retention., and those of signals.go and shutdown.go.
 	Properties map[string]string `json:"properties"`
@@ -105,6 +109,18 @@ type Handler struct {
 	MaxAttempts *int `json:"max_attempts"`
 	// FailureOf is set for a failure handler. It is the type whose failures the handler receives.
 	FailureOf string `json:"failure_of"`
+}
+
+// Listener is a destination whose events the parent handles.
+type Listener struct {
+	Name string `json:"name"`
+	// Types is empty if it receives every event.
+	Types []string `json:"types"`
+	// From is the destination's key from, or empty. The file and the properties override it.
+	From string `json:"from"`
+
+	// configure sets these.
+	inFile, statesFrom bool
 }
 
 // request is a later message of the parent.

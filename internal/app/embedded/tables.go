@@ -36,7 +36,7 @@ func (c *child) createTables(ctx context.Context) error {
 	if other := c.checkOtherSchemas(ctx); other != nil {
 		c.log.Warn("creating a second set of tables: "+other.Error(), "hint", outrider.Hint(other))
 	}
-	err := drivers.MigrateAll(ctx, c.config, drivers.StartupMigration{Payload: payload, ApplicationSets: s.MigrationSets}, c.log)
+	err := drivers.MigrateAll(ctx, c.config, drivers.StartupMigration{Payload: payload, ApplicationSets: s.MigrationSets, Elsewhere: c.elsewhere}, c.log)
 	if !sqldb.IsTableDenied(err) || errors.Is(err, migrate.ErrOlder) {
 		return err
 	}

@@ -1,0 +1,158 @@
+package channel
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/fanout"
+	"github.com/outrider-dev/outrider/internal/text/redact"
+	"github.com/outrider-dev/outrider/internal/timing/backoff"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// maxError is how much of a listener's error is stored.
+const maxError = 900
+
+var (
+	errNotStarted  = errors.New("the event was not passed to the listener in time")
+	errInterrupted = errors.New("the listener was interrupted")
+	errKeyBusy     = errors.New("the listener is still running for an event with this key")
+)
+
+// ListenerConfig sets up a Listener.
+type ListenerConfig struct {
+	Name        string
+	Concurrency int
+	// Timeout applies to each event. The context of Publish should allow three times as long.
+	Timeout time.Duration
+	// MaxAttempts returns the limit of an event, or 0 if it has none.
+	MaxAttempts func(sink.Message) int
+	// Crashed is called if the parent dies while it has an event. It must end the process, because Publish then never returns.
+	Crashed func()
+}
+
+// Listener is the sink.Sink of one listener of the parent.
+//
+// An exception and a timeout use an attempt, whereas a shutdown does not. The parent keeps a key's next
+// event from overtaking a method that outlasts its timeout, because only the parent outlives a child.
+//
+// If the parent dies, any of its events can be the cause. Reporting them would let the relay stop cleanly,
+// and the next one would kill its application in the same way, forever. Their claims therefore stay open,
+// as after a crash of the relay itself, so that crash recovery isolates the event and applies max_starts.
+type Listener struct {
+	channel *Channel
+	config  ListenerConfig
+	slots   chan struct{} // shared by all calls of Publish
+}
+
+// Listener returns the sink of a listener.
+func (c *Channel) Listener(config ListenerConfig) *Listener {
+	return &Listener{channel: c, config: config, slots: make(chan struct{}, config.Concurrency)}
+}
+
+// Capabilities implements sink.Sink.
+func (*Listener) Capabilities() sink.Capabilities { return sink.Capabilities{Order: true} }
+
+// Close implements sink.Sink.
+func (*Listener) Close(context.Context) error { return nil }
+
+// Publish implements sink.Sink. It starts an event only while the call has time for its whole timeout.
+func (l *Listener) Publish(ctx context.Context, b sink.Batch) {
+	starting, cancel := context.WithTimeout(ctx, 2*l.config.Timeout)
+	defer cancel()
+	fanout.Publish(starting, b, l.config.Concurrency, errNotStarted, func(i int) sink.Result {
+		select {
+		case l.slots <- struct{}{}:
+			defer func() { <-l.slots }()
+		case <-starting.Done():
+			return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
+		}
+		if !b.MaySend() {
+			return sink.LeaseExpired()
+		}
+		return l.deliver(ctx, b.Messages[i])
+	})
+}
+
+// event has the members of the call.
+type event struct {
+	Listener      string            `json:"listener"`
+	ID            string            `json:"id"`
+	Type          string            `json:"type,omitempty"`
+	AggregateType string            `json:"aggregate_type,omitempty"`
+	AggregateID   string            `json:"aggregate_id,omitempty"`
+	Key           string            `json:"key,omitempty"`
+	ContentType   string            `json:"content_type,omitempty"`
+	CreatedAt     time.Time         `json:"created_at,omitzero"`
+	SchemaVersion string            `json:"schema_version,omitempty"`
+	Traceparent   string            `json:"traceparent,omitempty"`
+	Attempt       int               `json:"attempt"`
+	MaxAttempts   int               `json:"max_attempts,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"`
+}
+
+func (l *Listener) deliver(ctx context.Context, m sink.Message) sink.Result {
+	limited, cancel := context.WithTimeout(ctx, l.config.Timeout)
+	defer cancel()
+	payload := m.Payload
+	if payload == nil {
+		payload = []byte{}
+	}
+	reply, written, err := l.channel.call(limited, "event", event{
+		Listener: l.config.Name, ID: m.ID, Type: m.Type, AggregateType: m.AggregateType, AggregateID: m.AggregateID, Key: m.Key,
+		ContentType: m.ContentType, CreatedAt: m.CreatedAt.UTC(), SchemaVersion: m.SchemaVersion(), Traceparent: m.Traceparent,
+		Attempt: m.Attempts + 1, MaxAttempts: l.config.MaxAttempts(m), Headers: m.Headers,
+	}, payload)
+	switch {
+	case err == nil:
+		return resultOf(reply)
+	case written && errors.Is(err, ErrClosed):
+		l.config.Crashed()
+		select {}
+	case written && ctx.Err() != nil:
+		return sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errInterrupted}
+	case written:
+		return attemptFailed(sink.ClassTimeout, 0, fmt.Errorf("the listener did not return within its timeout of %v", l.config.Timeout))
+	case limited.Err() != nil, errors.Is(err, ErrClosed):
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
+	}
+	return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
+}
+
+func resultOf(r Reply) sink.Result {
+	if r.Status == http.StatusOK || r.Status == http.StatusNoContent {
+		return sink.Result{Status: sink.Delivered}
+	}
+	text := strings.ReplaceAll(strings.TrimSpace(r.Body), "\x00", "?")
+	err := errors.New(cause.OmitMiddle(redact.Text(cmp.Or(text, "the listener gave no reason")), maxError))
+	switch r.Status {
+	case http.StatusUnprocessableEntity:
+		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: true, Err: err}
+	case http.StatusRequestEntityTooLarge:
+		return sink.Result{Status: sink.Reject, Class: sink.ClassOversize, Err: err}
+	case http.StatusNotFound:
+		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget, Err: err}
+	case http.StatusTooManyRequests:
+		if r.Headers["outrider-refusal"] == "running" {
+			return sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errKeyBusy}
+		}
+		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delayOf(r), Part: r.Headers["outrider-wait"] != "type", Err: err}
+	}
+	return attemptFailed(sink.ClassOther, delayOf(r), err)
+}
+
+// attemptFailed always has a delay, because the relay would otherwise repeat the event at once, as it does for a broker.
+func attemptFailed(class sink.Class, delay time.Duration, err error) sink.Result {
+	return sink.Result{Status: sink.Retry, Class: class, RetryAfter: max(delay, time.Nanosecond), MayHaveArrived: true, Err: err}
+}
+
+// delayOf returns the delay that a listener has asked for, up to one hour.
+func delayOf(r Reply) time.Duration {
+	return backoff.RetryAfter(r.Headers["retry-after"], time.Now())
+}

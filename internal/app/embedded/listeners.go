@@ -1,0 +1,105 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/sink"
+)
+
+// listenerKey is the sink block of a listener's destination.
+const listenerKey = "listener"
+
+// addListeners gives each listener a destination. It precedes the properties, which can then refer to its name.
+func (c *configurer) addListeners() error {
+	switch {
+	case len(c.Listeners) == 0:
+	case c.Mode == modePrint:
+		return outrider.WithHint(fmt.Errorf("the listener %s runs only in embedded mode, so a separate relay cannot replace it", c.Listeners[0].Name),
+			"keep embedded mode for the listeners, and write the file for the other destinations with outrider init")
+	case !c.Channel:
+		return errors.New("listeners require the channel")
+	}
+	for i, l := range c.Listeners {
+		if slices.ContainsFunc(c.Listeners[:i], func(other Listener) bool { return other.Name == l.Name }) {
+			return fmt.Errorf("the listener %s is declared twice", l.Name)
+		}
+		c.Listeners[i].inFile = slices.ContainsFunc(c.draft.Items("destinations"), func(d config.Block) bool { return d.Text("name") == l.Name })
+		d := c.draft.From("the listener "+l.Name).Item("destinations", l.Name)
+		d.Map(listenerKey)
+		if l.From != "" {
+			d.Default("from", l.From)
+		}
+	}
+	return nil
+}
+
+// completeListeners follows the properties. It omits the listeners that only the settings have, as in an
+// old instance during a deployment. Those that the file does not name go last, so none becomes the first
+// destination of an adopted table or of MySQL's outbox by accident.
+func (c *configurer) completeListeners() error {
+	c.draft.RemoveItems("destinations", func(d config.Block) bool {
+		absent := d.Has(listenerKey) && c.listener(d.Text("name")) == nil
+		if absent {
+			c.notice("the listener " + d.Text("name") + " does not run in this instance, which has no method for it")
+		}
+		return absent
+	})
+	for i, l := range c.Listeners {
+		d := c.draft.From("the listener "+l.Name).Item("destinations", l.Name)
+		c.Listeners[i].statesFrom = d.Has("from")
+		if len(l.Types) > 0 {
+			d.Set("match", strings.TrimSpace(strings.ReplaceAll(d.Text("match"), "$${", "${")+" "+typeMatch(l.Types)))
+		}
+	}
+	c.draft.MoveToEnd("destinations", func(d config.Block) bool {
+		l := c.listener(d.Text("name"))
+		return l != nil && !l.inFile
+	})
+	return nil
+}
+
+// listener returns nil if the parent has no listener of that name.
+func (s Settings) listener(name string) *Listener {
+	if i := slices.IndexFunc(s.Listeners, func(l Listener) bool { return l.Name == name }); i >= 0 {
+		return &s.Listeners[i]
+	}
+	return nil
+}
+
+// typeMatch returns the same text for any order of the types, because relays compare their matches as text.
+func typeMatch(types []string) string {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+	values := slices.Compact(slices.Sorted(slices.Values(types)))
+	for i, name := range values {
+		if name == "" || strings.ContainsAny(name, "\"\\*, \t\r\n") {
+			values[i] = `"` + escape.Replace(name) + `"`
+		}
+	}
+	return "type:" + strings.Join(values, ",")
+}
+
+// connectListeners gives each listener's destination its sink.
+func (c *child) connectListeners() {
+	crashed := sync.OnceFunc(func() { close(c.crashed) })
+	for _, d := range c.config.Destinations {
+		if l := d.Listener; l != nil {
+			l.Sink = c.channel.Listener(channel.ListenerConfig{Name: d.Name, Concurrency: l.Concurrency, Timeout: l.Timeout, Crashed: crashed,
+				MaxAttempts: func(m sink.Message) int { return maxAttempts(d, m) }})
+		}
+	}
+}
+
+func maxAttempts(d config.Destination, m sink.Message) int {
+	retry := d.Retry
+	if i := slices.IndexFunc(d.Retries, func(r config.RetryRule) bool { return r.Match.Match(m.Record) }); i >= 0 {
+		retry = d.Retries[i].Retry
+	}
+	return max(0, retry.MaxAttempts)
+}
