@@ -41,7 +41,7 @@ func Link(c *config.Config, drivers ...Driver) error {
 
 // isBuiltIn reports whether package drivers opens the sink itself.
 func isBuiltIn(d config.Destination) bool {
-	return d.Kafka != nil || d.HTTP != nil || d.Log != nil || d.Go != nil
+	return d.Kafka != nil || d.HTTP != nil || d.Log != nil || d.Listener != nil || d.Go != nil
 }
 
 // Missing is the error for drivers that a program has not named. Its keys are packages under
