@@ -1,0 +1,218 @@
+package embedded
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/route"
+)
+
+func eachShop(t *testing.T, test func(*testing.T, *shop)) {
+	t.Helper()
+	for dialect := range shopDatabases {
+		t.Run(dialect, func(t *testing.T) {
+			t.Parallel()
+			test(t, newShop(t, dialect))
+		})
+	}
+}
+
+func TestTypesOfAListenerAreText(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"Order*", `a"b\c`, "a,b", "a b", "주문", "${HOME}"} {
+		match, err := route.ParseMatch(typeMatch([]string{name, "Other"}))
+		selects := func(eventType string) bool {
+			return match.Match(&outrider.Record{Event: outrider.Event{Type: eventType}})
+		}
+		if err != nil || !selects(name) || selects("OrderPlaced") || selects("a") {
+			t.Errorf("%q became %q: %v", name, match, err)
+		}
+	}
+}
+
+func TestListenersAreDestinations(t *testing.T) {
+	t.Parallel()
+	eachShop(t, func(t *testing.T, s *shop) {
+		var repaired atomic.Bool
+		settings := Settings{Listeners: []Listener{{Name: "view", Types: []string{"Placed", "Paid"}}, {Name: "mail", Types: []string{"Paid"}}},
+			Properties: map[string]string{"destinations.view.retry.max-attempts": "2", "destinations.view.retry.base": "10ms"}}
+		in := s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+			if c.Type == "Placed" && c.AggregateID == "1" && !repaired.Load() {
+				return channel.Reply{Status: 500, Body: fmt.Sprint("attempt ", c.Attempt, " with password=hunter2")}
+			}
+			return s.accept(c)
+		})
+		in.await("ready ")
+		s.publish("1/Placed", "1/Viewed", "1/Paid", "2/Placed")
+		s.awaitEffects("mail:", "1/Paid")
+		s.awaitOutput("attempt 2 with password=***", "failures")
+		s.awaitEffects("view:", "2/Placed")
+
+		repaired.Store(true)
+		s.operate("retry", "1", "--destination", "view")
+		s.awaitEffects("view:1/", "Placed", "Paid")
+		s.operate("pause", "mail", "--reason", "maintenance")
+		in.await("paused")
+		s.publish("2/Paid")
+		s.awaitEffects("view:2/", "Placed", "Paid")
+		s.awaitEffects("mail:", "1/Paid")
+		s.operate("resume", "mail")
+		s.awaitEffects("mail:", "1/Paid", "2/Paid")
+		in.shutDown()
+	})
+}
+
+func TestNewListenerSaysWhereItBegins(t *testing.T) {
+	t.Parallel()
+	eachShop(t, func(t *testing.T, s *shop) {
+		in := s.start(Listener{Name: "view"})
+		s.publish("1/Placed")
+		s.awaitEffects("view:", "1/Placed")
+		in.shutDown()
+
+		s.refuses(Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}}, "mail is new beside view", `from: "earliest"`, `from: "now"`)
+		s.refuses(Settings{Listeners: []Listener{{Name: "renamed"}}}, "renamed is new beside view")
+		in = s.start(Listener{Name: "mail", From: "now"})
+		s.publish("1/Paid")
+		s.awaitEffects("mail:", "1/Paid")
+		s.awaitOutput("no running relay serves view", "status")
+		in.shutDown()
+
+		in = s.start(Listener{Name: "view"}, Listener{Name: "mail"}, Listener{Name: "search", From: "earliest"})
+		s.awaitEffects("search:", "1/Placed", "1/Paid")
+		s.awaitEffects("view:", "1/Placed", "1/Paid")
+		s.awaitEffects("mail:", "1/Paid")
+		in.shutDown()
+	})
+}
+
+func TestOldInstanceLeavesANewTypeToTheNewOne(t *testing.T) {
+	t.Parallel()
+	eachShop(t, func(t *testing.T, s *shop) {
+		old := s.start(Listener{Name: "view", Types: []string{"Placed"}})
+		upgraded := s.start(Listener{Name: "view", Types: []string{"Placed", "Paid"}})
+		for key := range 8 {
+			s.publish(fmt.Sprint(key, "/Paid"), fmt.Sprint(key, "/Placed"))
+		}
+		for key := range 8 {
+			s.awaitEffects(fmt.Sprint("view:", key, "/"), "Paid", "Placed")
+		}
+		old.lacks(`"type":"Paid"`)
+		old.shutDown()
+		upgraded.shutDown()
+	})
+}
+
+func TestOnlyAFailureOfAListenerUsesAnAttempt(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "postgres")
+	var calls atomic.Int64
+	settings := Settings{Listeners: []Listener{{Name: "view"}}, Options: Options{ShutdownWait: "10ms"},
+		Properties: map[string]string{"destinations.view.retry.base": "10ms"}}
+	in := s.launch(settings, func(in *instance, _ parentCall) channel.Reply {
+		switch calls.Add(1) {
+		case 1:
+			return channel.Reply{Status: 429, Headers: map[string]string{"outrider-wait": "task"}}
+		case 2:
+			return channel.Reply{Status: 429, Headers: map[string]string{"outrider-refusal": "running"}}
+		}
+		in.send(request{Stop: true})
+		return channel.Reply{}
+	})
+	in.await("ready ")
+	s.publish("1/Placed", "1/Paid")
+	in.awaitEnd(true)
+	in.await("abandon ")
+	in.lacks(`"attempt":2`)
+
+	settings.Properties["destinations.view.listener.timeout"] = "1s"
+	in = s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+		if c.Type == "Placed" && c.Attempt == 1 {
+			return channel.Reply{}
+		}
+		c.Type += fmt.Sprint(c.Attempt)
+		return s.accept(c)
+	})
+	s.awaitEffects("view:1/", "Placed2", "Paid1")
+	in.shutDown()
+}
+
+func TestEventThatKillsTheApplicationFails(t *testing.T) {
+	t.Parallel()
+	eachShop(t, func(t *testing.T, s *shop) {
+		s.start(Listener{Name: "view"}).shutDown()
+		s.publish("1/Fatal", "1/Paid", "2/Placed")
+		settings := Settings{Listeners: []Listener{{Name: "view"}}, FileText: "relay: {max_starts: 1, lease_ttl: 3s, grace: 1s}"}
+		for range 6 {
+			in := s.launch(settings, func(in *instance, c parentCall) channel.Reply {
+				if c.Type == "Fatal" {
+					return in.die()
+				}
+				return s.accept(c)
+			})
+			testkit.Until(t, "the application dies, or the event fails", func() bool {
+				return strings.Contains(in.text(), "worker_died") || strings.Contains(in.text(), "failed the application has ended")
+			})
+			if strings.Contains(in.text(), "worker_died") {
+				s.awaitOutput("Placed", "list", "--state", "published")
+				s.awaitEffects("view:1/")
+				in.shutDown()
+				return
+			}
+		}
+		t.Error("the event keeps killing the application")
+	})
+}
+
+func TestListenersOfAnAdoptedTable(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "postgres")
+	s.exec(`create table shop_outbox (id bigserial primary key, order_id text, kind text, payload text, status text default 'PENDING')`)
+	s.exec(`insert into shop_outbox (order_id, kind, payload, status) values ('1', 'Old', '{}', 'PUBLISHED'), ('1', 'Placed', '{}', 'PENDING')`)
+	const table = "sources: [{name: shop, table: {name: shop_outbox, aggregate_id: order_id, type: kind, payload: payload, status: {column: status}}}]\n"
+	view := Listener{Name: "view"}
+	s.refuses(Settings{Listeners: []Listener{view}, FileText: table}, "would be the first destination", "destinations: [{name: view}]")
+	file := table + "destinations: [{name: view}]"
+	s.refuses(Settings{Listeners: []Listener{{Name: "mail"}, view}, FileText: file}, "mail is new beside view")
+
+	in := s.launch(Settings{Listeners: []Listener{{Name: "mail", From: "now"}, view}, FileText: file}, func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+	in.await("ready ")
+	s.exec(`insert into shop_outbox (order_id, kind, payload) values ('1', 'Paid', '{}')`)
+	s.awaitEffects("view:", "1/Placed", "1/Paid")
+	s.awaitEffects("mail:", "1/Paid")
+	in.shutDown()
+}
+
+func TestListenersRequireTheMigrationMatches(t *testing.T) {
+	t.Parallel()
+	eachShop(t, func(t *testing.T, s *shop) {
+		previous := map[bool]string{true: "4", false: "3"}[strings.HasPrefix(s.dsn, "postgres")]
+		s.operate("migrate", "up", "--set", "stream", "--to", previous)
+		settings := Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}}
+		advice := regexp.MustCompile(`run: outrider (.*) --db`).FindStringSubmatch(s.refuses(settings, "require the migration matches"))
+		if advice == nil {
+			t.Fatal("the error has no command")
+		}
+		s.operate(strings.Fields(advice[1])...)
+		s.start(settings.Listeners...).shutDown()
+		s.start(settings.Listeners...).shutDown()
+	})
+}
+
+func TestInvalidListeners(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "postgres")
+	view := []Listener{{Name: "view"}}
+	s.refuses(Settings{Mode: modePrint, Listeners: view}, "runs only in embedded mode")
+	s.refuses(Settings{Listeners: []Listener{{Name: "Order View"}}}, "the listener Order View: ")
+	s.refuses(Settings{Listeners: []Listener{{}}}, "the listener")
+	s.refuses(Settings{Listeners: []Listener{{Name: "view", From: "latest"}}}, "the listener view: ", "earliest")
+	s.refuses(Settings{Listeners: view, Properties: map[string]string{"destinations.view.to": "orders"}}, "another name")
+	s.refuses(Settings{Listeners: view, FileText: "destinations: [{name: view, log: {}}]"}, "keep only one")
+}
