@@ -58,8 +58,29 @@ function inheritsGetter(value: object): boolean {
 
 /** Parses JSON, and throws on invalid UTF-8 instead of replacing it. */
 export function parseJson(body: Uint8Array): unknown {
-  const text = utf8.decode(body);
-  return JSON.parse(text, /\d{16}/.test(text) ? keepDigits : undefined);
+  return JSON.parse(utf8.decode(body), mayHaveLongInteger(body) ? keepDigits : undefined);
+}
+
+const LONG_DIGITS = 16;
+const BEFORE_NUMBER = Buffer.from(":,[- \t\r\n");
+
+/**
+ * Looks for 16 digits at a position where a number can begin, because a reviver makes parsing several times slower.
+ * Such a run includes one of every 16 bytes, so most bytes are never read.
+ */
+function mayHaveLongInteger(json: Uint8Array): boolean {
+  for (let index = LONG_DIGITS - 1; index < json.length; index += LONG_DIGITS) {
+    if (!isDigit(json[index])) continue;
+    let start = index;
+    while (isDigit(json[start - 1])) start--;
+    while (isDigit(json[index])) index++;
+    if (index - start >= LONG_DIGITS && (start === 0 || BEFORE_NUMBER.includes(json[start - 1] ?? 0))) return true;
+  }
+  return false;
+}
+
+function isDigit(byte = 0): boolean {
+  return byte >= 0x30 && byte <= 0x39;
 }
 
 /** Revives an integer whose digits a number would change as a bigint. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { Outbox, ValidationError } from "../src/index.js";
+import { parseJson } from "../src/payload.js";
 import { runTask, startDelivery } from "../src/testing/index.js";
 import { Database, missing } from "./database.js";
 import { libraries } from "./libraries.js";
@@ -37,5 +38,16 @@ test("an integer from another language keeps its digits", async () => {
   ];
   for (const [json, expected] of cases) {
     assert.deepEqual(await runTask({ T: ({ payload }) => assert.deepEqual(payload, expected) }, { type: "T", payload: json }), { outcome: "complete" });
+  }
+});
+
+test("a long integer keeps its digits at any position", () => {
+  for (let length = 0; length < 40; length++) {
+    for (const [before, sign] of [["", ""], ["", "-"], [" ", ""], ["\n", ""]]) {
+      const digits = "1".repeat(length);
+      const integer = `${before}${sign}9007199254740993`;
+      assert.deepEqual(parseJson(Buffer.from(`["${digits}",${integer}]`)), [digits, BigInt(integer)]);
+      assert.equal(parseJson(Buffer.from(" ".repeat(length) + integer)), BigInt(integer));
+    }
   }
 });
