@@ -1,4 +1,5 @@
 import { isUtf8 } from "node:buffer";
+import type { HeaderFields } from "./exchange.js";
 
 /** Reports whether HTTP allows a header name. */
 export function isHeaderName(name: string): boolean {
@@ -10,15 +11,22 @@ export function isHeaderValue(value: string): boolean {
   return !/^[ \t]|[ \t]$|[^\t -~\x80-\u{10ffff}]/u.test(value);
 }
 
-/** Header values as text. The class Headers cannot hold them, because it represents each byte as one character. */
-export class TextHeaders extends Map<string, string> {
-  /** Decodes values as UTF-8. A value that is not valid UTF-8 is read as Latin-1. */
-  constructor(headers: Iterable<[string, string]>) {
-    super();
-    for (const [name, value] of headers) {
+/** Decodes values as UTF-8, because the class Headers represents each byte as one character. A value that is not valid UTF-8 is read as Latin-1. */
+export function decodeHeaders(headers: Headers): HeaderFields {
+  return Object.fromEntries(
+    Array.from(headers, ([name, value]) => {
       const bytes = Buffer.from(value, "latin1");
-      this.set(name, isUtf8(bytes) ? bytes.toString() : value);
-    }
+      return [name, isUtf8(bytes) ? bytes.toString() : value];
+    }),
+  );
+}
+
+/** Header values as text, with case-insensitive names. */
+export class TextHeaders extends Map<string, string> {
+  /** @param fields has names in lower case */
+  constructor(fields: HeaderFields) {
+    super();
+    for (const [name, value = ""] of Object.entries(fields)) this.set(name, value);
   }
 
   override get(name: string): string | undefined {

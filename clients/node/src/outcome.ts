@@ -80,26 +80,33 @@ export class Fail extends Error {
   override name = "Fail";
 }
 
-const MAX_RESULT_BYTES = 1 << 20; // the worker refuses a longer response
+const MAX_BODY_BYTES = 1 << 20; // the worker refuses a longer response
 
-/** Ends a result of which only the start could be kept. */
+/** Ends a result or an error of which only the start could be kept. */
 export const TRUNCATED_MARK = " [truncated]";
 
 /** Returns a response whose body Outrider stores as the error message or the result. */
 export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Reply {
-  return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body: message };
+  return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body: fitBody(message) };
+}
+
+export const NO_CONTENT: Reply = { status: 204 };
+
+/** Returns the refusal of a call that must wait for a handler that is still running. */
+export function stillRunning(message: string): Reply {
+  return textResponse(429, message, { "outrider-refusal": "running" });
 }
 
 /** Returns the response for a handler's return value. A string is the task's result. */
 export function completion(result: unknown): Reply {
-  if (typeof result !== "string" || result === "") return { status: 204, headers: {} };
-  return textResponse(200, fitResult(result), { "outrider-result-in": "body" });
+  if (typeof result !== "string" || result === "") return NO_CONTENT;
+  return textResponse(200, result, { "outrider-result-in": "body" });
 }
 
-function fitResult(result: string): string {
-  if (Buffer.byteLength(result) <= MAX_RESULT_BYTES) return result;
-  const { read } = new TextEncoder().encodeInto(result, new Uint8Array(MAX_RESULT_BYTES - TRUNCATED_MARK.length));
-  return result.slice(0, read) + TRUNCATED_MARK;
+function fitBody(text: string): string {
+  if (Buffer.byteLength(text) <= MAX_BODY_BYTES) return text;
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_BODY_BYTES - TRUNCATED_MARK.length));
+  return text.slice(0, read) + TRUNCATED_MARK;
 }
 
 export function isOutcome(error: unknown): error is Retry | Defer | Fail {
@@ -115,8 +122,8 @@ export class Interruption extends Error {
 export const INTERRUPTED = textResponse(503, "the application's shutdown interrupted the task", { "outrider-refusal": "interrupted" });
 
 /** Any exception can result from an interruption, because libraries translate it. An outcome must have it as a cause. */
-export function isInterrupted(error: unknown, signal: AbortSignal): boolean {
-  return signal.reason instanceof Interruption && (!isOutcome(error) || causes(error).includes(signal.reason));
+export function isInterrupted(error: unknown, interruption: Interruption | undefined): boolean {
+  return interruption !== undefined && (!isOutcome(error) || causes(error).includes(interruption));
 }
 
 /** Returns the response for an exception that is not an outcome. Outrider recognizes the first words. The root cause is next, because reports truncate the rest. */

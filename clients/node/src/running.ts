@@ -1,7 +1,9 @@
+import type { Cancellation } from "./cancellation.js";
+
 interface Attempt {
   unique: string;
   deadline: Date | undefined;
-  controller: AbortController;
+  cancellation: Cancellation;
 }
 
 /** The tasks whose handlers run in this process. */
@@ -9,27 +11,26 @@ export class RunningTasks {
   readonly #byId = new Map<string, Attempt>();
 
   /**
-   * Registers a task, and returns the controller of its signal. The caller must then call `end`.
-   * Returns undefined if a handler runs for the same ID, or for the same unique key and before its deadline.
+   * Registers a task. The caller must then call `end`.
+   * Returns false if a handler runs for the same ID, or for the same unique key and before its deadline.
    *
    * @param unique the header `Outrider-Unique`, or an empty string
    */
-  start(id: string, unique: string, deadline: Date | undefined): AbortController | undefined {
-    if (this.#byId.has(id) || (unique && this.#holds(unique))) return undefined;
-    const controller = new AbortController();
-    this.#byId.set(id, { unique, deadline, controller });
-    return controller;
+  start(id: string, unique: string, deadline: Date | undefined, cancellation: Cancellation): boolean {
+    if (this.#byId.has(id) || (unique && this.#holds(unique))) return false;
+    this.#byId.set(id, { unique, deadline, cancellation });
+    return true;
   }
 
   end(id: string): void {
     this.#byId.delete(id);
   }
 
-  controller(id: string): AbortController | undefined {
-    return this.#byId.get(id)?.controller;
+  cancellation(id: string): Cancellation | undefined {
+    return this.#byId.get(id)?.cancellation;
   }
 
   #holds(unique: string): boolean {
-    return [...this.#byId.values()].some((other) => other.unique === unique && (!other.deadline || other.deadline.getTime() > Date.now()));
+    return this.#byId.values().some((other) => other.unique === unique && (!other.deadline || other.deadline.getTime() > Date.now()));
   }
 }

@@ -53,7 +53,7 @@ export function textHeader(headers: RequestHeaders, name: string): string {
   return Buffer.from(rawHeader(headers, name), "latin1").toString();
 }
 
-export function hmac(key: Buffer, prefix: string, body: Uint8Array): Buffer {
+function hmac(key: Buffer, prefix: string, body: Uint8Array): Buffer {
   return createHmac("sha256", key).update(prefix, "latin1").update(body).digest();
 }
 

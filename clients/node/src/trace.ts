@@ -1,3 +1,5 @@
+import type { HeaderFields } from "./exchange.js";
+
 interface Span {
   spanContext(): { traceId: string; spanId: string; traceFlags: number };
 }
@@ -6,14 +8,12 @@ interface Context {
   getValue(key: symbol): Span | undefined;
 }
 
-type Carrier = ReadonlyMap<string, string>;
-
 interface OpenTelemetry {
   context?: { active(): Context; with<T>(context: Context, work: () => T): T };
-  propagation?: { extract(context: Context, carrier: Carrier, getter: typeof GETTER): Context };
+  propagation?: { extract(context: Context, carrier: HeaderFields, getter: typeof GETTER): Context };
 }
 
-const GETTER = { get: (carrier: Carrier, name: string) => carrier.get(name), keys: (carrier: Carrier) => [...carrier.keys()] };
+const GETTER = { get: (carrier: HeaderFields, name: string) => carrier[name.toLowerCase()], keys: (carrier: HeaderFields) => Object.keys(carrier) };
 
 // All 1.x copies of @opentelemetry/api share their state through these symbols.
 // Reading them needs no optional import, which bundlers would fail to resolve.
@@ -29,9 +29,9 @@ export function currentTraceparent(): string | undefined {
 }
 
 /** Runs a handler in the trace of its request's headers, with the application's propagator. A server's span of that trace stays active. */
-export function continueTrace<T>(headers: Carrier, work: () => T): T {
+export function continueTrace<T>(headers: HeaderFields, work: () => T): T {
   const { context, propagation } = (globalThis as { [API]?: OpenTelemetry })[API] ?? {};
-  if (!context || !propagation || headers.get("traceparent")?.split("-")[1] === currentTraceparent()?.split("-")[1]) return work();
+  if (!context || !propagation || headers["traceparent"]?.split("-")[1] === currentTraceparent()?.split("-")[1]) return work();
   return context.with(propagation.extract(context.active(), headers, GETTER), work);
 }
 

@@ -3,7 +3,6 @@ import { type ChildProcess, execFile, fork } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import type { IncomingMessage, ServerResponse } from "node:http";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +10,7 @@ import { pipeline } from "node:stream";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { TaskDispatcher } from "../src/dispatch.js";
 import { Fail, Retry, start, type StartOptions, type Task, type TaskHandlers, withFailureHandler, withMaxAttempts } from "../src/index.js";
 import { Database, missing } from "./database.js";
 
@@ -38,20 +38,15 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
   }
 
   test("a failure handler waits for a handler that has timed out", async (t) => {
-    const polls: number[] = [];
-    const answered = (message: unknown) => {
-      const { request, response } = message as { request: IncomingMessage; response: ServerResponse };
-      if (request.headers["outrider-cancel"]) polls.push(response.statusCode);
-    };
-    subscribe("http.server.response.finish", answered);
-    t.after(() => unsubscribe("http.server.response.finish", answered));
+    const cancel = t.mock.method(TaskDispatcher.prototype, "cancel");
+    const polls = () => cancel.mock.calls.map(({ result }) => result?.status);
     const gate = new EventEmitter();
     const failures: unknown[] = [];
     const Overdue = withFailureHandler(() => once(gate, "open"), ({ failure }) => failures.push([failure.errorClass, failure.mayHaveRun]));
     await run(t, { handlers: { Overdue }, timeoutMs: 3000, maxAttempts: 1, concurrency: 2 });
     await enqueue("Overdue");
-    await until(t, () => polls.length >= 2);
-    assert.deepEqual([polls.slice(0, 2), failures], [[204, 204], []]);
+    await until(t, () => polls().length >= 2);
+    assert.deepEqual([polls().slice(0, 2), failures], [[204, 204], []]);
     gate.emit("open");
     await until(t, () => failures.length > 0);
     assert.deepEqual(failures, [["timeout", true]]);

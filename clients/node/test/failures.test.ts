@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { describeHandlers } from "../src/endpoint.js";
+import { describeHandlers } from "../src/handler.js";
 import { Fail, taskEndpoint, type TaskHandlers, withFailureHandler, withMaxAttempts } from "../src/index.js";
 import { failureTask, FakeOutbox, runTask } from "../src/testing/index.js";
 import { probeRequest, SECRET, taskRequest } from "./request.js";

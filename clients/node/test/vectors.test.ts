@@ -1,25 +1,15 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { describe, test } from "node:test";
 import { idGenerator } from "../src/id.js";
 import * as outrider from "../src/index.js";
 import { Interruption } from "../src/outcome.js";
 import { runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
+import { load } from "./load.js";
 import { probeRequest, SECRET, taskRequest } from "./request.js";
 
 const { Defer, Fail, HoldType, Inbox, Outbox, Retry, Snooze, taskEndpoint } = outrider;
-
-/** Reads a file of clients/testdata, and expands its notation for strings and bytes. */
-function load(name: string) {
-  return JSON.parse(readFileSync(join(__dirname, "../../../testdata", `${name}.json`), "utf8"), (_key, value) => {
-    if (value?.repeat !== undefined && value.count !== undefined) return value.repeat.repeat(value.count);
-    if (value?.base64 !== undefined) return Buffer.from(value.base64, "base64");
-    return value?.invalidUnicode ? "\ud800" : value;
-  });
-}
 
 interface Input {
   config: { dialect: string; payload?: "json" };

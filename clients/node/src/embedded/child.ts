@@ -2,6 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { OutriderError } from "../errors.js";
 import { binary } from "./binary.js";
+import { type Application, Channel } from "./channel.js";
 
 const LOG_LINES = 50;
 const START_MS = 60_000;
@@ -14,17 +15,22 @@ export class Child {
   readonly ended: Promise<OutriderError>;
   private readonly process: ChildProcessWithoutNullStreams = spawn(binary(), ["embedded"], { windowsHide: true });
   private readonly waiting: ((text: string) => void)[] = [];
+  private readonly channel: Channel;
   private log: string[] = [];
 
   /** @param receive returns whether it has handled a message; the last of the others become part of `ended` */
-  constructor(receive: (kind: string, text: string) => boolean) {
+  constructor(
+    private readonly application: Application,
+    receive: (kind: string, text: string) => boolean,
+  ) {
     const failure: string[] = [];
-    createInterface(this.process.stdout).on("line", (line) => {
-      const [kind = ""] = line.split(" ", 1);
-      const text = line.slice(kind.length + 1);
+    this.channel = new Channel(application, this.write.bind(this), (kind, text) => {
       if (kind === "ready" || kind === "settled") this.waiting.shift()?.(text);
       else if (kind === "failed") failure.push(text);
-      else if (!receive(kind, text)) this.keep(line);
+      else if (!receive(kind, text)) this.keep(`${kind} ${text}`.trimEnd());
+    });
+    this.process.stdout.on("data", (chunk: Buffer) => {
+      this.channel.push(chunk);
     });
     // A crash report begins with its cause.
     createInterface(this.process.stderr).on("line", (line) => {
@@ -37,6 +43,7 @@ export class Child {
     }
     this.ended = new Promise((resolve) => {
       this.process.on("close", (code, signal) => {
+        this.channel.close();
         resolve(new OutriderError([`outrider: the process has ended (${String(signal ?? code)})`, ...this.log, ...failure].join("\n")));
       });
     });
@@ -44,12 +51,12 @@ export class Child {
 
   /** Waits until the process is ready, and returns the milliseconds that a graceful stop can take. Throws if it ends. */
   async start(settings: object): Promise<number> {
-    return Number(await this.killAfter(START_MS, this.request(settings)));
+    return Number(await this.killAfter(START_MS, this.request({ ...settings, channel: true, listeners: this.application.events.describe() })));
   }
 
   /** Sends a message, and returns the text of the response. Throws if the process ends. */
   async request(message: object): Promise<string> {
-    this.process.stdin.write(`${JSON.stringify(message)}\n`);
+    this.write(`${JSON.stringify(message)}\n`);
     const response = await Promise.race([new Promise<string>((resolve) => this.waiting.push(resolve)), this.ended]);
     if (response instanceof OutriderError) throw response;
     return response;
@@ -58,9 +65,15 @@ export class Child {
   /** Takes the result of `start`. Returns false if the process had to be killed. */
   async stop(limitMs: number): Promise<boolean> {
     const killedEarlier = this.process.killed;
-    this.process.stdin.end();
+    this.channel.refuseTasks();
+    // The input stays open for the remaining replies. Its end would mean that the application has died.
+    this.write('{"stop":true}\n');
     await this.killAfter(limitMs + STOP_MARGIN_MS, this.ended);
     return killedEarlier || !this.process.killed;
+  }
+
+  private write(line: string): void {
+    if (this.process.stdin.writable) this.process.stdin.write(line);
   }
 
   private async killAfter<T>(millis: number, awaited: Promise<T>): Promise<T> {

@@ -1,15 +1,17 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { checkSchema, invalidOption } from "../config.js";
-import type { EndpointOptions, TaskHandlers } from "../endpoint.js";
+import type { EndpointOptions } from "../endpoint.js";
 import { messageOf } from "../errors.js";
+import type { TaskHandlers } from "../handler.js";
 import type { AnyTasks } from "../message.js";
 import type { Schedule } from "../schedule.js";
+import type { AnyEvents, Listeners } from "./listeners.js";
 
 /** `console`, pino and winston have these methods. */
 export type Logger = Record<"debug" | "info" | "warn" | "error", (message: string) => unknown>;
 
-export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "maxBodyBytes"> {
+export interface StartOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick<EndpointOptions, "maxBodyBytes"> {
   /** The database's URL. `undefined` is refused at run time; the type allows it so that a variable of `process.env` can be passed. */
   database: string | undefined;
   /** The PostgreSQL schema or MySQL database of Outrider's tables, which must be that of the `Outbox`. Default: that of the connection. */
@@ -18,6 +20,8 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   handlers?: TaskHandlers<Tasks> | undefined;
   /** Makes the tasks of some types recur. */
   schedules?: Partial<Record<keyof Tasks, Schedule>> | undefined;
+  /** Functions that receive events in this process. Each name is a destination, with its own position and order. */
+  listeners?: Listeners<Events> | undefined;
   /** The destination of events, such as `kafka://localhost:9092/orders`. Default: none. */
   to?: string | undefined;
   /** How many tasks run at once in this process. Default: 1. */
@@ -52,8 +56,8 @@ export interface StartOptions<Tasks = AnyTasks> extends Pick<EndpointOptions, "m
   logger?: Logger | undefined;
 }
 
-/** Returns the child's first message, without `tasks`. The child checks the values, and has their defaults. */
-export function runSettings(options: Omit<StartOptions, "handlers" | "schedules" | "logger" | "maxBodyBytes">): object {
+/** Returns the child's first message, without the handlers and listeners. The child checks the values, and has their defaults. */
+export function runSettings(options: Omit<StartOptions, "handlers" | "listeners" | "schedules" | "logger" | "maxBodyBytes">): object {
   const {
     database, schema, to, concurrency, prefetch, rate, sharedConcurrency, cost, maxAttempts, retryDelayMs, backoff,
     timeoutMs, shutdownWaitMs, retentionMs, createTables = false, backgroundStart = false, config, ...rest

@@ -1,12 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { invalidOption } from "../config.js";
-import { describeHandlers } from "../endpoint.js";
+import { TaskDispatcher } from "../dispatch.js";
 import { messageOf } from "../errors.js";
+import { describeHandlers } from "../handler.js";
+import { bodyLimit } from "../invoke.js";
 import type { AnyTasks } from "../message.js";
 import { describeSchedules } from "../schedule.js";
+import type { Application } from "./channel.js";
 import { Child } from "./child.js";
-import { Listener } from "./listener.js";
+import { type AnyEvents, EventDispatcher } from "./listeners.js";
 import { type Logger, runSettings, type StartOptions } from "./settings.js";
 
 const LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -21,6 +24,7 @@ export interface Worker {
   /**
    * Begins no more tasks, and waits for the running ones. After `shutdownWaitMs`, it aborts their signals, and waits
    * three more seconds. A task that has not completed by then runs again, without using an attempt. It can be called repeatedly.
+   * Running listeners get the same wait, so close their connections only after this call.
    */
   stop: () => Promise<void>;
 }
@@ -31,17 +35,21 @@ export interface Worker {
  *
  * @throws OutriderError with the cause if a setting is wrong, if the database is unreachable for 25 seconds, or if Outrider is not ready within a minute
  */
-export async function start<Tasks = AnyTasks>(options: StartOptions<Tasks>): Promise<Worker> {
-  const { handlers = {}, schedules = {}, logger = console, maxBodyBytes, ...rest } = options as StartOptions;
+export async function start<Tasks = AnyTasks, Events = AnyEvents>(options: StartOptions<Tasks, Events>): Promise<Worker> {
+  const { handlers = {}, listeners = {}, schedules = {}, logger = console, maxBodyBytes, ...rest } = options as StartOptions;
   if (LEVELS.some((level) => typeof logger[level] !== "function")) throw invalidOption("logger", `needs the methods ${LEVELS.join(", ")}`);
   const settings = runSettings(rest);
   const recurring = describeSchedules(schedules, new Map(Object.entries(handlers)));
   const types = describeHandlers(handlers).map((handler) => ({ ...handler, ...recurring.find((schedule) => schedule.type === handler.type) }));
-  const listener = new Listener(handlers, { maxBodyBytes, onError: (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`) }, (message) => logger.warn(message));
+  const application = {
+    tasks: new TaskDispatcher(handlers, (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`), (message) => logger.warn(message)),
+    events: new EventDispatcher(listeners, (error, name) => logger.error(`outrider: the listener ${name} has failed: ${inspect(error)}`)),
+    maxBodyBytes: bodyLimit(maxBodyBytes),
+  };
   // With an empty list, the child would claim tasks of all types.
-  const tasks = types.length > 0 ? { ...(await listener.listen()), handlers: types } : undefined;
-  if (tasks && nextExitsAtOnce()) logger.warn(NEXT_WARNING);
-  const supervisor = new Supervisor({ ...settings, tasks }, listener, logger);
+  const tasks = types.length > 0 ? { handlers: types } : undefined;
+  if ((tasks || application.events.describe()) && nextExitsAtOnce()) logger.warn(NEXT_WARNING);
+  const supervisor = new Supervisor({ ...settings, tasks }, application, logger);
   await supervisor.start();
   return { stop: () => supervisor.stop() };
 }
@@ -51,7 +59,7 @@ function nextExitsAtOnce(): boolean {
   return process.title.startsWith("next-server") && process.env.NODE_ENV !== "development" && process.listeners("SIGTERM").some(({ name }) => name === "cleanup");
 }
 
-/** Keeps one child running. All children use one listener, which knows the handlers that a dead child has left running. */
+/** Keeps one child running. */
 class Supervisor {
   private readonly stopping = new AbortController();
   private child: Child | undefined;
@@ -59,7 +67,7 @@ class Supervisor {
 
   constructor(
     private readonly settings: object,
-    private readonly listener: Listener,
+    private readonly application: Application,
     private readonly logger: Logger,
   ) {}
 
@@ -74,19 +82,15 @@ class Supervisor {
 
   async stop(): Promise<void> {
     this.stopping.abort();
-    this.listener.accepting = false;
     if ((await this.child?.stop(this.stopMs)) === false) this.logger.warn("outrider: the process did not stop in time, and was killed; unconfirmed work is repeated");
-    this.listener.close();
   }
 
   private async launch(): Promise<Child> {
     this.stopping.signal.throwIfAborted();
-    this.listener.accepting = true;
-    this.child = new Child((kind, text) => {
+    this.child = new Child(this.application, (kind, text) => {
       const level = LEVELS.find((name) => name === kind);
       if (level) this.logger[level](`outrider: ${text}`);
-      if (kind === "interrupt") this.listener.interrupt();
-      return level !== undefined || kind === "interrupt";
+      return level !== undefined;
     });
     this.stopMs = await this.child.start(this.settings);
     return this.child;

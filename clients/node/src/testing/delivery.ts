@@ -1,21 +1,25 @@
 import { AssertionError } from "node:assert";
 import { invalidOption, type OutboxOptions } from "../config.js";
+import { TaskDispatcher } from "../dispatch.js";
 import { Child } from "../embedded/child.js";
-import { Listener } from "../embedded/listener.js";
-import { describeHandlers, type EndpointOptions, type TaskHandlers } from "../endpoint.js";
+import { type AnyEvents, EventDispatcher, type Listeners } from "../embedded/listeners.js";
+import type { EndpointOptions } from "../endpoint.js";
+import { describeHandlers, type TaskHandlers } from "../handler.js";
 import type { AnyTasks } from "../message.js";
 import { assertOne, type Expected, storedEvent, type StoredEvent } from "./stored.js";
 
 /** How long the rows of earlier tests can delay the start. */
 const EARLIER_ROWS_MS = 2000;
 
-export interface DeliveryOptions<Tasks = AnyTasks> extends Pick<OutboxOptions, "schema" | "payloadColumn">, Pick<EndpointOptions, "onError"> {
+export interface DeliveryOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick<OutboxOptions, "schema" | "payloadColumn">, Pick<EndpointOptions, "onError"> {
   /** The URL of a database that only tests use. All of its pending tasks go to `handlers`. */
   db: string | undefined;
   handlers?: TaskHandlers<Tasks> | undefined;
+  /** They run as in `start`, but need no `from`. */
+  listeners?: Listeners<Events> | undefined;
 }
 
-/** A running Outrider that calls the handlers, and records events instead of sending them. */
+/** A running Outrider that calls the handlers and listeners, and records events instead of sending them. */
 export interface TestDelivery {
   /** The events that it has delivered since the start. */
   readonly events: readonly StoredEvent[];
@@ -33,13 +37,16 @@ export interface TestDelivery {
  * Starts the binary that OUTRIDER_BIN names, or else the installed one, and creates missing tables for events and tasks.
  * Run one at a time on a database, and call `stop` after the test.
  */
-export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<Tasks>): Promise<TestDelivery> {
-  const { db, handlers = {}, schema, payloadColumn, onError } = { ...options } as DeliveryOptions;
+export async function startDelivery<Tasks = AnyTasks, Events = AnyEvents>(options: DeliveryOptions<Tasks, Events>): Promise<TestDelivery> {
+  const { db, handlers = {}, listeners = {}, schema, payloadColumn, onError = console.error } = { ...options } as DeliveryOptions;
   if (!db) throw invalidOption("db", "is required; pass the URL of a database that only tests use, as in startDelivery({ db: process.env.TEST_DATABASE_URL, handlers })");
-  const listener = new Listener(handlers, { onError, maxBodyBytes: Infinity });
+  const report = (error: unknown): void => {
+    onError(error);
+  };
+  const application = { tasks: new TaskDispatcher(handlers, report), events: new EventDispatcher(listeners, report), maxBodyBytes: Infinity };
   const events: StoredEvent[] = [];
   const reported: string[] = [];
-  const child = new Child((kind, text) => {
+  const child = new Child(application, (kind, text) => {
     if (kind === "sent") events.push(sentEvent(text));
     else if (kind === "remaining" || kind === "failure") reported.push(text);
     else return false;
@@ -47,14 +54,14 @@ export async function startDelivery<Tasks = AnyTasks>(options: DeliveryOptions<T
   });
   let stopMs = 0;
   const stop = async (): Promise<void> => {
-    listener.close();
     await child.stop(stopMs);
   };
   try {
     const types = describeHandlers(handlers);
     // Without the list, the child claims all types, so that `settle` can report a missing handler.
-    const tasks = { ...(await listener.listen()), ...(types.some((type) => type.max_attempts ?? type.failure_of) && { handlers: types }) };
-    const properties = { "destinations.test.from": "earliest" };
+    const tasks = types.some((type) => type.max_attempts ?? type.failure_of) ? { handlers: types } : {};
+    // A handler that is still running must not delay the end of the test.
+    const properties = { "destinations.test.from": "earliest", "embedded.shutdown-wait": "0s" };
     stopMs = await child.start({ mode: "test", dsn: db, schema, create_tables: true, json_payload: payloadColumn === "json", tasks, properties });
     await child.request({ await_ms: EARLIER_ROWS_MS, begin: true });
   } catch (error) {

@@ -1,15 +1,15 @@
-import { randomBytes } from "node:crypto";
+import { Cancellation } from "../cancellation.js";
 import { configure } from "../config.js";
-import { routesOf, serveTasks, type TaskHandlers } from "../endpoint.js";
+import { TaskDispatcher } from "../dispatch.js";
 import { OutriderError } from "../errors.js";
-import { toResponse } from "../exchange.js";
+import { type HeaderFields, toResponse } from "../exchange.js";
 import { FAILURE_SUFFIX, formatFailure, type TaskFailure } from "../failure.js";
+import type { TaskHandlers } from "../handler.js";
 import { isHeaderName, isHeaderValue } from "../header.js";
 import { newId } from "../id.js";
 import type { AnyTasks, NewTask } from "../message.js";
 import { messageWithCauses } from "../outcome.js";
 import { RowBuilder } from "../row.js";
-import { hmac, TASK } from "../signature.js";
 import { storedTask, type StoredTask } from "./stored.js";
 
 /** What a worker would conclude from the handler's response. `Snooze` and `HoldType` are "defer", with `wait`. `cost` is the sum of the valid reports. */
@@ -27,13 +27,14 @@ const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fa
  */
 export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, task: NewTask<Tasks> | StoredTask, attempt = 1, maxAttempts?: number): Promise<TaskOutcome> {
   const stored = toStored(task);
-  const key = randomBytes(32);
   let thrown: { message: string } | undefined; // an exception's own message, without the words for Outrider's reports
   const onError = (error: unknown): void => {
     thrown = { message: messageWithCauses(error) };
   };
-  const serve = serveTasks({ secrets: `whsec_${key.toString("base64")}`, handlers, maxBodyBytes: Infinity, onError });
-  const response = toResponse(await serve(signedRequest(key, stored, attempt, maxAttempts ?? routesOf(handlers as TaskHandlers).get(stored.type)?.maxAttempts)));
+  const dispatcher = new TaskDispatcher(handlers as TaskHandlers, onError);
+  const headers = headersOf(stored, attempt, maxAttempts ?? dispatcher.routes.get(stored.type)?.maxAttempts);
+  const body = Buffer.from(stored.body.length === 0 && stored.payload === undefined ? "{}" : stored.body);
+  const response = toResponse(await dispatcher.run(headers, body, new Cancellation()));
   const cost = response.headers.get("outrider-cost");
   return { ...(await outcomeOf(response)), ...thrown, ...(cost !== null && { cost: Number(cost) }) };
 }
@@ -63,7 +64,7 @@ async function outcomeOf(response: Response): Promise<TaskOutcome> {
   return { outcome, message, ...delay, ...((wait === "task" || wait === "type") && { wait }) };
 }
 
-function signedRequest(key: Buffer, task: StoredTask, attempt: number, maxAttempts: number | undefined): Request {
+function headersOf(task: StoredTask, attempt: number, maxAttempts: number | undefined): HeaderFields {
   const uniqueKey = task.uniqueKey ?? "";
   const fields = {
     ...task.headers,
@@ -79,13 +80,7 @@ function signedRequest(key: Buffer, task: StoredTask, attempt: number, maxAttemp
     "outrider-attempt": String(attempt),
     ...(maxAttempts !== undefined && { "outrider-max-attempts": String(maxAttempts) }),
   };
-  const headers = new Headers();
-  for (const [name, value] of Object.entries(fields)) {
-    // HTTP cannot carry other names and values unchanged.
-    if (isHeaderName(name) && isHeaderValue(value)) headers.set(name, Buffer.from(value).toString("latin1"));
-  }
-  const body = task.body.length === 0 && task.payload === undefined ? Buffer.from("{}") : task.body;
-  const prefix = TASK.prefix((name) => headers.get(name) ?? "");
-  headers.set(TASK.header, `v1,${hmac(key, prefix, body).toString("base64")}`);
-  return new Request("http://localhost/", { method: "POST", headers, body });
+  // A worker cannot send other names and values.
+  const valid = Object.entries(fields).filter(([name, value]) => isHeaderName(name) && isHeaderValue(value));
+  return Object.fromEntries(valid.map(([name, value]) => [name.toLowerCase(), value]));
 }

@@ -1,0 +1,94 @@
+import { Cancellation } from "../cancellation.js";
+import type { TaskDispatcher } from "../dispatch.js";
+import type { Reply } from "../exchange.js";
+import { tooLarge } from "../invoke.js";
+import { INTERRUPTED, Interruption, textResponse } from "../outcome.js";
+import type { EventDispatcher } from "./listeners.js";
+import { type Call, MessageReader } from "./reader.js";
+
+/** What a child calls. It outlives the child, and therefore knows the handlers that a dead child has left running. */
+export interface Application {
+  tasks: TaskDispatcher;
+  events: EventDispatcher;
+  maxBodyBytes: number;
+}
+
+const UNREPORTABLE = textResponse(500, "the handler threw an exception that could not be reported");
+
+/**
+ * Answers the calls of one child. Each call begins in its own callback of the event loop, and each reply is written at once.
+ * The outcome of a handler that has finished is therefore on its way before the next handler can block the loop.
+ */
+export class Channel {
+  private readonly reader: MessageReader;
+  private readonly unanswered = new Map<number, { kind: Call["kind"]; cancellation: Cancellation }>();
+  private acceptsTasks = true;
+  private closed = false;
+
+  /** @param receive gets the child's messages that do not belong to the channel */
+  constructor(
+    private readonly application: Application,
+    private readonly write: (line: string) => void,
+    receive: (kind: string, text: string) => void,
+  ) {
+    const answer = this.answer.bind(this);
+    this.reader = new MessageReader(application.maxBodyBytes, {
+      call: (call, payload) => setImmediate(answer, call, payload),
+      line: (kind, text) => {
+        if (kind === "interrupt") this.interruptTasks();
+        else receive(kind, text);
+      },
+    });
+  }
+
+  /** Takes the next bytes of the child's output. */
+  push(chunk: Buffer): void {
+    this.reader.push(chunk);
+  }
+
+  /** Refuses further tasks, which uses none of their attempts. */
+  refuseTasks(): void {
+    this.acceptsTasks = false;
+  }
+
+  /** Abandons all calls, because the child has ended. */
+  close(): void {
+    this.closed = true;
+    for (const { cancellation } of this.unanswered.values()) cancellation.abort();
+  }
+
+  private interruptTasks(): void {
+    this.refuseTasks();
+    for (const { kind, cancellation } of this.unanswered.values()) {
+      if (kind === "task") cancellation.abort(new Interruption());
+    }
+  }
+
+  private answer(call: Call, payload: Buffer | undefined): void {
+    if (this.closed) return;
+    const { tasks, events, maxBodyBytes } = this.application;
+    if (call.kind === "abandon") this.unanswered.get(call.call)?.cancellation.abort();
+    else if (call.kind === "probe") this.reply(call, textResponse(200, tasks.listTypes()));
+    else if (call.kind === "cancel") this.reply(call, tasks.cancel(call.id));
+    else if (call.kind === "task" && !this.acceptsTasks) this.reply(call, INTERRUPTED);
+    else if (!payload) this.reply(call, tooLarge(maxBodyBytes));
+    else {
+      const cancellation = new Cancellation();
+      this.unanswered.set(call.call, { kind: call.kind, cancellation });
+      (call.kind === "task" ? tasks.run(call.headers, payload, cancellation) : events.run(call, payload, cancellation)).then(
+        (reply) => {
+          this.reply(call, reply);
+        },
+        // The logger, or a property of the thrown value, can throw too.
+        () => {
+          this.reply(call, UNREPORTABLE);
+        },
+      );
+    }
+  }
+
+  private reply({ call }: Call, { status, headers, body }: Reply): void {
+    this.unanswered.delete(call);
+    if (!this.closed) this.write(`${JSON.stringify({ reply: call, status, headers, body })}\n`);
+  }
+}

@@ -1,0 +1,84 @@
+import type { Cancellation } from "./cancellation.js";
+import { invalidOption } from "./config.js";
+import { messageOf } from "./errors.js";
+import type { HeaderFields, Reply } from "./exchange.js";
+import type { Delivery, Handler } from "./handler.js";
+import { TextHeaders } from "./header.js";
+import { completion, exception, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, textResponse } from "./outcome.js";
+import { decodePayload, JSON_TYPE } from "./payload.js";
+import { continueTrace } from "./trace.js";
+
+/** A task or an event as it has arrived, by HTTP or through the channel. */
+export interface Invocation {
+  id: string;
+  /** The names are in lower case. */
+  headers: HeaderFields;
+  body: Buffer;
+  cancellation: Cancellation;
+}
+
+export type OnError = (error: unknown) => void;
+
+/**
+ * Decodes the payload, runs the handler in the trace of the headers, and returns the reply for its outcome.
+ *
+ * @param details the further properties of the handler's argument
+ * @param onError receives the exceptions that are not outcomes
+ */
+export async function invoke<Message extends Delivery>(handler: Handler<Message>, invocation: Invocation, details: Omit<Message, keyof Delivery>, onError: OnError): Promise<Reply> {
+  const { headers, body, cancellation } = invocation;
+  try {
+    let payload: unknown;
+    try {
+      payload = decodePayload(body, headers["content-type"] ?? JSON_TYPE);
+      if (typeof handler !== "function") payload = await handler.parse(payload);
+    } catch (error) {
+      if (!("failure" in details)) throw new Fail(`the payload cannot be decoded: ${messageOf(error)}`);
+      payload = undefined;
+    }
+    const message = Object.assign(delivery(invocation, payload), details) as Message;
+    const result = await continueTrace(headers, () => (typeof handler === "function" ? handler(message) : handler.run(message)));
+    if (result instanceof Error) throw result;
+    // Treating it as success would complete a task whose handler meant to report an error status.
+    if (typeof result === "object" && result instanceof Response && !result.ok) throw new Error(`the handler returned a Response with status ${result.status}; throw Retry, Defer or Fail instead`);
+    return completion(result);
+  } catch (error) {
+    if (isInterrupted(error, cancellation.interruption)) return INTERRUPTED;
+    if (isOutcome(error)) return failure(error);
+    onError(error);
+    return exception(error);
+  }
+}
+
+/** Creates `headers` and `signal` on first use. They are own properties with setters, so that a handler can copy or replace them. */
+function delivery({ id, headers: fields, body, cancellation }: Invocation, payload: unknown): Delivery {
+  let headers: Delivery["headers"] | undefined;
+  let signal: AbortSignal | undefined;
+  return {
+    id,
+    payload,
+    body,
+    get headers() {
+      return (headers ??= new TextHeaders(fields));
+    },
+    set headers(value) {
+      headers = value;
+    },
+    get signal() {
+      return signal ?? cancellation.signal;
+    },
+    set signal(value) {
+      signal = value;
+    },
+  };
+}
+
+/** Returns the value of the option `maxBodyBytes`. */
+export function bodyLimit(maxBodyBytes = 1 << 20): number {
+  if (!(maxBodyBytes > 0)) throw invalidOption("maxBodyBytes", "must be positive");
+  return maxBodyBytes;
+}
+
+export function tooLarge(limit: number): Reply {
+  return textResponse(413, `the body exceeds this endpoint's maxBodyBytes of ${limit}`);
+}

@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { describe, test } from "node:test";
+import { TaskDispatcher } from "../src/dispatch.js";
+import { type Application, Channel } from "../src/embedded/channel.js";
+import { EventDispatcher } from "../src/embedded/listeners.js";
+import { type Delivery, type ListenerEvent, type Listeners, type TaskHandlers, withMaxAttempts } from "../src/index.js";
+import { load } from "./load.js";
+
+interface Reply {
+  reply: number;
+  status: number;
+  headers?: Record<string, string>;
+  body?: string;
+}
+
+function application(handlers: TaskHandlers, listeners: Listeners = {}): Application {
+  const onError = () => undefined;
+  return { tasks: new TaskDispatcher(handlers, onError), events: new EventDispatcher(listeners, onError), maxBodyBytes: 100 };
+}
+
+/** Plays the part of a child. */
+function connect(app: Application) {
+  const [written, replies] = [new EventEmitter(), [] as Reply[]];
+  const write = (line: string) => {
+    assert.match(line, /^\{"reply":.*\n$/);
+    written.emit("reply", replies.push(JSON.parse(line)));
+  };
+  const channel = new Channel(app, write, () => undefined);
+  /** Sends text in chunks of the given size, and returns the next replies. */
+  async function exchange(text: string, count: number, size = Infinity): Promise<Reply[]> {
+    for (let bytes = Buffer.from(text); bytes.length > 0; bytes = bytes.subarray(size)) channel.push(bytes.subarray(0, size));
+    while (replies.length < count) await once(written, "reply");
+    return replies.splice(0).sort((a, b) => a.reply - b.reply);
+  }
+  return { channel, exchange, replies };
+}
+
+const task = (call: number, type: string, id = call) => `task ${JSON.stringify({ call, headers: { "webhook-id": String(id), "outrider-type": type } })}\n`;
+const event = (call: number, members: object = {}) => `event ${JSON.stringify({ call, listener: "view", id: String(call), key: "k", ...members })}\n`;
+const statuses = (replies: Reply[]) => replies.map(({ status }) => status);
+
+async function untilAborted({ signal }: Delivery): Promise<void> {
+  if (!signal.aborted) await once(signal, "abort");
+  signal.throwIfAborted();
+}
+
+describe("channel.json", { timeout: 30_000 }, () => {
+  const handlers: TaskHandlers = { Echo: ({ payload }) => payload, Header: ({ headers }) => headers.get("tenant"), Cost: ({ reportCost }) => reportCost(0.25), Block: untilAborted };
+  const view = { handlers: { Accept: () => "ignored", Throw: () => assert.fail(), Wait: untilAborted } };
+  for (const { name, steps } of load("channel").exchanges) {
+    test(name, async () => {
+      for (const size of [Infinity, 1, 7]) {
+        const { exchange } = connect(application(handlers, { view }));
+        for (const step of steps) {
+          const replies = await exchange(step.child, step.replies.length, size);
+          assert.equal(replies.length, step.replies.length);
+          for (const expected of step.replies) {
+            const reply = replies.find((candidate) => candidate.reply === expected.reply);
+            assert.partialDeepStrictEqual({ ...reply, lines: reply?.body?.split("\n").slice(0, -1).sort() }, expected);
+          }
+        }
+      }
+    });
+  }
+});
+
+test("an outcome is written before the next handler begins", async () => {
+  const Quick = async () => void (await Promise.all([Promise.resolve()]));
+  const child = connect(application({ Quick, Next: () => `${child.replies.length} written` }));
+  assert.equal((await child.exchange(task(1, "Quick") + task(2, "Next"), 2))[1]?.body, "1 written");
+});
+
+test("the handlers of a dead child are aborted, and hold their task and key until they end", async () => {
+  const gate = new EventEmitter();
+  const signals: AbortSignal[] = [];
+  const T = ({ signal }: Delivery) => signals.push(signal) > 2 || once(gate, "open");
+  const app = application({ T }, { view: { allTypes: T }, other: { allTypes: () => undefined } });
+  const [dead, next] = [connect(app), connect(app)];
+  await dead.exchange(task(1, "T") + event(2) + 'probe {"call":3}\n', 1);
+  await dead.exchange(task(4, "T"), 0);
+  dead.channel.close();
+  assert.deepEqual(statuses(await next.exchange(task(1, "T") + event(2) + 'cancel {"call":3,"id":"1"}\n' + event(4, { listener: "other" }), 4)), [429, 429, 204, 204]);
+  assert.deepEqual(signals.map(({ aborted }) => aborted), [true, true]);
+  gate.emit("open");
+  assert.deepEqual(statuses(await next.exchange(task(5, "T", 1) + event(6), 2)), [204, 204]);
+  assert.deepEqual(dead.replies, []);
+});
+
+test("an interruption concerns only tasks", async () => {
+  const { exchange } = connect(application({ T: untilAborted }, { view: { handlers: { Wait: untilAborted, Next: () => undefined } } }));
+  await exchange(task(1, "T") + event(2, { type: "Wait" }) + 'probe {"call":3}\n', 1);
+  const replies = await exchange("interrupt\n" + task(4, "T") + event(5, { type: "Next", key: "other" }), 3);
+  assert.deepEqual(replies.map(({ reply, headers }) => [reply, headers?.["outrider-refusal"]]), [[1, "interrupted"], [4, "interrupted"], [5, undefined]]);
+});
+
+test("a long or unreadable exception gets a reply", async () => {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const { exchange } = connect(application({ Long: () => new Error("é".repeat(1 << 20)), Unreadable: () => Promise.reject(proxy) }));
+  const replies = await exchange(task(1, "Long") + task(2, "Unreadable"), 2);
+  assert.deepEqual(statuses(replies), [500, 500]);
+  assert.ok(Buffer.byteLength(replies[0]?.body ?? "") <= 1 << 20);
+});
+
+test("a handler can copy and replace the properties of its argument", async () => {
+  const T = (original: Delivery) => {
+    const copy = { ...original };
+    const same = copy.signal === original.signal && copy.headers === original.headers;
+    Object.assign(original, { signal: AbortSignal.abort(), headers: new Map() });
+    return [same, copy.headers.get("Outrider-Type"), original.signal.aborted, original.headers.size].join();
+  };
+  assert.equal((await connect(application({ T })).exchange(task(1, "T"), 1))[0]?.body, "true,T,true,0");
+});
+
+test("a listener receives the event's properties", async () => {
+  const seen: ListenerEvent[] = [];
+  const members = { size: 2, type: "Paid", aggregate_type: "order", aggregate_id: "7", content_type: "text/plain", created_at: "2027-01-02T03:04:05.123456Z", schema_version: "2", attempt: 3, max_attempts: 4, headers: { Tenant: "café" } };
+  await connect(application({}, { view: { allTypes: (received) => seen.push(received) } })).exchange(event(1, members) + "é", 1);
+  const expected = { listener: "view", id: "1", type: "Paid", aggregateType: "order", aggregateId: "7", key: "k", schemaVersion: "2", attempt: 3, maxAttempts: 4, payload: "é", body: Buffer.from("é") };
+  assert.partialDeepStrictEqual({ ...seen[0] }, { ...expected, createdAt: new Date("2027-01-02T03:04:05.123Z") });
+  assert.equal(seen[0]?.headers.get("Tenant"), "café");
+});
+
+test("an unusable listener is refused", () => {
+  const T = () => undefined;
+  for (const [view, message] of [
+    [T, /listeners.view needs either handlers/],
+    [{ handlers: {} }, /needs either/],
+    [{ handlers: { T }, allTypes: T }, /needs either/],
+    [{ handlers: { T }, form: "now" }, /view.form is unknown/],
+    [{ handlers: { T }, from: "latest" }, /view.from must be/],
+    [{ handlers: { "": T } }, /empty type/],
+    [{ handlers: { T: undefined } }, /view.handlers.T must be a function/],
+    [{ allTypes: withMaxAttempts(2, T) }, /cannot use withMaxAttempts/],
+  ] as const) {
+    assert.throws(() => application({}, { view: view as never }), message);
+  }
+});

@@ -1,0 +1,119 @@
+import assert from "node:assert/strict";
+import type { ChildProcess } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { EventEmitter, once } from "node:events";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Fail, type ListenerEvent, type Listeners, Outbox, start, type StartOptions } from "../src/index.js";
+import { startDelivery } from "../src/testing/index.js";
+import { Database, missing } from "./database.js";
+import { libraries } from "./libraries.js";
+
+async function until(t: TestContext, condition: () => unknown): Promise<void> {
+  while (!condition()) await sleep(10, undefined, { signal: t.signal });
+}
+
+for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const) {
+  describe(`listeners on ${server}`, { skip: missing(server), timeout: 180_000 }, () => {
+    async function setUp(t: TestContext) {
+      const db = new Database(server);
+      await db.createEmpty();
+      const library = libraries[server][name]?.(db.url) ?? assert.fail(name);
+      const directory = mkdtempDisposableSync(join(tmpdir(), "outrider-"));
+      const config = join(directory.path, "outrider.yaml");
+      writeFileSync(config, "relay: {lease_ttl: 3s}\ndestinations: [{name: view, retry: {base: 10ms}}]");
+      const running: { stop(): Promise<void> }[] = [];
+      const children: ChildProcess[] = [];
+      const spawned = (message: unknown) => children.push((message as { process: ChildProcess }).process);
+      subscribe("child_process", spawned);
+      t.after(async () => {
+        unsubscribe("child_process", spawned);
+        await Promise.all([...running.map((worker) => worker.stop()), library.close()]);
+        await db.drop();
+        directory.remove();
+      });
+      const logger = { debug: String, info: String, warn: String, error: String };
+      const keep = <Worker extends (typeof running)[number]>(worker: Worker) => (running.push(worker), worker);
+      return {
+        children,
+        run: (listeners: Listeners, options?: Partial<StartOptions>) => start({ database: db.url, createTables: true, config, logger, listeners, ...options }).then(keep),
+        deliver: (listeners: Listeners) => startDelivery({ db: db.url, listeners }).then(keep),
+        /** An event such as "a1" has the key a. */
+        publish: (type: string, ...events: string[]) =>
+          library.transaction((tx) => new Outbox().enqueue(tx, events.map((text) => ({ aggregateType: "order", aggregateId: text.charAt(0), type, payload: JSON.stringify(text) })))),
+      };
+    }
+
+    test("each key keeps its order through failures, and a further listener must say where it begins", async (t) => {
+      const { run, publish } = await setUp(t);
+      const seen: string[] = [];
+      const apply = ({ payload, attempt }: ListenerEvent) => (payload === "a1" && attempt < 3 ? new Error("busy") : seen.push(`${payload}/${attempt}`));
+      const view = { handlers: { Placed: apply, Paid: apply } };
+      const worker = await run({ view });
+      await publish("Placed", "a1", "b1");
+      await publish("Other", "a2");
+      await publish("Paid", "a3", "b2");
+      await until(t, () => seen.length === 4);
+      assert.deepEqual(seen.toSorted((x, y) => x.charCodeAt(0) - y.charCodeAt(0)), ["a1/3", "a3/1", "b1/1", "b2/1"]);
+      await worker.stop();
+      await assert.rejects(run({ view, audit: { allTypes: apply } }), /from: "earliest".*from: "now"/s);
+    });
+
+    test("a key waits for a handler that a killed child has left running", async (t) => {
+      const { run, publish, children } = await setUp(t);
+      const [gate, seen] = [new EventEmitter(), [] as unknown[]];
+      const allTypes = async ({ payload, signal }: ListenerEvent) => {
+        if (seen.push(payload) === 1) await once(gate, "open").then(() => seen.push(`aborted: ${signal.aborted}`));
+      };
+      await run({ view: { allTypes } });
+      await publish("Placed", "a1", "a2");
+      await until(t, () => seen.length === 1);
+      children[0]?.kill("SIGKILL");
+      await until(t, () => children.length === 2);
+      let refused = false;
+      const input = children[1]?.stdin ?? assert.fail();
+      const write = input.write.bind(input);
+      t.mock.method(input, "write", (line: string) => ((refused ||= line.includes('"outrider-refusal":"running"')), write(line)));
+      await until(t, () => refused);
+      gate.emit("open");
+      await until(t, () => seen.includes("a2"));
+      assert.deepEqual(seen, ["a1", "aborted: true", "a1", "a2"]);
+    });
+
+    test("a stop waits for a handler, and then aborts it without using an attempt", async (t) => {
+      const { run, publish } = await setUp(t);
+      const [gate, seen] = [new EventEmitter(), [] as string[]];
+      const allTypes = ({ payload, attempt, signal }: ListenerEvent) => (seen.push(`${payload}/${attempt}`), once(gate, "open", { signal }));
+      const first = await run({ view: { allTypes } });
+      await publish("Placed", "a1");
+      await until(t, () => seen.length === 1);
+      const stopped = first.stop();
+      gate.emit("open");
+      await stopped;
+      await publish("Placed", "a2");
+      for (const calls of [2, 3]) {
+        const worker = await run({ view: { allTypes } }, { shutdownWaitMs: 0 });
+        await until(t, () => seen.length === calls);
+        await worker.stop();
+        assert.equal(gate.listenerCount("open"), 0);
+      }
+      assert.deepEqual(seen, ["a1/1", "a2/1", "a2/1"]);
+    });
+
+    test("startDelivery runs several listeners, records the events, and reports a failure", async (t) => {
+      const { deliver, publish } = await setUp(t);
+      const seen: string[] = [];
+      const apply = ({ listener, payload }: ListenerEvent) => seen.push(`${listener} ${payload}`);
+      const delivery = await deliver({ view: { handlers: { Placed: apply, Paid: () => new Fail("no such order") } }, audit: { allTypes: apply } });
+      await publish("Placed", "a1");
+      await delivery.settle();
+      assert.deepEqual(seen.sort(), ["audit a1", "view a1"]);
+      delivery.assertEvent({ type: "Placed" });
+      await publish("Paid", "a2");
+      await assert.rejects(delivery.settle(), /no such order/);
+    });
+  });
+}
