@@ -1,4 +1,5 @@
 /** The Node.js client of Outrider. Start with `Outbox` to enqueue, and with `start` and `Inbox` to consume. */
+export { apiOutcome } from "./api.js";
 export type { BatchState, BatchStatus } from "./batch.js";
 export type { Limits, OutboxOptions, TableOptions } from "./config.js";
 export type { Queryable, Transaction } from "./drivers/index.js";

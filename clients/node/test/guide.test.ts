@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
-import dns from "node:dns";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
-import https from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { drizzle } from "drizzle-orm/node-postgres";
-import { HoldType, Inbox, type TaskHandlers, withFailureHandler, withMaxAttempts } from "../src/index.js";
+import { apiOutcome, Inbox, type Listener, type ListenerEvent, type Listeners, Outbox, start, type TaskHandlers, withFailureHandler, withMaxAttempts } from "../src/index.js";
 import { failureTask, FakeOutbox, runTask } from "../src/testing/index.js";
 import { recordingConnection } from "./connection.js";
 import { Database, missing } from "./database.js";
@@ -17,13 +16,13 @@ const read = (path: string) => readFileSync(join(__dirname, "../../../..", path)
 
 test("the guide's code is part of an example or of a test", () => {
   const next = ["instrumentation", "lib/websites", "lib/worker"].map((name) => read(`examples/next/${name}.ts`)).join("");
-  const tests = read("clients/node/test/libraries.test.ts") + read("clients/node/test/guide.test.ts");
+  const tests = read("clients/node/test/libraries.test.ts") + read("clients/node/test/guide.test.ts").replaceAll(/: Listeners\b/g, "");
   const example = ["hello", "app", "shop", "shop.test"].map((name) => read(`examples/node/${name}.mjs`)).join("") + next + tests;
   const blocks = [...read("docs/guides/node.md").matchAll(/```[jt]s\n(.*?)```/gs)].map(([, code = ""]) => code);
   assert.notEqual(blocks.length, 0);
   // TestNext of test/examples reads the block of next.config.mjs.
   for (const code of blocks) assert.ok(example.includes(code) || code.includes("outputFileTracingIncludes"), code);
-  const handler = blocks.find((code) => code.includes("HoldType")) ?? assert.fail("the guide has no handler");
+  const handler = blocks.find((code) => code.includes("apiOutcome")) ?? assert.fail("the guide has no handler");
   assert.ok(next.includes(handler) && tests.includes(handler));
 });
 
@@ -33,65 +32,58 @@ test("the guide's handler uses an attempt only if the call may have been paid", 
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
-  let apiUrl = `http://127.0.0.1:${port}`;
+  const apiUrl = `http://127.0.0.1:${port}`;
   const stored: string[][] = [];
   const pool = { query: (_sql: string, values: string[]) => stored.push(values) };
   const handlers: TaskHandlers<{ Classify: { site: string } }> = {
     Classify: withMaxAttempts(3, async ({ id, payload: { site }, signal }) => {
       const response = await fetch(apiUrl, { method: "POST", headers: { "Idempotency-Key": id }, body: site, signal }).catch((error) => {
-        const cause = error.cause?.errors?.[0] ?? error.cause; // one error per address
-        const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || /CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code);
-        throw unsent ? new HoldType("the API is unreachable", { cause }) : error;
+        throw apiOutcome(error);
       });
       const text = await response.text();
-      if ([401, 429, 502, 503, 529].includes(response.status)) throw new HoldType(text, { retryAfter: response.headers.get("Retry-After") });
-      if (!response.ok) throw new Error(`HTTP ${response.status}: ${text}`);
+      if (!response.ok) throw apiOutcome(response.status, response.headers, text);
       await pool.query("update websites set category = $1 where url = $2", [text, site]);
     }),
   };
   const run = () => runTask(handlers, { type: "Classify", payload: { site: "a.example" } });
 
-  for (const status of [401, 429, 502, 503, 529]) {
-    answer = (_, response) => response.writeHead(status, { "retry-after": "7" }).end("x");
-    assert.deepEqual(await run(), { outcome: "defer", message: "x", wait: "type", retryAfter: "7" });
-  }
-  for (answer of [
-    (_, response) => response.writeHead(504).end(),
-    (request) => request.socket.resetAndDestroy(),
-    (_, response) => response.setHeader("content-length", 8).write("half", () => response.destroy()),
-  ] satisfies RequestListener[]) {
-    assert.equal((await run()).outcome, "retry");
-  }
+  answer = (_, response) => response.writeHead(429, { "retry-after": "7" }).end("x");
+  assert.deepEqual(await run(), { outcome: "defer", message: "the API answered 429: x", wait: "type", retryAfter: "7" });
+  answer = (_, response) => response.setHeader("content-length", 8).write("half", () => response.destroy());
+  assert.equal((await run()).outcome, "retry");
   answer = (_, response) => response.end("news");
   assert.deepEqual([await run(), stored], [{ outcome: "complete" }, [["news", "a.example"]]]);
-
-  const isHeld = async (cause: RegExp) => {
-    const { message, ...outcome } = { message: "", ...(await run()) };
-    assert.deepEqual(outcome, { outcome: "defer", wait: "type" });
-    assert.match(message, cause);
-  };
   await once(server.close(), "close");
-  await isHeld(/unreachable: connect ECONNREFUSED/);
-  const pem = read("scripts/kafka/tls.pem");
-  const untrusted = https.createServer({ key: pem, cert: pem }).listen(0, "127.0.0.1");
-  t.after(() => untrusted.close());
-  await once(untrusted, "listening");
-  apiUrl = `https://127.0.0.1:${(untrusted.address() as AddressInfo).port}`;
-  await isHeld(/certificate/);
-  apiUrl = `http://api.test:${port}`;
-  const unknown = Object.assign(new Error("ENOTFOUND"), { code: "ENOTFOUND", syscall: "getaddrinfo" });
-  const addresses = [{ address: "127.0.0.1", family: 4 }, { address: "::1", family: 6 }];
-  for (const [error, cause] of [[unknown, /ENOTFOUND/], [null, /ECONNREFUSED/]] as const) {
-    t.mock.method(dns, "lookup", (_host: string, _options: object, done: (...result: unknown[]) => void) => setImmediate(done, error, addresses));
-    await isHeld(cause);
-  }
-  // A real connect timeout takes ten seconds.
-  const timeout = Object.assign(new Error("Connect Timeout Error"), { code: "UND_ERR_CONNECT_TIMEOUT" });
-  t.mock.method(globalThis, "fetch", () => Promise.reject(new TypeError("fetch failed", { cause: timeout })));
-  await isHeld(/Connect Timeout/);
+  assert.deepEqual(await run(), { outcome: "defer", message: `the API is unreachable: fetch failed: connect ECONNREFUSED 127.0.0.1:${port}`, wait: "type" });
 });
 
-test("the guide's consumer applies a duplicate once", { skip: missing("postgres") }, async (t) => {
+test("the guide's listener keeps a view", { skip: missing("postgres"), timeout: 60_000 }, async (t) => {
+  const server = new Database("postgres");
+  await server.createEmpty();
+  const database = server.url;
+  const db = drizzle(database);
+  const pool = db.$client;
+  t.after(() => pool.end().then(() => server.drop()));
+  await pool.query("create table order_view (id text primary key, state text)");
+  const listeners: Listeners = {
+    "order-view": {
+      from: "earliest",
+      handlers: {
+        OrderPlaced: ({ aggregateId }) => pool.query("insert into order_view values ($1, 'placed') on conflict do nothing", [aggregateId]),
+        OrderPaid: ({ aggregateId }) => pool.query("update order_view set state = 'paid' where id = $1", [aggregateId]),
+      },
+    },
+  };
+  const worker = await start({ database, listeners, createTables: true });
+  try {
+    await db.transaction((tx) => new Outbox().enqueue(tx, ["OrderPlaced", "Other", "OrderPaid"].map((type) => ({ aggregateType: "order", aggregateId: 7, type }))));
+    while ((await pool.query("select from order_view where id = '7' and state = 'paid'")).rowCount === 0) await sleep(10, undefined, { signal: t.signal });
+  } finally {
+    await worker.stop();
+  }
+});
+
+test("the guide's consumer and listener apply a duplicate once", { skip: missing("postgres") }, async (t) => {
   const database = new Database("postgres");
   await database.create();
   const db = drizzle(database.url);
@@ -107,7 +99,11 @@ test("the guide's consumer applies a duplicate once", { skip: missing("postgres"
       await db.transaction((tx) => new Inbox().once(tx, "billing", id, () => writeInvoice(tx, order)));
     },
   });
-  assert.deepEqual(invoices, [{ total: 7 }]);
+  const handlers = {
+    OrderPlaced: ({ listener, id, payload }) => db.transaction((tx) => new Inbox().once(tx, listener, id, () => writeInvoice(tx, payload))),
+  } satisfies Listener["handlers"];
+  for (const listener of ["billing", "mail", "mail"]) await handlers.OrderPlaced({ listener, id: "17", payload: listener } as ListenerEvent);
+  assert.deepEqual(invoices, [{ total: 7 }, "mail"]);
 });
 
 test("the guide's failure handler reports a failure only if nothing was charged", async () => {

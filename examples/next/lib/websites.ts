@@ -1,4 +1,4 @@
-import { HoldType, Outbox, type TaskHandlers, withMaxAttempts } from "@outrider-dev/client";
+import { apiOutcome, Outbox, type TaskHandlers, withMaxAttempts } from "@outrider-dev/client";
 import pg from "pg";
 
 type Tasks = { Classify: { site: string } };
@@ -27,13 +27,10 @@ export async function addWebsite(site: string): Promise<void> {
 export const handlers: TaskHandlers<Tasks> = {
   Classify: withMaxAttempts(3, async ({ id, payload: { site }, signal }) => {
     const response = await fetch(apiUrl, { method: "POST", headers: { "Idempotency-Key": id }, body: site, signal }).catch((error) => {
-      const cause = error.cause?.errors?.[0] ?? error.cause; // one error per address
-      const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || /CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code);
-      throw unsent ? new HoldType("the API is unreachable", { cause }) : error;
+      throw apiOutcome(error);
     });
     const text = await response.text();
-    if ([401, 429, 502, 503, 529].includes(response.status)) throw new HoldType(text, { retryAfter: response.headers.get("Retry-After") });
-    if (!response.ok) throw new Error(`HTTP ${response.status}: ${text}`);
+    if (!response.ok) throw apiOutcome(response.status, response.headers, text);
     await pool.query("update websites set category = $1 where url = $2", [text, site]);
   }),
 };

@@ -1,5 +1,5 @@
 // Calls the limited API at API_URL, and reports the cost of each call.
-import { HoldType, start } from "@outrider-dev/client";
+import { apiOutcome, start } from "@outrider-dev/client";
 import express from "express";
 
 const { API_URL = "", CONFIG, DATABASE_URL = "", PORT } = process.env;
@@ -8,7 +8,7 @@ const { API_URL = "", CONFIG, DATABASE_URL = "", PORT } = process.env;
 async function Classify(task) {
   const response = await fetch(API_URL, { method: "POST", headers: { "Idempotency-Key": task.id, Customer: task.payload } });
   const text = await response.text();
-  if (response.status === 429) throw new HoldType(text, { retryAfter: response.headers.get("Retry-After") });
+  if (!response.ok) throw apiOutcome(response.status, response.headers, text);
   task.reportCost(Number(response.headers.get("Tokens-Used")));
 }
 

@@ -1,5 +1,5 @@
 // Classifies websites with the slow API at API_URL.
-import { Fail, HoldType, Outbox, Snooze, start } from "@outrider-dev/client";
+import { apiOutcome, Fail, Outbox, Snooze, start } from "@outrider-dev/client";
 import express from "express";
 import pg from "pg";
 
@@ -10,15 +10,12 @@ const outbox = new Outbox();
 /** @param {import("@outrider-dev/client").Task<{ site: string }>} task */
 async function Classify({ id, payload: { site }, signal }) {
   const response = await fetch(API_URL, { method: "POST", headers: { "Idempotency-Key": id }, body: site, signal }).catch((error) => {
-    const cause = error.cause?.errors?.[0] ?? error.cause; // one error per address
-    const unsent = ["connect", "getaddrinfo"].includes(cause?.syscall) || /CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code);
-    throw unsent ? new HoldType("the API is unreachable", { cause }) : error;
+    throw apiOutcome(error);
   });
   const text = await response.text();
   if (response.status === 202 && Number(response.headers.get("Job-Age")) > 3600) throw new Fail("the remote job is too old");
   if (response.status === 202) throw new Snooze("the job is not ready", { afterMs: 3000 });
-  if ([401, 429, 502, 503, 529].includes(response.status)) throw new HoldType(text, { retryAfter: response.headers.get("Retry-After") });
-  if (!response.ok) throw new Error(text);
+  if (!response.ok) throw apiOutcome(response.status, response.headers, text);
   await pool.query("update websites set category = $1 where url = $2", [text, site]);
 }
 
