@@ -18,7 +18,7 @@ bench-scheduler: example-tools ## compare embedded mode with db-scheduler: make 
 	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'DBScheduler/($(BENCH))' -benchtime $(or $(PAIRS),5)x
 
 .PHONY: bench-peers
-bench-peers: servers node_modules python-tools ## compare embedded mode with Procrastinate and Graphile Worker: make bench-peers BENCH=Prefetch DELAY=2ms PREFETCH=20
+bench-peers: servers node_modules python-tools ## compare embedded mode with Go, Procrastinate and Graphile Worker: make bench-peers BENCH=NodeEmptyPrefetch DELAY=2ms
 	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'Peers/($(BENCH))' -benchtime $(or $(PAIRS),3)x
 
 # More than an hour in full, on a machine that does nothing else. docs/benchmarks.md says what it measures.

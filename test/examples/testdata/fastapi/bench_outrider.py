@@ -12,7 +12,7 @@ tasks = outrider.Tasks()
 
 
 @tasks.handler("Job")
-async def job() -> None:
+async def job(payload: dict[str, str]) -> None:
     await asyncio.sleep(HANDLER_SECONDS)
 
 
