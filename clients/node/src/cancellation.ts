@@ -1,17 +1,12 @@
 import { Interruption } from "./outcome.js";
 
-/** Asks one handler to stop. Its signal is created on first use, because that is expensive and many handlers never read it. */
-export class Cancellation {
+/** Asks one handler to stop. */
+export class Cancellation extends AbortController {
   /** Set if the application's shutdown has interrupted the handler, even if its signal was aborted earlier. */
   interruption: Interruption | undefined;
-  #controller: AbortController | undefined;
 
-  get signal(): AbortSignal {
-    return (this.#controller ??= new AbortController()).signal;
-  }
-
-  abort(reason?: unknown): void {
+  override abort(reason?: unknown): void {
     if (reason instanceof Interruption) this.interruption ??= reason;
-    (this.#controller ??= new AbortController()).abort(reason);
+    super.abort(reason);
   }
 }

@@ -26,7 +26,7 @@ export class TextHeaders extends Map<string, string> {
   /** @param fields has names in lower case */
   constructor(fields: HeaderFields) {
     super();
-    for (const [name, value = ""] of Object.entries(fields)) this.set(name, value);
+    for (const name of Object.keys(fields)) this.set(name, fields[name] ?? "");
   }
 
   override get(name: string): string | undefined {

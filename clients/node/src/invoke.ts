@@ -26,7 +26,7 @@ export type OnError = (error: unknown) => void;
  * @param onError receives the exceptions that are not outcomes
  */
 export async function invoke<Message extends Delivery>(handler: Handler<Message>, invocation: Invocation, details: Omit<Message, keyof Delivery>, onError: OnError): Promise<Reply> {
-  const { headers, body, cancellation } = invocation;
+  const { id, headers, body, cancellation } = invocation;
   try {
     let payload: unknown;
     try {
@@ -36,7 +36,8 @@ export async function invoke<Message extends Delivery>(handler: Handler<Message>
       if (!("failure" in details)) throw new Fail(`the payload cannot be decoded: ${messageOf(error)}`);
       payload = undefined;
     }
-    const message = Object.assign(delivery(invocation, payload), details) as Message;
+    // Accessors that create `headers` and `signal` on demand would cost more than these objects do.
+    const message = { id, payload, body, headers: new TextHeaders(headers), signal: cancellation.signal, ...details } as unknown as Message;
     const result = await continueTrace(headers, () => (typeof handler === "function" ? handler(message) : handler.run(message)));
     if (result instanceof Error) throw result;
     // Treating it as success would complete a task whose handler meant to report an error status.
@@ -48,29 +49,6 @@ export async function invoke<Message extends Delivery>(handler: Handler<Message>
     onError(error);
     return exception(error);
   }
-}
-
-/** Creates `headers` and `signal` on first use. They are own properties with setters, so that a handler can copy or replace them. */
-function delivery({ id, headers: fields, body, cancellation }: Invocation, payload: unknown): Delivery {
-  let headers: Delivery["headers"] | undefined;
-  let signal: AbortSignal | undefined;
-  return {
-    id,
-    payload,
-    body,
-    get headers() {
-      return (headers ??= new TextHeaders(fields));
-    },
-    set headers(value) {
-      headers = value;
-    },
-    get signal() {
-      return signal ?? cancellation.signal;
-    },
-    set signal(value) {
-      signal = value;
-    },
-  };
 }
 
 /** Returns the value of the option `maxBodyBytes`. */

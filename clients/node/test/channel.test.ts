@@ -103,16 +103,6 @@ test("a long or unreadable exception gets a reply", async () => {
   assert.ok(Buffer.byteLength(replies[0]?.body ?? "") <= 1 << 20);
 });
 
-test("a handler can copy and replace the properties of its argument", async () => {
-  const T = (original: Delivery) => {
-    const copy = { ...original };
-    const same = copy.signal === original.signal && copy.headers === original.headers;
-    Object.assign(original, { signal: AbortSignal.abort(), headers: new Map() });
-    return [same, copy.headers.get("Outrider-Type"), original.signal.aborted, original.headers.size].join();
-  };
-  assert.equal((await connect(application({ T })).exchange(task(1, "T"), 1))[0]?.body, "true,T,true,0");
-});
-
 test("a listener receives the event's properties", async () => {
   const seen: ListenerEvent[] = [];
   const members = { size: 2, type: "Paid", aggregate_type: "order", aggregate_id: "7", content_type: "text/plain", created_at: "2027-01-02T03:04:05.123456Z", schema_version: "2", attempt: 3, max_attempts: 4, headers: { Tenant: "café" } };
