@@ -4,7 +4,7 @@ import { describe, test } from "node:test";
 import { TaskDispatcher } from "../src/dispatch.js";
 import { type Application, Channel } from "../src/embedded/channel.js";
 import { EventDispatcher } from "../src/embedded/listeners.js";
-import { type Delivery, type ListenerEvent, type Listeners, type TaskHandlers, withMaxAttempts } from "../src/index.js";
+import { type Delivery, type ListenerEvent, type Listeners, start, type TaskHandlers, withMaxAttempts } from "../src/index.js";
 import { load } from "./load.js";
 
 interface Reply {
@@ -110,6 +110,15 @@ test("a listener receives the event's properties", async () => {
   const expected = { listener: "view", id: "1", type: "Paid", aggregateType: "order", aggregateId: "7", key: "k", schemaVersion: "2", attempt: 3, maxAttempts: 4, payload: "é", body: Buffer.from("é") };
   assert.partialDeepStrictEqual({ ...seen[0] }, { ...expected, createdAt: new Date("2027-01-02T03:04:05.123Z") });
   assert.equal(seen[0]?.headers.get("Tenant"), "café");
+});
+
+test("a listener's types follow from those of the events", async () => {
+  const seen: unknown[] = [];
+  const listeners: Listeners<{ Placed: { at: Date }; Paid: number }> = { view: { handlers: { Placed: ({ payload }) => seen.push(payload.at.slice(0, 4)) } } };
+  const handlers: TaskHandlers<{ Mail: string }> = { Mail: ({ payload }) => payload.trim() };
+  await assert.rejects(start({ database: undefined, handlers, listeners }), /database must be a URL/);
+  await connect(application({}, listeners as Listeners)).exchange(event(1, { type: "Placed", size: 19 }) + '{"at":"2027-01-02"}', 1);
+  assert.deepEqual(seen, ["2027"]);
 });
 
 test("an unusable listener is refused", () => {

@@ -24,7 +24,7 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       const library = libraries[server][name]?.(db.url) ?? assert.fail(name);
       const directory = mkdtempDisposableSync(join(tmpdir(), "outrider-"));
       const config = join(directory.path, "outrider.yaml");
-      writeFileSync(config, "relay: {lease_ttl: 3s}\ndestinations: [{name: view, retry: {base: 10ms}}]");
+      writeFileSync(config, "destinations: [{name: view, retry: {base: 10ms}}]");
       const running: { stop(): Promise<void> }[] = [];
       const children: ChildProcess[] = [];
       const spawned = (message: unknown) => children.push((message as { process: ChildProcess }).process);
