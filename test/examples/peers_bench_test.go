@@ -35,7 +35,7 @@ func (w workload) withPrefetch(b *testing.B) workload {
 type taskQueue struct{ name, table, rows, unfinished string }
 
 var (
-	outriderQueue = taskQueue{"outrider", "outbox_tasks", "(task_type) select 'Job'", "status in ('PENDING', 'RUNNING')"}
+	outriderQueue = taskQueue{"outrider", "outbox_tasks", "(task_type, payload) select 'Job', '{}'", "status in ('PENDING', 'RUNNING')"}
 	procrastinate = taskQueue{"procrastinate", "procrastinate_jobs", "(queue_name, task_name) select 'default', 'Job'", "status in ('todo', 'doing')"}
 	// Graphile Worker deletes completed jobs.
 	graphile = taskQueue{"graphile", "graphile_worker._private_jobs", "(task_id) select (select id from graphile_worker._private_tasks)", "true"}
@@ -173,6 +173,9 @@ func (q taskQueue) drain(d *deployment, tasks int) float64 {
 		}
 		return s.unfinished == 0
 	})
+	if q.table == outriderQueue.table { // a task that fails also leaves the backlog
+		d.expect(tasks, q.table+" where status = 'DONE'")
+	}
 	if len(samples) < 2 {
 		d.Fatalf("%s ran %d tasks too quickly for a measurement", q.name, tasks)
 	}
