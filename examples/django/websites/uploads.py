@@ -7,7 +7,7 @@ from django.conf import settings
 from django.db import connection, transaction
 from django.http import HttpRequest, HttpResponse, JsonResponse
 from django.shortcuts import get_object_or_404
-from outrider import Fail, Task, TaskFailure, TaskRequest
+from outrider import Fail, Task, TaskFailure, TaskRequest, api_outcome
 
 from .models import Chunk, Upload
 from .tasks import outbox, tasks
@@ -40,12 +40,14 @@ def cancel_upload(request: HttpRequest, name: str) -> HttpResponse:
 
 
 def ask(path: str, text: str, task: TaskRequest) -> str:
-    """Call the API. tasks.classify shows how to wait for an outage without using attempts."""
     headers = {"Idempotency-Key": task.id}
-    response = httpx.post(settings.API_URL + path, content=text, headers=headers, timeout=60)
-    if response.status_code == 422:
-        raise Fail(response.text)
-    return response.raise_for_status().text
+    try:
+        response = httpx.post(settings.API_URL + path, content=text, headers=headers, timeout=60)
+        if response.status_code == 422:
+            raise Fail(response.text)
+        return response.raise_for_status().text
+    except httpx.HTTPError as error:
+        raise api_outcome(error) from error
 
 
 @tasks.handler("Analyze")

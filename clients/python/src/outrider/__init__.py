@@ -6,6 +6,7 @@ with session.begin():
     outbox.add(session, Event("order", order.id, "OrderPlaced", {"total": order.total}))
 """
 
+from ._api import api_outcome
 from ._batches import BatchState, BatchStatus
 from ._embedded import run, run_forever
 from ._errors import (
@@ -63,6 +64,7 @@ __all__ = [
     "ValidationError",
     "Webhook",
     "WebhookVerifier",
+    "api_outcome",
     "new_id",
     "run",
     "run_forever",

@@ -156,7 +156,7 @@ class Outcome:
     """The sum of the valid reports, if there was one."""
 
 
-def _describe(error: Exception | SystemExit) -> str:
+def describe(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}".removesuffix(": ")
 
 
@@ -176,7 +176,7 @@ def _interpret(request: TaskRequest, result: object) -> Outcome:
         result = TypeError("the handler returned a generator, so its code has not run")
     if isinstance(result, Exception | SystemExit):
         _log.error("task %s of type %s raised an exception", request.id, request.type, exc_info=result)
-        return Outcome("retry", _describe(result), None, result)
+        return Outcome("retry", describe(result), None, result)
     return Outcome("complete", str.__str__(result) if isinstance(result, str) else "")
 
 

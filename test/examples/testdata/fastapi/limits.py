@@ -16,8 +16,8 @@ api = httpx.AsyncClient(timeout=None, trust_env=False)
 @tasks.handler("Classify")
 async def classify(customer: str, task: outrider.TaskRequest) -> None:
     response = await api.post(API_URL, headers={"Idempotency-Key": task.id, "Customer": customer})
-    if response.status_code == 429:
-        raise outrider.HoldType(response.text, retry_after=response.headers.get("Retry-After"))
+    if not response.is_success:
+        raise outrider.api_outcome(response.status_code, response.headers, response.text)
     task.report_cost(float(response.headers["Tokens-Used"]))
 
 

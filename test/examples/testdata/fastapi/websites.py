@@ -19,15 +19,13 @@ async def classify(payload: dict[str, str], task: outrider.TaskRequest) -> None:
     site = payload["site"]
     try:
         response = await api.post(API_URL, content=site, headers={"Idempotency-Key": task.id})
-    except (httpx.ConnectError, httpx.ConnectTimeout) as error:
-        raise outrider.HoldType("the API is unreachable") from error
+        response.raise_for_status()
+    except httpx.HTTPError as error:
+        raise outrider.api_outcome(error) from error
     if response.status_code == 202:
         if int(response.headers.get("Job-Age", 0)) > 3600:
             raise outrider.Fail("the remote job is too old")
         raise outrider.Snooze(after=3)
-    if response.status_code in (401, 429, 502, 503, 529):
-        raise outrider.HoldType(response.text, retry_after=response.headers.get("Retry-After"))
-    response.raise_for_status()
     async with await psycopg.AsyncConnection.connect(DSN) as db:
         await db.execute("update websites set category = %s where url = %s", (response.text, site))
 
