@@ -26,7 +26,7 @@ _FRACTION = re.compile(rb"[0-9][.eE]")
 _MASK = "**********"  # what Pydantic writes for a secret
 
 
-def _is_model(kind: object) -> bool:
+def is_model(kind: object) -> bool:
     pydantic = sys.modules.get("pydantic")
     return pydantic is not None and isinstance(kind, type) and pydantic.BaseModel in kind.__mro__
 
@@ -59,7 +59,7 @@ def _check_values(value: object, masked: bool = False) -> None:
 
 
 def _json_value(value: Any) -> object:
-    if _is_model(type(value)):
+    if is_model(type(value)):
         dumped = value.model_dump(mode="json", by_alias=True)
         _check_values(value.model_dump(), masked=_MASK in repr(dumped))  # a serializer can reveal a secret
         return dumped
@@ -110,8 +110,11 @@ def _decimal(value: Any) -> Decimal:
     return Decimal(value.text if isinstance(value, Number) else str(_expect(value, str, int, float)))
 
 
+_PARSERS = {number: json.JSONDecoder(parse_constant=_refuse_constant, parse_float=number) for number in (float, Number)}
+
+
 def from_json(body: bytes, number: type[float] = float) -> Any:
-    return json.loads(body.decode(), parse_constant=_refuse_constant, parse_float=number)
+    return _PARSERS[number].decode(body.decode())
 
 
 def is_json(body: bytes) -> bool:
@@ -156,7 +159,7 @@ def decoder(annotation: Any) -> Decoder:
         return lambda body, _: body
     if annotation is str:
         return lambda body, _: body.decode()
-    if _is_model(annotation):
+    if is_model(annotation):
 
         def validate(body: bytes, content_type: str) -> Any:
             try:
@@ -222,7 +225,7 @@ def _converter(kind: Any, known: dict[type, _Converter]) -> _Converter:
         key = _union([text, lambda name: text(json.loads(name))])  # JSON quotes a number, a bool or None as a key
         member = _converter(args[1] if args else Any, known)
         return lambda value: {key(k): member(v) for k, v in _expect(value, dict).items()}
-    if _is_model(kind):
+    if is_model(kind):
         known.setdefault(Decimal, _decimal)
         return lambda value: kind.model_validate_json(json.dumps(quote_decimals(value, [kind])))
     if isinstance(kind, type) and issubclass(kind, Enum):

@@ -10,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from ._errors import ValidationError
-from ._payloads import _JSON_TYPE, Decoder, _is_model, decoder, is_json, to_json
+from ._payloads import _JSON_TYPE, Decoder, decoder, is_json, is_model, to_json
 
 _CONVERTED = (date, time, Decimal, UUID, Enum)
 
@@ -54,7 +54,7 @@ def _decoder(kind: type) -> Decoder | None:
 
 
 def _fields(value: Any) -> dict[str, object] | None:
-    if _is_model(type(value)):
+    if is_model(type(value)):
         return {name: getattr(value, name) for name in type(value).model_fields} | dict(value.model_extra or {})
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value) if field.compare}
