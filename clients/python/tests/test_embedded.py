@@ -22,7 +22,7 @@ from django.db import connection
 import outrider
 from conftest import empty_database
 from outrider import ConfigurationError, OutriderError, Task, Tasks
-from outrider._endpoint import Endpoint
+from outrider._dispatcher import TaskDispatcher
 from servers import Database, new_database
 from test_delivery import commit
 
@@ -45,6 +45,10 @@ def database(migrated, monkeypatch, tmp_path):
 
 @pytest.fixture
 def children(database, monkeypatch):
+    return record_children(monkeypatch)
+
+
+def record_children(monkeypatch):
     started, popen = [], subprocess.Popen
 
     def record(*args, **options):
@@ -59,14 +63,14 @@ def test_failure_handler_waits_for_a_handler_that_has_timed_out(database, monkey
     tasks, polls, failures, release = Tasks(), SimpleQueue(), SimpleQueue(), threading.Event()
     tasks.handler("T")(lambda: release.wait(PATIENCE))
     tasks.on_failed("T")(lambda _, failure: failures.put((failure.error_class, failure.may_have_run)))
-    cancel = Endpoint._cancel
+    cancel = TaskDispatcher.cancel
 
     def record(*args):
         response = cancel(*args)
         polls.put(response.status)
         return response
 
-    monkeypatch.setattr(Endpoint, "_cancel", record)
+    monkeypatch.setattr(TaskDispatcher, "cancel", record)
     with outrider.run(database.url, tasks, timeout=3, max_attempts=1, concurrency=2):
         commit(database, Task("T"))
         assert [polls.get(timeout=PATIENCE) for _ in range(2)] == [204, 204]
@@ -165,7 +169,7 @@ async def test_canceled_start_leaves_no_child(unreachable, children, caplog, is_
     starting.cancel()
     with pytest.raises(asyncio.CancelledError):
         await starting
-    assert [child.returncode for child in children] in ([0], [-signal.SIGTERM])  # 1 if the wait had run out
+    assert [child.returncode for child in children] == [0]  # 1 if the wait had run out
 
 
 def test_background_start_needs_no_database(unreachable: str, children: list[subprocess.Popen[bytes]]) -> None:
@@ -320,6 +324,40 @@ def test_child_ends_with_a_worker_that_has_forked(database, number, status):
         worker.send_signal(number)
         assert worker.wait(PATIENCE) == status
         assert any(not database.run("select pg_sleep(0.05)", others) for _ in range(20 * PATIENCE))
+
+
+FORKING_SERVER = """
+import multiprocessing, os, queue, sys, threading, outrider
+tasks, results = outrider.Tasks(), queue.SimpleQueue()
+
+@tasks.handler("T")
+def handle():
+    if os.fork() == 0:
+        return "from the fork"
+    os.wait()
+    with multiprocessing.get_context("fork").Pool(1) as pool:
+        results.put(pool.apply(abs, [-7]))
+    return "from the worker"
+
+with outrider.run(sys.argv[1], tasks):
+    if os.fork() == 0:  # as in a worker of Gunicorn, whose exit leaves the block
+        sys.exit()
+    os.wait()
+    print("forked", flush=True)
+    print(results.get(timeout=60))
+"""
+
+
+def test_fork_neither_replies_nor_stops_the_child(database):
+    env = os.environ | {"PYTHONPATH": str(Path(outrider.__file__).parents[1])}
+    with subprocess.Popen([sys.executable, "-c", FORKING_SERVER, database.url], env=env, stdout=subprocess.PIPE) as app:
+        assert app.stdout.readline() == b"forked\n"
+        commit(database, Task("T"))
+        assert (app.communicate(timeout=PATIENCE)[0], app.returncode) == (b"7\n", 0)
+    with database.connect() as db:
+        (task_id,) = db.execute("select task_id::text from outbox_tasks").fetchone()
+        status = outrider.Outbox().find_task(db, task_id)
+    assert (status.state, status.result) == ("Completed", "from the worker")
 
 
 # Like Django's autoreloader, the main thread exits on SIGTERM, and the worker is a daemon thread.

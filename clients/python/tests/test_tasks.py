@@ -10,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from decimal import Decimal
@@ -28,8 +27,6 @@ from opentelemetry import trace
 
 from outrider import ConfigurationError, Defer, Fail, HoldType, Retry, Snooze, Task, TaskRequest, Tasks
 from outrider._endpoint import Response
-from outrider._handlers import wait_in_new_loop
-from outrider._listener import Listener
 from outrider.django import task_view
 from outrider.testing import run_task
 from vectors import cases, load
@@ -174,21 +171,6 @@ def test_other_invalid_cost_is_ignored(cost):
     tasks.handler("T")(lambda _, task: task.report_cost(cost))
     outcome = run_task(tasks, Task("T"))
     assert (outcome.kind, outcome.cost) == ("complete", None)
-
-
-def test_interrupted_handler_reports_its_cost():
-    tasks = Tasks()
-
-    @tasks.handler("T")
-    def handle(task: TaskRequest):
-        task.report_cost(40)
-        listener.interrupter.interrupt()
-        raise RuntimeError("interrupted")
-
-    with closing(Listener(tasks, wait_in_new_loop)) as listener:
-        key = base64.b64decode(listener.settings["secret"].removeprefix("whsec_"))
-        response = httpx.post(listener.settings["url"], headers=signed("T", b"", key=key), trust_env=False)
-    assert (response.headers["outrider-refusal"], float(response.headers["outrider-cost"])) == ("interrupted", 40)
 
 
 def test_result_is_truncated_to_one_mebibyte(call):

@@ -21,10 +21,12 @@ from ._errors import (
     UniqueKeyTakenError,
     ValidationError,
 )
+from ._events import EventContext
 from ._failures import TaskFailure
 from ._handlers import Defer, Fail, HoldType, Outcome, Retry, Snooze, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox
+from ._listeners import Listeners
 from ._lookup import TaskState, TaskStatus
 from ._messages import Event, Limits, Task
 from ._outbox import AsyncOutbox, Outbox
@@ -41,10 +43,12 @@ __all__ = [
     "ConfigurationError",
     "Defer",
     "Event",
+    "EventContext",
     "Fail",
     "HoldType",
     "Inbox",
     "Limits",
+    "Listeners",
     "MissingTableError",
     "NoTransactionError",
     "NotAwaitedError",

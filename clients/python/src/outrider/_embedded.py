@@ -1,5 +1,6 @@
-"""Embedded mode. asyncio and the listener are imported late, because enqueueing needs neither."""
+"""Embedded mode. asyncio and the channel are imported late, because enqueueing needs neither."""
 
+import logging
 import os
 import signal
 import threading
@@ -15,17 +16,20 @@ lazy import asyncio
 from ._databases import database_url
 from ._errors import ConfigurationError
 from ._handlers import in_thread
+from ._listeners import Listeners
 from ._tasks import Tasks
-lazy from ._loops import Wait, wait_on
 lazy from ._supervisor import supervise
 
-test_deliveries: list[object] = []  # those that are running
+_log = logging.getLogger("outrider")
+
+test_deliveries: dict[object, Listeners | None] = {}  # those that are running, with their listeners
 
 
 def run(
     database: object,
     tasks: Tasks | None = None,
     *,
+    listeners: Listeners | None = None,
     to: str | None = None,
     concurrency: int | None = None,
     prefetch: int | None = None,
@@ -48,6 +52,7 @@ def run(
     database is a URL (a string, or an object of SQLAlchemy or Pydantic), or a Django connection, whose settings are
     read when the block is entered. to is the URL of the events' destination. rate is in tasks per second, or as
     in "100/m". Durations are in seconds. config is the path of a configuration file, which the options override.
+    listeners receive events in this process, with or without to. Their timeout and retries are set in config.
     schema must be that of the application's Outbox: the PostgreSQL schema or MySQL database of Outrider's tables.
     prefetch is how many tasks the process can claim beyond concurrency. A crash also uses an attempt of each.
     shared_concurrency is how many tasks all instances together run at once. cost limits what they use, as in
@@ -61,8 +66,12 @@ def run(
     Entering the block raises OutriderError if the child cannot start. Leaving it gives the running handlers
     shutdown_wait to finish, and then cancels the async ones. Inside a testing.Delivery, the block starts nothing.
     """
+    if isinstance(tasks, Listeners):
+        raise ConfigurationError("pass the listeners by name, as in run(database, listeners=listeners)")
     if not isinstance(tasks, Tasks | None):
         raise ConfigurationError("tasks must be an outrider.Tasks, on which the handlers are registered")
+    if not isinstance(listeners, Listeners | None):
+        raise ConfigurationError("listeners must be an outrider.Listeners, on which the functions are registered")
     if not isinstance(cost, Mapping | None):
         raise ConfigurationError('cost must be a mapping, such as {"rate": "200000/m", "estimate": 1500}')
     if not isinstance(backoff, Mapping | None):
@@ -98,7 +107,7 @@ def run(
             settings |= {"file_name": os.fspath(config), "file_text": Path(config).read_text(encoding="utf-8")}
         except (OSError, UnicodeError) as error:
             raise ConfigurationError(f"cannot read config: {error}") from error
-    return Embedded(database, settings, tasks)
+    return Embedded(database, settings, tasks, listeners)
 
 
 def run_forever(database: object, tasks: Tasks | None = None, **options: Any) -> None:
@@ -140,18 +149,24 @@ def _duration(value: timedelta | float | None) -> str | None:
 class Embedded:
     """The context manager that run returns."""
 
-    def __init__(self, database: object, settings: dict[str, object], tasks: Tasks | None) -> None:
+    def __init__(
+        self, database: object, settings: dict[str, object], tasks: Tasks | None, listeners: Listeners | None
+    ) -> None:
         self._database = database
         self._settings = settings
         self._tasks = tasks
+        self._listeners = listeners
         self._running = ExitStack()
 
-    def _spawn(self, wait: Wait | None) -> Callable[[], None]:
+    def _spawn(self, loop: asyncio.AbstractEventLoop | None) -> Callable[[], None]:
         """Return a function that waits for the child's start. __exit__ ends that wait."""
         self._owner = os.getpid()
         if test_deliveries:
+            if self._listeners and self._listeners not in test_deliveries.values():
+                _log.warning("the application's listeners do not run in this test; pass them to Delivery")
             return lambda: None
-        start, self._running = supervise(self._settings | {"dsn": database_url(self._database)}, self._tasks, wait)
+        settings = self._settings | {"dsn": database_url(self._database)}
+        start, self._running = supervise(settings, self._tasks, self._listeners, loop)
         return start
 
     def _run_until_exit(self) -> None:
@@ -183,7 +198,7 @@ class Embedded:
             self._running.close()
 
     async def __aenter__(self) -> None:
-        start = self._spawn(wait_on(asyncio.get_running_loop()))
+        start = self._spawn(asyncio.get_running_loop())
         try:
             await in_thread(start)
         except BaseException:

@@ -1,4 +1,4 @@
-"""One task handler: its arguments, and the outcome of a call."""
+"""The function of a task type or a listener: its arguments, and the outcome of a call."""
 
 import inspect
 import logging
@@ -21,6 +21,7 @@ lazy from concurrent.futures import ThreadPoolExecutor
 from . import _payloads
 from ._costs import CostMeter
 from ._errors import ConfigurationError
+from ._events import EventContext
 from ._failures import TaskFailure
 from ._rows import DEFAULT_CONTENT_TYPE
 from ._schedules import Schedule
@@ -70,6 +71,18 @@ class TaskRequest:
         Several reports add up. One that is not a number from 0 to 1e15 is ignored and logged.
         """
         self._cost.add(self.id, cost)
+
+    def _payload(self) -> tuple[bytes, str]:
+        return self.body, self.headers.get("content-type") or DEFAULT_CONTENT_TYPE
+
+    def _trace_headers(self) -> Mapping[str, str]:
+        return self.headers
+
+    def _name(self) -> str:
+        return f"task {self.id}"
+
+
+Request = TaskRequest | EventContext
 
 
 def _seconds(after: timedelta | float) -> int:
@@ -147,7 +160,7 @@ class Outcome:
     """The result of a completed task, or else the error message."""
     retry_after: int | None = None
     """In seconds."""
-    error: Exception | SystemExit | None = None
+    error: BaseException | None = None
     retry_after_header: str | None = None
     """The Retry-After value that the handler has passed on. It replaces retry_after."""
     wait: Literal["task", "type"] | None = None
@@ -160,11 +173,16 @@ def describe(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}".removesuffix(": ")
 
 
-def _outcome(request: TaskRequest, result: object) -> Outcome:
-    return replace(_interpret(request, result), cost=request._cost.total())
+_COMPLETE = Outcome("complete")
 
 
-def _interpret(request: TaskRequest, result: object) -> Outcome:
+def _outcome(request: Request, result: object) -> Outcome:
+    outcome = _COMPLETE if result is None else _interpret(request, result)
+    cost = request._cost.total() if isinstance(request, TaskRequest) else None
+    return outcome if cost is None else replace(outcome, cost=cost)
+
+
+def _interpret(request: Request, result: object) -> Outcome:
     """Interpret what a handler has returned or raised."""
     if isinstance(result, Retry):
         return Outcome("retry", str(result), result.seconds, result, result._header)
@@ -174,26 +192,36 @@ def _interpret(request: TaskRequest, result: object) -> Outcome:
         return Outcome("fail", str(result), None, result)
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         result = TypeError("the handler returned a generator, so its code has not run")
-    if isinstance(result, Exception | SystemExit):
-        _log.error("task %s of type %s raised an exception", request.id, request.type, exc_info=result)
+    if isinstance(result, BaseException):
+        _log.error("%s of type %s raised an exception", request._name(), request.type, exc_info=result)
         return Outcome("retry", describe(result), None, result)
     return Outcome("complete", str.__str__(result) if isinstance(result, str) else "")
 
 
 class Handler:
     def __init__(
-        self, function: Callable[..., object], schedule: Schedule, max_attempts: int | None, failure_of: str | None
+        self,
+        function: Callable[..., object],
+        schedule: Schedule | None = None,
+        max_attempts: int | None = None,
+        failure_of: str | None = None,
+        *,
+        context: type[Request] = TaskRequest,
+        payload: type | None = None,
     ) -> None:
-        """failure_of is the task type whose failures the function handles, or None for an ordinary handler."""
+        """failure_of is the task type whose failures the function handles, or None for an ordinary handler.
+
+        context is the class of the function's second argument. payload replaces the annotation of the first.
+        """
         self.failure_of = failure_of
         self._function = function
-        self.schedule = schedule
+        self.schedule = schedule or {}
         self.max_attempts = max_attempts
         self.is_async = inspect.iscoroutinefunction(function)
         name = getattr(function, "__qualname__", repr(function))
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise ConfigurationError(f"handler {name} is a generator, so a call would not run it")
-        self._arguments: dict[str, _payloads.Decoder | None] = {}  # None stands for the TaskRequest
+        self._arguments: dict[str, _payloads.Decoder | None] = {}  # None stands for the context
         self._failure_argument: str | None = None
         try:
             signature = inspect.signature(function, annotation_format=Format.FORWARDREF)
@@ -213,33 +241,33 @@ class Handler:
                     if not failure_of or self._failure_argument:
                         raise TypeError(f"{parameter.name}: only a handler of on_failed takes a TaskFailure, once")
                     self._failure_argument = parameter.name
-                elif annotation is TaskRequest or is_second or (failure_of and position == 2 and annotation is Any):
+                elif annotation is context or is_second or (failure_of and position == 2 and annotation is Any):
                     self._arguments[parameter.name] = None
-                elif has_payload:
-                    raise TypeError(f"{parameter.name} is neither the payload nor a TaskRequest")
+                elif has_payload or annotation in (TaskRequest, EventContext):
+                    expected = "a TaskRequest" if context is TaskRequest else "an EventContext"
+                    raise TypeError(f"{parameter.name} is neither the payload nor {expected}")
                 elif failure_of:
                     self._arguments[parameter.name] = _optional_decoder(parameter.name, annotation)
                 else:
-                    self._arguments[parameter.name] = _payloads.decoder(annotation)
+                    self._arguments[parameter.name] = _payloads.decoder(payload or annotation)
         except (TypeError, NameError) as error:
             raise ConfigurationError(f"handler {name}: {error}") from error
 
-    def _call(self, request: TaskRequest) -> object:
-        content_type = request.headers.get("content-type") or DEFAULT_CONTENT_TYPE
+    def _call(self, request: Request) -> object:
+        body, content_type = request._payload()
         try:
             arguments = {
-                name: decode(request.body, content_type) if decode else request
-                for name, decode in self._arguments.items()
+                name: decode(body, content_type) if decode else request for name, decode in self._arguments.items()
             }
         except _UNDECODABLE as error:
             raise Fail(f"the payload cannot be decoded: {error}") from error
-        if self._failure_argument:
+        if self._failure_argument and isinstance(request, TaskRequest):
             arguments[self._failure_argument] = request._failure
         return self._function(**arguments)
 
-    def run(self, request: TaskRequest, wait: Callable[[Awaitable[object]], object]) -> Outcome:
+    def run(self, request: Request, wait: Callable[[Awaitable[object]], object]) -> Outcome:
         """Run the handler in this thread. wait runs an awaitable to its end."""
-        with continued_trace(request.headers):
+        with continued_trace(request._trace_headers()):
             try:
                 result = self._call(request)
                 while inspect.isawaitable(result):
@@ -248,8 +276,10 @@ class Handler:
                 result = error
             return _outcome(request, result)
 
-    async def run_async(self, request: TaskRequest) -> Outcome:
-        """Run an async handler on this event loop, or another handler in a thread."""
+    async def run_async(
+        self, request: Request, guard: Callable[[Awaitable[object]], Awaitable[object]] = lambda awaitable: awaitable
+    ) -> Outcome:
+        """Run an async handler on this event loop, or another handler in a thread. guard wraps what is awaited."""
 
         def call() -> object:
             try:
@@ -257,11 +287,11 @@ class Handler:
             except StopIteration as error:  # a Future cannot carry it
                 raise RuntimeError("the handler raised StopIteration") from error
 
-        with continued_trace(request.headers):
+        with continued_trace(request._trace_headers()):
             try:
                 result = call() if self.is_async else await in_thread(call)
                 while inspect.isawaitable(result):
-                    result = await result
+                    result = await guard(result)
             except (Exception, SystemExit) as error:
                 result = error
             return _outcome(request, result)
@@ -283,6 +313,17 @@ def _optional_decoder(name: str, annotation: Any) -> _payloads.Decoder:
             return None
 
     return decode_or_none
+
+
+def payload_annotation(function: Callable[..., object], context: type[Request]) -> Any:
+    """Return the annotation of the payload, or Any if there is none."""
+    try:
+        for parameter in inspect.signature(function, annotation_format=Format.FORWARDREF).parameters.values():
+            if (annotation := _annotation(function, parameter)) is not context:
+                return annotation
+    except (TypeError, NameError) as error:
+        raise ConfigurationError(f"handler {getattr(function, '__qualname__', function)}: {error}") from error
+    return Any
 
 
 def _annotation(function: Callable[..., object], parameter: inspect.Parameter) -> Any:

@@ -6,6 +6,7 @@ from types import EllipsisType
 from typing import TypeVar
 
 from ._asgi import AsgiApplication
+from ._dispatcher import TaskDispatcher
 from ._endpoint import Endpoint
 from ._errors import ConfigurationError
 from ._failures import MAX_TYPE, SUFFIX
@@ -29,7 +30,8 @@ class Tasks:
         if max_body < 1:
             raise ConfigurationError("max_body must be positive")
         self._handlers: dict[str, Handler] = {}
-        self._endpoint = Endpoint(NoKeys() if secrets is ... else Keys(secrets), self._handlers, max_body)
+        keys = NoKeys() if secrets is ... else Keys(secrets)
+        self._endpoint = Endpoint(keys, TaskDispatcher(self._handlers, max_body))
         self.asgi = AsgiApplication(self._endpoint)
         """The endpoint for FastAPI or Starlette. It runs synchronous handlers in threads."""
         self.wsgi = WsgiApplication(self._endpoint)
@@ -79,6 +81,17 @@ class Tasks:
         if len(task_type) > MAX_TYPE:
             raise ConfigurationError(f"a task type with a failure handler has at most {MAX_TYPE} characters")
         return self._register(task_type + SUFFIX, {}, max_attempts, task_type)
+
+    def _settings(self) -> list[dict[str, object]]:
+        return [
+            {
+                "type": name,
+                **handler.schedule,
+                **({"max_attempts": handler.max_attempts} if handler.max_attempts else {}),
+                **({"failure_of": handler.failure_of} if handler.failure_of else {}),
+            }
+            for name, handler in self._handlers.items()
+        ]
 
     def _register(
         self, task_type: str, recurrence: Schedule, max_attempts: int | None, failure_of: str | None

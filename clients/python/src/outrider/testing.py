@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import json
+import os
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, fields, replace
@@ -13,6 +14,7 @@ from uuid import UUID
 from . import _django_tests, _payloads
 from ._batches import Addition, BatchStatus
 from ._changes import Change
+from ._channel import Channel
 from ._child import Child
 from ._databases import database_url, is_django
 from ._drivers import async_driver, driver
@@ -22,9 +24,9 @@ from ._failures import SUFFIX, TaskFailure
 from ._handlers import Handler, Outcome, TaskRequest
 from ._ids import new_id
 from ._inbox import AsyncInbox, Inbox, inbox_key, require_callable, run_async_work, run_work
-from ._listener import Listener
+from ._listeners import Listeners
 from ._lookup import Lookup, TaskStatus
-from ._loops import Wait, wait_on
+from ._loops import Wait
 from ._messages import Limits, Task
 from ._outbox import AsyncOutbox, BaseOutbox, Outbox
 from ._rows import Row
@@ -474,7 +476,7 @@ async def run_task_async(
 class Delivery:
     """Runs the outrider binary for one test, in a with or async with block.
 
-    Committed tasks reach their handlers, and committed events are recorded in the list events.
+    Committed tasks reach their handlers, and committed events reach their listeners and the list events.
     The binary is OUTRIDER_BIN, or else that of the package outrider-bin. It creates missing event and task tables.
     With async with, async handlers run on the test's event loop. Otherwise, they run on that of an open TestClient
     or of uvicorn, or else on a new loop. Inside the block, outrider.run starts nothing.
@@ -485,6 +487,7 @@ class Delivery:
         dsn: object,
         tasks: Tasks | None = None,
         *,
+        listeners: Listeners | None = None,
         schema: str | None = None,
         payload_column: Literal["bytea", "json"] = "bytea",
         properties: Mapping[str, str] | None = None,
@@ -500,6 +503,7 @@ class Delivery:
         self._database = dsn
         self._schema = schema
         self._tasks = tasks
+        self._listeners = listeners
         self._loop = ApplicationLoop()
         self._settings: dict[str, object] = {
             "mode": "test",
@@ -529,30 +533,32 @@ class Delivery:
         return self._start(self._loop.wait)
 
     def __exit__(self, *error: object) -> None:
-        self._running.close()
+        if os.getpid() == self._owner:  # A forked process must not stop its parent's child, or empty the tables.
+            self._running.close()
 
     async def __aenter__(self) -> Delivery:
         if is_django(self._database):
             await _django_tests.check_async(self._database, self._schema)
-        return await asyncio.to_thread(self._start, wait_on(asyncio.get_running_loop()))
+        return await asyncio.to_thread(self._start, asyncio.get_running_loop())
 
     async def __aexit__(self, *error: object) -> None:
-        await asyncio.to_thread(self._running.close)
+        await asyncio.to_thread(self.__exit__)
 
-    def _start(self, wait: Wait) -> Delivery:
+    def _start(self, loop: asyncio.AbstractEventLoop | Wait) -> Delivery:
+        self._owner = os.getpid()
         url = database_url(self._database)
         with ExitStack() as stack:
             if is_django(self._database):
                 _django_tests.empty_tables(url, self._schema)
                 stack.callback(_django_tests.empty_tables, url, self._schema)
-            endpoint = stack.enter_context(closing(Listener(self._tasks, wait))).settings if self._tasks else None
-            self._child = Child({"sent": self._record})
+            channel = stack.enter_context(closing(Channel(self._tasks, self._listeners, loop)))
+            self._child = Child(self._settings | {"dsn": url}, channel, self._record)
             stack.callback(self._child.stop)
-            self._child.start(self._settings | {"dsn": url, "tasks": endpoint})
+            self._child.await_start()
             self._settle(2, begin=True)  # for the rows of earlier tests
             self.events.clear()
-            test_deliveries.append(self)
-            stack.callback(test_deliveries.remove, self)
+            test_deliveries[self] = self._listeners
+            stack.callback(test_deliveries.pop, self)
             self._running = stack.pop_all()
         return self
 
