@@ -9,7 +9,10 @@ from unittest.mock import MagicMock, Mock
 import pytest
 from sqlalchemy.orm import Session
 
-from outrider.testing import assert_enqueued, read_tasks
+from outrider import Event
+from outrider.testing import Delivery, assert_enqueued, read_tasks
+from servers import new_database
+from test_delivery import commit
 from test_outbox import Order
 
 
@@ -37,3 +40,12 @@ def test_guide(db, monkeypatch, capsys):
     guide["write_invoice"].assert_called_once_with(session, b"[7]")
     assert consumer.commit.call_count == 2
     guide["test_site"](capsys)
+
+    with new_database("postgres") as database:
+        guide["DSN"] = database.url
+        database.migrate("--set", "inbox")
+        database.run("create table order_view as select 7 as id, 0 as payments")
+        with Delivery(database.url, listeners=guide["listeners"]) as delivery:
+            commit(database, Event("order", 7, "OrderPaid", {"id": 7}))
+            delivery.wait()
+        assert database.run("select payments from order_view") == [(1,)]
