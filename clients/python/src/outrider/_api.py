@@ -63,8 +63,8 @@ def api_outcome(
         if response := _response_of(error):
             return _response_outcome(*response)
         if _precedes_request(error):
-            return HoldType(f"the API was not reached: {_quote(describe(error))}")
-    return Retry(f"the call to the API failed: {_quote(describe(answer))}")
+            return HoldType(f"the API is unreachable: {_quote(describe(error))}")
+    return Retry(f"the API call failed: {_quote(describe(answer))}")
 
 
 def _response_outcome(status: int, headers: HeaderSource | None, body: str | bytes | None) -> Exception:
