@@ -12,6 +12,9 @@ public final class TaskException extends RuntimeException {
   private TaskException(TaskOutcome outcome) {
     super(outcome.message());
     this.outcome = outcome;
+    if (outcome.cause() != null && !(outcome.cause() instanceof WaitHeaders)) {
+      initCause(outcome.cause()); // it can be an interrupt
+    }
   }
 
   /**

@@ -5,6 +5,7 @@ import java.net.SocketTimeoutException;
 import java.nio.channels.ClosedByInterruptException;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.Map;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -111,6 +112,28 @@ public record TaskOutcome(
     return new TaskOutcome(Kind.FAIL, message, null, null);
   }
 
+  /**
+   * Classifies the exception of an API's client. A limit, an outage, a problem with the account and
+   * a failure before the request was sent hold the type, with the API's {@code Retry-After}.
+   * Anything else may have been paid for, and uses an attempt. An interrupt still counts as one.
+   */
+  public static TaskOutcome ofApi(Throwable error) {
+    return ApiOutcomes.of(error);
+  }
+
+  /**
+   * Like {@link #ofApi(Throwable)}, for an unsuccessful response of a client that does not throw.
+   *
+   * @param headers a string or a list of strings for each name, in any case
+   */
+  public static TaskOutcome ofApi(int status, Map<String, ?> headers, @Nullable String body) {
+    return ApiOutcomes.of(ApiResponse.of(status, headers, body));
+  }
+
+  boolean isFailure() {
+    return kind == Kind.RETRY || kind == Kind.FAIL;
+  }
+
   public boolean isComplete() {
     return kind == Kind.COMPLETE;
   }
@@ -161,11 +184,15 @@ public record TaskOutcome(
     }
     Throwable next = isComplete() ? null : cause;
     for (int i = 0; next != null && i < MAX_CAUSES; i++, next = next.getCause()) {
-      if (next instanceof InterruptedException || next instanceof ClosedByInterruptException
-          || next instanceof InterruptedIOException && !(next instanceof SocketTimeoutException)) {
+      if (isInterrupt(next)) {
         return true;
       }
     }
     return false;
+  }
+
+  static boolean isInterrupt(Throwable error) {
+    return error instanceof InterruptedException || error instanceof ClosedByInterruptException
+        || error instanceof InterruptedIOException && !(error instanceof SocketTimeoutException);
   }
 }

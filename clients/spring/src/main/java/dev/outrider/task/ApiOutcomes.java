@@ -1,0 +1,94 @@
+package dev.outrider.task;
+
+import java.net.ConnectException;
+import java.net.NoRouteToHostException;
+import java.net.SocketTimeoutException;
+import java.net.UnknownHostException;
+import java.nio.channels.UnresolvedAddressException;
+import java.util.List;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLHandshakeException;
+import javax.net.ssl.SSLPeerUnverifiedException;
+
+/**
+ * Decides what the failed call of an API means for a task.
+ *
+ * <p>A limit, an outage and a problem with the account affect every task alike, and the provider
+ * has done no work, so they hold the type. Any other call may have been paid for, and uses an
+ * attempt. So does an error that does not prove that the request was never sent.
+ */
+final class ApiOutcomes {
+  private static final Set<Integer> HOLDING_STATUSES =
+      Set.of(401, 402, 403, 407, 429, 502, 503, 521, 522, 523, 525, 526, 529, 530);
+  /** Some providers report a problem with the account with status 400. */
+  private static final List<String> ACCOUNT_PROBLEMS = List.of("API usage limits",
+      "credit balance is too low", "API_KEY_INVALID", "billing_hard_limit_reached",
+      "billing_not_active");
+  /** The JDK's, Apache's and Netty's clients throw these before they have a connection. */
+  private static final Set<String> CONNECT_TIMEOUTS = Set.of("HttpConnectTimeoutException",
+      "ConnectTimeoutException", "ConnectionRequestTimeoutException",
+      "SslHandshakeTimeoutException");
+  private static final Pattern URL_QUERY = Pattern.compile("(://[^\\s?\"]*+)\\?[^\\s\"]*+");
+  private static final int MAX_CHARACTERS = 500;
+  private static final int MAX_CAUSES = 20;
+
+  private ApiOutcomes() {}
+
+  static TaskOutcome of(ApiResponse response) {
+    String body = excerpt(response.body());
+    String message = "the API answered " + response.status() + (body.isEmpty() ? "" : ": " + body);
+    boolean holds = HOLDING_STATUSES.contains(response.status())
+        || response.status() == 400
+            && ACCOUNT_PROBLEMS.stream().anyMatch(response.body()::contains);
+    return holds
+        ? TaskOutcome.holdType(message).retryAfter(response.retryAfter())
+        : TaskOutcome.retry(message);
+  }
+
+  static TaskOutcome of(Throwable error) {
+    List<Throwable> causes =
+        Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(MAX_CAUSES).toList();
+    for (Throwable cause : causes) {
+      if (cause instanceof TaskException chosen) {
+        return chosen.outcome();
+      }
+      ApiResponse response = ApiResponse.in(cause);
+      if (response != null) {
+        return of(response);
+      }
+    }
+    TaskOutcome attempt = TaskOutcome
+        .retry("the call of the API failed: " + excerpt(causes.getLast().toString()))
+        .causedBy(error);
+    return causes.stream()
+        .anyMatch(cause -> TaskOutcome.isInterrupt(cause) && !precedesRequest(cause))
+        ? attempt
+        : causes.stream().filter(ApiOutcomes::precedesRequest).findFirst()
+            .map(cause -> TaskOutcome.holdType("cannot reach the API: " + excerpt("" + cause)))
+            .orElse(attempt);
+  }
+
+  private static boolean precedesRequest(Throwable error) {
+    String message = String.valueOf(error.getMessage()).toLowerCase(Locale.ROOT);
+    return switch (error) {
+      case ConnectException _, NoRouteToHostException _, UnknownHostException _ -> true;
+      case UnresolvedAddressException _ -> true;
+      case SSLHandshakeException _, SSLPeerUnverifiedException _ -> true;
+      case SocketTimeoutException _ when message.equals("connect timed out") -> true;
+      default -> CONNECT_TIMEOUTS.contains(error.getClass().getSimpleName())
+          || message.startsWith("tunnel failed, got: ") // a proxy has refused CONNECT
+          || message.startsWith("unable to tunnel through proxy");
+    };
+  }
+
+  /** The text is stored with the task, and a URL's query can contain a key. */
+  private static String excerpt(String text) {
+    int characters = Math.min(text.codePointCount(0, text.length()), MAX_CHARACTERS);
+    return URL_QUERY.matcher(text.substring(0, text.offsetByCodePoints(0, characters)))
+        .replaceAll("$1").strip();
+  }
+}
