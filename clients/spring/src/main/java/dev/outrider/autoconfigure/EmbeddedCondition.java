@@ -24,12 +24,12 @@ class EmbeddedCondition implements Condition {
     return isEnabled(context.getEnvironment());
   }
 
-  /** Matches if tasks are served by the listener instead of Spring MVC. */
-  static class OrListen implements Condition {
+  /** Matches if a separate worker's tasks are served by the listener instead of Spring MVC. */
+  static class ListenInstead implements Condition {
     @Override
     public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
-      return isEnabled(context.getEnvironment())
-          || !context.getEnvironment().getProperty("outrider.tasks.listen", "").isEmpty();
+      return !isEnabled(context.getEnvironment())
+          && !context.getEnvironment().getProperty("outrider.tasks.listen", "").isEmpty();
     }
   }
 }

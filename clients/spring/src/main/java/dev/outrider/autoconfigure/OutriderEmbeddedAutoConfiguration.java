@@ -1,19 +1,18 @@
 package dev.outrider.autoconfigure;
 
+import dev.outrider.PayloadCodec;
 import dev.outrider.embedded.Binary;
 import dev.outrider.embedded.ChildSettings;
 import dev.outrider.embedded.EmbeddedOutrider;
 import dev.outrider.jdbc.Database;
+import dev.outrider.task.Channel;
+import dev.outrider.task.OutboxListeners;
 import dev.outrider.task.TaskHandlers;
 import dev.outrider.task.TaskListener;
 import io.micrometer.observation.ObservationRegistry;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Path;
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.Base64;
-import java.util.List;
 import java.util.Objects;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -25,11 +24,11 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
 import org.springframework.core.env.Environment;
 
-/** Configures the child process, and the listener through which it runs tasks. */
+/** Configures the child process, or else the listener that a separate worker calls. */
 @AutoConfiguration(after = OutriderAutoConfiguration.class)
 @EnableConfigurationProperties({OutriderEmbeddedProperties.class, OutriderTaskProperties.class})
 public class OutriderEmbeddedAutoConfiguration {
-  /** A bean of this name marks the context of a test, in which nothing starts by itself. */
+  /** A bean of this name marks the context of a test, in which nothing starts by default. */
   public static final String TEST_MARKER = "outriderTestContext";
 
   /**
@@ -61,37 +60,22 @@ public class OutriderEmbeddedAutoConfiguration {
   }
 
   @Bean
-  @Conditional(EmbeddedCondition.OrListen.class)
+  @Conditional(EmbeddedCondition.ListenInstead.class)
   TaskListener outriderTaskListener(
       TaskHandlers handlers, OutriderTaskProperties tasks, ApplicationContext context,
       ObjectProvider<ObservationRegistry> observations) {
-    long maxBody = tasks.getMaxBody().toBytes();
-    boolean embedded = EmbeddedCondition.isEnabled(context.getEnvironment());
-    var options = embedded
-        ? new TaskListener.Options(
-            new InetSocketAddress("127.0.0.1", 0), List.of(newSecret()), maxBody, false)
-        : new TaskListener.Options(
-            address(tasks), tasks.getSecrets(), maxBody, !context.containsBean(TEST_MARKER));
-    // The child process stops first, and has already waited for the handlers.
-    Duration shutdownWait = embedded
-        ? Duration.ZERO
-        : Objects.requireNonNullElse(tasks.getShutdownWait(), TaskListener.DEFAULT_SHUTDOWN_WAIT);
+    var options = new TaskListener.Options(address(tasks), tasks.getSecrets(),
+        tasks.getMaxBody().toBytes(), !context.containsBean(TEST_MARKER));
     return new TaskListener(
-        handlers, options, observations.getIfUnique(() -> ObservationRegistry.NOOP), shutdownWait);
+        handlers, options, observations.getIfUnique(() -> ObservationRegistry.NOOP),
+        Objects.requireNonNullElse(tasks.getShutdownWait(), TaskListener.DEFAULT_SHUTDOWN_WAIT));
   }
 
   @Bean
-  @Conditional(EmbeddedCondition.OrListen.class)
+  @Conditional(EmbeddedCondition.ListenInstead.class)
   TaskShutdown outriderTaskShutdown(ApplicationContext context, TaskListener listener) {
-    return new TaskShutdown(context, context.containsLocalBean("outriderEmbedded")
-        ? context.getBean(EmbeddedOutrider.class)::stopTasks
-        : () -> new Thread(listener::stop, "outrider-task-shutdown").start());
-  }
-
-  private static String newSecret() {
-    byte[] key = new byte[32];
-    new SecureRandom().nextBytes(key);
-    return "whsec_" + Base64.getEncoder().encodeToString(key);
+    return new TaskShutdown(
+        context, () -> new Thread(listener::stop, "outrider-task-shutdown").start());
   }
 
   private static InetSocketAddress address(OutriderTaskProperties tasks) {
@@ -105,13 +89,29 @@ public class OutriderEmbeddedAutoConfiguration {
 
   @Bean
   @Conditional(EmbeddedCondition.class)
+  Channel outriderChannel(
+      TaskHandlers handlers, OutboxListeners listeners, PayloadCodec codec,
+      OutriderTaskProperties tasks, ObjectProvider<ObservationRegistry> observations) {
+    return new Channel(handlers, listeners, codec, tasks.getMaxBody().toBytes(),
+        observations.getIfUnique(() -> ObservationRegistry.NOOP));
+  }
+
+  @Bean
+  @Conditional(EmbeddedCondition.class)
   EmbeddedOutrider outriderEmbedded(
-      ApplicationContext context, OutriderEmbeddedProperties embedded, TaskListener listener,
+      ApplicationContext context, OutriderEmbeddedProperties embedded, Channel channel,
       ObjectProvider<Database> database) {
     Path named = embedded.getBinary() == null ? null : Path.of(embedded.getBinary());
     return new EmbeddedOutrider(
         new Binary(named, Path.of(embedded.getDirectory())),
-        new ChildSettings(context, embedded, listener, database::getObject),
-        embedded.getStartTimeout(), !context.containsBean(TEST_MARKER));
+        new ChildSettings(context, embedded, channel, database::getObject),
+        embedded.getStartTimeout(),
+        !context.containsBean(TEST_MARKER) || ChildInTests.starts(context, embedded, database));
+  }
+
+  @Bean
+  @Conditional(EmbeddedCondition.class)
+  TaskShutdown outriderEmbeddedTaskShutdown(ApplicationContext context, EmbeddedOutrider outrider) {
+    return new TaskShutdown(context, outrider::stopTasks);
   }
 }

@@ -1,6 +1,9 @@
 package dev.outrider.autoconfigure;
 
+import dev.outrider.OutboxListener;
 import dev.outrider.PayloadCodec;
+import dev.outrider.embedded.EmbeddedOutrider;
+import dev.outrider.task.OutboxListeners;
 import dev.outrider.task.TaskEndpoint;
 import dev.outrider.task.TaskHandlers;
 import dev.outrider.task.TaskListener;
@@ -17,7 +20,7 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 
-/** Finds the task handlers, and serves them in a servlet application. */
+/** Finds the task handlers and listeners, and serves tasks in a servlet application. */
 @AutoConfiguration(after = OutriderEmbeddedAutoConfiguration.class)
 @EnableConfigurationProperties(OutriderTaskProperties.class)
 public class OutriderTaskAutoConfiguration {
@@ -28,7 +31,25 @@ public class OutriderTaskAutoConfiguration {
   }
 
   @Bean
-  @ConditionalOnMissingBean(value = TaskListener.class, name = "outriderTaskEndpoint")
+  OutboxListeners outriderOutboxListeners(ConfigurableListableBeanFactory beans) {
+    return new OutboxListeners(beans);
+  }
+
+  @Bean
+  @ConditionalOnMissingBean(EmbeddedOutrider.class)
+  SmartInitializingSingleton outriderUnservedListenersWarning(OutboxListeners listeners) {
+    return () -> {
+      if (!listeners.names().isEmpty()) {
+        LogFactory.getLog(OutboxListener.class).warn("The listeners " + listeners.names()
+            + " receive nothing in this instance, because they need embedded mode; add"
+            + " outrider-spring-boot-embedded, and do not set outrider.embedded.enabled=false");
+      }
+    };
+  }
+
+  @Bean
+  @ConditionalOnMissingBean(
+      value = {TaskListener.class, EmbeddedOutrider.class}, name = "outriderTaskEndpoint")
   SmartInitializingSingleton outriderUnservedTasksWarning(TaskHandlers handlers) {
     return () -> {
       if (!handlers.types().isEmpty()) {
@@ -40,7 +61,7 @@ public class OutriderTaskAutoConfiguration {
 
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
-  @ConditionalOnMissingBean(TaskListener.class)
+  @ConditionalOnMissingBean({TaskListener.class, EmbeddedOutrider.class})
   static class Endpoint {
     /** After the filter that continues the trace, and before form parsing and Spring Security. */
     private static final int FILTER_ORDER = Ordered.HIGHEST_PRECEDENCE + 10;

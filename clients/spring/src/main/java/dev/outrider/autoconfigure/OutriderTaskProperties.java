@@ -15,7 +15,7 @@ public class OutriderTaskProperties {
   /** Secrets (whsec_) or public keys (whpk_) of the worker. Required if there is a handler. */
   private List<String> secrets = List.of();
 
-  /** Maximum size of a request body. */
+  /** Maximum size of the payload that a handler or listener receives. */
   private DataSize maxBody = DataSize.ofMegabytes(1);
 
   /** Address (HOST:PORT) of a listener that serves tasks instead of Spring MVC. */

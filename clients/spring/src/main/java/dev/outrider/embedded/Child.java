@@ -1,10 +1,13 @@
 package dev.outrider.embedded;
 
 import dev.outrider.internal.Json;
+import dev.outrider.internal.LineInput;
 import dev.outrider.jdbc.Table;
+import dev.outrider.task.Channel;
+import dev.outrider.task.ChannelConnection;
 import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.Writer;
+import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -18,6 +21,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 
 /** One process of {@code outrider embedded}. It ends when its input does, so also with the JVM. */
 final class Child {
@@ -27,31 +31,41 @@ final class Child {
 
   private final Path binary;
   private final Process process;
-  private final Writer input;
+  private final ChildInput input;
+  private final @Nullable ChannelConnection calls;
   private final BiConsumer<String, String> listener;
   /** The time that it needs to stop. */
   private final CompletableFuture<Duration> ready = new CompletableFuture<>();
   /** The exit code, after all output has been read. */
   private final CompletableFuture<Integer> ended = new CompletableFuture<>();
-  /** Never completes for an older binary, which stops its tasks only at the end of its input. */
+  /** Completes when the process accepts the message stop_tasks. */
   private final CompletableFuture<Void> stoppable = new CompletableFuture<>();
   private final List<String> failure = new CopyOnWriteArrayList<>();
   private final List<String> otherOutput = new CopyOnWriteArrayList<>();
   /** Empty until the process announces that it accepts signals. */
   private volatile Map<Table, CommitSignal> signals = Map.of();
 
-  /** Starts the process. The listener gets the kind and text of the messages that are no logs. */
-  Child(Path binary, Map<String, Object> settings, BiConsumer<String, String> listener) {
+  /**
+   * Starts the process. The listener gets the messages that are neither logs nor calls.
+   *
+   * @param channel null for a process that makes no calls
+   */
+  Child(
+      Path binary, Map<String, Object> settings, @Nullable Channel channel,
+      BiConsumer<String, String> listener) {
     this.binary = binary;
     this.listener = listener;
     try {
-      process = new ProcessBuilder(binary.toString(), "embedded").redirectErrorStream(true).start();
+      process = new ProcessBuilder(binary.toString(), "embedded").start();
     } catch (IOException e) {
       throw new IllegalStateException(e.getMessage() + "; " + Binary.DIRECTORY_REMEDY, e);
     }
-    input = process.outputWriter(StandardCharsets.UTF_8);
-    inBackground("outrider-output", this::read);
-    inBackground("outrider-input", () -> send(settings)); // a hung process does not read
+    input = new ChildInput(process.getOutputStream());
+    calls = channel == null ? null : channel.connect(input::send);
+    send(settings);
+    ended.thenRun(inBackground("outrider-input", input)::interrupt);
+    Thread errors = inBackground("outrider-errors", this::readErrors);
+    inBackground("outrider-output", () -> read(errors));
   }
 
   static Thread inBackground(String name, Runnable work) {
@@ -61,15 +75,48 @@ final class Child {
     return thread;
   }
 
-  private void read() {
-    try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
-      for (String line = output.readLine(); line != null; line = output.readLine()) {
+  private void read(Thread errors) {
+    try (InputStream stream = process.getInputStream()) {
+      var output = new LineInput(stream);
+      for (String line = nextLine(output); line != null; line = nextLine(output)) {
         receive(line);
       }
     } catch (IOException e) {
       LOG.debug("the output of Outrider has ended", e);
+    } catch (RuntimeException | Error e) {
+      process.destroyForcibly(); // its calls would never be answered
+      LOG.error("Cannot read the output of Outrider, which is therefore ended", e);
     } finally {
-      ended.complete(process.onExit().join().exitValue());
+      if (calls != null) {
+        calls.close();
+      }
+      int exitCode = process.onExit().join().exitValue();
+      try {
+        errors.join(STOP_MARGIN);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      }
+      ended.complete(exitCode);
+    }
+  }
+
+  private @Nullable String nextLine(LineInput output) throws IOException {
+    return calls == null ? output.readLine() : calls.serveUntilOtherLine(output);
+  }
+
+  private void readErrors() {
+    try (BufferedReader errors = process.errorReader(StandardCharsets.UTF_8)) {
+      for (String line = errors.readLine(); line != null; line = errors.readLine()) {
+        keep(line);
+      }
+    } catch (IOException e) {
+      LOG.debug("the error output of Outrider has ended", e);
+    }
+  }
+
+  private void keep(String line) {
+    if (otherOutput.size() < MAX_KEPT_LINES) {
+      otherOutput.add(line);
     }
   }
 
@@ -88,16 +135,13 @@ final class Child {
       case "failed" -> failure.add(text);
       case "config", "sent", "remaining", "failure", "settled", "interrupt" ->
           listener.accept(parts[0], text);
-      default -> {
-        if (otherOutput.size() < MAX_KEPT_LINES) {
-          otherOutput.add(line);
-        }
-      }
+      default -> keep(line);
     }
   }
 
   private CommitSignal startSignal(String name) {
-    var signal = new CommitSignal(() -> send(Map.of("committed", name)));
+    String line = Json.of(Map.of("committed", name));
+    var signal = new CommitSignal(() -> input.sendUnlessQueued(line));
     ended.thenRun(inBackground("outrider-signal-" + name, signal)::interrupt);
     return signal;
   }
@@ -110,14 +154,9 @@ final class Child {
     }
   }
 
-  /** Sends a message. If the process has ended, {@link #ended} reports that. */
+  /** Sends a message without blocking. If the process has ended, {@link #ended} reports that. */
   void send(Map<String, Object> message) {
-    try {
-      input.write(Json.of(message) + "\n");
-      input.flush();
-    } catch (IOException e) {
-      LOG.debug("Outrider does not read its input", e);
-    }
+    input.send(Json.of(message));
   }
 
   /** Waits until it delivers, or has ended successfully. Otherwise it ends it, and throws. */
@@ -173,18 +212,12 @@ final class Child {
 
   /** Stops the workers as soon as the process accepts that request. It does not block. */
   void stopTasks() {
-    stoppable.thenRun(() -> inBackground("outrider-input", () -> send(Map.of("stop_tasks", true))));
+    stoppable.thenRun(() -> send(Map.of("stop_tasks", true)));
   }
 
   /** Lets deliveries in progress finish, and ends a process that does not stop in time. */
   void stop() {
-    inBackground("outrider-input", () -> {
-      try {
-        input.close();
-      } catch (IOException e) {
-        LOG.debug("Outrider has already ended", e);
-      }
-    });
+    send(Map.of("stop", true)); // the input stays open, because it carries the replies
     long limit = ready.getNow(Duration.ZERO).plus(STOP_MARGIN).toMillis();
     if (ended.copy().completeOnTimeout(-1, limit, TimeUnit.MILLISECONDS).join() == -1) {
       LOG.warn("Outrider did not stop in time, and is ended; unconfirmed work is repeated");

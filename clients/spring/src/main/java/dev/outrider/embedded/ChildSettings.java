@@ -6,11 +6,13 @@ import dev.outrider.autoconfigure.OutriderTaskProperties;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.PayloadColumn;
 import dev.outrider.migration.Migrations;
-import dev.outrider.task.TaskListener;
+import dev.outrider.task.Channel;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -28,6 +30,7 @@ import org.springframework.boot.context.properties.source.ConfigurationPropertyS
 import org.springframework.boot.context.properties.source.IterableConfigurationPropertySource;
 import org.springframework.boot.context.properties.source.UnboundElementsSourceFilter;
 import org.springframework.context.ApplicationContext;
+import org.springframework.core.io.ClassPathResource;
 import org.springframework.core.io.FileSystemResourceLoader;
 import org.springframework.core.io.Resource;
 import org.springframework.util.ClassUtils;
@@ -41,20 +44,22 @@ public final class ChildSettings {
 
   private final ApplicationContext context;
   private final OutriderEmbeddedProperties embedded;
-  private final TaskListener listener;
+  private final Channel channel;
   private final Supplier<Database> database;
   private final DataSourceSettings dataSource;
+  private final PackagedSchemas schemas;
   private final Map<String, String> properties = new HashMap<>();
 
   /** Reads the properties. The beans are read when a child starts. */
   public ChildSettings(
-      ApplicationContext context, OutriderEmbeddedProperties embedded, TaskListener listener,
+      ApplicationContext context, OutriderEmbeddedProperties embedded, Channel channel,
       Supplier<Database> database) {
     this.context = context;
     this.embedded = embedded;
-    this.listener = listener;
+    this.channel = channel;
     this.database = database;
     this.dataSource = new DataSourceSettings(database, embedded);
+    this.schemas = new PackagedSchemas(Path.of(embedded.getDirectory()));
     for (String block : List.of("destinations", "worker", "retention")) {
       Binder.get(context.getEnvironment())
           .bind("outrider." + block, Bindable.mapOf(String.class, String.class))
@@ -91,7 +96,7 @@ public final class ChildSettings {
   }
 
   boolean isEmpty() {
-    return listener.handlers().isEmpty() && !mayHaveDestinations();
+    return channel.handlers().isEmpty() && channel.listeners().isEmpty() && !mayHaveDestinations();
   }
 
   boolean cleansInbox() {
@@ -111,8 +116,8 @@ public final class ChildSettings {
     return database.get();
   }
 
-  TaskListener listener() {
-    return listener;
+  Channel channel() {
+    return channel;
   }
 
   DataSourceSettings dataSource() {
@@ -125,11 +130,13 @@ public final class ChildSettings {
   }
 
   /**
-   * Returns the first message. Unless the mode is print, it starts the listener.
+   * Returns the first message.
    *
    * @param application the result of {@link DataSourceSettings#observe}; null in the mode wait
+   * @param realDestinations whether the mode test keeps the destinations
    */
-  Map<String, Object> forMode(String mode, @Nullable Map<String, Object> application) {
+  Map<String, Object> forMode(
+      String mode, @Nullable Map<String, Object> application, boolean realDestinations) {
     OutriderProperties outrider = context.getBean(OutriderProperties.class);
     var settings = new HashMap<String, Object>(Map.of(
         "mode", mode,
@@ -151,11 +158,11 @@ public final class ChildSettings {
     if (embedded.getMaxConns() != null) {
       settings.put("max_conns", embedded.getMaxConns());
     }
-    if (!listener.handlers().isEmpty()) {
-      settings.put("tasks", Map.of("url", "http://" + taskAddress(mode) + "/outrider/tasks",
-          "secret", listener.secret(), "handlers", listener.handlers()));
+    addHandlersAndListeners(settings, mode);
+    if (realDestinations) {
+      settings.put("real_destinations", true);
     }
-    if (mayHaveDestinations() && !mode.equals("test") && ClassUtils.isPresent(
+    if (mayHaveDestinations() && (realDestinations || !mode.equals("test")) && ClassUtils.isPresent(
         "org.springframework.kafka.core.ProducerFactory", context.getClassLoader())) {
       settings.put("kafka", KafkaSettings.describe(context));
     }
@@ -166,13 +173,29 @@ public final class ChildSettings {
     return settings;
   }
 
-  private String taskAddress(String mode) {
+  private void addHandlersAndListeners(Map<String, Object> settings, String mode) {
+    var tasks = new HashMap<String, Object>(Map.of("handlers", channel.handlers()));
     if (mode.equals("print")) {
-      return context.getEnvironment().getProperty("outrider.tasks.listen", "127.0.0.1:8081")
+      String address = context.getEnvironment()
+          .getProperty("outrider.tasks.listen", "127.0.0.1:8081")
           .replaceFirst("^(0\\.0\\.0\\.0|\\[::])?:", "127.0.0.1:");
+      tasks.put("url", "http://" + address + "/outrider/tasks");
+      // The file names a variable in place of this value, which only needs a valid form.
+      tasks.put("secret", "whsec_" + Base64.getEncoder().encodeToString(new byte[32]));
+    } else {
+      settings.put("channel", true);
     }
-    listener.start();
-    return "127.0.0.1:" + listener.port();
+    if (!channel.handlers().isEmpty()) {
+      settings.put("tasks", tasks);
+    }
+    if (!channel.listeners().isEmpty()) {
+      settings.put("listeners", channel.listeners());
+    }
+  }
+
+  /** Deletes the files that only the last child needed. */
+  void cleanUp() {
+    schemas.delete();
   }
 
   private Resource resource(String location) {
@@ -184,7 +207,11 @@ public final class ChildSettings {
   private void addFile(Map<String, Object> settings, String location) {
     Resource file = resource(location);
     try {
-      settings.put("file_text", file.getContentAsString(StandardCharsets.UTF_8));
+      String text = file.getContentAsString(StandardCharsets.UTF_8);
+      settings.put("file_text",
+          file instanceof ClassPathResource packaged && !settings.get("mode").equals("print")
+              ? schemas.extract(packaged, text)
+              : text);
       settings.put("file_name", location.startsWith("classpath:")
           ? Objects.requireNonNull(file.getFilename())
           : file.getFile().getPath());

@@ -35,8 +35,8 @@ public final class EmbeddedOutrider implements SmartLifecycle {
   /** Returns the equivalent outrider.yaml. */
   public String configuration() {
     var text = new StringBuilder();
-    new Child(binary.locate(), settings.forMode("print", settings.dataSource().observe()),
-        (kind, line) -> text.append(line + "\n")).awaitStart(startTimeout);
+    new Child(binary.locate(), settings.forMode("print", settings.dataSource().observe(), false),
+        null, (kind, line) -> text.append(line + "\n")).awaitStart(startTimeout);
     return text.toString();
   }
 
@@ -45,20 +45,26 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     if (settings.isEmpty() && settings.cleansInbox()) {
       startForCleanup();
     } else if (settings.isEmpty()) {
-      LOG.warn("Nothing is delivered: the application has no @TaskHandler, and neither"
-          + " outrider.destinations.NAME.to nor outrider.embedded.file is set");
+      LOG.warn("Nothing is delivered: the application has no @TaskHandler or @OutboxListener, and"
+          + " neither outrider.destinations.NAME.to nor outrider.embedded.file is set");
     } else {
-      start("run", (kind, text) -> {});
+      start("run", false, (kind, text) -> {});
     }
     if (!isRunning()) {
       settings.migrate();
     }
   }
 
-  /** Starts a child, and waits until it is ready. The listener gets its messages. */
-  public synchronized void start(String mode, BiConsumer<String, String> listener) {
+  private synchronized void start(
+      String mode, boolean realDestinations, BiConsumer<String, String> listener) {
     if (supervision == null) {
-      var started = new Supervision(mode, listener);
+      Supervision started;
+      try {
+        started = new Supervision(mode, realDestinations, listener);
+      } catch (RuntimeException e) {
+        settings.cleanUp();
+        throw e;
+      }
       Child.inBackground("outrider-supervisor", started::watch);
       supervision = started;
       settings.dataSource().reportRoutes(this::send);
@@ -67,10 +73,15 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     }
   }
 
+  /** Starts a child for a test, and waits until it is ready. The listener gets its messages. */
+  public void startForTest(boolean realDestinations, BiConsumer<String, String> listener) {
+    start("test", realDestinations, listener);
+  }
+
   /** A consumer works without cleanup, so a failure does not stop the application. */
   private void startForCleanup() {
     try {
-      start("run", (kind, text) -> {});
+      start("run", false, (kind, text) -> {});
     } catch (RuntimeException e) {
       LOG.warn("The inbox is not cleaned until the next start: " + e.getMessage());
     }
@@ -100,6 +111,8 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     Supervision current = supervision;
     if (current != null) {
       current.stop();
+      settings.channel().finish();
+      settings.cleanUp();
       supervision = null;
     }
   }
@@ -114,7 +127,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     return autoStartup;
   }
 
-  /** Stops before the handlers, so that running tasks finish. */
+  /** Starts before the web server, so that its requests find the listeners registered. */
   @Override
   public int getPhase() {
     return TaskListener.PHASE + 1;
@@ -123,6 +136,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
   /** Replaces a child that ends, and passes on a new password or certificate. */
   private final class Supervision {
     private final String mode;
+    private final boolean realDestinations;
     private final BiConsumer<String, String> listener;
     private final CountDownLatch stopping = new CountDownLatch(1);
     private volatile Child child;
@@ -131,15 +145,16 @@ public final class EmbeddedOutrider implements SmartLifecycle {
     /** Whether the child only waits for the database. */
     private boolean waits;
 
-    Supervision(String mode, BiConsumer<String, String> listener) {
+    Supervision(String mode, boolean realDestinations, BiConsumer<String, String> listener) {
       this.mode = mode;
+      this.realDestinations = realDestinations;
       this.listener = listener;
       launch(mode.equals("run"));
     }
 
     private void receive(String kind, String text) {
       if (kind.equals("interrupt")) {
-        settings.listener().interruptHandlers();
+        settings.channel().interruptTasks();
       } else {
         listener.accept(kind, text);
       }
@@ -193,7 +208,8 @@ public final class EmbeddedOutrider implements SmartLifecycle {
         }
         login = settings.dataSource().login();
         child = new Child(binary.locate(),
-            settings.forMode(application == null ? "wait" : mode, application), this::receive);
+            settings.forMode(application == null ? "wait" : mode, application, realDestinations),
+            settings.channel(), this::receive);
         waits = application == null;
       }
       if (tasksStopped) {

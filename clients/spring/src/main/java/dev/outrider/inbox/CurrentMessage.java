@@ -17,9 +17,8 @@ public final class CurrentMessage {
   }
 
   /**
-   * Returns the ID of the event or task that this thread's Kafka listener, RabbitMQ listener or
-   * task handler has received. It is the same in each delivery, which {@code @Header("id")} is not
-   * on RabbitMQ.
+   * Returns the ID of the event or task that this thread's listener or task handler has received.
+   * It is the same in each delivery, which {@code @Header("id")} is not on RabbitMQ.
    *
    * @throws IllegalArgumentException if the message has no ID
    * @throws IllegalStateException if this thread is not handling a single message

@@ -7,8 +7,9 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
 /**
- * Skips duplicates in a {@code @KafkaListener}, {@code @RabbitListener}, {@code @TaskHandler} or
- * {@code @OnTaskFailed} method, by recording the ID of each event or task in the {@link Inbox}.
+ * Skips duplicates in an {@code @OutboxListener}, {@code @KafkaListener}, {@code @RabbitListener},
+ * {@code @TaskHandler} or {@code @OnTaskFailed} method, by recording the ID of each event or task
+ * in the {@link Inbox}.
  *
  * <p>The method runs in a transaction, or joins that of its {@code @Transactional} annotation. Any
  * exception rolls it back, as does a task outcome other than complete. A message without an ID

@@ -1,5 +1,6 @@
 package dev.outrider.inbox;
 
+import dev.outrider.OutboxListener;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.Set;
@@ -37,7 +38,8 @@ final class IdempotentMethods {
             && !AnnotatedElementUtils.hasAnnotation(beanClass, Async.class),
         method,
         "must not be @Async, because the message would be acknowledged before the commit");
-    if (annotations.isPresent(TASK_HANDLER) || annotations.isPresent(ON_TASK_FAILED)) {
+    if (annotations.isPresent(TASK_HANDLER) || annotations.isPresent(ON_TASK_FAILED)
+        || annotations.isPresent(OutboxListener.class)) {
       return false;
     }
     require(
@@ -45,7 +47,8 @@ final class IdempotentMethods {
             .flatMap(broker -> Stream.of(broker + "Listener", broker + "Handler"))
             .anyMatch(annotations::isPresent),
         method,
-        "must be a Kafka listener, a RabbitMQ listener or a task handler; use Inbox.once instead");
+        "must be an @OutboxListener, a Kafka listener, a RabbitMQ listener or a task handler; use"
+            + " Inbox.once instead");
     validateListener(method, annotations);
     return true;
   }

@@ -4,6 +4,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
@@ -60,7 +61,7 @@ public final class Json {
     for (int i = 0; i < value.length(); i++) {
       char c = value.charAt(i);
       if (c < ' ') {
-        out.append("\\u%04x".formatted((int) c));
+        out.append("\\u").append(HexFormat.of().toHexDigits(c));
       } else {
         out.append(c == '"' || c == '\\' ? "\\" : "").append(c);
       }
@@ -94,6 +95,41 @@ public final class Json {
       }
     }
     return members;
+  }
+
+  /** Reads a valid JSON object whose members are strings, integers or such objects. */
+  public static Map<String, Object> parse(String text) {
+    return new Json(text).readObject();
+  }
+
+  private Map<String, Object> readObject() {
+    var members = new HashMap<String, Object>();
+    for (boolean more = accept('{') && !peek('}'); more; more = accept(',')) {
+      String name = readString();
+      accept(':');
+      members.put(name, peek('{') ? readObject() : peek('"') ? readString() : readOther());
+    }
+    accept('}');
+    return members;
+  }
+
+  private String readString() {
+    skipSpace();
+    int start = position;
+    string();
+    return text.indexOf('\\', start, position) < 0
+        ? text.substring(start + 1, position - 1)
+        : unquote(text.substring(start, position));
+  }
+
+  /** Returns an integer, or the text of any other value. */
+  private Object readOther() {
+    String value = next();
+    try {
+      return Long.valueOf(value);
+    } catch (NumberFormatException e) {
+      return value;
+    }
   }
 
   /** Returns the text of the next value of a valid document. */

@@ -3,6 +3,7 @@ package dev.outrider.task;
 import java.util.AbstractMap;
 import java.util.Collections;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +20,16 @@ final class AttemptHeaders extends AbstractMap<String, String> {
 
   AttemptHeaders(Map<String, String> headers) {
     values.putAll(headers);
+  }
+
+  /** Returns a header's value if it consists of at most that many digits. */
+  OptionalLong number(String name, int maxDigits) {
+    String text = values.getOrDefault(name, "");
+    boolean valid = !text.isEmpty() && text.length() <= maxDigits;
+    for (int i = 0; valid && i < text.length(); i++) {
+      valid = text.charAt(i) >= '0' && text.charAt(i) <= '9';
+    }
+    return valid ? OptionalLong.of(Long.parseLong(text)) : OptionalLong.empty();
   }
 
   @Override

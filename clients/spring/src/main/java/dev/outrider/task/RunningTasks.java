@@ -7,22 +7,23 @@ import org.jspecify.annotations.Nullable;
 
 /** The tasks whose handlers run in this process. It decides whether another task can start. */
 final class RunningTasks {
-  private record Attempt(TaskContext task, String unique, Thread thread) {
+  private record Attempt(TaskContext task, String unique) {
     boolean holds(String key) {
       return unique.equals(key) && task.deadline().map(Instant.now()::isBefore).orElse(true);
     }
   }
 
   private final Map<String, Attempt> byId = new HashMap<>();
+  private final Map<String, Thread> threadsById = new HashMap<>();
   private boolean draining;
   private boolean interrupted;
 
   /**
-   * Registers a task for the current thread, which must then call {@link #end}.
+   * Registers a task, until {@link #remove}.
    *
    * @return null, or the refusal of a task that must not start
    */
-  synchronized @Nullable TaskResponse start(TaskContext task) {
+  synchronized @Nullable TaskResponse admit(TaskContext task) {
     String unique = task.headers().getOrDefault("Outrider-Unique", "");
     if (byId.containsKey(task.id())
         || !unique.isEmpty() && byId.values().stream().anyMatch(other -> other.holds(unique))) {
@@ -34,18 +35,30 @@ final class RunningTasks {
     if (interrupted) {
       return TaskResponse.INTERRUPTED; // the request was in flight during the interrupt
     }
-    byId.put(task.id(), new Attempt(task, unique, Thread.currentThread()));
+    byId.put(task.id(), new Attempt(task, unique));
     return null;
   }
 
+  /** Assigns an admitted task to the current thread. Returns false after an interrupt. */
+  synchronized boolean enter(TaskContext task) {
+    if (!interrupted) {
+      threadsById.put(task.id(), Thread.currentThread());
+    }
+    return !interrupted;
+  }
+
   /**
-   * Removes the task of the current thread, and reports whether it was interrupted. It clears the
+   * Frees the current thread of its task, and reports whether it was interrupted. It clears the
    * thread's interrupt status, with which writing the response would close the connection.
    */
-  synchronized boolean end(TaskContext task) {
-    byId.remove(task.id());
+  synchronized boolean leave(TaskContext task) {
+    threadsById.remove(task.id());
     Thread.interrupted();
     return interrupted;
+  }
+
+  synchronized void remove(TaskContext task) {
+    byId.remove(task.id());
   }
 
   synchronized @Nullable TaskContext find(String id) {
@@ -65,7 +78,7 @@ final class RunningTasks {
   synchronized void interrupt() {
     if (!interrupted) {
       interrupted = true;
-      byId.values().forEach(attempt -> attempt.thread().interrupt());
+      threadsById.values().forEach(Thread::interrupt);
     }
   }
 

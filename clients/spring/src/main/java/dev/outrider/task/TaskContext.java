@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalDouble;
 import java.util.OptionalInt;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
@@ -76,8 +77,7 @@ public record TaskContext(
    * none.
    */
   public OptionalInt maxAttempts() {
-    String number = headers.getOrDefault(MAX_ATTEMPTS, "");
-    int limit = number.matches("[0-9]{1,9}") ? Integer.parseInt(number) : 0;
+    int limit = (int) ((AttemptHeaders) headers).number(MAX_ATTEMPTS, 9).orElse(0);
     return limit > 0 ? OptionalInt.of(limit) : OptionalInt.empty();
   }
 
@@ -100,9 +100,10 @@ public record TaskContext(
    * releases send no deadline.
    */
   public Optional<Instant> deadline() {
-    return Optional.ofNullable(headers.get("Outrider-Deadline"))
-        .filter(millis -> millis.matches("[0-9]{1,14}"))
-        .map(millis -> Instant.ofEpochMilli(Long.parseLong(millis)));
+    OptionalLong millis = ((AttemptHeaders) headers).number("Outrider-Deadline", 14);
+    return millis.isPresent()
+        ? Optional.of(Instant.ofEpochMilli(millis.getAsLong()))
+        : Optional.empty();
   }
 
   /**

@@ -1,5 +1,6 @@
 package dev.outrider.task;
 
+import io.micrometer.observation.ObservationRegistry;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletContext;
 import jakarta.servlet.ServletException;
@@ -69,7 +70,8 @@ public final class TaskEndpoint extends HttpFilter
   public void afterSingletonsInstantiated() {
     try {
       var signatures = new WebhookVerifier(secrets, Clock.systemUTC());
-      protocol = new TaskProtocol(handlers, signatures, maxBody);
+      // Spring MVC already observes the request, and continues its trace.
+      protocol = new TaskProtocol(handlers, signatures, maxBody, ObservationRegistry.NOOP);
     } catch (IllegalArgumentException e) {
       if (handlers.types().isEmpty()) {
         return;

@@ -3,8 +3,6 @@ package dev.outrider.task;
 import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
 import dev.outrider.inbox.CurrentMessage;
-import java.lang.annotation.Annotation;
-import java.lang.reflect.Method;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
 import java.util.Collections;
@@ -17,13 +15,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
-import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
-import org.springframework.aop.scope.ScopedProxyUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
-import org.springframework.core.MethodIntrospector;
-import org.springframework.core.annotation.AnnotatedElementUtils;
-import org.springframework.util.ClassUtils;
 import org.springframework.util.function.SingletonSupplier;
 
 /**
@@ -127,9 +120,7 @@ public final class TaskHandlers implements SmartInitializingSingleton {
     }
     byte[] body = codec.encode(payload);
     return CurrentMessage.call(
-        task.id(),
-        result -> !(result instanceof TaskOutcome outcome) || outcome.isComplete(),
-        () -> handler.run(task, body, codec));
+        task.id(), PayloadMethod::completes, () -> handler.run(task, body, codec));
   }
 
   static String describeMissing(String type) {
@@ -141,22 +132,14 @@ public final class TaskHandlers implements SmartInitializingSingleton {
   private static Map<String, HandlerMethod> discover(ConfigurableListableBeanFactory beans) {
     var handlers = new TreeMap<String, HandlerMethod>();
     var onFailed = new TreeMap<String, HandlerMethod>();
-    for (String name : beans.getBeanNamesForType(Object.class)) {
-      Class<?> target = AutoProxyUtils.determineTargetClass(beans, name);
-      if (target == null || ScopedProxyUtils.isScopedTarget(name)) {
-        continue;
-      }
-      Class<?> beanClass = ClassUtils.getUserClass(target);
-      annotatedMethods(beanClass, TaskHandler.class).forEach((method, annotation) -> {
-        var handler = new HandlerMethod(
-            beans.getBean(name), beanClass, method, annotation,
-            text -> Objects.requireNonNullElse(beans.resolveEmbeddedValue(text), ""));
-        add(handlers, handler.type(), handler);
-      });
-      annotatedMethods(beanClass, OnTaskFailed.class).forEach((method, annotation) -> {
-        var handler = new HandlerMethod(beans.getBean(name), beanClass, method, annotation);
-        add(onFailed, handler.type(), handler);
-      });
+    for (var found : AnnotatedMethod.findAll(beans, TaskHandler.class)) {
+      var handler = new HandlerMethod(
+          found, text -> Objects.requireNonNullElse(beans.resolveEmbeddedValue(text), ""));
+      add(handlers, handler.type(), handler);
+    }
+    for (var found : AnnotatedMethod.findAll(beans, OnTaskFailed.class)) {
+      var handler = new HandlerMethod(found);
+      add(onFailed, handler.type(), handler);
     }
     addSubclasses(handlers);
     addFailureHandlers(handlers, onFailed);
@@ -198,21 +181,5 @@ public final class TaskHandlers implements SmartInitializingSingleton {
             handlers.putIfAbsent(type, candidates.get(0));
           }
         });
-  }
-
-  private static <A extends Annotation> Map<Method, A> annotatedMethods(
-      Class<?> beanClass, Class<A> annotation) {
-    if (beanClass.getName().startsWith("org.springframework.")) {
-      return Map.of();
-    }
-    MethodIntrospector.MetadataLookup<A> lookup =
-        method -> AnnotatedElementUtils.findMergedAnnotation(method, annotation);
-    try {
-      return MethodIntrospector.selectMethods(beanClass, lookup);
-    } catch (IllegalStateException | LinkageError e) {
-      // A library's bean may have methods that refer to an absent optional dependency.
-      LOG.debug("cannot search " + beanClass.getName() + " for task handlers", e);
-      return Map.of();
-    }
   }
 }

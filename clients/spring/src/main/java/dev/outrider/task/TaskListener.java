@@ -2,16 +2,13 @@ package dev.outrider.task;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
-import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationRegistry;
-import io.micrometer.observation.transport.ReceiverContext;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
 import java.time.Clock;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.ExecutorService;
@@ -59,7 +56,6 @@ public final class TaskListener implements SmartLifecycle {
 
   private final TaskHandlers handlers;
   private final Options options;
-  private final ObservationRegistry observations;
   private final Duration shutdownWait;
   private final TaskProtocol protocol;
   private volatile @Nullable Running running;
@@ -79,23 +75,9 @@ public final class TaskListener implements SmartLifecycle {
       Duration shutdownWait) {
     this.handlers = handlers;
     this.options = options;
-    this.observations = observations;
     this.shutdownWait = shutdownWait;
     protocol = new TaskProtocol(handlers, new WebhookVerifier(options.secrets(), Clock.systemUTC()),
-        TaskProtocol.checkMaxBody(options.maxBody()));
-  }
-
-  /** Returns the type of each handler, with its schedule or the type whose failures it handles. */
-  public List<Map<String, Object>> handlers() {
-    var byType = new TreeMap<String, Map<String, Object>>();
-    handlers.types().forEach(type -> byType.put(type, handlers.entry(type)));
-    handlers.schedules().forEach(schedule -> byType.put(schedule.type(), schedule.entry()));
-    return List.copyOf(byType.values());
-  }
-
-  /** Returns the first secret. */
-  public String secret() {
-    return options.secrets().get(0);
+        TaskProtocol.checkMaxBody(options.maxBody()), observations);
   }
 
   /** Returns the port of a started listener. */
@@ -139,8 +121,8 @@ public final class TaskListener implements SmartLifecycle {
     try (exchange) {
       var headers = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
       exchange.getRequestHeaders().forEach((name, values) -> headers.put(name, values.get(0)));
-      TaskResponse answer = observation(headers).observeChecked(
-          () -> protocol.serve(exchange.getRequestMethod(), headers, exchange.getRequestBody()));
+      TaskResponse answer =
+          protocol.serve(exchange.getRequestMethod(), headers, exchange.getRequestBody());
       byte[] body = answer.bytes();
       answer.allHeaders().forEach(exchange.getResponseHeaders()::set);
       exchange.sendResponseHeaders(answer.status(), body.length == 0 ? -1 : body.length);
@@ -148,18 +130,6 @@ public final class TaskListener implements SmartLifecycle {
         exchange.getResponseBody().write(body);
       }
     }
-  }
-
-  /** Continues the trace of the code that enqueued the task. */
-  private Observation observation(Map<String, String> headers) {
-    String type = WebhookVerifier.decode(headers.getOrDefault("Outrider-Type", "-"));
-    if (!handlers.types().contains(type)) {
-      return Observation.NOOP;
-    }
-    var context = new ReceiverContext<Map<String, String>>(Map::get);
-    context.setCarrier(headers);
-    return Observation.createNotStarted("outrider.task", () -> context, observations)
-        .lowCardinalityKeyValue("type", type);
   }
 
   /**

@@ -1,35 +1,30 @@
 package dev.outrider.task;
 
 import dev.outrider.internal.Json;
+import io.micrometer.observation.ObservationRegistry;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.charset.StandardCharsets;
-import java.time.Instant;
+import java.util.HashMap;
 import java.util.Map;
-import java.util.TreeMap;
-import java.util.stream.Collectors;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
-import org.springframework.util.StringUtils;
 
-/** Answers the requests of a worker, independently of the HTTP server. */
+/** Authenticates and decodes the HTTP requests of a worker, independently of the HTTP server. */
 final class TaskProtocol {
-  /** The name is that of the public class, which applications have in their logging settings. */
-  private static final Log LOG = LogFactory.getLog("dev.outrider.task.TaskEndpoint");
-
   private final TaskHandlers handlers;
   private final WebhookVerifier signatures;
   private final int maxBody;
-  private final RunningTasks running = new RunningTasks();
+  private final TaskDispatcher dispatcher;
 
-  TaskProtocol(TaskHandlers handlers, WebhookVerifier signatures, int maxBody) {
+  TaskProtocol(
+      TaskHandlers handlers, WebhookVerifier signatures, int maxBody,
+      ObservationRegistry observations) {
     this.handlers = handlers;
     this.signatures = signatures;
     this.maxBody = maxBody;
+    dispatcher = new TaskDispatcher(handlers, observations);
   }
 
   RunningTasks running() {
-    return running;
+    return dispatcher.running();
   }
 
   static int checkMaxBody(long maxBody) {
@@ -56,45 +51,14 @@ final class TaskProtocol {
     boolean announced = length.matches("[0-9]{1,18}") && Long.parseLong(length) > maxBody;
     byte[] body = announced ? new byte[0] : content.readNBytes(maxBody + 1);
     if (announced || body.length > maxBody) {
-      return TaskResponse.refusal(
-          413, "the body has more than " + maxBody + " bytes; see outrider.tasks.max-body");
+      return TaskResponse.tooLarge(maxBody);
     }
     try {
       signatures.verifyTask(headers::get, body);
     } catch (InvalidSignatureException e) {
       return TaskResponse.refusal(401, e.getMessage());
     }
-    TaskContext task = contextOf(headers);
-    if (!handlers.types().contains(task.type())) {
-      return TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
-    }
-    TaskResponse response = run(task, body);
-    return response.withCost(task.reportedCost());
-  }
-
-  private TaskResponse run(TaskContext task, byte[] body) {
-    TaskResponse refusal = running.start(task);
-    if (refusal != null) {
-      return refusal;
-    }
-    TaskOutcome outcome;
-    boolean interrupted;
-    try {
-      outcome = handlers.run(task, body);
-    } finally {
-      interrupted = running.end(task);
-    }
-    if (interrupted && outcome.mayResultFromInterrupt()) {
-      LOG.info(task + " was interrupted by the shutdown, and will run again: " + outcome.message());
-      return TaskResponse.INTERRUPTED;
-    }
-    if (outcome.kind() == TaskOutcome.Kind.RETRY || outcome.kind() == TaskOutcome.Kind.FAIL) {
-      LOG.warn(task + " failed: " + outcome.message(), outcome.cause());
-    }
-    task.deadline().filter(Instant.now()::isAfter).ifPresent(deadline -> LOG.warn(task
-        + " ended after its deadline of " + deadline + ", when the worker stops waiting for the"
-        + " outcome; raise the worker's timeout (in embedded mode, outrider.worker.timeout)"));
-    return TaskResponse.of(outcome);
+    return dispatcher.run(decode(headers), body, Runnable::run).join();
   }
 
   private TaskResponse answerProbe(Map<String, String> headers) {
@@ -110,8 +74,7 @@ final class TaskProtocol {
       return new TaskResponse(
           200, Map.of("Outrider-Probe", "1", "Content-Type", "application/json"), body);
     }
-    String types = handlers.types().stream().map(type -> type + "\n").collect(Collectors.joining());
-    return new TaskResponse(200, recognized, types);
+    return new TaskResponse(200, recognized, dispatcher.listTypes());
   }
 
   private TaskResponse cancel(Map<String, String> headers) {
@@ -120,26 +83,12 @@ final class TaskProtocol {
     } catch (InvalidSignatureException e) {
       return TaskResponse.refusal(401, e.getMessage());
     }
-    TaskContext task = running.find(WebhookVerifier.decode(headers.get("Webhook-Id")));
-    if (task == null) {
-      return TaskResponse.refusal(404, "this task is not running in this process");
-    }
-    task.cancel();
-    return new TaskResponse(204, Map.of(), "");
+    return dispatcher.cancel(WebhookVerifier.decode(headers.get("Webhook-Id")));
   }
 
-  static TaskContext contextOf(Map<String, String> received) {
-    var headers = new TreeMap<String, String>(String.CASE_INSENSITIVE_ORDER);
+  static Map<String, String> decode(Map<String, String> received) {
+    var headers = new HashMap<String, String>();
     received.forEach((name, value) -> headers.put(name, WebhookVerifier.decode(value)));
-    String attempt = headers.getOrDefault("Outrider-Attempt", "");
-    String encodedId = headers.getOrDefault("Outrider-Aggregate-Id-Encoded", "");
-    return new TaskContext(
-        headers.getOrDefault("Webhook-Id", ""),
-        headers.getOrDefault("Outrider-Type", ""),
-        encodedId.isEmpty()
-            ? headers.getOrDefault("Outrider-Aggregate-Id", "")
-            : StringUtils.uriDecode(encodedId, StandardCharsets.UTF_8),
-        attempt.matches("[0-9]{1,9}") ? Integer.parseInt(attempt) : 1,
-        headers);
+    return headers;
   }
 }

@@ -1,12 +1,14 @@
 package dev.outrider.task;
 
 import dev.outrider.TaskStatus;
+import dev.outrider.internal.Json;
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.charset.CodingErrorAction;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.Locale;
 import java.util.Map;
 import java.util.OptionalDouble;
 
@@ -14,6 +16,7 @@ import java.util.OptionalDouble;
 record TaskResponse(int status, Map<String, String> headers, String body) {
   static final TaskResponse RUNNING = new TaskResponse(429, Map.of("Outrider-Refusal", "running"),
       "an earlier attempt of this task, or a task with its unique key, is still running");
+  static final TaskResponse NO_CONTENT = new TaskResponse(204, Map.of(), "");
   static final TaskResponse STOPPING = refusal(503, "the application is shutting down");
   static final TaskResponse INTERRUPTED = new TaskResponse(503,
       Map.of("Outrider-Refusal", "interrupted"), "the application's shutdown interrupted the task");
@@ -23,6 +26,11 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
 
   static TaskResponse refusal(int status, String message) {
     return new TaskResponse(status, Map.of(), message);
+  }
+
+  static TaskResponse tooLarge(int maxBody) {
+    return refusal(
+        413, "the body has more than " + maxBody + " bytes; see outrider.tasks.max-body");
   }
 
   static TaskResponse of(TaskOutcome outcome) {
@@ -49,7 +57,7 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
   }
 
   private static String truncate(String text, int maxBytes) {
-    if (text.getBytes(StandardCharsets.UTF_8).length <= maxBytes) {
+    if (text.length() <= maxBytes / 3 || text.getBytes(StandardCharsets.UTF_8).length <= maxBytes) {
       return text;
     }
     CharBuffer chars = CharBuffer.wrap(text);
@@ -71,16 +79,33 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
 
   private static TaskResponse completion(String result) {
     if (result.isEmpty()) {
-      return new TaskResponse(204, Map.of(), "");
+      return NO_CONTENT;
     }
     return new TaskResponse(
         200, Map.of("Outrider-Result-In", "body"), truncate(result, MAX_RESULT_BYTES));
   }
 
   TaskResponse withCost(OptionalDouble cost) {
+    if (cost.isEmpty()) {
+      return this;
+    }
     var all = new HashMap<>(headers);
-    cost.ifPresent(sum -> all.put("Outrider-Cost", Double.toString(sum)));
+    all.put("Outrider-Cost", Double.toString(cost.getAsDouble()));
     return new TaskResponse(status, all, body);
+  }
+
+  /** Returns the line that answers a call on the channel. The child requires its first member. */
+  String asReplyTo(long call) {
+    var line = new StringBuilder("{\"reply\":").append(call).append(",\"status\":").append(status);
+    if (!headers.isEmpty()) {
+      var lowerCase = new HashMap<String, String>();
+      headers.forEach((name, value) -> lowerCase.put(name.toLowerCase(Locale.ROOT), value));
+      line.append(",\"headers\":").append(Json.object(lowerCase));
+    }
+    if (body != null && !body.isEmpty()) { // a handler can pass on an exception's null message
+      line.append(",\"body\":").append(Json.quoted(truncate(body, MAX_RESULT_BYTES)));
+    }
+    return line.append('}').toString();
   }
 
   byte[] bytes() {

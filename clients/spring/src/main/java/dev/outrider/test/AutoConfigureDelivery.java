@@ -10,11 +10,14 @@ import org.springframework.context.annotation.Import;
 
 /**
  * Runs Outrider during the tests of a SpringBootTest class, and adds a {@link Delivery} bean. Tasks
- * reach their handlers. Events reach that bean instead of their destinations.
+ * reach their handlers, and events their listeners. That bean replaces the other destinations.
  */
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)
 @Documented
 @Inherited
 @Import(Delivery.class)
-public @interface AutoConfigureDelivery {}
+public @interface AutoConfigureDelivery {
+  /** Returns whether events go to their real destinations, such as a broker in a container. */
+  boolean realDestinations() default false;
+}

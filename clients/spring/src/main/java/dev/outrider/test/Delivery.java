@@ -33,6 +33,7 @@ public final class Delivery {
   /** The unfinished and failed rows that need no further warning. */
   private final Set<String> reported = ConcurrentHashMap.newKeySet();
   private volatile CompletableFuture<Boolean> settled = new CompletableFuture<>();
+  private volatile boolean realDestinations;
 
   Delivery(ObjectProvider<EmbeddedOutrider> outrider, PayloadCodec codec) {
     this.outrider = outrider.getIfAvailable(() -> {
@@ -42,9 +43,13 @@ public final class Delivery {
     this.codec = codec;
   }
 
+  void useRealDestinations(boolean real) {
+    realDestinations = real;
+  }
+
   void begin() {
     sent.clear();
-    outrider.start("test", this::receive);
+    outrider.startForTest(realDestinations, this::receive);
     ask(EARLIER_TIMEOUT, true);
     ignored.clear();
     events().stream().map(event -> "event " + event.getType()).distinct().forEach(ignored::add);
@@ -96,7 +101,7 @@ public final class Delivery {
     }
     warnOfIgnoredWork();
     boolean outsideTest = !outrider.isRunning(); // as in a BeforeEach method
-    outrider.start("test", this::receive);
+    outrider.startForTest(realDestinations, this::receive);
     try {
       ask(timeout, false);
     } finally {

@@ -18,6 +18,16 @@ import org.springframework.test.context.TestExecutionListener;
  */
 final class DeliveryListener implements TestExecutionListener {
   @Override
+  public void beforeTestMethod(TestContext test) {
+    AutoConfigureDelivery declared = TestContextAnnotationUtils.findMergedAnnotation(
+        test.getTestClass(), AutoConfigureDelivery.class);
+    if (declared != null) {
+      test.getApplicationContext().getBean(Delivery.class)
+          .useRealDestinations(declared.realDestinations());
+    }
+  }
+
+  @Override
   public void beforeTestExecution(TestContext test) {
     if (delivers(test)) {
       test.getApplicationContext().getBean(Delivery.class).begin();

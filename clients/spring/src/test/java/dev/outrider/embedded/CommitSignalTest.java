@@ -64,12 +64,12 @@ class CommitSignalTest extends Applications {
     Path binary = Files.writeString(directory.resolve("binary"),
         "#!/bin/sh\nread settings; " + (announces ? "echo signals; " : "") + "echo ready 0; head -n 1 >" + input);
     binary.toFile().setExecutable(true);
-    var child = new Child(binary, Map.of(), (kind, text) -> {});
+    var child = new Child(binary, Map.of(), null, (kind, text) -> {});
     child.awaitStart(Duration.ofMinutes(1));
     child.committed(Table.EVENTS);
     until(() -> !signaling());
     child.stop();
-    assertThat(Files.readString(input)).isEqualTo(announces ? "{\"committed\":\"events\"}\n" : "");
+    assertThat(Files.readString(input)).isEqualTo(announces ? "{\"committed\":\"events\"}\n" : "{\"stop\":true}\n");
   }
 
   @Test

@@ -3,7 +3,6 @@ package dev.outrider.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.outrider.autoconfigure.OutriderEmbeddedAutoConfiguration;
-import dev.outrider.task.TaskListener;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -40,6 +39,6 @@ class NativeImageTest extends Applications {
   @ParameterizedTest
   @ValueSource(strings = {"spring.aot.processing=true", IMAGE_CODE + "agent"})
   void acceptsAJvm(String property) {
-    withoutDatabase(property).run(context -> assertThat(context).hasSingleBean(TaskListener.class));
+    withoutDatabase(property).run(context -> assertThat(context).hasSingleBean(EmbeddedOutrider.class));
   }
 }

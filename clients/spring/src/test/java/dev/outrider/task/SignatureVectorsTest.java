@@ -110,7 +110,7 @@ class SignatureVectorsTest {
         var request = new MockHttpServletRequest();
         vector.get("headers").fieldNames()
             .forEachRemaining(name -> request.addHeader(name, headers.getFirst(name)));
-        TaskContext context = TaskProtocol.contextOf(TaskEndpoint.headersOf(request));
+        TaskContext context = TaskDispatcher.contextOf(TaskProtocol.decode(TaskEndpoint.headersOf(request)));
         assertThat(context.aggregateId()).isEqualTo(
             vector.path("aggregateId").asText(vector.at("/headers/outrider-aggregate-id").asText()));
         assertThat(context.schemaVersion()).isEqualTo(vector.path("schemaVersion").asText());

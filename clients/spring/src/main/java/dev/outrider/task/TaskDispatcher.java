@@ -1,0 +1,113 @@
+package dev.outrider.task;
+
+import io.micrometer.observation.Observation;
+import io.micrometer.observation.ObservationRegistry;
+import io.micrometer.observation.transport.ReceiverContext;
+import java.nio.charset.StandardCharsets;
+import java.time.Instant;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.stream.Collectors;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.util.StringUtils;
+
+/** Runs and cancels tasks, for the HTTP endpoints and for the channel of embedded mode. */
+final class TaskDispatcher {
+  /** The name is that of the public class, which applications have in their logging settings. */
+  private static final Log LOG = LogFactory.getLog("dev.outrider.task.TaskEndpoint");
+
+  private final TaskHandlers handlers;
+  private final ObservationRegistry observations;
+  private final RunningTasks running = new RunningTasks();
+
+  TaskDispatcher(TaskHandlers handlers, ObservationRegistry observations) {
+    this.handlers = handlers;
+    this.observations = observations;
+  }
+
+  RunningTasks running() {
+    return running;
+  }
+
+  /**
+   * Admits or refuses a task on the calling thread, so that a later cancellation finds it, and
+   * runs its handler with the executor.
+   *
+   * @param headers the decoded headers, with names in any case
+   */
+  CompletableFuture<TaskResponse> run(Map<String, String> headers, byte[] body, Executor executor) {
+    TaskContext task = contextOf(headers);
+    TaskResponse refusal = handlers.types().contains(task.type())
+        ? running.admit(task)
+        : TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
+    return refusal != null
+        ? CompletableFuture.completedFuture(refusal)
+        : Attempts.start(executor, () -> attempt(task, body), () -> running.remove(task))
+            .thenApply(response -> response.withCost(task.reportedCost()));
+  }
+
+  private TaskResponse attempt(TaskContext task, byte[] body) {
+    if (!running.enter(task)) {
+      return TaskResponse.INTERRUPTED;
+    }
+    TaskOutcome outcome;
+    boolean interrupted;
+    try {
+      outcome = observation(task).observe(() -> handlers.run(task, body));
+    } finally {
+      interrupted = running.leave(task);
+    }
+    if (interrupted && outcome.mayResultFromInterrupt()) {
+      LOG.info(task + " was interrupted by the shutdown, and will run again: " + outcome.message());
+      return TaskResponse.INTERRUPTED;
+    }
+    if (outcome.isFailure()) {
+      LOG.warn(task + " failed: " + outcome.message(), outcome.cause());
+    }
+    task.deadline().filter(Instant.now()::isAfter).ifPresent(deadline -> LOG.warn(task
+        + " ended after its deadline of " + deadline + ", when the worker stops waiting for the"
+        + " outcome; raise the worker's timeout (in embedded mode, outrider.worker.timeout)"));
+    return TaskResponse.of(outcome);
+  }
+
+  /** Continues the trace of the code that enqueued the task. */
+  private Observation observation(TaskContext task) {
+    if (task.type().isEmpty()) {
+      return Observation.NOOP;
+    }
+    return Observation.createNotStarted("outrider.task", () -> {
+      var context = new ReceiverContext<Map<String, String>>(Map::get);
+      context.setCarrier(task.headers());
+      return context;
+    }, observations).lowCardinalityKeyValue("type", task.type());
+  }
+
+  TaskResponse cancel(String id) {
+    TaskContext task = running.find(id);
+    if (task == null) {
+      return TaskResponse.refusal(404, "this task is not running in this process");
+    }
+    task.cancel();
+    return TaskResponse.NO_CONTENT;
+  }
+
+  /** Returns the body of the answer to a probe. */
+  String listTypes() {
+    return handlers.types().stream().map(type -> type + "\n").collect(Collectors.joining());
+  }
+
+  static TaskContext contextOf(Map<String, String> decoded) {
+    var headers = new AttemptHeaders(decoded);
+    String encodedId = headers.getOrDefault("Outrider-Aggregate-Id-Encoded", "");
+    return new TaskContext(
+        headers.getOrDefault("Webhook-Id", ""),
+        headers.getOrDefault("Outrider-Type", ""),
+        encodedId.isEmpty()
+            ? headers.getOrDefault("Outrider-Aggregate-Id", "")
+            : StringUtils.uriDecode(encodedId, StandardCharsets.UTF_8),
+        (int) headers.number("Outrider-Attempt", 9).orElse(1),
+        headers);
+  }
+}
