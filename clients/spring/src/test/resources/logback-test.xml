@@ -5,4 +5,5 @@
     <appender-ref ref="CONSOLE"/>
   </root>
   <logger name="org.mariadb.jdbc.message.server.ErrorPacket" level="ERROR"/>
+  <logger name="dev.outrider.autoconfigure.OutriderEmbeddedAutoConfiguration" level="INFO"/>
 </configuration>

@@ -49,7 +49,7 @@ final class Listener {
     for (AnnotatedMethod<OutboxListener> found : methods) {
       OutboxListener declared = found.annotation();
       var method = new PayloadMethod(found, List.of(EventContext.class));
-      var receiver = new Receiver(method, declared.allowMissingFields());
+      final var receiver = new Receiver(method, declared.allowMissingFields());
       method.require(!name.isBlank(), "needs a name, as in @OutboxListener(\"order-view\")");
       method.require(method.payloadType() != TaskContext.class,
           "must take an EventContext instead of a TaskContext");

@@ -60,7 +60,7 @@ class IdempotentStartupTest {
           @KafkaListener
           private void on(String value) {}
         }),
-        Arguments.of("must be a Kafka listener", new Object() {
+        Arguments.of("must be an @OutboxListener, a Kafka listener", new Object() {
           @Idempotent("a")
           void on(String value) {}
         }),
