@@ -18,6 +18,7 @@
 
   <modules>
     <module>websites</module>
+    <module>views</module>
     <module>orders</module>
     <module>billing</module>
     <module>payments</module>

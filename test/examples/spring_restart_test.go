@@ -62,10 +62,14 @@ type instance struct {
 }
 
 func (d *deployment) newInstance(name, classifierURL string) *instance {
+	return d.startInstance(name, "CLASSIFIER_URL="+classifierURL+"/"+name,
+		"OUTRIDER_WORKER_EVERY=10ms", "OUTRIDER_WORKER_CONCURRENCY=8", "OUTRIDER_TASKS_SHUTDOWNWAIT=20s")
+}
+
+func (d *deployment) startInstance(name string, env ...string) *instance {
 	i, port := &instance{deployment: *d, name: name}, testdb.AssignedPort(d)
 	i.address = fmt.Sprint("127.0.0.1:", port)
-	i.env = append(slices.Clip(d.env), fmt.Sprint("PORT=", port), "CLASSIFIER_URL="+classifierURL+"/"+name,
-		"OUTRIDER_WORKER_EVERY=10ms", "OUTRIDER_WORKER_CONCURRENCY=8", "OUTRIDER_TASKS_SHUTDOWNWAIT=20s")
+	i.env = slices.Concat(d.env, env, []string{fmt.Sprint("PORT=", port)})
 	i.app = i.startSpring()
 	return i
 }

@@ -3,7 +3,9 @@ package cases
 import ch.qos.logback.classic.Logger
 import ch.qos.logback.classic.spi.ILoggingEvent
 import ch.qos.logback.core.read.ListAppender
+import dev.outrider.EventContext
 import dev.outrider.Outbox
+import dev.outrider.OutboxListener
 import dev.outrider.Task
 import dev.outrider.task.TaskHandler
 import dev.outrider.task.TaskOutcome
@@ -19,6 +21,9 @@ import org.springframework.boot.test.context.SpringBootTest
 import org.springframework.transaction.support.TransactionTemplate
 
 class Failing(private val outbox: Outbox, private val transaction: TransactionTemplate) {
+    @Volatile
+    var heard = ""
+
     fun write() = transaction.executeWithoutResult {
         outbox.publish("order", 1, "Placed", "{}")
         outbox.enqueue(Task.of("Charge", null))
@@ -26,6 +31,11 @@ class Failing(private val outbox: Outbox, private val transaction: TransactionTe
 
     @TaskHandler("Charge")
     fun charge() = TaskOutcome.fail("declined")
+
+    @OutboxListener("view", types = ["Placed"], from = OutboxListener.From.EARLIEST)
+    fun placed(event: EventContext) {
+        heard = event.aggregateId()
+    }
 }
 
 @SpringBootTest(classes = [WithJdbc::class, Failing::class], properties = ["outrider.migrations.enabled=true", "outrider.destinations.orders.to=orders"])
@@ -60,6 +70,7 @@ class RootModeTest(orders: Failing, delivery: Delivery) : BehaviorSpec({
             orders.write()
             Then("that work counts") {
                 assertThat(delivery.await().events()).hasSize(1)
+                assertThat(orders.heard).isEqualTo("1")
                 assertThat(delivery.failures()).singleElement().asString().contains("declined")
             }
         }

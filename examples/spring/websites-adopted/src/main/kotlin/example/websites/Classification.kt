@@ -6,14 +6,10 @@ import dev.outrider.task.TaskOutcome
 import org.springframework.beans.factory.annotation.Value
 import org.springframework.jdbc.core.JdbcTemplate
 import org.springframework.stereotype.Service
-import org.springframework.web.client.ResourceAccessException
 import org.springframework.web.client.RestClient
-import org.springframework.web.client.RestClientResponseException
+import org.springframework.web.client.RestClientException
 import org.springframework.web.client.toEntity
-import java.net.ConnectException
-import java.net.http.HttpConnectTimeoutException
 import java.time.Duration
-import javax.net.ssl.SSLHandshakeException
 
 @Service
 class Classification(
@@ -37,12 +33,8 @@ class Classification(
             if (response.statusCode.value() == 202) return TaskOutcome.snooze("the remote job is running", Duration.ofSeconds(3))
             jdbc.update("update websites set category = ? where $unclassified", response.body, task.aggregateId)
             return TaskOutcome.complete()
-        } catch (e: RestClientResponseException) {
-            if (e.statusCode.value() !in setOf(401, 429, 502, 503, 529)) throw e
-            return TaskOutcome.holdType(e.message.orEmpty()).retryAfter(e.responseHeaders?.getFirst("Retry-After"))
-        } catch (e: ResourceAccessException) {
-            if (e.cause !is ConnectException && e.cause !is HttpConnectTimeoutException && e.cause !is SSLHandshakeException) throw e
-            return TaskOutcome.holdType("the API is unreachable")
+        } catch (e: RestClientException) {
+            return TaskOutcome.ofApi(e)
         }
     }
 }
