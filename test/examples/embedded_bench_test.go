@@ -79,7 +79,7 @@ func BenchmarkEmbeddedChild(b *testing.B) {
 	b.Log(results)
 }
 
-// BenchmarkEmbeddedTasks compares the child and its listener with a separate worker and Spring MVC. Each handler runs one query.
+// BenchmarkEmbeddedTasks compares embedded mode with a separate worker and Spring MVC. Each handler runs one query.
 func BenchmarkEmbeddedTasks(b *testing.B) {
 	const tasks, limits = 5000, "--outrider.worker.concurrency=16"
 	rate := func(embedded bool) float64 {

@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -21,56 +22,90 @@ const schedulerTable = `create table scheduled_tasks (task_name text not null, t
 	create index on scheduled_tasks (last_heartbeat);
 	create index on scheduled_tasks (priority desc, execution_time)`
 
+const schedulerTableOnMySQL = `create table scheduled_tasks (task_name varchar(100) not null, task_instance varchar(100) not null, task_data mediumblob,
+		execution_time timestamp(6) not null, picked boolean not null, picked_by varchar(50), last_success timestamp(6) null, last_failure timestamp(6) null,
+		consecutive_failures int, last_heartbeat timestamp(6) null, version bigint not null, priority smallint, primary key (task_name, task_instance),
+		index (execution_time), index (last_heartbeat), index (priority desc, execution_time))`
+
+// schedulerCase is a workload on a database. Both handlers receive the payload without decoding it.
+type schedulerCase struct {
+	name string
+	workload
+	payload string // an SQL expression; the default is two bytes
+	onMySQL bool
+}
+
 // BenchmarkDBScheduler compares embedded mode with db-scheduler in one application.
 func BenchmarkDBScheduler(b *testing.B) {
 	dir := filepath.Join(installSpring(b), "scheduler")
 	if err := os.CopyFS(dir, os.DirFS("testdata/scheduler")); err != nil {
 		b.Fatal(err)
 	}
+	const hundredKB = `(select convert_to(string_agg(md5(i::text), ''), 'UTF8') from generate_series(1, 3200) i)` // PostgreSQL cannot compress it
 	slow := workload{slots: 10, tasks: 3000, handlerMillis: 20}
-	for _, c := range []struct {
-		name string
-		workload
-	}{{"Empty50", workload{slots: 50, tasks: 40_000}}, {"Empty10", workload{slots: 10, tasks: 40_000}}, {"Slow10", slow}, {"Slow10Prefetch", slow.withPrefetch(b)}} {
-		b.Run(c.name, func(b *testing.B) {
-			d := deploySpring(b, "scheduler", testdb.Postgres)
-			d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
-			d.exec(schedulerTable)
-			defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", c.slots),
-				fmt.Sprint("--outrider.worker.prefetch=", c.prefetch), fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", c.slots), fmt.Sprint("--handler-millis=", c.handlerMillis)).kill()
-			drain := func(table, rows, unfinished string) float64 {
-				d.exec(fmt.Sprintf(`truncate %s; insert into %[1]s %s from generate_series(1, %d) n; analyze %[1]s`, table, rows, c.tasks))
-				began := time.Now()
-				d.measureUntil("the tasks are done", func() bool { return d.count(`(select 1 from `+table+unfinished+` limit 1) unfinished`) == 0 })
-				return float64(c.tasks) / time.Since(began).Seconds()
-			}
-			sides := []func() float64{
-				func() float64 {
-					return drain("outbox_tasks", `(task_type) select 'Job'`, ` where status in ('PENDING', 'RUNNING')`)
-				},
-				func() float64 {
-					return drain("scheduled_tasks", `(task_name, task_instance, execution_time, picked, version) select 'Job', n, now(), false, 1`, ``)
-				},
-			}
-			for _, warmUp := range sides {
-				warmUp()
-			}
-			var rates [2][]float64
-			var ratios []float64
-			for pair := 0; b.Loop(); pair++ {
-				for _, side := range []int{pair % 2, 1 - pair%2} {
-					rates[side] = append(rates[side], sides[side]())
-				}
-				ratios = append(ratios, rates[0][pair]/rates[1][pair])
-			}
-			b.Logf("ratios: %.2f", ratios)
-			b.ReportMetric(median(rates[0]), "outrider-tasks/s")
-			b.ReportMetric(median(rates[1]), "db-scheduler-tasks/s")
-			b.ReportMetric(median(ratios), "ratio")
-			b.ReportMetric(float64(c.prefetch), "prefetch")
-		})
+	for _, c := range []schedulerCase{
+		{name: "Empty50", workload: workload{slots: 50, tasks: 40_000}},
+		{name: "Empty50Prefetch", workload: workload{slots: 50, tasks: 40_000, prefetch: 500}},
+		{name: "Empty10", workload: workload{slots: 10, tasks: 40_000}},
+		{name: "Empty10Prefetch", workload: workload{slots: 10, tasks: 20_000, prefetch: 500}},
+		{name: "Large50Prefetch", workload: workload{slots: 50, tasks: 3000, prefetch: 150}, payload: hundredKB},
+		{name: "MySQL50Prefetch", workload: workload{slots: 50, tasks: 10_000, prefetch: 500}, onMySQL: true},
+		{name: "Slow10", workload: slow},
+		{name: "Slow10Prefetch", workload: slow.withPrefetch(b)},
+	} {
+		b.Run(c.name, c.run)
 	}
 	b.Run("Latency", benchmarkLatency)
+}
+
+func (c schedulerCase) run(b *testing.B) {
+	database, table, numbers := testdb.Postgres, schedulerTable, fmt.Sprintf("generate_series(1, %d) n", c.tasks)
+	if c.onMySQL {
+		database, table = testdb.MySQL, schedulerTableOnMySQL
+		numbers = fmt.Sprintf("json_table(concat('[0', repeat(',0', %d), ']'), '$[*]' columns (n for ordinality)) numbers", c.tasks-1)
+	}
+	d := deploySpring(b, "scheduler", database)
+	d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
+	d.exec(table)
+	defer d.startApplication("java", "-jar", d.jar, "--server.port=${PORT}", "--outrider.migrations.enabled=true", fmt.Sprint("--outrider.worker.concurrency=", c.slots),
+		fmt.Sprint("--outrider.worker.prefetch=", c.prefetch), fmt.Sprint("--spring.datasource.hikari.maximum-pool-size=", c.slots), fmt.Sprint("--handler-millis=", c.handlerMillis)).kill()
+	compareSides(b, "tasks/s", [2]string{"outrider", "db-scheduler"}, func(side string) float64 {
+		table, rows, unfinished := "outbox_tasks", `(task_type, payload) select 'Job'`, ` where status in ('PENDING', 'RUNNING')`
+		if side == "db-scheduler" {
+			table, rows, unfinished = "scheduled_tasks", `(task_name, task_instance, execution_time, picked, version, task_data) select 'Job', n, now(), false, 1`, ``
+		}
+		d.exec("truncate " + table)
+		load := fmt.Sprintf(`insert into %s %s, %s from %s`, table, rows, cmp.Or(c.payload, `'{}'`), numbers)
+		if !c.onMySQL { // InnoDB updates its statistics by itself
+			load += "; analyze " + table
+		}
+		d.exec(load)
+		began := time.Now()
+		d.measureUntil("the tasks are done", func() bool { return d.count(`(select 1 from `+table+unfinished+` limit 1) unfinished`) == 0 })
+		return float64(c.tasks) / time.Since(began).Seconds()
+	})
+	b.ReportMetric(float64(c.prefetch), "prefetch")
+}
+
+// compareSides warms up both sides, and then measures them in pairs of alternating order.
+func compareSides(b *testing.B, unit string, sides [2]string, rate func(side string) float64) {
+	b.Helper()
+	for _, side := range sides {
+		rate(side)
+	}
+	var rates [2][]float64
+	var ratios []float64
+	for pair := 0; b.Loop(); pair++ {
+		for _, side := range []int{pair % 2, 1 - pair%2} {
+			rates[side] = append(rates[side], rate(sides[side]))
+		}
+		ratios = append(ratios, rates[0][pair]/rates[1][pair])
+	}
+	b.Logf("ratios: %.2f", ratios)
+	for i, side := range sides {
+		b.ReportMetric(median(rates[i]), side+"-"+unit)
+	}
+	b.ReportMetric(median(ratios), "ratio")
 }
 
 // benchmarkLatency measures from commit to handler, at 50 tasks a second and after two idle minutes.
