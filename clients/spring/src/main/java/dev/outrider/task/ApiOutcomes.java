@@ -62,13 +62,13 @@ final class ApiOutcomes {
       }
     }
     TaskOutcome attempt = TaskOutcome
-        .retry("the call of the API failed: " + excerpt(causes.getLast().toString()))
+        .retry("the API call failed: " + excerpt(causes.getLast().toString()))
         .causedBy(error);
     return causes.stream()
         .anyMatch(cause -> TaskOutcome.isInterrupt(cause) && !precedesRequest(cause))
         ? attempt
         : causes.stream().filter(ApiOutcomes::precedesRequest).findFirst()
-            .map(cause -> TaskOutcome.holdType("cannot reach the API: " + excerpt("" + cause)))
+            .map(cause -> TaskOutcome.holdType("the API is unreachable: " + excerpt("" + cause)))
             .orElse(attempt);
   }
 
