@@ -230,7 +230,14 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	}()
 }
 
-func (d *dispatcher) slowAt(c *call) time.Duration { return c.began + d.dest.SlowAfter }
+// slowAt is when the worker continues without a call. A suspect keeps its claim for the whole isolation,
+// because only a crash with that claim open counts toward Config.MaxStarts in every store.
+func (d *dispatcher) slowAt(c *call) time.Duration {
+	if c.claim.claim.Alone {
+		return c.began + max(d.dest.SlowAfter, recoveryTimeout)
+	}
+	return c.began + d.dest.SlowAfter
+}
 
 // hungAt is when the worker stops waiting for a call, well after its context has expired.
 func (d *dispatcher) hungAt(c *call) time.Duration {
