@@ -2,14 +2,9 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/outrider-dev/outrider/task"
 )
@@ -69,25 +64,6 @@ func ask(ctx context.Context, api, site, key string) (category string, err error
 		return "", task.Reject(err)
 	}
 	req.Header.Set("Idempotency-Key", key)
-	res, err := http.DefaultClient.Do(req)
-	var dial *net.OpError
-	if errors.As(err, &dial) && dial.Op == "dial" || errors.As(err, new(*tls.CertificateVerificationError)) { // nobody is there, which is not the website's fault
-		return "", task.HoldType(err, 0)
-	}
-	if err != nil {
-		return "", err
-	}
-	defer res.Body.Close() //nolint:errcheck // it was only read
-	text, err := io.ReadAll(io.LimitReader(res.Body, 100))
-	switch {
-	case err != nil:
-		return "", err
-	case slices.Contains([]int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, 529, http.StatusUnauthorized}, res.StatusCode):
-		return "", task.HoldType(errors.New(res.Status), task.ParseRetryAfter(res.Header.Get("Retry-After")))
-	case res.StatusCode >= http.StatusInternalServerError:
-		return "", errors.New(res.Status)
-	case res.StatusCode >= http.StatusMultipleChoices:
-		return "", task.Reject(errors.New(res.Status))
-	}
-	return string(text), nil
+	_, _, body, err := task.CallAPI(nil, req)
+	return fmt.Sprintf("%.100s", body), err
 }
