@@ -35,4 +35,4 @@ func (c *Listener) check(k *checker, path string, d *Destination) {
 
 func (*Listener) applyURL(sinkURL) error { return nil }
 
-func (*Listener) address(string) string { return "listener" }
+func (*Listener) address(string) string { return "the application" }

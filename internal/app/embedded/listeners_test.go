@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
@@ -148,10 +149,12 @@ func TestEventThatKillsTheApplicationFails(t *testing.T) {
 	eachShop(t, func(t *testing.T, s *shop) {
 		s.start(Listener{Name: "view"}).shutDown()
 		s.publish("1/Fatal", "1/Paid", "2/Placed")
-		settings := Settings{Listeners: []Listener{{Name: "view"}}, FileText: "relay: {max_starts: 1, lease_ttl: 3s, grace: 1s}"}
+		settings := Settings{Listeners: []Listener{{Name: "view"}}, FileText: "relay: {max_starts: 1, lease_ttl: 3s, grace: 1s}",
+			Properties: map[string]string{"destinations.view.slow-after": "1ms"}}
 		for range 6 {
 			in := s.launch(settings, func(in *instance, c parentCall) channel.Reply {
 				if c.Type == "Fatal" {
+					time.Sleep(100 * time.Millisecond) // the relay must still count the crash after slow_after
 					return in.die()
 				}
 				return s.accept(c)

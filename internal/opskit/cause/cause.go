@@ -28,10 +28,12 @@ const (
 	Snoozed         = "deferred for "
 	HandlerDeferred = "the handler deferred the task"
 	TaskTimedOut    = "the task timed out"
-	NotMapped       = "capture could not map this event: "
-	MissingField    = "the event has no "
-	ConnectionLost  = "connection lost before the response"
-	StillRunning    = "the endpoint is still running an earlier attempt"
+	// ListenerTimedOut precedes the timeout of a listener.
+	ListenerTimedOut = "the listener timed out "
+	NotMapped        = "capture could not map this event: "
+	MissingField     = "the event has no "
+	ConnectionLost   = "connection lost before the response"
+	StillRunning     = "the endpoint is still running an earlier attempt"
 )
 
 // Interrupted is the stored message of a task that a shutdown has interrupted. Its class is sink.ClassStopped.

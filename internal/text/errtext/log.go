@@ -25,6 +25,7 @@ var loggedCauses = []string{
 // ownStart matches the start of a message that names only settings: a timeout, a rate limit, or a template's field.
 var ownStart = regexp.MustCompile(`^(?:` +
 	`(?:` + cause.TaskTimedOut + `(?: without a response|, because its claim could not be extended)?|the response did not end in time)(?: \([Tt]imeout: [\d.hmsµ]+\))?|` +
+	cause.ListenerTimedOut + `\(listener\.timeout: [\d.hmsµ]+\)|` +
 	cause.RateLimit + `[\d.]+ requests per second reached for this host|` +
 	cause.MissingField + `header\.[\w.-]+, which the template)`)
 

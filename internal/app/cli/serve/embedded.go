@@ -15,7 +15,7 @@ import (
 // The child shares the application's memory, so it collects garbage more often than a separate relay.
 const (
 	embeddedMemory    = 80 << 20
-	embeddedGCPercent = 50
+	embeddedGCPercent = 100
 )
 
 // Embedded is for the clients, which start it as their child process.

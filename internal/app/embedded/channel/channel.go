@@ -69,13 +69,9 @@ func (c *Channel) Close() {
 // Closed returns a channel that Close closes.
 func (c *Channel) Closed() <-chan struct{} { return c.closed }
 
-// call sends a message, and waits for its reply. members encodes as a JSON object, to which call adds the
+// call sends a message, and waits for its reply. object is JSON, to which call adds the
 // members call and size. After an error, written reports whether the parent may have received the message.
-func (c *Channel) call(ctx context.Context, kind string, members any, payload []byte) (_ Reply, written bool, err error) {
-	object, err := json.Marshal(members)
-	if err != nil {
-		return Reply{}, false, err
-	}
+func (c *Channel) call(ctx context.Context, kind string, object, payload []byte) (_ Reply, written bool, err error) {
 	id, replies := c.add()
 	m := &message{line: callLine(kind, id, payload, object), payload: payload, isCall: true}
 	c.enqueue(m)

@@ -3,6 +3,7 @@ package channel
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ func TestBlockedParentDelaysNeitherTimeoutsNorTheLog(t *testing.T) {
 		c := New(out)
 		for i, want := range []bool{true, false} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			_, written, err := c.call(ctx, "task", map[string]int{"n": i}, []byte("a\nb"))
+			_, written, err := c.call(ctx, "task", fmt.Appendf(nil, `{"n":%d}`, i), []byte("a\nb"))
 			if cancel(); written != want || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("call %d: written is %t, with %v", i, written, err)
 			}

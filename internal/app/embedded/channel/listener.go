@@ -3,6 +3,7 @@ package channel
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -104,11 +105,15 @@ func (l *Listener) deliver(ctx context.Context, m sink.Message) sink.Result {
 	if payload == nil {
 		payload = []byte{}
 	}
-	reply, written, err := l.channel.call(limited, "event", event{
+	object, err := json.Marshal(event{
 		Listener: l.config.Name, ID: m.ID, Type: m.Type, AggregateType: m.AggregateType, AggregateID: m.AggregateID, Key: m.Key,
 		ContentType: m.ContentType, CreatedAt: m.CreatedAt.UTC(), SchemaVersion: m.SchemaVersion(), Traceparent: m.Traceparent,
 		Attempt: m.Attempts + 1, MaxAttempts: l.config.MaxAttempts(m), Headers: m.Headers,
-	}, payload)
+	})
+	if err != nil {
+		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
+	}
+	reply, written, err := l.channel.call(limited, "event", object, payload)
 	switch {
 	case err == nil:
 		return resultOf(reply)
@@ -118,11 +123,9 @@ func (l *Listener) deliver(ctx context.Context, m sink.Message) sink.Result {
 	case written && ctx.Err() != nil:
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errInterrupted}
 	case written:
-		return attemptFailed(sink.ClassTimeout, 0, fmt.Errorf("the listener did not return within its timeout of %v", l.config.Timeout))
-	case limited.Err() != nil, errors.Is(err, ErrClosed):
-		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
+		return attemptFailed(sink.ClassTimeout, 0, fmt.Errorf(cause.ListenerTimedOut+"(listener.timeout: %v)", l.config.Timeout))
 	}
-	return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
+	return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
 }
 
 func resultOf(r Reply) sink.Result {

@@ -1,7 +1,7 @@
 package channel
 
 import (
-	"cmp"
+	"encoding/json/jsontext"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -15,11 +15,11 @@ import (
 // and a probe into their calls. A task therefore has the same headers, and a reply the same effects, as
 // with a separate worker. As that sink expects, it calls GotConn if a failed request may have arrived.
 func (c *Channel) RoundTrip(req *http.Request) (*http.Response, error) {
-	kind, members, payload, err := describeRequest(req)
+	kind, object, payload, err := describeRequest(req)
 	if err != nil {
 		return nil, err
 	}
-	reply, written, err := c.call(req.Context(), kind, members, payload)
+	reply, written, err := c.call(req.Context(), kind, object, payload)
 	if err != nil && !written {
 		return nil, outrider.WithHint(err, "check that the application is running, and that nothing blocks its event loop")
 	} else if err != nil {
@@ -39,20 +39,25 @@ func (c *Channel) RoundTrip(req *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-func describeRequest(req *http.Request) (kind string, members any, payload []byte, err error) {
+func describeRequest(req *http.Request) (kind string, object, payload []byte, err error) {
 	if req.Method == http.MethodOptions && req.Header.Get("Outrider-Cancel") != "" {
-		return "cancel", map[string]string{"id": req.Header.Get("Webhook-Id")}, nil, nil
+		return "cancel", append(appendText([]byte(`{"id":`), req.Header.Get("Webhook-Id")), '}'), nil, nil
 	} else if req.Method == http.MethodOptions {
-		return "probe", struct{}{}, nil, nil
+		return "probe", []byte("{}"), nil, nil
 	}
-	headers := make(map[string]string, len(req.Header))
+	// Encoding a map would take a tenth of the child's time for a task.
+	object = append(make([]byte, 0, 768), `{"headers":`...)
+	separator := byte('{')
 	for name, values := range req.Header {
-		name = strings.ToLower(name)
-		headers[name] = cmp.Or(headers[name], values[0])
+		object = append(appendText(append(object, separator), strings.ToLower(name)), ':')
+		object, separator = appendText(object, values[0]), ','
 	}
 	payload = make([]byte, req.ContentLength)
 	_, err = io.ReadFull(req.Body, payload)
-	return "task", struct {
-		Headers map[string]string `json:"headers"`
-	}{headers}, payload, err
+	return "task", append(object, "}}"...), payload, err
+}
+
+func appendText(object []byte, text string) []byte {
+	object, _ = jsontext.AppendQuote(object, text) // it replaces invalid UTF-8, as the clients' endpoints do
+	return object
 }
