@@ -12,11 +12,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/buildinfo"
 )
 
-// The child shares the application's memory, so it collects garbage more often than a separate relay.
-const (
-	embeddedMemory    = 80 << 20
-	embeddedGCPercent = 100
-)
+// embeddedMemory makes the child collect garbage before it takes much of the application's memory.
+const embeddedMemory = 80 << 20
 
 // Embedded is for the clients, which start it as their child process.
 type Embedded struct{}
@@ -28,9 +25,6 @@ func (*Embedded) Run(a *command.Invocation) (*output.Result, error) {
 	defer stop()
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(embeddedMemory)
-	}
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(embeddedGCPercent)
 	}
 	if !embedded.Run(ctx, embedded.UntilOrphaned(a.Ctx, a.In), a.Out, buildinfo.Version()) {
 		return nil, &command.ExitError{Code: command.ExitFailed}
