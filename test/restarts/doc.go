@@ -7,7 +7,7 @@
 //   - An interrupted task delays only its own group or key.
 //   - A stop releases the tasks that wait for a slot or a rate.
 //
-// Even seeds use outrider run with one endpoint. Odd seeds use embedded mode, where each instance has its own.
+// Even seeds use outrider run with one endpoint. Odd seeds use the channel of embedded mode, where each instance has its own.
 // Two of five seeds also keep a backlog of a prefetched type, and of one with a rate and groups.
 // No check measures time: handlers wait until the scenario releases them, and a retry would take an hour.
 package restarts

@@ -3,9 +3,9 @@ package restarts
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -69,15 +69,16 @@ func (s *scenario) start(hasty bool) *instance {
 	check(s.t, err)
 	in.cmd.Stderr = in.cmd.Stdout
 	check(s.t, in.cmd.Start())
-	go in.read(output)
+	calls := &parent{handler: in.endpoint.handlerFor(in.current), abandon: map[uint64]context.CancelFunc{}, input: json.NewEncoder(input)}
+	go in.read(bufio.NewReader(output), calls)
 	s.t.Cleanup(func() {
 		if <-in.exited; s.t.Failed() {
 			s.t.Logf("process %d:%s", in.cmd.Process.Pid, &in.output)
 		}
 	})
 	if s.embedded {
-		check(s.t, json.NewEncoder(input).Encode(map[string]any{"mode": "run", "dsn": in.current.DSN, "file_text": text,
-			"tasks": map[string]string{"url": in.current.URL}, "properties": map[string]string{"embedded.interrupts": "true"}}))
+		calls.send(map[string]any{"mode": "run", "dsn": in.current.DSN, "file_text": text,
+			"channel": true, "tasks": struct{}{}, "properties": map[string]string{"embedded.interrupts": "true"}})
 	}
 	in.awaitOutput(ready, 1)
 	return in
@@ -100,14 +101,19 @@ func (in *instance) configure(hasty bool) string {
 	return file
 }
 
-func (in *instance) read(output io.Reader) {
+func (in *instance) read(output *bufio.Reader, calls *parent) {
 	defer close(in.exited)
-	for lines := bufio.NewScanner(output); lines.Scan(); {
-		if strings.TrimSpace(lines.Text()) == "interrupt" {
+	ctx, cancel := context.WithCancel(in.t.Context())
+	defer cancel()
+	for line, err := output.ReadString('\n'); err == nil; line, err = output.ReadString('\n') {
+		if calls.receive(ctx, line, output) {
+			continue
+		}
+		if strings.TrimSpace(line) == "interrupt" {
 			close(in.endpoint.interrupted)
 		}
 		in.mu.Lock()
-		in.output.WriteString("\n" + lines.Text())
+		in.output.WriteString("\n" + strings.TrimSuffix(line, "\n"))
 		in.mu.Unlock()
 	}
 	_ = in.cmd.Wait() // awaitExit checks the exit code

@@ -92,7 +92,10 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 	var settled bool
 	remaining := map[rowKey]string{}
 	for deadline := time.Now().Add(time.Duration(r.AwaitMillis) * time.Millisecond); ; {
-		var err error
+		err := a.unblockListeners(ctx, r.Begin)
+		if err != nil {
+			return err
+		}
 		if settled, err = a.isSettled(ctx, remaining); err != nil {
 			return err
 		}
@@ -117,6 +120,29 @@ func (a *awaiter) await(ctx context.Context, r request) error {
 		}
 	}
 	return err
+}
+
+// unblockListeners discards, when a test begins, the events that have failed in the listeners of
+// earlier tests. They would hold back this test's events with the same keys.
+func (a *awaiter) unblockListeners(ctx context.Context, begin bool) error {
+	if !begin || len(a.settings.Listeners) == 0 {
+		return nil
+	}
+	for table, scope := range a.scopes {
+		page, err := table.Events(ctx, ops.EventsRequest{Where: "state:failed" + scope, Limit: maxRows})
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Events {
+			if a.settings.listener(e.Destination) == nil {
+				continue
+			}
+			if _, err := table.Config().Store.Skip(ctx, store.Target{Destination: e.Destination, ID: e.Row, AsPublished: true}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // isSettled requires two clean passes between which no task has completed and no batch has ended. A task

@@ -40,6 +40,9 @@ var mention = regexp.MustCompile(`--where[ =](?:'[^']*'|\\'|[^\s'])+` +
 	`|(response \(|in time \(|limit is )(timeout):` +
 	`|(\s)(the worker's \w+|[a-z]+(?:[._][a-z]+)+|\x60[^\x60]+\x60 to the source)`)
 
+// retirement matches the advice to retire a destination, which needs its own connection.
+var retirement = regexp.MustCompile(`outrider retire [\w-]+ --dry-run`)
+
 // adaptMessages must be called before the daemon starts.
 func (c *child) adaptMessages(s Settings) {
 	c.out.hints = hintsFor(c.config)
@@ -92,6 +95,7 @@ func (h Hints) Apply(text string) string {
 	}
 	if h.Command != "" { // a cleanup does not run through the child
 		text = strings.ReplaceAll(text, "outrider cleanup run --dry-run;", h.fileAdvice()+", and run: outrider cleanup run --dry-run -c outrider.yaml;")
+		text = retirement.ReplaceAllString(text, "$0 --db DSN")
 	}
 	return mention.ReplaceAllStringFunc(text, func(match string) string {
 		group := mention.FindStringSubmatch(match)

@@ -20,6 +20,7 @@ func TestHints(t *testing.T) {
 		"wait for the worker's timeout":                                    "wait for outrider.worker.timeout",
 		"raise max_connections, or lower max_conns.":                       "raise max_connections, or lower outrider.embedded.max-conns.",
 		"set retention.archive; see docs":                                  "set outrider.retention.archive; see docs",
+		"retire it: outrider retire order-view --dry-run":                  "retire it: '/my $1/ctl' retire order-view --dry-run --db DSN",
 		"add retention.blackouts":                                          "",
 		"schema outrider does not exist":                                   "",
 		"read failed (timeout: 5s)":                                        "",

@@ -208,6 +208,29 @@ func TestListenersRequireTheMigrationMatches(t *testing.T) {
 	})
 }
 
+func TestFailedEventOfAnEarlierTestBlocksNoKey(t *testing.T) {
+	t.Parallel()
+	eachShop(t, func(t *testing.T, s *shop) {
+		for _, eventType := range []string{"Invalid", "Placed"} {
+			in := s.launch(Settings{Mode: modeTest, Listeners: []Listener{{Name: "view"}}}, func(_ *instance, c parentCall) channel.Reply {
+				if c.Type == "Invalid" {
+					return channel.Reply{Status: 422, Body: "no such order"}
+				}
+				return s.accept(c)
+			})
+			in.send(request{AwaitMillis: testkit.Patience.Milliseconds(), Begin: true})
+			in.await("settled")
+			s.publish("1/" + eventType)
+			if in.send(request{AwaitMillis: testkit.Patience.Milliseconds()}); eventType == "Invalid" {
+				in.await("is failed: no such order")
+			} else {
+				s.awaitEffects("view:", "1/Placed")
+			}
+			in.shutDown()
+		}
+	})
+}
+
 func TestInvalidListeners(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "postgres")
