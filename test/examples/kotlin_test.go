@@ -70,7 +70,7 @@ func TestSpringSlowAPIOtherNetworkErrors(t *testing.T) {
 		"unknown host":    {"http://classifier.invalid", "", held},
 		"certificate":     {untrusted.URL, "", held},
 		"connect timeout": {"http://" + fullListener(t), "--spring.http.clients.connect-timeout=1s", held},
-		"read timeout":    {silent.URL, "--spring.http.clients.read-timeout=2s", "attempts = 1 and error like '%ResourceAccessException%'"},
+		"read timeout":    {silent.URL, "--spring.http.clients.read-timeout=2s", "attempts = 1 and error like '%the API call failed%'"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := deploySpring(t, "websites", testdb.MySQL)
