@@ -62,6 +62,7 @@ func TestEveryBlockIsConfigured(t *testing.T) {
 	if len(unused) < 50 {
 		t.Fatalf("found only %d blocks in the configuration's types", len(unused))
 	}
+	delete(unused, reflect.TypeFor[config.Listener]()) // only an embedded child can run it; see package embedded
 	for _, v := range variants {
 		var document any
 		check(t, yaml.Unmarshal(settings{variant: v, TokenHashes: map[string]string{"viewer": ""}}.render(t), &document))
