@@ -170,7 +170,9 @@ def test_running_work_outlives_its_child(rest):
         second.end()
 
 
-def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_event_does_not_start():
+def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_event_does_not_start(monkeypatch):
+    # With Django, an async handler ends only after it has closed its connections, for which it needs the loop.
+    monkeypatch.setattr("outrider._django_connections._db", lambda: None)
     tasks, listeners, release, events = Tasks(), Listeners(), threading.Event(), []
     tasks.handler("Thread")(lambda: None)
 
