@@ -46,6 +46,7 @@ func TestAcceptedConfigurationsStart(t *testing.T) {
 		}
 	}
 	untested := blockTypes(reflect.TypeFor[config.Config]())
+	delete(untested, reflect.TypeFor[config.Listener]()) // only an embedded child can start it
 	started, refused := 0, 0
 	for seed := *configSeed; started < *configCount || len(untested) > 0; seed++ {
 		if seed-*configSeed > 200*uint64(*configCount) {
