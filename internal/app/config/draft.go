@@ -79,6 +79,20 @@ func (b Block) put(key string, value *node) *node {
 // Set replaces the value of a key. Variables in text are not expanded.
 func (b Block) Set(key, text string) { b.put(key, &node{text: strings.ReplaceAll(text, "${", "$${")}) }
 
+// Append adds text to the value of a key, after a space. Only the variables in the existing value are expanded.
+func (b Block) Append(key, text string) {
+	existing := child(b.n, key)
+	if existing != nil && existing.kind != scalar && existing.kind != null {
+		return // Parse reports it
+	}
+	before := b.Text(key)
+	b.Set(key, text)
+	if existing != nil && existing.kind == scalar {
+		value := child(b.n, key)
+		value.text = before + " " + value.text
+	}
+}
+
 // Default sets a key unless it is present.
 func (b Block) Default(key, text string) {
 	if !b.Has(key) {

@@ -55,7 +55,7 @@ func (c *configurer) completeListeners() error {
 		d := c.draft.From("the listener "+l.Name).Item("destinations", l.Name)
 		c.Listeners[i].statesFrom = d.Has("from")
 		if len(l.Types) > 0 {
-			d.Set("match", strings.TrimSpace(strings.ReplaceAll(d.Text("match"), "$${", "${")+" "+typeMatch(l.Types)))
+			d.Append("match", typeMatch(l.Types))
 		}
 	}
 	c.draft.MoveToEnd("destinations", func(d config.Block) bool {

@@ -2,7 +2,11 @@ package embedded
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -229,6 +233,44 @@ func TestFailedEventOfAnEarlierTestBlocksNoKey(t *testing.T) {
 			in.shutDown()
 		}
 	})
+}
+
+func TestMatchOfAListenerKeepsItsVariables(t *testing.T) {
+	t.Setenv("SHOP_TENANT", "acme")
+	s := application()
+	s.Mode, s.Channel, s.Tasks, s.Properties = modeRun, true, nil, map[string]string{"destinations.mail.match": "key:${literal}"}
+	s.Listeners = []Listener{{Name: "view", Types: []string{"Placed", "${HOME}"}}, {Name: "mail", Types: []string{"Paid"}}}
+	s.FileText = `destinations: [{name: view, match: "header.tenant:${SHOP_TENANT}"}, {name: of-a-newer-instance, listener: {}}]`
+	files := &certificateFiles{onlyNames: true}
+	draft, err := configure(s, files, &login{files: files}, func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	parsed, err := draft.Parse()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, d := range parsed.Destinations {
+		got = append(got, d.Match.String())
+	}
+	if want := []string{"header.tenant:acme type:${HOME},Placed", "key:${literal} type:Paid"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSeparateRelayRefusesAListener(t *testing.T) {
+	t.Parallel()
+	s, file := newShop(t, "postgres"), filepath.Join(t.TempDir(), "outrider.yaml")
+	s.operate("migrate", "up")
+	text := fmt.Appendf(nil, "{listen: 'off', sources: [{name: s, postgres: {dsn: %q}}], destinations: [{name: view, listener: {}}]}", s.dsn)
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	output, err := exec.CommandContext(t.Context(), testkit.Program(t), "run", "-c", file).CombinedOutput()
+	if err == nil || !strings.Contains(string(output), "only in its application's embedded mode") {
+		t.Errorf("got %v:\n%s", err, output)
+	}
 }
 
 func TestInvalidListeners(t *testing.T) {
