@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,6 +26,9 @@ var holdingStatuses = []int{401, 402, 403, 407, 429, 502, 503, 521, 522, 523, 52
 // accountProblems are what AI providers put in the body if they report such a problem with status 400.
 var accountProblems = []string{"API usage limits", "credit balance is too low", "API_KEY_INVALID", "billing_hard_limit_reached", "billing_not_active"}
 
+// urlQuery matches the query of a URL that a body quotes. It can contain a key, and the error is stored.
+var urlQuery = regexp.MustCompile(`(/[^\s?"]*)\?[^\s"]+`)
+
 // APIOutcome returns a handler's error for an API's response, or nil for a 2xx status. A limit, an outage
 // or a problem with the account is a HoldType, with the delay of Retry-After. Any other response uses an
 // attempt, because the call may have been paid. header can be nil.
@@ -34,7 +38,7 @@ func APIOutcome(status int, header http.Header, body []byte) error {
 	}
 	err := fmt.Errorf("the API answered %d", status)
 	if len(body) > 0 {
-		err = fmt.Errorf("%w: %.*s", err, maxAPIMessage, body)
+		err = fmt.Errorf("%w: %s", err, urlQuery.ReplaceAllString(fmt.Sprintf("%.*s", maxAPIMessage, body), "$1"))
 	}
 	mentions := func(problem string) bool { return bytes.Contains(body, []byte(problem)) }
 	if slices.Contains(holdingStatuses, status) || status == http.StatusBadRequest && slices.ContainsFunc(accountProblems, mentions) {

@@ -52,6 +52,14 @@ func TestAPIOutcome(t *testing.T) {
 	}
 }
 
+func TestAPIOutcomeStoresNoQuery(t *testing.T) {
+	t.Parallel()
+	err := task.APIOutcome(http.StatusNotFound, nil, []byte(`{"error":"why? no route /v1/ask?key=hunter2","code":7}`))
+	if want := `the API answered 404: {"error":"why? no route /v1/ask","code":7}`; err.Error() != want {
+		t.Errorf("got %q, want %q", err, want)
+	}
+}
+
 // serveRaw returns the address of a server that passes each connection to serve, and then closes it.
 func serveRaw(t *testing.T, serve func(*net.TCPConn)) string {
 	t.Helper()
