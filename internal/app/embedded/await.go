@@ -140,6 +140,8 @@ func (a *awaiter) unblockListeners(ctx context.Context, begin bool) error {
 			if _, err := table.Config().Store.Skip(ctx, store.Target{Destination: e.Destination, ID: e.Row, AsPublished: true}); err != nil {
 				return err
 			}
+			a.log.Warn("discarded an event that had failed before this test", "listener", e.Destination, "row", e.Row,
+				"hint", "unless a test has written it, replay it and give the tests their own database")
 		}
 	}
 	return nil
