@@ -29,7 +29,7 @@ func (c *child) checkListeners(ctx context.Context) error {
 		if !slices.ContainsFunc(c.config.DestinationsOf(source.Name), func(d config.Destination) bool { return d.Listener != nil }) {
 			continue
 		}
-		registered, err := drivers.ReadRegistration(ctx, *source)
+		registered, err := drivers.ReadRelayState(ctx, *source)
 		if err != nil {
 			return fmt.Errorf("read the destinations of source %s: %w", source.Name, drivers.Explain(err))
 		}
@@ -50,7 +50,7 @@ func (c *child) checkListeners(ctx context.Context) error {
 	return nil
 }
 
-func (c *child) checkStart(source *config.Source, d *config.Destination, registered drivers.Registration) error {
+func (c *child) checkStart(source *config.Source, d *config.Destination, registered drivers.RelayState) error {
 	l := c.settings.listener(d.Name)
 	switch {
 	case source.Table != nil && !l.inFile:

@@ -17,7 +17,7 @@ const UNREPORTABLE = textResponse(500, "the handler threw an exception that coul
 
 /**
  * Answers the calls of one child. Each call begins in its own callback of the event loop, and each reply is written at once.
- * The outcome of a handler that has finished is therefore on its way before the next handler can block the loop.
+ * The outcome of a handler that has finished is therefore sent before the next handler can block the loop.
  */
 export class Channel {
   private readonly reader: MessageReader;

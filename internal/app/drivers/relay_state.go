@@ -10,8 +10,8 @@ import (
 	"github.com/outrider-dev/outrider/migrate"
 )
 
-// Registration is what relays have recorded in the database of a source.
-type Registration struct {
+// RelayState is what relays have recorded in the database of a source.
+type RelayState struct {
 	// Destinations are the names that have a position.
 	Destinations []string
 	// LacksMatches reports that the tables exist, but without the migration matches.
@@ -20,9 +20,9 @@ type Registration struct {
 	RowLayout, HasEvents bool
 }
 
-// ReadRegistration works before a source's migrations. Tables that are missing or not accessible
+// ReadRelayState works before a source's migrations. Tables that are missing or not accessible
 // count as empty, because a later step of the start creates them or reports the error.
-func ReadRegistration(ctx context.Context, s config.Source) (r Registration, err error) {
+func ReadRelayState(ctx context.Context, s config.Source) (r RelayState, err error) {
 	if s.Copies != nil {
 		if exists, err := HasCopySchema(ctx, s.Copies); err != nil || !exists {
 			return r, err
@@ -41,7 +41,7 @@ func ReadRegistration(ctx context.Context, s config.Source) (r Registration, err
 	return r, err
 }
 
-func (r *Registration) read(ctx context.Context, db *sql.DB, s config.Source) error {
+func (r *RelayState) read(ctx context.Context, db *sql.DB, s config.Source) error {
 	names, relays := "outbox_leases", "outbox_relays"
 	switch {
 	case s.Table != nil:
@@ -76,7 +76,7 @@ func (r *Registration) read(ctx context.Context, db *sql.DB, s config.Source) er
 	return r.readRelays(ctx, db, relays)
 }
 
-func (r *Registration) readRelays(ctx context.Context, db *sql.DB, table string) error {
+func (r *RelayState) readRelays(ctx context.Context, db *sql.DB, table string) error {
 	rows, err := db.QueryContext(ctx, "select * from "+table+" where 1 = 0") //nolint:gosec // table is a constant
 	if err != nil {
 		return err
