@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -24,6 +27,24 @@ func ownMariaDB(t *testing.T, options ...string) *testdb.MySQLServer {
 	t.Cleanup(server.Kill)
 	server.Start(t, options...)
 	return server
+}
+
+// startListeners returns the output of an embedded child, which it stops once that is ready.
+func startListeners(t *testing.T, dsn, listeners string) (output string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), testkit.Program(t), "embedded")
+	input, inputErr := cmd.StdinPipe()
+	pipe, pipeErr := cmd.StdoutPipe()
+	if err := errors.Join(inputErr, pipeErr, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprintf(input, `{"mode": "run", "dsn": %q, "create_tables": true, "channel": true, "listeners": [%s]}`+"\n", dsn, listeners)
+	for lines := bufio.NewScanner(pipe); lines.Scan(); {
+		if output += "\n" + lines.Text(); strings.HasPrefix(lines.Text(), "ready ") {
+			input.Close()
+		}
+	}
+	return fmt.Sprint(output, "\n", cmd.Wait())
 }
 
 func TestOneNodeOfGalera(t *testing.T) {
@@ -62,6 +83,14 @@ func TestOneNodeOfGalera(t *testing.T) {
 		if !strings.Contains(output, "serves one destination") || strings.Contains(output, "--set positions") {
 			t.Errorf("%s with two destinations: %s", command, output)
 		}
+	}
+
+	root.exec(t, "create database views")
+	if output := startListeners(t, server.DSN("views"), `{"name": "view"}`); !strings.Contains(output, "\nready ") {
+		t.Errorf("one listener: %s", output)
+	}
+	if output := startListeners(t, server.DSN("views"), `{"name": "view"}, {"name": "mail", "from": "now"}`); !strings.Contains(output, "serves one destination") {
+		t.Errorf("two listeners: %s", output)
 	}
 
 	db, err := mystore.OpenDB(events.owner)
