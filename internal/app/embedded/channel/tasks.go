@@ -3,8 +3,10 @@ package channel
 import (
 	"encoding/json/jsontext"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,12 +47,15 @@ func describeRequest(req *http.Request) (kind string, object, payload []byte, er
 	} else if req.Method == http.MethodOptions {
 		return "probe", []byte("{}"), nil, nil
 	}
-	// Encoding a map would take a tenth of the child's time for a task.
+	// json.Marshal would take a tenth of the child's time for a task. The names are sorted,
+	// because Node.js parses an object much faster if it has seen the same order before.
+	names := slices.AppendSeq(make([]string, 0, len(req.Header)), maps.Keys(req.Header))
+	slices.Sort(names)
 	object = append(make([]byte, 0, 768), `{"headers":`...)
 	separator := byte('{')
-	for name, values := range req.Header {
+	for _, name := range names {
 		object = append(appendText(append(object, separator), strings.ToLower(name)), ':')
-		object, separator = appendText(object, values[0]), ','
+		object, separator = appendText(object, req.Header[name][0]), ','
 	}
 	payload = make([]byte, req.ContentLength)
 	_, err = io.ReadFull(req.Body, payload)
