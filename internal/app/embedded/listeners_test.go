@@ -18,9 +18,21 @@ import (
 	"github.com/outrider-dev/outrider/route"
 )
 
+// eachShop runs a test on both databases, or on one of them in the short form.
 func eachShop(t *testing.T, test func(*testing.T, *shop)) {
 	t.Helper()
-	for dialect := range shopDatabases {
+	inShops(t, testkit.Variants(t, "postgres", "mysql"), test)
+}
+
+// bothShops is for a test whose subject differs between the stream layout and MySQL's row layout.
+func bothShops(t *testing.T, test func(*testing.T, *shop)) {
+	t.Helper()
+	inShops(t, []string{"postgres", "mysql"}, test)
+}
+
+func inShops(t *testing.T, dialects []string, test func(*testing.T, *shop)) {
+	t.Helper()
+	for _, dialect := range dialects {
 		t.Run(dialect, func(t *testing.T) {
 			t.Parallel()
 			test(t, newShop(t, dialect))
@@ -75,7 +87,7 @@ func TestListenersAreDestinations(t *testing.T) {
 
 func TestNewListenerSaysWhereItBegins(t *testing.T) {
 	t.Parallel()
-	eachShop(t, func(t *testing.T, s *shop) {
+	bothShops(t, func(t *testing.T, s *shop) {
 		in := s.start(Listener{Name: "view"})
 		s.publish("1/Placed")
 		s.awaitEffects("view:", "1/Placed")
@@ -150,7 +162,7 @@ func TestOnlyAFailureOfAListenerUsesAnAttempt(t *testing.T) {
 
 func TestEventThatKillsTheApplicationFails(t *testing.T) {
 	t.Parallel()
-	eachShop(t, func(t *testing.T, s *shop) {
+	bothShops(t, func(t *testing.T, s *shop) {
 		s.start(Listener{Name: "view"}).shutDown()
 		s.publish("1/Fatal", "1/Paid", "2/Placed")
 		settings := Settings{Listeners: []Listener{{Name: "view"}}, FileText: "relay: {max_starts: 1, lease_ttl: 3s, grace: 1s}",
