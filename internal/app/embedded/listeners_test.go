@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/route"
 )
 
@@ -275,8 +276,8 @@ func TestSeparateRelayRefusesAListener(t *testing.T) {
 	t.Parallel()
 	s, file := newShop(t, "postgres"), filepath.Join(t.TempDir(), "outrider.yaml")
 	s.operate("migrate", "up")
-	text := fmt.Appendf(nil, "{listen: 'off', sources: [{name: s, postgres: {dsn: %q}}], destinations: [{name: view, listener: {}}]}", s.dsn)
-	if err := os.WriteFile(file, text, 0o600); err != nil {
+	text := patient.YAML(fmt.Sprintf("listen: 'off'\nsources: [{name: s, postgres: {dsn: %q}}]\ndestinations: [{name: view, listener: {}}]\n", s.dsn))
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	output, err := exec.CommandContext(t.Context(), testkit.Program(t), "run", "-c", file).CombinedOutput()
