@@ -86,11 +86,12 @@ func TestOneNodeOfGalera(t *testing.T) {
 	}
 
 	root.exec(t, "create database views")
-	if output := startListeners(t, server.DSN("views"), `{"name": "view"}`); !strings.Contains(output, "\nready ") {
-		t.Errorf("one listener: %s", output)
-	}
-	if output := startListeners(t, server.DSN("views"), `{"name": "view"}, {"name": "mail", "from": "now"}`); !strings.Contains(output, "serves one destination") {
-		t.Errorf("two listeners: %s", output)
+	for _, start := range [][2]string{
+		{`{"name": "view"}`, "\nready "}, {`{"name": "view"}, {"name": "mail", "from": "now"}`, "serves one destination"}, {`{"name": "view"}`, "\nready "},
+	} {
+		if output := startListeners(t, server.DSN("views"), start[0]); !strings.Contains(output, start[1]) {
+			t.Errorf("the listeners %s: %s", start[0], output)
+		}
 	}
 
 	db, err := mystore.OpenDB(events.owner)

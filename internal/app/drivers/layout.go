@@ -53,6 +53,17 @@ func requireStreamLayout(ctx context.Context, s config.Source) error {
 	return outrider.WithHint(fmt.Errorf("the configuration requires the stream layout, but %w", err), outrider.Hint(err))
 }
 
+// CanConvert reports whether a MySQL outbox lacks the stream layout, on a server that allows it.
+func CanConvert(ctx context.Context, s config.Source) bool {
+	db, err := mysqlOf(s).openDB(forOperations)
+	if err != nil {
+		return false
+	}
+	defer db.Close() // nothing was written
+	layout, err := migrate.ReadLayout(ctx, db)
+	return err == nil && layout != migrate.StreamLayout && checkStreamServer(ctx, db) == nil
+}
+
 // checkStreamServer returns an error with a hint if a cluster does not allow the stream layout.
 func checkStreamServer(ctx context.Context, db *sql.DB) error {
 	return myorder.CheckServer(sqldb.New(db, outrider.MySQL, sqldb.Options{}).With(ctx))

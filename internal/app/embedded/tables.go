@@ -110,8 +110,7 @@ func (c *child) needsOwner(ctx context.Context, err error) bool {
 	case hasCopies:
 		return outdated || errors.Is(err, errCannotCreate) || drivers.CheckTables(ctx, copies) != nil
 	}
-	layout, unreadable := drivers.ReadLayout(ctx, first)
-	return unreadable == nil && layout != migrate.StreamLayout
+	return drivers.CanConvert(ctx, first)
 }
 
 // writeMigrationFile writes the first source and its destinations, without the keys that can need other variables or files.
