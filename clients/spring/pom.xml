@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.outrider-dev</groupId>
   <artifactId>outrider-spring-boot-starter</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>Outrider Spring Boot starter</name>
   <description>Enqueues Outrider events and tasks, serves tasks, and deduplicates messages.</description>
   <!-- Maven Central requires these. package-embedded copies the lines from url to scm. -->

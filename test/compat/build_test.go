@@ -28,7 +28,8 @@ var (
 	seventhRelease = newRelease("6d95986") // 0.7.0 has the schemas of 0.4.0: stored IDs on MySQL, and task groups, priorities and schedules
 	eighthRelease  = newRelease("ec85665") // 0.8.0 adds archive expiry, and embedded mode for Python and Node.js, without a migration
 	ninthRelease   = newRelease("d518504") // 0.9.0 adds archive notes and shared limits, without a migration
-	releases       = []*build{firstRelease, secondRelease, thirdRelease, seventhRelease, eighthRelease, ninthRelease}
+	tenthRelease   = newRelease("282e58f") // 0.10.0 adds matches, outcomes and batches, listeners, and archive records
+	releases       = []*build{firstRelease, secondRelease, thirdRelease, seventhRelease, eighthRelease, ninthRelease, tenthRelease}
 	current        = &build{name: "current", bin: sync.OnceValues(buildCurrent)}
 )
 

@@ -15,12 +15,7 @@ import (
 
 // upgradeSteps are the exceptions to the first promise: the edits that the previous release's examples
 // and manual need. Each is a step in the newest entry of the changelog, which contains its name.
-var upgradeSteps = []struct{ name, pattern, replacement string }{
-	{"`RequireTransaction`", `RequireTransaction: true,?`, ""},
-	{"`FromEarliest`", `FromEarliest: true,`, ""},
-	{"`startDelivery`", `startDelivery\(\{ handlers`, "startDelivery({ db: process.env.TEST_DATABASE_URL, handlers"},
-	{"`order: [created_at, id]`", `(name: outbox_events\s+order: \[created_at)\]`, "$1, id]"},
-}
+var upgradeSteps = []struct{ name, pattern, replacement string }{}
 
 // The examples of the previous release, and the programs and configurations of its manual, compile and load with this tree.
 func TestPreviousManual(t *testing.T) {

@@ -17,7 +17,7 @@ repositories {
 
 dependencies {
     implementation(platform("org.springframework.boot:spring-boot-dependencies:4.2.1"))
-    implementation("io.github.outrider-dev:outrider-spring-boot-embedded:0.10.0")
+    implementation("io.github.outrider-dev:outrider-spring-boot-embedded:0.11.0")
     implementation("org.springframework.boot:spring-boot-starter-webmvc")
     implementation("org.springframework.boot:spring-boot-starter-restclient")
     implementation("org.springframework.boot:spring-boot-starter-data-jpa")

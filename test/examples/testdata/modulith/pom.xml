@@ -17,7 +17,7 @@
     <dependency>
       <groupId>io.github.outrider-dev</groupId>
       <artifactId>outrider-spring-boot-embedded</artifactId>
-      <version>0.10.0</version>
+      <version>0.11.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.modulith</groupId>
