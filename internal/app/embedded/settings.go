@@ -118,9 +118,19 @@ type Listener struct {
 	Types []string `json:"types"`
 	// From is the destination's key from, or empty. The file and the properties override it.
 	From string `json:"from"`
+	// TypeFrom has an entry for each method or function that states where its own types begin.
+	TypeFrom []TypeFrom `json:"type_from"`
 
 	// configure sets these.
 	inFile, statesFrom bool
+}
+
+// TypeFrom states where some of a listener's types begin.
+type TypeFrom struct {
+	// Types is empty for a method that receives all other types.
+	Types []string `json:"types"`
+	// From is "earliest" or "now".
+	From string `json:"from"`
 }
 
 // request is a later message of the parent.
