@@ -83,6 +83,9 @@ func (s *selector) readTable(ctx context.Context) error {
 		if err := s.add(ctx, selectedEvent{Scanned: e}); err != nil {
 			return err
 		}
+		if limit := s.request.limit; limit > 0 && s.summary.Events >= limit {
+			break
+		}
 	}
 	return s.countUnmatchedIDs(ctx)
 }

@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -72,6 +73,9 @@ func (op *storedOperation) start(actor Actor, r StartRequest, p OperationPolicy)
 	op.RequestedBy, op.Reason, op.Ticket = actor.Name, strings.TrimSpace(r.Reason), strings.TrimSpace(r.Ticket)
 	op.Rate, op.MaxFailureShare = cmp.Or(r.Rate, op.Rate), cmp.Or(r.MaxFailureShare, p.MaxFailureShare)
 	op.StallTimeout, op.History = p.StallTimeout, p.History
+	if r.unattended {
+		op.StallTimeout = math.MaxInt64
+	}
 	if op.verb().delivers() {
 		op.Canary = max(0, cmp.Or(r.Canary, p.Canary))
 	}

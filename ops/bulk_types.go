@@ -74,6 +74,9 @@ type PreviewRequest struct {
 	AsPublished bool `json:"as_published,omitempty"`
 	// Rate is the default for StartRequest.Rate, and the basis of the estimate.
 	Rate float64 `json:"rate,omitempty"`
+
+	// limit, unless 0, ends the search of the table once about this many events are eligible.
+	limit int64
 }
 
 // Preview describes what an operation would change.
@@ -207,6 +210,9 @@ type StartRequest struct {
 	// Canary and MaxFailureShare override those of the OperationPolicy, unless 0.
 	Canary          int     `json:"canary,omitempty"`
 	MaxFailureShare float64 `json:"max_failure_share,omitempty"`
+
+	// unattended keeps the operation from pausing when it makes no progress, because nobody would resume it.
+	unattended bool
 }
 
 // Operation is the state of a bulk operation.

@@ -22,7 +22,7 @@ var reasonOrder = []string{
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "batch-stuck", "stuck-publishing", "keys-blocked", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "failure-handler-missing", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
 	"task-snoozing-long", "tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "table-unserved", "rows-uncommitted",
-	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
+	"capture-unverified", "capture-owner-denied", "rows-expired", "archive-failed", "cleanup-failed", "type-excluded", "events-missed", "matches-differed", "events-filtered", "rows-discarded",
 	"replay-running",
 }
 
@@ -40,7 +40,7 @@ var unfounded = map[string][]string{
 
 // symptoms has, for some codes, the causes from which they follow if the destination is the same.
 var symptoms = map[string][]string{"breaker-open": {"delivery-failing"}, "keys-blocked": {"delivery-failing", "failed-events", "host-backlog", "key-busy", "limit-reached"},
-	"events-filtered": {"events-missed"}}
+	"events-filtered": {"events-missed", "type-excluded"}}
 
 // Reasons is the diagnosis of a table: why its events or tasks are late, undelivered or at risk of
 // either, cause before symptom. A report that cannot be read is itself a reason.

@@ -37,8 +37,12 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events), heldByMinAge(d.Name, page))
 		}
 	}
+	excluded, err := q.checkListeners(ctx, s)
+	if err != nil {
+		return findings, err
+	}
 	missed, err := q.checkMatchPeriods(ctx, s, settings)
-	return append(findings, missed...), err
+	return slices.Concat(findings, excluded, missed), err
 }
 
 func withDelivery(events []store.Scanned, d store.Delivery) []store.Scanned {

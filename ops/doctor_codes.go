@@ -55,7 +55,7 @@ var findingCodes = map[Severity][]string{
 		"capture-wal-unlimited", "capture-messages-public", "capture-publication-wide", "capture-user-unverified",
 		"aws-credentials", "ids-can-repeat", "rows-discarded", "events-filtered", "probe-unanswered", "schedule-skipping",
 		"published-elsewhere", "ids-repeated", "events-young", "adopted-partial-index", "schedule-undeclared", "tasks-interrupted",
-		"cleanup-keeps-rows", "matches-differed", "replay-running", "task-snoozing-long",
+		"cleanup-keeps-rows", "matches-differed", "type-excluded", "replay-running", "task-snoozing-long",
 	},
 }
 

@@ -75,7 +75,7 @@ func (r *matchRecorder) update(ctx context.Context, mayClose bool) (open bool, _
 	if err != nil {
 		return false, err
 	}
-	reported, err := r.reportedMatches(ctx)
+	reported, err := r.q.reportedMatches(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -96,8 +96,9 @@ func (r *matchRecorder) update(ctx context.Context, mayClose bool) (open bool, _
 	return open, err
 }
 
-func (r *matchRecorder) reportedMatches(ctx context.Context) (map[string][]string, error) {
-	reports, err := r.q.service.table().Reports(ctx)
+// reportedMatches returns the matches of the running relays, by destination.
+func (q *Queries) reportedMatches(ctx context.Context) (map[string][]string, error) {
+	reports, err := q.service.table().Reports(ctx)
 	matches := map[string][]string{}
 	for _, report := range reports {
 		for _, s := range report.Settings {
@@ -139,7 +140,7 @@ func (r *matchRecorder) close(ctx context.Context, p matchPeriod, final string) 
 		r.q.cfg.Logger.Warn("a relay with another match has excluded events that this match selects", "destination", p.Destination,
 			"hint", "for the command that replays them, run: outrider status")
 	}
-	reported, err := r.reportedMatches(ctx)
+	reported, err := r.q.reportedMatches(ctx)
 	if err != nil {
 		return err
 	}

@@ -65,6 +65,7 @@ func (e *SyntaxError) Error() string {
 // field is a part of an event that a term or a template can name.
 type field struct {
 	get    func(*outrider.Record) string
+	name   string // set if get is
 	header string // the name, if get is nil
 }
 
@@ -98,7 +99,7 @@ func parseField(input, name string, column int) (field, error) {
 		return field{header: header}, nil
 	}
 	if get, ok := fields[name]; ok {
-		return field{get: get}, nil
+		return field{get: get, name: name}, nil
 	}
 	near := nearest(name, append([]string{"aggregate"}, fieldNames...))
 	if near == "" {

@@ -18,8 +18,7 @@ import (
 
 // Destination receives events. Set exactly one of Func, Sink and URL.
 //
-// A new destination starts at the earliest stored event. For other settings, such as from,
-// order or source, give the file a destination of the same name without a sink block.
+// For other settings, such as order or source, give the file a destination of the same name without a sink block.
 type Destination struct {
 	// Name is the name under which delivery progress is stored, so renaming creates a new
 	// destination. Up to 63 lowercase letters, digits, - and _. Required.
@@ -44,6 +43,16 @@ type Destination struct {
 	// Match selects events, as in "type:Order* !header.tenant:acme". Default: every event.
 	Match string
 
+	// From is where a new destination begins. The first destinations of an outbox default to Earliest.
+	// One that is added or renamed later must set it if events are stored, or New fails.
+	// It has no effect after the destination's first start.
+	From Start
+
+	// TypeFrom is where the types begin that a release adds to the Match of an existing Func. New fails
+	// if such a type has no entry. With Earliest, the function gets the type's stored events, including
+	// those that older instances have excluded. The key is "*" if Match no longer names any types.
+	TypeFrom map[string]Start
+
 	// Retry is the retry policy. A zero field has the file's value, or else the default. Cap must be at least Base.
 	Retry relay.Retry
 
@@ -55,7 +64,11 @@ type Destination struct {
 }
 
 func (d Destination) program(log *slog.Logger) (p config.ProgramDestination, err error) {
-	p = config.ProgramDestination{Name: d.Name, URL: d.URL, Sink: d.Sink, Retry: d.Retry, SLA: d.sla()}
+	p = config.ProgramDestination{Name: d.Name, URL: d.URL, Sink: d.Sink, Retry: d.Retry, SLA: d.sla(),
+		From: string(d.From), Func: d.Func != nil, TypeFrom: map[string]string{}}
+	for name, from := range d.TypeFrom {
+		p.TypeFrom[name] = string(from)
+	}
 	if err := d.validate(); err != nil {
 		return p, err
 	}
@@ -93,6 +106,9 @@ func (d Destination) validate() error {
 		if age < time.Second {
 			return fmt.Errorf("TypeSLAs[%q] is %v; expected at least 1s", name, age)
 		}
+	}
+	if err := d.validateStarts(); err != nil {
+		return err
 	}
 	given := 0
 	for _, set := range []bool{d.Func != nil, d.Sink != nil, d.URL != ""} {

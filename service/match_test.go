@@ -38,7 +38,7 @@ func newInstances(t *testing.T) *instances {
 	check(t, err)
 	t.Cleanup(func() { db.Close() })
 	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, To: 4})))
-	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Ops})))
+	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Ops, To: 7})))
 	return &instances{T: t, db: db, config: service.Config{Database: url, AdminToken: adminToken, SkipMigrations: true}}
 }
 

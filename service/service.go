@@ -64,12 +64,12 @@ func New(ctx context.Context, c Config) (*Service, error) {
 	log := newLogger(c.Logger, cfg)
 	if !c.SkipMigrations {
 		if err := drivers.MigrateAll(ctx, cfg, drivers.StartupMigration{Payload: c.Outbox.Payload}, log); err != nil {
-			return nil, s.redact(err)
+			return nil, s.redact(c.adviseStart(err))
 		}
 	}
 	s.daemon, err = daemon.NewSupervisor(ctx, daemon.Options{Config: cfg, Logger: log, Stdout: os.Stdout, Version: buildinfo.Version()}, nil)
 	if err != nil {
-		return nil, s.redact(err)
+		return nil, s.redact(c.adviseStart(err))
 	}
 	return s, nil
 }

@@ -69,7 +69,7 @@ func Adhoc(db, to string) (*Config, error) {
 	if err := d.setURL(to); err != nil {
 		return nil, err
 	}
-	d.Name, d.Source = Dev, s.Name
+	d.Name, d.Source, d.From = Dev, s.Name, "earliest"
 	c.Destinations = []Destination{d}
 	c.secrets = append(c.secrets, d.Sink().traits().password)
 	for _, p := range c.check(nil) {

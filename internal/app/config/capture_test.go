@@ -16,7 +16,7 @@ func TestCapture(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := c.Sources[0]; s.Table != nil || s.Captured.Name != "app" || c.Destinations[0].From != "earliest" || c.Destinations[1].From != "now" {
+	if s := c.Sources[0]; s.Table != nil || s.Captured.Name != "app" || c.Destinations[0].From == "now" || c.Destinations[1].From != "now" {
 		t.Errorf("configuration = %+v", c)
 	}
 	for source, want := range map[string]string{

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/outrider-dev/outrider/route"
 )
@@ -149,7 +150,7 @@ func (k *checker) name(path, name string, seen map[string]bool) {
 	case !k.sound(path):
 		return
 	case !nameForm.MatchString(name):
-		k.bad(path, "is %q; expected up to 63 lowercase letters, digits, - and _, starting with a letter or digit", name)
+		k.bad(path, "%v", CheckName(name))
 	case seen[name]:
 		k.bad(path, "%q is used twice; names must be unique", name)
 	}
@@ -345,4 +346,17 @@ func (k *checker) tls(path string, t *TLS) {
 	if t != nil && k.sound(path) && (t.CertFile == "") != (t.KeyFile == "") {
 		k.bad(path, "cert_file and key_file must be set together")
 	}
+}
+
+// CheckName returns an error unless name is valid for a source, destination or worker. The error continues a sentence about the name.
+func CheckName(name string) error {
+	const shown = 70
+	if nameForm.MatchString(name) {
+		return nil
+	}
+	quoted := fmt.Sprintf("%.*q", shown, name)
+	if utf8.RuneCountInString(name) > shown {
+		quoted += "..."
+	}
+	return fmt.Errorf("is %s; expected up to 63 lowercase letters, digits, - and _, starting with a letter or digit", quoted)
 }

@@ -368,6 +368,9 @@ type Destination struct {
 	// Go is the sink that a Go program supplies.
 	Go *GoSink
 
+	// Declared is set if the destination is code of the application: a listener, or a Go function.
+	Declared *DeclaredTypes
+
 	// Filter of terms that must all match, such as `type:Order* !header.tenant:acme`. Other events
 	// are not sent to this destination.
 	Match route.Match `yaml:"match" means:"every event"`
@@ -384,8 +387,9 @@ type Destination struct {
 	// Starting point of a new destination. `earliest` sends all stored events. `now` does not send
 	// events written before the first start, and shows them as EXCLUDED. It has no effect after
 	// the first start, or on the destination that records delivery in the table's rows (MySQL's row layout, and
-	// adopted tables). Required for an adopted table with `delivered: note`, whose rows do not show whether they were sent.
-	From string `yaml:"from" default:"earliest" enum:"earliest|now"`
+	// adopted tables). Required for a destination that is added to an outbox with stored events, and for an adopted
+	// table with `delivered: note`, whose rows do not show whether they were sent.
+	From string `yaml:"from" means:"earliest for the first destinations of an outbox" enum:"earliest|now"`
 
 	// What happens to later events of a key when an event becomes FAILED. With `block`, they wait
 	// for `outrider retry` or `outrider skip`. With `skip`, they are delivered. Changing this

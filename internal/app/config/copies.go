@@ -62,7 +62,7 @@ func (c *Config) SplitDestinations(registered func(Source) string) {
 
 // moveDestination gives d to a derived source. The earliest start among its destinations decides which existing rows are copied.
 func (c *Config) moveDestination(d *Destination, derived *Source) {
-	if d.From == "earliest" {
+	if d.From != "now" {
 		derived.CaptureOptions.Start = "snapshot"
 	}
 	d.Source = derived.Name

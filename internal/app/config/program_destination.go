@@ -3,9 +3,11 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/sink"
@@ -19,6 +21,10 @@ type ProgramDestination struct {
 	Match     *route.Match
 	Retry     relay.Retry
 	SLA       *SLA
+	From      string
+	// Func reports that Sink calls a function of the program. Its types are then those of the match, and TypeFrom applies.
+	Func     bool
+	TypeFrom map[string]string
 }
 
 // destination merges p into one of the first inFile destinations, or appends it.
@@ -43,8 +49,32 @@ func (m merger) destination(p ProgramDestination, inFile int) {
 			m.conflict(path+".match", "Match")
 		}
 	}
+	if p.From != "" {
+		d.From = p.From
+		if m.given(path + ".from") {
+			m.conflict(path+".from", "From")
+		}
+	}
+	if p.Func {
+		m.declareTypes(d, p.TypeFrom, path)
+	}
 	m.retry(&d.Retry, p.Retry, path+".retry")
 	d.SLA = m.sla(d.SLA, p.SLA, path+".sla")
+}
+
+// declareTypes makes a function a listener, whose types are those that its match names.
+func (m merger) declareTypes(d *Destination, typeFrom map[string]string, path string) {
+	d.Declared = &DeclaredTypes{Types: d.Match.Types()}
+	for _, name := range slices.Sorted(maps.Keys(typeFrom)) {
+		value := name // a pattern, as in the match
+		if !slices.Contains(d.Declared.Types, value) {
+			value = LiteralTypes([]string{name})[0]
+		}
+		if !slices.Contains(d.Declared.Types, value) {
+			m.fail(path, fmt.Errorf("TypeFrom has the type %q, but the types of Match are %s", name, strings.Join(d.Declared.Types, ", ")))
+		}
+		d.Declared.Starts = append(d.Declared.Starts, ops.TypeStart{Types: []string{value}, Earliest: typeFrom[name] == "earliest"})
+	}
 }
 
 // sink sets the program's sink. A Kafka URL completes a block without brokers, such as that of adopt --embedded.

@@ -18,7 +18,7 @@ func (s *Source) NeedsFrom() bool { return s.Table != nil && !s.IsTasks() && s.U
 // startingPoint refuses a destination that does not state a from that its source needs.
 func (k startupChecker) startingPoint(i int) {
 	d, path := k.Destinations[i], fmt.Sprintf("destinations[%d].from", i)
-	if _, given := k.at[path]; given || !k.sourceNamed(d.Source).NeedsFrom() {
+	if d.From != "" || !k.sourceNamed(d.Source).NeedsFrom() {
 		return
 	}
 	k.bad(path, "is required, because the rows of table %s do not show whether they were sent; add to destination %s either "+

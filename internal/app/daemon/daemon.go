@@ -185,6 +185,7 @@ func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
 		if conf.IsTasks() {
 			d.workerCleanups.add("source "+conf.Name, s.close)
 		} else {
+			s.destinations, s.listeners = c.DestinationsOf(conf.Name), c.ListenersOf(conf)
 			d.cleanups.add("source "+conf.Name, s.close)
 		}
 		wg.Go(func() { errs[i] = s.open(ctx) })

@@ -15,10 +15,18 @@ import (
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
 	refresh := func(report *pauses.Report) { report.RenewalLimit = r.Health().RenewalLimit }
 	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name, Refresh: refresh}, r.SetPaused, func(service *drivers.Service) error {
-		stop := service.RecordMatches(connpool.As(ctx, connpool.Background), s.settings, r.Health)
+		background := connpool.As(ctx, connpool.Background)
+		stop := service.RecordMatches(background, s.settings, r.Health)
 		defer stop()
+		stopFollowing, err := service.FollowListeners(background, s.listeners, r.Health)
+		if err == nil {
+			defer stopFollowing()
+		}
 		if ctx.Err() != nil {
 			return nil // it was stopped before it could start
+		}
+		if err != nil {
+			return err
 		}
 		return r.Run(ctx)
 	})

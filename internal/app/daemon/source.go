@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -34,6 +35,9 @@ type source struct {
 	workers sourceWorkers
 	// settings are reported to operators.
 	settings []ops.DeliverySettings
+	// destinations and listeners are empty for a task table.
+	destinations []config.Destination
+	listeners    []ops.Listener
 	// maxAttempts is the highest limit of the workers or destinations.
 	maxAttempts int
 
@@ -51,7 +55,8 @@ func (s *source) open(ctx context.Context) error {
 	if err != nil {
 		return s.failed(err)
 	}
-	if err := drivers.StartRefusal(ctx, s.conf); err != nil { // the database may have been unreachable at startup
+	// The database may have been unreachable at startup.
+	if err := cmp.Or(drivers.StartRefusal(ctx, s.conf), drivers.CheckNewDestinations(ctx, s.conf, s.destinations)); err != nil {
 		return s.failed(errors.Join(err, st.Close()))
 	}
 	s.store = st

@@ -1,6 +1,7 @@
 package drivers
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -16,8 +17,13 @@ import (
 // See config.Config.Check. It first applies SplitDestinations to c.
 func Check(ctx context.Context, c *config.Config, p config.Purpose) ([]config.Warning, error) {
 	warnings, err := check(ctx, c, p, p == config.ToValidate)
+	if err == nil && p == config.ToMigrate { // a migration can already copy or hand over the stored events
+		err = refuseSources(c.Sources, func(s config.Source) error { return refuseNewDestinations(ctx, c, s) })
+	}
 	if err == nil && p == config.ToRun {
-		err = refuseSources(ctx, c.Sources)
+		err = refuseSources(c.Sources, func(s config.Source) error {
+			return cmp.Or(StartRefusal(ctx, s), refuseNewDestinations(ctx, c, s), refuseAddedTypes(ctx, c, s))
+		})
 		for _, s := range c.WithTaskTables(c.Sources...) {
 			if err == nil {
 				err = refuseFailureHandlers(ctx, c, s)

@@ -196,6 +196,9 @@ func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options M
 			return changed, err
 		}
 	}
+	if err := options.checkConversion(ctx, db); err != nil {
+		return changed, err
+	}
 	_, err = EnsureStreamLayout(ctx, db, src.Copies.Destinations)
 	return changed, err
 }

@@ -77,6 +77,9 @@ func (s sourceChecks) start(ctx context.Context) (findings []ops.Finding, _ erro
 		findings = append(findings, ops.Finding{Code: "config-invalid", Message: "the source does not start: " + message,
 			Fix: "make this change; see docs/reference/mappings.md"})
 	}
+	if err := refuseNewDestinations(ctx, s.config, s.source); err != nil {
+		findings = append(findings, ConfigFinding(fmt.Errorf("the source does not start: %w", err)))
+	}
 	return findings, nil
 }
 

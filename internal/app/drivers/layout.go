@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
@@ -32,6 +34,31 @@ func EnsureStreamLayout(ctx context.Context, db *sql.DB, destinations []config.D
 	}
 	return migrate.Convert(ctx, db, o)
 }
+
+// checkConversion refuses a conversion by a start whose login lacks PROCESS. The relay has the same login, and
+// would stop delivering some time later. migrate up can have another login than the relay, so it is not refused.
+func (m MigrateOptions) checkConversion(ctx context.Context, db *sql.DB) error {
+	if !m.AtStartup || m.ForTests {
+		return nil
+	}
+	if err := checkStreamServer(ctx, db); err != nil {
+		return err
+	}
+	err := myorder.CheckProcess(sqldb.New(db, outrider.MySQL, sqldb.Options{}).With(ctx))
+	if !errors.Is(err, myorder.ErrNoProcess) {
+		return err
+	}
+	var account string
+	if err := db.QueryRowContext(ctx, "select current_user()").Scan(&account); err != nil {
+		return err
+	}
+	user, host, _ := strings.CutLast(account, "@")
+	quote := sqldb.For(outrider.MySQL).Literal
+	return outrider.WithHint(ErrNoProcess, fmt.Sprintf("as an administrator, run: GRANT PROCESS ON *.* TO %s@%s;", quote(user), quote(host)))
+}
+
+// ErrNoProcess is the error of a start that would convert a MySQL outbox without the PROCESS privilege.
+var ErrNoProcess = errors.New("several destinations need the stream layout, but the login lacks its PROCESS privilege; the outbox keeps its layout")
 
 // ReadLayout connects to a MySQL source and returns the layout of its native outbox.
 func ReadLayout(ctx context.Context, s config.Source) (migrate.Layout, error) {

@@ -20,6 +20,8 @@ type StartupMigration struct {
 	// Elsewhere has, by source, the registered destinations that the configuration is known to omit.
 	// A conversion of MySQL's outbox keeps their positions instead of refusing it.
 	Elsewhere map[string][]string
+	// ForTests is MigrateOptions.ForTests.
+	ForTests bool
 }
 
 // MigrateAll checks c, and creates or upgrades what its sources need for all features: their
@@ -49,6 +51,7 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, sta
 	plan := Migration{
 		MigrateOptions: MigrateOptions{
 			AtStartup: true,
+			ForTests:  startup.ForTests,
 			Warn:      func(warning string) { log.Warn("check the capture", "warning", warning) },
 			Postponed: func(err error) {
 				log.Warn("starting without a migration that the next release will require", "error", err, "hint", outrider.Hint(err))

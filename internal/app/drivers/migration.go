@@ -21,6 +21,8 @@ type MigrateOptions struct {
 	CreateOnly bool
 	// AtStartup applies the sets with migrate.UpAtStartup. It requires Postponed.
 	AtStartup bool
+	// ForTests lets AtStartup convert an empty MySQL outbox without the privilege that a long run needs.
+	ForTests bool
 	// Postponed receives the reason for each migration that AtStartup leaves to the operator.
 	Postponed func(error)
 }
@@ -159,6 +161,9 @@ func (r *migrationRun) convert(ctx context.Context) error {
 		return err
 	}
 	if layout != migrate.StreamLayout {
+		if err := r.checkConversion(ctx, r.db); err != nil {
+			return err
+		}
 		r.BeforeConversion()
 	}
 	conversion, err := EnsureStreamLayout(ctx, r.db, r.Destinations)

@@ -6,74 +6,121 @@ import (
 	"slices"
 
 	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/capture"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// RelayState is what relays have recorded in the database of a source.
+// RelayState is what relays have recorded in the database of a source. For an adopted table, only LacksMatches is set.
 type RelayState struct {
 	// Destinations are the names that have a position.
 	Destinations []string
+	// Served reports that a relay has begun to deliver to one of them. A relay registers all its
+	// destinations before that, so Destinations is then not the result of a start that is half done.
+	Served bool
+	// HasEvents reports that the outbox is not empty.
+	HasEvents bool
 	// LacksMatches reports that the tables exist, but without the migration matches.
 	LacksMatches bool
-	// RowLayout reports a MySQL outbox that has not been converted, and HasEvents that such an outbox is not empty.
-	RowLayout, HasEvents bool
+	// RowLayout reports a MySQL outbox that has not been converted.
+	RowLayout bool
 }
 
 // ReadRelayState works before a source's migrations. Tables that are missing or not accessible
 // count as empty, because a later step of the start creates them or reports the error.
-func ReadRelayState(ctx context.Context, s config.Source) (r RelayState, err error) {
-	if s.Copies != nil {
-		if exists, err := HasCopySchema(ctx, s.Copies); err != nil || !exists {
-			return r, err
-		}
-	}
+//
+// Until the outbox for the copies of an adopted table exists, the result describes that table. It
+// always counts as served, because its rows can have been delivered before it was adopted.
+func ReadRelayState(ctx context.Context, s config.Source) (RelayState, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
 	defer cancel()
-	db, _, err := OpenExistingDB(s)
-	if err != nil {
-		return r, err
+	var r RelayState
+	exists, err := true, error(nil)
+	if s.Copies != nil {
+		exists, err = HasCopySchema(ctx, s.Copies)
 	}
-	defer db.Close() // nothing was written
-	if err = r.read(ctx, db, s); sqldb.IsStatementError(err) || sqldb.IsDenied(err) {
-		err = nil
+	if exists && err == nil {
+		err = r.read(ctx, s)
+	}
+	if s.Copies != nil && (!exists && err == nil || isInaccessible(err)) {
+		err = r.readOrigin(ctx, s.Copies)
+	}
+	if isInaccessible(err) {
+		return r, nil
 	}
 	return r, err
 }
 
-func (r *RelayState) read(ctx context.Context, db *sql.DB, s config.Source) error {
-	names, relays := "outbox_leases", "outbox_relays"
-	switch {
-	case s.Table != nil:
+func isInaccessible(err error) bool { return sqldb.IsStatementError(err) || sqldb.IsDenied(err) }
+
+func (r *RelayState) read(ctx context.Context, s config.Source) error {
+	db, _, err := OpenExistingDB(s)
+	if err != nil {
+		return err
+	}
+	defer db.Close() // nothing was written
+	if s.Table != nil {
 		return r.readRelays(ctx, db, "outbox_row_relays")
-	case s.MySQL != nil:
+	}
+	destinations, relays := "select destination, max(epoch) > 0 from outbox_leases group by destination", "outbox_relays"
+	if s.MySQL != nil {
 		layout, err := migrate.ReadLayout(ctx, db)
 		if err != nil {
 			return err
 		}
-		if names, relays = "outbox_stream_leases", "outbox_stream_relays"; layout != migrate.StreamLayout {
-			names, relays, r.RowLayout = "outbox_sources where source = 'outbox_events' and destination <> ''", "outbox_relays", true
-			if err := db.QueryRowContext(ctx, "select exists (select 1 from outbox_events)").Scan(&r.HasEvents); err != nil {
-				return err
-			}
+		r.RowLayout = layout != migrate.StreamLayout
+		if r.RowLayout {
+			destinations = `select destination, exists (select 1 from outbox_leases where epoch > 0)
+				from outbox_sources where source = 'outbox_events' and destination <> ''`
+		} else {
+			// A conversion keeps the position of the row layout's destination, but not its epoch.
+			destinations = "select destination, max(epoch) > 0 or max(base) > 0 from outbox_stream_leases group by destination"
+			relays = "outbox_stream_relays"
 		}
 	}
-	rows, err := db.QueryContext(ctx, "select distinct destination from "+names+" order by 1") //nolint:gosec // names is a constant
+	if err := r.readDestinations(ctx, db, destinations); err != nil {
+		return err
+	}
+	if err := db.QueryRowContext(ctx, "select exists (select 1 from outbox_events)").Scan(&r.HasEvents); err != nil {
+		return err
+	}
+	return r.readRelays(ctx, db, relays)
+}
+
+func (r *RelayState) readDestinations(ctx context.Context, db *sql.DB, query string) error {
+	rows, err := db.QueryContext(ctx, query)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var name string
-		if err := rows.Scan(&name); err != nil {
+		var served bool
+		if err := rows.Scan(&name, &served); err != nil {
 			return err
 		}
 		r.Destinations = append(r.Destinations, name)
+		r.Served = r.Served || served
 	}
-	if err := rows.Err(); err != nil {
+	slices.Sort(r.Destinations)
+	return rows.Err()
+}
+
+func (r *RelayState) readOrigin(ctx context.Context, copies *config.Copies) error {
+	*r = RelayState{Destinations: []string{copies.First.Name}, Served: true}
+	db, dialect, err := OpenApplicationDB(copies.Origin)
+	if err != nil {
 		return err
 	}
-	return r.readRelays(ctx, db, relays)
+	defer db.Close() // nothing was written
+	quote := capture.DB{DB: db, Dialect: dialect}.Quote
+	schema, table := rowstore.CutName(copies.Origin.Table.Name)
+	name := quote(table)
+	if schema != "" {
+		name = quote(schema) + "." + name
+	}
+	return db.QueryRowContext(ctx, "select exists (select 1 from "+name+")").Scan(&r.HasEvents)
 }
 
 func (r *RelayState) readRelays(ctx context.Context, db *sql.DB, table string) error {

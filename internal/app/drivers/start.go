@@ -42,13 +42,13 @@ func StartRefusal(ctx context.Context, s config.Source) error {
 	return nil
 }
 
-// refuseSources returns the StartRefusal of all sources. An unreachable database does not delay the check of the others.
-func refuseSources(ctx context.Context, sources []config.Source) error {
+// refuseSources returns the refusals of all sources. An unreachable database does not delay the check of the others.
+func refuseSources(sources []config.Source, refusal func(config.Source) error) error {
 	errs := make([]error, len(sources))
 	var wg sync.WaitGroup
 	for i, s := range sources {
 		wg.Go(func() {
-			if err := StartRefusal(ctx, s); err != nil {
+			if err := refusal(s); err != nil {
 				errs[i] = fmt.Errorf("source %s: %w", s.Name, err)
 			}
 		})

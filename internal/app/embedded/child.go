@@ -30,6 +30,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 // child is one run.
@@ -100,6 +101,9 @@ func (c *child) describeError(err error) string {
 	}
 	if errors.Is(err, drivers.ErrFailureHandlers) && !sqldb.IsDenied(err) {
 		err = outrider.WithHint(err, c.batchesAdvice())
+	}
+	if added, ok := errors.AsType[*ops.AddedTypeError](err); ok {
+		err = outrider.WithHint(err, c.settings.addedTypeAdvice(added))
 	}
 	if hint := outrider.Hint(err); hint != "" {
 		text += "\nhint: " + hint
@@ -252,7 +256,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 		return nil, err
 	}
 
-	if err := c.checkListeners(ctx); err != nil {
+	if err := c.checkDestinations(ctx); err != nil {
 		return nil, err
 	}
 

@@ -142,7 +142,7 @@ func (s *shop) launch(settings Settings, handle func(*instance, parentCall) chan
 			s.t.Log(in.text())
 		}
 	})
-	settings.Mode, settings.DSN, settings.Client, settings.Channel, settings.CreateTables = cmp.Or(settings.Mode, modeRun), s.dsn, "node", true, true
+	settings.Mode, settings.DSN, settings.Client, settings.Channel, settings.CreateTables = cmp.Or(settings.Mode, modeRun), s.dsn, cmp.Or(settings.Client, "node"), true, true
 	in.send(settings)
 	return in
 }

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -18,6 +18,11 @@ const listenerKey = "listener"
 
 // addListeners gives each listener a destination. It precedes the properties, which can then refer to its name.
 func (c *configurer) addListeners() error {
+	for _, l := range c.Listeners {
+		if err := config.CheckName(l.Name); err != nil {
+			return fmt.Errorf("the name of a listener %w", err)
+		}
+	}
 	switch {
 	case len(c.Listeners) == 0:
 	case c.Mode == modePrint:
@@ -53,9 +58,12 @@ func (c *configurer) completeListeners() error {
 	})
 	for i, l := range c.Listeners {
 		d := c.draft.From("the listener "+l.Name).Item("destinations", l.Name)
-		c.Listeners[i].statesFrom = d.Has("from")
+		c.Listeners[i].inheritsFrom = !d.Has("from") && c.Client != "node"
+		if stated := l.statedFroms(); len(stated) == 1 && c.Listeners[i].inheritsFrom {
+			d.Set("from", stated[0])
+		}
 		if len(l.Types) > 0 {
-			d.Append("match", typeMatch(l.Types))
+			d.Append("match", config.TypeMatch(l.Types))
 		}
 	}
 	c.draft.MoveToEnd("destinations", func(d config.Block) bool {
@@ -73,23 +81,32 @@ func (s Settings) listener(name string) *Listener {
 	return nil
 }
 
-// typeMatch returns the same text for any order of the types, because relays compare their matches as text.
-func typeMatch(types []string) string {
-	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-	values := slices.Compact(slices.Sorted(slices.Values(types)))
-	for i, name := range values {
-		if name == "" || strings.ContainsAny(name, "\"\\*, \t\r\n") {
-			values[i] = `"` + escape.Replace(name) + `"`
-		}
+// statedFroms returns the distinct values of TypeFrom.
+func (l Listener) statedFroms() (values []string) {
+	for _, t := range l.TypeFrom {
+		values = append(values, t.From)
 	}
-	return "type:" + strings.Join(values, ",")
+	return slices.Compact(slices.Sorted(slices.Values(values)))
 }
 
-// connectListeners gives each listener's destination its sink.
+// declaredTypes returns the listener's types as the configuration has them.
+func (l Listener) declaredTypes() *config.DeclaredTypes {
+	declared := &config.DeclaredTypes{Types: config.LiteralTypes(l.Types)}
+	for _, t := range l.TypeFrom {
+		declared.Starts = append(declared.Starts, ops.TypeStart{Types: config.LiteralTypes(t.Types), Earliest: t.From == "earliest"})
+	}
+	return declared
+}
+
+// connectListeners gives each listener's destination its sink and its types. A test records no types,
+// because its database can be that of a developer, and the stored events are not the test's.
 func (c *child) connectListeners() {
 	crashed := sync.OnceFunc(func() { close(c.crashed) })
-	for _, d := range c.config.Destinations {
+	for i, d := range c.config.Destinations {
 		if l := d.Listener; l != nil {
+			if c.settings.Mode != modeTest {
+				c.config.Destinations[i].Declared = c.settings.listener(d.Name).declaredTypes()
+			}
 			l.Sink = c.channel.Listener(channel.ListenerConfig{Name: d.Name, Concurrency: l.Concurrency, Timeout: l.Timeout, Crashed: crashed,
 				MaxAttempts: func(m sink.Message) int { return maxAttempts(d, m) }})
 		}

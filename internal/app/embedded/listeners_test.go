@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
@@ -44,7 +45,7 @@ func inShops(t *testing.T, dialects []string, test func(*testing.T, *shop)) {
 func TestTypesOfAListenerAreText(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"Order*", `a"b\c`, "a,b", "a b", "주문", "${HOME}"} {
-		match, err := route.ParseMatch(typeMatch([]string{name, "Other"}))
+		match, err := route.ParseMatch(config.TypeMatch([]string{name, "Other"}))
 		selects := func(eventType string) bool {
 			return match.Match(&outrider.Record{Event: outrider.Event{Type: eventType}})
 		}
@@ -114,7 +115,7 @@ func TestOldInstanceLeavesANewTypeToTheNewOne(t *testing.T) {
 	t.Parallel()
 	eachShop(t, func(t *testing.T, s *shop) {
 		old := s.start(Listener{Name: "view", Types: []string{"Placed"}})
-		upgraded := s.start(Listener{Name: "view", Types: []string{"Placed", "Paid"}})
+		upgraded := s.start(viewWithPaid("now"))
 		for key := range 8 {
 			s.publish(fmt.Sprint(key, "/Paid"), fmt.Sprint(key, "/Placed"))
 		}
@@ -291,8 +292,12 @@ func TestInvalidListeners(t *testing.T) {
 	s := newShop(t, "postgres")
 	view := []Listener{{Name: "view"}}
 	s.refuses(Settings{Mode: modePrint, Listeners: view}, "runs only in embedded mode")
-	s.refuses(Settings{Listeners: []Listener{{Name: "Order View"}}}, "the listener Order View: ")
-	s.refuses(Settings{Listeners: []Listener{{}}}, "the listener")
+	s.refuses(Settings{Listeners: []Listener{{Name: "Order View"}}}, `the name of a listener is "Order View"; expected`)
+	s.refuses(Settings{Listeners: []Listener{{}}}, `the name of a listener is ""`)
+	s.refuses(Settings{Listeners: []Listener{{Name: "${HOME}"}}}, `the name of a listener is "${HOME}"`)
+	if output := s.refuses(Settings{Listeners: []Listener{{Name: strings.Repeat("x", 10000)}}}, `x"...; expected up to 63`); len(output) > 500 {
+		t.Errorf("the error has %d bytes", len(output))
+	}
 	s.refuses(Settings{Listeners: []Listener{{Name: "view", From: "latest"}}}, "the listener view: ", "earliest")
 	s.refuses(Settings{Listeners: view, Properties: map[string]string{"destinations.view.to": "orders"}}, "another name")
 	s.refuses(Settings{Listeners: view, FileText: "destinations: [{name: view, log: {}}]"}, "keep only one")

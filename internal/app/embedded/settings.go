@@ -122,7 +122,9 @@ type Listener struct {
 	TypeFrom []TypeFrom `json:"type_from"`
 
 	// configure sets these.
-	inFile, statesFrom bool
+	inFile bool
+	// inheritsFrom reports that the destination has no from, except one that it has taken from TypeFrom.
+	inheritsFrom bool
 }
 
 // TypeFrom states where some of a listener's types begin.

@@ -19,6 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/text/shell"
 	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/ops"
 )
 
 // errCannotCreate marks an error that the relay's privileges would not fix.
@@ -36,7 +37,8 @@ func (c *child) createTables(ctx context.Context) error {
 	if other := c.checkOtherSchemas(ctx); other != nil {
 		c.log.Warn("creating a second set of tables: "+other.Error(), "hint", outrider.Hint(other))
 	}
-	err := drivers.MigrateAll(ctx, c.config, drivers.StartupMigration{Payload: payload, ApplicationSets: s.MigrationSets, Elsewhere: c.elsewhere}, c.log)
+	startup := drivers.StartupMigration{Payload: payload, ApplicationSets: s.MigrationSets, Elsewhere: c.elsewhere, ForTests: s.Mode == modeTest}
+	err := drivers.MigrateAll(ctx, c.config, startup, c.log)
 	if !sqldb.IsTableDenied(err) || errors.Is(err, migrate.ErrOlder) {
 		return err
 	}
@@ -105,6 +107,8 @@ func (c *child) needsOwner(ctx context.Context, err error) bool {
 	copies, hasCopies := c.config.CopiesOf(first)
 	outdated := errors.Is(err, capture.ErrNotInstalled) || errors.Is(err, capture.ErrOutdated)
 	switch {
+	case errors.Is(err, drivers.ErrNoProcess), errors.As(err, new(*ops.AddedTypeError)): // their hints have the remedy
+		return false
 	case errors.As(err, new(*config.Error)), c.login.unused, !hasCopies && !first.NeedsStreamLayout(), drivers.CheckTables(ctx, first) != nil:
 		return false
 	case hasCopies:

@@ -24,16 +24,19 @@ var fragments = map[outrider.Dialect]*strings.Replacer{
 		"{now}", sqldb.PostgresClock,
 		"{greatest}", `greatest`,
 		"{unless job exists}", `on conflict do nothing`,
+		"{unless listener exists}", `on conflict do nothing`,
 		"{seconds ago}", `now() - ?::bigint * interval '1 second'`),
 	outrider.MySQL: strings.NewReplacer(
 		"{now}", sqldb.MySQLNow,
 		"{greatest}", `greatest`,
 		"{unless job exists}", `on duplicate key update job = job`,
+		"{unless listener exists}", `on duplicate key update version = version`,
 		"{seconds ago}", `current_timestamp(6) - interval ? second`),
 	outrider.SQLite: strings.NewReplacer(
 		"{now}", sqldb.SQLiteNow,
 		"{greatest}", `max`,
 		"{unless job exists}", `on conflict do nothing`,
+		"{unless listener exists}", `on conflict do nothing`,
 		"{seconds ago}", `cast((julianday('now') - 2440587.5 - ? / 86400.0) * 86400000000 as integer)`),
 }
 

@@ -26,6 +26,7 @@ type DB struct {
 	Audit      Audit
 	Jobs       Jobs
 	Inbox      Inbox
+	Listeners  Listeners
 	Operations Operations
 	Items      Items
 	Retention  Retention
@@ -40,7 +41,7 @@ func New(db *sql.DB, d outrider.Dialect) (*DB, error) {
 	}
 	shared := &database{db: db, dialect: d}
 	return &DB{
-		database: shared, Archives: Archives{shared}, Audit: Audit{shared}, Jobs: Jobs{shared}, Inbox: Inbox{shared},
+		database: shared, Archives: Archives{shared}, Audit: Audit{shared}, Jobs: Jobs{shared}, Inbox: Inbox{shared}, Listeners: Listeners{shared},
 		Operations: Operations{shared}, Items: Items{shared}, Retention: Retention{shared}, Pauses: Pauses{shared}, Samples: Samples{shared},
 	}, nil
 }

@@ -21,6 +21,7 @@ var opsWrites = []struct{ table, privileges string }{
 	{"outbox_cleanup_jobs", "insert, update"},
 	{"outbox_cleanup_runs", readWrite},
 	{"outbox_samples", "select"},
+	{"outbox_listeners", "select"},
 	{"outbox_archives", "select"},
 	{"outbox_archive_records", "select"},
 	{"outbox_archive_events", "select"},
@@ -233,6 +234,7 @@ func (p *plan) relay() {
 	p.runSchedules()
 	if p.hasOps() {
 		p.onTables("insert, delete", "outbox_samples")
+		p.onTables("insert, update", "outbox_listeners")
 	}
 	if p.Features[Partitions] && p.Table != nil && !p.postgres() {
 		p.onEvents("alter, create, insert, drop")

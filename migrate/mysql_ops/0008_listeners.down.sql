@@ -1,0 +1,1 @@
+drop table if exists outbox_listeners;

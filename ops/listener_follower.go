@@ -1,0 +1,145 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/relay"
+)
+
+const (
+	// A gap is examined at an interval that doubles from minGapPoll to maxGapPoll, and
+	// starts again when the relay's lanes change, which shows that an instance has come or gone.
+	minGapPoll = time.Second
+	maxGapPoll = time.Minute
+)
+
+// FollowListeners records the types of listeners, and replays the events that instances without one of
+// those types have excluded. Call it before the relay runs, with its Health method. It returns the error
+// of CheckListeners, and otherwise continues until stop is called or ctx ends. Unless a deployment has
+// changed some types, it queries the database only at the start and when the relay's lanes change.
+func (s *Service) FollowListeners(ctx context.Context, listeners []Listener, health func() relay.Health) (stop func(), _ error) {
+	if len(listeners) == 0 {
+		return func() {}, nil
+	}
+	f := &listenerFollower{q: s.Queries, listeners: listeners}
+	err := f.start(ctx)
+	if errors.Is(err, ErrNoOpsTables) || sqldb.IsTableDenied(err) {
+		f.warn(err)
+	} else if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { f.run(ctx, health) })
+	return func() {
+		cancel()
+		running.Wait()
+	}, nil
+}
+
+// listenerFollower keeps the records of one relay's listeners current; see listenerRecord.
+type listenerFollower struct {
+	q         *Queries
+	listeners []Listener
+	// warned is the error that was logged last, so that it is not repeated.
+	warned string
+}
+
+// start records the types before the relay can exclude an event.
+func (f *listenerFollower) start(ctx context.Context) error {
+	for {
+		records, err := f.q.readListenersAtStart(ctx)
+		if err == nil {
+			err = records.check(f.listeners)
+		}
+		if err == nil {
+			err = f.declare(ctx, records)
+		}
+		if err == nil {
+			f.logMissingTypes(records)
+		}
+		if !errors.Is(err, errRecordChanged) {
+			return err
+		}
+	}
+}
+
+func (f *listenerFollower) declare(ctx context.Context, records listenerRecords) error {
+	for _, l := range f.listeners {
+		if record := records.of(l.Destination); record.declare(l, records.now) {
+			if err := f.q.saveListener(ctx, record); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (f *listenerFollower) logMissingTypes(records listenerRecords) {
+	for _, l := range f.listeners {
+		missing := slices.DeleteFunc(records.of(l.Destination).names(), func(name string) bool { return includesType(l.Types, name) })
+		if len(missing) > 0 {
+			f.q.cfg.Logger.Warn("this instance lacks types that the listener has had; their events are excluded until an instance with those types starts",
+				"destination", l.Destination, "types", missing, "hint", "to see whether there are such events, run: outrider status")
+		}
+	}
+}
+
+func (f *listenerFollower) run(ctx context.Context, health func() relay.Health) {
+	var lanes []int
+	var due time.Time // zero while nothing remains to be done
+	interval := minGapPoll
+	for first := true; sleep(ctx, minGapPoll) == nil; first = false {
+		current := convertAll(health().Destinations, func(d relay.DestinationHealth) int { return d.Lanes })
+		if first || !slices.Equal(current, lanes) {
+			lanes, interval = current, minGapPoll
+		} else if due.IsZero() || time.Now().Before(due) {
+			continue
+		}
+		started := time.Now()
+		again, err := f.update(ctx)
+		if ctx.Err() == nil && !errors.Is(err, errRecordChanged) {
+			f.warn(err)
+		}
+		due = time.Time{}
+		if again || err != nil {
+			due = time.Now().Add(max(interval, 10*time.Since(started))) // a search can read the whole table
+			interval = min(2*interval, maxGapPoll)
+		}
+	}
+}
+
+// update reports whether one of this instance's types still has a gap.
+func (f *listenerFollower) update(ctx context.Context) (again bool, _ error) {
+	records, err := f.q.readListeners(ctx)
+	if err == nil {
+		err = f.declare(ctx, records)
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, l := range f.listeners {
+		record := records.of(l.Destination)
+		if len(record.gapsOf(l.Types)) > 0 {
+			err = errors.Join(err, newCatchUp(f.q, l, record).step(ctx, records.now))
+			again = again || len(record.gapsOf(l.Types)) > 0
+		}
+	}
+	return again, err
+}
+
+func (f *listenerFollower) warn(err error) {
+	if err == nil {
+		f.warned = ""
+	} else if err.Error() != f.warned {
+		f.warned = err.Error()
+		f.q.cfg.Logger.Warn("cannot follow the listeners' types, so events of an added type that are written before its first instance runs stay excluded",
+			"error", err, "hint", outrider.Hint(err))
+	}
+}
