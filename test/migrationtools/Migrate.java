@@ -5,11 +5,15 @@ import liquibase.database.jvm.JdbcConnection;
 import liquibase.resource.DirectoryResourceAccessor;
 import org.flywaydb.core.Flyway;
 
-/** Runs a tool with its default settings. Arguments: flyway or liquibase, and a JDBC URL. */
+/** Runs a tool with its default settings. Arguments: flyway, flyway-clean or liquibase, and a URL. */
 public final class Migrate {
   private Migrate() {}
 
   public static void main(String[] args) throws Exception {
+    if (args[0].equals("flyway-clean")) {
+      Flyway.configure().dataSource(args[1], null, null).cleanDisabled(false).load().clean();
+      return;
+    }
     if (args[0].equals("flyway")) {
       Flyway.configure().dataSource(args[1], null, null).locations("filesystem:migrations").load().migrate();
       return;
