@@ -58,7 +58,7 @@ func TestFull(t *testing.T) {
 		{"routes", len(c.Destinations[0].Routes), 2},
 		{"match", c.Destinations[0].Match.Match(&outrider.Record{Event: outrider.Event{Type: "OrderPlaced"}}), true},
 		{"to, interpolated", c.Destinations[1].To.String(), "orders.{type|dot}"},
-		{"from", c.Destinations[1].From, ""},
+		{"from", c.Destinations[1].From, "earliest"},
 		{"max_attempts unlimited", c.Destinations[1].Retry.MaxAttempts, -1},
 		{"max_age by default", c.Destinations[1].Retry.MaxAge, time.Duration(-1)},
 		{"immediate 0", c.Destinations[1].Retry.Immediate, 0},
