@@ -18,12 +18,24 @@ type lossError struct{ message, hint string }
 
 func (e lossError) Error() string { return e.message }
 
-var (
-	errNoPersistence = lossError{cause.NoPersistence,
-		`set "appendonly yes" on the server, or set replicas to the number of its replicas; ` + acceptLoss}
-	errEviction = lossError{cause.Eviction,
-		"set maxmemory-policy to noeviction or a volatile-* policy; " + acceptLoss}
-)
+// enablePersistence has its steps in the order that keeps the data. A server that starts with appendonly yes
+// ignores its snapshot, so the append-only file must be complete before the next restart.
+const enablePersistence = `run "CONFIG SET appendonly yes" on each running server, wait until "INFO persistence" shows ` +
+	`aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and aof_last_bgrewrite_status:ok, and only then add the setting ` +
+	`to its file or arguments, because a restart with that setting alone erases the data; `
+
+const relyOnFailover = `with automatic failover, you can set replicas instead, but events are still lost ` +
+	`if the primary restarts before the failover, or if all servers stop; `
+
+var errEviction = lossError{cause.Eviction, "set maxmemory-policy to noeviction or a volatile-* policy; " + acceptLoss}
+
+// noPersistence offers no replicas to a cluster, which does not support that setting.
+func noPersistence(cluster bool) lossError {
+	if cluster {
+		return lossError{cause.NoPersistence, enablePersistence + acceptLoss}
+	}
+	return lossError{cause.NoPersistence, enablePersistence + relyOnFailover + acceptLoss}
+}
 
 // checkDurability refuses a connection to a server that would lose entries. Each new connection is checked,
 // which covers a restart, a failover, every node of a cluster, and the correction of a refused server.
@@ -43,7 +55,7 @@ func (c *connector) checkDurability(ctx context.Context, conn *redis.Conn) error
 	}
 	switch {
 	case info["aof_enabled"] == "0" && c.cfg.Replicas == 0:
-		return errNoPersistence
+		return noPersistence(c.cfg.Cluster)
 	case strings.HasPrefix(info["maxmemory_policy"], "allkeys-") && info["maxmemory"] != "0":
 		return errEviction
 	}

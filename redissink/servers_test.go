@@ -21,8 +21,14 @@ import (
 // start runs a server of the test's own, with further arguments, until the test ends.
 func start(t *testing.T, port int, args ...string) (*exec.Cmd, *redis.Client) {
 	t.Helper()
+	return startIn(t, t.TempDir(), port, args...)
+}
+
+// startIn is like start, with the server's data in dir.
+func startIn(t *testing.T, dir string, port int, args ...string) (*exec.Cmd, *redis.Client) {
+	t.Helper()
 	testdb.Redis(t) // where that one is, there is the program
-	cmd := exec.Command("redis-server", append(args, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir())...)
+	cmd := exec.Command("redis-server", append(args, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -110,6 +116,9 @@ func TestCluster(t *testing.T) {
 	}
 	testkit.Until(t, "the cluster is whole", func() bool { return strings.Contains(c.ClusterInfo(t.Context()).Val(), "cluster_state:ok") })
 	s := opened(t, Config{Addresses: []string{c.Options().Addr}, Cluster: true})
+	if hint := outrider.Hint(s.Check(t.Context())); strings.Contains(hint, "set replicas") {
+		t.Errorf("the hint offers a setting that a cluster refuses: %s", hint)
+	}
 	holdsUntilPersistent(t, s, c)
 	if err := s.Check(t.Context()); err != nil {
 		t.Fatal(err)
