@@ -7,7 +7,7 @@ from django.conf import settings
 from django.db import connection, transaction
 from django.http import HttpRequest, HttpResponse, JsonResponse
 from django.shortcuts import get_object_or_404
-from outrider import Fail, Task, TaskFailure, TaskRequest, api_outcome
+from outrider import Fail, Task, TaskRequest, api_outcome
 
 from .models import Chunk, Upload
 from .tasks import outbox, tasks
@@ -58,9 +58,9 @@ def analyze(payload: dict[str, int], task: TaskRequest) -> None:
 
 
 @tasks.on_failed("Analyze")
-def report_failure(payload: dict[str, int] | None, failure: TaskFailure) -> None:
-    if payload:
-        Upload.objects.filter(chunk=payload["chunk"]).update(error=failure.error)
+def report_failure(payload: dict[str, int] | None) -> None:
+    if payload:  # Users see a fixed text, because the task's error can contain confidential data.
+        Upload.objects.filter(chunk=payload["chunk"]).update(error="The analysis has failed.")
 
 
 @tasks.handler("Summarize")
@@ -68,3 +68,9 @@ def summarize(payload: dict[str, str], task: TaskRequest) -> None:
     chunks = Chunk.objects.filter(upload=payload["upload"]).order_by("pk")
     summary = ask("summarize", "\n".join(chunk.analysis for chunk in chunks), task)
     Upload.objects.filter(name=payload["upload"]).update(summary=summary, error="")
+
+
+@tasks.on_failed("Summarize")
+def report_missing_summary(payload: dict[str, str] | None) -> None:
+    if payload:
+        Upload.objects.filter(name=payload["upload"]).update(error="The summary has failed.")
