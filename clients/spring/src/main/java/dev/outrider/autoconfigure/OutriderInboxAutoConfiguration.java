@@ -1,9 +1,11 @@
 package dev.outrider.autoconfigure;
 
 import dev.outrider.PayloadCodec;
+import dev.outrider.embedded.EmbeddedOutrider;
 import dev.outrider.inbox.IdempotentPostProcessor;
 import dev.outrider.inbox.Inbox;
 import dev.outrider.inbox.InboxMetrics;
+import dev.outrider.inbox.InboxStartup;
 import dev.outrider.inbox.InboxTableCheck;
 import dev.outrider.inbox.KafkaListenerSupport;
 import dev.outrider.inbox.ListenerCheck;
@@ -39,19 +41,24 @@ public class OutriderInboxAutoConfiguration {
     return new IdempotentPostProcessor(beans);
   }
 
+  @Bean
+  InboxStartup outriderInboxStartup(BeanFactory beans) {
+    return new InboxStartup(beans, EmbeddedOutrider.PHASE);
+  }
+
+  /** With lazy initialization, nothing else may have run Flyway, Liquibase or schema.sql yet. */
+  @Bean
+  @DependsOnDatabaseInitialization
+  InboxTableCheck outriderInboxTableCheck(ObjectProvider<Inbox> inbox) {
+    return new InboxTableCheck(inbox::getObject);
+  }
+
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass(HandlerMethod.class)
   static class Checks {
     @Bean
     ListenerCheck outriderListenerCheck(BeanFactory beans) {
       return new ListenerCheck(beans);
-    }
-
-    /** With lazy initialization, nothing else may have run Flyway, Liquibase or schema.sql yet. */
-    @Bean
-    @DependsOnDatabaseInitialization
-    InboxTableCheck outriderInboxTableCheck(ObjectProvider<Inbox> inbox) {
-      return new InboxTableCheck(inbox::getObject);
     }
   }
 

@@ -14,6 +14,9 @@ import org.springframework.dao.DataAccessException;
 
 /** Keeps a child process running while the application does. */
 public final class EmbeddedOutrider implements SmartLifecycle {
+  /** The lifecycle phase in which the child starts. */
+  public static final int PHASE = TaskListener.PHASE + 1;
+
   private static final Log LOG = LogFactory.getLog(EmbeddedOutrider.class);
   private static final long MAX_PAUSE_SECONDS = 30;
 
@@ -130,7 +133,7 @@ public final class EmbeddedOutrider implements SmartLifecycle {
   /** Starts before the web server, so that its requests find the listeners registered. */
   @Override
   public int getPhase() {
-    return TaskListener.PHASE + 1;
+    return PHASE;
   }
 
   /** Replaces a child that ends, and passes on a new password or certificate. */

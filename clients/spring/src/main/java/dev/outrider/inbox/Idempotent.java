@@ -14,8 +14,8 @@ import java.lang.annotation.Target;
  * <p>The method runs in a transaction, or joins that of its {@code @Transactional} annotation. Any
  * exception rolls it back, as does a task outcome other than complete. A message without an ID
  * causes an exception, unless {@link #allowMissingId} is set. Batch listeners, parameters for
- * manual acknowledgment, a listener's missing table, and one name in two consumer groups of a
- * topic are refused at startup.
+ * manual acknowledgment, a missing inbox table, and one name in two consumer groups of a topic or
+ * on two queues are refused at startup.
  */
 @Documented
 @Target(ElementType.METHOD)
@@ -32,4 +32,10 @@ public @interface Idempotent {
    * replaces. The method runs in its transaction, but a duplicate of such a message is not skipped.
    */
   boolean allowMissingId() default false;
+
+  /**
+   * Returns whether a method on another RabbitMQ queue has this consumer name on purpose. Only one
+   * of them then handles an event that reaches both queues. Each of the methods must set it.
+   */
+  boolean sharedByQueues() default false;
 }

@@ -25,6 +25,7 @@ public final class IdempotentPostProcessor extends AbstractBeanFactoryAwareAdvis
   private final IdempotentInterceptor interceptor;
   private final Queue<Runnable> checks = new ConcurrentLinkedQueue<>();
   private volatile boolean started;
+  private volatile boolean used;
   private volatile boolean usedByListeners;
 
   /** Creates an instance that finds the inbox and the transaction manager among the beans. */
@@ -47,6 +48,7 @@ public final class IdempotentPostProcessor extends AbstractBeanFactoryAwareAdvis
         method -> AnnotatedElementUtils.hasAnnotation(method, Idempotent.class);
     Set<Method> methods = MethodIntrospector.selectMethods(beanClass, annotated);
     for (Method method : methods) {
+      used = true;
       if (!started) { // a later bean is checked at each call
         checks.add(() -> interceptor.check(beanClass, method));
       }
@@ -62,6 +64,10 @@ public final class IdempotentPostProcessor extends AbstractBeanFactoryAwareAdvis
     started = true;
     checks.forEach(Runnable::run);
     checks.clear();
+  }
+
+  boolean isUsed() {
+    return used;
   }
 
   boolean isUsedByListeners() {

@@ -25,8 +25,8 @@ public final class InboxTableCheck {
     this.inbox = inbox;
   }
 
-  /** Throws if the table is required and certainly missing. Any other problem is a warning. */
-  void run(boolean required) {
+  /** Throws if the table is certainly missing. Any other problem is a warning. */
+  void run() {
     Database database = inbox.get().database();
     var executor = new SimpleAsyncTaskExecutor("outrider-inbox-check-");
     executor.setDaemon(true);
@@ -35,15 +35,15 @@ public final class InboxTableCheck {
       result = CompletableFuture.supplyAsync(() -> find(database), executor)
           .orTimeout(TIMEOUT_SECONDS, TimeUnit.SECONDS).join();
     } catch (CompletionException e) {
-      LOG.warn("Cannot check that inbox_events exists for @Idempotent listeners: " + e.getCause());
+      LOG.warn("Cannot check that inbox_events exists for @Idempotent methods: " + e.getCause());
       return;
     }
     if (result == Result.FOUND) {
       return;
     }
-    String problem = "@Idempotent listeners need " + database.name(Table.INBOX) + " of the set"
+    String problem = "@Idempotent methods need " + database.name(Table.INBOX) + " of the set"
         + " inbox, which was not found: " + database.remedyForMissing(Table.INBOX);
-    if (required && result == Result.MISSING) {
+    if (result == Result.MISSING) {
       throw new IllegalStateException(problem);
     }
     LOG.warn(problem);

@@ -22,11 +22,9 @@ public final class ListenerCheck implements SmartLifecycle {
     this.beans = beans;
   }
 
-  /** Runs just before the first listener starts, because the child process can create the table. */
   @Override
   public int getPhase() {
-    int first = subscriptions().stream().mapToInt(s -> s.container().getPhase()).min().orElse(0);
-    return first == Integer.MIN_VALUE ? first : first - 1;
+    return ListenerSupport.phaseBeforeListeners(beans);
   }
 
   @Override
@@ -35,10 +33,6 @@ public final class ListenerCheck implements SmartLifecycle {
     subscriptions.forEach(ListenerCheck::checkContainer);
     subscriptions.forEach(ListenerCheck::checkAcknowledgment);
     checkNames(subscriptions);
-    if (!subscriptions.isEmpty()) {
-      boolean required = subscriptions.stream().anyMatch(s -> s.container().isAutoStartup());
-      beans.getBean(InboxTableCheck.class).run(required);
-    }
     checked = true;
   }
 
@@ -94,8 +88,9 @@ public final class ListenerCheck implements SmartLifecycle {
 
   /**
    * Refuses one name in two groups of a topic, because each event would reach only the faster one.
-   * A method can have several groups, as with retry topics, so only differences count. Whether two
-   * queues or two patterns receive the same event is not known.
+   * A method can have several groups, as with retry topics, so only differences count. Only the
+   * broker knows whether two queues receive the same event, so both methods must state that they
+   * share the name. For two patterns, or for a topic and a queue, the check only warns.
    */
   private static void checkName(Listener one, Listener other) {
     if (!one.consumer().equals(other.consumer()) || one.groups().equals(other.groups())) {
@@ -106,7 +101,9 @@ public final class ListenerCheck implements SmartLifecycle {
     boolean unknown = false;
     for (Subscription a : one.containers()) {
       for (Subscription b : other.containers()) {
-        if (a.topics() == null || b.topics() == null) {
+        if (a.topics() == null && b.topics() == null) {
+          requireSharingOnPurpose(shared, one, other);
+        } else if (a.topics() == null || b.topics() == null) {
           unknown = true;
         } else if (!a.group().equals(b.group())) {
           a.topics().sharedWith(b.topics()).ifPresent(topic -> {
@@ -124,10 +121,23 @@ public final class ListenerCheck implements SmartLifecycle {
     }
   }
 
+  private static void requireSharingOnPurpose(String shared, Listener one, Listener other) {
+    if (!one.annotation().sharedByQueues() || !other.annotation().sharedByQueues()) {
+      throw new IllegalStateException(shared + ", so only one would handle an event that reaches"
+          + " both queues; give one of them its own name, such as @Idempotent(\"" + one.consumer()
+          + "-" + other.methodName() + "\"), or if that is intended, set sharedByQueues = true on"
+          + " both");
+    }
+  }
+
   /** A method and the containers that call it. */
   private record Listener(HandlerMethod method, List<Subscription> containers) {
+    Idempotent annotation() {
+      return Objects.requireNonNull(method.getMethodAnnotation(Idempotent.class));
+    }
+
     String consumer() {
-      return Objects.requireNonNull(method.getMethodAnnotation(Idempotent.class)).value();
+      return annotation().value();
     }
 
     String methodName() {

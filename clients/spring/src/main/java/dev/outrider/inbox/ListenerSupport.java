@@ -2,6 +2,7 @@ package dev.outrider.inbox;
 
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.core.NativeDetector;
 import org.springframework.util.ClassUtils;
@@ -27,6 +28,18 @@ abstract class ListenerSupport implements SmartLifecycle {
     return methods.isUsedByListeners()
         ? subscriptions().filter(subscription -> !subscription.idempotentMethods().isEmpty())
         : Stream.empty();
+  }
+
+  /** Returns the last phase before a container with an {@link Idempotent} method starts. */
+  static int phaseBeforeListeners(BeanFactory beans) {
+    int first = beans.getBeanProvider(ListenerSupport.class).stream()
+        .mapToInt(ListenerSupport::firstPhase).min().orElse(DEFAULT_PHASE);
+    return first == Integer.MIN_VALUE ? first : first - 1;
+  }
+
+  private int firstPhase() {
+    return idempotentSubscriptions()
+        .mapToInt(subscription -> subscription.container().getPhase()).min().orElse(DEFAULT_PHASE);
   }
 
   /** Tests for a type that only some modules or versions of Spring have. */

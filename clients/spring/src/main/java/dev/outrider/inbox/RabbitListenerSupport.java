@@ -50,7 +50,7 @@ public final class RabbitListenerSupport extends ListenerSupport {
     }
     AcknowledgeMode mode = standard.getAcknowledgeMode();
     return new Subscription(container, listener,
-        "queue " + String.join(", ", standard.getQueueNames()), null,
+        "queue " + String.join(", ", Stream.of(standard.getQueueNames()).sorted().toList()), null,
         mode == AcknowledgeMode.AUTO ? null : mode,
         standard.isConsumerBatchEnabled() ? Subscription.BATCH_REFUSAL : null);
   }

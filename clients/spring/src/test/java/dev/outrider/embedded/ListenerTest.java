@@ -73,6 +73,15 @@ class ListenerTest extends Applications {
     }
   }
 
+  @Test
+  void idempotentListenerNeedsTheInboxTable() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      application(db.dataSource(), "outrider.migrations.sets=stream,tasks,ops").withConfiguration(AutoConfigurations.of(OutriderInboxAutoConfiguration.class))
+          .withBean(JdbcTransactionManager.class, db.dataSource()).withBean(Views.class, () -> new Views(db.jdbc()))
+          .run(context -> assertThat(context).getFailure().rootCause().hasMessageContainingAll("inbox_events", "outrider.migrations.sets"));
+    }
+  }
+
   /** Holds the first attempt of step 0, and after an interrupt also its cleanup. */
   static class Slow {
     final List<String> log = new CopyOnWriteArrayList<>();

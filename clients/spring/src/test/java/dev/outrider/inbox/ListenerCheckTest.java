@@ -11,10 +11,13 @@ import dev.outrider.autoconfigure.OutriderEmbeddedAutoConfiguration;
 import dev.outrider.autoconfigure.OutriderInboxAutoConfiguration;
 import dev.outrider.autoconfigure.OutriderMigrationAutoConfiguration;
 import dev.outrider.autoconfigure.OutriderTaskAutoConfiguration;
+import dev.outrider.task.OnTaskFailed;
+import dev.outrider.task.TaskHandler;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.stream.Stream;
@@ -95,6 +98,33 @@ class ListenerCheckTest {
     void send(String message) {}
   }
 
+  static class OnTask {
+    @TaskHandler("Charge")
+    @Idempotent("shop")
+    void charge() {}
+  }
+
+  static class OnFailure {
+    @TaskHandler("Charge")
+    void charge() {}
+
+    @OnTaskFailed("Charge")
+    @Idempotent("shop")
+    void failed() {}
+  }
+
+  static class SharedOrders {
+    @RabbitListener(queues = "orders")
+    @Idempotent(value = "shop", sharedByQueues = true)
+    void bill(String message) {}
+  }
+
+  static class SharedRefunds {
+    @RabbitListener(queues = "refunds")
+    @Idempotent(value = "shop", sharedByQueues = true)
+    void refund(String message) {}
+  }
+
   static class Harmless {
     @KafkaListener(topics = "orders", groupId = "stock")
     @KafkaListener(topics = "orders-retry", groupId = "stock-retry")
@@ -137,7 +167,7 @@ class ListenerCheckTest {
   }
 
   @ParameterizedTest
-  @ValueSource(classes = {OnKafka.class, OnRabbit.class})
+  @ValueSource(classes = {OnKafka.class, OnRabbit.class, OnTask.class, OnFailure.class})
   void aMissingTableStopsTheStart(Class<?> listener) {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
       var application = application(db.dataSource(), listener).withPropertyValues("outrider.migrations.enabled=true");
@@ -147,10 +177,9 @@ class ListenerCheckTest {
   }
 
   @Test
-  void aListenerThatDoesNotStartGetsAWarning(CapturedOutput output) {
+  void aListenerThatStartsLaterNeedsTheTableToo() {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
-      assertStarts(application(db.dataSource(), OnRabbit.class, Harmless.class).withPropertyValues(STOPPED));
-      assertThat(output).containsOnlyOnce(NOT_FOUND);
+      assertRefused(application(db.dataSource(), OnRabbit.class).withPropertyValues(STOPPED));
     }
   }
 
@@ -230,9 +259,19 @@ class ListenerCheckTest {
   }
 
   @Test
-  void oneNameOnTwoQueuesGetsAWarning(CapturedOutput output) {
-    assertStarts(stopped(OnRabbit.class, RabbitClass.class));
-    assertThat(output).contains("OnRabbit.bill [queue ", "RabbitClass.send [queue mail]");
+  void oneNameOnTwoQueuesStopsTheStartUnlessBothMethodsShareIt(CapturedOutput output) {
+    assertStarts(stopped(SharedOrders.class, SharedRefunds.class));
+    assertThat(output).doesNotContain("@Idempotent");
+    for (Class<?> other : List.of(OnRabbit.class, SharedOrders.class)) {
+      stopped(other, RabbitClass.class).run(context -> assertThat(context).getFailure().rootCause()
+          .hasMessageContainingAll(other.getSimpleName() + ".bill [queue ", "RabbitClass.send [queue mail]", "sharedByQueues = true"));
+    }
+  }
+
+  @Test
+  void oneNameOnATopicAndAQueueGetsAWarning(CapturedOutput output) {
+    assertStarts(stopped(KafkaClass.class, RabbitClass.class));
+    assertThat(output).contains("[group mail]", "RabbitClass.send [queue mail]");
   }
 
   @Test
