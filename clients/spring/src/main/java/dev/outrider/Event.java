@@ -24,7 +24,9 @@ public final class Event extends Message<Event> {
   /** Creates an event whose type is the {@link MessageType} or simple name of the payload. */
   public static Event of(String aggregateType, Object aggregateId, Object payload) {
     String type = typeOf(payload, "Event.of(aggregateType, aggregateId, type, payload)");
-    return of(aggregateType, aggregateId, type, payload);
+    var fields = new Fields(type, payload);
+    fields.typeDerived = true;
+    return new Event(fields, aggregateType, identifier("aggregateId", aggregateId), null, false);
   }
 
   /** Creates an event with the given type. */

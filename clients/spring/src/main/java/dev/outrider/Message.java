@@ -88,6 +88,11 @@ public abstract sealed class Message<T extends Message<T>> permits Event, Task {
     return fields.type;
   }
 
+  /** Reports whether the type comes from the payload's class. */
+  public boolean isTypeDerived() {
+    return fields.typeDerived;
+  }
+
   public @Nullable Object getPayload() {
     return fields.payload;
   }

@@ -18,9 +18,9 @@ import java.lang.annotation.Target;
 @Target(ElementType.METHOD)
 @Retention(RetentionPolicy.RUNTIME)
 public @interface OutboxListener {
-  /** Where a listener begins when it starts for the first time. */
+  /** Where a new listener begins, or the types that a release adds to a listener. */
   enum From {
-    /** Another method of the listener decides, or the listener is the first destination. */
+    /** The method makes no choice. The application does not start if one is required. */
     UNSPECIFIED,
     /** The listener receives all events that are still stored. */
     EARLIEST,
@@ -33,7 +33,8 @@ public @interface OutboxListener {
 
   /**
    * Returns the event types of the method. The default is the {@link MessageType} or simple name of
-   * the payload class, and for a sealed class also those of its subclasses.
+   * the payload class, and for a sealed class also those of its subclasses. A type cannot have
+   * the wildcard {@code *}.
    */
   String[] types() default {};
 
@@ -43,7 +44,10 @@ public @interface OutboxListener {
    */
   boolean allTypes() default false;
 
-  /** Returns where a new listener begins. It is required beside another destination. */
+  /**
+   * Returns where the types of this method begin. A method that adds types to an existing listener
+   * must state it. So must one method of a new listener, if there is another destination.
+   */
   From from() default From.UNSPECIFIED;
 
   /**

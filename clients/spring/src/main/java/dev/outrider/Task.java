@@ -75,11 +75,6 @@ public final class Task extends Message<Task> {
     return new Task(fields, uniqueKey, once, group, priority, identifier("memberKey", key));
   }
 
-  /** Reports whether the type comes from the payload's class. */
-  public boolean isTypeDerived() {
-    return fields.typeDerived;
-  }
-
   public @Nullable String getUniqueKey() {
     return uniqueKey;
   }

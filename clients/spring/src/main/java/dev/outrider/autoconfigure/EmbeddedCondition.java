@@ -19,6 +19,10 @@ class EmbeddedCondition implements Condition {
     return environment.getProperty(ENABLED, Boolean.class, isAvailable(environment));
   }
 
+  static boolean isTurnedOff(Environment environment) {
+    return !environment.getProperty(ENABLED, Boolean.class, true);
+  }
+
   @Override
   public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
     return isEnabled(context.getEnvironment());

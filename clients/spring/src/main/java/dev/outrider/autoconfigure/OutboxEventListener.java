@@ -4,6 +4,8 @@ import dev.outrider.Event;
 import dev.outrider.Outbox;
 import dev.outrider.OutboxEvent;
 import dev.outrider.internal.Proxies;
+import dev.outrider.task.OutboxListeners;
+import org.jspecify.annotations.Nullable;
 import org.springframework.beans.BeanWrapperImpl;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.PropertyAccessor;
@@ -18,9 +20,11 @@ import org.springframework.util.function.SingletonSupplier;
 /** Stores the application events that have the annotation {@link OutboxEvent}. */
 final class OutboxEventListener implements ApplicationListener<ApplicationEvent>, Ordered {
   private final SingletonSupplier<Outbox> outbox;
+  private final @Nullable OutboxListeners listeners;
 
-  OutboxEventListener(ObjectProvider<Outbox> outbox) {
+  OutboxEventListener(ObjectProvider<Outbox> outbox, @Nullable OutboxListeners listeners) {
     this.outbox = SingletonSupplier.of(outbox::getObject);
+    this.listeners = listeners;
   }
 
   /** An event is stored before those that its other listeners publish. */
@@ -42,6 +46,8 @@ final class OutboxEventListener implements ApplicationListener<ApplicationEvent>
     OutboxEvent declared = AnnotationUtils.findAnnotation(payload.getClass(), OutboxEvent.class);
     if (declared != null) {
       outbox.obtain().publish(eventOf(payload, declared));
+    } else if (listeners != null) {
+      listeners.warnIfExpected(payload.getClass());
     }
   }
 

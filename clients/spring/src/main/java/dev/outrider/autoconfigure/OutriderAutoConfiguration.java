@@ -1,11 +1,14 @@
 package dev.outrider.autoconfigure;
 
+import dev.outrider.Event;
 import dev.outrider.Limits;
 import dev.outrider.Outbox;
 import dev.outrider.PayloadCodec;
+import dev.outrider.Task;
 import dev.outrider.jdbc.Database;
 import dev.outrider.jdbc.JdbcOutbox;
 import dev.outrider.json.PayloadCodecs;
+import dev.outrider.task.OutboxListeners;
 import dev.outrider.task.TaskHandlers;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
@@ -34,8 +37,9 @@ public class OutriderAutoConfiguration {
   /** Exists without an outbox, so that an annotated event then fails. */
   @Bean
   @ConditionalOnMissingBean
-  static OutboxEventListener outriderOutboxEventListener(ObjectProvider<Outbox> outbox) {
-    return new OutboxEventListener(outbox);
+  static OutboxEventListener outriderOutboxEventListener(
+      ObjectProvider<Outbox> outbox, ObjectProvider<OutboxListeners> listeners) {
+    return new OutboxEventListener(outbox, listeners.getIfAvailable());
   }
 
   @Bean
@@ -62,7 +66,13 @@ public class OutriderAutoConfiguration {
     var options =
         new JdbcOutbox.Options(limits, properties.getPayloadColumn(), properties.isFlushJpa());
     TaskHandlers handlers = beans.getBeanProvider(TaskHandlers.class).getIfAvailable();
-    return new JdbcOutbox(database, codec, options, new CurrentTrace(beans),
-        handlers == null ? (task, body) -> {} : handlers::check);
+    OutboxListeners listeners = beans.getBeanProvider(OutboxListeners.class).getIfAvailable();
+    return new JdbcOutbox(database, codec, options, new CurrentTrace(beans), (message, body) -> {
+      if (message instanceof Task task && handlers != null) {
+        handlers.check(task, body);
+      } else if (message instanceof Event event && listeners != null) {
+        listeners.check(event, body, codec);
+      }
+    });
   }
 }

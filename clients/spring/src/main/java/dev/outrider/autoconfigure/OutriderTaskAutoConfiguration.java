@@ -3,6 +3,7 @@ package dev.outrider.autoconfigure;
 import dev.outrider.OutboxListener;
 import dev.outrider.PayloadCodec;
 import dev.outrider.embedded.EmbeddedOutrider;
+import dev.outrider.task.LateBeanCheck;
 import dev.outrider.task.OutboxListeners;
 import dev.outrider.task.TaskEndpoint;
 import dev.outrider.task.TaskHandlers;
@@ -15,6 +16,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.Ordered;
@@ -31,19 +33,33 @@ public class OutriderTaskAutoConfiguration {
   }
 
   @Bean
-  OutboxListeners outriderOutboxListeners(ConfigurableListableBeanFactory beans) {
+  static OutboxListeners outriderOutboxListeners(ConfigurableListableBeanFactory beans) {
     return new OutboxListeners(beans);
   }
 
   @Bean
+  static LateBeanCheck outriderLateBeanCheck(ConfigurableListableBeanFactory beans) {
+    return new LateBeanCheck(beans);
+  }
+
+  /** Without a child, nothing calls the listeners, and retention does not keep their events. */
+  @Bean
   @ConditionalOnMissingBean(EmbeddedOutrider.class)
-  SmartInitializingSingleton outriderUnservedListenersWarning(OutboxListeners listeners) {
+  SmartInitializingSingleton outriderUnservedListenersCheck(
+      OutboxListeners listeners, ApplicationContext context) {
     return () -> {
-      if (!listeners.names().isEmpty()) {
-        LogFactory.getLog(OutboxListener.class).warn("The listeners " + listeners.names()
-            + " receive nothing in this instance, because they need embedded mode; add"
-            + " outrider-spring-boot-embedded, and do not set outrider.embedded.enabled=false");
+      if (listeners.names().isEmpty()) {
+        return;
       }
+      String problem = "The listeners " + listeners.names()
+          + " receive nothing in this instance, because they need embedded mode";
+      if (!EmbeddedCondition.isTurnedOff(context.getEnvironment())
+          && !context.containsBean(OutriderEmbeddedAutoConfiguration.TEST_MARKER)) {
+        throw new IllegalStateException(problem + "; add the dependency"
+            + " outrider-spring-boot-embedded, or if other instances run the listeners, set"
+            + " outrider.embedded.enabled=false");
+      }
+      LogFactory.getLog(OutboxListener.class).warn(problem);
     };
   }
 

@@ -24,17 +24,17 @@ public final class RowEncoder {
   private final Limits limits;
   private final boolean jsonOnly;
   private final Supplier<@Nullable String> currentTrace;
-  private final BiConsumer<Task, byte[]> handlerCheck;
+  private final BiConsumer<Message<?>, byte[]> recipientCheck;
 
   /** Creates an encoder. With {@code jsonOnly}, it refuses payloads that are not JSON. */
   public RowEncoder(
       PayloadCodec codec, Limits limits, boolean jsonOnly,
-      Supplier<@Nullable String> currentTrace, BiConsumer<Task, byte[]> handlerCheck) {
+      Supplier<@Nullable String> currentTrace, BiConsumer<Message<?>, byte[]> recipientCheck) {
     this.codec = codec;
     this.limits = limits;
     this.jsonOnly = jsonOnly;
     this.currentTrace = currentTrace;
-    this.handlerCheck = handlerCheck;
+    this.recipientCheck = recipientCheck;
   }
 
   /** Converts all events, or refuses the first invalid one. */
@@ -109,15 +109,7 @@ public final class RowEncoder {
       }
       check.batchText("memberKey", memberKey);
     }
-    Row<Task> row = row(task, emptyToNull(task.getUniqueKey()), batch, memberKey, trace, check);
-    if (row.payload() != null) {
-      try {
-        handlerCheck.accept(task, row.payload());
-      } catch (InvalidMessageException e) {
-        throw check.refuseWith(e.getField(), e.getMessage(), e.getCause());
-      }
-    }
-    return row;
+    return row(task, emptyToNull(task.getUniqueKey()), batch, memberKey, trace, check);
   }
 
   /** Converts the task of a call that finds it by type and unique key. */
@@ -144,7 +136,7 @@ public final class RowEncoder {
       @Nullable String trace, Checks check) {
     UUID id = message.getId();
     String contentType = emptyToNull(message.getContentType());
-    return new Row<>(
+    var row = new Row<>(
         message,
         id == null ? IdGenerator.PROCESS.next(Instant.now()) : id,
         key,
@@ -155,6 +147,14 @@ public final class RowEncoder {
         check.availableAt(message),
         batch,
         memberKey);
+    if (row.payload() != null) {
+      try {
+        recipientCheck.accept(message, row.payload());
+      } catch (InvalidMessageException e) {
+        throw check.refuseWith(e.getField(), e.getMessage(), e.getCause());
+      }
+    }
+    return row;
   }
 
   private byte @Nullable [] payload(@Nullable Object payload, Checks check) {

@@ -4,6 +4,7 @@ import dev.outrider.Batch;
 import dev.outrider.BatchStatus;
 import dev.outrider.Event;
 import dev.outrider.Limits;
+import dev.outrider.Message;
 import dev.outrider.Outbox;
 import dev.outrider.PayloadCodec;
 import dev.outrider.Task;
@@ -57,17 +58,20 @@ public final class JdbcOutbox implements Outbox {
   public JdbcOutbox(
       Database database, PayloadCodec codec, Options options,
       Supplier<@Nullable String> currentTrace) {
-    this(database, codec, options, currentTrace, (task, body) -> {});
+    this(database, codec, options, currentTrace, (message, body) -> {});
   }
 
-  /** Creates an outbox that passes each task with a payload to {@code TaskHandlers::check}. */
+  /**
+   * Creates an outbox that passes each task and event with a payload to a check, which calls
+   * {@code TaskHandlers.check} or {@code OutboxListeners.check}.
+   */
   public JdbcOutbox(
       Database database, PayloadCodec codec, Options options,
-      Supplier<@Nullable String> currentTrace, BiConsumer<Task, byte[]> handlerCheck) {
+      Supplier<@Nullable String> currentTrace, BiConsumer<Message<?>, byte[]> recipientCheck) {
     this.database = database;
     this.options = options;
     boolean jsonOnly = options.payloadColumn() == PayloadColumn.JSON;
-    this.encoder = new RowEncoder(codec, options.limits(), jsonOnly, currentTrace, handlerCheck);
+    this.encoder = new RowEncoder(codec, options.limits(), jsonOnly, currentTrace, recipientCheck);
   }
 
   @Override

@@ -15,7 +15,7 @@ import org.springframework.util.ClassUtils;
 
 /** A method that has an annotation, and its bean, which can be a proxy of the class. */
 record AnnotatedMethod<A extends Annotation>(
-    Object bean, Class<?> beanClass, Method method, A annotation) {
+    String beanName, Object bean, Class<?> beanClass, Method method, A annotation) {
   /** Searches all beans, and creates those that have such a method. */
   static <A extends Annotation> List<AnnotatedMethod<A>> findAll(
       ConfigurableListableBeanFactory beans, Class<A> type) {
@@ -24,15 +24,14 @@ record AnnotatedMethod<A extends Annotation>(
       Class<?> target = AutoProxyUtils.determineTargetClass(beans, name);
       if (target != null && !ScopedProxyUtils.isScopedTarget(name)) {
         Class<?> beanClass = ClassUtils.getUserClass(target);
-        methodsOf(beanClass, type).forEach((method, annotation) ->
-            found.add(new AnnotatedMethod<>(beans.getBean(name), beanClass, method, annotation)));
+        methodsOf(beanClass, type).forEach((method, annotation) -> found.add(
+            new AnnotatedMethod<>(name, beans.getBean(name), beanClass, method, annotation)));
       }
     }
     return found;
   }
 
-  private static <A extends Annotation> Map<Method, A> methodsOf(
-      Class<?> beanClass, Class<A> type) {
+  static <A extends Annotation> Map<Method, A> methodsOf(Class<?> beanClass, Class<A> type) {
     if (beanClass.getName().startsWith("org.springframework.")) {
       return Map.of();
     }

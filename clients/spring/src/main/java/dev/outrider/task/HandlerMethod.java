@@ -12,7 +12,7 @@ import org.springframework.core.KotlinDetector;
 import org.springframework.core.MethodParameter;
 
 /** A validated {@link TaskHandler} or {@link OnTaskFailed} method, and its task type. */
-final class HandlerMethod {
+final class HandlerMethod implements Recipient {
   private static final int MAX_FAILED_TYPE = 255 - TaskFailure.TYPE_SUFFIX.length();
   private static final List<Class<?>> FAILURE_CONTEXTS =
       List.of(TaskFailure.class, TaskContext.class);
@@ -104,20 +104,27 @@ final class HandlerMethod {
   }
 
   /** For a failure handler, returns the type of the tasks that fail. */
-  String type() {
+  @Override
+  public String type() {
     return type;
+  }
+
+  @Override
+  public PayloadMethod method() {
+    return method;
   }
 
   @Nullable Type payloadType() {
     return method.payloadType();
   }
 
-  boolean isNamedAfterPayload() {
-    return payloadType() != null && type.equals(method.payloadName());
+  @Override
+  public boolean selectsByClass() {
+    return !forFailures && isNamedAfterPayload();
   }
 
-  boolean takes(Class<?> given) {
-    return method.payloadClass().isAssignableFrom(given);
+  private boolean isNamedAfterPayload() {
+    return payloadType() != null && type.equals(method.payloadName());
   }
 
   @Nullable Schedule schedule() {

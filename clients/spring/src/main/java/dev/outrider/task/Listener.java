@@ -1,5 +1,6 @@
 package dev.outrider.task;
 
+import dev.outrider.Event;
 import dev.outrider.EventContext;
 import dev.outrider.MessageType;
 import dev.outrider.OutboxListener;
@@ -8,12 +9,12 @@ import dev.outrider.PayloadCodec;
 import dev.outrider.inbox.CurrentMessage;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.annotation.AnnotationUtils;
 
@@ -25,66 +26,74 @@ import org.springframework.core.annotation.AnnotationUtils;
  * would otherwise pass over events without an error.
  */
 final class Listener {
-  /** The method for a type. */
-  record Receiver(PayloadMethod method, boolean allowMissingFields) {
+  /** The method for a type. The type of the method for all other types is empty. */
+  record Receiver(String type, PayloadMethod method, AnnotatedMethod<OutboxListener> source)
+      implements Recipient {
     TaskOutcome run(EventContext event, PayloadCodec codec) {
+      boolean allowMissingFields = source.annotation().allowMissingFields();
       return CurrentMessage.call(event.id(), PayloadMethod::completes,
           () -> method.run(event.body(), codec, allowMissingFields, event));
     }
 
-    private Map<String, List<Receiver>> subclassesByType() {
-      return method.forSubclasses().map(subclass -> new Receiver(subclass, allowMissingFields))
-          .collect(Collectors.groupingBy(subclass -> subclass.method().payloadName()));
+    @Override
+    public boolean selectsByClass() {
+      return source.annotation().types().length == 0 && !source.annotation().allTypes();
     }
   }
 
   private final String name;
+  private final List<AnnotatedMethod<OutboxListener>> methods;
   private final Map<String, Receiver> byType = new TreeMap<>();
+  /** The subclasses of sealed classes whose type belongs to a method for an unrelated class. */
+  private final List<Receiver> displaced = new ArrayList<>();
   private @Nullable Receiver forAllTypes;
-  private From from = From.UNSPECIFIED;
 
   Listener(String name, List<AnnotatedMethod<OutboxListener>> methods) {
     this.name = name;
-    var inherited = new HashMap<String, List<Receiver>>();
+    this.methods = methods;
+    var inherited = new ArrayList<Receiver>();
     for (AnnotatedMethod<OutboxListener> found : methods) {
       OutboxListener declared = found.annotation();
       var method = new PayloadMethod(found, List.of(EventContext.class));
-      final var receiver = new Receiver(method, declared.allowMissingFields());
       method.require(!name.isBlank(), "needs a name, as in @OutboxListener(\"order-view\")");
       method.require(method.payloadType() != TaskContext.class,
           "must take an EventContext instead of a TaskContext");
-      setFrom(method, declared.from());
       if (declared.allTypes()) {
         method.require(declared.types().length == 0, "cannot have both types and allTypes");
+        var receiver = new Receiver("", method, found);
         requireOnly(forAllTypes, receiver, "all types");
         forAllTypes = receiver;
       } else if (declared.types().length > 0) {
-        addNamedTypes(receiver, declared.types());
+        addNamedTypes(method, found);
       } else {
-        add(typeOfPayload(method), receiver);
-        receiver.subclassesByType().forEach((type, subclasses) ->
-            inherited.computeIfAbsent(type, _ -> new ArrayList<>()).addAll(subclasses));
+        add(new Receiver(typeOfPayload(method), method, found));
+        method.forSubclasses().forEach(
+            subclass -> inherited.add(new Receiver(subclass.payloadName(), subclass, found)));
       }
     }
-    inherited.keySet().removeAll(byType.keySet());
-    inherited.forEach((type, subclasses) -> subclasses.forEach(subclass -> add(type, subclass)));
+    addInherited(inherited);
   }
 
-  private void setFrom(PayloadMethod method, From declared) {
-    if (declared != From.UNSPECIFIED) {
-      method.require(from == From.UNSPECIFIED || from == declared, "has from = " + declared
-          + ", but another method of the listener \"" + name + "\" has from = " + from);
-      from = declared;
+  private void addNamedTypes(PayloadMethod method, AnnotatedMethod<OutboxListener> found) {
+    Map<String, List<PayloadMethod>> subclasses =
+        method.forSubclasses().collect(Collectors.groupingBy(PayloadMethod::payloadName));
+    for (String type : found.annotation().types()) {
+      method.require(
+          !type.isEmpty(), "has an empty type; for events without one, use allTypes = true");
+      List<PayloadMethod> named = subclasses.getOrDefault(type, List.of());
+      add(new Receiver(type, named.size() == 1 ? named.getFirst() : method, found));
     }
   }
 
-  private void addNamedTypes(Receiver receiver, String[] types) {
-    Map<String, List<Receiver>> subclasses = receiver.subclassesByType();
-    for (String type : types) {
-      receiver.method().require(
-          !type.isEmpty(), "has an empty type; for events without one, use allTypes = true");
-      List<Receiver> named = subclasses.getOrDefault(type, List.of());
-      add(type, named.size() == 1 ? named.getFirst() : receiver);
+  private void addInherited(List<Receiver> subclasses) {
+    Map<String, Receiver> declared = Map.copyOf(byType);
+    for (Receiver subclass : subclasses) {
+      Receiver own = declared.get(subclass.type());
+      if (own == null) {
+        add(subclass);
+      } else if (own.selectsByClass() && !own.method().takes(subclass.method().payloadClass())) {
+        displaced.add(subclass);
+      }
     }
   }
 
@@ -100,7 +109,11 @@ final class Listener {
     return method.payloadName();
   }
 
-  private void add(String type, Receiver receiver) {
+  private void add(Receiver receiver) {
+    String type = receiver.type();
+    receiver.method().require(!type.contains("*"), "has the type \"" + type + "\", but a listener's"
+        + " types have no wildcards; list each type, or set allTypes = true and narrow the"
+        + " listener with outrider.destinations." + name + ".match");
     requireOnly(byType.put(type, receiver), receiver, "the type \"" + type + "\"");
   }
 
@@ -115,13 +128,43 @@ final class Listener {
     return byType.getOrDefault(type, forAllTypes);
   }
 
+  /** Returns the methods once for each of their types. */
+  Stream<Receiver> receivers() {
+    return Stream.of(byType.values().stream(), displaced.stream(), Stream.ofNullable(forAllTypes))
+        .flatMap(receivers -> receivers);
+  }
+
+  /**
+   * Refuses an event that a method would miss, mistake for its own class, or receive changed. Any
+   * other payload with one of the listener's types is accepted, because a match can exclude it.
+   */
+  void check(Event event, byte[] body, PayloadCodec codec) {
+    var check = new PayloadCheck(byType, codec);
+    check.type(event);
+    Receiver receiver = byType.get(event.getType());
+    if (receiver != null && receiver.selectsByClass()
+        && receiver.method().takes(event.getPayload().getClass())) {
+      check.payload(event, body);
+    }
+  }
+
   /** Describes the listener to the child process. */
   Map<String, Object> entry() {
-    var entry = new HashMap<String, Object>(Map.of(
-        "name", name, "types", forAllTypes == null ? List.copyOf(byType.keySet()) : List.of()));
-    if (from != From.UNSPECIFIED) {
-      entry.put("from", from.name().toLowerCase(Locale.ROOT));
-    }
-    return entry;
+    return Map.of(
+        "name", name,
+        "types", forAllTypes == null ? List.copyOf(byType.keySet()) : List.of(),
+        "type_from", methods.stream()
+            .filter(found -> found.annotation().from() != From.UNSPECIFIED)
+            .map(this::fromEntry)
+            .toList());
+  }
+
+  private Map<String, Object> fromEntry(AnnotatedMethod<OutboxListener> found) {
+    List<String> types = byType.values().stream()
+        .filter(receiver -> receiver.source() == found)
+        .map(Receiver::type)
+        .toList();
+    String from = found.annotation().from().name().toLowerCase(Locale.ROOT);
+    return Map.of("types", types, "from", from);
   }
 }

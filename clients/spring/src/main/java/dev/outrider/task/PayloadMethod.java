@@ -107,6 +107,10 @@ final class PayloadMethod {
         && !payloadClass().isArray() && !payloadClass().getPackageName().startsWith("java.");
   }
 
+  boolean takes(Class<?> given) {
+    return payloadClass().isAssignableFrom(given);
+  }
+
   String payloadName() {
     return TypeNames.of(payloadClass());
   }

@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.commons.logging.Log;
@@ -28,6 +29,7 @@ public final class TaskHandlers implements SmartInitializingSingleton {
 
   private final PayloadCodec codec;
   private final SingletonSupplier<Map<String, HandlerMethod>> byType;
+  private final Set<String> beanNames = ConcurrentHashMap.newKeySet();
   private volatile boolean started;
 
   /** Creates an instance that finds the handlers among the beans when they have been created. */
@@ -74,6 +76,10 @@ public final class TaskHandlers implements SmartInitializingSingleton {
   /** Returns the task types that have a handler. */
   public Set<String> types() {
     return byType.obtain().keySet();
+  }
+
+  boolean hasFound(String beanName) {
+    return beanNames.contains(beanName);
   }
 
   /** Describes the handler of a type to the child process. */
@@ -129,17 +135,19 @@ public final class TaskHandlers implements SmartInitializingSingleton {
         : "no handler for the task type " + type;
   }
 
-  private static Map<String, HandlerMethod> discover(ConfigurableListableBeanFactory beans) {
+  private Map<String, HandlerMethod> discover(ConfigurableListableBeanFactory beans) {
     var handlers = new TreeMap<String, HandlerMethod>();
     var onFailed = new TreeMap<String, HandlerMethod>();
     for (var found : AnnotatedMethod.findAll(beans, TaskHandler.class)) {
       var handler = new HandlerMethod(
           found, text -> Objects.requireNonNullElse(beans.resolveEmbeddedValue(text), ""));
       add(handlers, handler.type(), handler);
+      beanNames.add(found.beanName());
     }
     for (var found : AnnotatedMethod.findAll(beans, OnTaskFailed.class)) {
       var handler = new HandlerMethod(found);
       add(onFailed, handler.type(), handler);
+      beanNames.add(found.beanName());
     }
     addSubclasses(handlers);
     addFailureHandlers(handlers, onFailed);

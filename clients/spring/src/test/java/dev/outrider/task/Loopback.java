@@ -20,7 +20,8 @@ final class Loopback {
     beans.registerSingleton("handlers", bean);
     handlers = new TaskHandlers(beans, codec);
     handlers.afterSingletonsInstantiated();
-    outbox = new JdbcOutbox(new Database(database.dataSource(), null), codec, JdbcOutbox.Options.DEFAULT, () -> null, handlers::check);
+    outbox = new JdbcOutbox(new Database(database.dataSource(), null), codec, JdbcOutbox.Options.DEFAULT, () -> null,
+        (task, body) -> handlers.check((Task) task, body));
   }
 
   TaskHandlers handlers() {
