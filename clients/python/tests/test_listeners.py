@@ -29,6 +29,12 @@ class Paid(pydantic.BaseModel):
     n: int
 
 
+class Cart:
+    @dataclass
+    class Placed:
+        n: int
+
+
 type Change = Placed | Paid
 
 
@@ -48,19 +54,27 @@ def config(tmp_path):
 
 def placed(payload: Placed): ...
 def changed(event: EventContext, payload: Change): ...
+def cart_placed(payload: Cart.Placed): ...
 def untyped(payload: dict): ...
 def for_task(payload: Placed, task: TaskRequest): ...
 
 
 def test_types_come_from_classes_or_names():
     listeners = Listeners()
-    listeners.register("view")(changed)
+    listeners.register("view", from_="earliest")(changed)
     listeners.register("view", types=["order.shipped"], from_="now")(placed)
-    listeners.register("audit", types="*")(untyped)
+    listeners.register("audit", types="*", from_="now")(untyped)
     listeners.register("audit")(placed)
     assert listeners._settings() == [
-        {"name": "view", "types": ["Paid", "Placed", "order.shipped"], "from": "now"},
-        {"name": "audit", "types": []},
+        {
+            "name": "view",
+            "types": ["Paid", "Placed", "order.shipped"],
+            "type_from": [
+                {"types": ["Paid", "Placed"], "from": "earliest"},
+                {"types": ["order.shipped"], "from": "now"},
+            ],
+        },
+        {"name": "audit", "types": [], "type_from": [{"types": [], "from": "now"}]},
     ]
 
 
@@ -72,7 +86,9 @@ def test_types_come_from_classes_or_names():
         ("view", {"types": []}, untyped, "types must"),
         ("view", {"types": [Placed]}, untyped, "types must"),
         ("view", {}, changed, "already has a function for the type 'Placed'"),
-        ("view", {"types": "A", "from_": "earliest"}, untyped, "has both"),
+        ("view", {"types": "order.*"}, untyped, "has a wildcard"),
+        ("view", {"types": ["*", "*.paid"]}, untyped, "has a wildcard"),
+        ("carts", {}, cart_placed, r"Cart\.Placed and .*\.Placed of the listener 'view' both select"),
         ("view", {"from_": "latest"}, placed, "from_ must"),
         ("other", {}, for_task, "nor an EventContext"),
     ],
@@ -82,6 +98,62 @@ def test_wrong_registration_is_refused(name, options, function, problem):
     listeners.register("view", from_="now")(placed)
     with pytest.raises(ConfigurationError, match=problem):
         listeners.register(name, **options)(function)
+
+
+def test_named_types_can_share_a_class_name():
+    listeners = Listeners()
+    listeners.register("view")(placed)
+    listeners.register("carts", types="Placed")(cart_placed)
+    assert [listener["types"] for listener in listeners._settings()] == [["Placed"], ["Placed"]]
+
+
+def test_listener_must_receive_the_subclasses_of_its_class(database):
+    listeners, seen = Listeners(), []
+
+    class Shipment(pydantic.BaseModel):
+        n: int
+
+    def receive(shipment):
+        seen.append(type(shipment))
+
+    receive.__annotations__ = {"shipment": Shipment}
+    listeners.register("view")(receive)
+
+    class Express(Shipment): ...
+
+    with (
+        pytest.raises(ConfigurationError, match=r"Shipment \| Express"),
+        outrider.run(database.url, listeners=listeners, create_tables=True),
+    ):
+        pass
+
+    listeners = Listeners()
+    listeners.register("plain", types="Shipment")(receive)
+    receive.__annotations__ = {"shipment": Shipment | Express}
+    listeners.register("view")(receive)
+    with Delivery(database.url, listeners=listeners) as delivery:
+        commit(database, Event("order", 1, "Express", Express(n=1)))
+        delivery.wait()
+    assert seen == [Express]
+
+
+def test_registration_after_the_start_is_refused(database):
+    tasks, listeners = outrider.Tasks(), Listeners()
+    tasks.handler("Charge")(untyped)
+    listeners.register("view")(placed)
+    late = [
+        lambda: listeners.register("view", types="Paid")(untyped),
+        lambda: listeners.register("mail")(placed),
+        lambda: tasks.on_failed("Charge")(lambda: None),
+        lambda: tasks.handler("Tick", cron="* * * * *")(untyped),
+    ]
+    with outrider.run(database.url, tasks, listeners=listeners, create_tables=True):
+        for register in late:
+            with pytest.raises(ConfigurationError, match="already started"):
+                register()
+    for register in late:
+        register()
+    assert [listener["types"] for listener in listeners._settings()] == [["Paid", "Placed"], ["Placed"]]
 
 
 def test_keys_stay_in_order_despite_failures(database, config):
@@ -186,6 +258,4 @@ def test_delivery_runs_listeners_and_reports_their_failures(database, caplog):
             delivery.wait()
         assert "pass them to Delivery" not in caplog.text
         with outrider.run("unused", listeners=Listeners()):
-            listeners.register("late")(placed)
-    assert "pass them to Delivery" in caplog.text
-    assert "the listener late is unused" in caplog.text
+            assert "pass them to Delivery" in caplog.text

@@ -59,14 +59,16 @@ class Channel:
             self.settings["tasks"] = {"handlers": tasks._settings()}
         if listeners and listeners._by_name:
             self.settings["listeners"] = listeners._settings()
-        tasks, self._listeners = tasks or Tasks(), listeners or Listeners()
+        tasks, listeners = tasks or Tasks(), listeners or Listeners()
         self._tasks = TaskDispatcher(tasks._handlers, tasks._endpoint.max_body)
-        self._events = EventDispatcher(self._listeners)
+        self._events = EventDispatcher(listeners)
         self._loop = loop if isinstance(loop, asyncio.AbstractEventLoop) else None
         self._wait = wait_on(loop) if isinstance(loop, asyncio.AbstractEventLoop) else loop
         self._threads = Threads()
         self._calls: set[Call] = set()
-        self._listeners._channels.add(self)
+        self._registries = (tasks, listeners)
+        for registry in self._registries:
+            registry._channels.add(self)
 
     def serve(self, output: BufferedIOBase, write: Callable[[bytes], None], other: Callable[[bytes], None]) -> None:
         """Answer one child until its output ends. write must not block. other receives the lines that are not calls."""
@@ -112,7 +114,8 @@ class Channel:
 
     def close(self) -> None:
         """Cancel the async handlers that remain, and end the threads. The last child must have ended."""
-        self._listeners._channels.discard(self)
+        for registry in self._registries:
+            registry._channels.discard(self)
         self._interrupt_tasks()
         self._threads.close()
 

@@ -30,6 +30,7 @@ class Tasks:
         if max_body < 1:
             raise ConfigurationError("max_body must be positive")
         self._handlers: dict[str, Handler] = {}
+        self._channels: set[object] = set()  # those that are serving these handlers
         keys = NoKeys() if secrets is ... else Keys(secrets)
         self._endpoint = Endpoint(keys, TaskDispatcher(self._handlers, max_body))
         self.asgi = AsgiApplication(self._endpoint)
@@ -102,6 +103,12 @@ class Tasks:
         def register(function: _Function) -> _Function:
             if task_type in self._handlers:
                 raise ConfigurationError(f"the task type {task_type!r} already has a handler")
+            # The tasks of a late ordinary handler wait, whereas these tasks would never be created.
+            if self._channels and (failure_of or recurrence):
+                raise ConfigurationError(
+                    f"the handler of {task_type!r} would never run, because Outrider has already started; "
+                    "import its module before you call run, run_forever or Delivery"
+                )
             self._handlers[task_type] = Handler(function, recurrence, max_attempts, failure_of)
             return function
 
