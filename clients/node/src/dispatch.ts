@@ -5,6 +5,7 @@ import type { HeaderFields, Reply } from "./exchange.js";
 import { parseFailure } from "./failure.js";
 import { type Route, routesOf, type TaskHandlers } from "./handler.js";
 import { invoke, type OnError } from "./invoke.js";
+import { logError } from "./log.js";
 import { NO_CONTENT, stillRunning, textResponse } from "./outcome.js";
 import { RunningTasks } from "./running.js";
 
@@ -15,7 +16,7 @@ export class TaskDispatcher {
 
   constructor(
     handlers: TaskHandlers,
-    private readonly onError: OnError = console.error,
+    private readonly onError: OnError = logError,
     private readonly warn: (message: string) => unknown = console.warn,
   ) {
     this.routes = routesOf(handlers);

@@ -5,6 +5,7 @@ import { type HeaderFields, type Reply, toResponse } from "./exchange.js";
 import { checkEventHandler, type Delivery, type Handler, type TaskHandlers } from "./handler.js";
 import { decodeHeaders } from "./header.js";
 import { bodyLimit, invoke, tooLarge } from "./invoke.js";
+import { logError } from "./log.js";
 import type { AnyTasks } from "./message.js";
 import { failure, textResponse } from "./outcome.js";
 import type { Received } from "./payload.js";
@@ -19,7 +20,7 @@ export interface EndpointOptions {
   secrets: Secrets;
   /** A larger body is refused with status 413. Default: 1 MiB. */
   maxBodyBytes?: number | undefined;
-  /** Receives exceptions other than `Retry`, `Snooze`, `Defer`, `HoldType` and `Fail`. Default: `console.error`. */
+  /** Receives exceptions other than `Retry`, `Snooze`, `Defer`, `HoldType` and `Fail`. By default, the message, stack and causes are logged, but no other properties. */
   onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -72,7 +73,7 @@ function answerProbe(headers: Headers, types: string, schedules: string): Reply 
 
 /** Returns the endpoint of an HTTP destination. It verifies each event webhook and calls the handler. */
 export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Received<Payload>>, Delivery<Payload>> }): FetchHandler {
-  const { handler, onError = console.error } = options;
+  const { handler, onError = logError } = options;
   checkEventHandler("handler", handler);
   return toFetch(endpoint(WEBHOOK, options, (headers, body, cancellation) => invoke(handler as Handler<Delivery>, { id: headers["webhook-id"] ?? "", headers, body, cancellation }, {}, onError)));
 }

@@ -1,6 +1,7 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { FetchHandler } from "./endpoint.js";
 import { toResponse } from "./exchange.js";
+import { logError } from "./log.js";
 import { failure, textResponse } from "./outcome.js";
 
 /** `express.raw` keeps the bytes in `body`. NestJS and a parser's `verify` option conventionally use `rawBody`. */
@@ -14,7 +15,7 @@ const CONSUMED =
 export function toExpress(handler: FetchHandler): (request: IncomingMessage, response: ServerResponse) => void {
   return (request, response) => {
     respond(handler, request, response).catch((error: unknown) => {
-      console.error(error);
+      logError(error);
       response.destroy();
     });
   };

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { EventDispatcher } from "../src/embedded/listeners.js";
 import { Fail, type ListenerEvent, type Listeners, Outbox, start, type StartOptions } from "../src/index.js";
 import { startDelivery } from "../src/testing/index.js";
 import { Database, missing } from "./database.js";
@@ -15,6 +16,32 @@ import { libraries } from "./libraries.js";
 async function until(t: TestContext, condition: () => unknown): Promise<void> {
   while (!condition()) await sleep(10, undefined, { signal: t.signal });
 }
+
+test("each key of fromByType becomes an entry of the settings", () => {
+  const listeners: Listeners = {
+    view: { from: "now", fromByType: { Paid: "earliest", Sent: "now" }, handlers: { Placed: String, Paid: String, Sent: String } },
+    audit: { fromByType: { "*": "now" }, allTypes: String },
+  };
+  assert.deepEqual(new EventDispatcher(listeners, String).describe(), [
+    { name: "view", types: ["Placed", "Paid", "Sent"], from: "now", type_from: [{ types: ["Paid"], from: "earliest" }, { types: ["Sent"], from: "now" }] },
+    { name: "audit", types: [], from: undefined, type_from: [{ types: [], from: "now" }] },
+  ]);
+});
+
+test("a wildcard and a wrong fromByType stop the start", async () => {
+  const handlers = { Paid: String };
+  const cases: [object, RegExp][] = [
+    [{ handlers: { "order.*": String } }, /"order\.\*", but types have no wildcards; list each type, or use allTypes/],
+    [{ handlers: { "*": String } }, /no wildcards/],
+    [{ handlers, fromByType: "now" }, /fromByType must be an object/],
+    [{ handlers, fromByType: new Map([["Paid", "now"]]) }, /fromByType must be an object/],
+    [{ handlers, fromByType: { Paid: "latest" } }, /fromByType.Paid must be "earliest" or "now"/],
+    [{ handlers, fromByType: { Payd: "now" } }, /fromByType.Payd has no handler/],
+    [{ handlers, fromByType: { "*": "now" } }, /has no handler/],
+    [{ allTypes: String, fromByType: { Paid: "now" } }, /has no handler/],
+  ];
+  for (const [view, problem] of cases) await assert.rejects(start({ database: "unused", listeners: { view } as Listeners }), problem);
+});
 
 for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const) {
   describe(`listeners on ${server}`, { skip: missing(server), timeout: 180_000 }, () => {
@@ -60,6 +87,36 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       assert.deepEqual(seen.toSorted((x, y) => x.charCodeAt(0) - y.charCodeAt(0)), ["a1/3", "a3/1", "b1/1", "b2/1"]);
       await worker.stop();
       await assert.rejects(run({ view, audit: { allTypes: apply } }), /from: "earliest".*from: "now"/s);
+    });
+
+    test("a registration after the start throws", async (t) => {
+      const { run } = await setUp(t);
+      const view = { handlers: { Placed: String } };
+      const listeners = { view };
+      await run(listeners);
+      assert.throws(() => Object.assign(view.handlers, { Paid: String }), TypeError);
+      assert.throws(() => Object.assign(view, { handlers: { Paid: String } }), TypeError);
+      assert.throws(() => Object.assign(listeners, { mail: view }), TypeError);
+    });
+
+    test("the log has no properties of an error, and onError gets the error itself", async (t) => {
+      const { run, publish } = await setUp(t);
+      const log: string[] = [];
+      const record = (line: string) => log.push(line);
+      const logger = { debug: record, info: record, warn: record, error: record };
+      const error = Object.assign(new Error("status 500", { cause: { authorization: "secret" } }), { config: { authorization: "secret" } });
+      const listeners = { view: { allTypes: () => Promise.reject(error) } };
+      const tasks = { handlers: { Tick: () => Promise.reject(error) }, schedules: { Tick: { everyMs: 1000 } } };
+      const worker = await run(listeners, { logger, ...tasks });
+      await publish("Placed", "a1");
+      for (const subject of ["the listener view", "a task"]) await until(t, () => log.some((line) => line.includes(`${subject} has failed: Error: status 500\n    at `)));
+      await worker.stop();
+      assert.doesNotMatch(log.join("\n"), /secret/);
+      const received: unknown[] = [];
+      await run(listeners, { onError: (thrown) => received.push(thrown) });
+      await publish("Placed", "b1");
+      await until(t, () => received.length > 0);
+      assert.equal(received[0], error);
     });
 
     test("a key waits for a handler that a killed child has left running", async (t) => {

@@ -27,13 +27,27 @@ export interface ListenerEvent<Payload = unknown> extends Delivery<Payload> {
   maxAttempts: number | undefined;
 }
 
+/** Selects the oldest stored event, or the next one. */
+type From = "earliest" | "now";
+
 /** A destination in this process. It has either one handler for each type that it receives, or one for all types. */
 export type Listener<Events = AnyEvents> = {
   /** Whether a new listener begins with the oldest stored event, or with the next one. It is required if the database already has a destination. */
-  from?: "earliest" | "now" | undefined;
+  from?: From | undefined;
 } & (
-  | { handlers: { [Type in keyof Events]?: Handler<ListenerEvent<Received<Events[Type]>>, ListenerEvent<Events[Type]>> }; allTypes?: undefined }
-  | { allTypes: Handler<ListenerEvent>; handlers?: undefined }
+  | {
+      /** The keys are whole event types, without wildcards. */
+      handlers: { [Type in keyof Events]?: Handler<ListenerEvent<Received<Events[Type]>>, ListenerEvent<Events[Type]>> };
+      /** Where each type begins that a release adds to an existing listener. `from` does not apply to such a type. */
+      fromByType?: Partial<Record<keyof Events, From>> | undefined;
+      allTypes?: undefined;
+    }
+  | {
+      allTypes: Handler<ListenerEvent>;
+      /** Where the further types begin, if a release replaces an existing listener's `handlers` with `allTypes`. */
+      fromByType?: { "*"?: From } | undefined;
+      handlers?: undefined;
+    }
 );
 
 /** Listeners by name. The database stores each listener's position under its name. */
@@ -49,7 +63,9 @@ export interface EventCall extends Partial<Record<"type" | "aggregate_type" | "a
 }
 
 interface Registration {
-  from: Listener["from"];
+  from: From | undefined;
+  /** An empty list of types stands for `allTypes`. */
+  typeFrom: { types: string[]; from: From }[];
   handlers: ReadonlyMap<string, Handler<ListenerEvent>>;
   allTypes: Handler<ListenerEvent> | undefined;
   /** The keys whose handlers are running, and the IDs of such events without a key. */
@@ -74,7 +90,7 @@ export class EventDispatcher {
   /** Returns the child's setting `listeners`. */
   describe(): object[] | undefined {
     if (this.listeners.size === 0) return undefined;
-    return Array.from(this.listeners, ([name, { from, handlers }]) => ({ name, types: [...handlers.keys()], from }));
+    return Array.from(this.listeners, ([name, { from, typeFrom, handlers }]) => ({ name, types: [...handlers.keys()], from, type_from: typeFrom }));
   }
 
   async run(event: EventCall, body: Buffer, cancellation: Cancellation): Promise<Reply> {
@@ -98,16 +114,32 @@ export class EventDispatcher {
 }
 
 function register(option: string, listener: Listener): Registration {
-  const { from, handlers, allTypes, ...rest } = Object(listener) as { from?: Listener["from"]; handlers?: Record<string, Handler<ListenerEvent>>; allTypes?: Handler<ListenerEvent> };
+  const { from, fromByType = {}, handlers, allTypes, ...rest } = Object(listener) as { from?: From; fromByType?: unknown; handlers?: Record<string, Handler<ListenerEvent>>; allTypes?: Handler<ListenerEvent> };
   const byType = new Map(Object.entries(handlers ?? {}));
   if (byType.size > 0 === (allTypes !== undefined)) throw invalidOption(option, "needs either handlers with at least one event type, such as { handlers: { OrderPlaced } }, or a function in allTypes");
   const [unknown] = Object.keys(rest);
   if (unknown) throw invalidOption(`${option}.${unknown}`, "is unknown");
-  if (![undefined, "earliest", "now"].includes(from)) throw invalidOption(`${option}.from`, 'must be "earliest" or "now"');
+  if (from !== undefined) checkFrom(`${option}.from`, from);
   if (byType.has("")) throw invalidOption(`${option}.handlers`, "has an empty type; use allTypes for events without a type");
+  const pattern = [...byType.keys()].find((type) => type.includes("*"));
+  if (pattern) throw invalidOption(`${option}.handlers`, `has the type ${JSON.stringify(pattern)}, but types have no wildcards; list each type, or use allTypes and narrow the listener with match in the file of config`);
   for (const [type, handler] of byType) checkEventHandler(`${option}.handlers.${type}`, handler);
   if (allTypes !== undefined) checkEventHandler(`${option}.allTypes`, allTypes);
-  return { from, handlers: byType, allTypes, running: new Set() };
+  const typeFrom = describeFromByType(`${option}.fromByType`, fromByType, allTypes ? ["*"] : [...byType.keys()]);
+  return { from, typeFrom, handlers: byType, allTypes, running: new Set() };
+}
+
+function describeFromByType(option: string, fromByType: unknown, types: string[]): Registration["typeFrom"] {
+  if (typeof fromByType !== "object" || fromByType === null || Symbol.iterator in fromByType) throw invalidOption(option, 'must be an object such as { OrderPaid: "earliest" }');
+  return Object.entries(fromByType).map(([type, from]: [string, unknown]) => {
+    if (!types.includes(type)) throw invalidOption(`${option}.${type}`, 'has no handler; use a key of handlers, or "*" with allTypes');
+    checkFrom(`${option}.${type}`, from);
+    return { types: type === "*" ? [] : [type], from };
+  });
+}
+
+function checkFrom(option: string, from: unknown): asserts from is From {
+  if (from !== "earliest" && from !== "now") throw invalidOption(option, 'must be "earliest" or "now"');
 }
 
 /** Returns the event's own headers, with the content type and the trace context, as a webhook has them. */

@@ -11,7 +11,7 @@ import type { AnyEvents, Listeners } from "./listeners.js";
 /** `console`, pino and winston have these methods. */
 export type Logger = Record<"debug" | "info" | "warn" | "error", (message: string) => unknown>;
 
-export interface StartOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick<EndpointOptions, "maxBodyBytes"> {
+export interface StartOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick<EndpointOptions, "maxBodyBytes" | "onError"> {
   /** The database's URL. `undefined` is refused at run time; the type allows it so that a variable of `process.env` can be passed. */
   database: string | undefined;
   /** The PostgreSQL schema or MySQL database of Outrider's tables, which must be that of the `Outbox`. Default: that of the connection. */
@@ -20,7 +20,7 @@ export interface StartOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick
   handlers?: TaskHandlers<Tasks> | undefined;
   /** Makes the tasks of some types recur. */
   schedules?: Partial<Record<keyof Tasks, Schedule>> | undefined;
-  /** Functions that receive events in this process. Each name is a destination, with its own position and order. */
+  /** Functions that receive events in this process. Each name is a destination, with its own position and order. `start` freezes these objects. */
   listeners?: Listeners<Events> | undefined;
   /** The destination of events, such as `kafka://localhost:9092/orders`. Default: none. */
   to?: string | undefined;
@@ -52,12 +52,12 @@ export interface StartOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick
   backgroundStart?: boolean | undefined;
   /** The path of a configuration file, for all other settings. */
   config?: string | undefined;
-  /** Receives Outrider's log, and the exceptions of handlers. Default: `console`. */
+  /** Receives Outrider's log, and without `onError` the exceptions of handlers. Default: `console`. */
   logger?: Logger | undefined;
 }
 
 /** Returns the child's first message, without the handlers and listeners. The child checks the values, and has their defaults. */
-export function runSettings(options: Omit<StartOptions, "handlers" | "listeners" | "schedules" | "logger" | "maxBodyBytes">): object {
+export function runSettings(options: Omit<StartOptions, "handlers" | "listeners" | "schedules" | "logger" | "maxBodyBytes" | "onError">): object {
   const {
     database, schema, to, concurrency, prefetch, rate, sharedConcurrency, cost, maxAttempts, retryDelayMs, backoff,
     timeoutMs, shutdownWaitMs, retentionMs, createTables = false, backgroundStart = false, config, ...rest

@@ -1,15 +1,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { inspect } from "node:util";
+import { isModuleNamespaceObject } from "node:util/types";
 import { invalidOption } from "../config.js";
 import { TaskDispatcher } from "../dispatch.js";
 import { messageOf } from "../errors.js";
 import { describeHandlers } from "../handler.js";
 import { bodyLimit } from "../invoke.js";
+import { describeError } from "../log.js";
 import type { AnyTasks } from "../message.js";
 import { describeSchedules } from "../schedule.js";
 import type { Application } from "./channel.js";
 import { Child } from "./child.js";
-import { type AnyEvents, EventDispatcher } from "./listeners.js";
+import { type AnyEvents, EventDispatcher, type Listeners } from "./listeners.js";
 import { type Logger, runSettings, type StartOptions } from "./settings.js";
 
 const LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -36,22 +37,43 @@ export interface Worker {
  * @throws OutriderError with the cause if a setting is wrong, if the database is unreachable for 25 seconds, or if Outrider is not ready within a minute
  */
 export async function start<Tasks = AnyTasks, Events = AnyEvents>(options: StartOptions<Tasks, Events>): Promise<Worker> {
-  const { handlers = {}, listeners = {}, schedules = {}, logger = console, maxBodyBytes, ...rest } = options as StartOptions;
+  const { handlers = {}, listeners = {}, schedules = {}, logger = console, maxBodyBytes, onError, ...rest } = options as StartOptions;
   if (LEVELS.some((level) => typeof logger[level] !== "function")) throw invalidOption("logger", `needs the methods ${LEVELS.join(", ")}`);
+  if (onError !== undefined && typeof onError !== "function") throw invalidOption("onError", "must be a function");
+  const report = (error: unknown, subject: string): void => {
+    if (onError) onError(error);
+    else logger.error(`outrider: ${subject} has failed: ${describeError(error)}`);
+  };
   const settings = runSettings(rest);
   const recurring = describeSchedules(schedules, new Map(Object.entries(handlers)));
   const types = describeHandlers(handlers).map((handler) => ({ ...handler, ...recurring.find((schedule) => schedule.type === handler.type) }));
   const application = {
-    tasks: new TaskDispatcher(handlers, (error) => logger.error(`outrider: a task has failed: ${inspect(error)}`), (message) => logger.warn(message)),
-    events: new EventDispatcher(listeners, (error, name) => logger.error(`outrider: the listener ${name} has failed: ${inspect(error)}`)),
+    tasks: new TaskDispatcher(handlers, (error) => {
+      report(error, "a task");
+    }, (message) => logger.warn(message)),
+    events: new EventDispatcher(listeners, (error, name) => {
+      report(error, `the listener ${name}`);
+    }),
     maxBodyBytes: bodyLimit(maxBodyBytes),
   };
+  freezeRegistrations(listeners, schedules);
   // With an empty list, the child would claim tasks of all types.
   const tasks = types.length > 0 ? { handlers: types } : undefined;
   if ((tasks || application.events.describe()) && nextExitsAtOnce()) logger.warn(NEXT_WARNING);
   const supervisor = new Supervisor({ ...settings, tasks }, application, logger);
   await supervisor.start();
   return { stop: () => supervisor.stop() };
+}
+
+/**
+ * Makes a later registration throw. The child reads its settings once, so the events of a late type would be excluded,
+ * and a late schedule would never run. The tasks of a late handler only wait, so `handlers` is not frozen.
+ */
+function freezeRegistrations(listeners: Listeners, schedules: object): void {
+  const parts = Object.values(listeners).flatMap((listener) => [listener, listener.handlers]);
+  for (const part of [listeners, schedules, ...parts]) {
+    if (!isModuleNamespaceObject(part)) Object.freeze(part);
+  }
 }
 
 /** Looks for the signal handler of Next.js, because a variable from .env comes too late to prevent it. `next dev` never waits. */

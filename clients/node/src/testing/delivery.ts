@@ -5,6 +5,7 @@ import { Child } from "../embedded/child.js";
 import { type AnyEvents, EventDispatcher, type Listeners } from "../embedded/listeners.js";
 import type { EndpointOptions } from "../endpoint.js";
 import { describeHandlers, type TaskHandlers } from "../handler.js";
+import { logError } from "../log.js";
 import type { AnyTasks } from "../message.js";
 import { assertOne, type Expected, storedEvent, type StoredEvent } from "./stored.js";
 
@@ -38,7 +39,7 @@ export interface TestDelivery {
  * Run one at a time on a database, and call `stop` after the test.
  */
 export async function startDelivery<Tasks = AnyTasks, Events = AnyEvents>(options: DeliveryOptions<Tasks, Events>): Promise<TestDelivery> {
-  const { db, handlers = {}, listeners = {}, schema, payloadColumn, onError = console.error } = { ...options } as DeliveryOptions;
+  const { db, handlers = {}, listeners = {}, schema, payloadColumn, onError = logError } = { ...options } as DeliveryOptions;
   if (!db) throw invalidOption("db", "is required; pass the URL of a database that only tests use, as in startDelivery({ db: process.env.TEST_DATABASE_URL, handlers })");
   const report = (error: unknown): void => {
     onError(error);
