@@ -89,6 +89,22 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       await assert.rejects(run({ view, audit: { allTypes: apply } }), /from: "earliest".*from: "now"/s);
     });
 
+    test("an added type needs fromByType, and gets the events that were excluded", async (t) => {
+      const { run, publish } = await setUp(t);
+      const seen: unknown[] = [];
+      const apply = ({ payload }: ListenerEvent) => seen.push(payload);
+      const worker = await run({ view: { from: "earliest", handlers: { Placed: apply } } });
+      await publish("Paid", "a1");
+      await publish("Placed", "a2");
+      await until(t, () => seen.length === 1);
+      await worker.stop();
+      const view = { from: "earliest", handlers: { Placed: apply, Paid: apply } } as const;
+      await assert.rejects(run({ view }), /fromByType: \{ "Paid": "earliest" \}/);
+      await run({ view: { ...view, fromByType: { Paid: "earliest" } } });
+      await until(t, () => seen.length === 2);
+      assert.deepEqual(seen, ["a2", "a1"]);
+    });
+
     test("a registration after the start throws", async (t) => {
       const { run } = await setUp(t);
       const view = { handlers: { Placed: String } };

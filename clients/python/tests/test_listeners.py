@@ -156,6 +156,31 @@ def test_registration_after_the_start_is_refused(database):
     assert [listener["types"] for listener in listeners._settings()] == [["Paid", "Placed"], ["Placed"]]
 
 
+def test_added_type_needs_its_own_from_and_gets_the_events_that_were_excluded(database):
+    seen = SimpleQueue()
+
+    def on_placed(change: Placed):
+        seen.put(change)
+
+    def on_paid(change: Paid):
+        seen.put(change)
+
+    def release(*added):
+        listeners = Listeners()
+        listeners.register("view", from_="earliest")(on_placed)
+        for options in added:
+            listeners.register("view", **options)(on_paid)
+        return outrider.run(database.url, listeners=listeners, create_tables=True)
+
+    with release():
+        commit(database, Event("order", 1, "Paid", Paid(n=1)), Event("order", 1, "Placed", Placed(2)))
+        assert seen.get(timeout=PATIENCE) == Placed(2)
+    with pytest.raises(OutriderError, match=r'(?s)Paid.*from_="earliest"'), release({}):
+        pass
+    with release({"from_": "earliest"}):
+        assert seen.get(timeout=PATIENCE) == Paid(n=1)
+
+
 def test_keys_stay_in_order_despite_failures(database, config):
     listeners, seen = Listeners(), SimpleQueue()
 

@@ -32,22 +32,13 @@ type From = "earliest" | "now";
 
 /** A destination in this process. It has either one handler for each type that it receives, or one for all types. */
 export type Listener<Events = AnyEvents> = {
-  /** Whether a new listener begins with the oldest stored event, or with the next one. It is required if the database already has a destination. */
+  /** Whether a new listener begins with the oldest stored event, or with the next one. It is required if the database already has a destination and events. */
   from?: From | undefined;
+  /** Where each type begins that a release adds to an existing listener, for which `from` does not count. The key for `allTypes` is "*". */
+  fromByType?: Partial<Record<keyof Events | "*", From>> | undefined;
 } & (
-  | {
-      /** The keys are whole event types, without wildcards. */
-      handlers: { [Type in keyof Events]?: Handler<ListenerEvent<Received<Events[Type]>>, ListenerEvent<Events[Type]>> };
-      /** Where each type begins that a release adds to an existing listener. `from` does not apply to such a type. */
-      fromByType?: Partial<Record<keyof Events, From>> | undefined;
-      allTypes?: undefined;
-    }
-  | {
-      allTypes: Handler<ListenerEvent>;
-      /** Where the further types begin, if a release replaces an existing listener's `handlers` with `allTypes`. */
-      fromByType?: { "*"?: From } | undefined;
-      handlers?: undefined;
-    }
+  | { handlers: { [Type in keyof Events]?: Handler<ListenerEvent<Received<Events[Type]>>, ListenerEvent<Events[Type]>> }; allTypes?: undefined }
+  | { allTypes: Handler<ListenerEvent>; handlers?: undefined }
 );
 
 /** Listeners by name. The database stores each listener's position under its name. */

@@ -52,7 +52,7 @@ class Listeners:
 
         from_ is where the function's types begin: with the stored events ("earliest"), or after them ("now"). A
         function that adds types to an existing listener must have it. So must one function of a new listener if the
-        table already has a destination, so that a new name cannot repeat old side effects.
+        table already has a destination and events, so that a new name cannot repeat old side effects.
 
         A registration raises ConfigurationError while Outrider is running.
         """
@@ -138,7 +138,8 @@ def _require_subclasses(name: str, listener: Listener) -> None:
             if subclass.__name__ not in listener.handlers and subclass.__name__.isidentifier():
                 raise ConfigurationError(
                     f"the listener {name!r} takes {_full_name(kind)}, but would miss the events of its subclass "
-                    f"{_full_name(subclass)}; annotate the payload with {kind.__name__} | {subclass.__name__}, "
+                    f"{_full_name(subclass)}; register a function for that subclass, "
+                    f"or annotate the payload with {kind.__name__} | {subclass.__name__}, "
                     f'or if the listener does not need them, pass types=["{kind.__name__}"]'
                 )
 

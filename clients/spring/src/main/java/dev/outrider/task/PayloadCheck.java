@@ -43,7 +43,7 @@ record PayloadCheck(Map<String, ? extends Recipient> recipients, PayloadCodec co
   private static String describeMissed(Message<?> message, Recipient other) {
     String alternative = message instanceof Task
         ? "use Task.of(\"%s\", payload)".formatted(other.type())
-        : "list the method's types, as in types = {\"%s\", \"%s\"}"
+        : "give the subclass its own method, or declare types = {\"%s\", \"%s\"}"
             .formatted(other.type(), message.getType());
     return ("%s has no %s, although %s takes %s, a supertype of %s: seal the hierarchy and give"
         + " each class a unique name or @MessageType, or %s").formatted(

@@ -10,6 +10,7 @@ import dev.outrider.MessageType;
 import dev.outrider.Outbox;
 import dev.outrider.OutboxEvent;
 import dev.outrider.OutboxListener;
+import dev.outrider.OutboxListener.From;
 import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
 import java.util.List;
@@ -114,6 +115,43 @@ class ListenerSelectionTest extends Applications {
         until(() -> bean.received.contains("Shipment"));
       });
       assertThat(bean.received).containsExactly("Created", "Express", "paid", "Shipment");
+    }
+  }
+
+  static class FirstRelease {
+    final List<String> received = new CopyOnWriteArrayList<>();
+
+    @OutboxListener(value = "view", from = From.EARLIEST)
+    void on(Order.Created event) {
+      received.add("order");
+    }
+  }
+
+  static class WithoutFrom extends FirstRelease {
+    @OutboxListener("view")
+    void on(Shipment event) {}
+  }
+
+  static class WithFrom extends FirstRelease {
+    @OutboxListener(value = "view", from = From.EARLIEST)
+    void on(Shipment event) {
+      received.add("shipment");
+    }
+  }
+
+  @Test
+  void addedTypeNeedsItsOwnFromAndGetsTheEventsThatWereExcluded() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      var application = application(db.dataSource());
+      application.withBean(FirstRelease.class).run(context -> {
+        db.transactions().executeWithoutResult(status -> List.of(new Shipment(), new Order.Created(1))
+            .forEach(payload -> context.getBean(Outbox.class).publish("order", 1, payload)));
+        until(() -> !context.getBean(FirstRelease.class).received.isEmpty());
+      });
+      application.withBean(WithoutFrom.class).run(context -> assertThat(context).getFailure().rootCause().hasMessageContainingAll("Shipment", "From.EARLIEST"));
+      var bean = new WithFrom();
+      application.withBean(WithFrom.class, () -> bean).run(context -> until(() -> !bean.received.isEmpty()));
+      assertThat(bean.received).containsExactly("shipment");
     }
   }
 

@@ -153,6 +153,11 @@ class ListenerTest extends Applications {
     }
   }
 
+  static class Earlier {
+    @OutboxListener("view")
+    void view(Step step) {}
+  }
+
   static class Added {
     @OutboxListener("mail")
     void mail(Step step) {}
@@ -161,9 +166,9 @@ class ListenerTest extends Applications {
   @Test
   void addedListenerMustSayWhereItBegins() {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
-      var application = application(db.dataSource()).withBean(Slow.class);
-      application.run(context -> assertThat(context).hasNotFailed());
-      application.withBean(Added.class).run(context -> assertThat(context).getFailure().rootCause()
+      var application = application(db.dataSource());
+      application.withBean(Earlier.class).run(context -> publish(db, context, "A", 0));
+      application.withBean(Earlier.class).withBean(Added.class).run(context -> assertThat(context).getFailure().rootCause()
           .hasMessageContainingAll("mail", "OutboxListener.From.EARLIEST", "OutboxListener.From.NOW"));
     }
   }
