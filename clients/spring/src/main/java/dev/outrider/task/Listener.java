@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -41,15 +42,20 @@ final class Listener {
     }
   }
 
+  private static final Pattern AGGREGATE_TERM = Pattern.compile("(^|\\s)!?aggregate(_type)?:");
+
   private final String name;
   private final List<AnnotatedMethod<OutboxListener>> methods;
   private final Map<String, Receiver> byType = new TreeMap<>();
   /** The subclasses of sealed classes whose type belongs to a method for an unrelated class. */
   private final List<Receiver> displaced = new ArrayList<>();
+  /** The listener's match selects by the aggregate type, so classes can share an event type. */
+  private final boolean matchesAggregate;
   private @Nullable Receiver forAllTypes;
 
-  Listener(String name, List<AnnotatedMethod<OutboxListener>> methods) {
+  Listener(String name, List<AnnotatedMethod<OutboxListener>> methods, String match) {
     this.name = name;
+    matchesAggregate = AGGREGATE_TERM.matcher(match).find();
     this.methods = methods;
     var inherited = new ArrayList<Receiver>();
     for (AnnotatedMethod<OutboxListener> found : methods) {
@@ -128,6 +134,10 @@ final class Listener {
     return byType.getOrDefault(type, forAllTypes);
   }
 
+  boolean matchesAggregate() {
+    return matchesAggregate;
+  }
+
   /** Returns the methods once for each of their types. */
   Stream<Receiver> receivers() {
     return Stream.of(byType.values().stream(), displaced.stream(), Stream.ofNullable(forAllTypes))
@@ -140,8 +150,10 @@ final class Listener {
    */
   void check(Event event, byte[] body, PayloadCodec codec) {
     var check = new PayloadCheck(byType, codec);
-    check.type(event);
     Receiver receiver = byType.get(event.getType());
+    if (receiver == null || !matchesAggregate) {
+      check.type(event);
+    }
     if (receiver != null && receiver.selectsByClass()
         && receiver.method().takes(event.getPayload().getClass())) {
       check.payload(event, body);

@@ -21,6 +21,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.core.env.Environment;
 import org.springframework.util.function.SingletonSupplier;
 
 /** The {@link OutboxListener} methods of an application. */
@@ -95,9 +96,17 @@ public final class OutboxListeners implements SmartInitializingSingleton {
     requireSeparateConsumers(methods);
     var listeners = new TreeMap<String, Listener>();
     methods.stream().collect(Collectors.groupingBy(found -> found.annotation().value()))
-        .forEach((name, own) -> listeners.put(name, new Listener(name, own)));
-    requireOneClassForEachType(listeners.values());
+        .forEach((name, own) -> listeners.put(name, new Listener(name, own, matchOf(beans, name))));
+    listeners.values().forEach(listener -> requireOneClassForEachType(List.of(listener)));
+    requireOneClassForEachType(
+        listeners.values().stream().filter(listener -> !listener.matchesAggregate()).toList());
     return Collections.unmodifiableMap(listeners);
+  }
+
+  private static String matchOf(ConfigurableListableBeanFactory beans, String listener) {
+    Environment environment = beans.getBeanProvider(Environment.class).getIfUnique();
+    String property = "outrider.destinations." + listener + ".match";
+    return environment == null ? "" : environment.getProperty(property, "");
   }
 
   private static void requireOneClassForEachType(Collection<Listener> listeners) {

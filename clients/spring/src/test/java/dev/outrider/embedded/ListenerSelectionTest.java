@@ -105,6 +105,38 @@ class ListenerSelectionTest extends Applications {
     }
   }
 
+  static class ByAggregate {
+    final List<String> received = new CopyOnWriteArrayList<>();
+
+    @OutboxListener("order-mail")
+    void on(Order.Created event) {
+      received.add("order " + event.id());
+    }
+
+    @OutboxListener("refund-mail")
+    void on(Refund.Created event) {
+      received.add("refund " + event.id());
+    }
+  }
+
+  @Test
+  void matchOfTheAggregateTypeDecides() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      var bean = new ByAggregate();
+      application(db.dataSource()).withBean(ByAggregate.class, () -> bean)
+          .withPropertyValues("outrider.destinations.order-mail.match=aggregate_type:order", "outrider.destinations.refund-mail.match=aggregate_type:refund")
+          .run(context -> {
+            Outbox outbox = context.getBean(Outbox.class);
+            db.transactions().executeWithoutResult(status -> {
+              outbox.publish("order", 1, new Order.Created(1));
+              outbox.publish("refund", 1, new Refund.Created(2));
+            });
+            until(() -> bean.received.containsAll(List.of("order 1", "refund 2")));
+          });
+      assertThat(bean.received).containsExactlyInAnyOrder("order 1", "refund 2");
+    }
+  }
+
   @Test
   void namedTypesDecide() {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
