@@ -32,7 +32,8 @@ func Define[T any](aggregateType, name string) Definition[T] {
 func (d Definition[T]) Name() string { return d.name }
 
 // With returns a Definition whose events have the fields of options, such as ID, Key, Headers and
-// Delay. A zero field keeps its earlier value. AggregateType, AggregateID, Type and Payload must be empty.
+// Delay. A zero field keeps its earlier value, and Headers are added to the earlier ones.
+// AggregateType, AggregateID, Type and Payload must be empty.
 func (d Definition[T]) With(options outrider.Event) Definition[T] {
 	d.options = typed.Merge(d.options, options)
 	return d

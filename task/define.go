@@ -31,7 +31,8 @@ func Define[T any](name string) Definition[T] { return Definition[T]{name: name}
 func (d Definition[T]) Name() string { return d.name }
 
 // With returns a Definition whose tasks have the fields of options, such as ID, Unique, Delay, Group
-// and Priority. A zero field keeps its earlier value. Type and Payload must be empty.
+// and Priority. A zero field keeps its earlier value, and Headers are added to the earlier ones.
+// Type and Payload must be empty.
 func (d Definition[T]) With(options outrider.Task) Definition[T] {
 	d.options = typed.Merge(d.options, options)
 	return d
