@@ -124,7 +124,8 @@ func (s *snapshot) taskDetails(r *entryRow, status *rowStatus) *store.TaskDetail
 		d.CancelRequestedAt, d.StuckAfter = timeOf(stored.cancelRequestedAt), s.o.StuckAfter
 		d.ClaimExpired = status.claimedAt.Valid && status.claimedAt.Int64 < s.now-s.o.StuckAfter.Microseconds()
 		if s.o.NativeTasks {
-			d.ClaimedBy, d.Replaced = strings.CutSuffix(d.ClaimedBy, "+")
+			d.Replaced = strings.HasSuffix(d.ClaimedBy, "+")
+			d.ClaimedBy = strings.TrimRight(d.ClaimedBy, "+")
 		}
 	case store.Published:
 		d.Attempt, d.FinishedAt = max(d.Attempt, 1), timeOf(stored.finishedAt)

@@ -24,7 +24,7 @@ func (q *Queue) StopRequests(ctx context.Context, tasks []*store.Task) ([]*store
 		err := r.Scan(dest...)
 		fences[scanner.Key()], _ = cutReplaced(owner.String)
 		return err
-	}, `select `+o.Keys.Columns()+`, claimed_by from `+o.ByStatus+` where `+o.Where.Claimed+` and cancel_requested_at is not null`)
+	}, `select `+o.Keys.Columns()+`, claimed_by from `+o.ByStatus+` where `+o.Where.Claimed+` and (cancel_requested_at is not null or claimed_by like '%`+stoppedMark+`')`)
 	if err == nil {
 		err = q.addCanceledMembers(ctx, tasks, fences)
 	}

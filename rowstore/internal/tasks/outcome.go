@@ -54,7 +54,8 @@ func (r *recorder) Complete(ctx context.Context, to outrider.Execer, task *store
 	unchanged, args := r.contents.unchanged(c)
 	err = r.finish(t, r.qualified, c.keys(), map[mapping.SortKey]string{c.row.Key: result}, r.owners.owned()+unchanged, append([]any{c.fence}, args...))
 	if err == nil && t.Affected == 0 && r.o.NativeTasks {
-		err = r.qualified.Update(t, c.keys(), releaseReplacement(r.o), r.owners.owned(), fmt.Sprint(c.fence, replacedMark))
+		err = r.qualified.Update(t, c.keys(), releaseReplacement(r.o), r.o.Where.Claimed+` and claimed_by in (?, ?)`,
+			fmt.Sprint(c.fence, replacedMark), fmt.Sprint(c.fence, stoppedMark))
 		c.replaced.Store(t.Affected > 0)
 	}
 	if err == nil && t.Affected == 0 {

@@ -118,6 +118,9 @@ func newOwnership(ctx context.Context, o *state.Outbox) (ownership, error) {
 // then holds the next run. A worker that does not know the mark loses its claim, so it cannot complete that run.
 const replacedMark = state.ReplacedMark
 
+// stoppedMark is a replacedMark that also asks the handler to stop, because the replaced task was being canceled.
+const stoppedMark = replacedMark + replacedMark
+
 func cutReplaced(claimedBy string) (fence string, replaced bool) {
 	fence = strings.TrimRight(claimedBy, replacedMark)
 	return fence, fence != claimedBy
