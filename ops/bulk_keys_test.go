@@ -1,6 +1,7 @@
 package ops_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -19,19 +20,50 @@ func newBlockingBulk(f *fixture, table string, s store.SQLStore) *bulkFixture {
 	return b
 }
 
-func TestReplayOntoBlockedKeyFinishes(t *testing.T) {
+func TestReplayLeavesOutBlockedKeys(t *testing.T) {
+	t.Parallel()
+	for _, table := range []string{"adopted", "outbox_events"} {
+		t.Run(table, func(t *testing.T) {
+			onDatabases(t, []string{"postgres", "mysql", "mysql-stream", "sqlite"}, func(f *fixture) {
+				events := f.store
+				if table == "adopted" {
+					events = (&bulkFixture{fixture: f}).adopt()
+				}
+				b := newBlockingBulk(f, table, events)
+				b.add(4, 2)
+				b.await(store.Published, 4)
+				b.drain(4)
+				b.addFailed(1, 1)
+				b.add(1, 1)
+
+				eligible, ineligible := 4, "[]" // a stream sends a replayed event regardless of its key
+				if _, rows := events.(store.RowStore); rows {
+					eligible, ineligible = 2, "[{a FAILED event blocks its key; redrive or discard that event first 2}]"
+				}
+				equal(f, "ineligible", fmt.Sprint(b.preview(replayAll).Ineligible), ineligible)
+				b.perform(replayAll, int64(eligible))
+				b.drain(eligible)
+				b.perform(redriveAll, 1)
+				b.await(store.Published, 6)
+				unblocked := b.drain(2)
+				equal(f, "events after the redrive", unblocked[0].payload+unblocked[1].payload, "56")
+			})
+		})
+	}
+}
+
+func TestReplaySkipsAKeyThatIsBlockedAfterThePreview(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {
 		b := newBlockingBulk(f, "adopted", (&bulkFixture{fixture: f}).adopt())
-		b.add(2, 2)
-		b.await(store.Published, 2)
-		b.drain(2)
+		b.add(4, 2)
+		b.await(store.Published, 4)
+		b.drain(4)
+		id := b.start(replayAll, ops.StartRequest{}).ID
 		b.addFailed(1, 1)
 
-		b.runTo(b.start(replayAll, ops.StartRequest{}).ID, ops.OperationDone, ops.OperationProgress{Succeeded: 1, Failed: 1})
-		equal(f, "event of the other key", b.drain(1)[0].payload, "2")
-		b.perform(redriveAll, 1)
-		b.await(store.Published, 3)
+		b.runTo(id, ops.OperationDone, ops.OperationProgress{Succeeded: 2, Skipped: 2})
 		b.drain(2)
+		equal(f, "published events", b.inState(store.Published), 4)
 	})
 }
 

@@ -154,6 +154,9 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if !s.filter.Has("error", "cause") { // only the samples show errors
 		reading = withoutMask(ctx)
 	}
+	if s.blocked, err = s.ops.readBlockedKeys(ctx, r.Verb); err != nil {
+		return p, err
+	}
 	if err := read(reading); err != nil {
 		return p, err
 	}
@@ -168,6 +171,9 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	p.ByID = s.ops.cfg.Tasks && s.byID()
 	if p.Events == 0 {
 		return p, nil
+	}
+	if r.Verb == VerbReplay {
+		s.inbox.describe(&p.Selection, s.ops.cfg.Tasks)
 	}
 	if check := s.ops.cfg.MissingInsertPrivilege; check != nil && r.FromArchive {
 		if p.MissingPrivilege, err = check(ctx); err != nil {

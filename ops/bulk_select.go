@@ -33,6 +33,8 @@ type selector struct {
 	batchBytes int
 	summary    selectionSummary
 	order      orderCheck
+	blocked    blockedKeys
+	inbox      inboxCheck
 	failures   RedriveSelection
 	search     runningSearch
 	validation *previewValidation // nil unless requested
@@ -48,6 +50,7 @@ type selectedEvent struct {
 
 func newSelector(o *Operations, id string, r PreviewRequest, f filter.Filter, p OperationPolicy) *selector {
 	s := &selector{ops: o, id: id, request: r, filter: f, policy: p, listed: map[string]bool{}}
+	s.inbox.inbox = o.db.Inbox
 	s.order.selected = map[destinationKey]map[string]bool{}
 	s.queued = r.Verb.acceptsOnly(f.States(), o.cfg.Tasks)
 	s.running = s.queued && slices.Contains(f.States(), store.InHand)
@@ -116,6 +119,10 @@ func (s *selector) markListed(e store.Entry) bool {
 
 func (s *selector) add(ctx context.Context, e selectedEvent) error {
 	if reason := ineligibility(s.request.Verb, e.Scanned, s.ops.cfg.Matches[e.Destination], s.queued); reason != "" {
+		s.summary.ineligible.add(reason)
+		return nil
+	}
+	if reason := s.blocked.ineligibility(e.Entry); reason != "" {
 		s.summary.ineligible.add(reason)
 		return nil
 	}
@@ -232,6 +239,9 @@ func (s *selector) flush(ctx context.Context) error {
 	}
 	if s.summary.Events > MaxOperationEvents {
 		return outrider.WithHint(errorf(ErrInvalid, "more than %d events are selected", MaxOperationEvents), "split the selection into ID or time ranges")
+	}
+	if s.request.Verb == VerbReplay {
+		s.inbox.add(ctx, items)
 	}
 	s.batch, s.batchBytes = nil, 0
 	return wrap("store the selection", s.ops.db.Items.Insert(ctx, items))

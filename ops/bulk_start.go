@@ -36,6 +36,10 @@ func (o *Operations) StartOperation(ctx context.Context, actor Actor, r StartReq
 		return Operation{}, err
 	}
 	stale := o.checkFresh(ctx, op) // irrelevant if a concurrent call starts the operation
+	selection, err := o.recheckInbox(ctx, op)
+	if err != nil {
+		return Operation{}, err
+	}
 	admit := func(ctx context.Context, tx outrider.Execer, op *storedOperation) error {
 		return o.admit(ctx, tx, actor, policy, op)
 	}
@@ -43,6 +47,7 @@ func (o *Operations) StartOperation(ctx context.Context, actor Actor, r StartReq
 		if !op.StartedAt.IsZero() {
 			return nil
 		}
+		op.InInbox, op.Inbox = selection.InInbox, selection.Inbox
 		return cmp.Or(op.start(actor, r, policy), stale)
 	})
 	if err == nil {

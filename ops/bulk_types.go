@@ -148,6 +148,10 @@ type Selection struct {
 	// Unstarted reports that no relay or worker has served the table yet. While that is so, an item
 	// succeeds when its event is pending. Effect describes that.
 	Unstarted bool `json:"unstarted,omitempty"`
+	// InInbox counts, by consumer name, the events of a replay that the inbox in this database has. Inbox describes
+	// what an inbox does to them, or that this is unknown. Both are from the preview, and then from the start.
+	InInbox []Tally `json:"in_inbox,omitempty"`
+	Inbox   string  `json:"inbox,omitempty"`
 	// Order describes how the operation affects the other events of its keys.
 	Order string `json:"order,omitempty"`
 	// Unblocks counts the pending events that wait behind the selected ones. Overtaken counts the

@@ -147,6 +147,10 @@ func (r *operationRun) release(ctx context.Context, q *releaseQueue, limit int) 
 	if err := r.settleUnchanged(ctx, skipped, opsdb.ItemSkipped, "an earlier event of its key failed"); err != nil || len(batch) == 0 {
 		return err
 	}
+	batch, err := r.skipBlocked(ctx, q, batch)
+	if err != nil || len(batch) == 0 {
+		return err
+	}
 	overrides, err := r.overrides(ctx, batch)
 	if err != nil {
 		return err

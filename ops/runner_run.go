@@ -221,6 +221,8 @@ func (r *operationRun) stop(ctx context.Context, state OperationState, step, rea
 	log := r.log.With("operation", r.id, "verb", r.op.Verb, "succeeded", r.op.Succeeded, "failed", r.op.Failed, "skipped", r.op.Skipped)
 	if state == OperationPaused {
 		log.Warn("bulk operation paused", "reason", concealPauseReason(reason, errtext.Summary))
+	} else if len(r.op.InInbox) > 0 {
+		log.Warn("bulk operation finished, but an inbox may have dropped its events", "inbox", r.op.Inbox)
 	} else {
 		log.Info("bulk operation finished")
 	}

@@ -130,6 +130,10 @@ type RowStore interface {
 	// ordered events, of which only Destination, Row, Key and CreatedAt need to be set.
 	CountBlocked(ctx context.Context, events []Entry) (Count, error)
 
+	// Blockers returns the first event that blocks each ordering key, unless that is only a slow delivery.
+	// It sets Row, Key and State, which is Failed or Waiting. Its cost does not grow with the finished events.
+	Blockers(ctx context.Context) ([]Entry, error)
+
 	// WithPublishedSuccessors returns the given events and the published events that follow them on
 	// their keys, each once, in the order of delivery. It can include other published events.
 	// complete is false if it has omitted some, because finding them would be expensive.

@@ -92,7 +92,13 @@ func testExcluded(t *testing.T, driver, dsn, source string) {
 	var preview ops.Preview
 	runInto(t, &preview, "replay", "--destination", "out", "--where", filter, "--dry-run", "-c", earliest)
 	p := start(t, "run", "-c", earliest)
-	wantOutput(t, mustRun(t, "replay", "--token", preview.Token, "--reason", "missed", "-c", earliest), "1 of 1 succeeded")
+	mustRun(t, "migrate", "up", "--set", "inbox", "-c", earliest)
+	if _, err := db.Exec(`insert into inbox_events (consumer, event_id) values ('view', $1)`, preview.Samples[0].EventID); err != nil {
+		t.Fatal(err)
+	}
+	result := mustRun(t, "replay", "--token", preview.Token, "--reason", "missed", "-c", earliest)
+	wantOutput(t, result, "1 of 1 succeeded")
+	wantOutput(t, result, `the inbox has 1 of these events for the consumer "view"`)
 	p.signal(t, os.Interrupt)
 	p.end(t)
 	if n := listed(earliest, "excluded"); n != 1 {

@@ -59,6 +59,27 @@ func (in *Inspector) countBlocked(ctx context.Context, events []store.Entry) (co
 	return count, err
 }
 
+// Blockers implements store.RowStore.
+func (in *Inspector) Blockers(ctx context.Context) ([]store.Entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	o, live := in.o, state.NewStateSet(in.o.Keys)
+	if err := o.States.EachLive(o.DB.With(ctx), live.Add, ` and holds = 1`); err != nil {
+		return nil, in.wrap("read the blocking events", err)
+	}
+	var blockers []store.Entry
+	for key, head := range live.Heads {
+		e := store.Entry{Row: o.Keys.RowID(head.Key), Key: key, State: store.Waiting}
+		if head.Is(state.Failed) || head.Isolated() {
+			e.State = store.Failed
+		} else if head.Is(state.Publishing) && head.LastFailure == 0 {
+			continue
+		}
+		blockers = append(blockers, e)
+	}
+	return blockers, nil
+}
+
 // WithPublishedSuccessors implements store.RowStore.
 func (in *Inspector) WithPublishedSuccessors(ctx context.Context, events []store.Entry) (ordered []store.Entry, complete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)

@@ -49,6 +49,10 @@ func addSelection(f *output.FieldList, s ops.Selection) {
 	for _, t := range s.Warnings {
 		f.Rows = append(f.Rows, []string{"warning:", fmt.Sprintf("%d of %d: %s", t.Events, s.Events, output.Line(t.Name, 1000))})
 	}
+	addTallies(f, "in the inbox", s.InInbox)
+	if s.Inbox != "" {
+		f.Rows = append(f.Rows, []string{"inbox:", output.Line(s.Inbox, 1000)})
+	}
 	f.Add("order", s.Order)
 	addTallies(f, "error classes", s.ByClass)
 	f.AddBounds(s.FromRow, s.ToRow, s.Oldest, s.Newest, output.When)
