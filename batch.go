@@ -115,8 +115,37 @@ func (o *Outbox) writeBatch(ctx context.Context, tx Execer, open string, write f
 	return added, nil
 }
 
-// lockBatch returns the stored status of a batch, or "" if it does not exist.
+// lockBatch returns the stored status of a batch. One that does not exist is neither OPEN nor CANCELED.
 func (o *Outbox) lockBatch(ctx context.Context, tx Execer, name string) (status string, err error) {
+	if _, recorder := tx.(lockless); o.config.Dialect == MySQL && !recorder {
+		return o.lockBatchWithoutGap(ctx, tx, name)
+	}
+	return o.readLockedBatch(ctx, tx, name)
+}
+
+// lockBatchWithoutGap is lockBatch for MySQL, where the lock of an absent name would block the creation of other batches.
+//
+// It therefore inserts an ended batch if the name is absent, and then renames that row to free the name. Workers
+// delete the row. A query before the lock would be simpler, but it would miss a batch that is newer than the
+// transaction's snapshot, or start a snapshot that misses the members which are added while it waits for the lock.
+func (o *Outbox) lockBatchWithoutGap(ctx context.Context, tx Execer, name string) (status string, err error) {
+	insert := &statement{dialect: MySQL}
+	insert.WriteString("INSERT INTO " + o.batches + " (name, status, ended_at) VALUES (")
+	insert.param(name, "")
+	insert.WriteString(", 'COMPLETED', 0) ON DUPLICATE KEY UPDATE asked = asked")
+	if _, err := o.execBatch(ctx, tx, insert); err != nil {
+		return "", err
+	}
+	status, err = o.readLockedBatch(ctx, tx, name)
+	if status == "COMPLETED" {
+		rename := o.batchStatement("UPDATE ", " SET name = uuid()", name)
+		rename.WriteString(" AND ended_at = 0")
+		_, err = o.execBatch(ctx, tx, rename)
+	}
+	return status, err
+}
+
+func (o *Outbox) readLockedBatch(ctx context.Context, tx Execer, name string) (status string, err error) {
 	query := o.batchStatement("SELECT status FROM ", "", name)
 	if o.config.Dialect != SQLite {
 		query.WriteString(" FOR UPDATE")

@@ -35,6 +35,11 @@ func (r *scriptedRows) Next(dest []driver.Value) error {
 	return nil
 }
 
+// scriptedTx has the methods by which an Outbox recognizes a transaction.
+type scriptedTx struct{ *sql.Conn }
+
+func (scriptedTx) Commit() error { return nil }
+
 type batchVector struct {
 	Name, Call, Error, Refused string
 	Config                     vectorConfig
@@ -63,6 +68,9 @@ func (c batchVector) call(t *testing.T, db Execer) (any, error) {
 	case "addTo":
 		n, err := o.AddToBatch(t.Context(), db, batch.Name, members...)
 		return float64(n), err
+	case "enqueue":
+		n, err := o.AddTasks(t.Context(), db, members...)
+		return float64(n), err
 	case "cancel":
 		return o.CancelBatch(t.Context(), db, batch.Name)
 	}
@@ -83,7 +91,7 @@ func TestBatchVectors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := c.call(t, conn)
+		got, err := c.call(t, scriptedTx{conn})
 		want := map[string]error{"exists": ErrBatchExists, "closed": ErrBatchClosed, "uniqueTaken": ErrUniqueTaken}[c.Error]
 		switch field := strings.ToLower(strings.TrimSuffix(c.Refused, "Key")); {
 		case field != "" && !strings.Contains(strings.ToLower(fmt.Sprint(err)), field):

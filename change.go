@@ -44,7 +44,8 @@ func (o *Outbox) MoveTask(ctx context.Context, tx Execer, taskType, unique strin
 
 // ReplaceTask adds a task, in place of the waiting one with the same Type and Unique. If
 // that one is running, the new task runs once the attempt has ended. Unique is required, and Once is
-// refused. It returns false only if a finished task with Once holds the key.
+// refused. It returns false only if a finished task with Once holds the key. The replacement of a
+// canceled batch's member is not a member.
 //
 // Given a *sql.DB, ReplaceTask is a transaction by itself. See CancelTask for the requirements.
 func (o *Outbox) ReplaceTask(ctx context.Context, tx Execer, task Task) (stored bool, err error) {
@@ -85,14 +86,18 @@ func (o *Outbox) checkKeyed(ctx context.Context, call string, t *Task) (*row, er
 }
 
 func (o *Outbox) replace(ctx context.Context, tx Execer, r *row) (bool, error) {
-	if changed, err := o.change(ctx, tx, r, o.replacement(r)); changed || err != nil {
-		return changed, err
+	changed, err := o.change(ctx, tx, r, o.replacement(r, replacedMark))
+	if !changed && err == nil {
+		if added, err := o.exec(ctx, tx, []row{*r}, r.needs); added > 0 || err != nil {
+			return added > 0, err
+		}
+		// The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
+		changed, err = o.update(ctx, tx, o.replacement(r, replacedMark).whereKey(r))
 	}
-	if added, err := o.exec(ctx, tx, []row{*r}, r.needs); added > 0 || err != nil {
-		return added > 0, err
+	if !changed {
+		return false, err
 	}
-	// The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
-	return o.update(ctx, tx, o.replacement(r).whereKey(r))
+	return true, o.leaveCanceledBatch(ctx, tx, r)
 }
 
 // change applies an update to the task that holds the key of r. On MySQL it goes by primary key,

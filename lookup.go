@@ -162,6 +162,15 @@ func (o *Outbox) readStatus(ctx context.Context, db Execer, s *statement) (TaskS
 	return status, true, nil
 }
 
+// canQuery reports whether scanRow accepts db.
+func canQuery(db Execer) bool {
+	switch unwrap(db).(type) {
+	case RowScanner, querier:
+		return true
+	}
+	return false
+}
+
 func scanRow(ctx context.Context, db Execer, dest []any, s *statement) error {
 	if isNil(db) {
 		return errors.New("the database handle is nil")

@@ -11,8 +11,8 @@ import (
 // returns false if no waiting, running or failed task has the type and unique key.
 //
 // It does not wait for the handler, which learns of the request after the commit. If the handler then
-// fails, the task is canceled and not retried; if it succeeds, the task is complete. The task holds
-// its key until then, and with Once also afterwards. See CancelTask for the requirements.
+// fails, the task is canceled and not retried; if it succeeds, the task is complete. A task that is
+// added with its key in the meantime runs afterward, unless the stopped task has Once. See CancelTask for the requirements.
 func (o *Outbox) StopTaskByKey(ctx context.Context, tx Execer, taskType, unique string) (found bool, err error) {
 	tx, r, err := o.keyedRow(ctx, tx, "StopTaskByKey", &Task{Type: taskType, Unique: unique})
 	if err != nil {
@@ -43,9 +43,7 @@ func (o *Outbox) cancel(ctx context.Context, tx Execer, r *row, only string) (bo
 
 // mayLookUp reports whether a lookup can be tried. On PostgreSQL, a denied query would abort the transaction.
 func (o *Outbox) mayLookUp(ctx context.Context, tx Execer) (bool, error) {
-	switch unwrap(tx).(type) {
-	case RowScanner, querier:
-	default:
+	if !canQuery(tx) {
 		return false, nil
 	}
 	if o.config.Dialect != Postgres {

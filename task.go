@@ -66,6 +66,9 @@ type Task struct {
 // a second one with the same Unique. If a transaction that is still open has added the first,
 // this waits for its end.
 //
+// A task that is being canceled is no duplicate, unless it has Once: the new task is stored as its
+// replacement. That needs a tx that can run a query, and the privileges that outrider migrate grants prints.
+//
 // Tasks with a Unique are written in key order, so that concurrent calls lock them in the same order.
 //
 // On MySQL, a duplicate locks the existing task until the transaction ends, so call AddTasks last.

@@ -45,8 +45,21 @@ type queryTx interface {
 // lockless is outridertest.Recorder.
 type lockless interface{ KeepTaskOrder() }
 
-// writeTasks inserts checked tasks, and returns how many were new.
-func (o *Outbox) writeTasks(ctx context.Context, tx Execer, rows []row) (added int, err error) {
+// writeTasks stores checked tasks, and returns how many were not duplicates.
+func (o *Outbox) writeTasks(ctx context.Context, tx Execer, rows []row) (int, error) {
+	added, err := o.insertTasks(ctx, tx, rows)
+	if err != nil || added == len(rows) {
+		return added, err
+	}
+	replaced, err := o.takeOver(ctx, tx, rows)
+	if err != nil {
+		return 0, err
+	}
+	return added + replaced, nil
+}
+
+// insertTasks inserts checked tasks, and returns how many were new.
+func (o *Outbox) insertTasks(ctx context.Context, tx Execer, rows []row) (added int, err error) {
 	_, recorder := tx.(lockless)
 	if recorder || o.config.Dialect == SQLite || !slices.ContainsFunc(rows, row.isUnique) {
 		return o.write(ctx, tx, rows)
@@ -154,4 +167,10 @@ func (o *Outbox) countDuplicate(ctx context.Context, tx Execer, id int64) (int64
 func selectDenied(err error) bool {
 	m := mysqlNumber.FindStringSubmatch(err.Error())
 	return m != nil && (m[1] == "1142" || m[1] == "1143")
+}
+
+// lacksMigration reports whether MySQL or SQLite has not found a table or a column. The transaction remains usable.
+func lacksMigration(err error) bool {
+	code := errorCode(err)
+	return code == "1054" || code == "1146" || sqliteNoColumn.MatchString(err.Error()) || strings.Contains(err.Error(), "no such table")
 }

@@ -10,6 +10,10 @@ const (
 	// name marks. The changed name also keeps a worker of any release from completing the row.
 	replaced = "status = 'RUNNING' AND claimed_by LIKE '%+'"
 
+	// replacedMark and stoppedMark follow the worker's name. The second also asks the handler of the replaced task
+	// to stop, which cancel_requested_at cannot do: in a row with a replacement, that column cancels the replacement.
+	replacedMark, stoppedMark = "+", "++"
+
 	// lockDuplicate ends an INSERT on PostgreSQL. Unlike DO NOTHING, it locks the existing row.
 	lockDuplicate = " ON CONFLICT (task_type, unique_key) WHERE unique_kept OR " + unfinished + " DO UPDATE SET attempts = 0 WHERE false"
 )
@@ -48,7 +52,7 @@ func (o *Outbox) move(r *row) *taskUpdate {
 	return u
 }
 
-func (o *Outbox) replacement(r *row) *taskUpdate {
+func (o *Outbox) replacement(r *row, mark string) *taskUpdate {
 	u := o.newUpdate("")
 	set := func(assignment string, arg any, cast string) {
 		u.WriteString(assignment)
@@ -67,16 +71,21 @@ func (o *Outbox) replacement(r *row) *taskUpdate {
 	set(", group_key = ", r.task.Group, "")
 	set(", priority = ", int64(r.task.Priority), "::smallint")
 
-	now, marked := "DEFAULT", "rtrim(claimed_by, '+') || '+'"
+	now := "DEFAULT"
 	if u.dialect == SQLite {
 		now = sqliteNow
 	}
-	if u.dialect == MySQL {
-		marked = "concat(trim(TRAILING '+' FROM claimed_by), '+')"
-	}
 	u.WriteString(", created_at = " + now + ", attempts = 0, error = NULL, errors = NULL, cancel_requested_at = NULL" +
-		", status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END, claimed_by = " + marked)
+		", status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END, " + markClaim(u.dialect, mark))
 	return u
+}
+
+// markClaim returns the assignment that marks a running task as replaced.
+func markClaim(d Dialect, mark string) string {
+	if d == MySQL {
+		return "claimed_by = concat(trim(TRAILING '+' FROM claimed_by), '" + mark + "')"
+	}
+	return "claimed_by = rtrim(claimed_by, '+') || '" + mark + "'"
 }
 
 func (u *taskUpdate) whereID(id int64) *statement {

@@ -46,7 +46,7 @@ func (a adapter) ScanRow(ctx context.Context, dest []any, query string, args ...
 		QueryRow(ctx context.Context, query string, args ...any) pgx.Row
 	})
 	if !ok {
-		return outrider.WithHint(fmt.Errorf("%T lacks the method QueryRow", a.conn), "pass the pool, connection or pgx.Tx, or a type that embeds it")
+		return outrider.WithHint(fmt.Errorf("%T lacks the method QueryRow: %w", a.conn, errors.ErrUnsupported), "pass the pool, connection or pgx.Tx, or a type that embeds it")
 	}
 	return q.QueryRow(ctx, query, args...).Scan(dest...) // pgx.ErrNoRows matches sql.ErrNoRows
 }

@@ -24,6 +24,7 @@ type taskTable struct {
 	*outrider.Outbox
 	admin, app *sql.DB // app has no privileges until grant is called; on SQLite, it is admin
 	dsn        string  // of admin, for the command
+	user       string  // of app
 	grant      func(...grants.Feature)
 }
 
@@ -56,7 +57,7 @@ func newTaskTable(t *testing.T, server string) taskTable {
 		t.Fatal(err)
 	}
 	user := fmt.Sprint("app_", rand.Uint64())
-	address.User = url.User(user)
+	address.User, db.user = url.User(user), user
 	mustExec(t, admin, "create user "+user)
 	t.Cleanup(func() {
 		if d == outrider.Postgres {
@@ -94,9 +95,7 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			if db.app != db.admin {
 				_, err := db.MoveTask(ctx, outrider.WithoutTransaction(db.app), "T", "k", outrider.Due{})
 				wantError(t, err, "outrider migrate grants")
-				db.grant()
-				_, err = db.app.Exec("select payload from outbox_tasks")
-				wantError(t, err, "denied")
+				mustExec(t, db.admin, "grant update, select on outbox_tasks to "+db.user)
 			}
 			if n, err := db.AddTasks(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Unique: "k"}); n != 1 || err != nil {
 				t.Fatal(n, err)
@@ -107,6 +106,12 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			wantError(t, err, "outrider migrate up --set tasks")
 
 			createTasks(t, db.admin, db.Dialect())
+			if db.app != db.admin {
+				mustExec(t, db.admin, "revoke update, select on outbox_tasks from "+db.user)
+				db.grant()
+				_, err = db.app.Exec("select payload from outbox_tasks")
+				wantError(t, err, "denied")
+			}
 			testReplacedColumns(t, db)
 			testTransitions(t, db, map[string]func() (bool, error){
 				"cancel": func() (bool, error) { return db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", "k") },

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -45,7 +44,7 @@ var (
 	}
 )
 
-// The application has only the printed grants, which it gets before the steering migration.
+// The application has only the privileges of a lookup, which it gets before the steering migration.
 func TestLookupsAgreeWithShow(t *testing.T) {
 	t.Parallel()
 	for _, server := range []string{"postgres", "mysql", "mariadb", "sqlite"} {
@@ -53,12 +52,11 @@ func TestLookupsAgreeWithShow(t *testing.T) {
 			t.Parallel()
 			db, ctx := newTaskTable(t, server), t.Context()
 			if db.app != db.admin {
-				db.grant()
 				_, _, err := db.FindTask(ctx, db.app, outrider.NewID())
 				wantError(t, err, "outrider migrate grants --with task-lookup")
 				_, _, err = db.FindTaskByKey(ctx, db.app, "T", "k")
 				wantError(t, err, "outrider migrate grants --with task-lookup")
-				db.grant(grants.TaskLookup)
+				mustExec(t, db.admin, "grant select, update on outbox_tasks to "+db.user)
 			}
 			ids := map[string]storedState{}
 			for _, s := range storedStates {

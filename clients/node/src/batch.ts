@@ -93,10 +93,7 @@ export class BatchStatements {
   async add({ members, creates }: Addition, insert: (rows: TaskRow[]) => Promise<number>): Promise<number> {
     const open = creates ? creates.parent : this.name;
     if (open !== undefined) {
-      this.session.requireTransaction();
-      // The lock keeps workers from completing the batch.
-      const [found] = await this.select<"status">(`SELECT status FROM ${this.batches} WHERE name = ${this.at(1)} FOR UPDATE`, [open]);
-      const status = found && text(found.status);
+      const status = await this.lock(open);
       if (status === "CANCELED") return 0;
       if (status !== "OPEN") throw new BatchClosedError(open);
     }
@@ -142,6 +139,21 @@ export class BatchStatements {
     if ((await this.execute(`UPDATE ${this.batches} SET status = 'CANCELED' ${where} AND status = 'OPEN'`, [this.name])) > 0) return true;
     const thenId = text((await find())?.task_id ?? null);
     return thenId !== undefined && stopById(this.config, this.session, thenId);
+  }
+
+  /**
+   * Keeps workers from completing a batch, and returns its status. One that does not exist is neither OPEN nor CANCELED.
+   *
+   * On MySQL, the lock of an absent name would block the creation of other batches. An ended batch is therefore
+   * inserted if the name is absent, and then renamed to free the name. Workers delete that row.
+   */
+  private async lock(name: string): Promise<string | undefined> {
+    if (this.mysql) await this.execute(`INSERT INTO ${this.batches} (name, status, ended_at) VALUES (?, 'COMPLETED', 0) ON DUPLICATE KEY UPDATE asked = asked`, [name]);
+    this.session.requireTransaction();
+    const [found] = await this.select<"status">(`SELECT status FROM ${this.batches} WHERE name = ${this.at(1)} FOR UPDATE`, [name]);
+    const status = found && text(found.status);
+    if (this.mysql && status === "COMPLETED") await this.execute(`UPDATE ${this.batches} SET name = uuid() WHERE name = ? AND ended_at = 0`, [name]);
+    return status;
   }
 
   private async create({ follower, parent }: NonNullable<Addition["creates"]>): Promise<void> {

@@ -1,12 +1,13 @@
 import { type Config, qualifier, quote } from "./config.js";
+import { markClaim, REPLACEMENT_RESET, replacementValues, UNFINISHED } from "./replacement.js";
 import type { TaskRow } from "./row.js";
 import type { Parameter, Session } from "./session.js";
-import { DO_NOTHING, idParameter, Insert, MYSQL_NOW, payloadParameter, placeholder, TABLES, timeParameter } from "./statement.js";
+import { DO_NOTHING, Insert, MYSQL_NOW, placeholder, TABLES, timeParameter } from "./statement.js";
+import { Takeover } from "./takeover.js";
 import { indexKey } from "./unique.js";
 
 export type Call = "cancel" | "stop" | "move" | "replace";
 
-export const UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
 /** A + after the worker's name marks a running task whose row holds a replacement. */
 const REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
 const CONDITIONS = {
@@ -67,13 +68,17 @@ export class Change {
 
   async run(): Promise<boolean> {
     const changed = await (this.mysql ? this.updateById() : this.updateByKey());
-    if (changed || this.call !== "replace") return changed;
-    for (const insert of Insert.split(this.config, this.session, "task", [this.row])) {
-      const sql = this.mysql ? insert.sql : insert.sql.slice(0, -DO_NOTHING.length) + LOCK_DUPLICATE;
-      if (insert.added(await this.execute(sql, insert.parameters)) > 0) return true;
+    if (this.call !== "replace") return changed;
+    if (!changed) {
+      for (const insert of Insert.split(this.config, this.session, "task", [this.row])) {
+        const sql = this.mysql ? insert.sql : insert.sql.slice(0, -DO_NOTHING.length) + LOCK_DUPLICATE;
+        if (insert.added(await this.execute(sql, insert.parameters)) > 0) return true;
+      }
+      // The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
+      if (!(await this.updateByKey())) return false;
     }
-    // The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
-    return this.updateByKey();
+    await new Takeover(this.config, this.session).leaveCanceledBatch(this.row);
+    return true;
   }
 
   /** On MySQL, an UPDATE of an absent key would lock a range of the unique index. */
@@ -102,11 +107,7 @@ export class Change {
   private boundColumns(): Record<string, Parameter> {
     if (this.call === "cancel" || this.call === "stop") return {};
     const { dialect } = this.session;
-    const { content, group, priority } = this.row;
-    const time = { available_at: timeParameter(dialect, content) };
-    if (this.call === "move") return time;
-    const payload = payloadParameter(this.config, content);
-    return { task_id: idParameter(dialect, content.id), payload, content_type: content.contentType, headers: content.headers, ...time, group_key: group, priority: BigInt(priority) };
+    return this.call === "move" ? { available_at: timeParameter(dialect, this.row.content) } : replacementValues(this.config, dialect, this.row);
   }
 
   private computedColumns(): string[] {
@@ -117,11 +118,7 @@ export class Change {
       case "move": // MySQL counts only the rows that change
         return this.mysql ? ["asked = asked + 1"] : [];
       case "replace":
-        return [
-          "created_at = DEFAULT, attempts = 0, error = NULL, errors = NULL, cancel_requested_at = NULL",
-          "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END",
-          `claimed_by = ${this.mysql ? "concat(trim(TRAILING '+' FROM claimed_by), '+')" : "rtrim(claimed_by, '+') || '+'"}`,
-        ];
+        return [REPLACEMENT_RESET, markClaim(this.mysql, "+")];
     }
   }
 

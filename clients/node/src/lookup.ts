@@ -1,8 +1,9 @@
-import { hasId, NEWEST, stopById, UNFINISHED } from "./change.js";
+import { hasId, NEWEST, stopById } from "./change.js";
 import { type Config, qualifier, quote } from "./config.js";
 import { ValidationError } from "./errors.js";
 import { isId } from "./id.js";
 import { TRUNCATED_MARK } from "./outcome.js";
+import { UNFINISHED } from "./replacement.js";
 import type { TaskRow } from "./row.js";
 import type { Session } from "./session.js";
 import { MYSQL_NOW, TABLES } from "./statement.js";

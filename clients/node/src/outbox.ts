@@ -10,6 +10,7 @@ import type { AnyTasks, BatchOptions, Due, NewEvent, NewTask } from "./message.j
 import { type Row, RowBuilder, type TaskRow } from "./row.js";
 import type { Session } from "./session.js";
 import { BATCH_TABLE, Insert, TABLES } from "./statement.js";
+import { Takeover } from "./takeover.js";
 import { isUnique, sortUnique, withoutDuplicates } from "./unique.js";
 
 const LOOKUP_GRANT = "grant SELECT on the table: outrider migrate grants --with task-lookup";
@@ -243,6 +244,7 @@ export class Outbox<Tasks = AnyTasks> {
     if (!rows.some(isUnique)) await insertAll(rows);
     else if (session.dialect === "postgres") await insertAll(sortUnique(rows));
     else for await (const batch of withoutDuplicates(config, session, sortUnique(rows))) await insertAll(batch);
+    if (kind === "task" && added < rows.length) added += await new Takeover(config, session).storeDropped(rows);
     return added;
   }
 }

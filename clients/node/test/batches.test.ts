@@ -58,6 +58,28 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
           }
         });
 
+        test("a task that is being canceled absorbs nothing", async () => {
+          const [outbox, type, first, second] = [new Outbox(), newId(), newId(), newId()];
+          const exports = (keys: string[], priority: number) => keys.map((key) => ({ type, uniqueKey: AWKWARD + key, priority }));
+          await library.transaction(async (tx) => {
+            await outbox.enqueueTask(tx, exports(["s", "l"], 0));
+            await outbox.addBatch(tx, first, exports(["a", "r", "m"], 0));
+          });
+          await db.query(`update outbox_tasks set status = 'RUNNING', claimed_by = 'w' where task_type = '${type}' and batch is null`);
+          await library.transaction(async (tx) => {
+            await outbox.stopTaskByKey(tx, type, `${AWKWARD}s`);
+            await outbox.cancelBatch(tx, first);
+            assert.equal(await outbox.enqueueTask(tx, exports(["s", "l", "a"], 1)), 2);
+            assert.equal(await outbox.replaceTask(tx, { type, uniqueKey: `${AWKWARD}r`, priority: 1 }), true);
+            assert.equal(await outbox.addBatch(tx, second, exports(["m"], 1)), 1);
+          });
+          const rows = await db.query(`select concat_ws(' ', right(unique_key, 1), priority, claimed_by, batch) as task from outbox_tasks where task_type = '${type}' order by 1`);
+          assert.deepEqual(
+            rows.map((row) => String(row.task)),
+            ["a 1", "l 0 w", `m 1 ${second}`, "r 1", "s 1 w++"],
+          );
+        });
+
         test("a completed batch refuses members, and canceling it stops the task that follows", async () => {
           const [outbox, name, then] = [new Outbox(), newId(), { type: "Sum", id: newId() }];
           await library.transaction((tx) => outbox.addBatch(tx, name, [], { then }));

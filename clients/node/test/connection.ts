@@ -3,6 +3,7 @@ export function recordingConnection(dialect: string, affected = 1) {
   const statements: { sql: string; args: unknown[] }[] = [];
   const query = (query: string | { sql: string }, args: unknown[]) => {
     if (typeof query !== "string" && query.sql.includes(" unique_now = ")) return Promise.resolve([[]]);
+    if ((typeof query === "string" ? query : query.sql).includes("count(*)")) return Promise.resolve(dialect === "mysql" ? [[]] : { rows: [] });
     statements.push({ sql: typeof query === "string" ? query : query.sql, args });
     return Promise.resolve(dialect === "mysql" ? [{ affectedRows: affected }] : { rowCount: affected });
   };

@@ -131,6 +131,7 @@ describe("batches.json", () => {
       const calls: Record<string, () => Promise<unknown>> = {
         add: () => outbox.addBatch(tx, c.batch, members, { then: c.then && toMessage(c.then), parent: c.parent }),
         addTo: () => outbox.addToBatch(tx, c.batch, members),
+        enqueue: () => outbox.enqueueTask(tx, members),
         find: () => outbox.findBatch(tx, c.batch),
         cancel: () => outbox.cancelBatch(tx, c.batch),
       };

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
@@ -86,3 +87,29 @@ async def test_batch_needs_a_transaction_and_its_migration(db):
             await done(db.Outbox().add_batch(conn, "b", []))
         with pytest.raises(MissingTableError, match=r"upgrade all workers.*outrider migrate"):
             await done(db.Outbox(schema="sys").find_batch(conn, "b"))
+
+
+async def test_task_that_is_being_canceled_absorbs_nothing(db: Any) -> None:
+    outbox = db.Outbox()
+
+    def exports(keys: str, priority: int) -> list[Task]:
+        return [Task("Export", unique_key=AWKWARD + key, priority=priority) for key in keys]
+
+    async with db.begin() as tx:
+        await done(outbox.add_tasks(tx, exports("sl", 0)))
+        await done(outbox.add_batch(tx, "first", exports("arm", 0)))
+    db.database.run("update outbox_tasks set status = 'RUNNING', claimed_by = 'w' where batch is null")
+    async with db.begin() as tx:
+        await done(outbox.stop_task_by_key(tx, "Export", AWKWARD + "s"))
+        await done(outbox.cancel_batch(tx, "first"))
+        assert await done(outbox.add_tasks(tx, exports("sla", 1))) == 2
+        assert await done(outbox.replace_task(tx, *exports("r", 1)))
+        assert await done(outbox.add_batch(tx, "second", exports("m", 1))) == 1
+    stored = db.database.run("select right(unique_key, 1), priority, claimed_by, batch from outbox_tasks order by 1")
+    assert list(map(tuple, stored)) == [
+        ("a", 1, None, None),
+        ("l", 0, "w", None),
+        ("m", 1, None, "second"),
+        ("r", 1, None, None),
+        ("s", 1, "w++", None),
+    ]

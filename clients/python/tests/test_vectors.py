@@ -47,7 +47,7 @@ class Recorder(Driver):
         return self.affected
 
     def query(self, sql: str, args: object = ()) -> list[tuple[int, int]]:
-        assert " unique_now = " in sql
+        assert " unique_now = " in sql or "count(*)" in sql
         return []
 
 
@@ -130,6 +130,7 @@ def test_batch(case, monkeypatch):
     call = {
         "add": lambda: outbox.add_batch(tx, name, members, then=then, parent=case.get("parent")),
         "addTo": lambda: outbox.add_to_batch(tx, name, members),
+        "enqueue": lambda: outbox.add_tasks(tx, members),
         "find": lambda: outbox.find_batch(tx, name),
         "cancel": lambda: outbox.cancel_batch(tx, name),
     }[case["call"]]

@@ -105,9 +105,7 @@ class Batches:
 
     def add(self, syntax: Syntax, addition: Addition) -> Steps[int]:
         if addition.open_batch is not None:  # the lock keeps workers from completing the batch
-            lock = self._table.statement(syntax, "SELECT status FROM ", " WHERE name = ? FOR UPDATE")
-            found = yield Statement(lock, [addition.open_batch], is_query=True)
-            status = _text(found[0][0]) if found else None
+            status = yield from self._lock(syntax, addition.open_batch)
             if status == "CANCELED":
                 return 0
             if status != "OPEN":
@@ -130,6 +128,24 @@ class Batches:
                 if present < len(chunk):
                     raise UniqueKeyTakenError(addition.name)
         return added
+
+    def _lock(self, syntax: Syntax, name: str) -> Steps[str | None]:
+        """Lock a batch, and return its status. One that does not exist is neither OPEN nor CANCELED.
+
+        On MySQL, the lock of an absent name would block the creation of other batches. An ended batch is therefore
+        inserted if the name is absent, and then renamed to free the name. Workers delete that row.
+        """
+        table, mysql = self._table, syntax is Syntax.MYSQL
+        if mysql:
+            values = " (name, status, ended_at) VALUES (?, 'COMPLETED', 0) ON DUPLICATE KEY UPDATE asked = asked"
+            yield Statement(table.statement(syntax, "INSERT INTO ", values), [name])
+        lock = table.statement(syntax, "SELECT status FROM ", " WHERE name = ? FOR UPDATE")
+        found = yield Statement(lock, [name], is_query=True)
+        status: str | None = _text(found[0][0]) if found else None
+        if mysql and status == "COMPLETED":
+            rename = " SET name = uuid() WHERE name = ? AND ended_at = 0"
+            yield Statement(table.statement(syntax, "UPDATE ", rename), [name])
+        return status
 
     def _insert(self, syntax: Syntax, addition: Addition) -> Statement:
         """Return an INSERT that affects exactly one row if the name is new."""

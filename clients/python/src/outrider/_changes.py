@@ -7,8 +7,9 @@ from typing import Literal
 
 from ._lookup import NEWEST, UNFINISHED, has_id, status_query, to_status
 from ._rows import Row
-from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, id_argument, time_argument
-from ._steps import Statement, Steps
+from ._sql import DO_NOTHING, MYSQL_NOW, InsertBuilder, Syntax, time_argument
+from ._steps import DENIED, Statement, Steps
+from ._takeover import Takeover, replacement
 
 Call = Literal["cancel", "stop", "move", "replace"]
 
@@ -54,16 +55,18 @@ class Change:
         else:
             where, key = "task_type = ? AND unique_key = ?", (row.type, f"{row.unique_key}")
             changed = (yield update(where, *key)) > 0
-        if changed or self.call == "move":
-            return changed
         if self.call != "replace":
-            return (yield from self._cancel_failed(syntax, row))
-        [insert] = self._builder.statements(syntax, [row])
-        sql = insert.sql if syntax is Syntax.MYSQL else insert.sql.removesuffix(DO_NOTHING) + _LOCK_DUPLICATE
-        if insert.added((yield Statement(sql, insert.args))):
-            return True
-        # The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
-        return bool((yield update(where, *key)))
+            return changed or (self.call != "move" and (yield from self._cancel_failed(syntax, row)))
+        if not changed:
+            [insert] = self._builder.statements(syntax, [row])
+            sql = insert.sql if syntax is Syntax.MYSQL else insert.sql.removesuffix(DO_NOTHING) + _LOCK_DUPLICATE
+            if insert.added((yield Statement(sql, insert.args))):
+                return True
+            # The INSERT has locked the row that holds the key, so that row cannot finish before this UPDATE.
+            if not (yield update(where, *key)):
+                return False
+        yield from Takeover(syntax, self._builder).leave_canceled_batch(row)
+        return True
 
     def _cancel_failed(self, syntax: Syntax, row: Row) -> Steps[bool]:
         """Discard the failed task that has freed a key, which an operator could still redrive."""
@@ -72,7 +75,7 @@ class Change:
             check = table.statement(syntax, "SELECT 1 WHERE has_table_privilege(?::text, 'SELECT')")
             if not (yield Statement(check, [table.qualified(syntax)], is_query=True)):
                 return False
-        status = to_status((yield Statement(*status_query(table, syntax, row), is_query=True, optional=True)))
+        status = to_status((yield Statement(*status_query(table, syntax, row), is_query=True, ignored=DENIED)))
         if status is None or status.state != "Failed" or status.id is None:
             return False
         return (yield from self._stop_by_id(syntax, status.id))
@@ -91,26 +94,11 @@ class Change:
     def _assignments(self, row: Row, mysql: bool) -> tuple[str, list[object]]:
         if self.call in ("cancel", "stop"):
             return _cancellation(mysql), []
-        builder = self._builder
-        values = {"available_at": time_argument(row, mysql)}
-        rest = ", asked = asked + 1" if mysql else ""  # MySQL counts only the rows that change
         if self.call == "replace":
-            values = {
-                "task_id": id_argument(row, mysql),
-                "payload": builder.payload_argument(row),
-                "content_type": row.content_type,
-                "headers": row.headers,
-                **values,
-                "group_key": row.group,
-                "priority": row.priority,
-            }
-            marked = "concat(trim(TRAILING '+' FROM claimed_by), '+')" if mysql else "rtrim(claimed_by, '+') || '+'"
-            rest = (
-                ", created_at = DEFAULT, attempts = 0, error = NULL, errors = NULL, cancel_requested_at = NULL, "
-                f"status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END, claimed_by = {marked}"
-            )
-        bound = ", ".join(f"{name} = {builder.placeholder(name, mysql, row.delay > 0)}" for name in values)
-        return bound + rest, list(values.values())
+            return replacement(self._builder, row, mysql)
+        rest = ", asked = asked + 1" if mysql else ""  # MySQL counts only the rows that change
+        time = self._builder.placeholder("available_at", mysql, row.delay > 0)
+        return f"available_at = {time}{rest}", [time_argument(row, mysql)]
 
 
 def _cancellation(mysql: bool) -> str:

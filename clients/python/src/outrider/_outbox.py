@@ -74,7 +74,7 @@ class Outbox(BaseOutbox):
         return [row.id for row in rows]
 
     def add_task(self, tx: object, task: Task) -> bool:
-        """Enqueue a task. Return False if a task with its type and unique key exists."""
+        """Enqueue a task. Return False if a task has its type and unique key, and is not being canceled."""
         return self._write(tx, self._tasks, self._rows.tasks((task,))) == 1
 
     def add_tasks(self, tx: object, tasks: Iterable[Task]) -> int:

@@ -6,13 +6,15 @@ from typing import Any, NamedTuple
 from ._drivers.base import AsyncDriver, Driver
 from ._sql import error_code
 
+DENIED = (1142, 1143)  # MySQL's errors for a missing privilege
+
 
 class Statement(NamedTuple):
     sql: str
     args: Sequence[object]
     is_query: bool = False
-    optional: bool = False
-    """True for a query that returns no rows if MySQL denies it. That leaves the transaction usable."""
+    ignored: tuple[int, ...] = ()
+    """MySQL's errors for which a query returns no rows. They must leave the transaction usable."""
 
 
 # Yields statements, and receives their rows or their numbers of affected rows.
@@ -44,7 +46,7 @@ async def run_async[T](db: AsyncDriver, steps: Steps[T]) -> T:
 
 
 def _ignores(step: Statement, error: Exception) -> bool:
-    return step.optional and error_code(error) in (1142, 1143)
+    return error_code(error) in step.ignored
 
 
 def _advance[T](steps: Steps[T], result: object) -> Statement | T:

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 
 from ._rows import Row
 from ._sql import InsertBuilder, Syntax, Table
-from ._steps import Statement, Steps
+from ._steps import DENIED, Statement, Steps
+from ._takeover import Takeover
 
 _MAX_LOOKUP = 100
 # The comment disables the lookup on MariaDB 11.6.2 and later, where a snapshot makes concurrent updates fail.
@@ -21,12 +22,14 @@ def insert_tasks(syntax: Syntax, builder: InsertBuilder, rows: list[Row]) -> Ste
     """Count the known duplicates, insert the other tasks in lock order, and return how many were new."""
     added = 0
     for group, sql, args in _lookups(syntax, builder.table, rows):
-        found = (yield Statement(sql, args, is_query=True, optional=True)) if sql else ()
+        found = (yield Statement(sql, args, is_query=True, ignored=DENIED)) if sql else ()
         start = 0
         for position, row_id in sorted(map(tuple, found)):
             added += yield from _insert(syntax, builder, group[start:position])
             start = position + (yield Statement(builder.table.statement(syntax, "UPDATE ", _COUNT), (row_id,)))
         added += yield from _insert(syntax, builder, group[start:])
+    if added < len(rows):
+        added += yield from Takeover(syntax, builder).store_dropped(rows)
     return added
 
 

@@ -110,10 +110,11 @@ func (p *plan) app() {
 	}
 	if p.Features[Tasks] {
 		// UPDATE is on the table, because a grant cannot name the columns of a migration that is still to come.
+		// An enqueue reads cancel_requested_at to recognize a task that is being canceled.
 		p.onTables("insert, update", "outbox_tasks")
-		read := []string{"task_type", "unique_key", "unique_kept", "status", "claimed_by"}
+		read := []string{"task_type", "unique_key", "unique_kept", "status", "claimed_by", "cancel_requested_at"}
 		if !p.postgres() {
-			read = []string{"id", "task_type", "unique_now", "unique_kept", "status", "claimed_by", "asked"}
+			read = []string{"id", "task_type", "unique_now", "unique_kept", "status", "claimed_by", "asked", "cancel_requested_at"}
 		}
 		for _, column := range read {
 			p.onTables("select ("+column+")", "outbox_tasks")

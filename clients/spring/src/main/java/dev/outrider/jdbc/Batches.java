@@ -69,11 +69,25 @@ final class Batches {
     return write(name, members.stream().filter(row -> !known.contains(row.memberKey())).toList());
   }
 
-  /** Keeps workers from completing a batch. Returns false if it is canceled. */
+  /**
+   * Keeps workers from completing a batch. Returns false if it is canceled.
+   *
+   * <p>On MySQL, the lock of an absent name would block the creation of other batches. An ended
+   * batch is therefore inserted if the name is absent, and then renamed to free the name. Workers
+   * delete that row.
+   */
   private boolean lock(String name) {
+    if (mysql) {
+      database.update(Table.BATCHES, "INSERT INTO " + table + " (name, status, ended_at)"
+          + " VALUES (?, 'COMPLETED', 0) ON DUPLICATE KEY UPDATE asked = asked", name);
+    }
     List<String> status = database.query(Table.BATCHES,
         "SELECT status FROM " + table + " WHERE name = ? FOR UPDATE",
         (row, n) -> row.getString(1), name);
+    if (mysql && status.contains("COMPLETED")) {
+      database.update(Table.BATCHES,
+          "UPDATE " + table + " SET name = uuid() WHERE name = ? AND ended_at = 0", name);
+    }
     if (status.isEmpty() || status.contains("COMPLETED")) {
       throw new BatchException.Closed(name);
     }

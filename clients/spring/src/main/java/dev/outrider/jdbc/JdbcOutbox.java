@@ -168,7 +168,11 @@ public final class JdbcOutbox implements Outbox {
   }
 
   private int writeTasks(List<Row<Task>> tasks) {
-    return new UniqueTasks(database, rows -> insert(Table.TASKS, rows)).write(tasks);
+    int added = new UniqueTasks(database, rows -> insert(Table.TASKS, rows)).write(tasks);
+    if (added < tasks.size()) {
+      added += new Takeover(database, options.payloadColumn()).storeDropped(tasks);
+    }
+    return added;
   }
 
   private TaskChange change(String operation, Task task) {

@@ -14,14 +14,24 @@ final class TaskChange {
   static final String UNFINISHED = "status IN ('PENDING', 'RUNNING', 'FAILED')";
   /** A + after the worker's name marks a running task whose row holds a replacement. */
   private static final String REPLACED = "status = 'RUNNING' AND claimed_by LIKE '%+'";
+  /** Removes the history of a replaced task from its row. */
+  private static final String RESET = "created_at = DEFAULT, attempts = 0, error = NULL,"
+      + " errors = NULL, cancel_requested_at = NULL,"
+      + " status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END";
   /** Unlike DO NOTHING, this locks the existing row. */
   private static final String LOCK_DUPLICATE = " ON CONFLICT (task_type, unique_key)"
       + " WHERE unique_kept OR " + UNFINISHED + " DO UPDATE SET attempts = 0 WHERE false";
 
-  /** An UPDATE: the assignments with arguments, those without, and a further condition. */
-  private record Update(List<Assignment> bound, List<String> computed, String condition) {}
+  /** An UPDATE: the assignments of content, the others with their arguments, and a condition. */
+  private record Update(
+      List<Assignment> bound, List<String> computed, List<?> arguments, String condition) {
+    Update(List<Assignment> bound, List<String> computed, String condition) {
+      this(bound, computed, List.of(), condition);
+    }
+  }
 
   private final Database database;
+  private final PayloadColumn payloadColumn;
   private final Row<Task> row;
   private final boolean mysql;
   private final String table;
@@ -29,6 +39,7 @@ final class TaskChange {
 
   TaskChange(Database database, PayloadColumn payloadColumn, Row<Task> row) {
     this.database = database;
+    this.payloadColumn = payloadColumn;
     this.row = row;
     mysql = database.dialect() == Dialect.MYSQL;
     table = database.name(Table.TASKS);
@@ -83,16 +94,40 @@ final class TaskChange {
   }
 
   boolean replace() {
-    List<String> computed = List.of(
-        "created_at = DEFAULT, attempts = 0, error = NULL, errors = NULL",
-        "cancel_requested_at = NULL",
-        "status = CASE WHEN status = 'RUNNING' THEN 'RUNNING' ELSE 'PENDING' END",
-        mysql
-            ? "claimed_by = concat(trim(TRAILING '+' FROM claimed_by), '+')"
-            : "claimed_by = rtrim(claimed_by, '+') || '+'");
-    var update = new Update(insert.content(), computed, "");
-    // An INSERT that adds nothing locks the row with the key, which then cannot finish.
-    return apply(update) || insertOrLock() || byKey(update);
+    var update = new Update(insert.content(), List.of(RESET, markClaim("+")), "");
+    if (!apply(update)) {
+      // An INSERT that adds nothing locks the row with the key, which then cannot finish.
+      if (insertOrLock()) {
+        return true;
+      }
+      if (!byKey(update)) {
+        return false;
+      }
+    }
+    new Takeover(database, payloadColumn).leaveCanceledBatch(row);
+    return true;
+  }
+
+  /**
+   * Replaces the task if it satisfies a condition, and makes further assignments. If the key has
+   * become free, it inserts the task instead.
+   */
+  boolean replaceIf(String condition, String mark, List<String> further, List<?> arguments) {
+    var computed = new ArrayList<>(List.of(RESET, markClaim(mark)));
+    computed.addAll(further);
+    return byKey(new Update(insert.content(), computed, arguments, " AND (" + condition + ")"))
+        || insert.added(database.update(Table.TASKS, insert.sql(), insert.arguments())) > 0;
+  }
+
+  void leaveBatch(String mark) {
+    byKey(new Update(List.of(), List.of("member_key = NULL, batch = NULL", markClaim(mark)), ""));
+  }
+
+  /** Returns the assignment that marks a running task as replaced. */
+  private String markClaim(String mark) {
+    return mysql
+        ? "claimed_by = concat(trim(TRAILING '+' FROM claimed_by), '" + mark + "')"
+        : "claimed_by = rtrim(claimed_by, '+') || '" + mark + "'";
   }
 
   private boolean insertOrLock() {
@@ -133,6 +168,7 @@ final class TaskChange {
       arguments.add(value.argument());
     }
     assignments.addAll(update.computed());
+    arguments.addAll(update.arguments());
     arguments.addAll(whereArguments);
     String sql = "UPDATE " + table + " SET " + String.join(", ", assignments)
         + " WHERE " + where + " AND " + UNFINISHED + update.condition();

@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -75,6 +76,28 @@ class BatchTest {
     assertThat(outbox.enqueueBatch(Batch.named("late").then(Task.of("Merge", null)).parent(NAME), List.of(chunk(1)))).isZero();
     assertThat(outbox.findBatch("late")).isEmpty();
     assertThat(outbox.findBatch(NAME)).hasValue(new BatchStatus(State.CANCELED, 0, 0, 0, 0, 603, THEN));
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void taskThatIsBeingCanceledAbsorbsNothing(Server server) {
+    TestDatabase db = TestDatabase.shared(server);
+    rolledBack(db, outbox -> {
+      outbox.enqueueAll(exports(0, "s", "l"));
+      db.jdbc().update("update outbox_tasks set status = 'RUNNING', claimed_by = 'w' where task_type = 'Export'");
+      outbox.enqueueBatch(Batch.named("first"), exports(0, "a", "r", "m"));
+      outbox.stopTaskByKey("Export", "s");
+      outbox.cancelBatch("first");
+      assertThat(outbox.enqueueAll(exports(1, "s", "l", "a"))).isEqualTo(2);
+      assertThat(outbox.replace(exports(1, "r").getFirst())).isTrue();
+      assertThat(outbox.enqueueBatch(Batch.named("second"), exports(1, "m"))).isEqualTo(1);
+      String stored = "select concat_ws(' ', unique_key, priority, claimed_by, batch) from outbox_tasks where task_type = 'Export' order by 1";
+      assertThat(db.jdbc().queryForList(stored, String.class)).containsExactly("a 1", "l 0 w", "m 1 second", "r 1", "s 1 w++");
+    });
+  }
+
+  private static List<Task> exports(int priority, String... keys) {
+    return Stream.of(keys).map(key -> Task.of("Export", null).unique(key).priority(priority)).toList();
   }
 
   @ParameterizedTest

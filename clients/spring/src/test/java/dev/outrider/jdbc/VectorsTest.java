@@ -150,6 +150,7 @@ class VectorsTest {
     return switch (test.get("call").asText()) {
       case "add" -> outbox.enqueueBatch(test.has("parent") ? batch.parent(text(test, "parent")) : batch, members);
       case "addTo" -> outbox.addToBatch(name, members);
+      case "enqueue" -> outbox.enqueueAll(members);
       case "cancel" -> outbox.cancelBatch(name);
       default -> outbox.findBatch(name).map(VectorsTest::describe).orElse(null);
     };
