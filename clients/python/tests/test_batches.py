@@ -52,7 +52,7 @@ async def test_batch_is_created_extended_and_canceled(db):
         async with db.begin(autocommit=True) as conn:
             canceled = replace(status, state="Canceled", pending=0, canceled=5)
             assert await done(outbox.find_batch(conn, AWKWARD)) == canceled
-    [(payload, priority)] = db.database.run("select payload, priority from outbox_task_batches where parent is null")
+    [(payload, priority)] = db.database.run("select payload, priority from outbox_task_batches where priority < 0")
     assert (json.loads(payload), priority) == (then.payload, -3)
 
 
