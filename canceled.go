@@ -134,7 +134,7 @@ func (t *takeover) store(ctx context.Context, one []row) (int, error) {
 		kept := "CASE WHEN NOT " + t.inCanceledBatch() + " THEN "
 		u.WriteString(", member_key = " + kept + "member_key END, batch = " + kept + "batch END")
 	}
-	changed, err := t.o.update(ctx, t.tx, u.whereKey(r))
+	changed, err := t.o.change(ctx, t.tx, r, u)
 	if err != nil {
 		return 0, err
 	}
@@ -156,7 +156,7 @@ func (o *Outbox) leaveCanceledBatch(ctx context.Context, tx Execer, r *row) erro
 	}
 	u := o.newUpdate("")
 	u.WriteString("member_key = NULL, batch = NULL, " + markClaim(u.dialect, stoppedMark))
-	_, err = o.update(ctx, tx, u.whereKey(r))
+	_, err = o.change(ctx, tx, r, u)
 	return err
 }
 
@@ -173,10 +173,14 @@ func (t *takeover) beingCanceled(forMember bool) string {
 	return "NOT unique_kept AND (" + stopped + ")"
 }
 
-// inCanceledBatch includes the parent, whose cancellation reaches the batch only at the next sweep.
+// inCanceledBatch includes the parent, whose cancellation reaches the batch only at the next sweep. See countHolders for the lock.
 func (t *takeover) inCanceledBatch() string {
+	lock := ""
+	if t.o.config.Dialect == MySQL {
+		lock = " /*M!110602 LOCK IN SHARE MODE */"
+	}
 	return "coalesce((SELECT 'CANCELED' IN (b.status, p.status) FROM " + t.o.batches + " AS b LEFT JOIN " + t.o.batches +
-		" AS p ON p.name = b.parent WHERE b.name = batch), false)"
+		" AS p ON p.name = b.parent WHERE b.name = batch" + lock + "), false)"
 }
 
 // countHolders returns a query for the number of tasks that hold the keys of rows, and satisfy a condition.

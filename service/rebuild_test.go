@@ -50,8 +50,8 @@ func (v orderViews) listener(name, table string, handled func()) service.Destina
 	}}
 }
 
-func (v orderViews) start(yaml string, listeners ...service.Destination) (_ *service.Service, stop func()) {
-	svc := open(v.t, service.Config{Database: v.url, InboxRetention: time.Hour, AdminToken: adminToken, YAML: []byte(yaml), Destinations: listeners})
+func (v orderViews) start(listeners ...service.Destination) (_ *service.Service, stop func()) {
+	svc := open(v.t, service.Config{Database: v.url, InboxRetention: time.Hour, AdminToken: adminToken, Destinations: listeners})
 	return svc, run(v.t, svc)
 }
 
@@ -73,7 +73,7 @@ func testRebuild(t *testing.T, v orderViews) {
 	t.Helper()
 	const earlier, later = "abcdefghij", "klmnopqrst"
 	db, old := connect(t, v.driver, v.dsn), v.listener("order-view", "order_view", func() {})
-	svc, stopOld := v.start("", old)
+	svc, stopOld := v.start(old)
 	publish := func(eventType rune) {
 		for order := range 4 {
 			check(t, svc.Outbox().Add(t.Context(), outrider.WithoutTransaction(db),
@@ -93,7 +93,8 @@ func testRebuild(t *testing.T, v orderViews) {
 		case <-t.Context().Done():
 		}
 	})
-	v.start("destinations: [{name: order-view-2, from: earliest}]", old, rebuilt)
+	rebuilt.From = service.Earliest
+	v.start(old, rebuilt)
 	for _, eventType := range later { // the new view has handled one more of the earlier events each time
 		receive(t, progress)
 		publish(eventType)

@@ -45,8 +45,9 @@ export class Takeover {
     this.tasks = qualifier(dialect, config.schema) + quote(dialect, TABLES.task);
     this.batches = qualifier(dialect, config.schema) + quote(dialect, BATCH_TABLE);
     this.keyColumn = this.mysql ? "unique_now" : "unique_key";
-    // The parent's cancellation reaches the batch only at the next sweep.
-    this.inCanceledBatch = `coalesce((SELECT 'CANCELED' IN (b.status, p.status) FROM ${this.batches} AS b LEFT JOIN ${this.batches} AS p ON p.name = b.parent WHERE b.name = batch), false)`;
+    // The parent's cancellation reaches the batch only at the next sweep. See countHolders for the lock.
+    const lock = this.mysql ? " /*M!110602 LOCK IN SHARE MODE */" : "";
+    this.inCanceledBatch = `coalesce((SELECT 'CANCELED' IN (b.status, p.status) FROM ${this.batches} AS b LEFT JOIN ${this.batches} AS p ON p.name = b.parent WHERE b.name = batch${lock}), false)`;
   }
 
   /** Stores those of some inserted or dropped tasks that no other task absorbs, and returns their number. */
@@ -151,9 +152,16 @@ export class Takeover {
     }
   }
 
-  private update(row: TaskRow, set: string[], parameters: Parameter[], only: string): Promise<number> {
-    const where = `task_type = ${this.at(parameters.length + 1)} AND ${this.keyColumn} = ${this.at(parameters.length + 2)} AND ${UNFINISHED}${only}`;
-    return this.execute(`UPDATE ${this.tasks} SET ${set.join(", ")} WHERE ${where}`, [...parameters, row.content.type, this.key(row)]);
+  /** On MySQL it goes by primary key, because an UPDATE by key can lock a range of the unique index. */
+  private async update(row: TaskRow, set: string[], parameters: Parameter[], only: string): Promise<number> {
+    let where = `task_type = ${this.at(parameters.length + 1)} AND ${this.keyColumn} = ${this.at(parameters.length + 2)}`;
+    let values = [row.content.type, this.key(row)];
+    if (this.mysql) {
+      const [found] = (await this.session.select(`SELECT id FROM ${this.tasks} WHERE ${where}`, values)) as { id: number | string | bigint }[];
+      if (!found) return 0;
+      [where, values] = ["id = ?", [BigInt(found.id)]];
+    }
+    return this.execute(`UPDATE ${this.tasks} SET ${set.join(", ")} WHERE ${where} AND ${UNFINISHED}${only}`, [...parameters, ...values]);
   }
 
   private execute(sql: string, parameters: Parameter[]): Promise<number> {

@@ -123,7 +123,7 @@ describe("batches.json", () => {
         assert.deepEqual([typeof query === "string" ? query : query.sql, args.length], [sql, expected.length]);
         args.forEach((actual, i) => assertArgument(actual, expected[i]));
         if (!rows) return Promise.resolve(mysql ? [{ affectedRows: result }] : { rowCount: result });
-        const names = c.call === "cancel" ? ["task_id"] : ["status", "task_id", "waiting", "pending", "running", "completed", "failed", "canceled"];
+        const names = sql.startsWith("SELECT id ") ? ["id"] : c.call === "cancel" ? ["task_id"] : ["status", "task_id", "waiting", "pending", "running", "completed", "failed", "canceled"];
         const named = rows.map((row: unknown[]) => Object.fromEntries(row.map((value, i) => [names[i], value])));
         return Promise.resolve(mysql ? [named] : { rows: named });
       };

@@ -14,10 +14,10 @@ from ._steps import Statement, Steps
 _MAX_KEYS = 500  # in one query
 # Marks a replaced task whose handler is asked to stop. cancel_requested_at would cancel the replacement.
 _STOPPED = "++"
-# The parent's cancellation reaches the batch only at the next sweep.
+# The parent's cancellation reaches the batch only at the next sweep. See _count_holders for the lock.
 _IN_CANCELED_BATCH = (
     "coalesce((SELECT 'CANCELED' IN (b.status, p.status) FROM {batches} AS b"
-    " LEFT JOIN {batches} AS p ON p.name = b.parent WHERE b.name = batch), false)"
+    " LEFT JOIN {batches} AS p ON p.name = b.parent WHERE b.name = batch%s), false)"
 )
 _READ_SIGHT = (
     "SELECT CASE WHEN count(*) = 8 AND has_table_privilege(to_regclass(?::text), 'SELECT') THEN 2"
@@ -76,6 +76,7 @@ class Takeover:
         self._mysql = syntax is Syntax.MYSQL
         self._key_column = "unique_now" if self._mysql else "unique_key"
         self._tables = {"batches": replace(builder.table, name="outbox_task_batches"), "tasks": builder.table}
+        self._in_canceled_batch = _IN_CANCELED_BATCH % (" /*M!110602 LOCK IN SHARE MODE */" if self._mysql else "")
         self._sight = _Sight.BATCHES
 
     def store_dropped(self, rows: Sequence[Row]) -> Steps[int]:
@@ -95,9 +96,10 @@ class Takeover:
         yield from self._read_sight()
         if self._sight is not _Sight.BATCHES:
             return
-        found = yield self._count_holders([row], _IN_CANCELED_BATCH)  # on MySQL, the UPDATE would lock an open batch
+        # The query is first, because on MySQL the UPDATE would also lock an open batch.
+        found = yield self._count_holders([row], self._in_canceled_batch)
         if found and found[0][0]:
-            yield self._update(row, f"member_key = NULL, batch = NULL, {_mark_claim(self._mysql, _STOPPED)}", [])
+            yield from self._update(row, f"member_key = NULL, batch = NULL, {_mark_claim(self._mysql, _STOPPED)}", [])
 
     def _read_sight(self) -> Steps[None]:
         if not self._mysql:
@@ -140,9 +142,10 @@ class Takeover:
             assignments += ", member_key = ?, batch = ?"
             args += (row.member_key, row.batch)
         elif self._sight is _Sight.BATCHES:  # batch is last, because on MySQL an assignment sees the earlier ones
-            kept = f"CASE WHEN NOT {_IN_CANCELED_BATCH} THEN"
+            kept = f"CASE WHEN NOT {self._in_canceled_batch} THEN"
             assignments += f", member_key = {kept} member_key END, batch = {kept} batch END"
-        if (yield self._update(row, assignments, args, f" AND ({self._being_canceled(for_member=bool(row.batch))})")):
+        only = f" AND ({self._being_canceled(for_member=bool(row.batch))})"
+        if (yield from self._update(row, assignments, args, only)):
             return 1
         [insert] = self._builder.statements(self._syntax, [row])
         return insert.added((yield Statement(insert.sql, insert.args)))
@@ -153,7 +156,7 @@ class Takeover:
         if for_member:  # the row must not leave an open batch, which would then complete without it
             stopped += " AND batch IS NULL"
         if self._sight is _Sight.BATCHES:
-            stopped += f" OR {_IN_CANCELED_BATCH}"
+            stopped += f" OR {self._in_canceled_batch}"
         return f"NOT unique_kept AND ({stopped})"
 
     def _count_holders(self, rows: Sequence[Row], condition: str) -> Statement:
@@ -165,11 +168,16 @@ class Takeover:
             f"SELECT count(*) FROM {{tasks}}{index} WHERE {where}", [rows[0].type, *map(self._key, rows)]
         )
 
-    def _update(self, row: Row, assignments: str, args: list[object], only: str = "") -> Statement:
-        sql = (
-            f"UPDATE {{tasks}} SET {assignments} WHERE task_type = ? AND {self._key_column} = ? AND {UNFINISHED}{only}"
-        )
-        return Statement(self._sql(sql), [*args, row.type, self._key(row)])
+    def _update(self, row: Row, assignments: str, args: list[object], only: str = "") -> Steps[bool]:
+        where = f"task_type = ? AND {self._key_column} = ?"
+        values: list[object] = [row.type, self._key(row)]
+        if self._mysql:  # an UPDATE by key can lock a range of the unique index
+            found = yield Statement(self._sql(f"SELECT id FROM {{tasks}} WHERE {where}"), values, is_query=True)
+            if not found:
+                return False
+            where, values = "id = ?", [found[0][0]]
+        sql = f"UPDATE {{tasks}} SET {assignments} WHERE {where} AND {UNFINISHED}{only}"
+        return bool((yield Statement(self._sql(sql), [*args, *values])))
 
     def _query(self, sql: str, args: Sequence[object]) -> Statement:
         return Statement(self._sql(sql), args, is_query=True, ignored=_UNREADABLE)

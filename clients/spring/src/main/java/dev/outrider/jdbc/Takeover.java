@@ -56,7 +56,8 @@ final class Takeover {
     // The parent's cancellation reaches the batch only at the next sweep.
     String batches = database.name(Table.BATCHES);
     inCanceledBatch = "coalesce((SELECT 'CANCELED' IN (b.status, p.status) FROM " + batches
-        + " AS b LEFT JOIN " + batches + " AS p ON p.name = b.parent WHERE b.name = batch), false)";
+        + " AS b LEFT JOIN " + batches + " AS p ON p.name = b.parent WHERE b.name = batch"
+        + (mysql ? " /*M!110602 LOCK IN SHARE MODE */" : "") + "), false)"; // see countHolders
   }
 
   /** Stores those of some inserted or dropped tasks that no task absorbs, and counts them. */

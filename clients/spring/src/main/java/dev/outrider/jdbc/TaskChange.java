@@ -115,12 +115,12 @@ final class TaskChange {
   boolean replaceIf(String condition, String mark, List<String> further, List<?> arguments) {
     var computed = new ArrayList<>(List.of(RESET, markClaim(mark)));
     computed.addAll(further);
-    return byKey(new Update(insert.content(), computed, arguments, " AND (" + condition + ")"))
+    return apply(new Update(insert.content(), computed, arguments, " AND (" + condition + ")"))
         || insert.added(database.update(Table.TASKS, insert.sql(), insert.arguments())) > 0;
   }
 
   void leaveBatch(String mark) {
-    byKey(new Update(List.of(), List.of("member_key = NULL, batch = NULL", markClaim(mark)), ""));
+    apply(new Update(List.of(), List.of("member_key = NULL, batch = NULL", markClaim(mark)), ""));
   }
 
   /** Returns the assignment that marks a running task as replaced. */
