@@ -230,6 +230,27 @@ func TestCancelBatch(t *testing.T) {
 	})
 }
 
+func TestRestartedMemberDoesNotCompleteItsCanceledChain(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		member := outrider.Task{Type: "chunk", Unique: "doc"}
+		k.addBatch("up", "")
+		k.addBatch("inner", "up", member)
+		running := take(k.T, k.worker, "chunk")
+		k.cancelBatch(true, "up")
+		_, err := k.outbox.AddTasks(k.Context(), outrider.WithoutTransaction(k.db.DB), member)
+		noError(k.T, err)
+		k.expectBatch("inner", outrider.BatchStatus{State: outrider.BatchCanceled})
+
+		if stopped, err := k.worker.StopRequests(k.Context(), []*store.Task{running}); len(stopped) != 1 || err != nil {
+			k.Fatalf("%d handlers are asked to stop: %v", len(stopped), err)
+		}
+		noError(k.T, k.worker.Complete(k.Context(), k.db.DB, running, ""))
+		if next := take(k.T, k.worker, "chunk"); next == nil || next.ID == running.ID || next.Batch != "" {
+			k.Errorf("the next run is %+v", next)
+		}
+	})
+}
+
 // An open transaction that adds a member keeps the batch open, and one that cancels it blocks nothing else.
 func TestBatchAndOpenTransactions(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
@@ -312,8 +333,15 @@ func TestEndedBatchIsDeletedAfterItsMembers(t *testing.T) {
 		k.run("chunk", charged)
 		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchCompleted, Total: 1, Completed: 1})
 		k.db.exec(k, `update outbox_task_batches set ended_at = 1`)
+		noError(k.T, k.inTx(func(tx *sql.Tx) error { // on MySQL, this leaves an ended batch
+			if _, err := k.outbox.AddToBatch(k.Context(), tx, "missing", members("a")...); !errors.Is(err, outrider.ErrBatchClosed) {
+				k.Errorf("adding to a missing batch returned %v", err)
+			}
+			return nil
+		}))
 		k.worker = k.db.tasks(k.T, rowstore.OutboxTasks, 0)
 		k.expectBatch("empty", outrider.BatchStatus{})
+		k.db.expectColumn(k.T, `select name from outbox_task_batches`, "up")
 		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchCompleted, Total: 1, Completed: 1})
 	})
 }

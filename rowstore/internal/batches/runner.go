@@ -117,8 +117,10 @@ func (r *Runner) complete(ctx context.Context, names []string) (ended int, _ err
 	return ended, nil
 }
 
+// ready excludes a batch whose parent is canceled, because replacements may have taken the rows of its unfinished members.
 func (r *Runner) ready() string {
-	return `status = 'OPEN' and ` + r.o.Batches.WaitsFor() + ` is null`
+	return `status = 'OPEN' and ` + r.o.Batches.WaitsFor() + ` is null
+		and (select 1 from {batches} p where p.name = b.parent and p.status = 'CANCELED') is null`
 }
 
 // end locks batches, and ends those that then satisfy a condition. It skips a locked one, to which the application may be adding
