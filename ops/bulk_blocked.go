@@ -9,6 +9,11 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+const (
+	reasonBehindFailed  = "a FAILED event blocks its key; redrive or discard that event first"
+	reasonBehindWaiting = "a waiting event blocks its key; replay it after that event has been delivered"
+)
+
 // blockedKeys has the event that blocks each ordering key, by orderingKeyHash.
 //
 // In a store.RowStore, a replay makes a row pending again, so the row would wait behind that event for as
@@ -39,9 +44,9 @@ func (k blockedKeys) ineligibility(e store.Entry) string {
 	case !blocked:
 		return ""
 	case blocker.State == store.Failed:
-		return "a FAILED event blocks its key; redrive or discard that event first"
+		return reasonBehindFailed
 	}
-	return "a waiting event blocks its key; replay it after that event has been delivered"
+	return reasonBehindWaiting
 }
 
 // skipBlocked skips the items whose keys a FAILED event has blocked since the preview, and returns the others.

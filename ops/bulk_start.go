@@ -48,6 +48,9 @@ func (o *Operations) StartOperation(ctx context.Context, actor Actor, r StartReq
 			return nil
 		}
 		op.InInbox, op.Inbox = selection.InInbox, selection.Inbox
+		if r.catchUp { // the listener has excluded these events, so the inbox has them only for other consumers
+			op.InInbox, op.Inbox = nil, ""
+		}
 		return cmp.Or(op.start(actor, r, policy), stale)
 	})
 	if err == nil {
@@ -78,7 +81,7 @@ func (op *storedOperation) start(actor Actor, r StartRequest, p OperationPolicy)
 	op.RequestedBy, op.Reason, op.Ticket = actor.Name, strings.TrimSpace(r.Reason), strings.TrimSpace(r.Ticket)
 	op.Rate, op.MaxFailureShare = cmp.Or(r.Rate, op.Rate), cmp.Or(r.MaxFailureShare, p.MaxFailureShare)
 	op.StallTimeout, op.History = p.StallTimeout, p.History
-	if r.unattended {
+	if r.catchUp { // nobody would resume it
 		op.StallTimeout = math.MaxInt64
 	}
 	if op.verb().delivers() {

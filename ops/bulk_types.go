@@ -215,8 +215,8 @@ type StartRequest struct {
 	Canary          int     `json:"canary,omitempty"`
 	MaxFailureShare float64 `json:"max_failure_share,omitempty"`
 
-	// unattended keeps the operation from pausing when it makes no progress, because nobody would resume it.
-	unattended bool
+	// catchUp marks a replay of the events that a listener has missed.
+	catchUp bool
 }
 
 // Operation is the state of a bulk operation.

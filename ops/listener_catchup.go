@@ -13,8 +13,6 @@ import (
 // catchUpEvents limits one replay. The next one continues with the events that are still excluded.
 const catchUpEvents = 100_000
 
-const reasonKeyBlocked = "the key is blocked"
-
 // catchUpActor appears in the audit log and the list of operations.
 var catchUpActor = Actor{Name: "outrider"}
 
@@ -57,7 +55,7 @@ func (c catchUp) followReplay(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	op, err := c.ops.StartOperation(ctx, catchUpActor, StartRequest{
-		Token: replay.Operation, Canary: -1, MaxFailureShare: 1, unattended: true,
+		Token: replay.Operation, Canary: -1, MaxFailureShare: 1, catchUp: true,
 		Reason: "the listener " + c.listener.Destination + " has missed events of its types",
 	})
 	switch {
@@ -87,8 +85,8 @@ func (c catchUp) examine(ctx context.Context, group []string, now time.Time) err
 		return err
 	case preview.Token != "":
 		return c.replay(ctx, group, preview, now)
-	case slices.ContainsFunc(preview.Ineligible, func(t Tally) bool { return t.Name == reasonKeyBlocked }):
-		return nil // they follow when an operator has unblocked their keys
+	case slices.ContainsFunc(preview.Ineligible, func(t Tally) bool { return t.Name == reasonBehindFailed || t.Name == reasonBehindWaiting }):
+		return nil // they follow once their keys are no longer blocked
 	case alone:
 		if alone, err = c.othersHaveTheSameTypes(ctx); err != nil { // the search can have taken long
 			return err

@@ -80,13 +80,17 @@ func (k keyedTasks) cancel(want bool, key string) {
 	}
 }
 
-// migrateTo reverts a number of the newest migrations, or applies all.
+// migrateTo reverts a number of migrations, counting back from batches, or applies all.
 func (k keyedTasks) migrateTo(behind int) {
 	k.Helper()
 	options := migrate.Options{Dialect: k.db.dialect, Set: migrate.Tasks}
-	steps, err := migrate.Versions(k.Context(), k.db.DB, options)
-	noError(k.T, err)
-	if options.To = steps.Newest - behind; behind > 0 {
+	batches := 4
+	if k.db.dialect == outrider.MySQL {
+		batches = 5
+	}
+	var err error
+	if behind > 0 {
+		options.To = batches - behind
 		_, err = migrate.Down(k.Context(), k.db.DB, options)
 	} else {
 		_, err = migrate.Up(k.Context(), k.db.DB, options)
