@@ -85,6 +85,10 @@ var appliedSQL = map[migrationKey]string{
 	{outrider.SQLite, Stream, 4}:   hasColumnSQL(outrider.SQLite, "outbox_relays", "matches"),
 	{outrider.SQLite, Rows, 3}:     hasColumnSQL(outrider.SQLite, "outbox_row_relays", "matches"),
 
+	{outrider.Postgres, Rows, 4}: hasColumnSQL(outrider.Postgres, "outbox_row_deliveries", "fingerprints"),
+	{outrider.MySQL, Rows, 4}:    hasColumnSQL(outrider.MySQL, "outbox_row_deliveries", "fingerprints"),
+	{outrider.SQLite, Rows, 4}:   hasColumnSQL(outrider.SQLite, "outbox_row_deliveries", "fingerprints"),
+
 	{outrider.Postgres, Tasks, 3}: hasColumnSQL(outrider.Postgres, "outbox_tasks", "failed_key"),
 	{outrider.MySQL, Tasks, 4}:    hasColumnSQL(outrider.MySQL, "outbox_tasks", "failed_key"),
 	{outrider.SQLite, Tasks, 3}:   hasColumnSQL(outrider.SQLite, "outbox_tasks", "failed_key"),

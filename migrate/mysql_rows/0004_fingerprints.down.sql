@@ -1,0 +1,2 @@
+alter table outbox_row_deliveries drop column fingerprints;
+alter table outbox_row_sources drop column requeued_rows, drop column requeued_at;
