@@ -33,7 +33,7 @@ var findingCodes = map[Severity][]string{
 		"schema-outdated", "ops-tables-missing", "doorbell-missing", "doorbell-queue-full",
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "deliveries-unrecorded",
-		"task-running-long", "rows-expired", "row-ids-reused", "ids-shared", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
+		"task-running-long", "rows-expired", "rows-requeued", "row-ids-reused", "ids-shared", "relay-stopped", "destination-unserved", "destination-paused", "pause-unconfirmed",
 		"destination-renamed", "relays-differ", "worker-absent", "type-unserved", "retries-starved", "type-held", "endpoint-not-found", "operation-stopped", "times-in-future",
 		"group-held", "batch-stuck", "failure-handler-missing", "schedule-failing", "schedule-overdue", "schedule-paused", "schedule-ambiguous",
 		"retention-unset", "cleanup-paused", "cleanup-failed", "cleanup-late", "cleanup-unpaced", "cleanup-at-peak",

@@ -22,7 +22,7 @@ func onEveryDatabase(t *testing.T, f func(t *testing.T, db *database), required 
 }
 
 // createPrices creates a table with an auto-increment ID, and returns a mapping without delivery state.
-func (db *database) createPrices(t *testing.T, name string) rowstore.Table {
+func (db *database) createPrices(t testing.TB, name string) rowstore.Table {
 	t.Helper()
 	id, instant := "integer primary key autoincrement", "text"
 	switch db.dialect {

@@ -24,7 +24,7 @@ func guarded(marks bool) rowstore.Table {
 	return t
 }
 
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

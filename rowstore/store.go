@@ -85,10 +85,11 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s := &Store{table: &openTable{cfg.Table.withDefaults()}, outbox: o, security: tablecheck.NewRowSecurity(o), survey: tablecheck.NewSurvey(o, scans), records: history.NewRecords(o),
 		partition: partition.New(o), operator: operate.New(o)}
 	s.reuse = history.NewReuse(o, s.records)
+	requeues := history.NewRequeues(o, s.records)
 	s.watcher = watch.New(o, cfg.BusyPoll, cfg.IdlePoll)
-	s.delivery = delivery.New(o, cfg.Moved, s.watcher, s.survey, s.records, s.reuse)
-	s.upkeep = maintenance.New(o, s.survey, s.security, s.reuse)
-	s.query = query.New(o, s.survey, s.partition, s.records, s.reuse)
+	s.delivery = delivery.New(o, cfg.Moved, s.watcher, s.survey, s.records, s.reuse, requeues)
+	s.upkeep = maintenance.New(o, s.survey, s.security, s.reuse, requeues)
+	s.query = query.New(o, s.survey, s.partition, s.records, s.reuse, requeues)
 	s.retainer = retention.New(o, s.security, s.partition)
 	if err := s.security.Enforce(ctx, db); err != nil {
 		return nil, err

@@ -42,11 +42,7 @@ func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnn
 	if a, err := t.access(ctx, c); err != nil || !a.read {
 		return found, err
 	}
-	wanted := make(map[position][]int, len(entries))
-	for i := range entries {
-		p := t.positionOf(entries[i].Row)
-		wanted[p] = append(wanted[p], i)
-	}
+	wanted := t.positionsOf(entries)
 	scan := func(row override.Row) error {
 		var r Record
 		var destination, relay string
@@ -65,7 +61,7 @@ func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnn
 		})
 		return nil
 	}
-	for _, s := range t.lookups(wanted) {
+	for _, s := range t.lookups(`first_id, row_id, destination, marks, created_from, created_to, relay, settled_at`, wanted) {
 		if err := c(ctx, scan, t.bind(s.Query), s.Args...); err != nil {
 			return nil, fmt.Errorf("read delivery records: %w", err)
 		}
@@ -75,6 +71,16 @@ func (t *Table) read(ctx context.Context, c Conn, entries []store.Entry, ownsUnn
 		found[i] = applyWithdrawals(records)
 	}
 	return found, nil
+}
+
+// positionsOf returns the indexes of entries by their positions.
+func (t *Table) positionsOf(entries []store.Entry) map[position][]int {
+	positions := make(map[position][]int, len(entries))
+	for i := range entries {
+		p := t.positionOf(entries[i].Row)
+		positions[p] = append(positions[p], i)
+	}
+	return positions
 }
 
 // compareRecords orders records by time. A withdrawal follows the others with its time, because a clock can be coarse.
@@ -108,7 +114,7 @@ func (t *Table) describes(r *Record, created time.Time) bool {
 
 // lookups returns the statements that read the records of some positions. The record of a hashed ID
 // covers only that ID, so it needs no range.
-func (t *Table) lookups(wanted map[position][]int) (statements []sqldb.Statement) {
+func (t *Table) lookups(columns string, wanted map[position][]int) (statements []sqldb.Statement) {
 	var ids []int64
 	var hashes []any
 	for p := range wanted {
@@ -118,7 +124,7 @@ func (t *Table) lookups(wanted map[position][]int) (statements []sqldb.Statement
 			hashes = append(hashes, p.id)
 		}
 	}
-	query := `select first_id, row_id, destination, marks, created_from, created_to, relay, settled_at from ` + t.Name + ` where source = ? and `
+	query := `select ` + columns + ` from ` + t.Name + ` where source = ? and `
 	for chunk := range slices.Chunk(hashes, hashesPerQuery) {
 		in, args := sqldb.For(t.Dialect).InList(`first_id`, `bigint`, chunk)
 		statements = append(statements, sqldb.Statement{Query: query + in, Args: append([]any{t.Source}, args...)})

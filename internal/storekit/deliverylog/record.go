@@ -107,6 +107,8 @@ type Record struct {
 	// CreatedFrom and CreatedTo bound the creation times of the events, or are both 0.
 	CreatedFrom int64 `json:"-"`
 	CreatedTo   int64 `json:"-"`
+	// Fingerprints is the value of that column, or nil.
+	Fingerprints []byte `json:"-"`
 }
 
 // position is where the records of a row are stored.
@@ -128,10 +130,17 @@ type markedEvent struct {
 	position
 	mark    byte
 	created int64
+	index   int // among the outcomes
 }
 
 // Records returns the rows that record n outcomes, or none if the table cannot be written.
 func (t *Table) Records(n int, outcome func(i int) (*outrider.Record, *store.Outcome)) []Record {
+	return t.FingerprintedRecords(n, outcome, nil)
+}
+
+// FingerprintedRecords is like Records. If the table has the column, it adds the fingerprints of the
+// finished events. fingerprint may be nil.
+func (t *Table) FingerprintedRecords(n int, outcome func(i int) (*outrider.Record, *store.Outcome), fingerprint func(i int) Fingerprint) []Record {
 	if !t.writable.Load() {
 		return nil
 	}
@@ -139,7 +148,7 @@ func (t *Table) Records(n int, outcome func(i int) (*outrider.Record, *store.Out
 	for i := range n {
 		rec, o := outcome(i)
 		if mark := markOf(o); mark != markAbsent {
-			events = append(events, markedEvent{t.positionOf(rec.Row), mark, t.createdMicros(rec.CreatedAt)})
+			events = append(events, markedEvent{t.positionOf(rec.Row), mark, t.createdMicros(rec.CreatedAt), i})
 		}
 	}
 	slices.SortFunc(events, func(a, b markedEvent) int { return cmp.Compare(a.id, b.id) })
@@ -149,7 +158,11 @@ func (t *Table) Records(n int, outcome func(i int) (*outrider.Record, *store.Out
 		for n < len(events) && sameRecord(&events[n-1], &events[n]) {
 			n++
 		}
-		records, events = append(records, newRecord(events[:n])), events[n:]
+		record := newRecord(events[:n])
+		if fingerprint != nil && t.HasFingerprints() {
+			record.Fingerprints = t.encodeFingerprints(events[:n], fingerprint)
+		}
+		records, events = append(records, record), events[n:]
 	}
 	return records
 }

@@ -34,8 +34,10 @@ type Table struct {
 	// CheckCreated applies a record only to a row with the same creation time, because
 	// the table can give the ID of a deleted row to another event.
 	CheckCreated bool
+	// Format identifies how fingerprints are computed. Those of another format are not returned.
+	Format int64
 
-	writable, checked atomic.Bool
+	readable, writable, fingerprinted, checked atomic.Bool
 
 	trimming   sync.Mutex
 	trimCursor int64
@@ -63,21 +65,23 @@ func (t *Table) bind(query string) string {
 	return sqldb.Rebind(t.Dialect, query)
 }
 
-// access is what the connection's role can do with the table.
-type access struct{ read, insert, remove bool }
+// access is what the connection's role can do with the table, and whether that has the column fingerprints.
+type access struct{ read, insert, remove, fingerprints bool }
 
 // accessSQL reads the catalog, because a failed statement would abort a PostgreSQL
 // transaction. MySQL's catalog of columns does not show the DELETE privilege.
 var accessSQL = map[outrider.Dialect]string{
-	outrider.Postgres: `select has_table_privilege(t, 'select'), has_table_privilege(t, 'insert'), has_table_privilege(t, 'delete')
+	outrider.Postgres: `select has_table_privilege(t, 'select'), has_table_privilege(t, 'insert'), has_table_privilege(t, 'delete'),
+			exists (select from pg_catalog.pg_attribute where attrelid = t and attname = 'fingerprints')
 		from ` + sqldb.OwnTable(`$1`) + ` t where t is not null`,
-	outrider.MySQL: `select instr(privileges, 'select') > 0, instr(privileges, 'insert') > 0, instr(privileges, 'insert') > 0
-		from information_schema.columns where table_schema = database() and table_name = ? and column_name = 'marks'`,
-	outrider.SQLite: `select 1, 1, 1 from pragma_table_info(?) limit 1`,
+	outrider.MySQL: `select instr(privileges, 'select') > 0, instr(privileges, 'insert') > 0, instr(privileges, 'insert') > 0, column_name = 'fingerprints'
+		from information_schema.columns where table_schema = database() and table_name = ? and column_name in ('fingerprints', 'marks')
+		order by column_name limit 1`,
+	outrider.SQLite: `select 1, 1, 1, name = 'fingerprints' from pragma_table_info(?) order by 4 desc limit 1`,
 }
 
 func (t *Table) access(ctx context.Context, c Conn) (a access, err error) {
-	err = c(ctx, func(r override.Row) error { return r.Scan(&a.read, &a.insert, &a.remove) }, accessSQL[t.Dialect], t.Name)
+	err = c(ctx, func(r override.Row) error { return r.Scan(&a.read, &a.insert, &a.remove, &a.fingerprints) }, accessSQL[t.Dialect], t.Name)
 	if err != nil {
 		return a, fmt.Errorf("check table %s: %w", t.Name, err)
 	}
@@ -90,6 +94,11 @@ func (t *Table) Check(ctx context.Context, c Conn) error {
 	if t.checked.Load() {
 		return nil
 	}
+	return t.Refresh(ctx, c)
+}
+
+// Refresh is like Check, but always queries the database.
+func (t *Table) Refresh(ctx context.Context, c Conn) error {
 	_, err := t.refresh(ctx, c)
 	return err
 }
@@ -101,7 +110,9 @@ func (t *Table) Invalidate() { t.checked.Store(false) }
 func (t *Table) refresh(ctx context.Context, c Conn) (access, error) {
 	a, err := t.access(ctx, c)
 	if err == nil {
+		t.readable.Store(a.read)
 		t.writable.Store(a.insert)
+		t.fingerprinted.Store(a.fingerprints)
 		t.checked.Store(true)
 	}
 	return a, err
@@ -146,26 +157,38 @@ func (t *Table) Insert(by Settler, records []Record, exec func(query string, arg
 	if t.Dialect == outrider.Postgres {
 		size, rows = 5000, t.arrayRows
 	}
+	columns := Columns
+	fingerprints := slices.ContainsFunc(records, func(r Record) bool { return r.Fingerprints != nil })
+	if fingerprints {
+		columns += `, fingerprints`
+	}
 	for chunk := range slices.Chunk(records, size) {
-		query, args := rows(by, chunk)
-		if _, err := exec(`insert into `+t.Name+` (`+Columns+`) `+query, args...); err != nil {
+		query, args := rows(by, chunk, fingerprints)
+		if _, err := exec(`insert into `+t.Name+` (`+columns+`) `+query, args...); err != nil {
 			return fmt.Errorf("write delivery records: %w", err)
 		}
 	}
 	return nil
 }
 
-func (t *Table) valuesRows(by Settler, records []Record) (string, []any) {
-	args := make([]any, 0, 10*len(records))
+func (t *Table) valuesRows(by Settler, records []Record, fingerprints bool) (string, []any) {
+	args := make([]any, 0, 11*len(records))
 	for _, r := range records {
 		args = append(args, t.Source, r.FirstID, r.Nonce, r.LastID, r.Row, by.Destination, r.Marks, r.CreatedFrom, r.CreatedTo, by.Relay)
+		if fingerprints {
+			args = append(args, r.Fingerprints)
+		}
 	}
-	return `values ` + strings.Repeat(`, (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, `+by.Now+`)`, len(records))[2:], args
+	row := `?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ` + by.Now
+	if fingerprints {
+		row += `, ?`
+	}
+	return `values ` + strings.Repeat(`, (`+row+`)`, len(records))[2:], args
 }
 
 // arrayRows passes one array for each column, so that PostgreSQL prepares one statement for
 // batches of all sizes. A table whose IDs are not integers has one record for each event.
-func (t *Table) arrayRows(by Settler, records []Record) (string, []any) {
+func (t *Table) arrayRows(by Settler, records []Record, fingerprints bool) (string, []any) {
 	var first, nonce, last, from, to []int64
 	var rows, marks []string
 	for _, r := range records {
@@ -173,9 +196,19 @@ func (t *Table) arrayRows(by Settler, records []Record) (string, []any) {
 		rows, marks = append(rows, r.Row), append(marks, r.Marks)
 		from, to = append(from, r.CreatedFrom), append(to, r.CreatedTo)
 	}
-	return `select ?::text, first_id, nonce, last_id, row_id, ?::text, marks, created_from, created_to, ?::text, ` + by.Now + `
-		from unnest(?::bigint[], ?::bigint[], ?::bigint[], ?::text[], ?::text[], ?::bigint[], ?::bigint[]) r (first_id, nonce, last_id, row_id, marks, created_from, created_to)`,
-		[]any{t.Source, by.Destination, by.Relay, first, nonce, last, rows, marks, from, to}
+	args := []any{t.Source, by.Destination, by.Relay, first, nonce, last, rows, marks, from, to}
+	var column, array string
+	if fingerprints {
+		values := make([][]byte, len(records))
+		for i := range records {
+			values[i] = records[i].Fingerprints
+		}
+		column, array = `, fingerprints`, `, ?::bytea[]`
+		args = append(args, values)
+	}
+	return `select ?::text, first_id, nonce, last_id, row_id, ?::text, marks, created_from, created_to, ?::text, ` + by.Now + column + `
+		from unnest(?::bigint[], ?::bigint[], ?::bigint[], ?::text[], ?::text[], ?::bigint[], ?::bigint[]` + array + `)
+			r (first_id, nonce, last_id, row_id, marks, created_from, created_to` + column + `)`, args
 }
 
 // DeleteDestination removes the records of a retired destination, so that they do not

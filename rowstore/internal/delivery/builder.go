@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -74,6 +75,34 @@ func (b *builder) check(ctx context.Context, found rowSet) error {
 		return err
 	}
 	return o.Flags.Check(ctx, o.DB, found.rows, found.lastFlag)
+}
+
+// reviseRequeued gives new event IDs to those of some rows that have changed since their delivery,
+// and replaces them in rows. It ignores the rows that the lease cannot claim, which can be out of date.
+func (b *builder) reviseRequeued(ctx context.Context, keys, inPlace []mapping.SortKey, rows map[mapping.SortKey]*state.Row) error {
+	l := b.l
+	claimable := make([]*state.Row, 0, len(keys))
+	l.mu.Lock()
+	for _, key := range keys {
+		if r := rows[key]; r != nil && l.Lanes.Has(r.Record.Lane) && !l.unavailable(key) {
+			r.State = b.states.Rows[key]
+			claimable = append(claimable, r)
+		}
+	}
+	l.mu.Unlock()
+	revised, err := l.ses.svc.requeues.Revise(ctx, &l.highest, claimable)
+	if err != nil || len(revised) == 0 {
+		return err
+	}
+	current, err := b.readRows(ctx, revised, inPlace, b.payloadLimit())
+	if err != nil {
+		return err
+	}
+	for _, key := range revised {
+		delete(rows, key)
+	}
+	maps.Copy(rows, current)
+	return nil
 }
 
 // readLargePayloads reads the payloads that were omitted from the claim's rows.

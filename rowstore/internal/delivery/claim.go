@@ -93,7 +93,7 @@ func (s *session) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim,
 		return nil, mapping.ExplainLargeObject(err)
 	}
 	if len(c.rows) > 0 {
-		err = errors.Join(s.svc.records.ReportRequeued(ctx, &l.highestID, c.Kind, c.rows), s.svc.reuse.ReportBackward(ctx, &c.rows[0]))
+		err = s.svc.reuse.ReportBackward(ctx, &c.rows[0])
 		if err != nil && ctx.Err() == nil {
 			s.o.Log.Warn("cannot check whether claimed rows were delivered before", "table", s.o.Name, "error", err)
 		}

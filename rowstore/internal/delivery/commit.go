@@ -238,13 +238,14 @@ func (m *commit) writeRecords(t *state.Tx) error {
 		default:
 			return &r.row.Record, r.outcome
 		}
-	})
+	}, func(i int) *state.Row { return m.results[i].row })
 }
 
 // apply updates the tracker after the transaction has committed.
 func (m *commit) apply() {
 	l := m.l
 	defer l.o.Revisions.Report(m.resent)
+	l.ses.svc.requeues.Delivered(&l.highest, m.delivered)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m.applyStarts()

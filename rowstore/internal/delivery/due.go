@@ -166,6 +166,9 @@ func (b *dueBuilder) offer(ctx context.Context, keys []mapping.SortKey) (full bo
 	}
 	inPlace := slices.DeleteFunc(slices.Clone(keys), func(row mapping.SortKey) bool { return !b.states.Rows[row].InPlace() })
 	rows, err := b.readRows(ctx, keys, inPlace, b.payloadLimit())
+	if err == nil {
+		err = b.reviseRequeued(ctx, keys, inPlace, rows)
+	}
 	if err != nil {
 		return false, err
 	}

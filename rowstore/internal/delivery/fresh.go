@@ -231,6 +231,9 @@ func (b *freshBuilder) offer(ctx context.Context, keys []mapping.SortKey, prefet
 				return progress, err
 			}
 		}
+		if err := b.reviseRequeued(ctx, keys[:n], nil, rows); err != nil {
+			return progress, err
+		}
 		b.choose(keys[:n], rows)
 		keys, b.examined, progress = keys[n:], b.examined+n, true
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/storekit"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
+	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -34,7 +35,7 @@ type lease struct {
 	live   *state.LiveStates
 	states atomic.Pointer[state.StateSet]
 
-	highestID atomic.Int64 // see history.Records.ReportRequeued
+	highest history.HighestDelivered
 }
 
 // newLease returns a lease like held, with other lanes. writes is the counter in its row.

@@ -26,13 +26,14 @@ import (
 
 // Service is what the relays of one table share. It is safe for concurrent use.
 type Service struct {
-	o       *state.Outbox
-	moved   func() error
-	watcher *watch.Watcher
-	table   eventTable
-	survey  *tablecheck.Survey
-	records *history.Records
-	reuse   *history.Reuse
+	o        *state.Outbox
+	moved    func() error
+	watcher  *watch.Watcher
+	table    eventTable
+	survey   *tablecheck.Survey
+	records  *history.Records
+	reuse    *history.Reuse
+	requeues *history.Requeues
 
 	// overlapping counts the transactions that may wait for other transactions; see mayOverlap.
 	overlapping atomic.Int64
@@ -53,8 +54,8 @@ func (s *Service) mayOverlap() bool {
 }
 
 // New returns the Service of a table. moved is rowstore.Config.Moved, and may be nil.
-func New(o *state.Outbox, moved func() error, watcher *watch.Watcher, survey *tablecheck.Survey, records *history.Records, reuse *history.Reuse) *Service {
-	return &Service{o: o, moved: moved, watcher: watcher, table: mappedTable{o}, survey: survey, records: records, reuse: reuse}
+func New(o *state.Outbox, moved func() error, watcher *watch.Watcher, survey *tablecheck.Survey, records *history.Records, reuse *history.Reuse, requeues *history.Requeues) *Service {
+	return &Service{o: o, moved: moved, watcher: watcher, table: mappedTable{o}, survey: survey, records: records, reuse: reuse, requeues: requeues}
 }
 
 // Join implements store.Store.

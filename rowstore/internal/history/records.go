@@ -5,8 +5,6 @@ package history
 import (
 	"context"
 	"slices"
-	"strings"
-	"sync/atomic"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
@@ -28,12 +26,17 @@ type Records struct {
 func NewRecords(o *state.Outbox) *Records {
 	return &Records{o, &deliverylog.Table{
 		Dialect: o.Kind(), Name: o.DB.Prefix + "deliveries", Source: o.Source, Events: o.Quoted, IDColumn: o.Quote(o.ID),
-		TextIDs: o.IDColumn.Class != sqldb.Integer, CheckCreated: o.HasFixedCreationTime(),
+		TextIDs: o.IDColumn.Class != sqldb.Integer, CheckCreated: o.HasFixedCreationTime(), Format: fingerprintFormat(o.Mapping),
 	}}
 }
 
 // Kept is false for tasks, which no match filters out.
 func (r *Records) Kept() bool { return !r.o.HasWorkers() }
+
+// tracksContent reports whether the application can give a delivered row other content.
+func (r *Records) tracksContent() bool {
+	return r.Kept() && r.o.Fingerprint.Tracked && r.o.Delivered != mapping.ByDelete
+}
 
 // through adapts DB.Read or DB.Write to deliverylog.Conn.
 func through(run func(context.Context, func(*state.Tx) error) error) deliverylog.Conn {
@@ -42,15 +45,20 @@ func through(run func(context.Context, func(*state.Tx) error) error) deliverylog
 	}
 }
 
-// Insert records n outcomes of a relay, after their rows were marked.
-func (r *Records) Insert(t *state.Tx, relay string, n int, outcome func(i int) (*outrider.Record, *store.Outcome)) error {
+// Insert records n outcomes of a relay, after their rows were marked. row is called only for
+// the outcomes that finish a row.
+func (r *Records) Insert(t *state.Tx, relay string, n int, outcome func(i int) (*outrider.Record, *store.Outcome), row func(i int) *state.Row) error {
 	if n == 0 || !r.Kept() {
 		return nil
 	}
 	if err := r.log.Check(t.Ctx, override.SQL(t.Conn)); err != nil {
 		return err
 	}
-	err := r.log.Insert(deliverylog.Settler{Relay: relay, Now: t.Now()}, r.log.Records(n, outcome), t.Exec)
+	var fingerprint func(int) deliverylog.Fingerprint
+	if r.tracksContent() {
+		fingerprint = func(i int) deliverylog.Fingerprint { return *fingerprintOf(row(i)) }
+	}
+	err := r.log.Insert(deliverylog.Settler{Relay: relay, Now: t.Now()}, r.log.FingerprintedRecords(n, outcome, fingerprint), t.Exec)
 	if err != nil {
 		r.log.Invalidate()
 	}
@@ -62,8 +70,20 @@ func (r *Records) Read(ctx context.Context, entries []store.Entry) ([][]store.De
 	if !r.Kept() {
 		return taskRecords(entries), nil
 	}
-	records, _, err := r.readChecked(ctx, entries)
-	return records, err
+	return r.readChecked(ctx, entries)
+}
+
+// finishes returns the earlier finishes of each row's ID, oldest first.
+func (r *Records) finishes(ctx context.Context, c deliverylog.Conn, rows []*state.Row) ([][]deliverylog.Finish, error) {
+	entries := make([]store.Entry, len(rows))
+	for i, row := range rows {
+		entries[i] = entryOf(row)
+	}
+	return r.log.Finishes(ctx, c, entries)
+}
+
+func entryOf(r *state.Row) store.Entry {
+	return store.Entry{Row: r.Record.Row, CreatedAt: r.Record.CreatedAt}
 }
 
 // taskRecords reports the status of a finished task, which is set only if its handler succeeded.
@@ -102,48 +122,11 @@ func (r *Records) deleteAll(t *state.Tx) error {
 // Delivery records are stored by row ID. If the application makes a delivered row pending again, or
 // reuses its ID, the row can hold another message than the one that was confirmed.
 
-// maxReportedRows bounds the row IDs in one log record.
-const maxReportedRows = 10
-
-// ReportRequeued logs the rows of a claim that were confirmed earlier and not replayed. highestID
-// belongs to the lease, and holds the highest row ID that was claimed or has a record. No records
-// are read for rows above it.
-func (r *Records) ReportRequeued(ctx context.Context, highestID *atomic.Int64, kind store.Kind, rows []state.Row) (err error) {
-	o := r.o
-	if !o.Fingerprint.Tracked || o.IDColumn.Class != sqldb.Integer || o.Delivered == mapping.ByDelete ||
-		kind == store.Due && o.AvailableAt == "" { // only retries and the rest of a key's backlog
-		return nil
-	}
-	highest := highestID.Load()
-	if highest == 0 {
-		if highest, err = r.log.LastID(ctx, through(o.DB.Read)); err != nil {
-			return err
-		}
-	}
-	var entries []store.Entry
-	next := highest
-	for i := range rows {
-		row := &rows[i]
-		id, _ := o.Keys.ID(row.Key).(int64)
-		if next = max(next, id); id <= highest && row.State == nil {
-			entries = append(entries, store.Entry{Row: row.Record.Row, State: store.Pending, CreatedAt: row.Record.CreatedAt})
-		}
-	}
-	highestID.Store(next)
-	_, requeued, err := r.readChecked(ctx, entries)
-	if len(requeued) > 0 {
-		o.Log.Warn("delivered row is pending again; unless its event ID was changed, a consumer that drops duplicates misses any new content",
-			"table", o.Name, "count", len(requeued), "rows", strings.Join(requeued[:min(len(requeued), maxReportedRows)], ","),
-			"hint", "insert a new row for each event, or change a mapped event_id together with the row")
-	}
-	return err
-}
-
 // readChecked reads the records of entries. For a row that is undelivered or was last filtered out,
-// it changes confirmations to unknown unless a replay followed them, and lists the row in requeued.
-func (r *Records) readChecked(ctx context.Context, entries []store.Entry) (records [][]store.DeliveryRecord, requeued []string, err error) {
+// it changes confirmations to unknown unless a replay followed them.
+func (r *Records) readChecked(ctx context.Context, entries []store.Entry) (records [][]store.DeliveryRecord, err error) {
 	if records, err = r.log.Read(ctx, through(r.o.DB.Read), entries); err != nil || !r.o.Fingerprint.Tracked {
-		return records, nil, err
+		return records, err
 	}
 	undelivered := []store.State{store.Pending, store.Scheduled, store.InHand, store.Waiting, store.Failed, store.Discarded}
 	confirmed := func(record store.DeliveryRecord) bool { return record.Delivery == store.DeliveryConfirmed }
@@ -160,21 +143,20 @@ func (r *Records) readChecked(ctx context.Context, entries []store.Entry) (recor
 	}
 	replayed, err := r.replayTimes(ctx, ids)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, i := range suspects {
 		at := replayed[entries[i].Row]
 		if !slices.ContainsFunc(records[i], func(record store.DeliveryRecord) bool { return confirmed(record) && record.SettledAt.UnixMicro() > at }) {
 			continue
 		}
-		requeued = append(requeued, entries[i].Row)
 		for j, record := range records[i] {
 			if confirmed(record) {
 				records[i][j].Delivery = store.DeliveryUnknown
 			}
 		}
 	}
-	return records, requeued, nil
+	return records, nil
 }
 
 // replayTimes returns when rows were last replayed, in microseconds, by row ID.

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/storekit/deliverylog"
+	"github.com/outrider-dev/outrider/internal/storekit/override"
 	"github.com/outrider-dev/outrider/internal/storekit/rowid"
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -149,6 +151,9 @@ func (u *Reuse) resolve(differing []*state.Row, known firstRows, write Runner) e
 	if err != nil {
 		return fmt.Errorf("check for reused row IDs: %w", err)
 	}
+	if number == old && o.EventID != o.ID && u.records.tracksContent() && u.records.log.HasFingerprints() {
+		return nil // Requeues gives the row a new event ID, or reports it
+	}
 	if number == old && u.stamped(old) {
 		if o.HasFixedCreationTime() {
 			o.Log.Warn("row ID was delivered earlier with other content; unless the row has a new creation time, a consumer that drops duplicates drops this event",
@@ -189,10 +194,14 @@ func (u *Reuse) restarted(t *state.Tx, differing []*state.Row, known firstRows) 
 		}
 	}
 	flags, err := o.Flags.Read(t, append(state.KeysOf(differing), unchanged...))
+	if err != nil {
+		return false, err
+	}
+	updated, err := u.updated(t, differing)
 	byOperator := func(key mapping.SortKey) bool { return flags[key].ByOperator }
 	var unexplained []int64
 	for _, r := range differing {
-		if id, _, _ := u.identity(&r.Row); !byOperator(r.Key) {
+		if id, _, _ := u.identity(&r.Row); !byOperator(r.Key) && !updated[r.Key] {
 			unexplained = append(unexplained, id)
 		}
 	}
@@ -205,6 +214,23 @@ func (u *Reuse) restarted(t *state.Tx, differing []*state.Row, known firstRows) 
 	}
 	later, err := u.anyAbove(t, slices.Min(unexplained), finished)
 	return !later, err
+}
+
+// updated returns those of some rows that were delivered with their current creation time and event
+// ID. The application has updated such a row, whereas a new row would have another creation time.
+func (u *Reuse) updated(t *state.Tx, rows []*state.Row) (map[mapping.SortKey]bool, error) {
+	updated := map[mapping.SortKey]bool{}
+	if !u.records.tracksContent() || !u.o.HasFixedCreationTime() {
+		return updated, nil
+	}
+	finishes, err := u.records.finishes(t.Ctx, override.SQL(t.Conn), rows)
+	for i, list := range finishes {
+		r := rows[i]
+		updated[r.Key] = !r.Record.CreatedAt.IsZero() && slices.ContainsFunc(list, func(f deliverylog.Finish) bool {
+			return f.SameCreation && f.Fingerprint != nil && f.Fingerprint.EventID == fingerprintOf(r).EventID
+		})
+	}
+	return updated, err
 }
 
 // anyAbove reports whether a row with a higher ID satisfies a condition.

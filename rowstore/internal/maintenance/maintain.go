@@ -19,6 +19,7 @@ type Service struct {
 	survey      *tablecheck.Survey
 	rowSecurity *tablecheck.RowSecurity
 	reuse       *history.Reuse
+	requeues    *history.Requeues
 
 	// maintaining serializes Maintain, which every relay calls. It guards stuck.
 	maintaining sync.Mutex
@@ -26,8 +27,8 @@ type Service struct {
 }
 
 // New returns the Service of a table.
-func New(o *state.Outbox, survey *tablecheck.Survey, rowSecurity *tablecheck.RowSecurity, reuse *history.Reuse) *Service {
-	return &Service{o: o, survey: survey, rowSecurity: rowSecurity, reuse: reuse, stuck: stuckRows{o: o, scans: survey.Scans}}
+func New(o *state.Outbox, survey *tablecheck.Survey, rowSecurity *tablecheck.RowSecurity, reuse *history.Reuse, requeues *history.Requeues) *Service {
+	return &Service{o: o, survey: survey, rowSecurity: rowSecurity, reuse: reuse, requeues: requeues, stuck: stuckRows{o: o, scans: survey.Scans}}
 }
 
 // Maintain does the work of store.Maintainer, except for trimming the delivery records. It removes
@@ -64,6 +65,9 @@ func (s *Service) repair(ctx context.Context) error {
 	}
 	if err := s.reuse.ReportUnsent(ctx); err != nil {
 		return fmt.Errorf("rowstore: check for reused row IDs: %w", err)
+	}
+	if err := s.requeues.CheckSample(ctx); err != nil {
+		return fmt.Errorf("rowstore: check for rows that were sent again: %w", err)
 	}
 	if err := o.Done.Sweep(ctx, o.Background); err != nil {
 		return fmt.Errorf("rowstore: remove the delivery records of deleted rows: %w", err)

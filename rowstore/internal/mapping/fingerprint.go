@@ -60,6 +60,14 @@ func (f *Fingerprint) columns() (columns []*sqldb.Column) {
 	return columns
 }
 
+// ColumnTypes returns the types of the columns that the fingerprint covers.
+func (f *Fingerprint) ColumnTypes() (types []string) {
+	for _, c := range f.columns() {
+		types = append(types, c.Type)
+	}
+	return types
+}
+
 // hashColumns returns the expression for a hash of some columns. payload, unless it is empty, replaces
 // the payload column. SQLite has no hash function, so there it returns the input of HashText.
 // Event IDs depend on the result, so it must not change between releases.

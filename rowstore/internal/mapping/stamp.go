@@ -98,6 +98,11 @@ const erasedJSON = "{}"
 // mayHaveLostItsStamp reports whether the stamp depends on a payload that retention may have erased.
 // The ID that was sent can then no longer be computed, so any ID of the row finds it.
 func (r *Row) mayHaveLostItsStamp() bool {
+	return r.Record.CreatedAt.IsZero() && r.LooksErased()
+}
+
+// LooksErased reports whether the payload is one that retention leaves in place of another.
+func (r *Row) LooksErased() bool {
 	payload := r.Record.Payload
-	return r.Record.CreatedAt.IsZero() && !r.Large && !r.Incomplete() && (len(payload) == 0 || string(payload) == erasedJSON)
+	return !r.Large && !r.Incomplete() && (len(payload) == 0 || string(payload) == erasedJSON)
 }

@@ -39,7 +39,7 @@ func (in *Inspector) diagnoseRows(ctx context.Context) ([]store.Finding, error) 
 		return nil, err
 	}
 	var status store.Status
-	_, rowsErr := checkRows(ctx, s, &status)
+	_, rowsErr := in.checkRows(ctx, s, &status)
 	sorting, sortErr := tablecheck.SortWarning(ctx, in.o, in.o.AvailableAt)
 	addWarnings(&status, "index-missing", sorting)
 	leases, err := readLeases(ctx, in.o)
@@ -52,7 +52,7 @@ func (in *Inspector) diagnoseRows(ctx context.Context) ([]store.Finding, error) 
 }
 
 // checkRows adds warnings about the rows that relays cannot send, and returns the orphaned rows.
-func checkRows(ctx context.Context, s *snapshot, status *store.Status) (orphans []mapping.SortKey, err error) {
+func (in *Inspector) checkRows(ctx context.Context, s *snapshot, status *store.Status) (orphans []mapping.SortKey, err error) {
 	if err := s.loadLive(ctx, state.IsIsolated); err != nil {
 		return nil, err
 	}
@@ -69,6 +69,11 @@ func checkRows(ctx context.Context, s *snapshot, status *store.Status) (orphans 
 	}
 	addWarnings(status, "stuck-publishing", orphanWarning(s.o, orphans))
 	addWarnings(status, "failed-rows-deleted", deletionWarning(s.o.Name, s.deletions))
+	requeued, err := in.requeues.Warning(ctx)
+	if err != nil {
+		return nil, err
+	}
+	addWarnings(status, "rows-requeued", requeued)
 	future, err := tablecheck.FutureWarning(ctx, s.o)
 	addWarnings(status, "times-in-future", future)
 	return orphans, err

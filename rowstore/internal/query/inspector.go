@@ -37,11 +37,12 @@ type Inspector struct {
 	partitions *partition.Manager
 	records    *history.Records
 	reuse      *history.Reuse
+	requeues   *history.Requeues
 }
 
 // New returns the Inspector of a table.
-func New(o *state.Outbox, survey *tablecheck.Survey, partitions *partition.Manager, records *history.Records, reuse *history.Reuse) *Inspector {
-	return &Inspector{o, survey, partitions, records, reuse}
+func New(o *state.Outbox, survey *tablecheck.Survey, partitions *partition.Manager, records *history.Records, reuse *history.Reuse, requeues *history.Requeues) *Inspector {
+	return &Inspector{o, survey, partitions, records, reuse, requeues}
 }
 
 // wrap adds the operation and the driver's hint to an error, which may be nil.

@@ -42,7 +42,7 @@ func (in *Inspector) readStatus(ctx context.Context, f tablecheck.Freshness, sta
 	}
 	s.freshness = f
 	status.Warnings = in.partitions.Warnings(ctx)
-	orphans, err := checkRows(ctx, s, status)
+	orphans, err := in.checkRows(ctx, s, status)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	flagOverridden = "OVERRIDDEN" // the row has an override
 	FlagRestored   = "RESTORED"   // the row can be FAILED although it has just become pending
-	flagChanged    = "CHANGED"    // the row changed during a delivery
+	flagChanged    = "CHANGED"    // the row changed during or after a delivery
 	flagReplayed   = "REPLAYED"   // an operator replayed the row
 )
 

@@ -77,9 +77,11 @@ type Row struct {
 	mapping.Row
 	// State is nil for a row without a delivery state row.
 	State *DeliveryState
-	// Revision counts the changes of the content during deliveries. Confirmed is the revision at
-	// which a delivery was last recorded.
+	// Revision counts the changes of the content during and after deliveries. Confirmed is the
+	// revision at which a delivery was last recorded.
 	Revision, Confirmed int
+
+	originalID string // the event ID that a revision has replaced
 }
 
 // KeysOf returns the sort keys of rows.

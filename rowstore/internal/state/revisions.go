@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
@@ -62,7 +63,45 @@ func (r *Row) revise(revision int) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", rec.ID, revision))
 	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80 // version 8
 	r.Size += len(originalIDHeader) + len(rec.ID)
+	r.originalID = rec.ID
 	rec.ID, rec.Headers = rowid.FormatUUID(sum[:16]), headers
+}
+
+// OriginalID returns the row's event ID without its revision.
+func (r *Row) OriginalID() string { return cmp.Or(r.originalID, r.Record.ID) }
+
+// Advance starts the next revision of rows that have changed since their last delivery. It omits a
+// row whose revision another relay has advanced since it was read. It removes the rows' overrides,
+// which would replace the new content with an edit of the old.
+func (v *Revisions) Advance(t *Tx, rows []*Row) error {
+	flags := v.flags.flags
+	stored, err := flags.Read(t, KeysOf(rows), t.ForUpdate())
+	if err != nil {
+		return err
+	}
+	var next []*flagRecord
+	var overridden []mapping.SortKey
+	for _, r := range rows {
+		flag := stored[r.Key]
+		if flag == nil || flag.eventID != r.StoredID {
+			flag = &flagRecord{key: r.Key, reason: flagChanged, eventID: r.StoredID}
+		}
+		if flag.revision != r.Revision {
+			continue
+		}
+		if flag.reason == flagOverridden {
+			flag.reason = flagChanged
+			overridden = append(overridden, r.Key)
+		}
+		flag.revision++
+		next = append(next, flag)
+	}
+	for chunk := range slices.Chunk(overridden, store.MaxRows) {
+		if err := v.flags.Delete(t, chunk); err != nil {
+			return err
+		}
+	}
+	return flags.put(t, next, columnReason, columnEventID, columnRevision, columnConfirmed)
 }
 
 // CompleteUnchanged calls complete for the rows that satisfy a condition and still hold what was
