@@ -30,6 +30,11 @@ type Admin struct {
 	Warn func(string)
 	// CreateOnly makes Install check an installed capture instead of updating it.
 	CreateOnly bool
+	// Unattended makes Install return ErrCopyTooLarge instead of copying many rows of an adopted table.
+	Unattended bool
+	// BeforeCopy receives the number of rows that Install is about to copy from an adopted table,
+	// before it locks that table. It is optional, and does not apply with Unattended.
+	BeforeCopy func(table string, rows int64)
 }
 
 // Result describes an installation or a resync.
@@ -113,10 +118,12 @@ func (a Admin) update(ctx context.Context, p *Plan, status *Status) (r Result, e
 		return r, status.CheckSpec(p.Spec)
 	case p.Mode == Log && parseOrigin(status.mapping).Columns == nil:
 		return r, a.DB.SaveOrigin(ctx, status)
-	case p.Mode == Trigger && status.mapping != p.fingerprint():
+	case p.Rows != nil && status.mapping != p.fingerprint():
 		// Another mapping of an adopted table can select rows that the previous one did not.
-		rows := Backfill{Skip: p.Rows == nil || !status.outdated(p.Spec), Undelivered: true}
-		r.Copied, err = a.mechanism(p.Mode).Attach(ctx, p, status.Stored(), rows)
+		r.Copied, err = a.attachCopies(ctx, p, status.Stored(), Backfill{Skip: !status.outdated(p.Spec), Undelivered: true})
+		r.Changed = err == nil
+	case p.Mode == Trigger && status.mapping != p.fingerprint():
+		r.Copied, err = a.mechanism(p.Mode).Attach(ctx, p, status.Stored(), Backfill{Skip: true})
 		r.Changed = err == nil
 	case status.deniedOwner != "":
 		err = p.grantToOwner(ctx, status.deniedOwner)

@@ -79,9 +79,11 @@ func (p *Plan) CountMissing(ctx context.Context, rows Backfill) (n int64, err er
 		return 0, err
 	}
 	if p.Rows != nil {
-		err = p.DB.unlimited(ctx, func(tx *sql.Tx) (err error) {
-			n, err = copyPlan{p}.copyAdoptedRows(ctx, tx, rows, false)
-			return err
+		err = p.DB.unlimited(ctx, func(tx *sql.Tx) error {
+			return p.DB.cancelable(ctx, tx, func(ctx context.Context) (err error) {
+				n, err = copyPlan{p}.copyAdoptedRows(ctx, tx, rows, false)
+				return err
+			})
 		})
 		return n, err
 	}

@@ -125,7 +125,7 @@ func (a Admin) installCopies(ctx context.Context, p *Plan, rows Backfill) (r Res
 	_, err = p.DB.ExecContext(ctx, `insert into outbox_capture_namespaces (table_name, namespace) values `+
 		p.DB.choose(`($1, $2) on conflict do nothing`, `(?, ?) on duplicate key update namespace = namespace`), registrationPrefix+p.Rows.Source, p.Rows.StateSchema)
 	if err == nil {
-		r.Copied, err = a.mechanism(Trigger).Attach(ctx, p, nil, rows)
+		r.Copied, err = a.attachCopies(ctx, p, nil, rows)
 	}
 	r.Changed = err == nil
 	return r, err

@@ -147,7 +147,7 @@ func (p copyPlan) mysqlCopyLocks() string {
 // copyMySQLRows copies the existing rows that have no copy, or only counts them. It changes the session, which the caller must discard.
 func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill, write bool) (n int64, err error) {
 	s := mysqlCopy{p.copySQL()}
-	where := isTrue("(" + s.Undelivered + ") and (" + s.Selected + ")")
+	where := "(" + s.Undelivered + ") and " + isTrue("("+s.Undelivered+") and ("+s.Selected+")") // an index can serve the first term
 	if !rows.Undelivered {
 		where += " or " + isTrue(s.Delivered)
 	}
@@ -157,7 +157,10 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 			where += " and " + s.Undelivered
 		}
 	}
-	list := expand("convert(null using utf8mb4) as #failure, convert(null using utf8mb4) as #original, convert(null using utf8mb4) as #transaction, row_number() over (order by ") + s.OrderBy + expand(") as #position")
+	list := expand("convert(null using utf8mb4) as #failure, convert(null using utf8mb4) as #original, convert(null using utf8mb4) as #transaction")
+	if write { // a count would read all rows before it stops
+		list += ", row_number() over (order by " + s.OrderBy + expand(") as #position")
+	}
 	for _, f := range s.fields() {
 		list += ", " + f.expression + " as " + f.name
 	}
@@ -167,6 +170,9 @@ func (p copyPlan) copyMySQLRows(ctx context.Context, conn Querier, rows Backfill
 	if rows.replace != "" {
 		joined := fields + " join " + s.events + " as copied on " + s.replaceable(rows)
 		from, statement = " from "+joined, "update "+joined+" set "+s.assignments()
+	}
+	if rows.countUpTo > 0 {
+		from = fmt.Sprintf(" from (select 1%s limit %d) as counted", from, rows.countUpTo)
 	}
 	if !write {
 		err = conn.QueryRowContext(ctx, "select count(*)"+from).Scan(&n)

@@ -143,13 +143,20 @@ func (p copyPlan) copyPostgresRows(ctx context.Context, tx Querier, rows Backfil
 			action = "update " + target + " set (" + EventColumns + ") = (" + s.values() + ") where " + s.replaceable(rows) + ";\n"
 		}
 	}
+	order, stop := " order by "+s.OrderBy, ""
+	if !write { // a sort would read all rows before the first is counted
+		order = ""
+	}
+	if rows.countUpTo > 0 {
+		stop = fmt.Sprintf(expand("exit when #count >= %d;\n"), rows.countUpTo)
+	}
 	block := "#variable_conflict use_column\n" + expand("declare #item record; new record; #count bigint := 0;\nbegin\nfor #item in ") +
-		fmt.Sprintf("select row(%[1]s.*)::%[1]s as content, %[2]s as delivered from %[1]s where %[3]s or %[2]s order by %[4]s loop\n",
-			p.QuotedTable(), isTrue(delivered), isTrue(s.Undelivered), s.OrderBy) +
+		fmt.Sprintf("select row(%[1]s.*)::%[1]s as content, %[2]s as delivered from %[1]s where (%[3]s) or (%[4]s)%[5]s loop\n",
+			p.QuotedTable(), isTrue(delivered), s.Undelivered, delivered, order) +
 		"declare\n" + s.declarations() + expand("begin\nnew := #item.content;\nif not #item.delivered then\n") +
 		s.readSelected() + expand("continue when not #selected;\nend if;\n") + s.readFields() +
 		"if " + wanted + " then\n" + action +
-		expand("#count := #count + 1;\nend if;\nend;\nend loop;\nperform set_config('outrider.copied', #count::text, true);\nend")
+		expand("#count := #count + 1;\n") + stop + expand("end if;\nend;\nend loop;\nperform set_config('outrider.copied', #count::text, true);\nend")
 	statements := []string{liftTimeouts, "set local row_security = off"}
 	for _, setting := range p.copySettings() {
 		statements = append(statements, "set local "+setting[0]+" = "+setting[1])

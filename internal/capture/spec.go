@@ -170,6 +170,8 @@ type Backfill struct {
 	Undelivered bool
 	// before selects only the rows that the same Since omits.
 	before time.Time
+	// countUpTo ends the count of an adopted table's rows at that number, unless it is 0.
+	countUpTo int
 	// replace is set by Recopy to the row IDs of the copies to replace, separated by commas.
 	replace string
 }

@@ -28,7 +28,11 @@ func (mysqlTrigger) Attach(ctx context.Context, p *Plan, previous *State, rows B
 		return 0, err
 	}
 	defer discard(conn)
-	copied, err := p.replaceMySQLTrigger(ctx, conn, previous, rows)
+	var copied int64
+	err = p.DB.cancelable(ctx, conn, func(ctx context.Context) (err error) {
+		copied, err = p.replaceMySQLTrigger(ctx, conn, previous, rows)
+		return err
+	})
 	return copied, p.DB.SuggestGrants(ctx, explainTriggerChange(err),
 		"SELECT, TRIGGER, LOCK TABLES ON "+p.DB.Quote(p.Schema)+".*", "SELECT, INSERT, DELETE, LOCK TABLES ON "+p.own("")+".*")
 }

@@ -25,6 +25,18 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 		return 0, err
 	}
 	defer tx.Rollback()
+	var copied int64
+	err = p.DB.cancelable(ctx, tx, func(ctx context.Context) (err error) {
+		copied, err = p.replacePostgresTrigger(ctx, tx, previous, rows)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return copied, tx.Commit()
+}
+
+func (p *Plan) replacePostgresTrigger(ctx context.Context, tx *sql.Tx, previous *State, rows Backfill) (int64, error) {
 	name, function := p.defaultName, p.own("outbox_capture_row")+"()"
 	if previous != nil {
 		name = previous.Object
@@ -34,7 +46,7 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 		return 0, err
 	}
 	definition, events := p.postgresTriggerParts(function)
-	err = execAll(ctx, tx, liftTimeouts, postgresLockTimeout,
+	err := execAll(ctx, tx, liftTimeouts, postgresLockTimeout,
 		// Without this privilege, the trigger would reject the application's rows.
 		"insert into outbox_events ("+EventColumns+") select "+EventColumns+" from outbox_events where false",
 		definition,
@@ -49,10 +61,7 @@ func (postgresTrigger) Attach(ctx context.Context, p *Plan, previous *State, row
 	if err != nil {
 		return 0, err
 	}
-	if err := p.Save(ctx, tx, name, 0); err != nil {
-		return 0, err
-	}
-	return copied, tx.Commit()
+	return copied, p.Save(ctx, tx, name, 0)
 }
 
 // postgresTriggerParts returns the function's definition and the events that fire the trigger. It names no

@@ -154,6 +154,7 @@ func InstallCopies(ctx context.Context, src config.Source, o MigrateOptions) (*C
 	}
 	installer := CaptureAdmin(db, dialect)
 	installer.Warn, installer.CreateOnly = o.Warn, o.CreateOnly
+	installer.Unattended, installer.BeforeCopy = o.AtStartup, o.BeforeCopy
 	if done.Result, err = installer.Install(ctx, spec); err != nil {
 		return nil, err
 	}

@@ -17,9 +17,12 @@ import (
 type MigrateOptions struct {
 	// Warn receives the warnings of the installation of a trigger or slot.
 	Warn func(string)
+	// BeforeCopy is capture.Admin.BeforeCopy.
+	BeforeCopy func(table string, rows int64)
 	// CreateOnly leaves existing tables and existing capture unchanged.
 	CreateOnly bool
-	// AtStartup applies the sets with migrate.UpAtStartup. It requires Postponed.
+	// AtStartup applies the sets with migrate.UpAtStartup, and limits the rows that are copied for
+	// further destinations. It requires Postponed.
 	AtStartup bool
 	// ForTests lets AtStartup convert an empty MySQL outbox without the privilege that a long run needs.
 	ForTests bool

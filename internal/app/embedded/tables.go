@@ -112,7 +112,7 @@ func (c *child) needsOwner(ctx context.Context, err error) bool {
 	case errors.As(err, new(*config.Error)), c.login.unused, !hasCopies && !first.NeedsStreamLayout(), drivers.CheckTables(ctx, first) != nil:
 		return false
 	case hasCopies:
-		return outdated || errors.Is(err, errCannotCreate) || drivers.CheckTables(ctx, copies) != nil
+		return outdated || errors.Is(err, errCannotCreate) || errors.Is(err, capture.ErrCopyTooLarge) || drivers.CheckTables(ctx, copies) != nil
 	}
 	return drivers.CanConvert(ctx, first)
 }

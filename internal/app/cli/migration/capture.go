@@ -148,7 +148,9 @@ func (c *captureResyncCmd) resync(t *selection.Table, target captureTarget, spec
 	record := ops.AuditRecord{Action: "capture.resync", Reason: c.Reason, Count: repair.Rows + repair.Reused,
 		Filter: strings.TrimSpace(c.rowFlags()), Detail: describeGap(target.status)}
 	err = target.audit.Audited(t.Ctx, t.Actor(), record, func() (err error) {
-		result, err = target.Resync(t.Ctx, spec, rows)
+		ctx, stop := interruptible(t.Ctx)
+		defer stop()
+		result, err = target.Resync(ctx, spec, rows)
 		return err
 	})
 	return result, err

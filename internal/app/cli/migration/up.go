@@ -2,11 +2,15 @@ package migration
 
 import (
 	"cmp"
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/cli/command"
@@ -36,6 +40,9 @@ func (*migrateUpCmd) Help() string {
 }
 
 func (c *migrateUpCmd) Run(t *selection.Table) (*output.Result, error) {
+	ctx, stop := interruptible(t.Ctx)
+	defer stop()
+	t.Ctx = ctx
 	sources, err := c.severalSources(t)
 	if err != nil {
 		return nil, err
@@ -49,6 +56,14 @@ func (c *migrateUpCmd) Run(t *selection.Table) (*output.Result, error) {
 		}
 		return drivers.OpenDB(src)
 	})
+}
+
+// interruptible returns a context that ends at the first SIGINT or SIGTERM, so that a statement that
+// blocks the application is canceled on the server. A second signal ends the process at once.
+func interruptible(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
 }
 
 func checkBeforeMigration(t *selection.Table) error {
@@ -114,6 +129,10 @@ func (c *migrateUpCmd) plan(t *selection.Table, src config.Source, o migrate.Opt
 		MigrateOptions: drivers.MigrateOptions{Warn: t.Warn, CreateOnly: c.CreateOnly},
 		Source:         src, Sets: c.eachSet(src, o), Capture: byDefault || c.includesAll(),
 		BeforeConversion: func() { t.Say("%s", conversionNotice) },
+	}
+	plan.BeforeCopy = func(table string, rows int64) {
+		t.Say("copying %s of table %s for its further destinations; writes to the table wait until that ends, and Ctrl-C cancels it",
+			output.Plural(int(rows), "row", "rows"), table)
 	}
 	if byDefault {
 		plan.Sets = append(plan.Sets, c.furtherSets(t, src, o)...)
