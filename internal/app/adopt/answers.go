@@ -20,7 +20,7 @@ import (
 )
 
 // requiredKeys cannot be answered with None.
-var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending", IgnoreKey}
+var requiredKeys = []string{"name", "id", "zone", "unit", "delivered", "status.pending", fromKey, IgnoreKey}
 
 // set records an answer as a fact.
 func (f *Facts) set(key, answer string, table *sample.Table) error {
@@ -28,6 +28,8 @@ func (f *Facts) set(key, answer string, table *sample.Table) error {
 	switch {
 	case key == keyFormatKey:
 		return f.setKeyFormat(answer)
+	case key == fromKey:
+		return f.setFrom(answer)
 	case key == partitionKey:
 		return f.setPartitionColumn(answer, table)
 	case key == destinationsKey && answer == None:

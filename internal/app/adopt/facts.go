@@ -50,15 +50,17 @@ type Facts struct {
 	notKafka        bool   // the destination is known, and is not Kafka
 	keyFormat       string // the answer for keyFormatKey
 	partitionColumn string // the answer for partitionKey
+	from            string // the answer for fromKey
 	partitioner     string // that matches the library's Kafka client
 }
 
 // environmentKeys depend on the installation, so even exact facts can omit them.
-var environmentKeys = []string{"id", "zone", "timestamp_zone", "on_update_zone", "unit", "large_objects", "status.pending", "status.published", "status.discarded"}
+var environmentKeys = []string{"id", "zone", "timestamp_zone", "on_update_zone", "unit", "large_objects", "status.pending", "status.published", "status.discarded", fromKey}
 
 // knows reports whether a key has a known value, or is known to have none.
 func (f *Facts) knows(key string) bool {
 	return slices.Contains(f.None, key) || key == keyFormatKey && f.keyFormat != "" || key == partitionKey && f.partitionColumn != "" ||
+		key == fromKey && f.from != "" ||
 		settingOf(key).format(&f.Table) != "" || f.Exact && !slices.Contains(environmentKeys, key)
 }
 

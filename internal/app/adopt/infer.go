@@ -78,6 +78,7 @@ func (in *inference) run() {
 	in.inferFallbackZone()
 	in.inferUnordered()
 	in.askForOrder()
+	in.askForFrom()
 	in.draft.sortQuestions()
 	in.countExcluded()
 	in.report.Assumptions = in.assumptions()

@@ -100,6 +100,8 @@ func (r *Report) AnswerProvisionally() (lines []string, err error) {
 			if answer == "" && len(q.Choices) > 0 {
 				answer = q.Choices[len(q.Choices)-1].Answer
 			}
+		case fromKey:
+			answer = "earliest" // the preview shows the existing rows
 		case IgnoreKey:
 			answer = q.Choices[len(q.Choices)-1].Answer
 		case "payload", "status.pending":

@@ -79,7 +79,7 @@ func TestAdoptDialog(t *testing.T) {
 func TestAdoptDialogTakesDefault(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "sqlite", "t", `create table t (id integer primary key, aggregate_id text, payload text); insert into t values (1, 'a', '{}')`)
-	for typed, want := range map[string]string{"\n\n": "delivered: delete", "2\n\n": "delivered: note", "\n99\n2\naggregate_id\n\n": "order: [aggregate_id]"} {
+	for typed, want := range map[string]string{"\n\n": "delivered: delete", "2\n1\n\n": "from: now", "\n99\n2\naggregate_id\n\n": "order: [aggregate_id]"} {
 		out, shown, code := adoptOnTerminal(t, a, typed)
 		if code != exitOK || !strings.Contains(shown, "delivered [1]> ") || !strings.Contains(shown, "2) the events of a key are sent in the order of id") || !strings.Contains(out, want) {
 			t.Errorf("after %q: exit %d:\n%s\n%s", typed, code, out, shown)

@@ -241,6 +241,8 @@ func adviceForNoValue(path string, tag reflect.StructTag) string {
 		return "set it to the value that the table's status column has for " + statusRows[key]
 	case strings.HasPrefix(path, "workers[") && strings.HasSuffix(path, ".url"):
 		return "enter the URL of the application's endpoint that runs a task"
+	case strings.HasPrefix(path, "destinations[") && strings.HasSuffix(path, "].from"):
+		return "enter earliest, which sends the existing events, or now, which skips them"
 	case tag.Get("needed") != "":
 		return "a value is required"
 	}

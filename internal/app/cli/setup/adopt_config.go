@@ -56,10 +56,9 @@ func (c *Adopt) section(r *adopt.Report) (section config.Section, err error) {
 
 // fromSetting returns the lines that the destination needs if the table does not record delivery.
 func fromSetting(r *adopt.Report) string {
-	if source := (config.Source{Table: &r.Table}); r.Tasks || !source.NeedsFrom() {
-		return ""
-	}
-	return "    # The rows do not show whether they were sent. earliest sends the existing ones, and now skips them.\n    from: earliest\n"
+	var text strings.Builder
+	adopt.WriteLines(&text, "  ", r.FromLines())
+	return text.String()
 }
 
 // writeAdopted writes the configuration for a table. If the rows are neither messages nor tasks,
@@ -92,6 +91,10 @@ func (c *Adopt) writeAdopted(t *selection.Table, w io.Writer, src config.Source,
 	default:
 		fmt.Fprintln(w, "# No payload column was recognized. Set payload, uncomment the mapping and add it to a source.")
 		r.WriteMapping(w, "# ")
+	}
+	if lines := r.FromLines(); c.To == "" && !c.Embedded && len(lines) > 0 {
+		fmt.Fprintln(w, "# Add this to the destination:")
+		adopt.WriteLines(w, "# ", lines)
 	}
 	if lines := r.KafkaLines(); c.To == "" && !c.Embedded && len(lines) > 0 {
 		fmt.Fprintln(w, "# If the destination is Kafka, add this to its kafka block:")
