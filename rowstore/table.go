@@ -269,7 +269,7 @@ type TimestampZone struct {
 	// The application's time zone, such as `Asia/Seoul`.
 	Zone string `yaml:"zone" needed:"true"`
 
-	// List of the columns that the application writes. Omit those that the database fills.
+	// List of the columns that the application writes: mapped times, those in `where`, and those with `ON UPDATE`. Omit those that the database fills.
 	Columns []string `yaml:"columns" needed:"true"`
 }
 

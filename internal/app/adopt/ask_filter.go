@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -131,7 +132,7 @@ func (f *filterQuestions) unsetConditions(c rowstore.Column) (conditions []strin
 	case f.db.Dialect == outrider.SQLite:
 		return []string{unset, "(" + unset + " OR datetime(" + name + ") < datetime('now', '-5 minutes'))"}, best
 	}
-	return []string{unset, "(" + unset + " OR " + name + " < current_timestamp - interval '5' minute)"}, best
+	return []string{unset, "(" + unset + " OR " + name + " < " + cmp.Or(f.localNow(c), "current_timestamp") + " - interval '5' minute)"}, best
 }
 
 // undecided stands for the most likely condition on a column if the evidence favors none.

@@ -31,6 +31,8 @@ type Facts struct {
 
 	// ConvertWhere, if set, rewrites the current time in Table.Where. now is as Report.LocalNow.
 	ConvertWhere func(where string, now func(rowstore.Column) string) string
+	// ComparedWithNow lists the time columns that Table.Where compares with the current time.
+	ComparedWithNow []string
 
 	Library string // the library that owns the table
 	Tasks   bool   // the rows are tasks for a worker

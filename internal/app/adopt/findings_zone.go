@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -20,6 +21,7 @@ func (rv *review) findZone() {
 		rv.findMixedZones()
 		return
 	}
+	rv.findUpdateZone()
 	if names := rv.evidence.timeColumns("naive"); len(names) > 0 {
 		zone, why, support := rv.evidence.zone(names)
 		stated := support == zoneAssumed && rv.mapping.Zone != "UTC" // an assumption does not contradict an answer
@@ -32,6 +34,17 @@ func (rv *review) findZone() {
 		key := rv.evidence.zoneKey(shifts[0].column)
 		if zone, why := rv.evidence.correction(key, shifts); key != "" {
 			rv.add("no-zone", "times are misread unless "+key+" matches the zone that the application writes", why, "if the application writes times in "+zone+", set "+key+" accordingly")
+		}
+	}
+}
+
+// findUpdateZone reports a TIMESTAMP with ON UPDATE that holds local times, but that timestamp_zone omits.
+func (rv *review) findUpdateZone() {
+	z := rv.mapping.TimestampZone
+	for _, c := range rv.table.Columns {
+		if z != nil && c.Touched && rv.evidence.zoneKey(c.Name) == "timestamp_zone" && !slices.Contains(z.Columns, c.Name) && rv.evidence.isInFuture(c.Name) {
+			rv.add("no-zone", "the application writes local time to "+c.Name+", but Outrider's updates set it to the server's time",
+				"the newest "+c.Name+" is in the future", "add "+c.Name+" to the columns of timestamp_zone")
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -34,36 +33,10 @@ func (in *inference) inferTimes() {
 			in.draft.ask(q)
 		}
 	}
-	in.askForTimestampZone()
+	in.askForZoneOfWhere(in.askForTimestampZone())
 }
 
 const zoneNameAdvice = "enter the zone's name if it has daylight saving time"
-
-// askForTimestampZone asks if the rows or the JDBC URL suggest that TIMESTAMP columns hold local time.
-func (in *inference) askForTimestampZone() {
-	e, client := in.evidence, in.draft.facts.clientZone
-	all := slices.DeleteFunc(e.timeColumns("time"), func(name string) bool { return e.zoneKey(name) != "timestamp_zone" })
-	if len(all) == 0 || !in.draft.open("timestamp_zone") {
-		return
-	}
-	shifts := e.shifts()
-	zone, why := e.correction("timestamp_zone", shifts)
-	written := slices.DeleteFunc(slices.Clone(all), func(name string) bool { // those that the database seems to fill
-		return currentTime.MatchString(e.table.Default(name)) && !slices.ContainsFunc(shifts, func(s shift) bool { return s.column == name })
-	})
-	if z, err := sqldb.NewTimestampZone(in.db.Dialect, client, written, written); err == nil && in.db.Number(`select `+in.db.SecondsAhead(z.Stored("utc_timestamp()"))) != 0 {
-		zone, why = client, strings.TrimPrefix(why+"; the JDBC URL names "+client+", which is not the server's time zone", "; ")
-	}
-	if zone == "" {
-		return
-	}
-	q := Question{Key: "timestamp_zone", Text: "Does the application write its local time to TIMESTAMP columns?", Evidence: []string{why, zoneNameAdvice}}
-	for _, columns := range [][]string{written, all} {
-		q.offer(Choice{Answer: settingOf(q.Key).format(&rowstore.Table{TimestampZone: &rowstore.TimestampZone{Zone: zone, Columns: columns}})})
-	}
-	q.offer(Choice{Answer: None, Label: "the stored times are correct"})
-	in.draft.ask(q)
-}
 
 // inferFallbackZone sets the zone of a mapping that has no local time yet. An answer in the file
 // can add one, and a JDBC URL with a zone requires this key or timestamp_zone.

@@ -85,11 +85,17 @@ func (s *Times) current(name string) string {
 	switch c := s.table.Columns[name]; {
 	case slices.Contains(s.table.TimeColumns(), name):
 		return s.NowPlus(name, `0`)
+	case s.timestamps.Has(name):
+		return s.timestamps.Stored(utcNow(c))
 	case c.AutoUpdated && c.Class == sqldb.LocalTime:
-		// With more digits than the column has, the value could be rounded up into the future.
-		_, digits, _ := strings.Cut(c.Type, "(")
-		digits, _, _ = strings.Cut(digits, ")")
-		return `convert_tz(utc_timestamp(` + digits + `), '+00:00', ` + s.onUpdateZone + `)`
+		return `convert_tz(` + utcNow(c) + `, '+00:00', ` + s.onUpdateZone + `)`
 	}
 	return ""
+}
+
+// utcNow has the precision of a column. With more digits, the value could be rounded up into the future.
+func utcNow(c *sqldb.Column) string {
+	_, digits, _ := strings.Cut(c.Type, "(")
+	digits, _, _ = strings.Cut(digits, ")")
+	return `utc_timestamp(` + digits + `)`
 }

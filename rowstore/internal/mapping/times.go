@@ -42,9 +42,7 @@ func newTimes(ctx context.Context, db *sqldb.DB, t *Table) (*Times, error) {
 	}
 	times := &Times{table: t, zone: z, loose: map[string]bool{}, collated: map[string]bool{}}
 	if times.timestamps, err = t.TimestampConversion(t.Kind()); err == nil && t.TimestampZone != nil {
-		if i := slices.IndexFunc(t.TimestampZone.Columns, func(name string) bool { return t.Columns[name].Class != sqldb.Instant }); i >= 0 {
-			err = sqldb.NotTimestamp(t.TimestampZone.Columns[i])
-		}
+		err = checkTimestampColumns(t)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("rowstore: table %s: %w", t.Name, mismatch(err))
@@ -69,7 +67,7 @@ func (s *Spec) TimestampConversion(kind outrider.Dialect) (*sqldb.TimestampZone,
 	if s.TimestampZone == nil {
 		return nil, nil
 	}
-	return sqldb.NewTimestampZone(kind, s.TimestampZone.Zone, s.TimestampZone.Columns, s.TimeColumns())
+	return sqldb.NewTimestampZone(kind, s.TimestampZone.Zone, s.TimestampZone.Columns, s.TimestampZone.Columns)
 }
 
 // Setting returns the configuration key that determines how a time column is read, or "" if none does.
@@ -80,9 +78,9 @@ func (s *Times) Setting(name string) string {
 	return ""
 }
 
-// IgnoresZone reports whether zone is not UTC, although it applies to no time and to no sort key.
+// IgnoresZone reports whether zone is not UTC, although it applies to no time, no sort key and no column in where.
 func (s *Times) IgnoresZone() bool {
-	return !s.zone.utc && !slices.ContainsFunc(slices.Concat(s.table.TimeColumns(), s.table.Order), func(name string) bool {
+	return !s.zone.utc && !slices.ContainsFunc(slices.Concat(s.table.TimeColumns(), s.table.Order, s.table.sql.columns[s.table.sql.condition]), func(name string) bool {
 		return s.loose[name] || s.Setting(name) == "zone" && s.table.Columns[name].Class.IsTime()
 	})
 }

@@ -56,10 +56,7 @@ func (q *Query) Compare(ctx context.Context, pool *sql.DB, r *adopt.Report) *Com
 		r.Finding = append(r.Finding, adopt.Finding{Name: name, What: what, Evidence: evidence, Fix: fix})
 	}
 	const unchecked, again = "the mapping was not compared with the query", "run adopt again with -c FILE, --check and --query"
-	if column := q.table.unconverted(r.Table.Where, r.LocalNow); column != nil {
-		report("query-zone", "where compares "+column.Name+" with the time of the relay's database session, which can be in another zone than the column",
-			r.Table.Where, "convert the current time in where, as in "+r.LocalNow(*column))
-	}
+	q.table.FindUnconvertedTimes(r)
 	for _, question := range r.Questions() {
 		onlyExtends := question.Key == "status.pending" && r.Table.Status != nil && r.Table.Status.Pending != ""
 		if question.Key == "published_at" || strings.HasPrefix(question.Key, "status.") && !onlyExtends {

@@ -45,6 +45,9 @@ func (q *Query) Facts(guess *adopt.Report) adopt.Facts {
 		}
 		tr.facts.Table.Where, tr.facts.Why["where"] = joinConditions(tr.where), "from the query; other rows are not sent, but retention deletes those that are finished"
 		tr.facts.ConvertWhere = q.table.convertNow
+		for _, c := range q.table.timesComparedWithClock(tr.facts.Table.Where) {
+			tr.facts.ComparedWithNow = append(tr.facts.ComparedWithNow, c.Name)
+		}
 	}
 	tr.translateClaim()
 	tr.translateOrder()

@@ -3,6 +3,7 @@ package pollquery
 import (
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/app/adopt"
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
@@ -27,17 +28,36 @@ func (t Table) convertNow(condition string, now func(rowstore.Column) string) st
 	return condition
 }
 
-// unconverted returns a column with local times that a condition compares with the session's time, or nil.
-func (t Table) unconverted(condition string, now func(rowstore.Column) string) *rowstore.Column {
+// FindUnconvertedTimes adds a finding for each column with local times that the mapping's where
+// compares with the session's time.
+func (t Table) FindUnconvertedTimes(r *adopt.Report) {
+	for _, c := range t.timesComparedWithClock(r.Table.Where) {
+		var fix string
+		switch now := r.LocalNow(c); {
+		case now != "":
+			fix = "convert the current time in where, as in " + now
+		case r.MayBeLocal(c):
+			fix = "if the application writes its local time to " + c.Name + ", add it to the columns of timestamp_zone, and replace the current time in its comparison with " +
+				r.LocalNow(rowstore.Column{Name: r.Table.TimestampZone.Columns[0]}) + "; otherwise, replace it with utc_timestamp(6)"
+		default:
+			continue
+		}
+		r.Finding = append(r.Finding, adopt.Finding{Name: "query-zone", Evidence: r.Table.Where, Fix: fix,
+			What: "where compares " + c.Name + " with the time of the relay's database session, which can be in another zone than the column"})
+	}
+}
+
+// timesComparedWithClock returns the columns that a condition compares with the session's time.
+func (t Table) timesComparedWithClock(condition string) (columns []rowstore.Column) {
 	all, _ := tokenize(condition, t.Dialect) // the mapping's check reports invalid SQL
 	for _, comparison := range all.comparisons() {
 		for _, c := range t.comparedWithClock(comparison) {
-			if now(c) != "" {
-				return &c
+			if !slices.ContainsFunc(columns, func(other rowstore.Column) bool { return other.Name == c.Name }) {
+				columns = append(columns, c)
 			}
 		}
 	}
-	return nil
+	return columns
 }
 
 // sessionClocks are the functions whose result depends on the session's zone.

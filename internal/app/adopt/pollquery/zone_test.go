@@ -92,3 +92,38 @@ func TestJobsInLocalTime(t *testing.T) {
 		})
 	}
 }
+
+// Only the query's condition reads the column hold. Its type can differ from that of the mapped time.
+func TestZoneIsOfferedForTimesInTheCondition(t *testing.T) {
+	t.Parallel()
+	db, err := sql.Open("mysql", testdb.MySQLDriverDSN(t, testdb.MySQL(t)))
+	must(t, err)
+	defer db.Close()
+	for i, x := range []struct{ created, hold, condition string }{
+		{"timestamp", "timestamp", "(hold is null or now() > hold)"},
+		{"timestamp", "datetime", "(hold is null or hold < current_timestamp - interval 1 minute)"},
+		{"datetime", "timestamp", "hold between now() - interval 1 day and now()"},
+	} {
+		name := fmt.Sprint("events_", i)
+		_, err := db.Exec(fmt.Sprintf(`create table %s (id int primary key, payload text, status varchar(20), created_at %s null, hold %s null)`, name, x.created, x.hold))
+		must(t, err)
+		_, err = db.Exec(`insert into ` + name + ` values (1, '{}', 'SENT', now() + interval 9 hour, null), (2, '{}', 'PENDING', now() + interval 9 hour, now() + interval 8 hour)`)
+		must(t, err)
+		table, err := ReadTable(t.Context(), db, outrider.MySQL, name)
+		must(t, err)
+		q, err := Parse("select * from "+name+" where status = 'PENDING' and "+x.condition, table)
+		must(t, err)
+		guess, err := adopt.Look(t.Context(), db, outrider.MySQL, name)
+		must(t, err)
+		r, err := adopt.Infer(t.Context(), db, outrider.MySQL, name, q.Facts(guess))
+		must(t, err)
+		for _, question := range r.Questions() {
+			if strings.HasSuffix(question.Key, "zone") {
+				must(t, r.Answer(question.Key, question.Choices[0].Answer))
+			}
+		}
+		if c := q.Compare(t.Context(), db, r); c == nil || c.Both != 1 || strings.Contains(fmt.Sprint(r.Finding), "query-zone") {
+			t.Errorf("%+v: where %s gives %+v and the findings %v, want one due row", x, r.Table.Where, c, r.Finding)
+		}
+	}
+}

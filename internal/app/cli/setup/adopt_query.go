@@ -74,12 +74,15 @@ func (c *Adopt) examinePublisher(t *selection.Table, db *sql.DB, dialect outride
 	switch {
 	case q != nil:
 		v.Query = q.Compare(t.Ctx, db, r)
-	case !c.Check && !c.Preview:
+	case !c.Preview:
 		table, err := pollquery.ReadTable(t.Ctx, db, dialect, c.Table)
 		if err != nil {
 			return v, err
 		}
-		v.Statistics = statements.Read(t.Ctx, db, table)
+		table.FindUnconvertedTimes(r)
+		if !c.Check {
+			v.Statistics = statements.Read(t.Ctx, db, table)
+		}
 	}
 	return v, nil
 }
