@@ -13,7 +13,7 @@ import (
 // Alembic generates such a statement for each table that has no model.
 func TestPlainDropTableKeepsPendingWork(t *testing.T) {
 	t.Parallel()
-	for set, table := range map[migrate.Set]string{migrate.Tasks: "outbox_tasks", migrate.Stream: "outbox_events"} {
+	for set, table := range map[migrate.Set]string{migrate.Tasks: "outbox_tasks", migrate.Stream: "outbox_events", migrate.Rows: "outbox_row_sources"} {
 		t.Run(string(set), func(t *testing.T) {
 			t.Parallel()
 			db, err := sql.Open("pgx", testdb.Postgres(t))

@@ -74,6 +74,7 @@ var appliedSQL = map[migrationKey]string{
 	{outrider.MySQL, Positions, 3}: `select exists (select 1 from information_schema.views where table_schema = database() and table_name = 'outbox_state')`,
 	{outrider.MySQL, Stream, 3}:    hasIDDefaultSQL("outbox_events", "event_id"),
 	{outrider.MySQL, Tasks, 2}:     hasIDDefaultSQL("outbox_tasks", "task_id"),
+	{outrider.Postgres, Rows, 5}:   `select to_regclass('outbox_guard_do_not_drop_outrider_state') is not null`,
 	{outrider.Postgres, Tasks, 5}:  `select to_regclass('outbox_guard_do_not_drop_outrider_tables') is not null`,
 	{outrider.SQLite, Stream, 2}:   `select exists (select 1 from sqlite_master where name = 'outbox_journal_keep_start')`,
 

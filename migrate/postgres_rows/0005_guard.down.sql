@@ -1,0 +1,1 @@
+drop view if exists outbox_guard_do_not_drop_outrider_state;
