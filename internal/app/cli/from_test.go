@@ -79,12 +79,33 @@ func TestFurtherDestinationGetsTheDeliveredRows(t *testing.T) {
 	t.Parallel()
 	r := newOrderTable(t)
 	first, awaitFirst := logDestination(t, "first", "")
-	further, awaitFurther := logDestination(t, "further", "")
+	further, awaitFurther := logDestination(t, "further", ", from: earliest")
+	const table = "table: {name: orders_outbox, payload: payload, status: {}}"
+	r.destinations = first
+	withoutFurther := r.ownerConfig(t, table) // as when the further destination is a listener
 	r.destinations = first + ", " + further
-	relayWhile(t, r.ownerConfig(t, "table: {name: orders_outbox, payload: payload, status: {}}"), func() {
+	relayWhile(t, r.ownerConfig(t, table), func() {
 		awaitFirst(1)
 		awaitFurther(3)
+		if _, said := tell(t, "migrate", "up", "-c", withoutFurther); strings.Contains(said, "capture remove") {
+			t.Errorf("the advice would stop a running destination:\n%s", said)
+		}
+		wantFailure(t, exitFailed, "is delivering the copies", "capture", "remove", "--yes", "-c", withoutFurther)
 	})
+}
+
+func TestDoctorAndMigrationRefuseAFurtherDestinationWithoutFrom(t *testing.T) {
+	t.Parallel()
+	r := newOrderTable(t)
+	const table = "table: {name: orders_outbox, payload: payload, status: {}}"
+	r.destinations = "{name: first, log: {}}"
+	mustRun(t, "migrate", "up", "-c", r.ownerConfig(t, table))
+	r.destinations += ", {name: further, log: {}}"
+	file := r.ownerConfig(t, table)
+	wantFailure(t, exitFailed, "further is new beside first", "migrate", "up", "-c", file)
+	var out strings.Builder
+	runCommand(t.Context(), t, []string{"doctor", "-c", file}, strings.NewReader(""), &out, &out)
+	wantOutput(t, out.String(), "further is new beside first", "from: now")
 }
 
 func TestTableWithoutDeliveryStateNeedsFrom(t *testing.T) {

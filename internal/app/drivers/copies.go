@@ -299,6 +299,13 @@ func UnusedCopies(ctx context.Context, c *config.Config, origin config.Source) (
 	if exists, err := HasCopySchema(ctx, src.Copies); err != nil || !exists {
 		return ops.Finding{}, err
 	}
+	// An application can serve the copies with a listener that the file does not have.
+	if st, err := OpenInspector(ctx, src, slog.New(slog.DiscardHandler)); err == nil {
+		defer st.Close() //nolint:errcheck // nothing was written
+		if relay, _ := RunningRelay(ctx, st); relay != "" {
+			return ops.Finding{}, nil
+		}
+	}
 	db, dialect, err := OpenExistingDB(src)
 	if err != nil {
 		return ops.Finding{}, err
@@ -306,12 +313,23 @@ func UnusedCopies(ctx context.Context, c *config.Config, origin config.Source) (
 	defer db.Close() // nothing was written
 	finding := ops.Finding{Code: "copies-unused",
 		Message: fmt.Sprintf("%s holds copies of table %s for destinations that are no longer configured, and retention does not cover them", src.Copies.Schema, origin.Table.Name),
-		Fix:     "restore those destinations, or run outrider capture remove and then: " + DropCopiesSQL(src)}
+		Fix:     "restore those destinations, or if no application has a listener for this table either, run outrider capture remove and then: " + DropCopiesSQL(src)}
 	state, err := capture.DB{DB: db, Dialect: dialect}.State(ctx)
 	if state != nil {
 		finding.Message += "; its trigger still adds a copy of each new row"
 	}
 	return finding, err
+}
+
+// RunningRelay returns the name of a relay that is serving a store, or "".
+func RunningRelay(ctx context.Context, st store.SQLStore) (string, error) {
+	status, err := st.InspectLeases(ctx)
+	for _, relay := range status.Relays {
+		if !relay.Gone {
+			return relay.Name, err
+		}
+	}
+	return "", err
 }
 
 // DropCopiesSQL returns the statement that deletes the outbox of a derived source.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/cli/command"
 	"github.com/outrider-dev/outrider/internal/app/cli/output"
 	"github.com/outrider-dev/outrider/internal/app/cli/selection"
@@ -220,6 +221,9 @@ func (c *captureRemoveCmd) Run(t *selection.Table) (*output.Result, error) {
 				object = fmt.Sprintf("the capture state of table %s, which has no slot in this database", target.status.Table)
 			}
 		}
+		if err := target.refuseServedCopies(t); err != nil {
+			return nil, err
+		}
 		if !c.Yes {
 			return report("would drop "+object, "outrider capture remove"+t.Args()+" --yes")
 		}
@@ -232,4 +236,17 @@ func (c *captureRemoveCmd) Run(t *selection.Table) (*output.Result, error) {
 		}
 		return report("dropped "+object, "remove capture and table from the source's configuration")
 	})
+}
+
+// refuseServedCopies keeps the trigger of copies that a relay is delivering. Its destinations would otherwise miss all further rows.
+func (target captureTarget) refuseServedCopies(t *selection.Table) error {
+	if !target.status.IsCopy() {
+		return nil
+	}
+	relay, err := drivers.RunningRelay(t.Ctx, target.service.Config().Store)
+	if err != nil || relay == "" {
+		return err
+	}
+	return outrider.WithHint(fmt.Errorf("the relay %s is delivering the copies of table %s", relay, target.status.Table),
+		"first remove the further destinations, and the application's listeners for this table, and reload or restart the relays")
 }
