@@ -157,6 +157,9 @@ func (s *selector) preview(ctx context.Context) (p Preview, err error) {
 	if s.blocked, err = s.ops.readBlockedKeys(ctx, r.Verb); err != nil {
 		return p, err
 	}
+	if s.blocked == nil {
+		s.blocked = r.blocked
+	}
 	if err := read(reading); err != nil {
 		return p, err
 	}

@@ -77,6 +77,8 @@ type PreviewRequest struct {
 
 	// limit, unless 0, ends the search of the table once about this many events are eligible.
 	limit int64
+	// blocked has keys to leave out on a stream, which blocks no replayed event by itself.
+	blocked blockedKeys
 }
 
 // Preview describes what an operation would change.

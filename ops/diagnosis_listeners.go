@@ -2,7 +2,7 @@ package ops
 
 import (
 	"context"
-	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,14 +11,10 @@ import (
 
 // checkListeners reports the events that listeners have excluded because an instance lacked their type.
 // It reads one page of events for each gap; see listenerRecord.
-func (q *Queries) checkListeners(ctx context.Context, s store.Status) (findings []Finding, _ error) {
-	records, err := q.readListeners(ctx)
-	if errors.Is(err, errNoListenerTable) {
-		return nil, nil
-	}
+func (q *Queries) checkListeners(ctx context.Context, s store.Status, records listenerRecords) (findings []Finding, _ error) {
 	for _, d := range s.Destinations {
 		record := records.of(d.Name)
-		if record.Replay != nil {
+		if q.isUnfinished(ctx, record.Replay) {
 			continue // the operation has its own findings
 		}
 		for _, group := range record.gapsOf([]string{everyType}) {
@@ -33,7 +29,28 @@ func (q *Queries) checkListeners(ctx context.Context, s store.Status) (findings 
 			}
 		}
 	}
-	return findings, err
+	return findings, nil
+}
+
+func (q *Queries) isUnfinished(ctx context.Context, replay *gapReplay) bool {
+	if replay == nil {
+		return false
+	}
+	op, err := readOperation(ctx, q.db, q.cfg.Table, replay.Operation)
+	return err == nil && !op.StartedAt.IsZero() && !op.state().Finished()
+}
+
+// cover reports whether a period of different matches is a deployment that changes only the types of a
+// recorded listener. The listener's gaps then account for its excluded events, so no operator has to.
+func (r listenerRecords) cover(p matchPeriod) bool {
+	recorded := false
+	for _, t := range r.of(p.Destination).Types {
+		recorded = recorded || t.Added.Before(p.Since.Add(matchLead))
+	}
+	otherTerms := convertAll(p.Matches, func(match string) string {
+		return strings.Join(slices.DeleteFunc(strings.Fields(match), func(term string) bool { return strings.HasPrefix(term, "type:") }), " ")
+	})
+	return recorded && len(distinctMatches(otherTerms)) == 1
 }
 
 func typeExcluded(destination string, types []string, gap typeGap, missed missedEvents) Finding {

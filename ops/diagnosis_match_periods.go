@@ -15,14 +15,14 @@ import (
 const maxCheckedPeriods = 5
 
 // checkMatchPeriods reports the events that were excluded while relays had different matches.
-func (q *Queries) checkMatchPeriods(ctx context.Context, s store.Status, settings settingsInUse) (findings []Finding, _ error) {
+func (q *Queries) checkMatchPeriods(ctx context.Context, s store.Status, settings settingsInUse, listeners listenerRecords) (findings []Finding, _ error) {
 	periods, err := q.matchPeriods(ctx)
 	if periodsUnavailable(err) {
 		return nil, nil
 	}
 	periods = slices.DeleteFunc(periods, func(p matchPeriod) bool {
 		retired := !slices.ContainsFunc(s.Destinations, func(d store.DestinationStatus) bool { return d.Name == p.Destination })
-		return retired || !p.open() && len(p.Missed.Listed) == 0 && !p.Missed.Deleted
+		return retired || listeners.cover(p) || !p.open() && len(p.Missed.Listed) == 0 && !p.Missed.Deleted
 	})
 	for i, p := range slices.Backward(periods) {
 		if i < len(periods)-maxCheckedPeriods {

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -37,11 +38,15 @@ func (q *Queries) checkRecent(ctx context.Context, s store.Status) (findings []F
 			findings = slices.Concat(findings, q.finishedElsewhere(ctx, d, page), repeatedIDs(d.Name, page.Events), heldByMinAge(d.Name, page))
 		}
 	}
-	excluded, err := q.checkListeners(ctx, s)
+	listeners, err := q.readListeners(ctx)
+	if err != nil && !errors.Is(err, errNoListenerTable) {
+		return findings, err
+	}
+	excluded, err := q.checkListeners(ctx, s, listeners)
 	if err != nil {
 		return findings, err
 	}
-	missed, err := q.checkMatchPeriods(ctx, s, settings)
+	missed, err := q.checkMatchPeriods(ctx, s, settings, listeners)
 	return slices.Concat(findings, excluded, missed), err
 }
 

@@ -19,6 +19,8 @@ type Listener struct {
 	Starts []TypeStart
 	// Match is the destination's match. It can select fewer events than Types does.
 	Match route.Match
+	// SkipsFailures reports that a FAILED event does not block its key.
+	SkipsFailures bool
 }
 
 // TypeStart states where some of a listener's types begin if a release adds them.
@@ -27,6 +29,9 @@ type TypeStart struct {
 	Types []string
 	// Earliest sends the stored events that the listener has already passed.
 	Earliest bool
+	// OnlyIfAdded reports a setting that has no other purpose. It therefore also counts at a listener's first
+	// recording, whereas the from of a method may have been written for the start of the whole listener.
+	OnlyIfAdded bool
 }
 
 // AddedTypeError reports types that a release adds to a listener without stating where they begin.
@@ -150,14 +155,15 @@ func (r *listenerRecord) declare(l Listener, now time.Time) (changed bool) {
 }
 
 func (r *listenerRecord) newType(l Listener, name string, now time.Time) typeRecord {
-	if r.Types == nil {
+	start, _ := r.ownStart(l, name)
+	if r.Types == nil && (!start.Earliest || !start.OnlyIfAdded) {
 		return typeRecord{Added: now}
 	}
 	if all, ok := r.Types[everyType]; ok { // the listener has received the type so far
 		return all
 	}
 	gap := &typeGap{Since: now, Handled: now}
-	if start, _ := r.ownStart(l, name); start.Earliest {
+	if start.Earliest {
 		gap.Since = time.Time{}
 	}
 	return typeRecord{Added: now, Gap: gap}

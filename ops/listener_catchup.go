@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // catchUpEvents limits one replay. The next one continues with the events that are still excluded.
@@ -111,7 +112,34 @@ func (c catchUp) preview(ctx context.Context, group []string) (Preview, error) {
 		}
 		where = missed.where()
 	}
-	return c.ops.Preview(ctx, catchUpActor, PreviewRequest{Verb: VerbReplay, Destination: c.listener.Destination, Where: where + " " + term, limit: catchUpEvents})
+	failed, err := c.failedKeys(ctx)
+	if err != nil {
+		return Preview{}, err
+	}
+	return c.ops.Preview(ctx, catchUpActor, PreviewRequest{
+		Verb: VerbReplay, Destination: c.listener.Destination, Where: where + " " + term, limit: catchUpEvents, blocked: failed,
+	})
+}
+
+// failedKeys returns the keys whose excluded events must not overtake a FAILED one.
+func (c catchUp) failedKeys(ctx context.Context) (blockedKeys, error) {
+	keys := blockedKeys{}
+	if c.listener.SkipsFailures {
+		return keys, nil
+	}
+	failed, err := parseFilter("state:failed " + FilterTerm("destination", c.listener.Destination))
+	if err != nil {
+		return nil, err
+	}
+	for e, err := range c.q.matches(ctx, failed, store.EntryOnly) {
+		if err != nil {
+			return nil, wrap("read the failed events", err)
+		}
+		e.Unordered = false // a replayed event is outside its key's order
+		keys[orderingKeyHash(e.Entry)] = e.Entry
+	}
+	delete(keys, 0)
+	return keys, nil
 }
 
 func (c catchUp) replay(ctx context.Context, group []string, p Preview, now time.Time) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -72,13 +73,31 @@ func (f *listenerFollower) start(ctx context.Context) error {
 
 func (f *listenerFollower) declare(ctx context.Context, records listenerRecords) error {
 	for _, l := range f.listeners {
-		if record := records.of(l.Destination); record.declare(l, records.now) {
-			if err := f.q.saveListener(ctx, record); err != nil {
-				return err
-			}
+		record := records.of(l.Destination)
+		first := record.Types == nil
+		if !record.declare(l, records.now) {
+			continue
+		}
+		if err := f.q.saveListener(ctx, record); err != nil {
+			return err
+		}
+		if first {
+			f.logIgnoredStart(ctx, l)
 		}
 	}
 	return nil
+}
+
+// logIgnoredStart warns that the first recording of an existing listener has accepted types that ask for their stored events.
+func (f *listenerFollower) logIgnoredStart(ctx context.Context, l Listener) {
+	if !slices.ContainsFunc(l.Starts, func(s TypeStart) bool { return s.Earliest && !s.OnlyIfAdded }) {
+		return
+	}
+	if status, err := f.q.cfg.store.InspectLeases(ctx); err == nil && !hasDestination(status, l.Destination) {
+		return
+	}
+	f.q.cfg.Logger.Warn("the listener's types are recorded for the first time, so the events that it has excluded until now are not sent", "destination", l.Destination,
+		"hint", "if a recent release has added a type, run: "+previewCommand("replay"+commandOption("destination", l.Destination), "delivery:filtered type:"+strings.Join(l.Types, ",")))
 }
 
 func (f *listenerFollower) logMissingTypes(records listenerRecords) {

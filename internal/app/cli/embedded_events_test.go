@@ -161,6 +161,7 @@ func TestCommandForASecondDestination(t *testing.T) {
 				})
 			}
 			a.settings.Properties["destinations.payments.to"], a.settings.Properties["destinations.payments.match"] = a.topics[1], "type:Payment*"
+			a.settings.Properties["destinations.payments.from"] = "earliest"
 			c.change(&a.settings)
 			if failure := prepareDestinations(t, a.settings, a.ownerDSN); !strings.Contains(failure, "give it routes") {
 				t.Errorf("routes are not suggested:\n%s", failure)

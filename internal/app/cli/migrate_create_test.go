@@ -9,7 +9,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
 
-const twoDestinations = "{name: a, log: {}}, {name: b, log: {}}"
+const twoDestinations = "{name: a, log: {}}, {name: b, log: {}, from: earliest}"
 
 func createOnlyConfig(t *testing.T, kind, dsn, settings, destinations string) string {
 	t.Helper()

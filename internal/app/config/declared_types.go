@@ -18,7 +18,8 @@ type DeclaredTypes struct {
 func (c *Config) ListenersOf(s Source) (listeners []ops.Listener) {
 	for _, d := range c.DestinationsOf(s.Name) {
 		if d.Declared != nil {
-			listeners = append(listeners, ops.Listener{Destination: d.Name, Types: d.Declared.Types, Starts: d.Declared.Starts, Match: d.Match})
+			listeners = append(listeners, ops.Listener{Destination: d.Name, Types: d.Declared.Types, Starts: d.Declared.Starts,
+				Match: d.Match, SkipsFailures: d.Order == "skip"})
 		}
 	}
 	return listeners

@@ -73,7 +73,7 @@ func (m merger) declareTypes(d *Destination, typeFrom map[string]string, path st
 		if !slices.Contains(d.Declared.Types, value) {
 			m.fail(path, fmt.Errorf("TypeFrom has the type %q, but the types of Match are %s", name, strings.Join(d.Declared.Types, ", ")))
 		}
-		d.Declared.Starts = append(d.Declared.Starts, ops.TypeStart{Types: []string{value}, Earliest: typeFrom[name] == "earliest"})
+		d.Declared.Starts = append(d.Declared.Starts, ops.TypeStart{Types: []string{value}, Earliest: typeFrom[name] == "earliest", OnlyIfAdded: true})
 	}
 }
 

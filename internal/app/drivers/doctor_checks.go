@@ -55,6 +55,7 @@ func (s sourceChecks) list(storeOpen bool) (checks []ops.Check) {
 	add(storeOpen && (s.isRelay() || s.config.Partial()) && s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks, "mapping", s.mapping)
 	add(storeOpen && (s.source.Table != nil && s.source.Table != &rowstore.OutboxTasks || s.source.Captured != nil), "start", s.start)
 	add(storeOpen && slices.ContainsFunc(s.config.WorkersOf(s.source.Name), config.Worker.HasFailureHandlers), "failure handlers", s.failureHandlers)
+	add(s.isRelay() && !s.source.IsTasks(), "new destinations", s.newDestinations)
 	add(storeOpen, "event IDs", s.eventIDs)
 	add(s.source.CanHaveCopies(), "copies", s.unusedCopies)
 	add(s.hasFile() && !ReadsOutbox(s.config, s.source), "unread events", s.unreadEvents)
@@ -77,8 +78,18 @@ func (s sourceChecks) start(ctx context.Context) (findings []ops.Finding, _ erro
 		findings = append(findings, ops.Finding{Code: "config-invalid", Message: "the source does not start: " + message,
 			Fix: "make this change; see docs/reference/mappings.md"})
 	}
-	if err := refuseNewDestinations(ctx, s.config, s.source); err != nil {
-		findings = append(findings, ConfigFinding(fmt.Errorf("the source does not start: %w", err)))
+	return findings, nil
+}
+
+func (s sourceChecks) newDestinations(ctx context.Context) (findings []ops.Finding, _ error) {
+	sources := []config.Source{s.source}
+	if copies, ok := s.config.CopiesOf(s.source); ok && CheckTables(ctx, copies) != nil { // they cannot be examined by themselves yet
+		sources = append(sources, copies)
+	}
+	for _, source := range sources {
+		if err := refuseNewDestinations(ctx, s.config, source); err != nil {
+			findings = append(findings, ConfigFinding(fmt.Errorf("the source does not start: %w", err)))
+		}
 	}
 	return findings, nil
 }

@@ -1,9 +1,12 @@
 package embedded
 
 import (
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
@@ -72,6 +75,9 @@ func TestAddedTypeMissesNothingWhileItsOnlyInstanceRestarts(t *testing.T) {
 
 				upgraded := s.start(viewWithPaid(from))
 				s.awaitEffects("view:2/", "Placed", "Paid")
+				if status := s.operate("status"); strings.Contains(status, "excluded while relays had different matches") {
+					t.Errorf("status asks for a replay that the listener makes itself:\n%s", status)
+				}
 				old.shutDown()
 				s.awaitNoGap()
 				s.awaitEffects("view:1/", ofFirstKey...)
@@ -133,6 +139,79 @@ func TestCanceledReplayOfAnAddedTypeIsNotRepeated(t *testing.T) {
 	in.shutDown()
 }
 
+func TestExcludedEventsWaitForAFailedOneOfTheirKey(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "postgres")
+	old := s.start(oldView)
+	s.publish("1/Paid")
+	s.exclude("1")
+	s.exclude("2")
+	old.shutDown()
+	var repaired atomic.Bool
+	in := s.launch(Settings{Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) channel.Reply {
+		if c.AggregateID == "1" && !repaired.Load() {
+			return channel.Reply{Status: 422, Body: "no such order"}
+		}
+		return s.accept(c)
+	})
+	s.awaitEffects("view:2/", "Placed", "Paid")
+	testkit.Until(t, "a search has followed the first replay", func() bool {
+		var ended bool
+		err := s.db.QueryRowContext(t.Context(), `select record not like '%"replay"%' from outbox_listeners`).Scan(&ended)
+		return err == nil && ended
+	})
+	if failed := s.operate("list", "--state", "failed"); strings.Count(failed, "Paid") != 1 {
+		t.Errorf("one event must have failed:\n%s", failed)
+	}
+
+	repaired.Store(true)
+	s.operate("retry", "1", "--destination", "view")
+	s.awaitEffects("view:1/", "Placed", "Paid", "Paid")
+	in.shutDown()
+}
+
+func TestFirstRecordingFollowsOnlyASettingForAddedTypes(t *testing.T) {
+	t.Parallel()
+	for client, want := range map[string][]string{"node": {"1/Placed", "1/Paid"}, "python": {"1/Placed"}} {
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, "postgres")
+			s.operate("migrate", "up", "--set", "ops", "--to", "7")
+			old := s.start(oldView)
+			s.exclude("1")
+			old.shutDown()
+			s.operate("migrate", "up", "--set", "ops")
+			in := s.launch(Settings{Client: client, Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+			if client == "python" {
+				in.await("recorded for the first time")
+			}
+			s.awaitNoGap()
+			s.awaitEffects("view:", want...)
+			in.shutDown()
+		})
+	}
+}
+
+func TestInstancesStartTogetherOnANewDatabase(t *testing.T) {
+	t.Parallel()
+	bothShops(t, func(t *testing.T, s *shop) {
+		s.operate("migrate", "up", "--to", "2") // another instance has come this far
+		settings := Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}}
+		accept := func(_ *instance, c parentCall) channel.Reply { return s.accept(c) }
+		s.publish("1/Placed")
+		instances := []*instance{s.launch(settings, accept), s.launch(settings, accept)}
+		s.operate("migrate", "up")
+		for _, in := range instances {
+			in.await("ready ")
+		}
+		s.awaitEffects("view:", "1/Placed")
+		s.awaitEffects("mail:", "1/Placed")
+		for _, in := range instances {
+			in.shutDown()
+		}
+	})
+}
+
 func TestListenersRunWithoutTheTableOfTheirTypes(t *testing.T) {
 	t.Parallel()
 	eachShop(t, func(t *testing.T, s *shop) {
@@ -186,18 +265,12 @@ func TestNewListenerTakesItsStartFromItsMethods(t *testing.T) {
 func TestStartConvertsNoOutboxWithoutTheProcessPrivilege(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "mysql")
-	address, err := url.Parse(s.dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	database := testdb.DatabaseName(t, s.dsn)
-	user := "u" + database[max(0, len(database)-20):]
+	database, user := testdb.DatabaseName(t, s.dsn), "u"+strings.ToLower(rand.Text())
 	account := "'" + user + "'@'%'"
 	s.exec("create user " + account + " identified by 'secret'")
 	defer s.exec("drop user " + account)
 	s.exec(fmt.Sprintf("grant all on `%s`.* to %s", database, account))
-	address.User = url.UserPassword(user, "secret")
-	s.dsn = address.String()
+	s.logInAs(user)
 
 	listeners := []Listener{{Name: "view"}, {Name: "mail"}}
 	grant := "GRANT PROCESS ON *.* TO " + account + ";"
@@ -210,4 +283,42 @@ func TestStartConvertsNoOutboxWithoutTheProcessPrivilege(t *testing.T) {
 	s.publish("1/Placed")
 	s.awaitEffects("mail:", "1/Placed")
 	in.shutDown()
+}
+
+func TestRelayRoleCanSendTheEventsOfAnAddedType(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "postgres")
+	s.operate("migrate", "up", "--set", "stream,ops")
+	role := "r" + strings.ToLower(rand.Text())
+	s.exec("create role " + role + " login password 'secret'")
+	defer s.exec("drop owned by " + role + "; drop role " + role)
+	var printed struct {
+		Roles []struct{ Statements []string }
+	}
+	if err := json.NewDecoder(strings.NewReader(s.operate("migrate", "grants", "--role", "relay="+role, "--with", "ops", "-o", "json"))).Decode(&printed); err != nil {
+		t.Fatal(err)
+	}
+	for _, statement := range printed.Roles[0].Statements {
+		s.exec(statement)
+	}
+	s.logInAs(role)
+
+	old := s.start(oldView)
+	s.exclude("1")
+	old.shutDown()
+	in := s.start(viewWithPaid("earliest"))
+	s.awaitNoGap()
+	s.awaitEffects("view:", "1/Placed", "1/Paid")
+	in.shutDown()
+}
+
+// logInAs applies to later instances and commands. The user's password is "secret".
+func (s *shop) logInAs(user string) {
+	s.t.Helper()
+	address, err := url.Parse(s.dsn)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	address.User = url.UserPassword(user, "secret")
+	s.dsn = address.String()
 }

@@ -58,7 +58,7 @@ func (c *configurer) completeListeners() error {
 	})
 	for i, l := range c.Listeners {
 		d := c.draft.From("the listener "+l.Name).Item("destinations", l.Name)
-		c.Listeners[i].inheritsFrom = !d.Has("from") && c.Client != "node"
+		c.Listeners[i].inheritsFrom = !d.Has("from") && !c.fromIsOnlyForTypes()
 		if stated := l.statedFroms(); len(stated) == 1 && c.Listeners[i].inheritsFrom {
 			d.Set("from", stated[0])
 		}
@@ -89,11 +89,14 @@ func (l Listener) statedFroms() (values []string) {
 	return slices.Compact(slices.Sorted(slices.Values(values)))
 }
 
-// declaredTypes returns the listener's types as the configuration has them.
-func (l Listener) declaredTypes() *config.DeclaredTypes {
+// fromIsOnlyForTypes reports whether the client has separate settings for the start of a listener and of its types.
+func (s Settings) fromIsOnlyForTypes() bool { return s.Client == "node" }
+
+// declaredTypes returns the listener's types as the configuration has them. See ops.TypeStart for onlyIfAdded.
+func (l Listener) declaredTypes(onlyIfAdded bool) *config.DeclaredTypes {
 	declared := &config.DeclaredTypes{Types: config.LiteralTypes(l.Types)}
 	for _, t := range l.TypeFrom {
-		declared.Starts = append(declared.Starts, ops.TypeStart{Types: config.LiteralTypes(t.Types), Earliest: t.From == "earliest"})
+		declared.Starts = append(declared.Starts, ops.TypeStart{Types: config.LiteralTypes(t.Types), Earliest: t.From == "earliest", OnlyIfAdded: onlyIfAdded})
 	}
 	return declared
 }
@@ -105,7 +108,7 @@ func (c *child) connectListeners() {
 	for i, d := range c.config.Destinations {
 		if l := d.Listener; l != nil {
 			if c.settings.Mode != modeTest {
-				c.config.Destinations[i].Declared = c.settings.listener(d.Name).declaredTypes()
+				c.config.Destinations[i].Declared = c.settings.listener(d.Name).declaredTypes(c.settings.fromIsOnlyForTypes())
 			}
 			l.Sink = c.channel.Listener(channel.ListenerConfig{Name: d.Name, Concurrency: l.Concurrency, Timeout: l.Timeout, Crashed: crashed,
 				MaxAttempts: func(m sink.Message) int { return maxAttempts(d, m) }})

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/internal/text/shell"
+	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -26,6 +28,9 @@ func (c *child) checkDestinations(ctx context.Context) error {
 			continue
 		}
 		registered, err := drivers.ReadRelayState(ctx, *source)
+		if listens && err == nil {
+			registered, err = awaitNewTables(ctx, *source, registered)
+		}
 		switch {
 		case err != nil && !listens:
 			continue // opening the source repeats the check
@@ -43,6 +48,17 @@ func (c *child) checkDestinations(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitNewTables waits for the migration matches if no relay has used the tables. An instance that has
+// started at the same time may be creating them, which it does in several steps.
+func awaitNewTables(ctx context.Context, source config.Source, state drivers.RelayState) (_ drivers.RelayState, err error) {
+	const patience, interval = 15 * time.Second, 200 * time.Millisecond
+	deadline := time.Now().Add(patience)
+	for err == nil && state.LacksMatches && len(state.Destinations) == 0 && time.Now().Before(deadline) && ctxtime.Sleep(ctx, interval) {
+		state, err = drivers.ReadRelayState(ctx, source)
+	}
+	return state, err
 }
 
 // checkStart applies the rule of drivers.NewDestinationError. A test never has to state from.
@@ -96,7 +112,7 @@ func (l Listener) startIsUnclear(first bool) bool {
 	if !l.inheritsFrom || !slices.Contains(stated, "now") {
 		return false
 	}
-	declared := l.declaredTypes()
+	declared := l.declaredTypes(false)
 	unstated := slices.ContainsFunc(declared.Types, func(name string) bool {
 		return !slices.ContainsFunc(declared.Starts, func(s ops.TypeStart) bool { return slices.Contains(s.Types, name) })
 	})

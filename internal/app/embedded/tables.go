@@ -96,8 +96,12 @@ func (c *child) adviseMigration(ctx context.Context, err error, text string) err
 	if first.MySQL != nil {
 		owner = "an administrator"
 	}
+	alternative := drivers.RoutesAdvice(destinations)
+	if errors.Is(err, drivers.ErrNoProcess) {
+		alternative = outrider.Hint(err) + " alternatively, " + alternative
+	}
 	return outrider.WithHint(fmt.Errorf("%w: %w", errDestinationsUnprepared, err), fmt.Sprintf("%sset %s to the address with the login of %s, as in %s, and run: %s migrate up -c %s --grant %s",
-		drivers.RoutesAdvice(destinations), dsnVariable, owner, ownerDSN(*c.login.dsn.Load()),
+		alternative, dsnVariable, owner, ownerDSN(*c.login.dsn.Load()),
 		cmp.Or(c.out.hints.Command, shell.Quote(program)), shell.Quote(file), shell.Quote(login)))
 }
 
@@ -107,7 +111,7 @@ func (c *child) needsOwner(ctx context.Context, err error) bool {
 	copies, hasCopies := c.config.CopiesOf(first)
 	outdated := errors.Is(err, capture.ErrNotInstalled) || errors.Is(err, capture.ErrOutdated)
 	switch {
-	case errors.Is(err, drivers.ErrNoProcess), errors.As(err, new(*ops.AddedTypeError)): // their hints have the remedy
+	case errors.As(err, new(*ops.AddedTypeError)):
 		return false
 	case errors.As(err, new(*config.Error)), c.login.unused, !hasCopies && !first.NeedsStreamLayout(), drivers.CheckTables(ctx, first) != nil:
 		return false

@@ -20,7 +20,7 @@ import (
 type migrateGrantsCmd struct {
 	selection.Flags
 	Role []string `placeholder:"ROLE[=USER]" help:"Roles to print: owner, app, relay, operator, viewer, worker or consumer. USER defaults to outrider_ROLE; on MySQL it can be NAME@HOST. Default: all roles that apply."`
-	With []string `enum:"ops,tasks,schedules,batches,task-lookup,inbox,retention,insert,doorbell,partitions,positions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, schedules, batches, task-lookup, inbox, retention, insert, doorbell, partitions or positions (MySQL's stream layout)."`
+	With []string `enum:"ops,tasks,schedules,endpoint-schedules,batches,task-lookup,inbox,retention,insert,doorbell,partitions,positions" placeholder:"FEATURE" help:"Features to cover in addition to those in the configuration file: ops, tasks, schedules, endpoint-schedules, batches, task-lookup, inbox, retention, insert, doorbell, partitions or positions (MySQL's stream layout)."`
 }
 
 func (*migrateGrantsCmd) Help() string {
