@@ -160,8 +160,8 @@ func TestTypeThatIsAddedToAFunctionSaysWhereItBegins(t *testing.T) {
 
 		wider := service.Destination{Name: "view", Match: "type:Placed,Paid,Refunded,Invoice*", From: service.Earliest}
 		r.refuses(wider, "the types Paid, Refunded, Invoice* are new", `TypeFrom: map[string]service.Start{"Paid": service.Earliest}`)
-		wider.TypeFrom = map[string]service.Start{"Payed": service.Earliest}
-		r.refuses(wider, `TypeFrom has the type "Payed"`)
+		wider.TypeFrom = map[string]service.Start{"Settled": service.Earliest}
+		r.refuses(wider, `TypeFrom has the type "Settled"`)
 		wider.TypeFrom = map[string]service.Start{"Paid": service.Earliest, "Refunded": service.Now, "Invoice*": service.Earliest}
 		r.deploy(wider)
 		awaitTrue(r.T, r.db, `select record like '%Paid%' and record not like '%"gap"%' from outbox_listeners`)

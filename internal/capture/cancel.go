@@ -66,7 +66,7 @@ func (db DB) cancelUntilDone(working context.Context, target serverSession) erro
 		err = db.cancelStatement(ctx, target)
 	}
 	if working.Err() != nil {
-		return nil //nolint:nilerr // the work has ended, and that has interrupted the last request
+		return nil // the work has ended, and that has interrupted the last request
 	}
 	return errors.Join(err, ctx.Err())
 }

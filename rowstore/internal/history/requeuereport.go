@@ -68,7 +68,7 @@ func (r requeueReport) warning(ctx context.Context) (warning string, err error) 
 		return err
 	}, `select requeued_rows, requeued_at from {sources} where source = ? and requeued_at > `+o.NowPlus(-reportKept), o.Source)
 	if err != nil && log.Refresh(ctx, through(o.DB.Read)) == nil && !log.HasFingerprints() {
-		return "", nil //nolint:nilerr // the migration was reverted
+		return "", nil // the migration was reverted
 	}
 	return warning, err
 }
