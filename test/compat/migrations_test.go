@@ -26,10 +26,11 @@ func TestReleasedMigrationsAreUnchanged(t *testing.T) {
 	})
 }
 
-// The previous release must find its own newest versions after this one has started.
+// A start takes existing tables to the newest versions of 0.9.0. Those of 0.10.0 are left to migrate up,
+// because two of them build indexes while they lock the task table.
 func TestStartupMigratesToThePreviousRelease(t *testing.T) {
 	t.Parallel()
-	previous := releases[len(releases)-1]
+	previous := ninthRelease
 	for database, dialect := range map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL, "SQLite": outrider.SQLite} {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()

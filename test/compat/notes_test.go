@@ -59,8 +59,12 @@ func TestUpgradeArchiveNotesBesideAnOldCopy(t *testing.T) {
 		clone := d.cloneConfig(dir)
 		wantOnClone := func(text string) {
 			t.Helper()
-			if output := released.run(t, "outrider", "cleanup", "run", "--dry-run", "-c", clone, "--source", "native"); !strings.Contains(output, text) {
-				t.Errorf("want %q in the copy's preview:\n%s", text, output)
+			output, err := execute(".", released.program(t, "outrider"), "cleanup", "run", "--dry-run", "-c", clone, "--source", "native")
+			if err != nil && text == "paused" && !released.before(tenthRelease) { // it fails while it keeps expired archives
+				output, err = err.Error(), nil
+			}
+			if err != nil || !strings.Contains(output, text) {
+				t.Errorf("want %q in the copy's preview: %v\n%s", text, err, output)
 			}
 		}
 		d.operate(released, "native", "cleanup", "pause")
