@@ -49,7 +49,7 @@ func (db *database) addEnvelopes(t *testing.T, id int, rows ...string) {
 // reset empties the tables, so that the cases of a test can share a database.
 func (db *database) reset(t *testing.T) {
 	t.Helper()
-	for _, table := range []string{"envelopes", "outbox_row_exceptions", "outbox_row_done", "outbox_row_claims", "outbox_row_leases", "outbox_row_sources"} {
+	for _, table := range []string{"envelopes", "outbox_row_exceptions", "outbox_row_done", "outbox_row_deliveries", "outbox_row_claims", "outbox_row_leases", "outbox_row_sources"} {
 		db.exec(t, `delete from `+table)
 	}
 }

@@ -221,14 +221,12 @@ func TestAdoptedTableRefusesGroupConcurrency(t *testing.T) {
 func TestWorkerFollowsTheMigration(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
 		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
-		state, err := migrate.Versions(t.Context(), db.DB, options)
-		noError(t, err)
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		db.addGrouped(t, 0, "- -")
 		running := take(t, q)
 
-		options.To = state.Newest - 3
-		_, err = migrate.Down(t.Context(), db.DB, options)
+		options.To = db.versionBeforeSteering()
+		_, err := migrate.Down(t.Context(), db.DB, options)
 		noError(t, err)
 		done := store.Outcome{State: store.Published, Attempts: 1}
 		if q.End(t.Context(), running, done) != nil { // a worker repeats the call
@@ -295,4 +293,12 @@ func TestTrailingSpacesDoNotDistinguishGroups(t *testing.T) {
 		}
 		db.expectColumn(t, `select distinct attempts from outbox_tasks`, "1")
 	})
+}
+
+// versionBeforeSteering returns the last version of the set Tasks without groups and priorities.
+func (db *database) versionBeforeSteering() int {
+	if db.dialect == outrider.MySQL {
+		return 2
+	}
+	return 1
 }

@@ -36,12 +36,11 @@ func onBacklogs(t *testing.T, f func(b *taskBacklog)) {
 	variants = testkit.Form(variants, append([]variant{{true, "", "", 1}, {true, "sync", "a", 3}}, append(variants, variant{false, "sync", "", 3})...))
 	onAllTasks(t, func(t *testing.T, db *database) {
 		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
-		state, err := migrate.Versions(t.Context(), db.DB, options)
-		noError(t, err)
+		options.To = db.versionBeforeSteering()
 		for _, v := range variants {
 			db.exec(t, `delete from outbox_tasks`)
-			if options.To = state.Newest - 3; !v.steering {
-				_, err = migrate.Down(t.Context(), db.DB, options)
+			if !v.steering {
+				_, err := migrate.Down(t.Context(), db.DB, options)
 				noError(t, err)
 			}
 			t.Run(fmt.Sprintf("%+v", v), func(t *testing.T) {

@@ -160,7 +160,7 @@ func TestTypesTakeTurnsWithAndWithoutSteering(t *testing.T) {
 		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
 		state, err := migrate.Versions(t.Context(), db.DB, options)
 		noError(t, err)
-		for _, options.To = range []int{state.Newest, state.Newest - 3} {
+		for _, options.To = range []int{state.Newest, db.versionBeforeSteering()} {
 			_, err = migrate.Down(t.Context(), db.DB, options)
 			noError(t, err)
 			db.exec(t, `delete from outbox_tasks`)

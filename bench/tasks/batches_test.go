@@ -59,10 +59,11 @@ func BenchmarkBatches(b *testing.B) {
 		}
 		b.Run(name+"/Unused", func(b *testing.B) {
 			before, options := large(b), migrate.Options{Dialect: dialect, Set: migrate.Tasks}
-			versions, err := migrate.Versions(b.Context(), before.pool, options)
-			before.check(err)
-			options.To = versions.Newest - 1
-			_, err = migrate.Down(b.Context(), before.pool, options)
+			options.To = 3 // the version before batches
+			if dialect == outrider.MySQL {
+				options.To = 4
+			}
+			_, err := migrate.Down(b.Context(), before.pool, options)
 			before.check(err)
 			compareDrains(b, large(b).goHandlers("migrated"), before.goHandlers("before"))
 		})
