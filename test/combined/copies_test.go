@@ -89,7 +89,7 @@ func TestSecondDestinationUnderLoad(t *testing.T) {
 			kill, stop := c.start("deployed"), c.write()
 			c.awaitIDs("first", 20)
 
-			destinations := []string{"second, from: earliest", fmt.Sprintf("down, to: %q, http: {allow: [127.0.0.1/32]}", down.URL), "first"}
+			destinations := []string{"second, from: earliest", fmt.Sprintf("down, from: earliest, to: %q, http: {allow: [127.0.0.1/32]}", down.URL), "first"}
 			c.configure(destinations...)
 			wantText(t, c.local(superuser, "doctor").String(), "schema-missing")
 			c.local(superuser, "migrate", "status").want(t, 3)
