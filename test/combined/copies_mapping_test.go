@@ -95,7 +95,7 @@ func TestCopiesEqualTheFirstDestinationsMessages(t *testing.T) {
 					}
 				}
 				insert("1")
-				c.configure("first, from: earliest", "second", "third")
+				c.configure("first, from: earliest", "second, from: earliest", "third, from: earliest")
 				wantText(t, c.run(superuser, "migrate", "up"), fmt.Sprintf("copied %d existing rows", len(m.rows)), "sends copies to second, third")
 				insert("2")
 				c.start(superuser)
@@ -124,7 +124,7 @@ func TestCopiesFollowUpdates(t *testing.T) {
 			t.Parallel()
 			c := newCopiedTable(t, server, "id int primary key, status varchar(12) default 'PENDING', approved boolean default true, body varchar(200), kind varchar(9), made bigint not null default 1",
 				bothDialects(`status: {publishing: BUSY, failed: FAILED}, created_at: made, unit: s, where: approved, type: kind, payload: {sql: "«body::json -> 'a'|json_extract(body, '$.a')»"}`).on(server))
-			c.configure("first", "second")
+			c.configure("first", "second, from: earliest")
 			c.db.exec(superuser, `insert into shop_outbox (id, status, approved, body) values (1, 'PUBLISHED', true, '{"a": 1}'), (2, 'PENDING', false, '{"a": 2}')`)
 			c.run(superuser, "migrate", "up")
 			if out := c.run(superuser, "migrate", "up"); strings.Contains(out, "installed") {
@@ -229,7 +229,7 @@ func TestChangingACopiedTable(t *testing.T) {
 			}
 
 			c.schema = c.choose(", schema: other", " ")
-			if c.configure("first", "second"); server == "postgres" {
+			if c.configure("first", "second, from: earliest"); server == "postgres" {
 				wantText(t, c.local(superuser, "migrate", "up").stderr, "already copies the rows")
 			}
 		})

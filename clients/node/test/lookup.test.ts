@@ -97,7 +97,8 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
       });
       const grant = async (features: string): Promise<void> => {
         const printed = await cli("migrate", "grants", "--db", old.url, "--tasks", "--role", `app=${old.name}`, "--with", features);
-        for (const line of printed.split("\n")) if (line.startsWith("grant")) await old.query(line);
+        const existing = printed.replaceAll(", select (cancel_requested_at)", ""); // the first version lacks that column
+        for (const line of existing.split("\n")) if (line.startsWith("grant")) await old.query(line);
       };
       await cli("migrate", "up", "--db", old.url, "--set", "tasks", "--to", "1");
       await old.query("insert into outbox_tasks (task_type, unique_key, status) values ('T', 'k', 'RUNNING')");

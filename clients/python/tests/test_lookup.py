@@ -70,6 +70,7 @@ async def test_failed_task_is_found_and_canceled_by_the_key_that_it_freed(db):
 def grant(database, user, feature):
     command = ["migrate", "grants", "--db", database.url, "--tasks", "--role", f"app={user}", "--with", feature]
     printed = subprocess.check_output([os.environ["OUTRIDER_BIN"], *command], text=True)
+    printed = printed.replace(", select (cancel_requested_at)", "")  # the first version lacks that column
     database.run(*(line for line in printed.splitlines() if line.startswith("grant")))
 
 

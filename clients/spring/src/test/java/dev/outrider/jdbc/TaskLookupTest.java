@@ -12,6 +12,7 @@ import dev.outrider.TestDatabase.Server;
 import dev.outrider.json.Jackson2Codec;
 import dev.outrider.test.InMemoryOutbox;
 import java.time.Instant;
+import java.util.List;
 import java.util.UUID;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
@@ -97,11 +98,11 @@ class TaskLookupTest {
       db.transactions().executeWithoutResult(transaction ->
           outbox(db.dataSource()).enqueue(Task.of("T", null).id(id).unique(7).once().availableAt(AT)));
       Outbox app = outbox(new DriverManagerDataSource(db.jdbcUrl().replaceFirst("user=.*", "user=" + user)));
-      grant(db, user, "tasks");
+      grantOnFirstVersion(db, user, "tasks");
       assertThatThrownBy(() -> app.findTask(id))
           .isInstanceOf(DataAccessException.class).hasMessageContaining("outrider migrate grants --with task-lookup");
 
-      grant(db, user, "task-lookup");
+      grantOnFirstVersion(db, user, "task-lookup");
       db.jdbc().update("update outbox_tasks set attempts = 2, error = ?", TEXT);
       assertThat(app.findTask(id)).hasValue(new TaskStatus(id, State.RETRYING, 2, AT, TEXT, null));
       db.jdbc().update("update outbox_tasks set status = 'DONE', result = ?", TEXT);
@@ -139,8 +140,17 @@ class TaskLookupTest {
   }
 
   private static void grant(TestDatabase db, String user, String feature) {
-    TestDatabase.outrider("migrate", "grants", "--db", db.dsn(), "--tasks", "--role", "app=" + user, "--with", feature)
-        .lines().filter(line -> line.startsWith("grant")).forEach(db.jdbc()::execute);
+    printedGrants(db, user, feature).forEach(db.jdbc()::execute);
+  }
+
+  /** The first version of the table lacks one of the columns. */
+  private static void grantOnFirstVersion(TestDatabase db, String user, String feature) {
+    printedGrants(db, user, feature).forEach(line -> db.jdbc().execute(line.replace(", select (cancel_requested_at)", "")));
+  }
+
+  private static List<String> printedGrants(TestDatabase db, String user, String feature) {
+    return TestDatabase.outrider("migrate", "grants", "--db", db.dsn(), "--tasks", "--role", "app=" + user, "--with", feature)
+        .lines().filter(line -> line.startsWith("grant")).toList();
   }
 
   private static Outbox outbox(DataSource dataSource) {
