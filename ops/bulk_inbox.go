@@ -43,12 +43,13 @@ func (c *inboxCheck) add(ctx context.Context, items []opsdb.Item) {
 // describe sets InInbox and Inbox. If no receiver is known to have any of the events, Inbox is empty.
 func (c *inboxCheck) describe(s *Selection, tasks bool) {
 	s.InInbox, s.Inbox = c.handled.sorted(), ""
-	noun, remedy := "tasks", "To have them handled again, delete their rows from inbox_events before the replay."
+	noun, actor := "tasks", "handler"
+	remedy := "To have them handled again, delete their rows from inbox_events before the replay."
 	if !tasks {
-		noun = "events"
+		noun, actor = "events", "consumer"
 		remedy += " To rebuild a view, add a listener with a new name and a new consumer name instead; see docs/reference/listeners.md."
 	}
-	const unknown = "A consumer with an inbox drops the %s that it has already handled, and the replay counts them as succeeded. %s %s"
+	const unknown = "A %s with an inbox drops the %s that it has already handled, and the replay counts them as succeeded. %s %s"
 	switch {
 	case len(s.InInbox) > 0:
 		first := s.InInbox[0]
@@ -60,9 +61,9 @@ func (c *inboxCheck) describe(s *Selection, tasks bool) {
 			first.Events, noun, first.Name, others, remedy)
 	case !slices.ContainsFunc(s.ByVerdict, func(t Tally) bool { return t.Name != "safe" }):
 	case c.unread:
-		s.Inbox = fmt.Sprintf(unknown, noun, "Outrider could not check this: inbox_events may be in another database or schema, or this role may lack SELECT on it.", remedy)
+		s.Inbox = fmt.Sprintf(unknown, actor, noun, "Outrider could not check this: inbox_events may be in another database or schema, or this role may lack SELECT on it.", remedy)
 	default:
-		s.Inbox = fmt.Sprintf(unknown, noun, "The inbox beside this table has none of them, but Outrider cannot check one in another database or schema.", remedy)
+		s.Inbox = fmt.Sprintf(unknown, actor, noun, "The inbox beside this table has none of them, but Outrider cannot check one in another database or schema.", remedy)
 	}
 }
 
