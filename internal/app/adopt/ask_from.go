@@ -30,6 +30,9 @@ func (in *inference) askForFrom() {
 	q := Question{Key: fromKey, Text: "Does the destination need the rows that the table has at the first start?",
 		Evidence: []string{"the table has " + count + ", and no column shows which were sent"},
 		Choices:  []Choice{{Answer: "now", Label: "skip them all"}, {Answer: "earliest", Label: "send them all, including those that your publisher has sent"}}}
+	if r.Table.Where != "" || r.asks("where") {
+		q.Evidence = append(q.Evidence, "earliest sends only the rows that where selects; if those are the unsent ones, now would lose them")
+	}
 	if r.asks("delivered") || r.asksForMarker() {
 		q.Evidence = append(q.Evidence, "this applies only to delivered: note; otherwise, remove this key")
 	}

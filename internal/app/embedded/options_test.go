@@ -22,7 +22,7 @@ func TestOptionsOverrideAndCompleteTheFile(t *testing.T) {
 	if w := c.Workers[0]; len(c.Workers) != 1 || w.Concurrency != 7 || w.Prefetch != 3 || w.Rate.PerSecond != 2 || w.Timeout != 90*time.Second {
 		t.Errorf("workers: %+v", c.Workers)
 	}
-	if d := c.Destinations[0]; d.To.String() != "{type}" || d.Kafka.Brokers[0] != "a:9092" || d.Kafka.Linger != 7*time.Millisecond || d.From != "earliest" {
+	if d := c.Destinations[0]; d.To.String() != "{type}" || d.Kafka.Brokers[0] != "a:9092" || d.Kafka.Linger != 7*time.Millisecond || d.From != "" {
 		t.Errorf("destination: %+v", d)
 	}
 	if r := c.Sources[0].Retention; r.Published != 24*time.Hour || r.Tasks.Done != 24*time.Hour || c.Relay.SoftTimeout != 1500*time.Millisecond {

@@ -190,7 +190,7 @@ var jvmScenarios = []scenario{{
 	name: "debezium", library: "Debezium's outbox event router", servers: "postgres mysql", table: "outboxevent",
 	script: `create table outboxevent (id $UUID primary key, aggregatetype varchar(255), aggregateid varchar(255), type varchar(255), payload text);
 		insert into outboxevent values (` + id(1) + `, 'Order', '42', 'Placed', '{}')`,
-	answers:     map[string]string{"order": "id"},
+	answers:     map[string]string{"order": "id", "from": "earliest"},
 	differences: []string{"reads-log", "converters"},
 	messages:    []message{{uuid(1), "42", "{}", topic("outbox.event.Order")}},
 	state:       `select payload from outboxevent`, want: "{}",
@@ -234,6 +234,7 @@ var (
 			create table watermill_offsets_out (consumer_group varchar(255) primary key, offset_acked bigint, last_processed_transaction_id xid8);
 			insert into watermill_offsets_out values ('forwarder', 2, '10');
 			insert into watermill_out values (1, 'u1', default, ` + envelope + `, '{}', '11'), (2, 'u2', default, ` + envelope + `, '{}', '10')`,
+		answers:     map[string]string{"from": "earliest"},
 		differences: []string{"other-tables", "no-key"},
 		messages:    forwarded,
 		state:       `select row_id from outbox_row_done where row_id in ('1', '2')`, want: "1",
@@ -243,7 +244,7 @@ var (
 			create table watermill_offsets_out (consumer_group varchar(255) primary key, offset_acked bigint, offset_consumed bigint);
 			insert into watermill_offsets_out values ('', 1, 1), ('audit', 2, 2);
 			insert into watermill_out values (1, 'u1', default, ` + envelope + `, '{}'), (2, 'u2', default, ` + envelope + `, '{}')`,
-		answers:  map[string]string{"where": "[offset] > (select offset_acked from watermill_offsets_out where consumer_group = '')"},
+		answers:  map[string]string{"where": "[offset] > (select offset_acked from watermill_offsets_out where consumer_group = '')", "from": "earliest"},
 		messages: forwarded,
 		state:    `select row_id from outbox_row_done where row_id in ('1', '2')`, want: "2",
 	}, {
