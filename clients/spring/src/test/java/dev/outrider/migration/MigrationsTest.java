@@ -74,7 +74,7 @@ class MigrationsTest {
     try (var db = TestDatabase.empty(server)) {
       for (int start = 0; start < 2; start++) {
         application(db, ENABLED).run(context -> assertUsable(db, context));
-        assertThat(versions(db)).contains(server == Server.POSTGRES ? "stream 5" : "stream 4", server == Server.POSTGRES ? "tasks 4" : "tasks 5");
+        assertThat(versions(db)).contains(server == Server.POSTGRES ? "stream 5" : "stream 4", "tasks 5");
       }
       application(db, ENABLED).withPropertyValues(latestVersions(db)).run(context -> assertUsable(db, context));
       application(db, ENABLED).run(context -> assertUsable(db, context));
