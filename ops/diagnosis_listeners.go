@@ -25,7 +25,7 @@ func (q *Queries) checkListeners(ctx context.Context, s store.Status, records li
 			}
 			unhandled := records.now.Sub(gap.Handled) > 2*maxGapPoll
 			if len(missed.Listed) > 0 || missed.Partial && unhandled {
-				findings = append(findings, typeExcluded(d.Name, group, *gap, missed))
+				findings = append(findings, q.typeExcluded(d.Name, group, *gap, missed))
 			}
 		}
 	}
@@ -53,13 +53,17 @@ func (r listenerRecords) cover(p matchPeriod) bool {
 	return recorded && len(distinctMatches(otherTerms)) == 1
 }
 
-func typeExcluded(destination string, types []string, gap typeGap, missed missedEvents) Finding {
+func (q *Queries) typeExcluded(destination string, types []string, gap typeGap, missed missedEvents) Finding {
 	subject := "events of " + destination + " may have been"
 	if n := len(missed.Listed); n > 0 {
 		subject = rowsText(store.Count{N: int64(n), Estimate: missed.Partial}, destination, false, "was", "were")
 	}
+	deadline := gap.Handled.Add(typeMemory).UTC().Format(time.DateTime) + " UTC"
+	fix := "an instance that has the type sends them, if it runs before " + deadline + "; if you have removed the type on purpose, this notice ends then"
+	if q.deletesWithin(typeMemory) {
+		fix = "an instance that has the type sends them, if it runs before cleanup deletes them; if you have removed the type on purpose, this notice ends by " + deadline
+	}
 	return Finding{Code: "type-excluded", Destination: destination, Since: jsonTime(gap.Since),
 		Message: subject + " excluded while the listener lacked the type " + strings.Join(types, " or "),
-		Fix: "an instance that has the type sends them, if it runs before " + gap.Handled.Add(typeMemory).UTC().Format(time.DateTime) +
-			" UTC; if you have removed the type on purpose, this notice ends then"}
+		Fix:     fix}
 }

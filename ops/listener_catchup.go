@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,12 +30,26 @@ type catchUp struct {
 	ops      *Operations
 	listener Listener
 	record   *storedListener
+	stalls   stalledGaps
 }
 
-func newCatchUp(q *Queries, l Listener, record *storedListener) catchUp {
+// stalledGaps has the gaps whose remaining events all wait for FAILED ones, with the keys of those.
+//
+// Only an operator can resolve a FAILED event, which can take days, and a search can read the whole
+// table. A gap is therefore not searched again until these keys change, or an instance comes or goes.
+type stalledGaps map[gapName]blockedKeys
+
+type gapName struct{ destination, term string }
+
+// has reports whether a gap has stalled at exactly these keys.
+func (s stalledGaps) has(gap gapName, failed blockedKeys) bool {
+	return len(failed) > 0 && maps.EqualFunc(s[gap], failed, func(a, b store.Entry) bool { return a.Row == b.Row })
+}
+
+func newCatchUp(q *Queries, l Listener, record *storedListener, stalls stalledGaps) catchUp {
 	operations := &Operations{cfg: q.cfg, db: q.db, queries: q, audit: q.service.AuditLog}
 	operations.cfg.Matches = map[string]func(*outrider.Record) bool{l.Destination: l.Match.Match}
-	return catchUp{q: q, ops: operations, listener: l, record: record}
+	return catchUp{q: q, ops: operations, listener: l, record: record, stalls: stalls}
 }
 
 // step does what is possible without waiting for a replay, and saves the record.
@@ -80,14 +95,31 @@ func (c catchUp) examine(ctx context.Context, group []string, now time.Time) err
 	if err != nil {
 		return err
 	}
-	preview, err := c.preview(ctx, group)
+	failed, err := c.failedKeys(ctx)
+	if err != nil {
+		return err
+	}
+	gap := gapName{c.listener.Destination, c.record.term(group)}
+	if alone && c.stalls.has(gap, failed) {
+		return nil
+	}
+	delete(c.stalls, gap)
+	preview, err := c.preview(ctx, group, failed)
+	omits := func(reason string) bool {
+		return slices.ContainsFunc(preview.Ineligible, func(t Tally) bool { return t.Name == reason })
+	}
 	switch {
 	case err != nil:
 		return err
 	case preview.Token != "":
 		return c.replay(ctx, group, preview, now)
-	case slices.ContainsFunc(preview.Ineligible, func(t Tally) bool { return t.Name == reasonBehindFailed || t.Name == reasonBehindWaiting }):
+	case omits(reasonBehindWaiting):
 		return nil // they follow once their keys are no longer blocked
+	case omits(reasonBehindFailed):
+		if alone {
+			c.stalls[gap] = failed
+		}
+		return nil
 	case alone:
 		if alone, err = c.othersHaveTheSameTypes(ctx); err != nil { // the search can have taken long
 			return err
@@ -102,7 +134,7 @@ func (c catchUp) othersHaveTheSameTypes(ctx context.Context) (bool, error) {
 	return len(distinctMatches(reported[c.listener.Destination], c.listener.Match.String())) == 1, err
 }
 
-func (c catchUp) preview(ctx context.Context, group []string) (Preview, error) {
+func (c catchUp) preview(ctx context.Context, group []string, failed blockedKeys) (Preview, error) {
 	where, term := "state:excluded", c.record.term(group)
 	if since := c.record.Types[group[0]].Gap.Since; !since.IsZero() {
 		match := strings.TrimSpace(c.listener.Match.String() + " " + term)
@@ -111,10 +143,6 @@ func (c catchUp) preview(ctx context.Context, group []string) (Preview, error) {
 			return Preview{}, err
 		}
 		where = missed.where()
-	}
-	failed, err := c.failedKeys(ctx)
-	if err != nil {
-		return Preview{}, err
 	}
 	return c.ops.Preview(ctx, catchUpActor, PreviewRequest{
 		Verb: VerbReplay, Destination: c.listener.Destination, Where: where + " " + term, limit: catchUpEvents, blocked: failed,

@@ -28,7 +28,7 @@ func (s *Service) FollowListeners(ctx context.Context, listeners []Listener, hea
 	if len(listeners) == 0 {
 		return func() {}, nil
 	}
-	f := &listenerFollower{q: s.Queries, listeners: listeners}
+	f := &listenerFollower{q: s.Queries, listeners: listeners, stalls: stalledGaps{}}
 	err := f.start(ctx)
 	if errors.Is(err, ErrNoOpsTables) || sqldb.IsTableDenied(err) {
 		f.warn(err)
@@ -48,6 +48,7 @@ func (s *Service) FollowListeners(ctx context.Context, listeners []Listener, hea
 type listenerFollower struct {
 	q         *Queries
 	listeners []Listener
+	stalls    stalledGaps
 	// warned is the error that was logged last, so that it is not repeated.
 	warned string
 }
@@ -118,39 +119,45 @@ func (f *listenerFollower) run(ctx context.Context, health func() relay.Health) 
 		current := convertAll(health().Destinations, func(d relay.DestinationHealth) int { return d.Lanes })
 		if first || !slices.Equal(current, lanes) {
 			lanes, interval = current, minGapPoll
+			clear(f.stalls)
 		} else if due.IsZero() || time.Now().Before(due) {
 			continue
 		}
 		started := time.Now()
-		again, err := f.update(ctx)
+		again, replaying, err := f.update(ctx)
 		if ctx.Err() == nil && !errors.Is(err, errRecordChanged) {
 			f.warn(err)
 		}
 		due = time.Time{}
 		if again || err != nil {
-			due = time.Now().Add(max(interval, 10*time.Since(started))) // a search can read the whole table
+			pause := interval
+			if !replaying { // a search that finds nothing can have read the whole table
+				pause = max(interval, 10*time.Since(started))
+			}
+			due = time.Now().Add(pause)
 			interval = min(2*interval, maxGapPoll)
 		}
 	}
 }
 
-// update reports whether one of this instance's types still has a gap.
-func (f *listenerFollower) update(ctx context.Context) (again bool, _ error) {
+// update reports whether one of this instance's types still has a gap, and whether a replay is filling one.
+func (f *listenerFollower) update(ctx context.Context) (again, replaying bool, _ error) {
 	records, err := f.q.readListeners(ctx)
 	if err == nil {
 		err = f.declare(ctx, records)
 	}
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	for _, l := range f.listeners {
 		record := records.of(l.Destination)
 		if len(record.gapsOf(l.Types)) > 0 {
-			err = errors.Join(err, newCatchUp(f.q, l, record).step(ctx, records.now))
+			err = errors.Join(err, newCatchUp(f.q, l, record, f.stalls).step(ctx, records.now))
 			again = again || len(record.gapsOf(l.Types)) > 0
+			replaying = replaying || record.Replay != nil
 		}
 	}
-	return again, err
+	return again, replaying, err
 }
 
 func (f *listenerFollower) warn(err error) {

@@ -29,13 +29,13 @@ type shop struct {
 	effects []string
 }
 
-var shopDatabases = map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL}
+var shopDatabases = map[string]func(testing.TB) string{"postgres": testdb.Postgres, "mysql": testdb.MySQL, "mariadb": testdb.MariaDB}
 
 func newShop(t *testing.T, dialect string) *shop {
 	t.Helper()
 	dsn := shopDatabases[dialect](t)
 	driver, address := "pgx", dsn
-	if dialect == "mysql" {
+	if dialect != "postgres" {
 		driver, address = "mysql", testdb.MySQLDriverDSN(t, dsn)
 	}
 	db, err := sql.Open(driver, address)

@@ -5,10 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"regexp"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/outrider-dev/outrider/admin/access"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -147,6 +151,9 @@ func TestExcludedEventsWaitForAFailedOneOfTheirKey(t *testing.T) {
 	s.exclude("1")
 	s.exclude("2")
 	old.shutDown()
+	s.exec(`create sequence searches;
+		create function count_search() returns trigger language plpgsql as $$begin perform nextval('searches'); return null; end$$;
+		create trigger searches after insert on outbox_operations execute function count_search()`)
 	var repaired atomic.Bool
 	in := s.launch(Settings{Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) channel.Reply {
 		if c.AggregateID == "1" && !repaired.Load() {
@@ -163,11 +170,89 @@ func TestExcludedEventsWaitForAFailedOneOfTheirKey(t *testing.T) {
 	if failed := s.operate("list", "--state", "failed"); strings.Count(failed, "Paid") != 1 {
 		t.Errorf("one event must have failed:\n%s", failed)
 	}
+	polls, searches := s.number("select version from outbox_listeners"), s.number("select last_value from searches")
+	testkit.Until(t, "another poll", func() bool { return s.number("select version from outbox_listeners") > polls })
+	if further := s.number("select last_value from searches") - searches; further > 0 {
+		t.Errorf("the table was searched %d more times, although the key is still blocked", further)
+	}
 
 	repaired.Store(true)
 	s.operate("retry", "1", "--destination", "view")
 	s.awaitEffects("view:1/", "Placed", "Paid", "Paid")
 	in.shutDown()
+}
+
+func (s *shop) number(query string) (n int) {
+	s.t.Helper()
+	if err := s.db.QueryRowContext(s.t.Context(), query).Scan(&n); err != nil {
+		s.t.Fatal(err)
+	}
+	return n
+}
+
+func TestExcludedEventsWithMaskingAndRetention(t *testing.T) {
+	t.Parallel()
+	inShops(t, testkit.Variants(t, "postgres", "mysql", "mariadb"), func(t *testing.T, s *shop) {
+		address, token := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t)), access.NewToken()
+		file := fmt.Sprintf(strings.Replace(operatedShop, "published: 1s", "published: 24h", 1), address, access.HashToken(token))
+		accept := func(_ *instance, c parentCall) channel.Reply { return s.accept(c) }
+		s.start(viewWithPaid("earliest")).shutDown()
+		narrow := s.launch(Settings{Listeners: []Listener{oldView}, FileText: file}, accept)
+		narrow.await("ready ")
+		s.exec(`insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) values ('order', '1', 'Paid', '{"email": "kim@shop.example"}')`)
+		s.publish("1/Placed")
+		testkit.Until(t, "the console says that cleanup limits the replay", func() bool {
+			return strings.Contains(fetchPage(t, address+"/doctor", token), "if it runs before cleanup deletes them")
+		})
+		narrow.shutDown()
+
+		restored := s.launch(Settings{Listeners: []Listener{viewWithPaid("earliest")}, FileText: file}, accept)
+		s.awaitNoGap()
+		s.awaitEffects("view:1/", "Placed", "Paid")
+		for _, path := range []string{"/operations", "/audit", "/events"} {
+			if page := fetchPage(t, address+path, token); !strings.Contains(page, "view") || strings.Contains(page, "kim@shop") {
+				t.Errorf("%s lacks the listener, or shows the masked value:\n%s", path, page)
+			}
+		}
+		restored.lacks("kim@shop")
+		restored.shutDown()
+	})
+}
+
+// The first replay cannot hold all events, so a second one must continue each key.
+func TestExcludedEventsOfSeveralReplaysKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	testkit.FullOnly(t, "TestAddedTypeGetsTheEventsOfAnEarlierDeployment")
+	const keys, perKey = 10_200, 10
+	s := newShop(t, "postgres")
+	old := s.start(oldView)
+	s.exec(fmt.Sprintf(`insert into outbox_events (aggregate_type, aggregate_id, event_type, payload, headers)
+		select 'order', n %% %d, 'Paid', '{}', jsonb_build_object('step', (n / %[1]d)::text) from generate_series(0, %d) n order by n`, keys, keys*perKey-1))
+	noBacklog := regexp.MustCompile(`"pending": \{\s*"n": 0\s*\}`)
+	testkit.Until(t, "the old instance has passed the events", func() bool { return noBacklog.MatchString(s.operate("status", "-o", "json")) })
+	old.shutDown()
+
+	var mu sync.Mutex
+	steps, arrived := map[string]int{}, atomic.Int64{}
+	settings := Settings{Listeners: []Listener{viewWithPaid("earliest")}, FileText: "sources: [{name: main, operations: {rate: 5000}}]"}
+	in := s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+		mu.Lock()
+		defer mu.Unlock()
+		if want := strconv.Itoa(steps[c.AggregateID]); c.Headers["step"] != want {
+			t.Errorf("key %s has step %s, want %s", c.AggregateID, c.Headers["step"], want)
+		}
+		steps[c.AggregateID]++
+		arrived.Add(1)
+		return channel.Reply{Status: 204}
+	})
+	for seen := int64(0); seen < keys*perKey; seen = arrived.Load() {
+		testkit.Until(t, "further events", func() bool { return arrived.Load() > seen })
+	}
+	s.awaitNoGap()
+	in.shutDown()
+	if arrived.Load() != keys*perKey {
+		t.Errorf("%d events have arrived, want %d", arrived.Load(), keys*perKey)
+	}
 }
 
 func TestFirstRecordingFollowsOnlyASettingForAddedTypes(t *testing.T) {
