@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/relay"
 )
@@ -53,7 +54,10 @@ func (db *database) drainRate(t testing.TB, name string, doublings int) float64 
 	began := time.Now()
 	defer relays(t, s, sk, func(c *relay.Config) { c.MaintainEvery = 0 })()
 	for sk.Len() < 1<<doublings {
-		time.Sleep(time.Millisecond)
+		if time.Since(began) > testkit.Patience {
+			t.Fatalf("only %d events have arrived", sk.Len())
+		}
+		time.Sleep(time.Millisecond) // testkit.Until would pause too long for a measurement
 	}
 	return float64(sk.Len()) / time.Since(began).Seconds()
 }

@@ -224,6 +224,10 @@ func (t Table) Set() string {
 	return "rows"
 }
 
+// NotesDeliveries reports whether Delivered is "note", which is the default without Status and PublishedAt.
+// The rows of such a table do not show whether they were sent.
+func (t Table) NotesDeliveries() bool { return t.withDefaults().Delivered == mapping.ByNote }
+
 // TaskOnlyKey returns the configuration key of the first setting that a relay refuses because only
 // task workers can apply it, or "".
 func (t Table) TaskOnlyKey() string { return t.spec().WithDefaults().TaskOnlyKey() }

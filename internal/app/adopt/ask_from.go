@@ -12,8 +12,7 @@ const fromKey = "from"
 
 // NeedsFrom reports whether the destination must state from, because the rows do not show whether they were sent.
 func (r *Report) NeedsFrom() bool {
-	t := &r.Table
-	return !r.Tasks && (t.Delivered == "note" || t.Delivered == "" && t.Status == nil && t.PublishedAt == "")
+	return !r.Tasks && r.Table.NotesDeliveries()
 }
 
 // askForFrom asks whether the existing rows are sent. The question has no default, because one

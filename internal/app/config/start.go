@@ -5,8 +5,8 @@ import "fmt"
 // UsesFrom reports whether from has an effect. It has none where each row
 // records whether it was delivered. It assumes MySQL's row layout unless the file rules that out.
 func (s *Source) UsesFrom() bool {
-	if t := s.Table; t != nil {
-		return t.Delivered == "note" || t.Delivered == "" && t.Status == nil && t.PublishedAt == ""
+	if s.Table != nil {
+		return s.Table.NotesDeliveries()
 	}
 	return s.MySQL == nil || s.NeedsStreamLayout()
 }
