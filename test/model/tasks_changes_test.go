@@ -41,14 +41,18 @@ func (m *taskModel) change(what string, t outrider.Task, want bool, call func() 
 
 func (m *taskModel) addTask(t outrider.Task) {
 	t.ID = m.newID()
-	adds := m.holder(t) == nil
+	holder := m.holder(t)
+	adds := holder == nil || holder.claim != nil && holder.claim.canceled
 	at := m.change("add", t, adds, func() (bool, error) {
 		n, err := m.db.outbox.AddTasks(m.db.ctx, outrider.WithoutTransaction(m.db.pool), t)
 		return n == 1, err
 	})
 	stored := m.read()
-	if adds {
+	if holder == nil {
 		m.adopt(stored, t, at.plus(t.Delay))
+	} else if adds {
+		m.storeIn(holder, t, at.plus(t.Delay))
+		holder.claim.takenOver = true
 	}
 	m.compare("T1", stored)
 }
@@ -61,12 +65,20 @@ func (m *taskModel) replaceTask(t outrider.Task) {
 	stored := m.read()
 	if r := m.holder(t); r == nil {
 		m.adopt(stored, t, due)
-	} else if r.Task, r.due, r.attempts, r.keptPlace, r.addedAt = t, due, 0, true, m.elapsed; r.claim == nil {
-		r.status = pendingTask
 	} else {
-		r.claim.canceled = false
+		m.storeIn(r, t, due)
 	}
 	m.compare("T1", stored)
+}
+
+// storeIn writes a task over the one that a row holds.
+func (m *taskModel) storeIn(r *taskRow, t outrider.Task, due span) {
+	r.Task, r.due, r.attempts, r.keptPlace, r.addedAt = t, due, 0, true, m.elapsed
+	if r.claim == nil {
+		r.status = pendingTask
+	} else {
+		r.claim.canceled, r.claim.takenOver = false, false
+	}
 }
 
 func (m *taskModel) cancelTask(t outrider.Task) {

@@ -77,9 +77,12 @@ type taskClaim struct {
 	madeAt  time.Duration // taskModel.elapsed
 	started bool
 
-	stopAskedAt *time.Duration // taskModel.elapsed when canceled was set
+	takenOver   bool           // an enqueue has replaced the canceled task, whose handler must still stop
+	stopAskedAt *time.Duration // taskModel.elapsed when mustStop became true
 	stopSeen    bool           // its worker has read that request
 }
+
+func (c *taskClaim) mustStop() bool { return c.canceled || c.takenOver }
 
 func (r *taskRow) unfinished() bool { return r.status != doneTask && r.status != discardedTask }
 func (r *taskRow) replaced() bool   { return r.claim != nil && r.claim.task.ID != r.ID }

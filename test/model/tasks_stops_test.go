@@ -39,14 +39,14 @@ func (in *instance) StopRequests(_ context.Context, tasks []*store.Task) (reques
 func (m *taskModel) askedToStop(tasks []*store.Task) []*store.Task {
 	return slices.DeleteFunc(slices.Clone(tasks), func(t *store.Task) bool {
 		r := m.claimedRow(t)
-		return r == nil || !r.claim.canceled
+		return r == nil || !r.claim.mustStop()
 	})
 }
 
 // noteStopRequests records when the requests of the last change have committed.
 func (m *taskModel) noteStopRequests() {
 	for _, r := range m.rows {
-		if c := r.claim; c != nil && !c.canceled {
+		if c := r.claim; c != nil && !c.mustStop() {
 			c.stopAskedAt = nil
 		} else if c != nil && c.stopAskedAt == nil {
 			c.stopAskedAt = new(m.elapsed)
