@@ -20,13 +20,13 @@ type supportedVersions struct {
 func (m *migrator) supported() supportedVersions {
 	switch m.Set {
 	case Stream:
-		return map[outrider.Dialect]supportedVersions{outrider.Postgres: {4, 4}, outrider.MySQL: {2, 3}, outrider.SQLite: {3, 3}}[m.Dialect]
+		return map[outrider.Dialect]supportedVersions{outrider.Postgres: {5, 5}, outrider.MySQL: {4, 4}, outrider.SQLite: {4, 4}}[m.Dialect]
 	case Tasks:
-		return map[outrider.Dialect]supportedVersions{outrider.Postgres: {1, 2}, outrider.MySQL: {1, 3}, outrider.SQLite: {1, 2}}[m.Dialect]
+		return map[outrider.Dialect]supportedVersions{outrider.Postgres: {4, 4}, outrider.MySQL: {5, 5}, outrider.SQLite: {4, 4}}[m.Dialect]
 	case Rows:
-		return supportedVersions{2, 2}
-	case Positions:
 		return supportedVersions{3, 3}
+	case Positions:
+		return supportedVersions{4, 4}
 	case Ops:
 		return supportedVersions{7, 7}
 	default:
