@@ -272,9 +272,8 @@ func TestEventsSettledWithoutTheTableAreNotRecorded(t *testing.T) {
 		l.relay("Placed", func() {
 			l.settled()
 			// The running relay must notice that the table is gone, and continue.
-			withoutRecords := map[outrider.Dialect]int{outrider.Postgres: 3, outrider.MySQL: 1, outrider.SQLite: 2}[f.dialect]
-			_, err := migrate.Down(f.Context(), f.db, migrate.Options{Dialect: f.dialect, To: withoutRecords})
-			f.check(err)
+			f.exec(`alter table outbox_deliveries rename to hidden_deliveries`)
+			f.exec(`delete from hidden_deliveries`)
 			l.add("Placed")
 			l.settled()
 		})
@@ -284,7 +283,7 @@ func TestEventsSettledWithoutTheTableAreNotRecorded(t *testing.T) {
 		f.check(err)
 		equal(f, "doctor reports it", strings.Contains(fmt.Sprint(found.Findings), "deliveries-unrecorded"), true)
 
-		f.migrate(migrate.Stream)
+		f.exec(`alter table hidden_deliveries rename to outbox_deliveries`)
 		f.check(l.events.(store.Maintainer).Maintain(f.Context()))
 		l.add("Placed")
 		l.relay("Placed", l.settled)

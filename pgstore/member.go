@@ -63,10 +63,10 @@ func (m *member) connect(ctx context.Context) error {
 		_, err = conn.Exec(ctx, `
 			with old as (delete from outbox_relays where lock = $2 and lock <> $1),
 			     moved as (update outbox_leases set owner_lock = $1 where owner_lock = $2 and owner_lock <> $1)
-			insert into outbox_relays (lock, relay, destinations, server, grace, expires_at)
-			values ($1, $3, $6, (`+serverSQL+`), $5 * interval '1 microsecond', clock_timestamp() + $4 * interval '1 microsecond')
+			insert into outbox_relays (lock, relay, destinations, matches, server, grace, expires_at)
+			values ($1, $3, $6, $7, (`+serverSQL+`), $5 * interval '1 microsecond', clock_timestamp() + $4 * interval '1 microsecond')
 			on conflict (lock) do update set server = excluded.server, seen_at = excluded.seen_at, expires_at = excluded.expires_at`,
-			lock, old, m.params.Relay, m.params.TTL.Microseconds(), grace.Microseconds(), m.params.Names())
+			lock, old, m.params.Relay, m.params.TTL.Microseconds(), grace.Microseconds(), m.params.Names(), storekit.StoredMatches(m.params))
 	}
 	if err != nil {
 		_ = conn.Close(context.WithoutCancel(ctx))

@@ -2,7 +2,6 @@ package pgstore
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"time"
@@ -52,9 +51,6 @@ func (m *member) renew(ctx context.Context, leases []store.Lease) (map[int64]int
 		return nil, store.Renewal{}, err
 	}
 	r, err := m.countRelays(s.others)
-	if matches := s.matches.ToWrite(m.params); err == nil && matches != "" {
-		_, err = m.conn.Exec(ctx, `update outbox_relays set matches = $1 where lock = $2`, matches, m.lock)
-	}
 	if err != nil {
 		return nil, r, err
 	}
@@ -81,7 +77,6 @@ type memberState struct {
 	due     bool            // the relay's row must be extended
 	lasting map[int64]int64 // the epochs of the leases that need no extension
 	others  []otherRelay
-	matches storekit.StoredMatches // of the relay itself
 }
 
 // otherRelay is a row of outbox_relays.
@@ -110,11 +105,8 @@ var memberStateSQL = `
 		(` + lastingSQL + `),
 		(select json_agg(json_build_object('Lock', lock, 'Free', lock >= 0 and pg_try_advisory_xact_lock_shared(lock),
 			'Expired', expires_at < clock_timestamp(), 'Grace', (extract(epoch from grace) * 1e9)::bigint, 'Destinations', destinations,
-			'Matches', ` + matchesSQL + `))
-		 from outbox_relays r where lock <> $3),
-		(select case when count(*) = 0 then '' else min(` + matchesSQL + `) end from outbox_relays r where lock = $3)`
-
-var matchesSQL = storekit.MatchesSQL(`outbox_relays`, `r`, `lock`)
+			'Matches', matches))
+		 from outbox_relays where lock <> $3)`
 
 func (m *member) readState(ctx context.Context, leases []store.Lease) (s memberState, err error) {
 	ids, gens := make([]int64, len(leases)), make([]int64, len(leases))
@@ -130,7 +122,7 @@ func (m *member) readState(ctx context.Context, leases []store.Lease) (s memberS
 	}
 	var valid bool
 	err = m.conn.QueryRow(ctx, memberStateSQL, ids, gens, m.lock, m.promised().Microseconds(), pooled, m.run, xid).
-		Scan(&valid, &s.due, &s.lasting, &s.others, &s.matches)
+		Scan(&valid, &s.due, &s.lasting, &s.others)
 	if err == nil && !valid {
 		err = errors.New("the server no longer has the relay's session")
 	}
@@ -155,8 +147,7 @@ func (m *member) countRelays(others []otherRelay) (store.Renewal, error) {
 			r.Count(other.Destinations)
 		}
 		if !other.Expired {
-			matches := storekit.StoredMatches{NullString: sql.NullString{String: other.Matches}}
-			if err := matches.AddTo(&r, !other.Free); err != nil {
+			if err := storekit.AddMatches(&r, other.Matches, !other.Free); err != nil {
 				return r, err
 			}
 		}

@@ -191,35 +191,3 @@ func TestLogicalReplicationOfEveryTable(t *testing.T) {
 	}
 	compare()
 }
-
-// A relay keeps its lease and delivers while the schema is migrated up and down,
-// also while the migration waits for a reader such as pg_dump.
-func TestRollingUpgrade(t *testing.T) {
-	n := newNode(t, 4)
-	sk := memsink.New(memsink.Config{})
-	relaying(t, n.store, sk, relay.Config{})
-	n.deliver(t, sk)
-	const epochs = `select sum(epoch) from outbox_leases`
-	epoch := n.text(t, epochs)
-
-	release := halt(t, n.db, `lock table outbox_relays in access share mode`)
-	migrated := begin(t, func() ([]migrate.Step, error) {
-		return migrate.Up(t.Context(), n.db, migrate.Options{Dialect: outrider.Postgres})
-	})
-	untilTrue(t, n.db, "the migration waits", `select exists (select from pg_locks where relation = 'outbox_relays'::regclass and not granted)`)
-	n.deliver(t, sk)
-	release()
-	if len(migrated()) == 0 {
-		t.Fatal("no migration was applied")
-	}
-	n.deliver(t, sk)
-
-	if _, err := migrate.Down(t.Context(), n.db, migrate.Options{Dialect: outrider.Postgres, To: 4}); err != nil {
-		t.Fatal(err)
-	}
-	n.deliver(t, sk)
-	untilTrue(t, n.db, "all events are published", `select bool_and(state = 'PUBLISHED') from outbox_state`)
-	if got, now := len(sk.Messages()), n.text(t, epochs); got != 160 || now != epoch {
-		t.Errorf("%d messages at epoch %s, want 160 at epoch %s", got, now, epoch)
-	}
-}

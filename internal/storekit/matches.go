@@ -1,32 +1,15 @@
 package storekit
 
 import (
-	"database/sql"
 	"encoding/json"
 	"fmt"
 
 	"github.com/outrider-dev/outrider/store"
 )
 
-// StoredMatches is the column matches of a relay's row, as MatchesSQL reads it. It holds a JSON
-// object with the match expression of each destination.
-//
-// An optional migration adds the column, and can be applied or reverted while relays run. A relay
-// therefore inserts its row without the column, and writes it in any renewal that finds it NULL.
-type StoredMatches struct{ sql.NullString }
-
-// MatchesSQL returns the expression that reads StoredMatches for the row of table that has the
-// given alias. key is the table's primary key. If the table lacks the column, its name refers to
-// the enclosing query, and the result is an empty string.
-func MatchesSQL(table, alias, key string) string {
-	return `(select (select matches from ` + table + ` same where same.` + key + ` = ` + alias + `.` + key + `) from (select '' as matches) absent)`
-}
-
-// ToWrite returns the value that a relay must store in its own row, or "" if there is none.
-func (s StoredMatches) ToWrite(p store.JoinParams) string {
-	if s.Valid {
-		return ""
-	}
+// StoredMatches returns the value of the column matches in a relay's row. It is a JSON object with
+// the match expression of each destination, or "" if no destination has one.
+func StoredMatches(p store.JoinParams) string {
 	matches := map[string]string{}
 	for _, d := range p.Destinations {
 		if d.Match != nil {
@@ -40,13 +23,13 @@ func (s StoredMatches) ToWrite(p store.JoinParams) string {
 	return string(text)
 }
 
-// AddTo adds the matches of another relay to a renewal. serving is as in store.RelayMatch.
-func (s StoredMatches) AddTo(r *store.Renewal, serving bool) error {
-	if s.String == "" {
+// AddMatches adds the StoredMatches of another relay to a renewal. serving is as in store.RelayMatch.
+func AddMatches(r *store.Renewal, stored string, serving bool) error {
+	if stored == "" {
 		return nil
 	}
 	var matches map[string]string
-	if err := json.Unmarshal([]byte(s.String), &matches); err != nil {
+	if err := json.Unmarshal([]byte(stored), &matches); err != nil {
 		return fmt.Errorf("decode the matches of another relay: %w", err)
 	}
 	for destination, match := range matches {

@@ -19,8 +19,7 @@ import (
 type Conn = override.Conn
 
 // Table accesses the delivery records of one table of events. Roles can lack
-// privileges on it, and a rollback to an early release can drop it. Set the
-// exported fields before the first use. It is safe for concurrent use.
+// privileges on it. Set the exported fields before the first use. It is safe for concurrent use.
 type Table struct {
 	Dialect outrider.Dialect
 	// Name is the table of records.

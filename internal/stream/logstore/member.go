@@ -70,11 +70,6 @@ func (b *member) renew(ctx context.Context, leases []store.Lease) (r store.Renew
 		}
 	}
 	s, err := b.readState(ctx, leases)
-	if err == nil && s.matchesToWrite != "" {
-		err = b.db.sendControl(ctx, func(t *tx) error {
-			return t.queue(`update {relays} set matches = ? where {lock} = ?`, s.matchesToWrite, b.id)
-		})
-	}
 	if err != nil || s.remaining >= 2*b.params.TTL.Microseconds()/3 {
 		return s.renewal, s.epochs, err
 	}
@@ -93,8 +88,6 @@ type memberState struct {
 	// if that row is missing, or names another server.
 	remaining int64
 	locked    bool // the relay's row names this server, and its lock is taken
-
-	matchesToWrite string
 }
 
 // readState takes one round trip, on the connection of the relay's lock if it has one.
@@ -121,17 +114,16 @@ func (b *member) queryState(ctx context.Context, from *reader, leases []store.Le
 	var remaining []int64
 	err = from.query(ctx, func(r *sql.Rows) (bool, error) {
 		var now, lease, epoch, expires int64
-		var matches storekit.StoredMatches
+		var matches string
 		relay, err := b.scan(r, &matches, &now, &lease, &epoch, &expires)
 		if err == nil && relay.id != b.id && relay.expires > now {
-			err = matches.AddTo(&s.renewal, !relay.disconnected)
+			err = storekit.AddMatches(&s.renewal, matches, !relay.disconnected)
 		}
 		switch {
 		case err != nil:
 			return false, err
 		case relay.id == b.id:
 			s.epochs[lease], s.locked = epoch, !relay.disconnected && !relay.elsewhere
-			s.matchesToWrite = matches.ToWrite(b.params)
 			if slices.ContainsFunc(leases, func(l store.Lease) bool { return l.ID == lease && l.Epoch == epoch }) {
 				relay.expires = min(relay.expires, expires)
 			}
@@ -146,7 +138,7 @@ func (b *member) queryState(ctx context.Context, from *reader, leases []store.Le
 			s.renewal.Count(destinations)
 		}
 		return true, nil
-	}, `select `+relayColumns+`, `+storekit.MatchesSQL(`{relays}`, `m`, `{lock}`)+`, ?, coalesce(l.lease, 0), coalesce(l.epoch, 0), coalesce(l.expires_at, 0)
+	}, `select `+relayColumns+`, coalesce(m.matches, ''), ?, coalesce(l.lease, 0), coalesce(l.epoch, 0), coalesce(l.expires_at, 0)
 		from {relays} m left join {leases} l on l.owner_lock = {lock} and {lock} = ?`, clock, b.id)
 	if len(remaining) > 0 {
 		s.remaining = slices.Min(remaining)
@@ -164,10 +156,10 @@ func (b *member) extend(ctx context.Context, leases []store.Lease) error {
 			}
 		}
 		return t.queue(`
-			insert into {relays} ({lock}, relay, destinations, seen_at, expires_at, grace {mysql , server})
-			values (?, ?, ?, ?, ?, ? {mysql , `+mysqlServer+`})
+			insert into {relays} ({lock}, relay, destinations, matches, seen_at, expires_at, grace {mysql , server})
+			values (?, ?, ?, ?, ?, ?, ? {mysql , `+mysqlServer+`})
 			{upsert lock} seen_at = {new seen_at}, expires_at = {new expires_at} {mysql , server = values(server)}`,
-			b.id, b.name, b.destinations, t.after(0), until, b.params.Grace.Microseconds())
+			b.id, b.name, b.destinations, storekit.StoredMatches(b.params), t.after(0), until, b.params.Grace.Microseconds())
 	})
 }
 

@@ -63,8 +63,8 @@ func (h *heartbeat) renew(ctx context.Context) (r store.Renewal, epochs map[int6
 	if err != nil {
 		return r, nil, err
 	}
-	if claims := h.claimsToRefresh(); len(claims) > 0 || s.matchesToWrite != "" || s.remaining < 2*h.params.TTL.Microseconds()/3 {
-		if err := h.write(ctx, claims, s.matchesToWrite); err != nil {
+	if claims := h.claimsToRefresh(); len(claims) > 0 || s.remaining < 2*h.params.TTL.Microseconds()/3 {
+		if err := h.write(ctx, claims); err != nil {
 			return r, nil, err
 		}
 		if s, err = h.read(ctx); err != nil { // a lease may have been taken over before the write
@@ -76,10 +76,9 @@ func (h *heartbeat) renew(ctx context.Context) (r store.Renewal, epochs map[int6
 
 // relayState is what a renewal reads.
 type relayState struct {
-	remaining      int64 // microseconds until the relay's row expires; 0 if it is not valid
-	renewal        store.Renewal
-	epochs         map[int64]int64 // of the relay's leases
-	matchesToWrite string
+	remaining int64 // microseconds until the relay's row expires; 0 if it is not valid
+	renewal   store.Renewal
+	epochs    map[int64]int64 // of the relay's leases
 }
 
 // read takes the relay's lock if necessary, and reads its state in the same statement. The caller holds mu.
@@ -101,7 +100,7 @@ func (h *heartbeat) read(ctx context.Context) (s relayState, err error) {
 	err = o.DB.On(dbserver.Trust(ctx, h.params.TTL), h.conn).Rows(func(rows *sql.Rows) error {
 		var relay, serves, lease, epoch sql.NullInt64
 		var disconnected sql.NullBool
-		var matches storekit.StoredMatches
+		var matches sql.NullString
 		if err := rows.Scan(new(sql.NullBool), &s.remaining, &relay, &serves, &disconnected, &matches, &lease, &epoch); err != nil {
 			return err
 		}
@@ -114,7 +113,6 @@ func (h *heartbeat) read(ctx context.Context) (s relayState, err error) {
 		seen[relay.Int64] = true
 		switch {
 		case relay.Int64 == h.relay:
-			s.matchesToWrite = matches.ToWrite(h.params)
 			return nil
 		case disconnected.Bool:
 		case serves.Int64 > 0: // the table has only one destination
@@ -122,31 +120,24 @@ func (h *heartbeat) read(ctx context.Context) (s relayState, err error) {
 		default:
 			s.renewal.Count(nil)
 		}
-		return matches.AddTo(&s.renewal, !disconnected.Bool)
+		return storekit.AddMatches(&s.renewal, matches.String, !disconnected.Bool)
 	}, `select (`+lock+`),
 			coalesce((select expires_at - `+o.Now()+` from {relays} where relay = ? and gone_at = 0 and server = `+o.Relays.Server+`), 0),
-			live.relay, live.serves, live.disconnected, live.stored_matches, l.lease, l.epoch
+			live.relay, live.serves, live.disconnected, live.matches, l.lease, l.epoch
 		from (select 1 as one) always
-		left join (select relay, serves, case when relay = ? then false else `+o.Relays.Disconnected+` end as disconnected,
-				`+storekit.MatchesSQL(`{relays}`, `r`, `relay`)+` as stored_matches
+		left join (select relay, serves, case when relay = ? then false else `+o.Relays.Disconnected+` end as disconnected, matches
 			from {relays} r where source = ? and (relay = ? or expires_at > `+o.Now()+`)) live on true
 		left join {leases} l on l.source = ? and l.owner = ?`,
 		append(args, h.relay, h.relay, o.Source, h.relay, o.Source, h.relay)...)
 	return s, err
 }
 
-// write extends the relay's row and refreshes claims, in one round trip. It also stores matches, unless
-// that is empty. The caller holds mu.
-func (h *heartbeat) write(ctx context.Context, claims []claimChunk, matches string) error {
+// write extends the relay's row and refreshes claims, in one round trip. The caller holds mu.
+func (h *heartbeat) write(ctx context.Context, claims []claimChunk) error {
 	db := h.o.DB.DB
 	statements := func(t *sqldb.Tx) error {
 		if err := h.extend(t); err != nil {
 			return err
-		}
-		if matches != "" {
-			if _, err := t.Exec(`update {relays} set matches = ? where relay = ?`, matches, h.relay); err != nil {
-				return err
-			}
 		}
 		return h.refreshClaims(t, claims)
 	}
@@ -201,13 +192,14 @@ func (h *heartbeat) disconnect() {
 // extend writes the relay's row with a full TTL. It does not need mu. The name is only displayed,
 // so it can be truncated.
 func (h *heartbeat) extend(t *sqldb.Tx) error {
-	query := `insert into {relays} (relay, source, name, serves, server, seen_at, expires_at, gone_at)
-		select cast(? as ` + t.Bigint() + `), ?, ?, ?, ` + h.o.Relays.Server + `, ` + t.Now() + `, ` + t.Now() + ` + ?, 0`
+	query := `insert into {relays} (relay, source, name, serves, matches, server, seen_at, expires_at, gone_at)
+		select cast(? as ` + t.Bigint() + `), ?, ?, ?, ?, ` + h.o.Relays.Server + `, ` + t.Now() + `, ` + t.Now() + ` + ?, 0`
 	if t.Kind() == outrider.SQLite {
 		query += ` where true` // otherwise ON would be parsed as part of the SELECT
 	}
 	_, err := t.Exec(query+t.Upsert(`relay`, `server`, `seen_at`, `expires_at`, `gone_at`),
-		h.relay, h.o.Source, state.Truncate(store.CutText(h.params.Relay), 255), len(h.params.Destinations), h.params.TTL.Microseconds())
+		h.relay, h.o.Source, state.Truncate(store.CutText(h.params.Relay), 255), len(h.params.Destinations),
+		storekit.StoredMatches(h.params), h.params.TTL.Microseconds())
 	return err
 }
 
