@@ -61,7 +61,7 @@ func memberCounts(p *store.BatchProgress) (counts []string) {
 	return counts
 }
 
-// Batch returns a batch with its progress, or ErrNotFound. Without the migration or the privilege, the error is ErrConflict.
+// Batch returns a batch with its progress, or ErrNotFound. For an adopted table or without the privilege, the error is ErrConflict.
 func (q *Queries) Batch(ctx context.Context, r BatchRequest) (_ Batch, err error) {
 	batches := q.cfg.optional.batchOperator
 	switch {

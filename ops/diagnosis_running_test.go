@@ -82,14 +82,13 @@ func TestLongRunningTaskThatCannotBeCanceled(t *testing.T) {
 		claimed       time.Duration
 		want, because string
 	}{
-		"without the migration": {rowstore.OutboxTasks, 0, unknownStart, ""},
-		"with claimed_by":       {adopted("claimed_by"), 10 * time.Minute, unknownStart, ""},
-		"without claimed_by":    {adopted(""), 10 * time.Minute, "warning: task 1 of type mail was claimed 10m", "task-running-long"},
+		"claimed before the migration": {rowstore.OutboxTasks, 0, unknownStart, ""},
+		"with claimed_by":              {adopted("claimed_by"), 10 * time.Minute, unknownStart, ""},
+		"without claimed_by":           {adopted(""), 10 * time.Minute, "warning: task 1 of type mail was claimed 10m", "task-running-long"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := openDatabase(t, "sqlite")
-			_, err := migrate.Up(f.Context(), f.db, migrate.Options{Dialect: f.dialect, Set: migrate.Tasks, To: 1})
-			f.check(err)
+			f.migrate(migrate.Tasks)
 			f.migrate(migrate.Rows)
 			f.exec(`create table jobs (id integer primary key, task_type text, payload text, status text, attempts integer, created_at integer, claimed_by text, claimed_at integer)`)
 			s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, c.table)

@@ -149,37 +149,30 @@ func TestCancelSelectionOfRunningTasks(t *testing.T) {
 	})
 }
 
-func TestTasksWithoutTheSteeringColumns(t *testing.T) {
+func TestTasksOfAnAdoptedTable(t *testing.T) {
 	t.Parallel()
-	for table, refusal := range map[string]string{"outbox_tasks": "needs a migration", "jobs": "an adopted table cannot store"} {
-		t.Run(table, func(t *testing.T) {
-			f, mapping := openDatabase(t, "sqlite"), rowstore.OutboxTasks
-			_, err := migrate.Up(f.Context(), f.db, migrate.Options{Dialect: f.dialect, Set: migrate.Tasks, To: 1})
-			f.check(err)
-			if table == "jobs" {
-				f.migrate(migrate.Rows)
-				f.exec(`create table jobs (id integer primary key, task_type text, payload text, status text, attempts integer, result text, claimed_by text, claimed_at integer)`)
-				mapping = rowstore.Table{Name: table, Type: "task_type", Payload: "payload", Unordered: true, Workers: true, Unit: "us", Attempts: "attempts",
-					Result: "result", ClaimedBy: "claimed_by", ClaimedAt: "claimed_at", Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED", Discarded: "DISCARDED"}}
-			}
-			s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, mapping)
-			f.check(err)
-			f.Cleanup(func() { s.Close() })
-			b := withoutWorker(f, table, store.SQLStore(s))
-			now := f.taskTime(time.Now())
-			f.exec(`insert into ` + table + ` (task_type, status, attempts, result, claimed_by, claimed_at)
-				values ('mail', 'RUNNING', 1, null, 'c1', ` + now + `), ('mail', 'DONE', 0, 'sent', 'c2', ` + now + `)`)
+	f := openDatabase(t, "sqlite")
+	f.migrate(migrate.Rows)
+	f.exec(`create table jobs (id integer primary key, task_type text, payload text, status text, attempts integer, result text, claimed_by text, claimed_at integer)`)
+	mapping := rowstore.Table{Name: "jobs", Type: "task_type", Payload: "payload", Unordered: true, Workers: true, Unit: "us", Attempts: "attempts",
+		Result: "result", ClaimedBy: "claimed_by", ClaimedAt: "claimed_at", Status: &rowstore.Status{Publishing: "RUNNING", Published: "DONE", Failed: "FAILED", Discarded: "DISCARDED"}}
+	s, err := sqlitestore.OpenTable(f.Context(), sqlitestore.Config{Path: f.dsn}, mapping)
+	f.check(err)
+	f.Cleanup(func() { s.Close() })
+	b := withoutWorker(f, "jobs", store.SQLStore(s))
+	now := f.taskTime(time.Now())
+	f.exec(`insert into jobs (task_type, status, attempts, result, claimed_by, claimed_at)
+		values ('mail', 'RUNNING', 1, null, 'c1', ` + now + `), ('mail', 'DONE', 0, 'sent', 'c2', ` + now + `)`)
 
-			running, done := b.task("1"), b.task("2")
-			attempt := map[string]int{"outbox_tasks": 1, "jobs": 2}[table] // the adopted table counts failures
-			equal(f, "the running task", fmt.Sprint(running.State, running.Attempt, running.ClaimedBy, running.ClaimedAt.IsZero()), fmt.Sprint("Running", attempt, "c1", false))
-			equal(f, "the completed task", fmt.Sprint(done.Attempt, done.Result), "1sent")
-			_, err = b.skip("1")
-			b.wantError(err, ops.ErrConflict, refusal)
-			_, err = b.service.Preview(f.Context(), bulkRequester, ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "state:running"})
-			b.wantError(err, ops.ErrConflict, refusal)
-		})
-	}
+	running, done := b.task("1"), b.task("2")
+	const attempt = 2 // The table counts failures.
+	equal(f, "the running task", fmt.Sprint(running.State, running.Attempt, running.ClaimedBy, running.ClaimedAt.IsZero()), fmt.Sprint("Running", attempt, "c1", false))
+	equal(f, "the completed task", fmt.Sprint(done.Attempt, done.Result), "1sent")
+	const refusal = "an adopted table cannot store"
+	_, err = b.skip("1")
+	b.wantError(err, ops.ErrConflict, refusal)
+	_, err = b.service.Preview(f.Context(), bulkRequester, ops.PreviewRequest{Verb: ops.VerbDiscard, Where: "state:running"})
+	b.wantError(err, ops.ErrConflict, refusal)
 }
 
 func TestErasureRemovesTheErrorsOfAttempts(t *testing.T) {

@@ -163,7 +163,7 @@ func TestBatchRefusals(t *testing.T) {
 		}
 		k.cancelBatch(true, "up")
 		k.expectBatch("up", outrider.BatchStatus{State: outrider.BatchCanceled, Total: 1, Canceled: 1})
-		k.migrateTo(1)
+		k.db.revertTo(k, 3)
 		if _, _, err := k.outbox.FindBatch(k.Context(), k.db.DB, "up"); !strings.Contains(fmt.Sprint(err), "outrider migrate up --set tasks") {
 			k.Fatalf("without the migration: %v", err)
 		}

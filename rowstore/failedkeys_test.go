@@ -1,12 +1,14 @@
 package rowstore_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -80,22 +82,14 @@ func (k keyedTasks) cancel(want bool, key string) {
 	}
 }
 
-// migrateTo reverts a number of migrations, counting back from batches, or applies all.
-func (k keyedTasks) migrateTo(behind int) {
-	k.Helper()
-	options := migrate.Options{Dialect: k.db.dialect, Set: migrate.Tasks}
-	batches := 4
-	if k.db.dialect == outrider.MySQL {
-		batches = 5
+// revertTo reverts the task migrations that follow a version. MySQL's versions are one higher, because it has an extra migration.
+func (db *database) revertTo(t testing.TB, version int) {
+	t.Helper()
+	if db.dialect == outrider.MySQL {
+		version++
 	}
-	var err error
-	if behind > 0 {
-		options.To = batches - behind
-		_, err = migrate.Down(k.Context(), k.db.DB, options)
-	} else {
-		_, err = migrate.Up(k.Context(), k.db.DB, options)
-	}
-	noError(k.T, err)
+	_, err := migrate.Down(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Tasks, To: version})
+	noError(t, err)
 }
 
 func TestFailedTaskFreesItsKey(t *testing.T) {
@@ -186,11 +180,10 @@ func TestPreviewLeavesOutSupersededTasks(t *testing.T) {
 func TestMigrationFreesTheKeysOfFailedTasks(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
 		k.fail("a")
-		k.migrateTo(2)
-		k.add(0, "a")
-		k.expectFound("a", outrider.TaskFailed)
-		k.expectFound("b", "")
-		k.migrateTo(0)
+		k.db.revertTo(k, 2)
+		k.db.expectColumn(k.T, `select unique_key from outbox_tasks`, "a")
+		_, err := migrate.Up(k.Context(), k.db.DB, migrate.Options{Dialect: k.db.dialect, Set: migrate.Tasks})
+		noError(k.T, err)
 		k.expectFound("a", outrider.TaskFailed)
 		k.add(1, "a")
 	})
@@ -202,6 +195,37 @@ func TestWorkerFreesTheKeysThatAnUninformedWorkerLeft(t *testing.T) {
 		k.add(0, "a")
 		take(k.T, k.worker, "charge")
 		k.add(1, "a")
+	})
+}
+
+// A worker of release 0.10.0 can fail a task after the first sweep has found nothing.
+func TestWorkerFreesAKeyThatIsLeftAfterItsStart(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		take(k.T, k.worker, "charge")
+		k.db.exec(k, `insert into outbox_tasks (task_type, unique_key, status) values ('charge', 'a', 'FAILED')`)
+		testkit.Eventually(k.T, func() error {
+			take(k.T, k.worker, "charge")
+			if k.db.text(k.T, `select count(failed_key) from outbox_tasks`) != "1" {
+				return errors.New("the failed task still holds its key")
+			}
+			return nil
+		})
+		k.add(1, "a")
+	})
+}
+
+func TestOlderTaskTableIsRefused(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		for version := 3; version > 0; version-- {
+			k.db.revertTo(k, version)
+			_, err := k.db.openTable(rowstore.OutboxTasks)
+			_, directErr := rowstore.Open(k.Context(), rowstore.Config{Dialect: k.db.dialect, Pool: k.db.DB, Aside: k.db.DB, Errors: unclassified{}, Table: rowstore.OutboxTasks})
+			for _, err := range []error{err, directErr} {
+				if !errors.Is(err, migrate.ErrOlder) || !strings.Contains(outrider.Hint(err), "outrider migrate up") {
+					k.Errorf("opening version %d returned %v", version, err)
+				}
+			}
+		}
 	})
 }
 
@@ -225,13 +249,6 @@ func TestResultIsStoredWholeOrMarked(t *testing.T) {
 		}
 		if s := complete("too large", "x"+largest); !s.ResultTruncated || len(s.Result) > 1<<20 || !strings.HasSuffix(s.Result, "😀"+outrider.TruncatedMark) {
 			k.Errorf("a result over the limit is stored with %d bytes, and truncated is %v", len(s.Result), s.ResultTruncated)
-		}
-
-		k.migrateTo(2)
-		k.worker = k.db.tasks(k, rowstore.OutboxTasks, time.Hour)
-		s := complete("before the migration", strings.Repeat("x", 3015))
-		if short := k.db.dialect == outrider.MySQL; s.ResultTruncated != short || len(s.Result) != map[bool]int{true: 1000, false: 3015}[short] {
-			k.Errorf("before the migration, %d bytes are stored, and truncated is %v", len(s.Result), s.ResultTruncated)
 		}
 	})
 }

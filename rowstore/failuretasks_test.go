@@ -1,12 +1,10 @@
 package rowstore_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
@@ -85,13 +83,8 @@ func TestNoFailureTaskForCanceledOrReplacedTask(t *testing.T) {
 	})
 }
 
-func TestFailureHandlersNeedTheMigration(t *testing.T) {
+func TestOutboxTasksSupportsFailureHandlers(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
 		noError(k.T, k.worker.CheckFailureHandlers(k.Context()))
-		k.migrateTo(1)
-		err := k.db.tasks(k.T, rowstore.OutboxTasks, 0).CheckFailureHandlers(k.Context())
-		if !strings.Contains(outrider.Hint(err), "outrider migrate up --set tasks") {
-			k.Fatalf("got %v", err)
-		}
 	})
 }

@@ -29,7 +29,8 @@ func (s *Store) EndBatch(ctx context.Context, name string, admit func(store.Batc
 	return s.operator.EndBatch(ctx, name, admit, record)
 }
 
-// CheckFailureHandlers returns errors.ErrUnsupported, with a hint, if the migration or the privileges for failure handlers are missing. It changes nothing.
+// CheckFailureHandlers returns errors.ErrUnsupported, with a hint, if the table is adopted or the
+// privileges for failure handlers are missing. It changes nothing.
 func (s *Store) CheckFailureHandlers(ctx context.Context) error {
 	return s.outbox.Batches.CheckFailureHandlers(ctx)
 }

@@ -285,6 +285,37 @@ func TestRequeuedRowIsLoggedWithoutFingerprints(t *testing.T) {
 	}, "Postgres", "MySQL", "SQLite")
 }
 
+func TestRunningRelayFollowsTheFingerprintMigration(t *testing.T) {
+	t.Parallel()
+	onEveryDatabase(t, func(t *testing.T, db *database) {
+		u := newUpserts(t, db, "prices", 2)
+		s := db.open(t, u.table)
+		relays(t, s, u.sink)
+		awaitSettled(t, s)
+		// Each round requeues a row too, which makes the relay read the earlier fingerprints.
+		deliver := func(item string) {
+			t.Helper()
+			db.exec(t, `update prices set sent_at = null, payload = '`+item+`' where id = 1`)
+			db.exec(t, `insert into prices (item, payload, since) values ('`+item+`', 'first', '2026-01-01 00:00:00')`)
+			awaitSettled(t, s)
+			noError(t, s.(store.Maintainer).Maintain(t.Context()))
+			if unsent := db.text(t, `select count(*) from prices where sent_at is null`); unsent != "0" {
+				t.Fatalf("%s: %s rows were not delivered", item, unsent)
+			}
+		}
+
+		db.withoutFingerprints(t)
+		deliver("reverted")
+		_, err := migrate.Up(t.Context(), db.DB, migrate.Options{Dialect: db.dialect, Set: migrate.Rows})
+		noError(t, err)
+		deliver("applied")
+		deliver("noticed")
+		if db.text(t, `select count(fingerprints) from outbox_row_deliveries`) == "0" {
+			t.Error("the relay has stored no fingerprints since the migration")
+		}
+	}, "Postgres", "MySQL", "SQLite")
+}
+
 func TestRequeuedRowThatIsFilteredOutIsNotConfirmed(t *testing.T) {
 	t.Parallel()
 	onEveryDatabase(t, func(t *testing.T, db *database) {

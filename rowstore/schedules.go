@@ -25,7 +25,7 @@ func (q *Tasks) RunSchedules(ctx context.Context, p store.ScheduleParams) (store
 	return q.schedules.RunSchedules(ctx, p)
 }
 
-// CheckSchedules returns an error with a hint if the table is adopted, or if the migration or the
+// CheckSchedules returns an error with a hint if the table is adopted, or if the
 // privileges for recurring tasks are missing. It changes nothing.
 func (s *Store) CheckSchedules(ctx context.Context) error { return schedules.Check(ctx, s.outbox) }
 

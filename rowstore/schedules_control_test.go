@@ -179,8 +179,10 @@ func TestScheduleSpellings(t *testing.T) {
 			}
 		}
 		run("0 0 */24 29 2 *")
+		// The application's row keeps its spelling.
+		rules := map[string]string{"off": "off", "step": "0 0 */24 29 2 * (UTC)", "declared": "0 0 0 29 2 * (UTC)"}
 		for name, s := range status() {
-			if off := name == "off"; s.Off != off || s.NextAt.IsZero() != off || s.Problem != "" || !off && s.Rule != "0 0 0 29 2 * (UTC)" {
+			if off := name == "off"; s.Off != off || s.NextAt.IsZero() != off || s.Problem != "" || s.Rule != rules[name] {
 				t.Errorf("got %+v", s)
 			}
 		}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -346,38 +345,6 @@ func TestScheduleWithJSONPayloadColumn(t *testing.T) {
 	if got := db.text(t, `select payload->>'n' from outbox_tasks where task_type = 'a'`); got != "1" {
 		t.Errorf("the payload has n = %s", got)
 	}
-}
-
-func TestSchedulesWaitForTheMigration(t *testing.T) {
-	t.Parallel()
-	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
-		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
-		before := options
-		if before.To = 1; db.dialect == outrider.MySQL {
-			before.To = 2
-		}
-		if _, err := migrate.Down(t.Context(), db.DB, before); err != nil {
-			t.Fatal(err)
-		}
-		q, p := db.tasks(t, rowstore.OutboxTasks, time.Hour), declare(store.Schedule{Name: "a", Type: "a", Every: decade})
-		runSchedules(t, q, store.ScheduleParams{}, 0)
-		runSchedules(t, q, declare(store.Schedule{Name: "off", Type: "a", Cron: "-"}), 0)
-		if got := db.scheduleStatus(t)(); len(got) != 0 {
-			t.Errorf("status: %+v", got)
-		}
-		if _, err := q.RunSchedules(t.Context(), p); !strings.Contains(outrider.Hint(err), "migrate up") {
-			t.Fatalf("got %v, want the advice to migrate", err)
-		}
-		if _, err := migrate.Up(t.Context(), db.DB, options); err != nil {
-			t.Fatal(err)
-		}
-		testkit.Eventually(t, func() error {
-			_, err := q.RunSchedules(t.Context(), p)
-			return err
-		})
-		db.makeDue(t, 1)
-		runSchedules(t, q, p, 1)
-	})
 }
 
 func TestSchedulesWaitForPrivileges(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
+	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore/internal/delivery"
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
 	"github.com/outrider-dev/outrider/rowstore/internal/maintenance"
@@ -70,6 +71,11 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	m, err := mapping.Compile(ctx, db, spec)
 	if err != nil {
 		return nil, err
+	}
+	if m.NativeTasks && m.Columns[state.FailureColumn] == nil { // The caller has not checked the version of the table.
+		if err := migrate.Check(ctx, cfg.Pool, migrate.Options{Dialect: cfg.Dialect, Set: migrate.Tasks}); err != nil {
+			return nil, fmt.Errorf("rowstore: %w", err)
+		}
 	}
 	m.ConfiguredName = cfg.Table.Name
 	m.FollowIndexes(db)

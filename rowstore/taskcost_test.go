@@ -50,7 +50,7 @@ func TestDebtOfAnUnknownRateIsNotConverted(t *testing.T) {
 		db.exec(t, `insert into outbox_tasks (task_type) values ('a'), ('a')`)
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
 		expectLimited(t, q, costing(1), "1", "")
-		db.exec(t, `delete from outbox_task_rates where source like 'cost charges%'`) // a worker of 0.9.0 writes none
+		db.exec(t, `delete from outbox_task_rates where source like 'cost charges%'`) // A debt from before release 0.10.0 has no charge.
 		expectLimited(t, q, costing(100), "", store.LimitCost)
 		db.expectDebt(t, 10*time.Minute)
 		_, err := db.open(t, rowstore.OutboxTasks).(store.Operator).Retry(t.Context(), store.Target{ID: "2"})

@@ -218,30 +218,6 @@ func TestAdoptedTableRefusesGroupConcurrency(t *testing.T) {
 	}, "SQLite")
 }
 
-func TestWorkerFollowsTheMigration(t *testing.T) {
-	onAllTasks(t, func(t *testing.T, db *database) {
-		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
-		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
-		db.addGrouped(t, 0, "- -")
-		running := take(t, q)
-
-		options.To = db.versionBeforeSteering()
-		_, err := migrate.Down(t.Context(), db.DB, options)
-		noError(t, err)
-		done := store.Outcome{State: store.Published, Attempts: 1}
-		if q.End(t.Context(), running, done) != nil { // a worker repeats the call
-			noError(t, q.End(t.Context(), running, done))
-		}
-		expectRows(t, claimAll(t, q, 5, 1), "2")
-
-		options.To = 0
-		_, err = migrate.Up(t.Context(), db.DB, options)
-		noError(t, err)
-		db.addGrouped(t, 0, "a a")
-		expectRows(t, claimAll(t, q, 5, 1), "3")
-	})
-}
-
 // A claim reads neither the scheduled tasks nor a backlog, in either index range.
 func TestPlansOfGroups(t *testing.T) {
 	t.Parallel()
@@ -293,12 +269,4 @@ func TestTrailingSpacesDoNotDistinguishGroups(t *testing.T) {
 		}
 		db.expectColumn(t, `select distinct attempts from outbox_tasks`, "1")
 	})
-}
-
-// versionBeforeSteering returns the last version of the set Tasks without groups and priorities.
-func (db *database) versionBeforeSteering() int {
-	if db.dialect == outrider.MySQL {
-		return 2
-	}
-	return 1
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -28,21 +27,14 @@ type taskBacklog struct {
 func onBacklogs(t *testing.T, f func(b *taskBacklog)) {
 	t.Helper()
 	type variant struct {
-		steering        bool
 		taskType, group string
 		size            int
 	}
-	variants := []variant{{true, "sync", "", 3}, {true, "", "a", 1}, {false, "", "", 1}}
-	variants = testkit.Form(variants, append([]variant{{true, "", "", 1}, {true, "sync", "a", 3}}, append(variants, variant{false, "sync", "", 3})...))
+	variants := []variant{{"sync", "", 3}, {"", "a", 1}}
+	variants = testkit.Form(variants, append([]variant{{"", "", 1}, {"sync", "a", 3}}, variants...))
 	onAllTasks(t, func(t *testing.T, db *database) {
-		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
-		options.To = db.versionBeforeSteering()
 		for _, v := range variants {
 			db.exec(t, `delete from outbox_tasks`)
-			if !v.steering {
-				_, err := migrate.Down(t.Context(), db.DB, options)
-				noError(t, err)
-			}
 			t.Run(fmt.Sprintf("%+v", v), func(t *testing.T) {
 				f(&taskBacklog{db, t, db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: v.taskType}, v.size, v.group, time.Hour})
 			})

@@ -6,7 +6,6 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -154,25 +153,17 @@ func TestClaimRecordsSuccesses(t *testing.T) {
 	})
 }
 
-func TestTypesTakeTurnsWithAndWithoutSteering(t *testing.T) {
+func TestTypesTakeTurnsBeforeAClaimIsRecovered(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
-		options := migrate.Options{Dialect: db.dialect, Set: migrate.Tasks}
-		state, err := migrate.Versions(t.Context(), db.DB, options)
-		noError(t, err)
-		for _, options.To = range []int{state.Newest, db.versionBeforeSteering()} {
-			_, err = migrate.Down(t.Context(), db.DB, options)
-			noError(t, err)
-			db.exec(t, `delete from outbox_tasks`)
-			db.exec(t, `insert into outbox_tasks (task_type) values ('a'), ('a'), ('a'), ('b'), ('b'), ('c')`)
-			q, order := db.tasks(t, rowstore.OutboxTasks, 0), ""
-			for x := take(t, q); x != nil; x = take(t, q) {
-				order += x.Type
-			}
-			db.expireClaims(t)
-			if recovered := take(t, q); order != "abcaba" || recovered == nil || !recovered.Again {
-				t.Errorf("at version %d, the order is %s, and then %+v", options.To, order, recovered)
-			}
+		db.exec(t, `insert into outbox_tasks (task_type) values ('a'), ('a'), ('a'), ('b'), ('b'), ('c')`)
+		q, order := db.tasks(t, rowstore.OutboxTasks, 0), ""
+		for x := take(t, q); x != nil; x = take(t, q) {
+			order += x.Type
+		}
+		db.expireClaims(t)
+		if recovered := take(t, q); order != "abcaba" || recovered == nil || !recovered.Again {
+			t.Errorf("the order is %s, and then %+v", order, recovered)
 		}
 	})
 }

@@ -10,11 +10,11 @@ import (
 
 // BatchOperator is a SQLStore that shows batches of tasks to operators. Package rowstore implements it.
 type BatchOperator interface {
-	// FindBatch returns a batch with its progress, or ErrUnknownBatch. If the table lacks the migration
-	// or the role a privilege, the error is errors.ErrUnsupported, and its hint names the command.
+	// FindBatch returns a batch with its progress, or ErrUnknownBatch. If the table is adopted or
+	// the role lacks a privilege, the error is errors.ErrUnsupported, with a hint.
 	FindBatch(ctx context.Context, name string) (Batch, error)
 	// BatchBefore returns the name of the batch in whose row a task still waits. It returns "" if
-	// there is none, and if the batches cannot be read for lack of the migration or a privilege.
+	// there is none, and if the batches cannot be read for lack of a privilege.
 	BatchBefore(ctx context.Context, taskID string) (string, error)
 	// UnendedBatches returns up to 10,000 batches that have not ended, without their progress. more
 	// reports that there are others. A missing privilege is an error only if a task is in a batch.

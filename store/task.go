@@ -78,7 +78,7 @@ type Tasks interface {
 
 	// RunSchedules records the caller's declarations, and enqueues the occurrences that are due. It requires
 	// TaskFeatures.Native. Each occurrence is enqueued once, also with concurrent callers and after an error, unless
-	// an operator has paused its schedule. Without a declaration other than "-", a missing migration or privilege is
+	// an operator has paused its schedule. Without a declaration other than "-", a missing privilege is
 	// not an error. The result is valid also with an error.
 	RunSchedules(ctx context.Context, p ScheduleParams) (ScheduleResult, error)
 

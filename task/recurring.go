@@ -20,7 +20,7 @@ const pruneDelay = 5 * time.Minute
 const schedulePoll = 3 * time.Second
 
 // Schedule is the rule of a recurring task. Set either Cron or Every. The schedule is named after
-// its task type, and needs the table outbox_tasks with all its migrations.
+// its task type, and needs the table outbox_tasks.
 //
 // Each occurrence is enqueued once, however many workers declare the schedule. The task has no
 // payload, and its header store.HeaderScheduledAt holds the time of the occurrence. Occurrences that

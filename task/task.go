@@ -51,7 +51,7 @@ type Type struct {
 	// OnFailed runs after a task of this type has become FAILED, for any cause but a cancellation. It runs as a task of its
 	// own, whose type has the suffix store.FailureSuffix, and which has the same payload and store.Task.Failure. The
 	// worker's rates, Cost and SharedConcurrency do not apply to it. An entry of Config.Types for that type sets its own limits.
-	// It requires outbox_tasks with the migration batches. Default: none.
+	// It requires the table outbox_tasks. Default: none.
 	OnFailed Handler
 
 	// Priority has a type go before those with a lower one. Those with the same take turns.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/service"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -48,7 +47,7 @@ func (d *database) batches(name string, size int, keyed bool) queue {
 	return q
 }
 
-// BenchmarkBatches compares members of batches with other tasks, and those with tasks in a table that lacks the migration.
+// BenchmarkBatches compares members of batches with other tasks.
 func BenchmarkBatches(b *testing.B) {
 	for name, dialect := range map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL} {
 		large := func(b *testing.B) *database {
@@ -57,16 +56,6 @@ func BenchmarkBatches(b *testing.B) {
 			d.backlog = 100_000
 			return d
 		}
-		b.Run(name+"/Unused", func(b *testing.B) {
-			before, options := large(b), migrate.Options{Dialect: dialect, Set: migrate.Tasks}
-			options.To = 3 // the version before batches
-			if dialect == outrider.MySQL {
-				options.To = 4
-			}
-			_, err := migrate.Down(b.Context(), before.pool, options)
-			before.check(err)
-			compareDrains(b, large(b).goHandlers("migrated"), before.goHandlers("before"))
-		})
 		for shape, size := range map[string]int{"One": million, "OfTen": 10} {
 			for keys, keyed := range map[string]bool{"Plain": false, "Keyed": true} {
 				b.Run(name+"/"+shape+"/"+keys, func(b *testing.B) {

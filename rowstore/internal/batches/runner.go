@@ -44,15 +44,15 @@ type Runner struct {
 // New returns the Runner of one worker.
 func New(o *state.Outbox) *Runner { return &Runner{o: o, after: map[string]string{}} }
 
-// CheckFailureHandlers implements store.Tasks. They need the same migration and privileges as batches.
+// CheckFailureHandlers implements store.Tasks. They need the same privileges as batches.
 func (r *Runner) CheckFailureHandlers(ctx context.Context) error {
 	return r.o.Batches.CheckFailureHandlers(ctx)
 }
 
 // End implements store.Tasks.EndBatches.
 func (r *Runner) End(ctx context.Context, names []string) (ended int, err error) {
-	if _, err := r.o.Steering.Present(ctx); err != nil || !r.o.Steering.HasBatches() {
-		return 0, err
+	if !r.o.NativeTasks {
+		return 0, nil
 	}
 	if len(names) > 0 {
 		ended, err = r.complete(ctx, names)
@@ -60,7 +60,6 @@ func (r *Runner) End(ctx context.Context, names []string) (ended int, err error)
 		ended, err = r.sweep(ctx)
 	}
 	if err != nil {
-		r.o.Steering.Forget() // the migration may have been reverted
 		err = fmt.Errorf("rowstore: end batches: %w", state.ExplainBatchDenial(r.o.DB.Explain(err)))
 	}
 	return ended, err

@@ -11,7 +11,7 @@ import (
 // EndBatch implements store.BatchOperator.
 func (p *Operator) EndBatch(ctx context.Context, name string, admit func(store.Batch) error, record func(context.Context, outrider.Execer) error) error {
 	o := p.outbox
-	if err := o.Batches.Require(ctx); err != nil {
+	if err := o.Batches.Require(); err != nil {
 		return err
 	}
 	return o.DB.Write(ctx, func(t *state.Tx) error {

@@ -15,7 +15,7 @@ const unfinishedFailureTask = `status in ('PENDING', 'FAILED')`
 // It omits a task whose failure handler is running, and a failure task that was selected with its task.
 func (op *operation) lockFailureTasks(t *state.Tx, keys []mapping.SortKey) (redriven []mapping.SortKey, obsolete []state.StoredFailureTask, err error) {
 	o := op.o
-	if !o.Steering.HasBatches() || len(keys) == 0 {
+	if !o.NativeTasks || len(keys) == 0 {
 		return keys, nil, nil
 	}
 	var failed []*mapping.Row

@@ -31,8 +31,7 @@ func (op *operation) heldTypes(ctx context.Context) (held holds, err error) {
 	if held.debts, err = o.Costs.ReadDebts(ctx, o.DB); err != nil {
 		return held, err
 	}
-	present, err := o.Steering.Present(ctx)
-	if present {
+	if o.NativeTasks {
 		held.groups, err = o.GroupHolds.ReadIfAllowed(ctx, o.DB)
 	}
 	return held, err

@@ -39,12 +39,12 @@ func (p *Operator) Apply(ctx context.Context, params store.ApplyParams, record s
 }
 
 // CheckAction implements store.RowStore.
-func (p *Operator) CheckAction(ctx context.Context, action store.Action, scheduled bool) error {
+func (p *Operator) CheckAction(_ context.Context, action store.Action, scheduled bool) error {
 	op := &operation{ApplyParams: store.ApplyParams{Action: action}, o: p.outbox}
 	if o := p.outbox; scheduled && action == store.Redrive && !o.HasWorkers() && o.AvailableAt != "" {
 		return op.checkTimeIsWritable()
 	}
-	return op.checkAction(ctx)
+	return op.checkAction()
 }
 
 // Retry implements store.Operator.
@@ -97,7 +97,7 @@ func (op *operation) prepare(ctx context.Context) (err error) {
 	if op.Destination == "" {
 		return errors.New("a destination is required")
 	}
-	if err := op.checkAction(ctx); err != nil {
+	if err := op.checkAction(); err != nil {
 		return err
 	}
 	if op.Action == store.Restore || op.Action == store.Replay {
@@ -109,11 +109,11 @@ func (op *operation) prepare(ctx context.Context) (err error) {
 }
 
 // checkAction returns errors.ErrUnsupported if the table cannot express the action for any row.
-func (op *operation) checkAction(ctx context.Context) error {
+func (op *operation) checkAction() error {
 	switch {
 	case op.Action == store.Redrive, op.Action == store.Discard:
 	case op.Action == store.RequestCancel:
-		return op.checkCancelRequests(ctx)
+		return op.o.RequireNativeTasks("the cancellation of a running task")
 	case op.Action != store.Restore && op.Action != store.Replay:
 		return fmt.Errorf("unknown action %d", op.Action)
 	case op.o.Delivered == mapping.ByDelete:
@@ -188,14 +188,7 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 	if err := o.CheckDiscard(op.AsPublished); err != nil && op.Action == store.Discard {
 		return nil, err
 	}
-	if err := o.Steering.Refresh(ctx); err != nil {
-		return nil, err
-	}
 	held, err := op.heldTypes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	clearsRequests, err := op.clearsCancelRequests(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +206,7 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		if err := op.endHolds(t, held, changed); err != nil {
 			return err
 		}
-		if clearsRequests {
+		if op.clearsCancelRequests() {
 			if err := clearCancelRequests(t, o, changed); err != nil {
 				return err
 			}
@@ -225,7 +218,6 @@ func (op *operation) run(ctx context.Context) ([]string, error) {
 		return op.record(ctx, t.Conn, o.Keys.RowIDs(changed))
 	})
 	if err != nil {
-		o.Steering.Forget()
 		return nil, err
 	}
 	for _, key := range slices.Concat(changed, op.unselected) { // a retry in place was accepted

@@ -17,7 +17,7 @@ import (
 func (in *Inspector) FindBatch(ctx context.Context, name string) (store.Batch, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	if err := in.o.Batches.Require(ctx); err != nil {
+	if err := in.o.Batches.Require(); err != nil {
 		return store.Batch{}, err
 	}
 	b, err := in.o.Batches.Find(in.o.DB.With(ctx), name)
@@ -29,8 +29,8 @@ func (in *Inspector) BatchBefore(ctx context.Context, taskID string) (name strin
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	id, _ := outrider.ParseID(taskID)
-	if _, err := in.o.Steering.Present(ctx); err != nil || id == "" || !in.o.Steering.HasBatches() {
-		return "", err
+	if id == "" || !in.o.NativeTasks {
+		return "", nil
 	}
 	err = in.o.DB.Row(ctx, []any{&name}, `select name from {batches} where `+in.o.Narrow(`task_id = `+state.TextAs(in.o.Dialect, "uuid"), `ended_at is null`)+` limit 1`, id)
 	if errors.Is(err, sql.ErrNoRows) || sqldb.IsDenied(err) {
@@ -44,16 +44,14 @@ func (in *Inspector) UnendedBatches(ctx context.Context) (batches []store.Batch,
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	o := in.o
-	if _, err := o.Steering.Present(ctx); err != nil || !o.Steering.HasBatches() {
-		return nil, false, err
+	if !o.NativeTasks {
+		return nil, false, nil
 	}
 	if batches, err = o.Batches.Unended(o.DB.With(ctx), countCap+1); sqldb.IsDenied(err) {
 		var first sql.NullString
 		if err := o.DB.Row(ctx, []any{&first}, `select min(batch) from `+o.Quoted+` where batch is not null`); err != nil || !first.Valid {
 			return nil, false, err // an application without batches does not need the privilege
 		}
-	} else if err != nil {
-		o.Steering.Forget()
 	}
 	return batches[:min(len(batches), countCap)], len(batches) > countCap, o.Batches.Explain(err)
 }
@@ -63,9 +61,6 @@ func (p *plan) addMembers(ctx context.Context) error {
 	o := p.o
 	if !o.NativeTasks {
 		return nil
-	}
-	if err := o.Batches.Require(ctx); err != nil {
-		return err
 	}
 	// No index has this order, so the server does not walk the primary key in search of the members.
 	members := mapping.Range{Table: o.ForceIndex(o.Quoted, state.BatchIndex), Where: `batch = ?`, Args: []any{p.params.Batch}, Lead: []string{`(batch <> batch)`}}

@@ -42,9 +42,7 @@ func countDestination(ctx context.Context, s *snapshot, orphans []mapping.SortKe
 		unfinished: map[mapping.SortKey]store.State{},
 		total: store.DestinationStatus{Name: s.destination, Leases: leases, FailedByType: map[string]int64{},
 			Ages: &store.BacklogAges{ByType: map[string]time.Duration{}}}}
-	if err == nil {
-		s.taskColumns.queues, err = s.o.Steering.Present(ctx)
-	}
+	s.taskColumns.queues = s.o.NativeTasks
 	if err == nil && !s.excludesAll {
 		err = c.countUnfinished(ctx)
 	}

@@ -66,13 +66,11 @@ func (in *Inspector) Show(ctx context.Context, id string) ([]store.Detail, error
 	ctx, cancel := in.limit(ctx, false)
 	defer cancel()
 	s, err := in.snapshot(ctx)
-	if err == nil {
-		s.taskColumns, err = findTaskColumns(ctx, in.o, true)
-	}
 	if err != nil {
 		return nil, in.wrap("show "+id, err)
 	}
 	o := in.o
+	s.taskColumns = findTaskColumns(o, true)
 	where, args, err := o.Named(o.DB.With(ctx), s.number, id)
 	if where == "" {
 		return nil, in.wrap("show "+id, err)

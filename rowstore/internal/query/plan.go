@@ -233,7 +233,7 @@ func (p *plan) addListed(ctx context.Context, where string) error {
 func keyCondition(o *state.Outbox, key string) (string, []any) {
 	t := o.Table
 	aggregate, args := columnEquals(t, t.AggregateID, key)
-	if len(args) == 1 && o.Steering.HasOutcomes() {
+	if len(args) == 1 && o.NativeTasks {
 		return `(` + aggregate + ` or ` + state.FailedKeyColumn + ` = ?)`, []any{args[0], args[0]}
 	}
 	if aggregate == "" || t.Key == "" || t.Unordered {

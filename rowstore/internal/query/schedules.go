@@ -12,10 +12,10 @@ import (
 )
 
 // readSchedules returns up to 1,000 schedules, with those that have a problem first. It returns
-// none if the migration or the privilege is missing.
+// none if the table is adopted or the privilege is missing.
 func readSchedules(ctx context.Context, o *state.Outbox) (schedules []store.ScheduleStatus, err error) {
-	if present, err := o.Steering.Present(ctx); !present {
-		return nil, err
+	if !o.NativeTasks {
+		return nil, nil
 	}
 	const skips = `coalesce((select k.next_at from {rates} k where k.source = ? and k.name = s.name), 0)`
 	lastTask := `s.last_task_id`
@@ -43,7 +43,6 @@ func readSchedules(ctx context.Context, o *state.Outbox) (schedules []store.Sche
 	if sqldb.IsTableDenied(err) {
 		return nil, nil
 	} else if err != nil {
-		o.Steering.Forget()
 		return nil, err
 	}
 	return schedules, nil
@@ -53,7 +52,7 @@ func scheduleStatus(r state.ScheduleRow) store.ScheduleStatus {
 	s := store.ScheduleStatus{Name: r.Name, Type: r.Type, Rule: r.Rule().String(), Off: r.Rule().Off(),
 		LastAt: timeOrZero(r.LastAt), LastTask: r.LastTask, Undeclared: r.Lapsed()}
 	switch {
-	case s.Off: // a worker of an earlier release can have recorded a problem
+	case s.Off: // It has no next occurrence, and needs no worker.
 	case r.Lapsed() && r.Due():
 		s.NextAt = timeOrZero(r.NextAt)
 		s.Problem = "no running worker declares this schedule; declare it again, or start its worker; if it is obsolete, delete its row from outbox_task_schedules"

@@ -46,9 +46,7 @@ func (in *Inspector) newSearch(ctx context.Context, p store.ScanParams) (q *sear
 			return nil, err
 		}
 	}
-	if q.snap.taskColumns, err = findTaskColumns(ctx, in.o, false); err != nil {
-		return nil, err
-	}
+	q.snap.taskColumns = findTaskColumns(in.o, false)
 	if err := q.chooseOrder(ctx); err != nil {
 		return nil, err
 	}

@@ -159,9 +159,6 @@ func (s *snapshot) entries(ctx context.Context, columns, from string, args ...an
 		rows, statuses = nil, nil
 		return o.DB.Rows(ctx, scan, `select `+columns+`, `+o.Flags.Last()+`, `+statusColumns(o.Mapping, s.taskColumns.wholeResult)+taskList+` from `+from, args...)
 	})
-	if err != nil {
-		o.Steering.Forget()
-	}
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}

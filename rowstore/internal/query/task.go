@@ -16,10 +16,9 @@ import (
 
 // taskColumns selects the columns of store.TaskDetails that a table has. The zero value selects none.
 type taskColumns struct {
-	tasks, steering, errors bool
-	batches                 bool
+	tasks, native, errors   bool
 	queues                  bool   // only the group and the priority, for entryRow.queue
-	superseded              string // the condition of state.FailedKeys, if the table has its columns
+	superseded              string // the condition of state.FailedKeys, if native is set
 	wholeResult, longResult bool   // a list has only the start of a result
 }
 
@@ -33,19 +32,18 @@ type taskRow struct {
 	superseded, isFailure, failureEnqueued   bool
 }
 
-func findTaskColumns(ctx context.Context, o *state.Outbox, whole bool) (taskColumns, error) {
-	steering, err := o.Steering.Present(ctx)
-	c := taskColumns{tasks: o.HasWorkers(), steering: steering, errors: steering && whole, wholeResult: whole, longResult: whole && o.Rows.HasLongResults()}
-	if c.batches = o.Steering.HasBatches(); o.Steering.HasOutcomes() {
+func findTaskColumns(o *state.Outbox, whole bool) taskColumns {
+	c := taskColumns{tasks: o.HasWorkers(), native: o.NativeTasks, errors: o.NativeTasks && whole, wholeResult: whole, longResult: whole && o.Rows.HasLongResults()}
+	if c.native {
 		c.superseded = o.FailedKeys.SupersededSQL()
 	}
-	return c, err
+	return c
 }
 
 // selectInto returns a select list that is empty or begins with a comma, and its destinations in r.
 func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, dest []any) {
 	add := func(expression string, to any) { list, dest = list+`, `+expression, append(dest, to) }
-	micros := func(column string) string { // the mapping lacks the columns of a later migration
+	micros := func(column string) string { // These columns are not mapped.
 		if m.Kind() == outrider.Postgres {
 			return `case when isfinite(` + m.Qualified(column) + `) then (extract(epoch from ` + m.Qualified(column) + `) * 1000000)::bigint end`
 		}
@@ -54,21 +52,17 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 	if c.tasks {
 		add(m.Times.Micros(m.PublishedAt), &r.finishedAt)
 	}
-	if c.steering || c.queues {
+	if c.native || c.queues {
 		add(m.Qualified("group_key"), &r.group)
 		add(m.Qualified("priority"), &r.priority)
 	}
-	if c.steering {
+	if c.native {
 		add(m.Qualified("worker"), &r.worker)
 		add(m.Qualified("max_attempts"), &r.maxAttempts)
 		add(micros("started_at"), &r.startedAt)
 		add(micros("cancel_requested_at"), &r.cancelRequestedAt)
-	}
-	if c.superseded != "" {
 		add(m.Qualified(state.FailedKeyColumn), &r.failedKey)
 		add(c.superseded, &r.superseded)
-	}
-	if c.batches {
 		add(m.Qualified("batch"), &r.batch)
 		add(m.Qualified(state.FailureColumn)+` is not null`, &r.isFailure) // its text is not masked
 		add(m.Qualified("failure_enqueued"), &r.failureEnqueued)
@@ -78,7 +72,7 @@ func (c taskColumns) selectInto(m *mapping.Mapping, r *taskRow) (list string, de
 	}
 	if c.errors {
 		add(m.Qualified("errors"), &r.errors)
-	} else if c.steering {
+	} else if c.native {
 		add(`case when `+m.Qualified("errors")+` like `+state.SnoozeLinePattern+` then `+m.Qualified("errors")+` end`, &r.errors)
 	}
 	return list, dest

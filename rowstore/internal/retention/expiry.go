@@ -25,8 +25,6 @@ type expiry struct {
 	from    string // the table, with a hint for the index on its ID
 	keep    keepRules
 	erasure *erasure.Method // nil if rows are deleted
-
-	erasesAttempts bool // the table has the errors of a task's attempts
 }
 
 // agedRow is a row that is older than the shortest period.
@@ -231,11 +229,8 @@ func (x *expiry) eraseAssignments() string {
 	if col := x.Quote(x.Error); x.Error != "" { // an error can quote the payload
 		set += `, ` + col + ` = case when concat(` + col + `, '') <> '' then ` + x.Literal(state.FitText(x.Columns[x.Error], errtext.Erased)) + ` else ` + col + ` end`
 	}
-	if x.erasesAttempts {
-		set += `, ` + x.Quote("errors") + ` = null`
-	}
-	if x.Steering.HasBatches() { // it has an error too
-		set += `, ` + state.FailureColumn + ` = null`
+	if x.NativeTasks { // The attempts and the failure of a task contain errors too.
+		set += `, ` + x.Quote("errors") + ` = null, ` + state.FailureColumn + ` = null`
 	}
 	if x.Version != "" { // an application must not write back its copy of the row
 		set += `, ` + x.Quote(x.Version) + ` = ` + state.Increment(x.Mapping, x.Version, `0`)

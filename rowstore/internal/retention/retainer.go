@@ -140,9 +140,6 @@ func (r *Retainer) Drop(ctx context.Context, segment store.Segment, record store
 	}
 	x, err := r.newExpiry(ctx, segment.Periods, false)
 	if err == nil {
-		err = r.o.Steering.Refresh(ctx)
-	}
-	if err == nil {
 		err = r.changeSegment(ctx, x, segment, x.deleteRows, record)
 	}
 	return r.wrap("delete expired events", err)
@@ -152,10 +149,6 @@ func (r *Retainer) Drop(ctx context.Context, segment store.Segment, record store
 // if its type is JSON.
 func (r *Retainer) ErasePayloads(ctx context.Context, segment store.Segment, record store.TxFunc) error {
 	x, err := r.newExpiry(ctx, segment.Periods, true)
-	if err == nil {
-		r.o.Steering.Forget() // a row is erased only once, so a cached answer is not enough
-		x.erasesAttempts, err = r.o.Steering.Present(ctx)
-	}
 	if err == nil {
 		err = r.changeSegment(ctx, x, segment, x.eraseRows, record)
 	}

@@ -128,10 +128,10 @@ func (w scheduleWriter) insertLast(t *state.Tx, r state.ScheduleRow) error {
 	return err
 }
 
-// Check returns an error with a hint unless the table has the migration, and the role has
-// the privileges, that recurring tasks need. It changes nothing.
+// Check returns an error with a hint if the table is adopted, or if the role lacks
+// the privileges that recurring tasks need. It changes nothing.
 func Check(ctx context.Context, o *state.Outbox) error {
-	if err := o.Steering.Require(ctx, "recurring tasks"); err != nil {
+	if err := o.RequireNativeTasks("recurring tasks"); err != nil {
 		return err
 	}
 	err := o.DB.Write(ctx, func(t *state.Tx) error {

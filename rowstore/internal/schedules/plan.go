@@ -3,7 +3,6 @@ package schedules
 import (
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/taskkit/recurrence"
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
@@ -28,7 +27,6 @@ type scheduleStep struct {
 // rolling deployment, all instances therefore follow the newest rule.
 func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrence int64) {
 	from := r.Now
-	r.Cron = recurrence.Portable(r.Cron) // a worker of an earlier release would otherwise stop the schedule
 	switch {
 	case s.declared == nil:
 		if r.DeclaredAt != 0 {
@@ -44,7 +42,7 @@ func (s scheduleStep) apply(r state.ScheduleRow) (_ state.ScheduleRow, occurrenc
 	case r.Lapsed(): // an instance that keeps crashing must not hide the occurrences of this rule
 		from, r.ScheduleDefinition, r.DeclaredAt = r.DeclaredAt, *s.declared, r.Now
 	}
-	if r.Rule().Off() { // a worker of an earlier release does not parse a rule that is planned and never due
+	if r.Rule().Off() { // This also drops an occurrence that is already due.
 		r.PlannedRule, r.NextAt, r.Problem = r.RuleKey(), 0, ""
 	}
 	if r.PlannedRule == r.RuleKey() && (!r.Due() || s.postpone) {

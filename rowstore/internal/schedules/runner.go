@@ -79,8 +79,8 @@ func (c *Runner) read(ctx context.Context, p store.ScheduleParams) (rows []state
 		}
 		c.checked = true
 	}
-	if present, err := o.Steering.Present(ctx); !present {
-		return nil, err
+	if !o.NativeTasks {
+		return nil, nil
 	}
 	var names []string
 	for _, s := range p.Declared {
@@ -105,9 +105,6 @@ func (c *Runner) read(ctx context.Context, p store.ScheduleParams) (rows []state
 			limit `+strconv.Itoa(len(names)+scheduleBatch), slices.Concat(args, types, args)...)
 		return err
 	})
-	if err != nil && !sqldb.IsTableDenied(err) {
-		o.Steering.Forget()
-	}
 	return rows, err
 }
 

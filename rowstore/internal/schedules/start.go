@@ -12,8 +12,8 @@ import (
 
 // Has implements store.ScheduleOperator.
 func Has(ctx context.Context, o *state.Outbox, name string) (bool, error) {
-	if present, err := o.Steering.Present(ctx); !present {
-		return false, err
+	if !o.NativeTasks {
+		return false, nil
 	}
 	var n int
 	err := o.DB.Row(ctx, []any{&n}, `select count(*) from {schedules} where name = ?`, name)
@@ -22,9 +22,7 @@ func Has(ctx context.Context, o *state.Outbox, name string) (bool, error) {
 
 // Start implements store.ScheduleOperator.
 func Start(ctx context.Context, o *state.Outbox, name string, record store.ApplyFunc) (taskID string, err error) {
-	if present, err := o.Steering.Present(ctx); err != nil {
-		return "", err
-	} else if !present {
+	if !o.NativeTasks {
 		return "", store.ErrUnknownSchedule
 	}
 	w := scheduleWriter{o}

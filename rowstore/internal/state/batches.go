@@ -24,7 +24,7 @@ const (
 	BatchCanceled  = "CANCELED"
 )
 
-// Batches reads and ends the rows of {batches}. Its methods need the migration "batches".
+// Batches reads and ends the rows of {batches}. Only outbox_tasks has batches.
 //
 // A batch stores no counter. The task that follows it waits in the batch's row, where no claim, retry or
 // replacement of any release can reach it. Ending a batch moves that task to outbox_tasks, under the lock of
@@ -117,28 +117,19 @@ func (b Batches) QueueCanceled(t *Tx, names []string, found func(name string)) e
 	}, `select name from {batches} where status = 'CANCELED' and ended_at is null and `+in, args...))
 }
 
-// readable reports whether the table has the migration, and the role can read {batches}. Call it outside a transaction.
-func (b Batches) readable(ctx context.Context) (bool, error) {
-	if _, err := b.o.Steering.Present(ctx); err != nil || !b.o.Steering.HasBatches() {
-		return false, err
-	}
-	err := b.o.Background.Rows(ctx, nil, `select name from {batches} where 1 = 0`)
-	if sqldb.IsDenied(err) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // Kept returns the condition for the tasks that retention must keep, because their batch has not ended, or "". Deleting a
 // canceled member would complete its batch. A role that cannot read {batches} keeps all members.
 func (b Batches) Kept(ctx context.Context) (string, error) {
-	readable, err := b.readable(ctx)
-	if err != nil || !b.o.Steering.HasBatches() {
-		return ``, err
+	if !b.o.NativeTasks {
+		return ``, nil
 	}
 	batch := b.o.Qualified("batch")
-	if !readable {
+	err := b.o.Background.Rows(ctx, nil, `select name from {batches} where 1 = 0`)
+	if sqldb.IsDenied(err) {
 		return batch + ` is not null`, nil
+	}
+	if err != nil {
+		return ``, err
 	}
 	return `case when ` + batch + ` is not null then (select 1 from {batches} b where b.name = ` + batch + ` and b.ended_at is null) end is not null`, nil
 }

@@ -19,21 +19,14 @@ func PhaseOf(status string) store.TaskPhase {
 	}[status]
 }
 
-// Require returns errors.ErrUnsupported, with a hint, unless the table has the migration. Call it outside a transaction.
-func (b Batches) Require(ctx context.Context) error {
-	if err := b.o.Steering.Refresh(ctx); err != nil || b.o.Steering.HasBatches() {
-		return err
-	}
-	return Unsupported(b.o.Steering.missing("batches"))
-}
+// Require returns errors.ErrUnsupported, with a hint, if the table is adopted.
+func (b Batches) Require() error { return b.o.RequireNativeTasks("batches") }
 
-// CheckFailureHandlers returns errors.ErrUnsupported, with a hint, unless the table has the migration and the role can insert tasks.
+// CheckFailureHandlers returns errors.ErrUnsupported, with a hint, if the table is adopted or the role cannot insert tasks.
 func (b Batches) CheckFailureHandlers(ctx context.Context) error {
 	o := b.o
-	if err := o.Steering.Refresh(ctx); err != nil {
+	if err := o.RequireNativeTasks("failure handlers"); err != nil {
 		return err
-	} else if !o.Steering.HasBatches() {
-		return Unsupported(o.Steering.missing("failure handlers"))
 	}
 	return b.Explain(o.DB.Write(ctx, func(t *Tx) error {
 		_, err := t.Exec(`insert into ` + o.Quoted + ` (task_type, failure) select task_type, failure from ` + o.Quoted + ` where 1 = 0`)

@@ -25,7 +25,7 @@ type Costs struct {
 	charges Holds // by the GroupName of a rate and a cost; each cost has at most one
 }
 
-// Charge describes the latest claim under a cost. It is zero if only workers of 0.9.0 have claimed, which record none.
+// Charge describes the latest claim under a cost. It is zero if no claim is recorded.
 type Charge struct {
 	// PerSecond is the rate at which the cost's row counts; see store.Rate.
 	PerSecond float64

@@ -17,7 +17,6 @@ import (
 // it does not overwrite what the application or another publisher has written since the row was read.
 type EventRows struct {
 	m         *mapping.Mapping
-	schema    *Steering
 	qualifier string // empty, or a quoted schema and a dot
 	foreign   bool   // the statements run in a session of the application
 }
@@ -25,7 +24,7 @@ type EventRows struct {
 // InSchema returns EventRows whose statements name the table's schema, so that they work on any
 // connection. schema is the result of catalog.ResolveSchema.
 func (e *EventRows) InSchema(schema string) *EventRows {
-	rows := &EventRows{m: e.m, schema: e.schema, foreign: true}
+	rows := &EventRows{m: e.m, foreign: true}
 	if schema != "" {
 		rows.qualifier = e.m.Quote(schema) + `.`
 	}

@@ -25,11 +25,10 @@ const HoldsFailedKey = `status = 'FAILED' and not unique_kept and unique_key is 
 // has the key in unique_key, a query finds it. Before that row is deleted, or frees the key itself,
 // the column superseded of the older row records the fact.
 //
-// Without the migration "outcomes", a failed task keeps its key, and the methods change nothing.
+// An adopted table has no unique keys, so the methods change nothing there.
 type FailedKeys struct {
-	m      *mapping.Mapping
-	rows   *EventRows
-	schema *Steering
+	m    *mapping.Mapping
+	rows *EventRows
 }
 
 // sameKey returns the condition that the task n has the key which the task f has freed. MySQL
@@ -48,7 +47,7 @@ func (k *FailedKeys) held() string {
 	return `exists (select 1 from ` + f + ` n where n.task_type = ` + f + `.task_type and ` + holds + `)`
 }
 
-// SupersededSQL returns the condition for a failed task that is superseded. It needs the migration.
+// SupersededSQL returns the condition for a failed task that is superseded. It is valid only for outbox_tasks.
 func (k *FailedKeys) SupersededSQL() string {
 	f := k.m.Quoted
 	return `case when ` + f + `.failed_key is null or ` + f + `.status <> 'FAILED' then 0 when ` + f + `.superseded then 1 when ` + k.held() +
@@ -57,7 +56,7 @@ func (k *FailedKeys) SupersededSQL() string {
 
 // Superseded returns those of some tasks that have failed and are superseded.
 func (k *FailedKeys) Superseded(t *Tx, keys []mapping.SortKey) ([]mapping.SortKey, error) {
-	if !k.schema.HasOutcomes() {
+	if !k.m.NativeTasks {
 		return nil, nil
 	}
 	return k.m.Keys.Filter(t, keys, k.SupersededSQL(), ``)
@@ -65,7 +64,7 @@ func (k *FailedKeys) Superseded(t *Tx, keys []mapping.SortKey) ([]mapping.SortKe
 
 // Free frees the keys of those of some locked tasks that have failed.
 func (k *FailedKeys) Free(t *Tx, keys []mapping.SortKey) error {
-	if !k.schema.HasOutcomes() {
+	if !k.m.NativeTasks {
 		return nil
 	}
 	keys, err := k.m.Keys.Filter(t, keys, HoldsFailedKey, ``)
@@ -81,7 +80,7 @@ func (k *FailedKeys) Free(t *Tx, keys []mapping.SortKey) error {
 // RecordSuccessors must precede the removal of the keys of some tasks. Wherever a task that has
 // freed the same key exists, it marks the older of the two as superseded.
 func (k *FailedKeys) RecordSuccessors(t *Tx, keys []mapping.SortKey) error {
-	if !k.schema.HasOutcomes() || len(keys) == 0 {
+	if !k.m.NativeTasks || len(keys) == 0 {
 		return nil
 	}
 	var older []any
@@ -108,7 +107,7 @@ func (k *FailedKeys) RecordSuccessors(t *Tx, keys []mapping.SortKey) error {
 // one holds, which only a redrive by ID selects, runs without holding it.
 func (k *FailedKeys) TakeBack(t *Tx, keys []mapping.SortKey) error {
 	superseded, err := k.Superseded(t, keys)
-	if err != nil || !k.schema.HasOutcomes() {
+	if err != nil || !k.m.NativeTasks {
 		return err
 	}
 	const freed = `failed_key is not null and status = 'FAILED'`

@@ -20,7 +20,7 @@ type StoredFailureTask struct {
 }
 
 // FindFailureTasks returns the failure tasks of some tasks, oldest first, without locking them. A task has
-// one for each time that it has failed. It needs the migration "batches".
+// one for each time that it has failed.
 func FindFailureTasks(q sqldb.Querier, m *mapping.Mapping, failed []*mapping.Row) (found []StoredFailureTask, _ error) {
 	for chunk := range slices.Chunk(failed, store.MaxRows) {
 		var ids []any

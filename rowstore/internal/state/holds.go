@@ -21,7 +21,7 @@ import (
 const maxHeldType = 255
 
 // Holds records the task types that no worker may claim for a time, because their handler is
-// throttled. They are rows of {rates} under another source, which workers of earlier releases ignore.
+// throttled. They are rows of {rates} under another source.
 type Holds struct{ source string }
 
 // Read returns the remaining time of each hold, by type.

@@ -29,7 +29,7 @@ type NewTask struct {
 	Canceled              bool
 }
 
-// InsertTasks adds tasks to outbox_tasks, except those whose unique keys are taken. It needs the migration "batches".
+// InsertTasks adds tasks to outbox_tasks, except those whose unique keys are taken.
 func (o *Outbox) InsertTasks(t *Tx, tasks []NewTask) error {
 	onDuplicate := ` on conflict do nothing`
 	if o.Kind() == outrider.MySQL {

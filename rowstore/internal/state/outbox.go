@@ -20,6 +20,9 @@ import (
 // MaintenanceBatch is the number of rows in one transaction of maintenance.
 const MaintenanceBatch = 1000
 
+// ReadyIndex is the index of outbox_tasks on the pending tasks that are due.
+const ReadyIndex = "outbox_tasks_ready_idx"
+
 // Outbox is an open table: its mapping, its connections and the writers of its state.
 type Outbox struct {
 	*mapping.Mapping
@@ -41,7 +44,6 @@ type Outbox struct {
 	GroupHolds Holds           // the same, by GroupName
 	GroupRates Holds           // the next start of each group under its rate, by GroupName
 	Costs      Costs           // {rates} under two more sources
-	Steering   *Steering
 	FailedKeys *FailedKeys
 	Batches    Batches // {batches}
 	Finisher   *Finisher
@@ -57,9 +59,9 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o := &Outbox{Mapping: m, DB: &DB{db}, Background: &DB{background}, Log: log}
 	o.Rows, o.States, o.Claims = &EventRows{m: m}, &DeliveryStates{recordTable[*DeliveryState]{m, m.Source, decodeState}}, &Claims{m}
 	o.Done, o.Holds = &DoneTable{m: m}, Holds{"holds of " + m.Source}
-	o.GroupHolds, o.Steering = Holds{"group holds of " + m.Source}, &Steering{m: m, db: o.Background}
+	o.GroupHolds = Holds{"group holds of " + m.Source}
 	o.GroupRates, o.Costs = Holds{"group rates of " + m.Source}, Costs{Holds{"costs of " + m.Source}, Holds{"cost types of " + m.Source}, Holds{"cost charges of " + m.Source}}
-	o.Rows.schema, o.FailedKeys = o.Steering, &FailedKeys{m, o.Rows, o.Steering}
+	o.FailedKeys = &FailedKeys{m, o.Rows}
 	o.Flags, o.Batches = newFlags(m, o.States), Batches{o}
 	o.Troubles = Troubles{&recordTable[*troubleRecord]{m, "troubles of " + m.Source, decodeTrouble}}
 	o.Deletions = Deletions{&recordTable[DeletionCount]{m: m, source: "deletions of " + m.Source}}
@@ -70,6 +72,14 @@ func NewOutbox(m *mapping.Mapping, db, background *sqldb.DB, presence Presence, 
 	o.Isolation = &Isolation{m, o.Rows, o.States, o.Flags, o.Finisher, o.Sources, log}
 	o.Reconciler = &Reconciler{m: m, states: o.States, sources: o.Sources, deletions: o.Deletions, log: log}
 	return o
+}
+
+// RequireNativeTasks returns an error that names a feature of outbox_tasks if the table is adopted.
+func (o *Outbox) RequireNativeTasks(feature string) error {
+	if o.NativeTasks {
+		return nil
+	}
+	return o.Unsupported("an adopted table cannot store "+feature, "use the table outbox_tasks")
 }
 
 // Row is an event row with its delivery state.

@@ -21,7 +21,7 @@ var mysqlTextBytes = map[string]int{"tinytext": 1<<8 - 1, "text": 1<<16 - 1}
 
 // HasLongResults reports whether the table has LongResultColumn.
 func (e *EventRows) HasLongResults() bool {
-	return e.m.Kind() == outrider.MySQL && e.schema.HasOutcomes()
+	return e.m.Kind() == outrider.MySQL && e.m.NativeTasks
 }
 
 // Success returns the change that completes a task with a result.

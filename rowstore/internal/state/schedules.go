@@ -33,8 +33,8 @@ type ScheduleDefinition struct {
 	EverySeconds                    int64
 }
 
-// DefinitionOf converts a declaration. An invalid rule stays invalid, and a valid one is spelled so
-// that workers of earlier releases parse it.
+// DefinitionOf converts a declaration. An invalid rule stays invalid, and a valid one gets the spelling
+// of stored declarations, so that the two can be compared.
 func DefinitionOf(s store.Schedule) ScheduleDefinition {
 	return ScheduleDefinition{s.Name, s.Type, recurrence.Portable(s.Cron), s.Zone, s.Payload, int64(recurrence.Interval(s.Every.Seconds()) / time.Second)}
 }

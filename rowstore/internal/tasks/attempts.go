@@ -17,7 +17,7 @@ import (
 // maxWorkerName is the length of the column worker on MySQL.
 const maxWorkerName = 255
 
-// attemptLog records who runs a task, and why its attempts failed. It needs state.Steering, and otherwise writes nothing.
+// attemptLog records who runs a task, and why its attempts failed. It writes nothing to an adopted table.
 type attemptLog struct {
 	o      *state.Outbox
 	worker string
@@ -30,7 +30,7 @@ func newAttemptLog(o *state.Outbox) attemptLog {
 
 // addStart adds the start of an attempt to a claim. limit is 0 if the number of attempts is unknown.
 func (l attemptLog) addStart(change *state.Change, limit int) {
-	if o := l.o; o.Steering.Detected() {
+	if o := l.o; o.NativeTasks {
 		change.Set("started_at", o.Times.NowPlus(o.ClaimedAt, `0`)).Set("worker", `?`, l.worker).
 			Set("max_attempts", `?`, sql.NullInt32{Int32: int32(min(limit, 1<<31-1)), Valid: limit > 0}). //nolint:gosec // it is within the range
 			Set("cancel_requested_at", `null`)
@@ -47,7 +47,7 @@ type storedAttempt struct {
 // queue queues a query that calls found with the attempt of each task.
 func (l attemptLog) queue(t *state.Tx, claims []*claim, found func(*claim, storedAttempt)) error {
 	o := l.o
-	if !o.Steering.Detected() || len(claims) == 0 {
+	if !o.NativeTasks || len(claims) == 0 {
 		return nil
 	}
 	var a storedAttempt

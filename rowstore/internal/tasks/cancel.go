@@ -14,8 +14,8 @@ import (
 // StopRequests implements store.Tasks. It reads the requests for all running tasks, so that its statement does not grow with their number.
 func (q *Queue) StopRequests(ctx context.Context, tasks []*store.Task) ([]*store.Task, error) {
 	o := q.o
-	if present, err := o.Steering.Present(ctx); !present {
-		return nil, err
+	if !o.NativeTasks {
+		return nil, nil
 	}
 	var owner sql.NullString
 	fences, scanner := map[mapping.SortKey]any{}, o.Keys.Scanner()

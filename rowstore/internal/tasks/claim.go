@@ -76,15 +76,9 @@ func (c *claimer) maintain(ctx context.Context, claims ...store.TakeParams) erro
 		return fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
 	}
 	for _, p := range claims {
-		if (p.GroupLimit > 0 || p.GroupEvery > 0) && !c.o.Steering.Detected() { // the limit must apply to the first task after the migration
-			c.o.Steering.Forget()
-		}
 		if err := c.shared.maintain(ctx, p); err != nil {
 			return fmt.Errorf("rowstore: claim a task: %w", err)
 		}
-	}
-	if _, err := c.o.Steering.Present(ctx); err != nil {
-		return fmt.Errorf("rowstore: claim a task: %w", err)
 	}
 	c.isolation.recheck(ctx, c.recorder.writeSaved)
 	c.keySweep.runIfDue(ctx, c.o)

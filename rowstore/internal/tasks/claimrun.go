@@ -53,7 +53,6 @@ func (r *claimRun) run(ctx context.Context) error {
 			}
 		}
 		if err != nil {
-			r.o.Steering.Forget()
 			return err
 		}
 		for _, apply := range r.t.committed {

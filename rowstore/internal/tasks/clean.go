@@ -30,9 +30,6 @@ func (c *cleaner) Clean(ctx context.Context, keep time.Duration) (int, error) {
 	if err := errors.Join(o.CheckTimes(true), c.security.Check(ctx, "DELETE")); err != nil {
 		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
 	}
-	if err := o.Steering.Refresh(ctx); err != nil {
-		return 0, fmt.Errorf("rowstore: remove finished tasks: %w", err)
-	}
 	finished := o.Quoted + ` where (` + o.Where.StatusIs(o.Status.Published) + ` or ` + o.Where.StatusIs(o.Status.Discarded) + `)`
 	expired, retainable := ` and `+o.Times.OldestBefore(o.PublishedAt, keep), o.Retainable()
 	if kept, err := o.Batches.Kept(ctx); err != nil {

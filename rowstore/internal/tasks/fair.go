@@ -24,7 +24,6 @@ type fairFinder struct {
 	finder *finder
 	types  typeTurns
 	order  *dueOrder
-	basic  basicSearch
 	head   headSearch
 	groups groupTurns
 
@@ -45,18 +44,7 @@ func (s *sharedMap[K, V]) set(key K, value V) { s.m.Store(key, value) }
 
 func newFairFinder(o *state.Outbox, finder *finder) *fairFinder {
 	order := &dueOrder{}
-	return &fairFinder{index: newReadyIndex(o), finder: finder, order: order,
-		basic: basicSearch{o, finder, order}, head: headSearch{order: order}, groups: groupTurns{order: order}}
-}
-
-func (f *fairFinder) steering() bool { return f.index.o.Steering.Detected() }
-
-// candidates is the argument of typeTurns.
-func (f *fairFinder) candidates() string {
-	if f.steering() {
-		return f.index.ready
-	}
-	return f.basic.pending()
+	return &fairFinder{index: newReadyIndex(o), finder: finder, order: order, head: headSearch{order: order}, groups: groupTurns{order: order}}
 }
 
 // forbidSorting makes PostgreSQL follow the order of an index. If the table was analyzed without a backlog, it can
@@ -78,31 +66,28 @@ func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 		f.finder.expired(allowed).prefetch(t, 1)
 	}
 	ofType := func(allowed filter, n int) {
-		switch n = allowed.limit(allowed.onlyType, n); {
-		case !f.steering():
-			f.basic.prefetch(t, allowed, n)
-		case f.groups.expected(allowed.onlyType):
+		n = allowed.limit(allowed.onlyType, n)
+		if f.groups.expected(allowed.onlyType) {
 			f.groups.prefetch(f.index.of(t, allowed), allowed, n)
-		default:
+		} else {
 			f.head.prefetch(f.index.of(t, allowed), n)
 		}
 	}
 	if allowed.onlyType != "" {
 		ofType(allowed, n)
 	} else {
-		f.types.prefetch(t, f.candidates(), allowed, n, ofType)
+		f.types.prefetch(t, f.index.ready, allowed, n, ofType)
 	}
 }
 
 // next is like finder.next. No turn ends until claimed is called.
 func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err error) {
-	var promoted int
-	if f.steering() {
-		if promoted, err = f.index.promote(t, allowed.isolated); err != nil {
-			return s, err
-		}
+	promoted, err := f.index.promote(t, allowed.isolated)
+	if err != nil {
+		return s, err
 	}
-	if t.promoted = promoted > 0; t.Pipelined() && len(t.prefetched) == 0 {
+	t.promoted = promoted > 0
+	if t.Pipelined() && len(t.prefetched) == 0 {
 		f.prefetch(t, allowed, n)
 	}
 	recoversFirst := f.recoversFirst(allowed)
@@ -159,13 +144,10 @@ func (f *fairFinder) lockReady(t *claimTx, allowed filter, n int) (selection, er
 	if allowed.onlyType != "" {
 		return search(allowed, n)
 	}
-	return f.types.lock(t, f.candidates(), allowed, n, search)
+	return f.types.lock(t, f.index.ready, allowed, n, search)
 }
 
 func (f *fairFinder) lockOfType(t *claimTx, allowed filter, n int) ([]*claim, error) {
-	if !f.steering() {
-		return f.basic.lock(t, allowed, n)
-	}
 	r := f.index.of(t, allowed)
 	if !f.groups.expected(r.taskType) {
 		if claims, grouped, err := f.head.lock(r, n); err != nil || !grouped {

@@ -57,10 +57,8 @@ func (c *claimer) searches(f *finder, taskType string) (searches []string, args 
 		return nil, nil
 	case !c.takesTurns(allowed):
 		ranges = append(f.fresh(allowed), f.retries(allowed)...)
-	case c.o.Steering.Detected():
+	default:
 		searches = []string{c.fair.index.ready + ` order by task_type, priority desc`, c.fair.index.dueWithin(f.ahead, ``)}
-	default: // no index has the due times of all types in order
-		searches = []string{c.fair.basic.pending() + ` order by task_type`}
 	}
 	for _, r := range append(ranges, f.expiredRange(allowed)) {
 		searches, args = append(searches, f.inOrder(r)), append(args, r.args...)

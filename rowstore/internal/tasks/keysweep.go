@@ -9,29 +9,24 @@ import (
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
 )
 
-// keySweep frees the keys of tasks that have failed under a worker that did not know of the migration
-// "outcomes", because it had not noticed it yet, or is of an earlier release.
+// keySweep frees the unique keys that workers of release 0.10.0 leave in failed tasks.
 //
-// A worker sweeps once when it first finds the migration. If that happens while it runs, it sweeps
-// again a little later, because it may have been recording a failure in a transaction that had not committed yet.
+// Such a worker frees no keys until it notices the migration "outcomes". It can therefore fail a task
+// after this process has started, and stop before its own sweep. An open transaction can delay that
+// failure indefinitely, so the sweeps never end. Their interval doubles while they find nothing.
 type keySweep struct {
-	mu     sync.Mutex
-	absent bool      // a claim has found the table without the migration since the last sweep
-	done   bool      // no sweep is due
-	dueAt  time.Time // of the next sweep
+	mu       sync.Mutex
+	interval time.Duration
+	dueAt    time.Time // of the next sweep
 }
 
-// runIfDue does not fail the claim, and tries again later.
+// runIfDue logs an error instead of failing the claim.
 func (s *keySweep) runIfDue(ctx context.Context, o *state.Outbox) {
 	if !o.NativeTasks || !s.mu.TryLock() {
 		return
 	}
 	defer s.mu.Unlock()
-	if !o.Steering.HasOutcomes() {
-		s.absent, s.done = true, false
-		return
-	}
-	if s.done || time.Now().Before(s.dueAt) {
+	if time.Now().Before(s.dueAt) {
 		return
 	}
 	holders := o.Quoted + ` where ` + state.HoldsFailedKey + ` limit ` + strconv.Itoa(state.MaintenanceBatch)
@@ -48,5 +43,9 @@ func (s *keySweep) runIfDue(ctx context.Context, o *state.Outbox) {
 	if err != nil {
 		o.Log.Warn("could not free the unique keys of failed tasks", "table", o.Name, "error", err)
 	}
-	s.done, s.absent, s.dueAt = err == nil && len(keys) == 0 && !s.absent, false, time.Now().Add(recheckInterval)
+	s.interval = max(2*s.interval, recheckInterval)
+	if err != nil || len(keys) > 0 {
+		s.interval = recheckInterval
+	}
+	s.dueAt = time.Now().Add(s.interval)
 }

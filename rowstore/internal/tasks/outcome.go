@@ -168,9 +168,6 @@ func (r *recorder) writeHolds(t *state.Tx, all []*settlement) error {
 func releaseReplacement(o *state.Outbox) *state.Change {
 	// Without a time, a task that is replaced during each attempt would stay ahead of all younger rows.
 	change := o.Rows.Change().Set(o.NextAttempt, `coalesce(available_at, `+o.Times.NowPlus(o.NextAttempt, `0`)+`)`)
-	if !o.Steering.Detected() {
-		return change.Release()
-	}
 	return change.Clear(o.ClaimedBy, o.ClaimedAt).
 		Set(o.Status.Column, `case when cancel_requested_at is null then 'PENDING' else 'DISCARDED' end`).
 		Set(o.PublishedAt, `case when cancel_requested_at is not null then `+o.Times.NowPlus(o.PublishedAt, `0`)+` end`)

@@ -92,8 +92,7 @@ func scanByRow[T any](m *mapping.Mapping, claims []*claim, found func(*claim, T)
 
 // ownership checks whether a worker still owns a task.
 type ownership struct {
-	m        *mapping.Mapping
-	steering *state.Steering
+	m *mapping.Mapping
 	// skipLocked takes the lock that the writes to a claimed row need, so that they do not wait.
 	skipLocked string
 }
@@ -101,7 +100,7 @@ type ownership struct {
 // newOwnership uses PostgreSQL's weaker row lock if no write deletes a row or changes a unique key. An open
 // transaction that only refers to a task, through a foreign key, then delays neither its renewal nor its outcome.
 func newOwnership(ctx context.Context, o *state.Outbox) (ownership, error) {
-	w := ownership{o.Mapping, o.Steering, o.SkipLocked()}
+	w := ownership{o.Mapping, o.SkipLocked()}
 	if o.Kind() != outrider.Postgres || o.Delivered != mapping.ByMark {
 		return w, nil
 	}
@@ -161,7 +160,7 @@ func (w ownership) queueStored(t *state.Tx, claims []*claim, lock string, found 
 	if m.ClaimedBy == "" {
 		columns, dest = w.fence()+`, `+m.Times.Micros(m.ClaimedAt), []any{&row.number, &row.claimedAt}
 	}
-	if w.steering.Detected() {
+	if m.NativeTasks {
 		columns, dest = columns+`, cancel_requested_at is not null`, append(dest, &row.canceled)
 	}
 	scan := scanByRow(m, claims, func(c *claim, row claimColumns) {

@@ -29,17 +29,14 @@ type taskReader struct {
 	failure   []byte
 }
 
+// nativeColumns are the columns that a taskReader reads only from outbox_tasks.
+const nativeColumns = `, group_key, priority, ` + state.FailedKeyColumn + `, batch, ` + state.FailureColumn
+
 func newTaskReader(o *state.Outbox) *taskReader {
 	r := &taskReader{SendReader: o.NewSendReader(), m: o.Mapping}
 	r.Also(`, `+o.Text(o.Error), &r.lastError)
-	if o.Steering.Detected() {
-		r.Also(`, group_key, priority`, &r.group, &r.priority)
-	}
-	if o.Steering.HasOutcomes() {
-		r.Also(`, `+state.FailedKeyColumn, &r.failedKey)
-	}
-	if o.Steering.HasBatches() {
-		r.Also(`, batch, `+state.FailureColumn, &r.batch, &r.failure)
+	if o.NativeTasks {
+		r.Also(nativeColumns, &r.group, &r.priority, &r.failedKey, &r.batch, &r.failure)
 	}
 	return r
 }
@@ -62,16 +59,7 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 
 // lockedColumns lists the columns of outbox_tasks that a subquery must provide for a taskReader.
 func lockedColumns(o *state.Outbox) string {
-	if o.Steering.HasBatches() {
-		return o.Records.Inputs + `, error, group_key, priority, ` + state.FailedKeyColumn + `, batch, ` + state.FailureColumn
-	}
-	if o.Steering.HasOutcomes() {
-		return o.Records.Inputs + `, error, group_key, priority, ` + state.FailedKeyColumn
-	}
-	if o.Steering.Detected() {
-		return o.Records.Inputs + `, error, group_key, priority`
-	}
-	return o.Records.Inputs + `, error`
+	return o.Records.Inputs + `, error` + nativeColumns
 }
 
 // lockingFirst locks and reads the first unlocked rows of outbox_tasks. from is the part of the query between FROM and LIMIT.

@@ -31,10 +31,8 @@ func (c *claimer) prefetch(t *claimTx, p store.TakeParams, limits *claimLimits, 
 	allowed, ok := c.allowedTypes(t, p)
 	switch allowed = limits.restrict(allowed); {
 	case !ok, !t.Pipelined(), !c.isolation.none.Load():
-	case c.o.Steering.Detected():
-		c.fair.index.due(nil).prefetch(t, maxBatch)
-		c.fair.prefetch(t, allowed, n)
 	case c.o.NativeTasks:
+		c.fair.index.due(nil).prefetch(t, maxBatch)
 		c.fair.prefetch(t, allowed, n)
 	default:
 		c.finder.prefetch(t, allowed, n)

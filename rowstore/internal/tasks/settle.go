@@ -118,10 +118,6 @@ func (r *recorder) transaction(all []*settlement) func(*state.Tx) error {
 
 // setResults passes the result of a transaction to its settlements.
 func (r *recorder) setResults(ctx context.Context, all []*settlement, err error) {
-	if err != nil && !errors.Is(err, errLocked) { // the migration may have been reverted, and no claim may follow to notice it
-		r.o.Steering.Forget()
-		_, _ = r.o.Steering.Present(ctx) // the next claim reports an error
-	}
 	for _, s := range all {
 		if err != nil {
 			s.refused, s.err = len(all) > 1 && r.o.DB.IsServerError(err), err

@@ -11,8 +11,7 @@ import (
 )
 
 // An interrupted task keeps its shared slots by staying claimed, by no worker, until its claim expires.
-// Its claimed_by is then interruptedOwner, followed by groupSlot.until. Workers of earlier releases
-// recover it like any expired claim.
+// Its claimed_by is then interruptedOwner, followed by groupSlot.until.
 const interruptedOwner = "outrider-interrupted-"
 
 // groupSlot is a claim's share of a group's limit, and of store.TakeParams.Concurrency.

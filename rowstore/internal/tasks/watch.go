@@ -26,10 +26,10 @@ func (f *finder) watchedTasks() (newest []string, older func(*state.Outbox) []st
 // indexedRanges returns the ranges of all due tasks, if an index separates them from the scheduled ones.
 func (f *finder) indexedRanges(o *state.Outbox) []string {
 	switch {
-	case o.Steering.Detected():
+	case o.NativeTasks:
 		x := newReadyIndex(o)
 		return []string{x.ready + ` order by task_type, priority desc`, x.dueWithin(0, ``)}
-	case o.NativeTasks || o.DueKey == nil:
+	case o.DueKey == nil:
 		return nil
 	}
 	return f.dueRanges()
