@@ -39,7 +39,7 @@ func TestSecondsOfWaitingDoNotExplainHoursOfAge(t *testing.T) {
 		"few deliveries":           {busy(1, 0, 9*time.Hour), "receiver-slow"},
 		"other events are on time": {busy(30, 0, time.Second), "receiver-slow"},
 	} {
-		b.sample("adopted", `"tracks_waits":true,"destinations":{"main":{"waits":[{"kind":"receiver","latency_ns":300000000}],`+c.sample+`}}`)
+		b.sample("adopted", `"destinations":{"main":{"waits":[{"kind":"receiver","latency_ns":300000000}],`+c.sample+`}}`)
 		equal(b.fixture, name, b.reason(service, "sla-exceeded").Because, c.want)
 		if c.want == "cause-unknown" {
 			text := b.reason(service, c.want).Sentence()
@@ -54,7 +54,7 @@ func TestSecondsOfWaitingDoNotExplainHoursOfAge(t *testing.T) {
 		"receiver-slow":    `"waits":[{"kind":"receiver","latency_ns":300000000}]`,
 		"delivery-failing": `"breaker":{"state":"open","error":"connection refused"}`,
 	} {
-		b.sample("adopted", `"tracks_waits":true,"destinations":{"main":{`+cause+`,`+busy(1, 0, 9*time.Hour)+`}}`)
+		b.sample("adopted", `"destinations":{"main":{`+cause+`,`+busy(1, 0, 9*time.Hour)+`}}`)
 		equal(b.fixture, because+" without an earlier sample", b.reason(service, "cause-unknown"), ops.Finding{})
 		b.exec(fmt.Sprintf(`insert into outbox_samples values ('adopted', 0, %d, 1, '{"span":1,"destinations":{"main":{"backlog":{}}}}')`,
 			time.Now().Add(-40*time.Second).UnixMicro()))

@@ -15,7 +15,7 @@ import (
 // sample replaces the samples of a table with one of a running process.
 func (f *fixture) sample(table, fields string) {
 	f.exec(`delete from outbox_samples`)
-	f.exec(fmt.Sprintf(`insert into outbox_samples values ('%s', 0, %d, 1, '{"span":1,"ttl":%d,"tracks_failures":true,%s}')`,
+	f.exec(fmt.Sprintf(`insert into outbox_samples values ('%s', 0, %d, 1, '{"span":1,"ttl":%d,%s}')`,
 		table, time.Now().UnixMicro(), time.Hour, fields))
 }
 
@@ -48,7 +48,7 @@ func TestDelayOfEventsIsNamedOrUnknown(t *testing.T) {
 	want("sla-exceeded", "unknown, because no process records samples")
 
 	waits := func(wait string) {
-		f.sample("outbox_events", `"tracks_waits":true,"destinations":{"main":{"waits":[`+wait+`]}}`)
+		f.sample("outbox_events", `"destinations":{"main":{"waits":[`+wait+`]}}`)
 	}
 	waits(`{"kind":"key","keys":["has caught up"],"key_count":1},{"kind":"of a later release"}`)
 	want("sla-exceeded", "unknown, because the latest samples show no error and no limit")
@@ -76,7 +76,7 @@ func TestTypeThatHoldsAllSlotsIsNamedWithoutAnSLA(t *testing.T) {
 		f.exec(`update outbox_tasks set task_type = 'export', claimed_at = ` + f.taskTimeAgo(0) + `, started_at = ` + f.taskTimeAgo(time.Minute))
 		f.exec(`update outbox_tasks set task_type = 'mail', status = 'PENDING', created_at = ` + created + ` where id = 3`)
 		const full = `{"kind":"slots","setting":"concurrency","value":"2","worker":"app","type":`
-		f.sample("outbox_tasks", `"tracks_waits":true,"destinations":{"tasks":{"waits":[`+full+`"export"},`+full+`"mail"}]}}`)
+		f.sample("outbox_tasks", `"destinations":{"tasks":{"waits":[`+full+`"export"},`+full+`"mail"}]}}`)
 
 		limit := f.reason(b.service, "limit-reached")
 		equal(f, "the message", limit.Message, "1 task of type mail waits on concurrency: 2 per process; type export has 2 of 2 running tasks")
@@ -109,7 +109,7 @@ func TestGroupRateHasOneFindingForItsType(t *testing.T) {
 		f.exec(`update outbox_tasks set group_key = '' where id = 2`)
 		f.exec(`update outbox_tasks set group_key = 'g1' where id = 3`)
 		const wait = `{"kind":"group","shared":true,"worker":"app","type":"sync","of_type":true,"setting":`
-		f.sample("outbox_tasks", `"tracks_waits":true,"destinations":{"tasks":{"waits":[`+
+		f.sample("outbox_tasks", `"destinations":{"tasks":{"waits":[`+
 			wait+`"group_rate","value":"1/h"},`+wait+`"group_concurrency","value":"1"}]}}`)
 
 		status := store.Status{Destinations: []store.DestinationStatus{{Name: "tasks", Pending: store.Count{N: 29},

@@ -105,7 +105,6 @@ func (w *queueWorkers) capacityFor(taskType string) (c typeCapacity) {
 		if wait.Type != "" && wait.Type != taskType {
 			continue
 		}
-		c.flow.Priority = cmp.Or(c.flow.Priority, wait.Priority) // a worker of 0.9.0 has it only here
 		if debt := wait.Until.Sub(w.samples.now); debt > store.MinCostDebt {
 			c.reached, c.debt = settingOf(wait), debt
 		} else if c.debt == 0 && wait.Kind != relay.WaitGroup {

@@ -13,10 +13,10 @@ func TestLastDeliveryIsUnknownUnlessAllRelaysReportIt(t *testing.T) {
 	now := time.Now()
 	last := now.Add(-11 * time.Hour)
 	var quiet timeseries.Sample
-	quiet.Append(timeseries.Sample{Recorder: 1, End: now, TTL: time.Minute, TracksFailures: true, TracksDeliveries: true,
+	quiet.Append(timeseries.Sample{Recorder: 1, End: now, TTL: time.Minute, TracksDeliveries: true,
 		Destinations: map[string]timeseries.Measurement{"main": {LastDelivery: last}}})
 	older := func(end time.Time) timeseries.Sample {
-		return timeseries.Sample{Recorder: 2, End: end, TTL: time.Minute, TracksFailures: true, Destinations: map[string]timeseries.Measurement{"main": {}}}
+		return timeseries.Sample{Recorder: 2, End: end, TTL: time.Minute, Destinations: map[string]timeseries.Measurement{"main": {}}}
 	}
 	for name, c := range map[string]struct {
 		other  timeseries.Sample

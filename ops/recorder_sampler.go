@@ -120,7 +120,7 @@ func (s *sampler) sample(ctx context.Context, destinations []store.DestinationSt
 	}
 	health := s.health()
 	next := timeseries.Sample{End: now, Span: now.Sub(s.end), TTL: ttl, Destinations: s.measure(destinations, health, now),
-		TracksFailures: true, TracksWaits: true, TracksDeliveries: true, Relay: health.Name}
+		TracksDeliveries: true, Relay: health.Name}
 	if health.StoreError != "" {
 		next.Database = timeseries.Failure{Error: s.monitor.cfg.Redact(cause.Summary(health.StoreError)), Age: health.StoreFailing}
 	}

@@ -43,11 +43,8 @@ func (d *TaskDetails) SnoozeText() string {
 
 // snoozeSentence begins with a space, unless it is empty.
 func snoozeSentence(t *TaskDetails) string {
-	switch {
-	case t.Snooze == nil:
+	if t.Snooze == nil {
 		return ""
-	case t.Snooze.Count == 0:
-		return " Its handler snoozed it " + t.SnoozeText() + ". The message and the first snooze are recorded only with the migration steering and workers of 0.9.0 or later."
 	}
 	return " Its handler snoozed it " + strings.TrimSuffix(t.SnoozeText(), ".") + "."
 }

@@ -32,7 +32,7 @@ func TestSnoozeRecords(t *testing.T) {
 		reason := func(row string) string { return fmt.Sprint(b.explanation(ctx, row).Reasons) }
 		f.wantText("task 1", reason("1"), "snoozed it 7 times, first 1h", "no job for ann@example.com")
 		equal(f, "its errors", fmt.Sprint(b.task("1").Errors, b.task("1").UnreadableErrors), "[] 0")
-		f.wantText("task 2", reason("2"), "snoozed it 1m", "recorded only with the migration steering")
+		f.wantText("task 2", reason("2"), "snoozed it 1m")
 		equal(f, "tasks 3 and 4 snooze", strings.Contains(reason("3")+reason("4"), "snooze"), false)
 		found := b.reasons(ctx, "task-snoozing-long")[0]
 		f.wantText("the finding", string(found.Severity)+": "+found.Message, "info: task 1 of type poll (and 1 more) has been snoozing for 59m")

@@ -38,7 +38,7 @@ type TaskLimits struct {
 	WorkerCostRate          float64
 
 	Priority int
-	// These are the rates as the configuration has them, such as "30000/m". A Go program and an older worker report only numbers.
+	// These are the rates as the configuration has them, such as "30000/m". A Go program reports only numbers.
 	WrittenRate, WrittenGroupRate, WrittenWorkerRate, WrittenInstanceRate, WrittenCostRate string
 }
 

@@ -45,7 +45,6 @@ type follower struct {
 func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply func(names []string)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	self.Name, self.Version = cmp.Or(self.Name, processName()), buildinfo.Version()
-	self.SchedulePauses = self.Worker
 	self.Settings, _ = ctx.Value(settingsKey{}).([]Settings)
 	self.Limits, _ = ctx.Value(limitsKey{}).([]Limits)
 	f := &follower{table: t, log: log, apply: apply, refresh: self.Refresh, reporter: newReporter(t, log), report: self}

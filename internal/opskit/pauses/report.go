@@ -42,8 +42,6 @@ type Report struct {
 	// missing privilege or table.
 	Failing   bool `json:"failing,omitempty"`
 	Forbidden bool `json:"forbidden,omitempty"`
-	// SchedulePauses is true for every worker. Without it, release 0.9.0 reports that the worker ignores the pauses of schedules.
-	SchedulePauses bool `json:"schedule_pauses,omitempty"`
 	// Settings is empty if the process does not report them.
 	Settings []Settings `json:"settings,omitempty"`
 	// Limits is empty for a relay, and for a worker that does not report them.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider"
@@ -178,11 +177,10 @@ func (d Operations) SetPolicy(ctx context.Context, tx *sql.Tx, source, policy st
 	return err
 }
 
-// Missing reports whether the migration that creates the tables of operations
-// is known to be pending.
+// Missing reports whether the database is known to have no ops tables.
 func (d Operations) Missing(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	state, err := migrate.Status(ctx, d.db, migrate.Options{Dialect: d.dialect, Set: migrate.Ops})
-	return err == nil && slices.ContainsFunc(state.Steps, func(s migrate.Step) bool { return s.Name == "operations" && s.Version > state.Version })
+	state, err := migrate.Versions(ctx, d.db, migrate.Options{Dialect: d.dialect, Set: migrate.Ops})
+	return err == nil && state.Version == 0
 }

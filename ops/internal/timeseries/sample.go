@@ -18,10 +18,6 @@ type Sample struct {
 	// It is 0 in the last sample of a relay.
 	TTL          time.Duration          `json:"ttl,omitempty"`
 	Destinations map[string]Measurement `json:"destinations"`
-	// TracksFailures and TracksWaits are true in every new sample. Without them, release 0.9.0
-	// concludes that the relay does not set Measurement.Failures and Measurement.Waits.
-	TracksFailures bool `json:"tracks_failures,omitempty"`
-	TracksWaits    bool `json:"tracks_waits,omitempty"`
 	// TracksDeliveries is false in a stored sample whose relay did not set Measurement.LastDelivery.
 	TracksDeliveries bool `json:"tracks_deliveries,omitempty"`
 	// Relay is the relay's name, or empty.
@@ -98,8 +94,8 @@ func (s *Sample) Append(next Sample) {
 	if s.Destinations == nil {
 		s.Destinations = map[string]Measurement{}
 	}
-	s.Recorder, s.End, s.TTL, s.TracksFailures, s.Relay = next.Recorder, next.End, next.TTL, next.TracksFailures, next.Relay
-	s.Span, s.TracksWaits = s.Span+next.Span, next.TracksWaits
+	s.Recorder, s.End, s.TTL, s.Relay = next.Recorder, next.End, next.TTL, next.Relay
+	s.Span += next.Span
 	s.TracksDeliveries = next.TracksDeliveries
 	for name, n := range next.Destinations {
 		m, known := s.Destinations[name]
