@@ -109,7 +109,7 @@ func (p *plan) app() {
 		p.onSequence("usage", "outbox_events_id_seq")
 	}
 	if p.Features[Tasks] {
-		// UPDATE is on the table, because a grant cannot name the columns of a migration that is still to come.
+		// UPDATE is on the table, so that a later release can write more columns without a new grant.
 		// An enqueue reads cancel_requested_at to recognize a task that is being canceled.
 		p.onTables("insert, update", "outbox_tasks")
 		read := []string{"task_type", "unique_key", "unique_kept", "status", "claimed_by", "cancel_requested_at"}
@@ -123,7 +123,7 @@ func (p *plan) app() {
 	if p.Features[Batches] {
 		p.onTables("select, insert, update", "outbox_task_batches")
 	}
-	if p.Features[TaskLookup] || p.Features[Batches] { // on the table too, because the lookups read a column of the steering migration
+	if p.Features[TaskLookup] || p.Features[Batches] {
 		p.onTables("select", "outbox_tasks")
 	}
 }
@@ -282,7 +282,7 @@ func (p *plan) worker() {
 	}
 }
 
-// onSchedules needs its own feature, because the table does not exist before the steering migration.
+// onSchedules has its own feature, because a role that can write schedules can enqueue tasks.
 func (p *plan) onSchedules(privileges string) {
 	if p.hasSchedules() {
 		p.onTables(privileges, "outbox_task_schedules")
