@@ -13,8 +13,8 @@ import (
 
 // Batch is a named set of tasks, its members, with an optional task that follows them.
 //
-// The calls for batches need the migration batches of the set tasks, and the privileges that outrider migrate
-// grants --with batches prints. Their tx must be able to run a query, as a *sql.Tx and package outriderpgx can.
+// The calls for batches need the privileges that outrider migrate grants --with batches prints.
+// Their tx must be able to run a query, as a *sql.Tx and package outriderpgx can.
 type Batch struct {
 	// Name identifies the batch, and cannot be used again until retention has deleted it. It has
 	// at most 255 characters, and does not end with a space.
@@ -276,7 +276,7 @@ func (o *Outbox) explainBatch(err error) error {
 	var fix string
 	switch code := errorCode(err); {
 	case code == "42P01", code == "1146", code == "" && strings.Contains(err.Error(), "no such table"):
-		fix = "batches need a migration; upgrade all workers, and then run: outrider migrate up" + o.migrate
+		fix = "create or upgrade the task tables: outrider migrate up" + o.migrate
 	case privilegeDenied(code):
 		fix = "grant the privileges for batches: outrider migrate grants --with batches"
 	default:

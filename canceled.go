@@ -10,7 +10,7 @@ import (
 // maxKeyCount is the number of unique keys in one query of a takeover.
 const maxKeyCount = 500
 
-// sight is the kinds of cancellation that the role can read. It also depends on the table's migrations.
+// sight is the kinds of cancellation that the role can read.
 type sight int64
 
 const (
@@ -207,14 +207,14 @@ func (t *takeover) countHolders(rows []row, condition string) *statement {
 	return s
 }
 
-// count runs a query. readable is false if MySQL or SQLite has refused it, which leaves the transaction usable.
+// count runs a query. readable is false if MySQL has denied it, which leaves the transaction usable.
 func (t *takeover) count(ctx context.Context, query *statement) (n int, readable bool, err error) {
 	var count int64
 	err = scanRow(ctx, t.tx, []any{&count}, query)
 	if err == nil {
 		return int(count), true, nil
 	}
-	if query.dialect != Postgres && (selectDenied(err) || lacksMigration(err)) {
+	if query.dialect == MySQL && selectDenied(err) {
 		return 0, false, nil
 	}
 	return 0, false, t.o.explain(fmt.Errorf("outrider: find canceled tasks in %s: %w", t.o.table, err))

@@ -20,10 +20,10 @@ type Due struct {
 // replacement: then the worker asks the handler to stop, and discards the replacement. To stop any
 // running task, use StopTaskByKey. A failed task is found only with the privilege of FindTaskByKey.
 //
-// CancelTask, MoveTask and ReplaceTask need the latest migration of the set tasks, and the privileges
-// that outrider migrate grants prints. They lock the task until the transaction ends. On MySQL, tx
-// must have the QueryContext method of *sql.Tx. Under REPEATABLE READ, CancelTask and MoveTask do
-// not find a task that was committed after the transaction's first read.
+// CancelTask, MoveTask and ReplaceTask need the privileges that outrider migrate grants prints. They
+// lock the task until the transaction ends. On MySQL, tx must have the QueryContext method of *sql.Tx.
+// Under REPEATABLE READ, CancelTask and MoveTask do not find a task that was committed after the
+// transaction's first read.
 func (o *Outbox) CancelTask(ctx context.Context, tx Execer, taskType, unique string) (canceled bool, err error) {
 	tx, r, err := o.keyedRow(ctx, tx, "CancelTask", &Task{Type: taskType, Unique: unique})
 	if err != nil {

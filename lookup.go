@@ -39,7 +39,7 @@ type TaskStatus struct {
 	// Result is what the handler of a completed task returned.
 	Result string
 	// ResultTruncated reports that Result is only the start of the result, followed by TruncatedMark.
-	// The limit is 1 MiB, or 1,000 characters on MySQL without the migration outcomes.
+	// The limit is 1 MiB.
 	ResultTruncated bool
 }
 
@@ -97,8 +97,8 @@ func (o *Outbox) FindTaskByKey(ctx context.Context, db Execer, taskType, unique 
 	return o.tasks.readStatus(ctx, db, o.tasks.selectByKey(r))
 }
 
-// selectByKey returns the query of FindTaskByKey. A failed task has moved its key to failed_key. If
-// the table lacks that column, the name refers to the enclosing query. The lengths are compared because MySQL ignores trailing spaces.
+// selectByKey returns the query of FindTaskByKey. A failed task has moved its key to failed_key.
+// The lengths are compared because MySQL ignores trailing spaces.
 func (o *Outbox) selectByKey(r *row) *statement {
 	s := o.selectStatus()
 	s.WriteString("id = coalesce((SELECT id FROM " + o.table + " WHERE ")
@@ -106,7 +106,7 @@ func (o *Outbox) selectByKey(r *row) *statement {
 	if s.dialect != MySQL { // the predicate of the unique index
 		s.WriteString(" AND (unique_kept OR " + unfinished + ")")
 	}
-	s.WriteString("), (SELECT (SELECT max(id) FROM " + o.table + " AS f WHERE task_type = ")
+	s.WriteString("), (SELECT max(id) FROM " + o.table + " AS f WHERE task_type = ")
 	s.param(r.Type, "")
 	s.WriteString(" AND failed_key = ")
 	s.param(r.task.Unique, "")
@@ -116,21 +116,20 @@ func (o *Outbox) selectByKey(r *row) *statement {
 	s.param(r.task.Unique, "")
 	s.WriteString(" AND length(n.unique_key) = length(")
 	s.param(r.task.Unique, "")
-	s.WriteString(") AND n.task_type = f.task_type AND n.id > f.id)) FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent))")
+	s.WriteString(") AND n.task_type = f.task_type AND n.id > f.id)))")
 	return s
 }
 
 // selectStatus returns the query of a TaskStatus, up to its condition. The states follow
-// rowstore/internal/query. The join supplies the columns that a table without the later migrations lacks.
+// rowstore/internal/query.
 func (o *Outbox) selectStatus() *statement {
-	id, now, due, lastError, result, null := "task_id", sqliteNow, "available_at", "error", "result", "NULL"
+	id, now, due, lastError, result := "task_id", sqliteNow, "available_at", "error", "result"
 	switch o.config.Dialect {
 	case Postgres:
-		id, now, due, null = "task_id::text", "clock_timestamp()", "(extract(epoch from available_at) * 1000000)::bigint", "NULL::timestamptz"
+		id, now, due = "task_id::text", "clock_timestamp()", "(extract(epoch from available_at) * 1000000)::bigint"
 	case MySQL: // bytes do not depend on the connection's character set
 		id = "lower(insert(insert(insert(insert(hex(task_id), 9, 0, '-'), 14, 0, '-'), 19, 0, '-'), 24, 0, '-'))"
 		now, lastError, result = mysqlNow, "CAST(error AS BINARY)", "CAST(coalesce(long_result, result) AS BINARY)"
-		null = "NULL AS long_result, NULL"
 	}
 	s := &statement{dialect: o.config.Dialect}
 	s.WriteString("SELECT " + id + " AS task_id, CASE" +
@@ -140,7 +139,7 @@ func (o *Outbox) selectStatus() *statement {
 		" WHEN attempts > 0 OR substr(error, 1, 10) = 'deferred: ' THEN 'Retrying' ELSE 'Scheduled' END AS state" +
 		", attempts, " + due + " AS due" +
 		", CASE WHEN status <> 'DONE' THEN " + lastError + " END AS error, CASE WHEN status = 'DONE' THEN " + result + " END AS result" +
-		" FROM " + o.table + " NATURAL LEFT JOIN (SELECT " + null + " AS cancel_requested_at) AS fallback WHERE ")
+		" FROM " + o.table + " WHERE ")
 	return s
 }
 

@@ -50,8 +50,7 @@ type Task struct {
 	Delay time.Duration
 
 	// Group names what the task belongs to, such as an account, so that a worker can limit the
-	// concurrency of each group. At most 255 characters; empty means none. Group and Priority
-	// need the latest migration of the set tasks.
+	// concurrency of each group. At most 255 characters; empty means none.
 	Group string
 
 	// Priority orders the due tasks of a type: higher values run first. From -32768 to 32767.

@@ -168,9 +168,3 @@ func selectDenied(err error) bool {
 	m := mysqlNumber.FindStringSubmatch(err.Error())
 	return m != nil && (m[1] == "1142" || m[1] == "1143")
 }
-
-// lacksMigration reports whether MySQL or SQLite has not found a table or a column. The transaction remains usable.
-func lacksMigration(err error) bool {
-	code := errorCode(err)
-	return code == "1054" || code == "1146" || sqliteNoColumn.MatchString(err.Error()) || strings.Contains(err.Error(), "no such table")
-}

@@ -12,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider"
 )
 
-var lookupStatement = regexp.MustCompile(`^SELECT .+ AS fallback WHERE (?:id = coalesce\(\(SELECT id FROM .+? WHERE task_type = \S+ AND )?(task_id|unique_key|unique_now) = `)
+var lookupStatement = regexp.MustCompile(`^SELECT .+ AS result FROM .+? WHERE (?:id = coalesce\(\(SELECT id FROM .+? WHERE task_type = \S+ AND )?(task_id|unique_key|unique_now) = `)
 
 // ScanRow answers the queries of Outbox.FindTask, Outbox.FindTaskByKey and the calls for batches. Any other query is an error.
 // A task's Delay counts from this call.

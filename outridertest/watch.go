@@ -118,23 +118,10 @@ func (w *Watcher) Events() (events []outrider.Event) {
 // Tasks returns the tasks in order, without the canceled ones. ID and ContentType are filled in, and a Delay appears as AvailableAt.
 func (w *Watcher) Tasks() (tasks []outrider.Task) {
 	w.t.Helper()
-	for _, r := range w.read(w.tasks, "task_id", "task_type, '', '', null, coalesce(unique_key, ''), unique_kept, "+w.steeringColumns(), " --set tasks") {
+	for _, r := range w.read(w.tasks, "task_id", "task_type, '', '', null, coalesce(unique_key, ''), unique_kept, group_key, priority", " --set tasks") {
 		tasks = append(tasks, r.task())
 	}
 	return tasks
-}
-
-// steeringColumns selects the group and the priority, or their defaults if the table lacks them.
-func (w *Watcher) steeringColumns() string {
-	query, args := "select count(priority) + 1 from "+w.tasks.name+" where 1 = 0", []any(nil)
-	if w.dialect == outrider.Postgres { // a query of a missing column would abort the transaction
-		query, args = "select count(*) from pg_attribute where attrelid = to_regclass($1::text) and attname = 'priority'", []any{w.tasks.name}
-	}
-	var found int64
-	if err := w.each(func(r PgxRows) error { return r.Scan(&found) }, query, args...); err != nil || found == 0 {
-		return "'', 0"
-	}
-	return "group_key, priority"
 }
 
 // Event returns the event of a type. It fails the test unless there is exactly one.

@@ -54,7 +54,6 @@ func TestCanceledTaskAbsorbsNoEnqueue(t *testing.T) {
 	t.Parallel()
 	const running = "status = 'RUNNING', claimed_by = 'w'"
 	onTaskTables(t, func(t *testing.T, db taskTable) {
-		createTasks(t, db.admin, db.Dialect())
 		db.grant(grants.Batches)
 		ctx, task := t.Context(), export("k", "new")
 		once, member := task, task
@@ -125,7 +124,6 @@ func TestCanceledTaskAbsorbsNoEnqueue(t *testing.T) {
 func TestManyTasksReplaceOnlyTheCanceledOnes(t *testing.T) {
 	t.Parallel()
 	onTaskTables(t, func(t *testing.T, db taskTable) {
-		createTasks(t, db.admin, db.Dialect())
 		db.grant(grants.Batches)
 		ctx, tx := t.Context(), beginAt(t, db.app, sql.LevelDefault)
 		var all, members, others []outrider.Task
@@ -154,8 +152,8 @@ func TestManyTasksReplaceOnlyTheCanceledOnes(t *testing.T) {
 	})
 }
 
-// The role of release 0.10.0 cannot read cancel_requested_at, and the first version of the table lacks that column.
-func TestDuplicateNeedsNoFurtherPrivilegeOrMigration(t *testing.T) {
+// The role of release 0.10.0 cannot read cancel_requested_at.
+func TestDuplicateNeedsNoFurtherPrivilege(t *testing.T) {
 	t.Parallel()
 	onTaskTables(t, func(t *testing.T, db taskTable) {
 		addDuplicate := func(want int) {
@@ -175,8 +173,6 @@ func TestDuplicateNeedsNoFurtherPrivilegeOrMigration(t *testing.T) {
 			mustExec(t, db.admin, "grant insert, update, select (task_type, unique_kept, status, claimed_by, "+columns+") on outbox_tasks to "+db.user)
 		}
 		addDuplicate(0)
-		createTasks(t, db.admin, db.Dialect())
-		addDuplicate(0)
 		if found, err := db.StopTaskByKey(t.Context(), outrider.WithoutTransaction(db.app), "T", "k"); !found || err != nil {
 			t.Fatal(found, err)
 		}
@@ -192,7 +188,6 @@ func TestDuplicateNeedsNoFurtherPrivilegeOrMigration(t *testing.T) {
 func TestPostgresAddsATaskWhoseKeyIsFreedAfterTheInsert(t *testing.T) {
 	t.Parallel()
 	db := newTaskTable(t, "postgres")
-	createTasks(t, db.admin, db.Dialect())
 	mustExec(t, db.admin, "insert into outbox_tasks (task_type, unique_key, payload, status, cancel_requested_at) values ('T', 'k', 'old', 'RUNNING', now())")
 	statements := 0
 	tx := interleaved{beginAt(t, db.admin, sql.LevelReadCommitted), func() {

@@ -19,7 +19,7 @@ import (
 	"github.com/outrider-dev/outrider/migrate"
 )
 
-// taskTable is a database whose task table is in its first version.
+// taskTable is a database with the task tables.
 type taskTable struct {
 	*outrider.Outbox
 	admin, app *sql.DB // app has no privileges until grant is called; on SQLite, it is admin
@@ -42,9 +42,7 @@ func newTaskTable(t *testing.T, server string) taskTable {
 		dsn = testdb.MariaDB(t)
 	}
 	admin := connect(dsn)
-	if _, err := migrate.Up(t.Context(), admin, migrate.Options{Dialect: d, Set: migrate.Tasks, To: 1}); err != nil {
-		t.Fatal(err)
-	}
+	createTasks(t, admin, d)
 	db := taskTable{Outbox: mustNew(t, outrider.Config{Dialect: d}), admin: admin, app: admin, dsn: dsn, grant: func(...grants.Feature) {}}
 	if d == outrider.SQLite {
 		if err := admin.QueryRow("select 'sqlite:' || file from pragma_database_list").Scan(&db.dsn); err != nil {
@@ -86,6 +84,26 @@ func wantError(t *testing.T, err error, text string) {
 	}
 }
 
+func TestOlderTableNamesTheUpgrade(t *testing.T) {
+	t.Parallel()
+	onTaskTables(t, func(t *testing.T, db taskTable) {
+		ctx, tx := t.Context(), outrider.WithoutTransaction(db.admin)
+		if _, err := db.AddTasks(ctx, tx, outrider.Task{Type: "T", Unique: "k"}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := migrate.Down(ctx, db.admin, migrate.Options{Dialect: db.Dialect(), Set: migrate.Tasks, To: 1, Force: true}); err != nil {
+			t.Fatal(err)
+		}
+		const fix = "outrider migrate up --set tasks"
+		_, err := db.AddTasks(ctx, tx, outrider.Task{Type: "T", Group: "g"})
+		wantError(t, err, fix)
+		_, err = db.CancelTask(ctx, tx, "T", "k")
+		wantError(t, err, fix)
+		_, _, err = db.FindTaskByKey(ctx, db.admin, "T", "k")
+		wantError(t, err, fix)
+	})
+}
+
 func TestChangesWithThePrintedGrants(t *testing.T) {
 	t.Parallel()
 	for _, server := range []string{"postgres", "mysql", "mariadb", "sqlite"} {
@@ -100,16 +118,10 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			if n, err := db.AddTasks(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Unique: "k"}); n != 1 || err != nil {
 				t.Fatal(n, err)
 			}
-			_, err := db.AddTasks(ctx, outrider.WithoutTransaction(db.app), outrider.Task{Type: "T", Group: "g"})
-			wantError(t, err, "outrider migrate up --set tasks")
-			_, err = db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", "k")
-			wantError(t, err, "outrider migrate up --set tasks")
-
-			createTasks(t, db.admin, db.Dialect())
 			if db.app != db.admin {
 				mustExec(t, db.admin, "revoke update, select on outbox_tasks from "+db.user)
 				db.grant()
-				_, err = db.app.Exec("select payload from outbox_tasks")
+				_, err := db.app.Exec("select payload from outbox_tasks")
 				wantError(t, err, "denied")
 			}
 			testReplacedColumns(t, db)
@@ -125,7 +137,7 @@ func TestChangesWithThePrintedGrants(t *testing.T) {
 			})
 			if server != "sqlite" {
 				testTransitions(t, db, documentedChanges(t, db))
-				_, err = db.StopTask(ctx, outrider.WithoutTransaction(db.app), changedID)
+				_, err := db.StopTask(ctx, outrider.WithoutTransaction(db.app), changedID)
 				wantError(t, err, "outrider migrate grants --with task-lookup")
 				db.grant(grants.TaskLookup)
 			}

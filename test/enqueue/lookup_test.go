@@ -44,7 +44,7 @@ var (
 	}
 )
 
-// The application has only the privileges of a lookup, which it gets before the steering migration.
+// The application has only the privileges of a lookup.
 func TestLookupsAgreeWithShow(t *testing.T) {
 	t.Parallel()
 	for _, server := range []string{"postgres", "mysql", "mariadb", "sqlite"} {
@@ -62,11 +62,6 @@ func TestLookupsAgreeWithShow(t *testing.T) {
 			for _, s := range storedStates {
 				ids[s.insert(t, db)] = s
 			}
-			for id, s := range ids {
-				s.check(t, db, id)
-			}
-
-			createTasks(t, db.admin, db.Dialect())
 			canceling := storedState{"canceling", "status = 'RUNNING', claimed_by = 'w+'", futureDue, outrider.TaskCancelRequested}
 			ids[canceling.insert(t, db)] = canceling
 			if canceled, err := db.CancelTask(ctx, outrider.WithoutTransaction(db.app), "T", canceling.name); !canceled || err != nil {
@@ -175,14 +170,11 @@ func TestLookupsUseTheirIndexes(t *testing.T) {
 				t.Fatal(err)
 			}
 			e := &explainer{DB: db.admin, prefix: prefix}
-			for range 2 { // before and after the steering migration
-				if _, _, err := db.FindTask(ctx, e, tasks[7].ID); err != nil || !strings.Contains(e.plan, "outbox_tasks_task_id_idx") {
-					t.Errorf("by ID: %v\n%s", err, e.plan)
-				}
-				if _, _, err := db.FindTaskByKey(ctx, e, "T", "7"); err != nil || !strings.Contains(e.plan, "outbox_tasks_unique_idx") {
-					t.Errorf("by key: %v\n%s", err, e.plan)
-				}
-				createTasks(t, db.admin, db.Dialect())
+			if _, _, err := db.FindTask(ctx, e, tasks[7].ID); err != nil || !strings.Contains(e.plan, "outbox_tasks_task_id_idx") {
+				t.Errorf("by ID: %v\n%s", err, e.plan)
+			}
+			if _, _, err := db.FindTaskByKey(ctx, e, "T", "7"); err != nil || !strings.Contains(e.plan, "outbox_tasks_unique_idx") {
+				t.Errorf("by key: %v\n%s", err, e.plan)
 			}
 		})
 	}

@@ -41,7 +41,6 @@ func TestStopByIDIgnoresAConcurrentReplacement(t *testing.T) {
 		t.Run(server, func(t *testing.T) {
 			t.Parallel()
 			db, ctx := newTaskTable(t, server), t.Context()
-			createTasks(t, db.admin, db.Dialect())
 			replace := func(id string) {
 				if _, err := db.ReplaceTask(ctx, outrider.WithoutTransaction(db.admin), outrider.Task{ID: id, Type: "T", Unique: "k"}); err != nil {
 					t.Fatal(err)
