@@ -136,7 +136,7 @@ public class OutriderProperties {
     private Set<MigrationSet> sets =
         EnumSet.of(MigrationSet.STREAM, MigrationSet.TASKS, MigrationSet.INBOX, MigrationSet.OPS);
 
-    /** Last version to apply to each set. The defaults are the same in every release. */
+    /** Last version to apply to each set. A version below the required one is raised to it. */
     private final Map<MigrationSet, Integer> versions = new EnumMap<>(MigrationSet.class);
 
     public Map<MigrationSet, Integer> getVersions() {

@@ -15,25 +15,20 @@ public enum MigrationSet {
   /** The state of the relay for an adopted table. */
   ROWS;
 
-  /**
-   * Returns the last version to apply to an existing set, unless the application names one. It is
-   * the newest that the previous release accepts, because a relay refuses a newer schema.
-   */
-  int defaultVersion(Dialect dialect) {
-    return switch (this) {
-      case STREAM -> dialect == Dialect.POSTGRES ? 4 : 3;
-      case TASKS -> dialect == Dialect.POSTGRES ? 2 : 3;
-      case INBOX, OPS, ROWS -> requiredVersion(dialect);
-    };
-  }
+  /** The release whose newest versions are required. */
+  static final String REQUIRED_RELEASE = "0.10.0";
 
-  /** Returns the oldest version that the starter and the relay of this release run on. */
+  /**
+   * Returns the oldest version that this release runs on. By default, a start takes an existing set
+   * no further, because the previous release refuses a newer schema.
+   */
   int requiredVersion(Dialect dialect) {
     return switch (this) {
-      case STREAM -> dialect == Dialect.POSTGRES ? 4 : 2;
-      case TASKS, INBOX -> 1;
+      case STREAM -> dialect == Dialect.POSTGRES ? 5 : 4;
+      case TASKS -> dialect == Dialect.POSTGRES ? 4 : 5;
+      case INBOX -> 1;
       case OPS -> 7;
-      case ROWS -> 2;
+      case ROWS -> 3;
     };
   }
 }

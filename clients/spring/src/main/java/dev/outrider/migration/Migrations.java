@@ -37,8 +37,8 @@ public final class Migrations {
   private volatile boolean applied;
 
   /**
-   * Creates a missing set at its latest version, and takes another to its default version. If the
-   * application can run without a migration that fails or could block inserts, it logs a warning.
+   * Creates a missing set at its latest version, and takes another to its required version. It
+   * refuses a migration that could block inserts into a large table.
    */
   public Migrations(Database database, Collection<MigrationSet> sets, PayloadColumn payload) {
     this(database, sets, payload, Map.of());
@@ -47,7 +47,7 @@ public final class Migrations {
   /**
    * Creates an instance without connecting.
    *
-   * @param versions the last version to apply to a set, instead of its default version
+   * @param versions the last version to apply to a set, if it is not below the required one
    */
   public Migrations(
       Database database, Collection<MigrationSet> sets, PayloadColumn payload,
@@ -100,27 +100,26 @@ public final class Migrations {
     Dialect dialect = Dialect.of(connection);
     var migrator = new Migrator(connection, schema);
     Set<String> recorded = migrator.recorded();
-    var required = new ArrayList<Script>();
-    var optional = new ArrayList<List<Script>>();
+    var upgrades = new ArrayList<Script>();
+    var additions = new ArrayList<Script>();
     for (MigrationSet set : sets.stream().sorted().toList()) {
       List<Script> all = Script.of(dialect, payload, set);
-      if (versions.containsKey(set)) {
-        required.addAll(Script.upTo(dialect, payload, set, versions.get(set)));
-      } else if (!recorded.contains(all.get(0).id())) {
-        required.addAll(all);
-      } else {
-        required.addAll(all.subList(0, set.requiredVersion(dialect)));
-        optional.add(all.subList(set.requiredVersion(dialect), set.defaultVersion(dialect)));
+      boolean exists = recorded.contains(all.getFirst().id());
+      int required = set.requiredVersion(dialect);
+      int wanted = versions.getOrDefault(set, exists ? required : all.size());
+      if (wanted < 1 || wanted > all.size()) {
+        throw new IllegalStateException("outrider.migrations.versions." + all.getFirst().set()
+            + " is " + wanted + ", but this starter has versions 1 to " + all.size()
+            + " for " + dialect);
+      }
+      for (Script script : all.subList(0, Math.max(required, wanted))) {
+        if (!recorded.contains(script.id())) {
+          (exists && script.version() <= required ? upgrades : additions).add(script);
+        }
       }
     }
-    migrator.migrate(missing(required, recorded));
-    for (List<Script> scripts : optional) {
-      migrator.migrateOrPostpone(missing(scripts, recorded));
-    }
+    migrator.upgrade(upgrades); // This is first, so that a refusal changes nothing.
+    migrator.migrate(additions);
     applied = true;
-  }
-
-  private static List<Script> missing(List<Script> scripts, Set<String> recorded) {
-    return scripts.stream().filter(script -> !recorded.contains(script.id())).toList();
   }
 }

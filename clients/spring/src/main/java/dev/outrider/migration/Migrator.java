@@ -31,7 +31,6 @@ final class Migrator {
   private static final int MYSQL_DENIED = 1142;
   private static final String POSTGRES_DENIED = "42501";
   private static final int LOCK_ATTEMPTS = 30;
-  private static final int OPTIONAL_LOCK_ATTEMPTS = 3;
   private static final int LARGE_ROWS = 50_000;
   private static final int LARGE_BYTES = 64 << 20;
 
@@ -66,48 +65,52 @@ final class Migrator {
     return ids;
   }
 
-  /** Applies scripts without which the application must not start. */
+  /** Applies scripts that create a set, or that take one beyond its required version. */
   void migrate(List<Script> scripts) throws SQLException {
-    withAutoCommit(() -> applyAll(scripts, LOCK_ATTEMPTS));
+    withAutoCommit(() -> applyAll(scripts));
   }
 
   /**
-   * Applies scripts of one set that the application can run without. It stops with a warning at a
-   * script that fails, or that could hold up inserts or a replica. The Go function
-   * migrate.UpAtStartup has the same policy.
+   * Applies the scripts that take existing sets to their required versions. It applies none if one
+   * could hold up inserts or a replica. The Go function migrate.UpAtStartup has the same policy.
    */
-  void migrateOrPostpone(List<Script> scripts) throws SQLException {
-    for (Script script : scripts) {
-      try {
-        withAutoCommit(() -> {
-          checkUnattended(script);
-          applyAll(List.of(script), OPTIONAL_LOCK_ATTEMPTS);
-        });
-      } catch (DataAccessException | IllegalStateException e) {
-        LOG.warn("Starting without version " + script.version() + " of the Outrider set "
-            + script.set() + ", which the next release will require: "
-            + NestedExceptionUtils.getMostSpecificCause(e).getMessage()
-            + ". As the owner of the tables, run: " + command(scripts.get(scripts.size() - 1)));
-        return;
+  void upgrade(List<Script> scripts) throws SQLException {
+    if (scripts.isEmpty()) {
+      return;
+    }
+    try {
+      withAutoCommit(() -> {
+        checkUnattended(scripts);
+        applyAll(scripts);
+      });
+    } catch (DataAccessException | IllegalStateException e) {
+      if (NestedExceptionUtils.getRootCause(e) instanceof SQLException cause && isDenied(cause)) {
+        throw refusal("the login is not allowed to upgrade them (" + cause.getMessage() + ")");
       }
+      throw e;
     }
   }
 
-  private String command(Script last) {
-    String command = "outrider migrate up --set " + last.set() + " --to " + last.version();
-    return dialect == Dialect.POSTGRES
-        ? command + " --schema='" + schema.replace("'", "'\\''") + "' --db DSN"
-        : command + " --db DSN, where DSN names the database " + schema;
+  private IllegalStateException refusal(String reason) {
+    String command = "outrider migrate up --db DSN --release " + MigrationSet.REQUIRED_RELEASE;
+    if (dialect == Dialect.MYSQL) {
+      command += ", where DSN names the database " + schema;
+    } else if (!schema.equals("public")) {
+      command += " --schema='" + schema.replace("'", "'\\''") + "'";
+    }
+    return new IllegalStateException("Outrider requires the newest tables of "
+        + MigrationSet.REQUIRED_RELEASE + ", but " + reason
+        + ". As the owner of the tables, run: " + command);
   }
 
-  /** Takes no lock, so that a start does not wait for an operator who migrates a large table. */
-  private void checkUnattended(Script script) {
+  /** Takes no migration lock, so that a start does not queue behind an operator's command. */
+  private void checkUnattended(List<Script> scripts) {
     if (dialect == Dialect.MYSQL) {
       // MySQL cannot roll back an ALTER, and a change that is not recorded would be drift.
       String history = qualified("outbox_migrations");
       jdbc.execute("insert into " + history + " select * from " + history + " where false");
     }
-    if (!script.name().endsWith("_steering.sql")) { // the others take a constant time
+    if (scripts.stream().noneMatch(Script::locksWholeTable)) {
       return;
     }
     String hasManyBytes = dialect == Dialect.POSTGRES
@@ -117,13 +120,11 @@ final class Migrator {
             + " and data_length > ";
     if (exists(hasManyBytes + LARGE_BYTES) || !jdbc.queryForList(
         "select 1 from " + qualified("outbox_tasks") + " limit 1 offset " + LARGE_ROWS).isEmpty()) {
-      throw new IllegalStateException("outbox_tasks is large, and the migration can block inserts"
-          + " while it reads the whole table");
+      throw refusal("outbox_tasks is large, and its migration can block inserts");
     }
     if (dialect == Dialect.POSTGRES
         && exists("pg_publication_tables where schemaname = ? and tablename = 'outbox_tasks'")) {
-      throw new IllegalStateException(
-          "a publication includes outbox_tasks, so its subscribers must be migrated first");
+      throw refusal("a publication includes outbox_tasks, so its subscribers must migrate first");
     }
   }
 
@@ -141,11 +142,11 @@ final class Migrator {
     }
   }
 
-  private void applyAll(List<Script> scripts, int attempts) throws SQLException {
+  private void applyAll(List<Script> scripts) throws SQLException {
     if (dialect == Dialect.POSTGRES) {
-      scripts.forEach(script -> retry(attempts, () -> applyToPostgres(script)));
+      scripts.forEach(script -> retry(() -> applyToPostgres(script)));
     } else if (!scripts.isEmpty()) {
-      applyToMysql(scripts, attempts);
+      applyToMysql(scripts);
     }
   }
 
@@ -164,7 +165,7 @@ final class Migrator {
     });
   }
 
-  private void applyToMysql(List<Script> scripts, int attempts) throws SQLException {
+  private void applyToMysql(List<Script> scripts) throws SQLException {
     String lock = "outrider " + DigestUtils.md5DigestAsHex(schema.getBytes(StandardCharsets.UTF_8));
     takeMysqlLock(lock);
     String original = connection.getCatalog();
@@ -175,7 +176,7 @@ final class Migrator {
       }
       connection.setCatalog(schema);
       jdbc.execute("set session lock_wait_timeout = 1");
-      scripts.forEach(script -> retry(attempts, () -> apply(script)));
+      scripts.forEach(script -> retry(() -> apply(script)));
     } finally {
       jdbc.execute("set session lock_wait_timeout = " + lockTimeout);
       if (original != null && !original.isEmpty()) {
@@ -210,7 +211,7 @@ final class Migrator {
         statement.execute(sql);
       }
     } catch (SQLException e) {
-      String fix = e.getErrorCode() == MYSQL_DENIED || POSTGRES_DENIED.equals(e.getSQLState())
+      String fix = isDenied(e)
           ? "Use Flyway with the schema's owner as spring.flyway.user, or run as that owner:"
               + " outrider migrate up --set " + script.set()
           : "If the application has its own table of that name, set outrider.schema or"
@@ -221,8 +222,8 @@ final class Migrator {
   }
 
   /** A script waits for a table only briefly, because inserts queue behind a waiting ALTER. */
-  private void retry(int attempts, Runnable script) {
-    for (int attempt = 0; attempt < attempts; attempt++) {
+  private void retry(Runnable script) {
+    for (int attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
       try {
         script.run();
         return;
@@ -235,6 +236,10 @@ final class Migrator {
     }
     throw new IllegalStateException("a long transaction or a backup is using a table that an"
         + " Outrider migration must alter; start again when it has ended");
+  }
+
+  private static boolean isDenied(SQLException e) {
+    return e.getErrorCode() == MYSQL_DENIED || POSTGRES_DENIED.equals(e.getSQLState());
   }
 
   private static boolean isLockTimeout(SQLException e) {

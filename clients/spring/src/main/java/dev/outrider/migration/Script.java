@@ -18,6 +18,10 @@ import org.springframework.core.io.support.PathMatchingResourcePatternResolver;
  * outbox_migrations, and can run again.
  */
 record Script(String set, int version, String name, String sql) {
+  /** The migrations that read or lock all of outbox_tasks. None does that to outbox_events. */
+  private static final List<String> WHOLE_TABLE =
+      List.of("_steering.sql", "_outcomes.sql", "_batches.sql");
+
   Script {
     sql = sql.replace("\r\n", "\n");
   }
@@ -51,15 +55,9 @@ record Script(String set, int version, String name, String sql) {
     return List.copyOf(scripts.values());
   }
 
-  /** Returns the scripts of a set up to a version, which must be bundled. */
-  static List<Script> upTo(Dialect dialect, PayloadColumn payload, MigrationSet set, int version) {
-    List<Script> scripts = of(dialect, payload, set);
-    Script last = scripts.get(scripts.size() - 1);
-    if (version < 1 || version > last.version()) {
-      throw new IllegalStateException("outrider.migrations.versions." + last.set() + " is "
-          + version + ", but this starter has versions 1 to " + last.version() + " for " + dialect);
-    }
-    return scripts.stream().filter(script -> script.version() <= version).toList();
+  /** Reports whether the script can block inserts for a time that grows with outbox_tasks. */
+  boolean locksWholeTable() {
+    return WHOLE_TABLE.stream().anyMatch(name::endsWith);
   }
 
   /** Identifies the script's row in outbox_migrations. */

@@ -311,7 +311,7 @@ class EmbeddedTest extends Applications {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
       var first = new FirstVersion();
       // A start takes an existing set to the newest version of the previous release, and no further.
-      var before = application(db.dataSource(), "outrider.migrations.versions.tasks=2", "outrider.worker.concurrency=1", "outrider.worker.timeout=5m")
+      var before = application(db.dataSource(), "outrider.migrations.versions.tasks=4", "outrider.worker.concurrency=1", "outrider.worker.timeout=5m")
           .withBean(FirstVersion.class, () -> first);
       Supplier<Object> schema = () -> db.jdbc().queryForList("select * from outbox_migrations order by 1, 2");
       before.run(old -> {

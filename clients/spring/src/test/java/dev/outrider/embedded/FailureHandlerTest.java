@@ -14,11 +14,8 @@ import dev.outrider.task.TaskHandler;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
-import java.util.regex.MatchResult;
-import java.util.regex.Pattern;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
-import org.springframework.core.NestedExceptionUtils;
 
 class FailureHandlerTest extends Applications {
   static class Payments {
@@ -41,18 +38,13 @@ class FailureHandlerTest extends Applications {
 
   @ParameterizedTest
   @EnumSource(names = {"POSTGRES", "MYSQL"})
-  void startsAfterTheAdviceOfItsRefusalAndWaitsForTheLateHandler(Server server) {
+  void startsOnUpgradedTablesAndWaitsForTheLateHandler(Server server) {
     try (var db = TestDatabase.empty(server)) {
       db.migrate("--set", "tasks", "--to", "1");
       var payments = new Payments();
       var application = application(db.dataSource(), "outrider.worker.max-attempts=1", "outrider.worker.types.Charge.timeout=5s")
           .withBean(Payments.class, () -> payments);
-      var advice = new StringBuilder();
-      application.run(context -> advice.append(NestedExceptionUtils.getMostSpecificCause(context.getStartupFailure()).getMessage()));
-      String[] properties = Pattern.compile("outrider\\.[a-z.]+=\\w+").matcher(advice).results().map(MatchResult::group).toArray(String[]::new);
-      assertThat(properties).as("%s", advice).contains("outrider.migrations.versions.tasks=" + (server == Server.POSTGRES ? 4 : 5));
-
-      application.withPropertyValues(properties).run(context -> {
+      application.withPropertyValues("outrider.migrations.enabled=true").run(context -> {
         db.transactions().execute(status -> context.getBean(Outbox.class).enqueueBatch(Batch.named("김 50%+"), List.of(Task.of("Charge", null))));
         until(() -> payments.running != null && payments.running.isCanceled()); // the child has asked whether the handler still runs
         assertThat(payments.log).isEmpty();

@@ -2,7 +2,6 @@ package dev.outrider.migration;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.assertj.core.api.Assertions.catchThrowable;
 
 import dev.outrider.Batch;
 import dev.outrider.Outbox;
@@ -22,25 +21,19 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.regex.MatchResult;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.flywaydb.core.Flyway;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ApplicationContext;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.util.ClassUtils;
@@ -48,6 +41,7 @@ import org.springframework.util.ClassUtils;
 class MigrationsTest {
   private static final String ENABLED = "outrider.migrations.enabled=true";
   private static final String SETS = "outrider.migrations.sets=stream,tasks";
+  private static final String COMMAND = "migrate up --db DSN --release 0.10.0";
 
   @ParameterizedTest
   @CsvSource({"POSTGRES,BYTEA", "POSTGRES,JSON", "MYSQL,BYTEA"})
@@ -88,82 +82,88 @@ class MigrationsTest {
 
   @ParameterizedTest
   @EnumSource
-  void takesTheDefaultTablesOfThePreviousReleaseToItsNewestVersions(Server server) {
-    try (var db = previousDefaults(server)) {
-      application(db, ENABLED, SETS, "outrider.migrations.versions.tasks=1").run(context -> assertUsable(db, context));
-      assertThat(versions(db)).containsExactly(previousStream(server), "tasks 1");
-      application(db, ENABLED, SETS).run(context -> assertUsable(db, context));
-      assertThat(versions(db)).containsExactly(previousStream(server), previousTasks(server));
+  void takesSmallTablesToTheRequiredVersionsAndNoFurther(Server server) {
+    try (var db = outdated(server)) {
+      db.migrate("--set", "ops", "--to", "6");
+      db.migrate("--set", "rows", "--to", "2");
+      db.jdbc().update("insert into outbox_tasks (task_type) values ('T')");
+      application(db, ENABLED, SETS + ",ops,rows").run(context -> {
+        assertUsable(db, context);
+        Outbox outbox = context.getBean(Outbox.class);
+        db.transactions().execute(status -> outbox.enqueueBatch(Batch.named("a"), List.of(Task.of("T", null))));
+        assertThat(outbox.findBatch("a").orElseThrow().pending()).isOne();
+      });
+      assertThat(versions(db)).containsExactly("ops 7", "rows 3", requiredStream(server), requiredTasks(server));
       assertApplicationHistory(db);
       TestDatabase.outrider("migrate", "status", "--db", db.dsn(), "--set", "stream,tasks");
     }
   }
 
   @ParameterizedTest
-  @CsvSource({"POSTGRES, property", "POSTGRES, command", "MYSQL, property", "MYSQL, command", "MARIADB, property"})
-  void batchesWorkAfterTheAdviceOfTheirRefusal(Server server, String remedy) {
-    try (var db = previousDefaults(server)) {
-      application(db, ENABLED, SETS).run(context -> {
-        Outbox outbox = context.getBean(Outbox.class);
-        Runnable enqueue = () -> db.transactions().execute(status -> outbox.enqueueBatch(Batch.named("a"), List.of(Task.of("T", null))));
-        String advice = catchThrowable(enqueue::run).getMessage();
-        assertThatThrownBy(() -> outbox.findBatch("a")).hasMessageContaining("outrider.migrations.versions.tasks=");
-        if (remedy.equals("property")) {
-          var properties = Pattern.compile("outrider\\.[a-z.]+=\\w+").matcher(advice).results().map(MatchResult::group);
-          application(db, properties.toArray(String[]::new)).run(restarted -> assertUsable(db, restarted));
-        } else {
-          TestDatabase.outrider((advice.replaceAll("(?s).* run: outrider ([^(]*) \\(.*", "$1") + " --db " + db.dsn()).split(" "));
-        }
-        enqueue.run();
-        assertThat(outbox.findBatch("a").orElseThrow().pending()).isOne();
-      });
+  @CsvSource({"POSTGRES, 4, 2, 4", "POSTGRES, 5, 5, 5", "MYSQL, 4, 5, 5"})
+  void appliesANamedVersionButAtLeastTheRequiredOne(Server server, int stream, int tasks, int expectedTasks) {
+    try (var db = outdated(server)) {
+      application(db, ENABLED, SETS, "outrider.migrations.versions.stream=" + stream, "outrider.migrations.versions.tasks=" + tasks)
+          .run(context -> assertUsable(db, context));
+      assertThat(versions(db)).containsExactly(requiredStream(server), "tasks " + expectedTasks);
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"POSTGRES, 1", "POSTGRES, 2", "POSTGRES, 3", "MYSQL, 4", "MARIADB, 3"})
+  void leavesALargeTableToTheCommandThatItPrints(Server server, String version) {
+    try (var db = outdated(server)) {
+      db.migrate("--set", "tasks", "--to", version);
+      fillTasks(db);
+      List<String> before = versions(db);
+      for (String[] named : List.of(new String[0], latestVersions(db))) {
+        application(db, ENABLED).withPropertyValues(named).run(context ->
+            assertThat(context).getFailure().rootCause().hasMessageContainingAll("outbox_tasks is large", "run: outrider " + COMMAND));
+        assertThat(versions(db)).isEqualTo(before);
+      }
+      TestDatabase.outrider(COMMAND.replace("DSN", db.dsn()).split(" "));
+      application(db, ENABLED, SETS).run(context -> assertUsable(db, context));
+      assertThat(versions(db)).containsExactly(requiredStream(server), requiredTasks(server));
+    }
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"POSTGRES", "MYSQL"})
+  void appliesMatchesAtAnySize(Server server) {
+    try (var db = outdated(server)) {
+      db.migrate("--set", "tasks", "--to", server == Server.POSTGRES ? "4" : "5");
+      fillTasks(db);
+      db.jdbc().update("insert into outbox_events (aggregate_type, aggregate_id, event_type, payload) select 'a', '1', 'T', '' from outbox_tasks");
+      application(db, ENABLED, SETS).run(context -> assertUsable(db, context));
+      assertThat(versions(db)).containsExactly(requiredStream(server), requiredTasks(server));
+    }
+  }
+
+  @Test
+  void leavesAPublishedTableToTheCommandThatItPrints() {
+    try (var db = TestDatabase.empty(Server.POSTGRES)) {
+      db.migrate("--set", "tasks", "--to", "3", "--schema", "jobs");
+      db.jdbc().execute("create publication copy for table jobs.outbox_tasks");
+      application(db, ENABLED, "outrider.schema=jobs").run(context -> assertThat(context).getFailure().rootCause()
+          .hasMessageContaining("a publication includes outbox_tasks").hasMessageEndingWith(COMMAND + " --schema='jobs'"));
+      assertThat(db.jdbc().queryForList("select version from jobs.outbox_migrations", int.class)).containsExactlyInAnyOrder(1, 2, 3);
     }
   }
 
   @ParameterizedTest
   @EnumSource
-  @ExtendWith(OutputCaptureExtension.class)
-  void leavesALargeTableToTheCommandThatItPrints(Server server, CapturedOutput log) {
-    try (var db = previousDefaults(server)) {
-      db.jdbc().update("insert into outbox_tasks (task_type) values ('T')");
-      for (int rows = 1; rows <= 50_000; rows *= 2) {
-        db.jdbc().update("insert into outbox_tasks (task_type) select task_type from outbox_tasks");
-      }
-      application(db, ENABLED, SETS).run(context -> assertUsable(db, context));
-      assertThat(versions(db)).containsExactly(previousStream(server), server == Server.POSTGRES ? "tasks 1" : "tasks 2");
-
-      var command = Pattern.compile("outbox_tasks is large.* run: outrider (.* --db) DSN").matcher(log.getAll());
-      assertThat(command.find()).as(log.getAll()).isTrue();
-      TestDatabase.outrider((command.group(1).replace("'", "") + " " + db.dsn()).split(" "));
-      assertThat(versions(db)).containsExactly(previousStream(server), previousTasks(server));
-    }
-  }
-
-  @ParameterizedTest
-  @CsvSource({"POSTGRES, publication", "POSTGRES, transaction", "POSTGRES, privileges", "MYSQL, privileges"})
-  @ExtendWith(OutputCaptureExtension.class)
-  void startsWithoutAMigrationThatItCannotApply(Server server, String obstacle, CapturedOutput log) throws SQLException {
+  void refusesALoginThatDoesNotOwnTheTables(Server server) {
     boolean postgres = server == Server.POSTGRES;
     String user = "u" + UUID.randomUUID().toString().substring(0, 8);
-    try (var db = previousDefaults(server)) {
+    try (var db = outdated(server)) {
       db.jdbc().execute("create user " + user + (postgres ? " password" : " identified by") + " 'secret'");
-      try (var other = db.dataSource().getConnection()) {
+      try {
         List<String> before = versions(db);
-        DataSource login = db.dataSource();
-        switch (obstacle) {
-          case "publication" -> db.jdbc().execute("create publication copy for table outbox_tasks");
-          case "transaction" -> {
-            other.setAutoCommit(false);
-            other.createStatement().execute("insert into outbox_tasks (task_type) values ('T')");
-          }
-          default -> {
-            db.jdbc().execute("grant select, insert on " + (postgres ? "all tables in schema public" : db.name() + ".*") + " to " + user);
-            login = new DriverManagerDataSource(db.jdbcUrl().replaceFirst("\\?.*", ""), user, "secret");
-          }
-        }
-        new Migrations(new Database(login, null), List.of(MigrationSet.STREAM, MigrationSet.TASKS), PayloadColumn.BYTEA).ensureApplied();
+        db.jdbc().execute("grant select, insert on " + (postgres ? "all tables in schema public" : db.name() + ".*") + " to " + user);
+        var login = new DriverManagerDataSource(db.jdbcUrl().replaceFirst("\\?.*", ""), user, "secret");
+        var migrations = new Migrations(new Database(login, null), List.of(MigrationSet.STREAM, MigrationSet.TASKS), PayloadColumn.BYTEA);
+        assertThatThrownBy(migrations::ensureApplied).hasMessageContainingAll("not allowed", "run: outrider " + COMMAND);
         assertThat(versions(db)).isEqualTo(before);
-        assertThat(log).contains("run: outrider migrate up --set tasks --to " + (postgres ? 2 : 3));
       } finally {
         db.jdbc().execute((postgres ? "drop owned by " + user + "; " : "") + "drop user " + user);
       }
@@ -257,7 +257,7 @@ class MigrationsTest {
       open.setAutoCommit(false);
       open.createStatement().execute(insert);
       var migration = CompletableFuture.runAsync(new Migrations(new Database(db.dataSource(), null),
-          List.of(MigrationSet.TASKS), PayloadColumn.BYTEA, Map.of(MigrationSet.TASKS, version))::ensureApplied);
+          List.of(MigrationSet.TASKS), PayloadColumn.BYTEA)::ensureApplied);
       String waiting = server == Server.POSTGRES
           ? "select 1 from pg_stat_activity where datname = current_database() and wait_event = 'relation'"
           : "select 1 from information_schema.processlist where db = database() and state like '%metadata lock'";
@@ -269,7 +269,7 @@ class MigrationsTest {
       other.update(insert);
       open.commit();
       migration.join();
-      assertThat(versions(db)).containsExactly("tasks " + version);
+      assertThat(versions(db)).containsExactly(requiredTasks(server));
     }
   }
 
@@ -288,20 +288,28 @@ class MigrationsTest {
     }
   }
 
-  /** Returns a database as the starter of the previous release creates it by default. */
-  private static TestDatabase previousDefaults(Server server) {
+  /** Returns a database whose event and task tables are older than the required ones. */
+  private static TestDatabase outdated(Server server) {
     var db = TestDatabase.empty(server);
     db.migrate("--to", server == Server.POSTGRES ? "4" : "2");
     db.migrate("--set", "tasks", "--to", "1");
     return db;
   }
 
-  private static String previousStream(Server server) {
-    return server == Server.POSTGRES ? "stream 4" : "stream 3";
+  /** Inserts more tasks than a start migrates. */
+  private static void fillTasks(TestDatabase db) {
+    db.jdbc().update("insert into outbox_tasks (task_type) values ('T')");
+    for (int rows = 1; rows <= 50_000; rows *= 2) {
+      db.jdbc().update("insert into outbox_tasks (task_type) select task_type from outbox_tasks");
+    }
   }
 
-  private static String previousTasks(Server server) {
-    return server == Server.POSTGRES ? "tasks 2" : "tasks 3";
+  private static String requiredStream(Server server) {
+    return server == Server.POSTGRES ? "stream 5" : "stream 4";
+  }
+
+  private static String requiredTasks(Server server) {
+    return server == Server.POSTGRES ? "tasks 4" : "tasks 5";
   }
 
   private static List<String> versions(TestDatabase db) {
