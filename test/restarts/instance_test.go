@@ -77,8 +77,7 @@ func (s *scenario) start(hasty bool) *instance {
 		}
 	})
 	if s.embedded {
-		calls.send(map[string]any{"mode": "run", "dsn": in.current.DSN, "file_text": text,
-			"channel": true, "tasks": struct{}{}, "properties": map[string]string{"embedded.interrupts": "true"}})
+		calls.send(map[string]any{"mode": "run", "dsn": in.current.DSN, "file_text": text, "tasks": struct{}{}})
 	}
 	in.awaitOutput(ready, 1)
 	return in

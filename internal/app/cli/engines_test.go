@@ -38,7 +38,7 @@ func startListeners(t *testing.T, dsn, listeners string) (output string) {
 	if err := errors.Join(inputErr, pipeErr, cmd.Start()); err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprintf(input, `{"mode": "run", "dsn": %q, "create_tables": true, "channel": true, "listeners": [%s]}`+"\n", dsn, listeners)
+	fmt.Fprintf(input, `{"mode": "run", "dsn": %q, "create_tables": true, "listeners": [%s]}`+"\n", dsn, listeners)
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
 		if output += "\n" + lines.Text(); strings.HasPrefix(lines.Text(), "ready ") {
 			input.Close()

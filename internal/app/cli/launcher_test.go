@@ -23,6 +23,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/app/embedded"
+	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -35,6 +36,8 @@ type embeddedChild struct {
 	ended chan struct{}
 	mu    sync.Mutex
 	log   string
+	// hanging leaves the calls of tasks unanswered.
+	hanging atomic.Bool
 }
 
 // startEmbedded returns when the child is ready.
@@ -48,11 +51,7 @@ func startEmbedded(t *testing.T, s embedded.Settings) *embeddedChild {
 	}
 	go func() {
 		defer close(c.ended)
-		for lines := bufio.NewScanner(output); lines.Scan(); {
-			c.mu.Lock()
-			c.log += lines.Text() + "\n"
-			c.mu.Unlock()
-		}
+		c.serve(bufio.NewReader(output), json.NewEncoder(input), s.Tasks)
 		_ = c.cmd.Wait() // some are killed
 	}()
 	t.Cleanup(func() { <-c.ended })
@@ -63,6 +62,37 @@ func startEmbedded(t *testing.T, s embedded.Settings) *embeddedChild {
 		t.Fatal(line)
 	}
 	return c
+}
+
+// serve records the child's output, and answers its calls.
+func (c *embeddedChild) serve(output *bufio.Reader, replies *json.Encoder, tasks *embedded.Tasks) {
+	for {
+		line, err := output.ReadString('\n')
+		if err != nil {
+			return
+		}
+		c.mu.Lock()
+		c.log += line
+		c.mu.Unlock()
+		kind, text, _ := strings.Cut(line, " ")
+		var call struct{ Call, Size uint64 }
+		if kind == "abandon" || json.Unmarshal([]byte(text), &call) != nil || call.Call == 0 {
+			continue
+		}
+		_, _ = output.Discard(int(call.Size)) // The next read reports an error.
+		reply := channel.Reply{Call: call.Call, Status: http.StatusOK}
+		switch {
+		case kind == "task" && c.hanging.Load():
+			continue
+		case kind == "cancel":
+			reply.Status = http.StatusNotFound
+		case kind == "probe":
+			for _, h := range tasks.Handlers {
+				reply.Body += h.Type + "\n"
+			}
+		}
+		_ = replies.Encode(reply) // Some children are killed.
+	}
 }
 
 func (c *embeddedChild) await(t *testing.T, pattern string) (match string) {
@@ -104,16 +134,8 @@ func mustLaunch(t *testing.T, line string, want ...string) string {
 	return output
 }
 
-// taskEndpoint answers a task only while it is not hanging.
-func taskEndpoint(t *testing.T, hanging *atomic.Bool, types ...string) *embedded.Tasks {
-	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if _, _ = io.Copy(io.Discard, r.Body); r.Method == http.MethodPost && hanging.Load() {
-			<-r.Context().Done()
-		}
-	}))
-	t.Cleanup(server.Close)
-	tasks := &embedded.Tasks{URL: server.URL, Secret: "whsec_" + strings.Repeat("A", 32)}
+func taskHandlers(types ...string) *embedded.Tasks {
+	tasks := &embedded.Tasks{}
 	for _, name := range types {
 		tasks.Handlers = append(tasks.Handlers, embedded.Handler{Type: name})
 	}
@@ -164,9 +186,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	a.exec(t, fmt.Sprintf("create user %s identified by 'secret1'; grant select, insert, update, delete, lock tables on `%s`.* to %[1]s", user, dsn.Path[1:]))
 	t.Cleanup(func() { a.exec(t, "drop user "+user) })
 	dsn.User = url.UserPassword(user, "secret1")
-	var hanging atomic.Bool
-	hanging.Store(true)
-	s := embedded.Settings{Mode: "run", DSN: dsn.String(), FileText: shown, CreateTables: true, Tasks: taskEndpoint(t, &hanging, ""),
+	s := embedded.Settings{Mode: "run", DSN: dsn.String(), FileText: shown, CreateTables: true, Tasks: taskHandlers(""),
 		Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "web sites"}, Properties: map[string]string{}}
 	for _, p := range properties {
 		if strings.HasPrefix(p[1], "worker.") {
@@ -175,6 +195,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	}
 	s.Properties["worker.max-attempts"], s.Properties["worker.timeout"], s.Properties["worker.every"] = "1", "1s", "10ms"
 	child := startEmbedded(t, s)
+	child.hanging.Store(true)
 	ctl := child.launcher(t)
 	if ctl != filepath.Join(s.Launcher.Directory, "outriderctl-web_sites") {
 		t.Errorf("the launcher is %s", ctl)
@@ -183,7 +204,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 	child.await(t, `retry or skip it; see: `+regexp.QuoteMeta(ctl)+` failures.*\(outrider.worker.timeout: 1s\)`)
 	testkit.Until(t, "the task is FAILED", func() bool { return a.value(t, "select status from "+a.table) == "FAILED" })
 
-	hanging.Store(false)
+	child.hanging.Store(false)
 	mustLaunch(t, ctl+" status", "FAILED", "next: "+ctl+" ")
 	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "target is now the application", "next: "+ctl+" ")
 	mustLaunch(t, ctl+" show "+a.value(t, "select lower(hex(id)) from "+a.table), "to cancel it: "+ctl+" skip ")
@@ -210,7 +231,7 @@ func addressFiles(t *testing.T, launcher string) []string {
 
 func TestLauncherFindsItsApplication(t *testing.T) {
 	t.Parallel()
-	s := embedded.Settings{Mode: "run", DSN: testdb.Postgres(t), CreateTables: true, Tasks: taskEndpoint(t, new(atomic.Bool), "Send"), Console: "127.0.0.1:0",
+	s := embedded.Settings{Mode: "run", DSN: testdb.Postgres(t), CreateTables: true, Tasks: taskHandlers("Send"), Console: "127.0.0.1:0",
 		FileText: "sources: [{name: shop}]\ndestinations: [{name: orders, log: {}}]\nadmin: {mask: {fields: [card]}}",
 		Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "shop"}}
 	first := startEmbedded(t, s)
@@ -257,12 +278,11 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 	other := s
 	other.DSN, other.FileText = testdb.Postgres(t), "sources: [{name: staging}]"
 	mustLaunch(t, startEmbedded(t, other).launcher(t)+" access whoami", "staging")
-	s.Tasks = taskEndpoint(t, new(atomic.Bool), "Send")
 	second := startEmbedded(t, s)
 	testkit.Until(t, "both workers have reported their settings", func() bool {
 		out := mustLaunch(t, ctl+" status --tasks")
 		if strings.Contains(out, " differ: ") {
-			t.Fatalf("the ports of the instances count as a difference:\n%s", out)
+			t.Fatalf("equal instances are reported as different:\n%s", out)
 		}
 		return regexp.MustCompile(`(?m)^worker .*\nworker `).MatchString(out)
 	})
@@ -303,7 +323,7 @@ func TestLauncherFindsItsApplication(t *testing.T) {
 func TestLauncherExaminesEverySource(t *testing.T) {
 	t.Parallel()
 	a := newAdoption(t, "postgres", "jobs", "create table jobs (id bigserial primary key, status text not null, attempts int not null, claimed_at timestamptz)")
-	ctl := startEmbedded(t, embedded.Settings{Mode: "run", DSN: a.dsn, CreateTables: true, Tasks: taskEndpoint(t, new(atomic.Bool), "", "Send"),
+	ctl := startEmbedded(t, embedded.Settings{Mode: "run", DSN: a.dsn, CreateTables: true, Tasks: taskHandlers("", "Send"),
 		FileText: "sources: [{name: jobs, table: {name: jobs, attempts: attempts, claimed_at: claimed_at, status: {publishing: RUNNING, failed: FAILED}}}]",
 		Launcher: &embedded.LauncherSettings{Directory: t.TempDir(), Name: "shop"}}).launcher(t)
 	mustLaunch(t, ctl+" doctor", "table jobs", "table outbox_tasks")
@@ -313,7 +333,7 @@ func TestLauncherExaminesEverySource(t *testing.T) {
 func TestLauncherIsOptional(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := embedded.Settings{Mode: "run", DSN: testdb.Postgres(t), CreateTables: true, Tasks: taskEndpoint(t, new(atomic.Bool), "Send"),
+	s := embedded.Settings{Mode: "run", DSN: testdb.Postgres(t), CreateTables: true, Tasks: taskHandlers("Send"),
 		Launcher: &embedded.LauncherSettings{Directory: filepath.Join(dir, "missing"), Name: "shop"}}
 	startEmbedded(t, s).await(t, "warn .*cannot install the launcher")
 	s.Mode, s.Launcher.Directory = "test", dir

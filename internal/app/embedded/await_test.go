@@ -1,43 +1,24 @@
 package embedded
 
 import (
-	"bufio"
 	"database/sql"
-	"encoding/json"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
 // awaitOnce runs a child until it has answered one wait, and returns its output.
-func awaitOnce(t *testing.T, s Settings) (output string) {
+func awaitOnce(t *testing.T, s Settings, handle func(*instance, parentCall) channel.Reply) (output string) {
 	t.Helper()
-	input, parent := io.Pipe()
-	answers, out := io.Pipe()
-	var running sync.WaitGroup
-	defer running.Wait()
-	running.Go(func() {
-		Run(t.Context(), input, out, "v1")
-		_, _ = input.Close(), out.Close()
-	})
-	running.Go(func() {
-		for _, message := range []any{s, request{AwaitMillis: 60_000}} {
-			_ = json.NewEncoder(parent).Encode(message) // the output has the child's error
-		}
-	})
-	for lines := bufio.NewScanner(answers); lines.Scan(); {
-		if output += lines.Text() + "\n"; strings.HasPrefix(lines.Text(), "settled") {
-			_ = parent.Close()
-		}
-	}
-	return output
+	in := runInProcess(t, s, databaseWait, handle)
+	in.send(request{AwaitMillis: 60_000})
+	in.await("settled")
+	in.stop()
+	return in.text()
 }
 
 func TestWaitCountsAttemptsAsProductionDoes(t *testing.T) {
@@ -58,15 +39,14 @@ func TestWaitCountsAttemptsAsProductionDoes(t *testing.T) {
 				t.Fatal(err)
 			}
 			attempts := make(chan string, 10_000)
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				attempts <- r.Header.Get("Outrider-Attempt")
-				http.Error(w, "the handler threw an exception: no disk", http.StatusInternalServerError)
-			}))
-			defer server.Close()
-			output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{URL: server.URL},
+			fail := func(_ *instance, c parentCall) channel.Reply {
+				attempts <- c.Headers["outrider-attempt"]
+				return channel.Reply{Status: 500, Body: "the handler threw an exception: no disk"}
+			}
+			output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{},
 				Properties: map[string]string{"worker.max-attempts": "3", "worker.retry-delay": "1h"},
 				FileText: `sources: [{name: s, table: {name: jobs, payload: (none), attempts: attempts, claimed_at: claimed_at, error: error, ` + mapping +
-					`, status: {publishing: RUNNING, failed: FAILED}}}]`})
+					`, status: {publishing: RUNNING, failed: FAILED}}}]`}, fail)
 			if len(attempts) != 3 || <-attempts+<-attempts+<-attempts != "123" || !strings.Contains(output, "is failed: the handler threw an exception: no disk") {
 				t.Error(output)
 			}
@@ -92,9 +72,8 @@ func TestWaitIncludesBatchesAndFailureTasks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer server.Close()
-	output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{URL: server.URL}})
+	complete := func(*instance, parentCall) channel.Reply { return channel.Reply{Status: 204} }
+	output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{}}, complete)
 	var done, open string
 	err = db.QueryRowContext(t.Context(), `select (select string_agg(task_type, ' ' order by task_type) from outbox_tasks
 		where status = 'DONE' and (failure is null or done_at > created_at + interval '3 s')),

@@ -200,7 +200,6 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 	defer c.openLauncher(ctx, s, commands)()
 	awaits := make(chan request, 1)
 	go func() { defer stop(); c.readRequests(ctx, awaits, running.Load) }()
-	c.announceStoppable()
 	events := &recorder{out: c.out, log: c.log}
 	var supervisor *daemon.Supervisor
 	err := c.repeatAfterOutage(ctx, func() (err error) {

@@ -33,7 +33,7 @@ func application() Settings {
 		Mode:       modePrint,
 		Database:   Database{JDBC: dburl.JDBC{URL: "jdbc:postgresql://db:5432/shop?prepareThreshold=0&unknownTuning=1", User: "app", Password: password}},
 		Kafka:      &Kafka{Properties: map[string]string{"bootstrap.servers": "PLAINTEXT://a:9092,b:9092", "linger.ms": "5", "interceptor.classes": "x.Y"}},
-		Tasks:      &Tasks{URL: "http://127.0.0.1:8081/outrider/tasks", Secret: signingKey, Handlers: []Handler{{Type: "mail.Send"}}},
+		Tasks:      &Tasks{URL: "http://127.0.0.1:8081/outrider/tasks", Handlers: []Handler{{Type: "mail.Send"}}},
 		Properties: map[string]string{"destinations.orders.to": "order-events"},
 	}
 }
@@ -52,7 +52,7 @@ func printed(t *testing.T, s Settings, kind string) (text, all string) {
 			text += rest
 		}
 	}
-	if strings.Contains(out.String(), "p@ss") || strings.Contains(out.String(), "p%40ss") || strings.Contains(out.String(), signingKey) {
+	if strings.Contains(out.String(), "p@ss") || strings.Contains(out.String(), "p%40ss") || strings.Contains(out.String(), placeholderSecret) {
 		t.Errorf("the output has a credential:\n%s", &out)
 	}
 	return text, out.String()

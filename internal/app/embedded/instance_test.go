@@ -142,7 +142,10 @@ func (s *shop) launch(settings Settings, handle func(*instance, parentCall) chan
 			s.t.Log(in.text())
 		}
 	})
-	settings.Mode, settings.DSN, settings.Client, settings.Channel, settings.CreateTables = cmp.Or(settings.Mode, modeRun), s.dsn, cmp.Or(settings.Client, "node"), true, true
+	settings.Mode = cmp.Or(settings.Mode, modeRun)
+	settings.DSN = s.dsn
+	settings.Client = cmp.Or(settings.Client, "node")
+	settings.CreateTables = true
 	in.send(settings)
 	return in
 }

@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,13 +22,9 @@ func (c *configurer) addListeners() error {
 			return fmt.Errorf("the name of a listener %w", err)
 		}
 	}
-	switch {
-	case len(c.Listeners) == 0:
-	case c.Mode == modePrint:
+	if len(c.Listeners) > 0 && c.Mode == modePrint {
 		return outrider.WithHint(fmt.Errorf("the listener %s runs only in embedded mode, so a separate relay cannot replace it", c.Listeners[0].Name),
 			"keep embedded mode for the listeners, and write the file for the other destinations with outrider init")
-	case !c.Channel:
-		return errors.New("listeners require the channel")
 	}
 	for i, l := range c.Listeners {
 		if slices.ContainsFunc(c.Listeners[:i], func(other Listener) bool { return other.Name == l.Name }) {

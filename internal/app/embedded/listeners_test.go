@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -210,17 +209,12 @@ func TestListenersOfAnAdoptedTable(t *testing.T) {
 	in.shutDown()
 }
 
-func TestListenersRequireTheMigrationMatches(t *testing.T) {
+func TestListenersStartOnTablesWithoutMatches(t *testing.T) {
 	t.Parallel()
 	eachShop(t, func(t *testing.T, s *shop) {
 		previous := map[bool]string{true: "4", false: "3"}[strings.HasPrefix(s.dsn, "postgres")]
 		s.operate("migrate", "up", "--set", "stream", "--to", previous)
 		settings := Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}}
-		advice := regexp.MustCompile(`run: outrider (.*) --db`).FindStringSubmatch(s.refuses(settings, "require the migration matches"))
-		if advice == nil {
-			t.Fatal("the error has no command")
-		}
-		s.operate(strings.Fields(advice[1])...)
 		s.start(settings.Listeners...).shutDown()
 		s.start(settings.Listeners...).shutDown()
 	})
@@ -252,7 +246,7 @@ func TestFailedEventOfAnEarlierTestBlocksNoKey(t *testing.T) {
 func TestMatchOfAListenerKeepsItsVariables(t *testing.T) {
 	t.Setenv("SHOP_TENANT", "acme")
 	s := application()
-	s.Mode, s.Channel, s.Tasks, s.Properties = modeRun, true, nil, map[string]string{"destinations.mail.match": "key:${literal}"}
+	s.Mode, s.Tasks, s.Properties = modeRun, nil, map[string]string{"destinations.mail.match": "key:${literal}"}
 	s.Listeners = []Listener{{Name: "view", Types: []string{"Placed", "${HOME}"}}, {Name: "mail", Types: []string{"Paid"}}}
 	s.FileText = `destinations: [{name: view, match: "header.tenant:${SHOP_TENANT}"}, {name: of-a-newer-instance, listener: {}}]`
 	files := &certificateFiles{onlyNames: true}

@@ -31,7 +31,7 @@ func TestInstanceWithNothingToRunStarts(t *testing.T) {
 	for _, file := range []string{ownTable, mappingOnly} {
 		s := application()
 		s.Mode, s.Tasks, s.FileText, s.Properties = modeRun, nil, file, map[string]string{"worker.rate": "5/s", "retention.tasks.done": "1d"}
-		if output := awaitOnce(t, s); !strings.HasSuffix(output, "delivers nothing\nready 0\nsettled \n") {
+		if output := awaitOnce(t, s, nil); !strings.HasSuffix(output, "delivers nothing\nready 0\nsettled \n") {
 			t.Errorf("the output is %q", output)
 		}
 	}

@@ -44,12 +44,8 @@ type Settings struct {
 	// MigrationSets is the value of outrider.migrations.sets. The parent decides how far to upgrade these sets.
 	MigrationSets []migrate.Set `json:"migration_sets"`
 
-	// Channel reports that the parent answers calls; see package channel.
-	Channel bool `json:"channel"`
-
-	Kafka *Kafka `json:"kafka"`
-	Tasks *Tasks `json:"tasks"`
-	// Listeners require Channel.
+	Kafka     *Kafka     `json:"kafka"`
+	Tasks     *Tasks     `json:"tasks"`
 	Listeners []Listener `json:"listeners"`
 	// RealDestinations keeps the sinks of the destinations in the mode test.
 	RealDestinations bool `json:"real_destinations"`
@@ -92,9 +88,8 @@ type Certificates struct {
 
 // Tasks describes the application's task handlers.
 type Tasks struct {
-	// URL and Secret are those of an HTTP endpoint. Without them, the child uses the channel.
-	URL    string `json:"url"`
-	Secret string `json:"secret"`
+	// URL is the endpoint that a printed file names. Only the mode print uses it.
+	URL string `json:"url"`
 	// Handlers is empty if the parent does not know them. The worker then runs all types.
 	Handlers []Handler `json:"handlers"`
 }
@@ -155,7 +150,7 @@ type request struct {
 	err error // why the message cannot be read
 }
 
-// decode refuses unknown fields, so that an older binary does not ignore a setting of a newer parent.
+// decode refuses unknown fields, so that a binary of another version does not ignore a client's setting.
 func decode(line []byte, to any) error {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()

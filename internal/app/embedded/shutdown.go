@@ -7,12 +7,8 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/daemon/worker"
 )
 
-// These keys of Settings.Properties are not fields, because an older binary must ignore them.
-const (
-	interruptsProperty   = "embedded.interrupts"  // "true" if the parent interrupts its handlers on request
-	stopsTasksProperty   = "embedded.stops-tasks" // "true" if the parent can send request.StopTasks
-	shutdownWaitProperty = "embedded.shutdown-wait"
-)
+// shutdownWaitProperty is a key of Settings.Properties.
+const shutdownWaitProperty = "embedded.shutdown-wait"
 
 func (c *configurer) setShutdownWait() {
 	wait, ok := c.Properties[shutdownWaitProperty]
@@ -24,13 +20,6 @@ func (c *configurer) setShutdownWait() {
 	}
 	if ok {
 		c.draft.From(c.advice("outrider.tasks.shutdown-wait", c.option("shutdown_wait"))).Map("relay").Set("soft_timeout", wait)
-	}
-}
-
-// announceStoppable precedes the start of the workers, so that a parent that is already closing can stop them first.
-func (c *child) announceStoppable() {
-	if c.settings.Properties[stopsTasksProperty] == "true" {
-		c.out.send("stoppable", "")
 	}
 }
 
@@ -62,7 +51,8 @@ func (c *child) interrupt(ctx context.Context) (asked bool) {
 	return asked
 }
 
-func (c *child) parentInterrupts() bool { return c.settings.Properties[interruptsProperty] == "true" }
+// parentInterrupts is false in a test, whose end must not wait for the responses of interrupted handlers.
+func (c *child) parentInterrupts() bool { return c.settings.Mode != modeTest }
 
 // stopLimit returns the longest time that a graceful stop takes.
 func (c *child) stopLimit() time.Duration {

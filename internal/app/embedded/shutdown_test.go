@@ -44,11 +44,11 @@ func TestOnlyAStoppingChildAsksForAnInterrupt(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	for _, c := range []struct {
-		offer         string
+		mode          string
 		stopping, ask bool
-	}{{"true", true, true}, {"true", false, false}, {"", true, false}} {
+	}{{modeRun, true, true}, {modeRun, false, false}, {modeTest, true, false}} {
 		var out strings.Builder
-		ctx, process := t.Context(), &child{out: &output{w: &out}, settings: Settings{Properties: map[string]string{interruptsProperty: c.offer}}}
+		ctx, process := t.Context(), &child{out: &output{w: &out}, settings: Settings{Mode: c.mode}}
 		if c.stopping {
 			ctx = stopped
 		}

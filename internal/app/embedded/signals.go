@@ -5,7 +5,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/daemon"
 )
 
-// These keys of Settings.Properties are not fields, because an older binary must ignore them.
+// These are keys of Settings.Properties.
 const (
 	signalsProperty  = "embedded.signals" // "true" if the parent can signal its commits
 	idlePollProperty = "embedded.idle-poll"

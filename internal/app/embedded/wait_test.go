@@ -1,21 +1,23 @@
 package embedded
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -35,23 +37,32 @@ type parent struct {
 // startChild runs a child that waits for its database for at most wait. Its one handler rejects its tasks.
 func startChild(t *testing.T, s Settings, wait time.Duration) *parent {
 	t.Helper()
-	handlers := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "no such site", http.StatusUnprocessableEntity)
-	}))
-	s.Tasks, s.CreateTables = &Tasks{URL: handlers.URL, Handlers: []Handler{{Type: "Job"}}}, true
+	s.Tasks = &Tasks{Handlers: []Handler{{Type: "Job"}}}
+	s.CreateTables = true
+	return runInProcess(t, s, wait, func(*instance, parentCall) channel.Reply {
+		return channel.Reply{Status: 422, Body: "no such site"}
+	}).parent
+}
+
+// runInProcess is like shop.launch, but runs the child in the test's process, and does not change the settings.
+func runInProcess(t *testing.T, s Settings, wait time.Duration, handle func(*instance, parentCall) channel.Reply) *instance {
+	t.Helper()
 	input, pipe := io.Pipe()
-	p := &parent{t: t, input: pipe, ended: make(chan struct{})}
-	c := newChild(writerFunc(p.record), "")
+	output, out := io.Pipe()
+	in := &instance{parent: &parent{t: t, input: pipe, ended: make(chan struct{})}, encoder: json.NewEncoder(pipe)}
+	c := newChild(out, "")
 	c.waitUntil = time.Now().Add(wait)
 	go func() {
-		defer close(p.ended)
-		p.ok = c.runAndReport(t.Context(), input)
+		in.ok = c.runAndReport(t.Context(), input)
+		_ = errors.Join(input.Close(), out.Close()) // Closing a pipe cannot fail.
 	}()
-	t.Cleanup(func() { p.stop(); handlers.Close() })
-	if err := json.NewEncoder(pipe).Encode(s); err != nil {
-		t.Fatal(err)
-	}
-	return p
+	go func() {
+		defer close(in.ended)
+		in.read(bufio.NewReader(output), handle)
+	}()
+	t.Cleanup(in.stop)
+	in.send(s)
+	return in
 }
 
 func (p *parent) record(text string) {

@@ -44,35 +44,36 @@ func (c *configurer) workers() error {
 		w.Set("url", c.taskURL())
 		w.Remove("http")
 		w.Map("http").Set("allow", "127.0.0.1/32, ::1/128")
-		if c.Tasks.Secret != "" {
-			w.Map("http").SetSecret("secrets", "WEBHOOK_SECRET", "the application's outrider.tasks.secrets", c.Tasks.Secret)
+		if c.Mode == modePrint {
+			w.Map("http").SetSecret("secrets", "WEBHOOK_SECRET", "the application's outrider.tasks.secrets", placeholderSecret)
 		}
 	}
 	return c.workerProperties()
 }
 
+// placeholderSecret only needs a valid form, because the printed file names a variable in its place.
+const placeholderSecret = "whsec_" + "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
+
 // channelURL stands for the channel in a worker's configuration. No such host can exist.
 const channelURL = "http://application.invalid/"
 
 func (s Settings) taskURL() string {
-	if s.Channel && s.Tasks.URL == "" && s.Mode != modePrint {
-		return channelURL
+	if s.Mode == modePrint {
+		return s.Tasks.URL
 	}
-	return s.Tasks.URL
+	return channelURL
 }
 
 // connectWorkers completes the workers that call the parent.
 func (c *child) connectWorkers() {
 	for i := range c.config.Workers {
 		w := &c.config.Workers[i]
-		if c.settings.Tasks == nil || w.URL.String() != c.settings.taskURL() {
+		if w.URL.String() != channelURL {
 			continue
 		}
 		w.ReportedTarget = "the application"
 		w.EndpointSchedules = false // the parent has sent them
-		if w.URL.String() == channelURL {
-			w.Transport = c.channel
-		}
+		w.Transport = c.channel
 	}
 }
 

@@ -51,7 +51,7 @@ export class Child {
 
   /** Waits until the process is ready, and returns the milliseconds that a graceful stop can take. Throws if it ends. */
   async start(settings: object): Promise<number> {
-    return Number(await this.killAfter(START_MS, this.request({ ...settings, channel: true, listeners: this.application.events.describe() })));
+    return Number(await this.killAfter(START_MS, this.request({ ...settings, listeners: this.application.events.describe() })));
   }
 
   /** Sends a message, and returns the text of the response. Throws if the process ends. */

@@ -89,7 +89,6 @@ export function runSettings(options: Omit<StartOptions, "handlers" | "listeners"
       shutdown_wait: duration(shutdownWaitMs),
       retention: duration(retentionMs),
     },
-    properties: { "embedded.interrupts": "true" },
     launcher: { name: basename(process.cwd()) || "application" },
     ...(config !== undefined && { file_name: config, file_text: readConfig(config) }),
   };

@@ -54,7 +54,7 @@ class Channel:
         self, tasks: Tasks | None, listeners: Listeners | None, loop: asyncio.AbstractEventLoop | Wait
     ) -> None:
         """loop is the loop of the async handlers, or a function with which a thread runs one of them to its end."""
-        self.settings: dict[str, object] = {"channel": True}
+        self.settings: dict[str, object] = {}
         if tasks:
             self.settings["tasks"] = {"handlers": tasks._settings()}
         if listeners and listeners._by_name:

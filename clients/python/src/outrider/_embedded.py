@@ -98,7 +98,6 @@ def run(
         "create_tables": bool(create_tables),
         "options": texts,
         "launcher": {"name": Path.cwd().name or "app"},
-        "properties": {"embedded.interrupts": "true"},
     }
     if background_start:
         settings["background_start"] = True

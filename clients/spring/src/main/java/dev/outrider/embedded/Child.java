@@ -38,8 +38,6 @@ final class Child {
   private final CompletableFuture<Duration> ready = new CompletableFuture<>();
   /** The exit code, after all output has been read. */
   private final CompletableFuture<Integer> ended = new CompletableFuture<>();
-  /** Completes when the process accepts the message stop_tasks. */
-  private final CompletableFuture<Void> stoppable = new CompletableFuture<>();
   private final List<String> failure = new CopyOnWriteArrayList<>();
   private final List<String> otherOutput = new CopyOnWriteArrayList<>();
   /** Empty until the process announces that it accepts signals. */
@@ -131,7 +129,6 @@ final class Child {
       case "ready" -> ready.complete(Duration.ofMillis(Long.parseLong(text)));
       case "signals" ->
           signals = Map.of(Table.EVENTS, startSignal("events"), Table.TASKS, startSignal("tasks"));
-      case "stoppable" -> stoppable.complete(null);
       case "failed" -> failure.add(text);
       case "config", "sent", "remaining", "failure", "settled", "interrupt" ->
           listener.accept(parts[0], text);
@@ -210,9 +207,9 @@ final class Child {
         : String.join("\n", failure);
   }
 
-  /** Stops the workers as soon as the process accepts that request. It does not block. */
+  /** Stops the workers and begins their shutdown wait. It does not block. */
   void stopTasks() {
-    stoppable.thenRun(() -> send(Map.of("stop_tasks", true)));
+    send(Map.of("stop_tasks", true));
   }
 
   /** Lets deliveries in progress finish, and ends a process that does not stop in time. */

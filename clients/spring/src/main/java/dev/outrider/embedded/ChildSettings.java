@@ -12,7 +12,6 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -71,8 +70,6 @@ public final class ChildSettings {
     if (idlePoll != null) {
       properties.put("embedded.idle-poll", idlePoll.toMillis() + "ms");
     }
-    properties.put("embedded.interrupts", "true");
-    properties.put("embedded.stops-tasks", "true");
     Duration shutdownWait = context.getBean(OutriderTaskProperties.class).getShutdownWait();
     if (shutdownWait != null) {
       properties.put("embedded.shutdown-wait", shutdownWait.toMillis() + "ms");
@@ -180,10 +177,6 @@ public final class ChildSettings {
           .getProperty("outrider.tasks.listen", "127.0.0.1:8081")
           .replaceFirst("^(0\\.0\\.0\\.0|\\[::])?:", "127.0.0.1:");
       tasks.put("url", "http://" + address + "/outrider/tasks");
-      // The file names a variable in place of this value, which only needs a valid form.
-      tasks.put("secret", "whsec_" + Base64.getEncoder().encodeToString(new byte[32]));
-    } else {
-      settings.put("channel", true);
     }
     if (!channel.handlers().isEmpty()) {
       settings.put("tasks", tasks);
