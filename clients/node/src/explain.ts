@@ -1,5 +1,4 @@
 import { causes, DatabaseError, messageOf } from "./errors.js";
-import { BATCH_TABLE } from "./statement.js";
 
 interface DriverError {
   code?: unknown;
@@ -45,17 +44,10 @@ function shellQuote(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-function hint(code: string | undefined, { set, name, schema }: TableName): string | undefined {
+function hint(code: string | undefined, { set, schema }: TableName): string | undefined {
   const flags = set === "stream" ? "" : ` --set ${set}`;
   const events = set === "stream" ? "start delivers events, and creates their table, only with the option to; otherwise " : "";
-  if (name === BATCH_TABLE && (code === "42P01" || code === "1146")) {
-    return `batches need a migration; upgrade all workers, and then run: outrider migrate up${flags}${schema === undefined || code === "1146" ? "" : ` --schema ${shellQuote(schema)}`}`;
-  }
-  if (set === "tasks") {
-    if (code === "42703") return `upgrade the table: outrider migrate up${flags}${schema === undefined ? "" : ` --schema ${shellQuote(schema)}`}`;
-    if (code === "1054") return `upgrade the table: outrider migrate up${flags}`;
-    if (DENIED.includes(code ?? "")) return "grant the privileges of the role app: outrider migrate grants";
-  }
+  if (set === "tasks" && DENIED.includes(code ?? "")) return "grant the privileges of the role app: outrider migrate grants";
   switch (code) {
     case "42P01":
     case "3F000":

@@ -25,7 +25,7 @@ export interface TaskStatus {
   lastError: string | undefined;
   /** What the handler of a completed task returned. */
   result: string | undefined;
-  /** Present if `result` is only the start of the result. The limit is 1 MiB, or 1,000 characters on MySQL without the `outcomes` migration. */
+  /** Present if `result` is only the start of the result. The limit is 1 MiB. */
   resultTruncated?: true;
 }
 
@@ -49,7 +49,6 @@ const EXPRESSIONS = {
     due: "(extract(epoch from available_at) * 1000000)::bigint",
     error: "error",
     result: "result",
-    absent: "NULL::timestamptz AS cancel_requested_at",
     holder: `task_type = $1 AND unique_key = $2 AND (unique_kept OR ${UNFINISHED})`,
   },
   mysql: {
@@ -58,7 +57,6 @@ const EXPRESSIONS = {
     due: "available_at",
     error: "CAST(error AS BINARY)",
     result: "CAST(coalesce(long_result, result) AS BINARY)",
-    absent: "NULL AS long_result, NULL AS cancel_requested_at",
     holder: "task_type = ? AND unique_now = ?",
   },
 };
@@ -66,9 +64,8 @@ const EXPRESSIONS = {
 /** Reads a task with one query. */
 export async function readStatus(config: Config, session: Session, lookup: Lookup): Promise<TaskStatus | undefined> {
   const { dialect } = session;
-  const { id, now, due, error, result, absent, holder } = EXPRESSIONS[dialect];
+  const { id, now, due, error, result, holder } = EXPRESSIONS[dialect];
   const table = qualifier(dialect, config.schema) + quote(dialect, TABLES.task);
-  // The join supplies the columns that a table without the later migrations lacks.
   const select =
     `SELECT ${id} AS task_id, CASE` +
     " WHEN status = 'DONE' THEN 'Completed' WHEN status = 'FAILED' THEN 'Failed' WHEN status = 'DISCARDED' THEN 'Canceled'" +
@@ -76,7 +73,7 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
     ` WHEN available_at IS NULL OR available_at <= ${now} THEN 'Queued'` +
     " WHEN attempts > 0 OR substr(error, 1, 10) = 'deferred: ' THEN 'Retrying' ELSE 'Scheduled' END AS state" +
     `, attempts, ${due} AS due, CASE WHEN status <> 'DONE' THEN ${error} END AS error, CASE WHEN status = 'DONE' THEN ${result} END AS result` +
-    ` FROM ${table} NATURAL LEFT JOIN (SELECT ${absent}) AS fallback WHERE `;
+    ` FROM ${table} WHERE `;
   let rows: unknown[];
   if (typeof lookup === "string") {
     rows = await session.select(`${select}${hasId(session, 1)} ${NEWEST}`, [lookup]);
@@ -91,15 +88,14 @@ export async function readStatus(config: Config, session: Session, lookup: Looku
 
 /**
  * Selects the failed task that has freed a key, unless a newer task has taken the key since then.
- * If the table lacks a column, its name refers to the enclosing query. The lengths are compared because MySQL ignores trailing spaces.
+ * The lengths are compared because MySQL ignores trailing spaces.
  */
 function selectFailed(table: string, mysql: boolean): string {
   const at = (position: number): string => (mysql ? "?" : `$${position}`);
   return (
-    `SELECT (SELECT max(id) FROM ${table} AS f` +
+    `SELECT max(id) FROM ${table} AS f` +
     ` WHERE task_type = ${at(3)} AND failed_key = ${at(4)} AND length(failed_key) = length(${at(5)}) AND status = 'FAILED' AND NOT superseded` +
-    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${at(6)} AND length(n.unique_key) = length(${at(7)}) AND n.task_type = f.task_type AND n.id > f.id))` +
-    " FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent"
+    ` AND NOT EXISTS (SELECT 1 FROM ${table} AS n WHERE n.unique_key = ${at(6)} AND length(n.unique_key) = length(${at(7)}) AND n.task_type = f.task_type AND n.id > f.id)`
   );
 }
 

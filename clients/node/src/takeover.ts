@@ -1,5 +1,4 @@
 import { type Config, qualifier, quote } from "./config.js";
-import { errorCode } from "./explain.js";
 import { markClaim, REPLACEMENT_RESET, replacementValues, UNFINISHED } from "./replacement.js";
 import type { Row, TaskRow } from "./row.js";
 import type { Parameter, Session } from "./session.js";
@@ -10,7 +9,7 @@ import { indexKey, isUnique, selectDenied, sortUnique } from "./unique.js";
 const MAX_KEYS = 500;
 /** Marks a replaced task whose handler is asked to stop. cancel_requested_at would cancel the replacement. */
 const STOPPED = "++";
-/** The kinds of cancellation that the role can read. It also depends on the table's migrations. */
+/** The kinds of cancellation that the role can read. */
 const SIGHT = { nothing: 0, stops: 1, batches: 2 };
 const READ_SIGHT =
   "SELECT CASE WHEN count(*) = 8 AND has_table_privilege(to_regclass($1::text), 'SELECT') THEN 2" +
@@ -140,14 +139,14 @@ export class Takeover {
     return this.count(sql, [type, ...rows.map((row) => this.key(row))]);
   }
 
-  /** Returns undefined if MySQL refuses the query for a missing privilege or migration, which leaves the transaction usable. */
+  /** Returns undefined if MySQL refuses the query for a missing privilege, which leaves the transaction usable. */
   private async count(sql: string, parameters: Parameter[]): Promise<number | undefined> {
     this.session.requireTransaction();
     try {
       const [row] = (await this.session.select(sql, parameters)) as Record<string, number | string | bigint>[];
       return row && Number(Object.values(row)[0]);
     } catch (error) {
-      if (selectDenied(error) || ["1054", "1146"].includes(errorCode(error) ?? "")) return undefined;
+      if (selectDenied(error)) return undefined;
       throw error;
     }
   }

@@ -92,9 +92,9 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
           });
         });
 
-        test("a missing migration names its command", async () => {
+        test("a missing table names its command", async () => {
           const outbox = new Outbox({ schema: server === "postgres" ? "absent" : "sys" });
-          await assert.rejects(outbox.findBatch(library.root as Transaction, "b"), /batches need a migration.*outrider migrate up --set tasks/);
+          await assert.rejects(outbox.findBatch(library.root as Transaction, "b"), /outbox_task_batches.*create the table.*outrider migrate up --set tasks/);
         });
       });
     }

@@ -84,31 +84,35 @@ for (const server of ["postgres", "mysql", "mariadb"] satisfies Server[]) {
       });
     }
 
-    test("the first version of the table needs only the printed grant", async (t) => {
-      const old = new Database(server);
-      await old.createEmpty();
-      await old.query(`create user ${old.name}`);
-      const url = Object.assign(new URL(old.url), { username: old.name, password: "" }).href;
+    test("a lookup needs only the printed grant", async (t) => {
+      const own = new Database(server);
+      await own.createEmpty();
+      await own.query(`create user ${own.name}`);
+      const url = Object.assign(new URL(own.url), { username: own.name, password: "" }).href;
       const pool = server === "postgres" ? new pg.Pool({ connectionString: url }) : mysql.createPool(url);
       t.after(async () => {
         await pool.end();
-        await old.drop();
-        await db.query(`drop user ${old.name}`);
+        await own.drop();
+        await db.query(`drop user ${own.name}`);
       });
       const grant = async (features: string): Promise<void> => {
-        const printed = await cli("migrate", "grants", "--db", old.url, "--tasks", "--role", `app=${old.name}`, "--with", features);
-        const existing = printed.replaceAll(", select (cancel_requested_at)", ""); // the first version lacks that column
-        for (const line of existing.split("\n")) if (line.startsWith("grant")) await old.query(line);
+        const printed = await cli("migrate", "grants", "--db", own.url, "--tasks", "--role", `app=${own.name}`, "--with", features);
+        for (const line of printed.split("\n")) if (line.startsWith("grant")) await own.query(line);
       };
-      await cli("migrate", "up", "--db", old.url, "--set", "tasks", "--to", "1");
-      await old.query("insert into outbox_tasks (task_type, unique_key, status) values ('T', 'k', 'RUNNING')");
+      await cli("migrate", "up", "--db", own.url, "--set", "tasks");
+      await own.query("insert into outbox_tasks (task_type, unique_key, status) values ('T', 'k', 'RUNNING')");
       await grant("tasks");
       await assert.rejects(outbox.findTaskByKey(pool, "T", "k"), { name: "DatabaseError", message: /outrider migrate grants --with task-lookup/ });
       const app = libraries[server][server === "postgres" ? "pg" : "mysql2"]?.(url) ?? assert.fail(server);
-      await assert.rejects(app.transaction((tx) => outbox.stopTask(tx, newId())).finally(() => app.close()), /--with task-lookup/);
+      try {
+        await app.transaction((tx) => outbox.enqueueTask(tx, { type: "T", uniqueKey: "k" }));
+        await assert.rejects(app.transaction((tx) => outbox.stopTask(tx, newId())), /--with task-lookup/);
+      } finally {
+        await app.close();
+      }
       await grant("task-lookup");
       const found = await outbox.findTaskByKey(pool, "T", "k");
-      assert.deepEqual([found?.state, found?.id === undefined], ["Running", server !== "postgres"]);
+      assert.deepEqual([found?.state, found?.id === undefined], ["Running", false]);
     });
   });
 }

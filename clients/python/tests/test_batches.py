@@ -81,11 +81,11 @@ async def test_canceling_a_completed_batch_stops_the_task_that_follows(db):
         assert (await done(outbox.find_task(tx, then.id))).state == "Canceled"
 
 
-async def test_batch_needs_a_transaction_and_its_migration(db):
+async def test_batch_needs_a_transaction_and_its_table(db: Any) -> None:
     async with db.begin(autocommit=True) as conn:
         with pytest.raises(NoTransactionError):
             await done(db.Outbox().add_batch(conn, "b", []))
-        with pytest.raises(MissingTableError, match=r"upgrade all workers.*outrider migrate"):
+        with pytest.raises(MissingTableError, match=r"outbox_task_batches does not exist.*create it: outrider migrate"):
             await done(db.Outbox(schema="sys").find_batch(conn, "b"))
 
 

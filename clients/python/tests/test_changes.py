@@ -6,7 +6,7 @@ import pytest
 
 from backends import done
 from outrider import ConfigurationError, Outbox, Task, new_id
-from outrider.testing import FakeAsyncOutbox, FakeOutbox, read_tasks
+from outrider.testing import FakeAsyncOutbox, FakeOutbox
 from servers import new_database
 
 AT = datetime(2031, 2, 3, 4, 5, 6, 789, UTC)
@@ -71,12 +71,9 @@ async def test_running_and_finished_tasks(db):
 
 
 @pytest.mark.parametrize("server", ["postgres", "mysql"])
-def test_table_without_the_migration(server, request):
+def test_outdated_table_names_the_check(server: str, request: pytest.FixtureRequest) -> None:
     request.getfixturevalue(server)  # skips without the server
     with new_database(server) as database:
         database.migrate("--set", "tasks", "--to", "1")
-        with database.connect(autocommit=False) as tx:
-            assert Outbox().add_task(tx, Task("T", unique_key="k"))
-            assert summary(read_tasks(Outbox(), tx)) == [("k", None, None, 0, None)]
-            with pytest.raises(ConfigurationError, match="outrider migrate up --set tasks"):
-                Outbox().cancel_task(tx, "T", "k")
+        with database.connect(autocommit=False) as tx, pytest.raises(ConfigurationError, match="status --set tasks"):
+            Outbox().find_task_by_key(tx, "T", "k")

@@ -67,27 +67,28 @@ async def test_failed_task_is_found_and_canceled_by_the_key_that_it_freed(db):
         assert [await done(outbox.cancel_task(tx, "T", "k")) for _ in range(2)] == [True, False]
 
 
-def grant(database, user, feature):
+def grant(database: Database, user: str, feature: str) -> None:
     command = ["migrate", "grants", "--db", database.url, "--tasks", "--role", f"app={user}", "--with", feature]
     printed = subprocess.check_output([os.environ["OUTRIDER_BIN"], *command], text=True)
-    printed = printed.replace(", select (cancel_requested_at)", "")  # the first version lacks that column
     database.run(*(line for line in printed.splitlines() if line.startswith("grant")))
 
 
 @pytest.mark.parametrize("server", ["postgres", "mysql"])
-def test_first_version_of_the_table_needs_only_the_printed_grant(server, request):
+def test_lookup_needs_only_the_printed_grant(server: str, request: pytest.FixtureRequest) -> None:
     admin = request.getfixturevalue(server)
     with new_database(server) as database:
         user = database.parts["database"]
         admin.run(f"create user {user}")
         request.addfinalizer(lambda: admin.run(f"drop user {user}"))
-        database.migrate("--set", "tasks", "--to", "1")
+        database.migrate("--set", "tasks")
         database.run("insert into outbox_tasks (task_type, unique_key, status) values ('T', 'k', 'RUNNING')")
         grant(database, user, "tasks")
         app = Database(server, f"{server}://{user}@{database.url.rpartition('@')[2]}")
         with app.connect(autocommit=True) as conn:
             with pytest.raises(ConfigurationError, match="outrider migrate grants --with task-lookup"):
                 Outbox().find_task_by_key(conn, "T", "k")
+            with app.connect(autocommit=False) as tx:
+                assert not Outbox().add_task(tx, Task("T", unique_key="k"))
             with app.connect(autocommit=False) as tx, pytest.raises(ConfigurationError, match="--with task-lookup"):
                 Outbox().stop_task(tx, new_id())
             grant(database, user, "task-lookup")

@@ -101,7 +101,6 @@ class Batches:
 
     def explain(self, error: Exception) -> None:
         self._table.explain_batch(error)
-        self._tasks.table.explain_write(error)
 
     def add(self, syntax: Syntax, addition: Addition) -> Steps[int]:
         if addition.open_batch is not None:  # the lock keeps workers from completing the batch

@@ -35,10 +35,7 @@ class TaskStatus:
     result: str | None = None
     """What the handler of a completed task returned."""
     result_truncated: bool = False
-    """True if result is only the start of the result.
-
-    The limit is 1 MiB, or 1,000 characters on MySQL without the outcomes migration.
-    """
+    """True if result is only the start of the result. The limit is 1 MiB."""
 
 
 # A checked ID, or a row with a type and unique key.
@@ -87,26 +84,22 @@ def has_id(mysql: bool) -> str:
 
 def status_query(table: Table, syntax: Syntax, lookup: Lookup) -> tuple[str, list[object]]:
     mysql = syntax is Syntax.MYSQL
-    select, absent = (_MYSQL_SELECT, "NULL AS long_result, NULL") if mysql else (_POSTGRES_SELECT, "NULL::timestamptz")
-    # The join supplies the columns that a table without the later migrations lacks.
-    join = f" NATURAL LEFT JOIN (SELECT {absent} AS cancel_requested_at) AS fallback WHERE "
+    select = _MYSQL_SELECT if mysql else _POSTGRES_SELECT
     if isinstance(lookup, str):
-        return table.statement(syntax, select, join + has_id(mysql) + NEWEST), [lookup]
+        return table.statement(syntax, select, " WHERE " + has_id(mysql) + NEWEST), [lookup]
     key = lookup.unique_key
     holds = "unique_now = ?" if mysql else f"unique_key = ? AND (unique_kept OR {UNFINISHED})"
     # Without a holder, the newest task that had the key counts if it has failed.
-    # If the table lacks a column, its name refers to the enclosing query.
     # The lengths are compared because MySQL ignores trailing spaces.
     sql = table.statement(
         syntax,
         select,
-        f"{join}id = coalesce((SELECT id FROM ",
-        f" WHERE task_type = ? AND {holds}), (SELECT (SELECT max(id) FROM ",
+        " WHERE id = coalesce((SELECT id FROM ",
+        f" WHERE task_type = ? AND {holds}), (SELECT max(id) FROM ",
         " AS f WHERE task_type = ? AND failed_key = ? AND length(failed_key) = length(?)"
         " AND status = 'FAILED' AND NOT superseded AND NOT EXISTS (SELECT 1 FROM ",
         " AS n WHERE n.unique_key = ? AND length(n.unique_key) = length(?)"
-        " AND n.task_type = f.task_type AND n.id > f.id))"
-        " FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent))",
+        " AND n.task_type = f.task_type AND n.id > f.id)))",
     )
     return sql, [lookup.type, f"{key}." if mysql else key, lookup.type, key, key, key, key]
 

@@ -219,7 +219,7 @@ class Outbox(BaseOutbox):
             for insert in builder.statements(db.syntax, rows):
                 added += insert.added(db.execute(insert.sql, insert.args))
         except Exception as error:
-            builder.table.explain_write(error)
+            builder.table.explain(error)
             raise
         return added
 
@@ -363,7 +363,7 @@ class AsyncOutbox(BaseOutbox):
                     for insert in builder.statements(db.syntax, rows):
                         added += insert.added(await db.execute(insert.sql, insert.args))
             except Exception as error:
-                builder.table.explain_write(error)
+                builder.table.explain(error)
                 raise
             return result(added)
 

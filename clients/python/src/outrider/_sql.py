@@ -78,17 +78,14 @@ class Table:
                 problem += " (outrider.run delivers events, and creates their table, only with the option to)"
             raise MissingTableError(f"{problem}; create it: {self._migration(error)}") from error
         if code == "42804":
-            raise ConfigurationError(f"payload_column does not match the type of {self.name}.payload") from error
-
-    def explain_write(self, error: Exception) -> None:
-        """Like explain. Writing a task can also need a later migration."""
-        self.explain(error)
-        if self.migration_set == "tasks" and error_code(error) in ("42703", 1054):
-            raise ConfigurationError(f"{self.name} lacks a column; upgrade it: {self._migration(error)}") from error
+            raise ConfigurationError("payload_column does not match the type of the payload column") from error
+        if code in ("42703", 1054):
+            remedy = f"check it with: outrider migrate status{self._flags()}"
+            raise ConfigurationError(f"{self.name} is outdated or is not an Outrider table; {remedy}") from error
 
     def explain_change(self, error: Exception) -> None:
-        """Like explain_write. Changing a task needs more privileges than enqueuing one."""
-        self.explain_write(error)
+        """Like explain. Changing a task needs more privileges than enqueuing one."""
+        self.explain(error)
         self._explain_denial(error, "grant those of the role app: outrider migrate grants")
 
     def explain_lookup(self, error: Exception) -> None:
@@ -97,10 +94,8 @@ class Table:
         self._explain_denial(error, "grant SELECT on the table: outrider migrate grants --with task-lookup")
 
     def explain_batch(self, error: Exception) -> None:
-        """Like explain. Batches need an optional migration and optional privileges."""
-        if error_code(error) in ("42P01", 1146):
-            remedy = f"upgrade all workers, and then run: {self._migration(error)}"
-            raise MissingTableError(f"{self.name} does not exist, so batches need a migration; {remedy}") from error
+        """Like explain. Batches need optional privileges."""
+        self.explain(error)
         self._explain_denial(error, "grant the privileges for batches: outrider migrate grants --with batches")
 
     def _explain_denial(self, error: Exception, remedy: str) -> None:
@@ -108,14 +103,19 @@ class Table:
             raise ConfigurationError(f"the database user lacks a privilege on {self.name}; {remedy}") from error
 
     def _migration(self, error: Exception) -> str:
-        schema = f" --schema {shlex.quote(self.schema)}" if self.schema else ""
         if type(error).__module__ == "django.db.utils":  # only Django's migrations reach its test database
             dialect = "mysql" if isinstance(error_code(error), int) else "postgres"
             sets = self.migration_set + ("" if self.migration_set == "inbox" else ",ops")
-            command = f"outrider migrate sql --format django --dialect {dialect} --set {sets}{schema}"
+            command = f"outrider migrate sql --format django --dialect {dialect} --set {sets}{self._schema_flag()}"
             return f"{command} --out APP/migrations && python manage.py migrate"
+        return f"outrider migrate up{self._flags()}"
+
+    def _flags(self) -> str:
         sets = "" if self.migration_set == "stream" else f" --set {self.migration_set}"
-        return f"outrider migrate up{sets}{schema}"
+        return sets + self._schema_flag()
+
+    def _schema_flag(self) -> str:
+        return f" --schema {shlex.quote(self.schema)}" if self.schema else ""
 
 
 def error_code(error: BaseException) -> str | int | None:

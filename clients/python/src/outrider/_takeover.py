@@ -26,11 +26,11 @@ _READ_SIGHT = (
     " 'unique_kept', 'status', 'claimed_by', 'cancel_requested_at', 'batch', 'member_key')"
     " AND has_column_privilege(attrelid, attnum, 'SELECT') AND has_table_privilege(attrelid, 'UPDATE')"
 )
-_UNREADABLE = (1142, 1143, 1054, 1146)  # MySQL's errors for a missing privilege or migration
+_UNREADABLE = (1142, 1143)  # These are MySQL's errors for a missing privilege.
 
 
 class _Sight(IntEnum):
-    """The kinds of cancellation that the role can read. It also depends on the table's migrations."""
+    """The kinds of cancellation that the role can read."""
 
     NOTHING = 0
     STOPS = 1

@@ -142,9 +142,7 @@ def _select(syntax: Syntax, outbox: BaseOutbox, table: Table) -> str:
     where = ""
     if table.migration_set == "tasks":
         kind, rest = "task", "unique_key, unique_kept, group_key, priority, batch, member_key"
-        # The join supplies the columns that an older table lacks.
-        absent = "'' AS group_key, 0 AS priority, NULL AS batch, NULL AS member_key"
-        where = f" NATURAL LEFT JOIN (SELECT {absent}) absent WHERE status <> 'DISCARDED'"
+        where = " WHERE status <> 'DISCARDED'"
     columns = f"{kind}_id, {kind}_type, payload, content_type, headers, available_at"
     if syntax is not Syntax.MYSQL:  # casts, because drivers decode uuid, json and timestamptz differently
         payload = "payload::text" if outbox._json_only else "payload"

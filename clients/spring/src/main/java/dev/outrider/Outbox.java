@@ -125,8 +125,8 @@ public interface Outbox {
    * {@link Task#memberKey} are added once. A batch without members completes after the commit,
    * unless the transaction adds some. If the batch's parent is canceled, nothing is stored.
    *
-   * <p>All calls for batches need the migration {@code batches} of the set {@code tasks}, and the
-   * privileges that {@code outrider migrate grants --with batches} prints.
+   * <p>All calls for batches need the privileges that {@code outrider migrate grants --with
+   * batches} prints.
    *
    * @throws BatchException.Exists if a batch has the name
    * @throws BatchException.Closed if the parent has completed or does not exist

@@ -26,8 +26,7 @@ public record TaskStatus(
   public static final String TRUNCATED_MARK = " [truncated]";
 
   /**
-   * Reports whether the result is only the start of what the handler returned. The limit is 1 MiB,
-   * or 1,000 characters on MySQL without the {@code outcomes} migration.
+   * Reports whether the result is only the start of what the handler returned. The limit is 1 MiB.
    */
   public boolean resultTruncated() {
     return result != null && result.endsWith(TRUNCATED_MARK);

@@ -193,9 +193,8 @@ public final class Database {
     String code = mysql ? "" + cause.getErrorCode() : "" + cause.getSQLState();
     String remedy = switch (code) {
       case "42P01", "3F000", "1146", "1049" -> remedyForMissing(table);
-      case "42703", "1054" -> table == Table.TASKS
-          ? "upgrade the table: outrider migrate up" + flags
-          : "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
+      case "42703", "1054" ->
+          "the table is outdated or is not an Outrider table: outrider migrate status" + flags;
       case "42804" -> "set outrider.payload-column to the type of the payload column";
       case "42501", "1044", "1142", "1143" ->
           "the database user lacks a privilege: " + grant + "; see docs/guides/privileges.md";
@@ -214,12 +213,6 @@ public final class Database {
     if (table == Table.EVENTS && adoptedTable != null) {
       return "this application's relay reads " + adoptedTable + ", and Outbox.publish does not"
           + " write that table; insert the row into " + adoptedTable + " with your own code";
-    }
-    if (table == Table.BATCHES) {
-      return "batches and @OnTaskFailed need a migration; upgrade all instances and workers, and"
-          + " then set outrider.migrations.enabled=true and outrider.migrations.versions.tasks="
-          + (dialect() == Dialect.MYSQL ? 5 : 4) + ", with tasks in outrider.migrations.sets;"
-          + " or run: outrider migrate up" + migrateFlags(table);
     }
     return "create the table: outrider migrate up" + migrateFlags(table)
         + "; or set outrider.migrations.enabled=true, and check that outrider.migrations.sets"

@@ -2,13 +2,11 @@ package dev.outrider.jdbc;
 
 import dev.outrider.Task;
 import dev.outrider.internal.Row;
-import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.OptionalInt;
-import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Gatherers;
 import org.jspecify.annotations.Nullable;
@@ -28,8 +26,6 @@ final class Takeover {
   private static final int MAX_KEYS = 500;
   /** Also asks the handler to stop. The column cancel_requested_at would cancel the replacement. */
   private static final String STOPPED = "++";
-  /** MySQL's errors for a missing privilege or migration. The transaction remains usable. */
-  private static final Set<Integer> UNREADABLE = Set.of(1142, 1143, 1054, 1146);
   private static final String READ_SIGHT = "SELECT CASE WHEN count(*) = 8"
       + " AND has_table_privilege(to_regclass(?::text), 'SELECT') THEN 2"
       + " WHEN count(*) FILTER (WHERE attname NOT IN ('batch', 'member_key')) = 6 THEN 1 ELSE 0 END"
@@ -38,7 +34,7 @@ final class Takeover {
       + " 'member_key') AND has_column_privilege(attrelid, attnum, 'SELECT')"
       + " AND has_table_privilege(attrelid, 'UPDATE')";
 
-  /** The kinds of cancellation that the role can read. It also depends on the migrations. */
+  /** The kinds of cancellation that the role can read. */
   private enum Sight { NOTHING, STOPS, BATCHES }
 
   private final Database database;
@@ -173,13 +169,13 @@ final class Takeover {
         "SELECT count(*) FROM " + table + from + in(rows) + " AND " + condition + end, arguments);
   }
 
-  /** Returns nothing if MySQL refuses the query for a missing privilege or migration. */
+  /** Returns nothing if MySQL refuses the query for a missing privilege. */
   private OptionalInt count(String sql, List<?> arguments) {
     try {
       return database.query(Table.TASKS, sql, (row, n) -> row.getLong(1), arguments.toArray())
           .stream().mapToInt(Long::intValue).findFirst();
     } catch (DataAccessException e) {
-      if (e.getCause() instanceof SQLException cause && UNREADABLE.contains(cause.getErrorCode())) {
+      if (UniqueTasks.selectDenied(e)) {
         return OptionalInt.empty();
       }
       throw e;

@@ -37,15 +37,13 @@ final class TaskLookup {
       "CAST(coalesce(long_result, result) AS BINARY)");
   /**
    * Selects the failed task that has freed a key, unless a newer task has taken the key since
-   * then. If the table lacks a column, its name refers to the enclosing query. The lengths are
-   * compared because MySQL ignores trailing spaces.
+   * then. The lengths are compared because MySQL ignores trailing spaces.
    */
-  private static final String SELECT_FAILED = "SELECT (SELECT max(id) FROM %1$s AS f"
+  private static final String SELECT_FAILED = "SELECT max(id) FROM %1$s AS f"
       + " WHERE task_type = ? AND failed_key = ? AND length(failed_key) = length(?)"
       + " AND status = 'FAILED' AND NOT superseded AND NOT EXISTS (SELECT 1 FROM %1$s AS n"
       + " WHERE n.unique_key = ? AND length(n.unique_key) = length(?)"
-      + " AND n.task_type = f.task_type AND n.id > f.id))"
-      + " FROM (SELECT nullif('', '') AS failed_key, false AS superseded) AS absent";
+      + " AND n.task_type = f.task_type AND n.id > f.id)";
   /** The addition prevents a scan of the primary key. */
   private static final String NEWEST = " ORDER BY id + 0 DESC LIMIT 1";
   private static final String GRANT =
@@ -105,11 +103,8 @@ final class TaskLookup {
   }
 
   private Optional<TaskStatus> find(String where, Object... arguments) {
-    // The join supplies the columns that a table without the later migrations lacks.
-    String sql = (mysql ? MYSQL_SELECT : POSTGRES_SELECT) + database.name(Table.TASKS)
-        + " NATURAL LEFT JOIN (SELECT "
-        + (mysql ? "NULL AS long_result, NULL" : "NULL::timestamptz")
-        + " AS cancel_requested_at) AS fallback WHERE " + where;
+    String sql =
+        (mysql ? MYSQL_SELECT : POSTGRES_SELECT) + database.name(Table.TASKS) + " WHERE " + where;
     return database.queryWithGrant(Table.TASKS, GRANT, sql, (row, n) -> status(row), arguments)
         .stream().findFirst();
   }

@@ -52,23 +52,10 @@ public final class DatabaseMessages implements RecordedMessages {
 
   @Override
   public List<RecordedTask> tasks() {
-    return read(Table.TASKS, (row, index) -> {
-      boolean migrated = hasColumn(row, "priority");
-      boolean batches = hasColumn(row, "batch");
-      return new RecordedTask(
-          fields(row, "task"), row.getString("unique_key"), row.getBoolean("unique_kept"),
-          migrated ? row.getString("group_key") : null, migrated ? row.getInt("priority") : 0,
-          batches ? row.getString("batch") : null, batches ? row.getString("member_key") : null);
-    });
-  }
-
-  private static boolean hasColumn(ResultSet row, String name) throws SQLException {
-    for (int i = row.getMetaData().getColumnCount(); i > 0; i--) {
-      if (row.getMetaData().getColumnLabel(i).equals(name)) {
-        return true;
-      }
-    }
-    return false;
+    return read(Table.TASKS, (row, index) -> new RecordedTask(
+        fields(row, "task"), row.getString("unique_key"), row.getBoolean("unique_kept"),
+        row.getString("group_key"), row.getInt("priority"),
+        row.getString("batch"), row.getString("member_key")));
   }
 
   /** Deletes nothing. A table may be missing, because an application may not use it. */

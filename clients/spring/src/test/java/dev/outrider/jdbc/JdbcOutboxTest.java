@@ -151,17 +151,11 @@ class JdbcOutboxTest {
 
   @ParameterizedTest
   @EnumSource(names = {"POSTGRES", "MYSQL"})
-  void namesTheMigrationThatTasksNeed(Server server) {
+  void outdatedTableNamesTheCheck(Server server) {
     try (var db = TestDatabase.empty(server)) {
       db.migrate("--set", "tasks", "--to", "1");
-      var database = new Database(db.dataSource(), null);
-      var outbox = new JdbcOutbox(database, CODEC);
-      db.transactions().executeWithoutResult(status -> {
-        status.setRollbackOnly();
-        outbox.enqueue(Task.of("T", null).unique("k"));
-        assertThat(new DatabaseMessages(database, CODEC).tasks()).extracting("priority").containsExactly(0);
-        assertThatThrownBy(() -> outbox.cancel("T", "k")).hasMessageContaining("outrider migrate up --set tasks");
-      });
+      var outbox = new JdbcOutbox(new Database(db.dataSource(), null), CODEC);
+      assertThatThrownBy(() -> outbox.findTaskByKey("T", "k")).hasMessageContaining("outrider migrate status --set tasks");
     }
   }
 

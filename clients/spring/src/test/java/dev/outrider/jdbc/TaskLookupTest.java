@@ -88,21 +88,21 @@ class TaskLookupTest {
 
   @ParameterizedTest
   @EnumSource
-  void needsOnlyThePrintedGrantOnTheFirstVersionOfTheTable(Server server) {
+  void needsOnlyThePrintedGrant(Server server) {
     UUID id = UUID.randomUUID();
     String user = "app_" + Long.toHexString(id.getLeastSignificantBits());
     var admin = TestDatabase.shared(server).jdbc();
     admin.execute("create user " + user);
     try (TestDatabase db = TestDatabase.empty(server)) {
-      db.migrate("--set", "tasks", "--to", "1");
+      db.migrate("--set", "tasks");
       db.transactions().executeWithoutResult(transaction ->
           outbox(db.dataSource()).enqueue(Task.of("T", null).id(id).unique(7).once().availableAt(AT)));
       Outbox app = outbox(new DriverManagerDataSource(db.jdbcUrl().replaceFirst("user=.*", "user=" + user)));
-      grantOnFirstVersion(db, user, "tasks");
+      grant(db, user, "tasks");
       assertThatThrownBy(() -> app.findTask(id))
           .isInstanceOf(DataAccessException.class).hasMessageContaining("outrider migrate grants --with task-lookup");
 
-      grantOnFirstVersion(db, user, "task-lookup");
+      grant(db, user, "task-lookup");
       db.jdbc().update("update outbox_tasks set attempts = 2, error = ?", TEXT);
       assertThat(app.findTask(id)).hasValue(new TaskStatus(id, State.RETRYING, 2, AT, TEXT, null));
       db.jdbc().update("update outbox_tasks set status = 'DONE', result = ?", TEXT);
@@ -126,6 +126,7 @@ class TaskLookupTest {
       var transactions = new TransactionTemplate(new DataSourceTransactionManager(source));
       Outbox app = outbox(source);
       transactions.execute(tx -> app.enqueue(Task.of("T", null).id(id).unique(7)));
+      transactions.execute(tx -> assertThat(app.enqueue(Task.of("T", null).unique(7))).isFalse());
       db.jdbc().update("update outbox_tasks set status = 'RUNNING', claimed_by = 'w'");
       transactions.execute(tx -> assertThat(app.stopTaskByKey("T", 7)).isTrue());
       assertThatThrownBy(() -> transactions.execute(tx -> app.stopTask(id))).hasMessageContaining("--with task-lookup");
@@ -140,17 +141,8 @@ class TaskLookupTest {
   }
 
   private static void grant(TestDatabase db, String user, String feature) {
-    printedGrants(db, user, feature).forEach(db.jdbc()::execute);
-  }
-
-  /** The first version of the table lacks one of the columns. */
-  private static void grantOnFirstVersion(TestDatabase db, String user, String feature) {
-    printedGrants(db, user, feature).forEach(line -> db.jdbc().execute(line.replace(", select (cancel_requested_at)", "")));
-  }
-
-  private static List<String> printedGrants(TestDatabase db, String user, String feature) {
-    return TestDatabase.outrider("migrate", "grants", "--db", db.dsn(), "--tasks", "--role", "app=" + user, "--with", feature)
-        .lines().filter(line -> line.startsWith("grant")).toList();
+    TestDatabase.outrider("migrate", "grants", "--db", db.dsn(), "--tasks", "--role", "app=" + user, "--with", feature)
+        .lines().filter(line -> line.startsWith("grant")).forEach(db.jdbc()::execute);
   }
 
   private static Outbox outbox(DataSource dataSource) {
