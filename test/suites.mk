@@ -64,7 +64,7 @@ test-analytics: jdk-and-python ## query Parquet archives with Spark, PyArrow and
 		CGO_ENABLED=0 OUTRIDER_TEST_ANALYTICS=$$dir/bin/python $(GO) test -count=1 -vet=off -v -run TestAnalystsQueryArchives ./test/clients
 
 .PHONY: test-migration-tools
-test-migration-tools: servers client-tools ## apply the output of migrate sql with Flyway, Liquibase, Alembic, Django and Drizzle
+test-migration-tools: servers client-tools ## apply the output of migrate sql with Flyway, Liquibase, Alembic, Django, Drizzle, goose and golang-migrate
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/migrationtools/run all -v $(ARGS)
 
 .PHONY: test-alembic-drizzle

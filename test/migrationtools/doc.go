@@ -1,3 +1,3 @@
 // Package migrationtools applies the files of outrider migrate sql with Flyway, Liquibase, Alembic,
-// Django and Drizzle. The script run installs those tools and starts the tests.
+// Django, Drizzle, goose and golang-migrate. The script run installs those tools and starts the tests.
 package migrationtools

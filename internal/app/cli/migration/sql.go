@@ -22,7 +22,7 @@ import (
 type migrateSQLCmd struct {
 	schema
 	From   string `placeholder:"VERSION" help:"Emit only the upgrade from this version. With several sets, name each one: stream=3,ops=6."`
-	Format string `enum:",flyway,liquibase,alembic,django,drizzle" default:"" placeholder:"flyway|liquibase|alembic|django|drizzle" help:"Write migration files for this tool (PostgreSQL and MySQL). Requires --out."`
+	Format string `enum:",flyway,liquibase,alembic,django,drizzle,goose,golang-migrate" default:"" placeholder:"TOOL" help:"Write migration files for flyway, liquibase, alembic, django, drizzle, goose or golang-migrate (PostgreSQL and MySQL). Requires --out."`
 	Out    string `placeholder:"DIR" help:"Directory of the tool's migrations. Missing files are added; existing migrations are never changed."`
 	After  string `placeholder:"MIGRATION" help:"Alembic revision, Django migration or Flyway version that the new files follow. Default: the last one in --out; for Flyway, write repeatable migrations."`
 	App    string `placeholder:"LABEL" help:"Django application label. Default: the name of the directory that contains --out."`
@@ -158,6 +158,12 @@ func (c *migrateSQLCmd) writeFiles(t *selection.Table, upgrades []setUpgrade) (*
 	files, err := migrationfiles.Write(target, scripts)
 	if err != nil {
 		return nil, err
+	}
+	if c.Format == "golang-migrate" && target.Dialect == outrider.MySQL {
+		t.Say("note: if your program opens the connection for golang-migrate, add multiStatements=true to its DSN; the migrate command sets it itself")
+	}
+	if c.Format == "goose" || c.Format == "golang-migrate" {
+		t.Say("note: reverting these migrations with %s keeps Outrider's tables; before you return to an earlier release of Outrider, run outrider migrate down", c.Format)
 	}
 	view := struct {
 		Files []migrationfiles.File `json:"files"`

@@ -22,7 +22,7 @@ import (
 
 // Target describes the application's migrations.
 type Target struct {
-	// Format is flyway, liquibase, alembic, django or drizzle.
+	// Format is flyway, liquibase, alembic, django, drizzle, goose or golang-migrate.
 	Format  string
 	Dialect outrider.Dialect
 	Dir     string
@@ -31,7 +31,7 @@ type Target struct {
 	After string
 	// App is the Django application's label. Default: the name of Dir's parent.
 	App string
-	// Now is the time that Drizzle's journal records.
+	// Now is the time for Drizzle's journal, and for timestamp versions.
 	Now time.Time
 }
 
@@ -45,7 +45,7 @@ type File struct {
 type format interface {
 	// add returns the file of a migration that follows all earlier ones.
 	add(s migrate.Script) content
-	// index returns the other files that the tool needs to find these migration files.
+	// index returns the other files that the tool needs for these migration files.
 	index(names []string) ([]content, error)
 }
 
@@ -105,6 +105,10 @@ func openFormat(t Target, dir directory) (format, error) {
 		return openDjango(t, dir)
 	case "drizzle":
 		return openDrizzle(t, dir)
+	case "goose":
+		return openGoose(t, dir)
+	case "golang-migrate":
+		return openGolangMigrate(t, dir)
 	}
 	return nil, fmt.Errorf("unknown format %q", t.Format)
 }
@@ -153,7 +157,8 @@ func (d directory) read(name string) (string, error) {
 // because users renumber migrations and reformat Python.
 func (d directory) find(s migrate.Script) (string, error) {
 	for _, name := range d.names {
-		if !strings.HasSuffix(name, stem(s)+".sql") && !strings.HasSuffix(name, stem(s)+".py") {
+		_, suffix, found := strings.Cut(name, stem(s))
+		if !found || !slices.Contains([]string{".sql", upSuffix, ".py"}, suffix) {
 			continue
 		}
 		text, err := d.read(name)

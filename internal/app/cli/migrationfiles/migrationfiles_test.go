@@ -20,7 +20,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden files")
 
 var (
-	formats = []string{"flyway", "liquibase", "alembic", "django", "drizzle"}
+	formats = []string{"flyway", "liquibase", "alembic", "django", "drizzle", "goose", "golang-migrate"}
 	samples = []migrate.Script{
 		{Set: migrate.Stream, Version: 1, Name: "first", Statements: []string{"select '100%', ':name'", "select 2"}},
 		{Set: migrate.Stream, Version: 2, Name: "second", Statements: []string{"select 3"}},
@@ -138,6 +138,12 @@ func TestApplicationMigrations(t *testing.T) {
 		{"other dialect", "drizzle", "", []string{journalName, `{"dialect": "mysql"}`}, "is for mysql"},
 		{"invalid journal", "drizzle", "", []string{journalName, "<<<<<<<"}, "_journal.json: invalid character"},
 		{"folder layout", "drizzle", "", []string{"20250101000000_a/migration.sql", ""}, "a directory per migration"},
+		{"sequential", "goose", "", []string{"009_a.sql", "", "010_b.go", "", "99_notes.md", ""}, "==> 012_outrider_stream_0002_second.sql"},
+		{"unpadded", "golang-migrate", "", []string{"10_b.up.sql", "", "9_a.up.sql", ""}, "==> 11_outrider_stream_0001_first.up.sql"},
+		{"timestamp ahead of the clock", "goose", "", []string{"00001_a.sql", "", "20301231235959_b.sql", ""}, "==> 20310101000001_outrider_stream_0002_second.sql"},
+		{"Unix time", "golang-migrate", "", []string{"1700000000_a.up.sql", ""}, "==> 1700000001_outrider_stream_0001_first.down.sql"},
+		{"missing down file", "golang-migrate", "", []string{"7_outrider_stream_0001_first.up.sql", sqlFile(samples[0], "")}, "==> 7_outrider_stream_0001_first.down.sql"},
+		{"huge version", "goose", "", []string{"99999999999999999999_a.sql", ""}, "is too large"},
 	} {
 		t.Run(c.format+" "+c.name, func(t *testing.T) {
 			t.Parallel()
@@ -148,6 +154,19 @@ func TestApplicationMigrations(t *testing.T) {
 				t.Errorf("no %q in:\n%s", c.want, got)
 			}
 		})
+	}
+}
+
+func TestTimestampVersionsAreRecent(t *testing.T) {
+	t.Parallel()
+	to := target(t, "goose", "20240101000000_a.sql", "")
+	to.Now = time.Date(2026, 3, 1, 21, 0, 59, 0, time.FixedZone("KST", 9*60*60))
+	files, err := Write(to, samples)
+	must(t, err)
+	for i, want := range []string{"20260301115959_", "20260301120000_"} {
+		if name := filepath.Base(files[i].Path); !strings.HasPrefix(name, want) {
+			t.Errorf("got %s, want the version %s", name, want)
+		}
 	}
 }
 
@@ -164,8 +183,8 @@ func TestScriptsAreStable(t *testing.T) {
 				for _, s := range scripts {
 					text := strings.Join(s.Statements, ";\n") + ";\n"
 					fmt.Fprintf(&digests, "%.8x %s %s schema=%s\n", sha256.Sum256([]byte(text)), dialect, stem(s), schema)
-					// A placeholder, the end of a Python string, an escape, and a breakpoint.
-					for _, special := range []string{"${", `"""`, `\`, "-->"} {
+					// A placeholder, the end of a Python string, an escape, a breakpoint, and an annotation.
+					for _, special := range []string{"${", `"""`, `\`, "-->", "+goose"} {
 						if strings.Contains(text, special) {
 							t.Errorf("%s for %s contains %q", stem(s), dialect, special)
 						}
