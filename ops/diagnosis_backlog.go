@@ -23,7 +23,7 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 	reasons = slices.Concat(reasons, o.heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {
 		reasons = append(reasons, counted("rows-expired", d.Expired, "is", "are", "past expires_at; expired rows are neither sent nor cleaned up").
-			remedy("set a later deadline, or discard them", "outrider discard --where state:expired --dry-run"))
+			remedy("set a later deadline, or discard them", o.discardCommand("state:expired")))
 	}
 	if d.Stuck.N > 0 && !slices.ContainsFunc(o.Status.Conditions, Finding.holdsSlot) && !hasCode(o.Status.Conditions, "stuck-publishing") { // that one names the rows that need a retry
 		f := counted("stuck-publishing", d.Stuck, "is", "are", "claimed by a process that has stopped")
@@ -74,7 +74,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	f = f.remedy("find the causes, then redrive or discard them", "outrider failures")
 	if o.onlySuperseded(failed) {
 		f.Errors = o.failedTaskErrors(f.Message)
-		return f.remedy(supersededAdvice.Remedy, previewCommand("discard", "state:failed"))
+		return f.remedy(supersededAdvice.Remedy, o.discardCommand("state:failed"))
 	}
 	i := slices.IndexFunc(o.Failures.Groups, func(g FailureGroup) bool { return g.Destination == f.Destination && g.Count == failed })
 	if i < 0 {
@@ -128,7 +128,7 @@ func (o Overview) describeFailures(f Finding, failed store.Count) Finding {
 	if failed.N == 1 && g.Advice.Category == "data" {
 		f.Fix += "; to see the payload and the response: " + rowCommand("show", g.Row) + "; to correct the payload: " + editCommand(where)
 	}
-	f.Fix += "; to discard: " + previewCommand("discard", where) + "; for details: " + f.Next
+	f.Fix += "; to discard: " + o.discardCommand(where) + "; for details: " + f.Next
 	if g.Advice.Remedy == "" || strings.HasPrefix(g.Message, cause.NotMapped) { // the causes are mixed, or a redrive would fail again
 		f.Remedy = cmp.Or(g.Advice.Remedy, "repair the cause, then redrive or discard them")
 		return f

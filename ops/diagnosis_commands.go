@@ -50,6 +50,15 @@ func previewCommand(verb, where string) string {
 	return "outrider " + verb + commandOption("where", where) + " --dry-run"
 }
 
+// discardCommand previews a discard. It adds --as-published if the store reports that a discard requires it.
+func (o Overview) discardCommand(where string) string {
+	const flag = " --as-published"
+	if strings.Contains(o.Status.DiscardWrites, flag) {
+		return previewCommand("discard"+flag, where)
+	}
+	return previewCommand("discard", where)
+}
+
 func editCommand(where string) string {
 	return "outrider redrive" + commandOption("where", where) + " --payload-file FILE --dry-run"
 }

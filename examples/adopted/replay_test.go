@@ -14,7 +14,7 @@ import (
 func TestRunbookSelectsAnArchivedPeriod(t *testing.T) {
 	t.Parallel()
 	_, steps, _ := strings.Cut(doctest.Read(t, "docs/runbook/replay-range.md").Text, "id=archive\n")
-	for s, destination := range map[system]string{websiteTasks: "", postgresOrders: "--destination orders", shopEvents: "--destination events"} {
+	for s, destination := range map[system]string{websiteTasks: "", postgresOrders: "--destination events", shopEvents: "--destination events"} {
 		t.Run(s.folder, func(t *testing.T) {
 			t.Parallel()
 			h := newHistory(t, s)

@@ -34,7 +34,7 @@ func TestReportsKnowWhatHasHappened(t *testing.T) {
 		g.add("old", 1, false)
 		g.db.exec(superuser, "update %s set created_at = created_at - interval '3' day", g.table())
 		g.startRelay()
-		see(`last delivery to orders: +\S+ ago`, "status")
+		see(`last delivery to orders: +(?:at most )?\S+ ago`, "status")
 		testkit.Until(t, "the event is archived", func() bool { return g.local(grants.Operator, "cleanup", "run").code == 0 && g.count(g.table()) == 0 })
 
 		g.run(grants.Operator, "pause", "orders", "--reason", "test")

@@ -2,7 +2,7 @@ listen: 127.0.0.1:9477 # metrics and health checks
 admin:
   listen: 127.0.0.1:9478 # the console and the API
 sources:
-  - name: shop
+  - name: adopted
     postgres:
       dsn: {env: OUTRIDER_DB}
     table:

@@ -1,6 +1,6 @@
 listen: 127.0.0.1:9477 # metrics
 sources:
-  - name: shop
+  - name: adopted
     postgres: # or mysql
       dsn: {env: OUTRIDER_DB}
     table:
@@ -18,7 +18,7 @@ sources:
     retention:
       published: 7d
 destinations:
-  - name: orders
+  - name: events
     kafka:
       brokers: ["${KAFKA_BROKER:-127.0.0.1:9092}"]
     to: order-events

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/outrider-dev/outrider/internal/app/cli/output"
 	"github.com/outrider-dev/outrider/internal/text/words"
@@ -85,6 +86,9 @@ func lastDeliveryRows(s ops.SourceStatus) (rows [][]string) {
 		}
 		if age := d.LastDeliverySeconds; age != nil {
 			when = words.Age(output.Duration(*age)) + " ago"
+			if output.Duration(*age) < time.Minute { // a busy process has probably delivered more since its last sample
+				when = "at most " + when
+			}
 		}
 		rows = append(rows, []string{what + ":", when})
 	}

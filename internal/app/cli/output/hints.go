@@ -11,7 +11,7 @@ import (
 
 // bare are commands as other packages name them: they do not know how the
 // database was named. It matches command syntax only, never the surrounding text.
-var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|truncate|doorbell on)|ops (?:show|approve|pause|resume|cancel) [\w-]+|(?:redrive|discard) --where (?:FILTER|state:expired) --dry-run|(?:retry|skip) ID|adopt --table outbox_events|rebase (?:--force )?--dry-run|rebase|status|capture (?:resync|remove)|archive forget NAME|cleanup (?:run|history|resume))(?: --set (?:rows|tasks|inbox|ops|capture|all))?(?: --to \d+)?(?: --db DSN)?(` + schemaInHint + `)?`)
+var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|truncate|doorbell on)|ops (?:show|approve|pause|resume|cancel) [\w-]+|(?:redrive|discard(?: --as-published)?) --where (?:FILTER|state:expired) --dry-run|(?:retry|skip) ID|adopt --table outbox_events|rebase (?:--force )?--dry-run|rebase|status|capture (?:resync|remove)|archive forget NAME|cleanup (?:run|history|resume))(?: --set (?:rows|tasks|inbox|ops|capture|all))?(?: --to \d+)?(?: --db DSN)?(` + schemaInHint + `)?`)
 
 // schemaInHint matches the --schema flag that packages migrate and pgstore add. The selection's flags replace it.
 const schemaInHint = ` --schema=(?:'[^']*'|\\'|[^\s;'])+`

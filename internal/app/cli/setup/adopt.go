@@ -140,6 +140,9 @@ func (c *Adopt) Run(t *selection.Table) (*output.Result, error) {
 	if c.Preview {
 		return c.preview(t, db, src, r, section, provisional)
 	}
+	if keys := requiredKeys(r); len(keys) > 0 && d == nil && !c.Check && !t.JSON { // the output is usually redirected to a file
+		t.Say("warning: the configuration is incomplete; fill in the keys that are marked as required: %s", strings.Join(keys, ", "))
+	}
 	return c.report(t, src, r, section, publisher)
 }
 

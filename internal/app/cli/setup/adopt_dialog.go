@@ -105,13 +105,17 @@ func (d *dialog) complete(r *adopt.Report, check func(rowstore.Table) error) {
 			asked = append(asked, open[0].Key)
 		}
 	}
-	var keys []string
+	if keys := requiredKeys(r); len(keys) > 0 {
+		d.printf("Still required in the output: %s.", strings.Join(keys, ", "))
+	}
+}
+
+// requiredKeys returns the keys of the open questions.
+func requiredKeys(r *adopt.Report) (keys []string) {
 	for _, q := range r.Questions() {
 		keys = append(keys, q.Key)
 	}
-	if len(keys) > 0 {
-		d.printf("Still required in the output: %s.", strings.Join(keys, ", "))
-	}
+	return keys
 }
 
 // changeAssumption lists the assumptions, and reports whether the user chose one to change.

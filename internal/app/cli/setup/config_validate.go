@@ -151,7 +151,7 @@ func (c *validateCmd) Run(a *command.Invocation) (*output.Result, error) {
 		for _, warning := range view.Warnings {
 			fmt.Fprintf(w, "warning: %s\n", warning)
 		}
-	}, "outrider run -c "+output.Quote(c.File)), nil
+	}, "outrider migrate status -c "+output.Quote(c.File)), nil
 }
 
 // scheduleView is a schedule in the output of config validate.
