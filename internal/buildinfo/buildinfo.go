@@ -12,6 +12,10 @@ import (
 
 const module = "github.com/outrider-dev/outrider"
 
+// Release is the release that this source is, or will become. Unlike Version, it does not depend on
+// the build, so it shows which migrations a process knows.
+const Release = "0.11.0"
+
 // packaged is set by deploy/goreleaser.yaml and deploy/Dockerfile, with the linker's -X flag.
 var packaged string
 

@@ -44,7 +44,7 @@ type follower struct {
 // exception is a role without the privilege, which must keep working; its report shows that.
 func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply func(names []string)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	self.Name, self.Version = cmp.Or(self.Name, processName()), buildinfo.Version()
+	self.Name, self.Version, self.Release = cmp.Or(self.Name, processName()), buildinfo.Version(), buildinfo.Release
 	self.Settings, _ = ctx.Value(settingsKey{}).([]Settings)
 	self.Limits, _ = ctx.Value(limitsKey{}).([]Limits)
 	f := &follower{table: t, log: log, apply: apply, refresh: self.Refresh, reporter: newReporter(t, log), report: self}

@@ -33,6 +33,8 @@ const (
 type Report struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
+	// Release is buildinfo.Release. Processes of 0.10.0 do not report it.
+	Release string `json:"release,omitempty"`
 	Worker  bool   `json:"worker,omitempty"`
 	// Serves lists the names whose pauses affect the process. nil: any name can.
 	Serves []string `json:"serves,omitempty"`
