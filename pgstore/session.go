@@ -35,16 +35,7 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 	if s.cfg.Inspect {
 		return nil, errors.New("pgstore: a relay cannot join a store opened with Config.Inspect")
 	}
-	if err := s.checkSchema(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.view().checkLocal(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.view().checkDurable(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.view().checkSource(ctx, true); err != nil {
+	if err := s.checkJoin(ctx, true); err != nil {
 		return nil, err
 	}
 	s.joined.Store(true)
@@ -68,6 +59,23 @@ func (s *Store) Join(ctx context.Context, p store.JoinParams) (_ store.Session, 
 		return nil, err
 	}
 	return ses, nil
+}
+
+// CheckJoin returns the error with which Join would refuse the database. It writes nothing.
+func (s *Store) CheckJoin(ctx context.Context, _ []string) error { return s.checkJoin(ctx, false) }
+
+// checkJoin passes record to checkSource.
+func (s *Store) checkJoin(ctx context.Context, record bool) error {
+	if err := s.checkSchema(ctx); err != nil {
+		return err
+	}
+	if err := s.view().checkLocal(ctx); err != nil {
+		return err
+	}
+	if err := s.view().checkDurable(ctx); err != nil {
+		return err
+	}
+	return s.view().checkSource(ctx, record)
 }
 
 // checkSchema verifies the version of the tables, and the trigger of the doorbell.

@@ -127,6 +127,11 @@ func (s *Store) Capabilities() store.Capabilities {
 	return store.Capabilities{LiveTakeOver: relays.Lock != "" && !relays.Pooled || relays.Presence != nil, Mapped: !o.Builtin || o.NativeTasks}
 }
 
+// CheckJoin returns the error with which Join would refuse the table or a destination. It writes nothing.
+func (s *Store) CheckJoin(ctx context.Context, destinations []string) error {
+	return s.delivery.CheckJoin(ctx, destinations)
+}
+
 // Join implements store.Store.
 func (s *Store) Join(ctx context.Context, p store.JoinParams) (store.Session, error) {
 	return s.delivery.Join(ctx, p)

@@ -69,14 +69,9 @@ func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, 
 	case len(p.Destinations) > 1:
 		return nil, outrider.WithHint(fmt.Errorf("rowstore: this outbox supports only one destination, but %d are configured", len(p.Destinations)),
 			"configure one destination; each row has a single delivery status")
-	case o.TaskOnlyKey() != "":
-		return nil, fmt.Errorf("rowstore: table %s: %s applies only to tasks; remove it for a relay", o.Name, o.TaskOnlyKey())
 	}
-	if err := o.CheckUse(ctx, o.DB.DB, mapping.Use{Relay: true}); err != nil {
-		return nil, fmt.Errorf("rowstore: table %s: %w", o.Name, err)
-	}
-	if err := tablecheck.MayWrite(ctx, o); err != nil {
-		return nil, fmt.Errorf("rowstore: join: %w", err)
+	if err := s.checkTable(ctx); err != nil {
+		return nil, err
 	}
 	payloads, err := tablecheck.FindUnmappedPayloads(ctx, o)
 	if err != nil {
@@ -89,6 +84,28 @@ func (s *Service) Join(ctx context.Context, p store.JoinParams) (store.Session, 
 		return nil, fmt.Errorf("rowstore: join: %w", o.DB.Explain(err))
 	}
 	return termSession{storekit.TermSession{Term: ses.term, Session: ses, Drop: ses.leases.Drop}, otherMethods{ses}}, nil
+}
+
+// CheckJoin returns the error with which Join would refuse the table or a destination. It writes nothing.
+func (s *Service) CheckJoin(ctx context.Context, destinations []string) error {
+	if err := s.checkTable(ctx); err != nil {
+		return err
+	}
+	return s.o.DB.Read(ctx, func(t *state.Tx) error { return s.o.Sources.CheckRegistered(t, destinations) })
+}
+
+func (s *Service) checkTable(ctx context.Context) error {
+	o := s.o
+	if o.TaskOnlyKey() != "" {
+		return fmt.Errorf("rowstore: table %s: %s applies only to tasks; remove it for a relay", o.Name, o.TaskOnlyKey())
+	}
+	if err := o.CheckUse(ctx, o.DB.DB, mapping.Use{Relay: true}); err != nil {
+		return fmt.Errorf("rowstore: table %s: %w", o.Name, err)
+	}
+	if err := tablecheck.MayWrite(ctx, o); err != nil {
+		return fmt.Errorf("rowstore: join: %w", err)
+	}
+	return nil
 }
 
 // termSession takes its methods from TermSession, and the remaining ones from the session.

@@ -56,6 +56,20 @@ func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error)
 	return number, err
 }
 
+// CheckRegistered returns the error with which Register would refuse one of some destinations.
+func (s *Sources) CheckRegistered(t *Tx, destinations []string) error {
+	var registered string
+	if err := t.Row([]any{&registered}, `select coalesce(max(destination), '') from {sources} where source = ?`, s.m.Source); err != nil {
+		return err
+	}
+	for _, name := range destinations {
+		if registered != "" && registered != name {
+			return s.errOtherDestination(t, registered, name)
+		}
+	}
+	return nil
+}
+
 func (s *Sources) errOtherDestination(t *Tx, registered, name string) error {
 	prefix, err := catalog.StatePrefix(t, t.Dialect, t.DB.Prefix)
 	if err != nil {
