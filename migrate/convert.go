@@ -35,8 +35,7 @@ type Conversion struct {
 }
 
 // Convert gives a MySQL outbox the stream layout. It first applies the sets Stream and Positions.
-// It takes an existing set Stream no further than this program requires. While the previous release
-// accepts that set, a conversion likewise stops at its version of Positions; a second call applies the rest.
+// It takes an existing set Stream no further than this program requires.
 //
 // The application can keep inserting events. Relays and cleanup of the row layout stop working,
 // and delivery continues with mystore.OpenStream. After an error, the outbox keeps the row layout.
@@ -52,7 +51,7 @@ func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversi
 		return result, err
 	}
 	if state.Version > 0 {
-		stream.To = stream.supported().oldest
+		stream.To = stream.required()
 	}
 	if _, err := Up(ctx, db, stream.Options); err != nil {
 		return result, err
@@ -61,15 +60,7 @@ func Convert(ctx context.Context, db *sql.DB, o ConvertOptions) (result Conversi
 	if err != nil {
 		return result, err
 	}
-	last := len(m.files)
-	if state.Version > 0 && state.Version <= stream.supported().previous { // the running relays may be of a release that knows no later version
-		if layout, err := readLayout(ctx, db); err != nil {
-			return result, err
-		} else if layout != StreamLayout {
-			last = m.supported().previous
-		}
-	}
-	if result.Steps, err = m.upTo(ctx, db, last); err != nil {
+	if result.Steps, err = m.upTo(ctx, db, len(m.files)); err != nil {
 		return result, err
 	}
 	err = m.transact(ctx, db, func(c *sql.Conn) error {

@@ -46,7 +46,6 @@ type migrator struct {
 
 var (
 	fileName    = regexp.MustCompile(`^(\d{4})_(\w+)\.up\.sql$`)
-	alterTable  = regexp.MustCompile(`(?m)(^|')alter table `)
 	createTable = regexp.MustCompile(`(?mi)^create (?:table (?:if not exists )?(\w+) \(|view (\w+) as$)`)
 )
 

@@ -69,7 +69,10 @@ func TestSeveralVersions(t *testing.T) {
 		}
 	}
 	up := func(last int) (*Step, error) { return m.up(t.Context(), db, last) }
-	down := func(last int) (*Step, error) { return m.down(t.Context(), db, last) }
+	down := func(last int) (*Step, error) {
+		m.To = last
+		return m.down(t.Context(), db)
+	}
 	check := func(want error) {
 		t.Helper()
 		s, err := m.read(t.Context(), db)

@@ -29,7 +29,6 @@ func TestMySQLStoresIDs(t *testing.T) {
 				if err != nil || ids != wantIDs {
 					t.Fatalf("%s has %d IDs, want %d: %v", c.table, ids, wantIDs, err)
 				}
-				mustCheck(t, db, newest)
 				if state, err := migrate.Status(t.Context(), db, newest); err != nil || len(state.Drift) > 0 {
 					t.Fatalf("drift: %v, %v", state.Drift, err)
 				}
@@ -40,7 +39,6 @@ func TestMySQLStoresIDs(t *testing.T) {
 			mustExec(t, db, "alter table "+c.table+" force") // a rebuild can change the text of a default
 			insert(2)
 			mustExec(t, db, "delete from outbox_migrations where name = ?", c.column+"s") // as after an interruption
-			mustCheck(t, db, newest)
 			mustUp(t, db, newest)
 			mustDown(t, db, previous)
 			insert(2)

@@ -177,7 +177,8 @@ func (m *migrator) upTo(ctx context.Context, db *sql.DB, last int) ([]Step, erro
 // It refuses with ErrPending while the tables hold events, delivered or not,
 // unless Options.Force is set. MySQL does not block inserts between the check
 // and the removal, so stop all writers first. Going back to the version of an earlier
-// release removes no events, and is refused only if it drops audit entries.
+// release removes no events. It is refused only if it drops audit entries, a batch that has not
+// ended, or the record that a newer task has taken a FAILED task's key.
 func Down(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	m, err := newMigrator(o)
 	if err != nil {
@@ -188,7 +189,7 @@ func Down(ctx context.Context, db *sql.DB, o Options) ([]Step, error) {
 	}
 	var done []Step
 	for {
-		step, err := m.down(ctx, db, o.To)
+		step, err := m.down(ctx, db)
 		if err != nil {
 			return done, m.explain(fmt.Errorf("migrate down: %w", err))
 		}

@@ -6,7 +6,6 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -181,8 +180,8 @@ func (m *migrator) exec(ctx context.Context, c *sql.Conn, text string) error {
 	if m.Dialect == outrider.MySQL {
 		parts = strings.SplitAfter(strings.TrimSpace(text), ";\n")
 	}
-	if m.Dialect == outrider.MySQL && alterTable.MatchString(text) {
-		// The application's inserts queue behind an ALTER that waits for an open transaction.
+	if m.Dialect == outrider.MySQL {
+		// Other sessions queue behind an ALTER or a DROP that waits for an open transaction.
 		if _, err := c.ExecContext(ctx, "set session lock_wait_timeout = 1"); err != nil {
 			return err
 		}
@@ -212,103 +211,6 @@ func (m *migrator) refuseUnknown(ctx context.Context, c *sql.Conn, s *state) err
 		return err
 	}
 	return m.check(s)
-}
-
-// down takes back the newest migration above last; nil: there is none.
-func (m *migrator) down(ctx context.Context, db *sql.DB, last int) (*Step, error) {
-	var step *Step
-	err := m.transactWithRetry(ctx, db, func(c *sql.Conn) error {
-		s, err := m.history(ctx, c)
-		if err != nil {
-			return err
-		}
-		if err := m.compare(s); err != nil {
-			return err
-		}
-		if s.version() <= last {
-			return nil
-		}
-		if err := refuseBelowPositions(ctx, c, m); err != nil {
-			return err
-		}
-		if err := m.refusePending(ctx, c); err != nil {
-			return err
-		}
-		f := m.files[s.version()-1]
-		if step, err = m.stepOf(ctx, c, f.version); err != nil {
-			return err
-		}
-		if err := m.exec(ctx, c, m.render(f.down)); err != nil {
-			return fmt.Errorf("version %d (%s): %w", f.version, f.name, err)
-		}
-		if m.Set == Positions && f.version == 1 {
-			if err := restoreRowLayout(ctx, c); err != nil {
-				return err
-			}
-		}
-		return m.unrecord(ctx, c, f.version)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return step, nil
-}
-
-// unrecord removes a migration's row, and the table of them with the last one.
-func (m *migrator) unrecord(ctx context.Context, c *sql.Conn, version int) error {
-	if _, err := c.ExecContext(ctx, fmt.Sprintf("delete from outbox_migrations where set_name = '%s' and version = %d", m.Set, version)); err != nil {
-		return err
-	}
-	var left int
-	if err := c.QueryRowContext(ctx, "select count(*) from outbox_migrations").Scan(&left); err != nil || left > 0 {
-		return err
-	}
-	_, err := c.ExecContext(ctx, "drop table outbox_migrations")
-	return err
-}
-
-func (m *migrator) refusePending(ctx context.Context, c *sql.Conn) error {
-	if m.Force {
-		return nil
-	}
-	if m.Set == Positions { // its tables hold no state before the conversion, and optional ones never do
-		if layout, err := readLayout(ctx, c); err != nil || layout != StreamLayout || m.To >= m.essential() {
-			return err
-		}
-	}
-	if err := m.refuseOpenBatches(ctx, c); err != nil {
-		return err
-	}
-	for _, table := range m.set.kept {
-		if m.To >= m.essential() && slices.Contains(m.files[m.To-1].tables, table) {
-			continue
-		}
-		if err := m.refuseRows(ctx, c, table); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (m *migrator) refuseRows(ctx context.Context, c *sql.Conn, table string) error {
-	var there int // a Down on MySQL that was interrupted may have removed it
-	if err := c.QueryRowContext(ctx, m.exists(table)).Scan(&there); err != nil || there == 0 {
-		return err
-	}
-	if lock := m.lockTable(table); lock != "" {
-		if _, err := c.ExecContext(ctx, lock); err != nil {
-			return err
-		}
-	}
-	var some int
-	err := c.QueryRowContext(ctx, "select 1 from "+table+" limit 1").Scan(&some)
-	if errors.Is(err, sql.ErrNoRows) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return outrider.WithHint(fmt.Errorf("%w: table %s %s", ErrPending, table, m.set.lost), m.set.advice)
 }
 
 func (m *migrator) stepOf(ctx context.Context, q querier, version int) (*Step, error) {

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"database/sql"
 	"errors"
-	"fmt"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -23,7 +22,7 @@ type startupDB struct {
 	db    *sql.DB
 	dsn   string
 	tasks migrate.Options
-	// steering is the version of Tasks that adds groups, and the newest of the previous release.
+	// steering is the version of Tasks that adds groups. The next two are required too.
 	steering int
 }
 
@@ -68,25 +67,31 @@ func (s startupDB) upTo(o migrate.Options, version int) {
 }
 
 // start requires a start through db to succeed, and to leave usable tables at a version.
-func (s startupDB) start(db *sql.DB, o migrate.Options, version int) (postponed error) {
+func (s startupDB) start(db *sql.DB, o migrate.Options, version int) {
 	s.Helper()
-	result, err := migrate.UpAtStartup(s.Context(), db, o)
-	if err != nil {
+	if _, err := migrate.UpAtStartup(s.Context(), db, o); err != nil {
 		s.Fatal(err)
 	}
 	mustCheck(s.T, s.db, o)
-	if state, err := migrate.Versions(s.Context(), s.db, o); err != nil || state.Version != version {
-		s.Errorf("the set %s is at version %d, want %d: %v; postponed: %v", o.Set, state.Version, version, err, result.Postponed)
-	}
-	return result.Postponed
+	s.wantVersion(o, version)
 }
 
-func (s startupDB) wantPostponed(db *sql.DB, version int, reason string) {
+func (s startupDB) wantVersion(o migrate.Options, version int) {
 	s.Helper()
-	err, command := s.start(db, s.tasks, version), fmt.Sprint("run: outrider migrate up --set tasks --to ", s.steering)
-	if err == nil || !strings.Contains(err.Error(), reason) || !strings.Contains(outrider.Hint(err), command) {
+	if state, err := migrate.Versions(s.Context(), s.db, o); err != nil || state.Version != version {
+		s.Errorf("the set %s is at version %d, want %d: %v", o.Set, state.Version, version, err)
+	}
+}
+
+// wantRefusal requires a start to leave the set Tasks at a version, and to name the operator's command.
+func (s startupDB) wantRefusal(db *sql.DB, version int, reason string) {
+	s.Helper()
+	const command = "run: outrider migrate up --release 0.10.0"
+	_, err := migrate.UpAtStartup(s.Context(), db, s.tasks)
+	if !errors.Is(err, migrate.ErrOlder) || !strings.Contains(err.Error(), reason) || !strings.Contains(outrider.Hint(err), command) {
 		s.Errorf("want %q and %q, got %v with the hint %q", reason, command, err, outrider.Hint(err))
 	}
+	s.wantVersion(s.tasks, version)
 }
 
 // login connects as a new user with some privileges on all existing tables.
@@ -116,16 +121,18 @@ func (s startupDB) login(privileges string) *sql.DB {
 
 func TestStartupStopsAtThePreviousRelease(t *testing.T) {
 	onStartupDBs(t, "postgres mysql mariadb sqlite", func(s startupDB) {
-		stream := map[outrider.Dialect]int{outrider.Postgres: 4, outrider.MySQL: 3, outrider.SQLite: 3}[s.tasks.Dialect]
-		for set, previous := range map[migrate.Set]int{migrate.Stream: stream, migrate.Rows: 2, migrate.Tasks: s.steering} {
+		stream := map[outrider.Dialect]int{outrider.Postgres: 5, outrider.MySQL: 4, outrider.SQLite: 4}[s.tasks.Dialect]
+		for set, previous := range map[migrate.Set]int{migrate.Stream: stream, migrate.Rows: 3, migrate.Tasks: s.steering + 2, migrate.Ops: 7} {
 			o := migrate.Options{Dialect: s.tasks.Dialect, Set: set}
 			s.upTo(o, 1)
-			err := errors.Join(s.start(s.db, o, previous), s.start(s.db, o, previous))
+			s.start(s.db, o, previous)
+			s.start(s.db, o, previous)
 			mustUp(s.T, s.db, o)
-			versions, readErr := migrate.Versions(s.Context(), s.db, o)
-			if err = errors.Join(err, readErr, s.start(s.db, o, versions.Newest)); err != nil {
-				s.Error(err)
+			versions, err := migrate.Versions(s.Context(), s.db, o)
+			if err != nil {
+				s.Fatal(err)
 			}
+			s.start(s.db, o, versions.Newest)
 		}
 	})
 }
@@ -137,11 +144,21 @@ func TestStartupLeavesALargeTable(t *testing.T) {
 		for range 16 {
 			mustExec(s.T, s.db, "insert into outbox_tasks (task_type) select task_type from outbox_tasks")
 		}
-		s.wantPostponed(s.db, s.steering-1, "outbox_tasks is large")
-		s.upTo(s.tasks, s.steering)
-		if err := s.start(s.db, s.tasks, s.steering); err != nil {
-			s.Error(err)
+		for version := 1; version < s.steering+2; version++ {
+			s.upTo(s.tasks, version)
+			s.wantRefusal(s.db, version, "outbox_tasks is large")
 		}
+		s.upTo(s.tasks, s.steering+2)
+		s.start(s.db, s.tasks, s.steering+2)
+	})
+}
+
+func TestStartupAddsMatchesToALargePublishedOutbox(t *testing.T) {
+	onStartupDBs(t, "postgres", func(s startupDB) {
+		s.upTo(pg, 4)
+		mustExec(s.T, s.db, `insert into outbox_events (aggregate_type, aggregate_id, event_type) select 'a', n, 'T' from generate_series(0, 50000) n;
+			create publication copy for table outbox_events`)
+		s.start(s.db, pg, 5)
 	})
 }
 
@@ -154,7 +171,7 @@ func TestStartupLeavesFewLargeTasks(t *testing.T) {
 		if s.tasks.Dialect == outrider.MySQL {
 			mustExec(s.T, s.db, "analyze table outbox_tasks")
 		}
-		s.wantPostponed(s.db, s.steering-1, "outbox_tasks is large")
+		s.wantRefusal(s.db, s.steering-1, "outbox_tasks is large")
 	})
 }
 
@@ -163,15 +180,13 @@ func TestStartupLeavesAPublishedTable(t *testing.T) {
 		s.tasks.Schema = "Own"
 		s.upTo(s.tasks, 1)
 		mustExec(s.T, s.db, `create publication copy for table "Own".outbox_tasks`)
-		s.wantPostponed(s.db, 1, "a publication includes")
+		s.wantRefusal(s.db, 1, "a publication includes")
 		mustExec(s.T, s.db, `drop publication copy`)
-		if err := s.start(s.db, s.tasks, 2); err != nil {
-			s.Error(err)
-		}
+		s.start(s.db, s.tasks, 4)
 	})
 }
 
-func TestStartupContinuesBesideALongTransaction(t *testing.T) {
+func TestStartupGivesUpBesideALongTransaction(t *testing.T) {
 	onStartupDBs(t, "postgres mysql", func(s startupDB) {
 		s.upTo(s.tasks, s.steering-1)
 		tx, err := s.db.BeginTx(s.Context(), nil)
@@ -182,7 +197,7 @@ func TestStartupContinuesBesideALongTransaction(t *testing.T) {
 		if _, err := tx.ExecContext(s.Context(), "insert into outbox_tasks (task_type) values ('T')"); err != nil {
 			s.Fatal(err)
 		}
-		s.wantPostponed(s.db, s.steering-1, "timeout")
+		s.wantRefusal(s.db, s.steering-1, "timeout")
 	})
 }
 
@@ -192,31 +207,27 @@ func TestStartupWithoutTheOwnersPrivileges(t *testing.T) {
 		s.upTo(s.tasks, 1)
 		s.upTo(rows, 1)
 		db := s.login("select, insert, update, delete")
-		s.wantPostponed(db, 1, "was not applied")
+		s.wantRefusal(db, 1, "is required")
 		if s.tasks.Dialect == outrider.MySQL {
-			s.wantPostponed(s.login("select, alter, create"), 1, "outbox_migrations")
+			s.wantRefusal(s.login("select, alter, create"), 1, "outbox_migrations")
 		}
 
 		_, err := migrate.UpAtStartup(s.Context(), db, rows)
-		if !errors.Is(err, migrate.ErrOlder) || !strings.HasSuffix(outrider.Hint(err), "run: outrider migrate up --set rows --to 2") {
+		if !errors.Is(err, migrate.ErrOlder) || !strings.HasSuffix(outrider.Hint(err), "run: outrider migrate up --release 0.10.0") {
 			s.Errorf("with a required migration: %v, hint %q", err, outrider.Hint(err))
 		}
-		s.upTo(rows, 2)
-		if err := s.start(db, rows, 2); err != nil {
-			s.Error(err)
-		}
+		s.upTo(rows, 3)
+		s.start(db, rows, 3)
 	})
 }
 
-// MySQL commits each statement of a migration, so a postponed one can be partly applied.
+// MySQL commits each statement of a migration, so a failed one can be partly applied.
 func TestStartupContinuesAfterAPartOfAMigration(t *testing.T) {
 	onStartupDBs(t, "mysql mariadb", func(s startupDB) {
 		s.upTo(s.tasks, s.steering)
 		mustExec(s.T, s.db, "delete from outbox_migrations where version = 3")
 		mustExec(s.T, s.db, "drop index outbox_tasks_ready_idx on outbox_tasks")
-		s.wantPostponed(s.login("select, insert"), 2, "denied")
-		if err := s.start(s.db, s.tasks, s.steering); err != nil {
-			s.Error(err)
-		}
+		s.wantRefusal(s.login("select, insert"), 2, "denied")
+		s.start(s.db, s.tasks, s.steering+2)
 	})
 }

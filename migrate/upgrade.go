@@ -83,12 +83,18 @@ const (
 	lockPause    = time.Second
 )
 
-// transactWithRetry repeats a migration that could not lock its tables.
-// Migrations of tables in use set a short lock timeout, because
-// other sessions queue behind a lock request that waits.
+// transactWithRetry repeats a migration that could not lock its tables. Each attempt has a short lock
+// timeout, because other sessions queue behind a lock request that waits. On MySQL, exec sets it.
 func (m *migrator) transactWithRetry(ctx context.Context, db *sql.DB, fn func(*sql.Conn) error) error {
 	for attempt := 1; ; attempt++ {
-		err := m.transact(ctx, db, fn)
+		err := m.transact(ctx, db, func(c *sql.Conn) error {
+			if m.Dialect == outrider.Postgres {
+				if _, err := c.ExecContext(ctx, "set local lock_timeout = '200ms'"); err != nil {
+					return err
+				}
+			}
+			return fn(c)
+		})
 		if !isLockFailure(err) {
 			return err
 		}

@@ -37,7 +37,7 @@ func newInstances(t *testing.T) *instances {
 	db, err := sql.Open("pgx", url)
 	check(t, err)
 	t.Cleanup(func() { db.Close() })
-	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, To: 4})))
+	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres})))
 	check(t, errorOf(migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.Postgres, Set: migrate.Ops, To: 7})))
 	return &instances{T: t, db: db, config: service.Config{Database: url, AdminToken: adminToken, SkipMigrations: true}}
 }

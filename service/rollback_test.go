@@ -19,7 +19,7 @@ func TestStartupKeepsARollbackPossible(t *testing.T) {
 		_, err := migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.MySQL, Set: set, To: 1})
 		check(t, err)
 	}
-	want := map[migrate.Set]int{migrate.Stream: 3, migrate.Positions: 3, migrate.Tasks: 3, migrate.Ops: 7}
+	want := map[migrate.Set]int{migrate.Stream: 4, migrate.Positions: 4, migrate.Tasks: 5, migrate.Ops: 7}
 	for start := range 2 { // the second destination causes a conversion at the first start
 		open(t, service.Config{Database: dsn, Tasks: anyTasks, Destinations: []service.Destination{{Name: "a", Func: ignoreEvent}, {Name: "b", Func: ignoreEvent}}})
 		got := map[migrate.Set]int{}

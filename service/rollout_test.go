@@ -125,15 +125,6 @@ func TestRolloutOfAMatchLosesNoEvent(t *testing.T) {
 				stopOld := r.start("Placed")
 				r.deliver("Placed")
 
-				// The old relay keeps running while the column is dropped and added again.
-				versions, err := migrate.Versions(t.Context(), r.db, r.tables)
-				check(t, err)
-				previous := r.tables
-				previous.To = versions.Newest - 1
-				check(t, errorOf(migrate.Down(t.Context(), r.db, previous)))
-				check(t, errorOf(migrate.Up(t.Context(), r.db, r.tables)))
-				awaitTrue(t, r.db, `select count(matches) = 1 from `+r.relays)
-
 				stopNew := r.start("Placed", "Paid")
 				r.deliver("Paid", "Other", "Placed")
 				stopOld()

@@ -30,7 +30,7 @@ type Admin struct {
 	Warn func(string)
 	// CreateOnly makes Install check an installed capture instead of updating it.
 	CreateOnly bool
-	// Unattended makes Install return ErrCopyTooLarge instead of copying many rows of an adopted table.
+	// Unattended makes Install return ErrCopyTooLarge instead of copying many rows while it holds a lock.
 	Unattended bool
 	// BeforeCopy receives the number of rows that Install is about to copy from an adopted table,
 	// before it locks that table. It is optional, and does not apply with Unattended.
@@ -95,6 +95,11 @@ func (a Admin) Install(ctx context.Context, spec Spec) (r Result, err error) {
 		}
 		if err := p.ensureNamespace(ctx); err != nil {
 			return err
+		}
+		if a.Unattended && p.Mode == Trigger {
+			if err := refuseLargeCopy(ctx, p, rows); err != nil {
+				return err
+			}
 		}
 		if err := a.prepareCopy(ctx, p, rows); err != nil {
 			return err

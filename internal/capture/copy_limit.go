@@ -10,13 +10,13 @@ import (
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
-// maxUnattendedRows is the number of rows that a starting application copies for a further destination.
+// maxUnattendedRows is the number of rows that a starting application copies when it installs a trigger.
 const maxUnattendedRows = 1000
 
 // unattendedCountTimeout limits the search for those rows, which the copy repeats under its lock.
 var unattendedCountTimeout = ctxtime.Limit(5 * time.Second)
 
-// ErrCopyTooLarge reports that the rows of an adopted table are left to an operator, because the
+// ErrCopyTooLarge reports that the rows of a table are left to an operator, because the
 // application's writes wait while they are copied.
 var ErrCopyTooLarge = errors.New("a start does not copy these rows, because the application's writes would wait meanwhile")
 
@@ -60,7 +60,7 @@ func refuseLargeCopy(ctx context.Context, p *Plan, rows Backfill) error {
 		return nil
 	}
 	hint := "when the application can wait, run this with a file that has the source and its destinations: outrider migrate up -c FILE"
-	if !rows.Undelivered { // otherwise the mapping has changed, and from has no effect
+	if p.Rows != nil && !rows.Undelivered { // otherwise from has no effect
 		hint = "if the further destinations do not need the existing rows, set from: now for them; otherwise, " + hint
 	}
 	return outrider.WithHint(err, hint)

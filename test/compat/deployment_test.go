@@ -150,19 +150,17 @@ func (d *deployment) migrate(b *build, additional ...string) {
 	}
 }
 
-// migrateAsAdvised runs the commands that the current build prints for the sets that are too old for it.
+// migrateAsAdvised runs the command that the current build prints for the tables of a release before the previous one.
 func (d *deployment) migrateAsAdvised(released *build) {
 	d.t.Helper()
-	if !released.before(thirdRelease) {
+	if !released.before(tenthRelease) {
 		return
 	}
-	for _, set := range []string{"stream", "rows", "ops"} {
-		out, _ := execute(".", current.program(d.t, "outrider"), "migrate", "status", "--db", d.dsn, "--set", set, "-o", "json") // the state tells
-		var status struct{ State, Next string }
-		d.check(json.Unmarshal([]byte(out), &status))
-		if command, _, _ := strings.Cut(status.Next, " --db "); status.State == "older" {
-			current.run(d.t, "outrider", append(strings.Fields(command)[1:], "--db", d.dsn)...)
-		}
+	out, _ := execute(".", current.program(d.t, "outrider"), "migrate", "status", "--db", d.dsn, "-o", "json") // the state tells
+	var status struct{ State, Next string }
+	d.check(json.Unmarshal([]byte(out), &status))
+	if command, _, _ := strings.Cut(status.Next, " --db "); status.State == "older" {
+		current.run(d.t, "outrider", append(strings.Fields(command)[1:], "--db", d.dsn)...)
 	}
 }
 

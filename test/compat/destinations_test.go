@@ -38,6 +38,7 @@ func TestUpgradeSeveralDestinations(t *testing.T) {
 				d.check(stop(os.Interrupt))
 				d.enqueue(released, "a", "pending")
 				before := auditEntries(d, released)
+				current.run(t, "outrider", "migrate", "up", "-c", d.config, "--release", "0.10.0")
 				requireSameEntries(t, released, before, auditEntries(d, current))
 
 				stop = d.startRelay(current)

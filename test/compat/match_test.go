@@ -19,21 +19,21 @@ func TestEventsThatAReleasedRelayExcludedAreReported(t *testing.T) {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()
 			d, sources := newDeployment(t, database), []string{"native", "adopted"}
-			d.migrate(seventhRelease, "ops")
+			d.migrate(tenthRelease, "ops")
 			user := d.restrict()
 			d.configure(strings.ReplaceAll(bothTables, "WEBHOOK", `WEBHOOK, match: "aggregate_id:a"`))
 			for _, source := range sources {
-				d.grant(seventhRelease, user, source, "--with", strings.Join(append([]string{"ops"}, d.layoutSets...), ","))
+				d.grant(tenthRelease, user, source, "--with", strings.Join(append([]string{"ops"}, d.layoutSets...), ","))
 			}
-			stop := d.startRelay(seventhRelease)
+			stop := d.startRelay(tenthRelease)
 			d.awaitCount(2, "select distinct table_name from outbox_samples where tier = 2")
 			d.configure(strings.ReplaceAll(bothTables, "WEBHOOK", `WEBHOOK, match: "aggregate_id:a,b"`))
 			interrupt := d.startRelay(current)
 			d.awaitCount(2, "select 1 from outbox_samples where tier = 3")
 			d.check(interrupt(syscall.SIGTERM)) // the released relay gets all lanes, and the period must survive
-			d.enqueue(seventhRelease, "b", "first")
-			d.enqueue(seventhRelease, "c", "unwanted")
-			d.enqueue(seventhRelease, "b", "second")
+			d.enqueue(tenthRelease, "b", "first")
+			d.enqueue(tenthRelease, "c", "unwanted")
+			d.enqueue(tenthRelease, "b", "second")
 			for _, source := range sources {
 				testkit.Until(t, "the events are excluded", func() bool {
 					return len(query[struct{ Entries []entry }](d, current, source, "list", "--state", "excluded").Entries) == 3

@@ -26,11 +26,10 @@ func TestReleasedMigrationsAreUnchanged(t *testing.T) {
 	})
 }
 
-// A start takes existing tables to the newest versions of 0.9.0. Those of 0.10.0 are left to migrate up,
-// because two of them build indexes while they lock the task table.
+// A start takes existing tables to the newest versions of the previous release, and no further.
 func TestStartupMigratesToThePreviousRelease(t *testing.T) {
 	t.Parallel()
-	previous := ninthRelease
+	previous := releases[len(releases)-1]
 	for database, dialect := range map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL, "SQLite": outrider.SQLite} {
 		t.Run(database, func(t *testing.T) {
 			t.Parallel()

@@ -16,7 +16,7 @@ import (
 func TestReleasedRelayWaitsForPooledRelay(t *testing.T) {
 	testkit.Timed(t, "the expiry of a pooled relay's lease")
 	t.Parallel()
-	onReleases(t, upgradesSince(thirdRelease), func(t *testing.T, released *build) {
+	onReleases(t, upgradesSince(tenthRelease), func(t *testing.T, released *build) {
 		d := &deployment{t: t, dsn: testdb.Postgres(t), listen: `"off"`}
 		var err error
 		d.db, err = sql.Open("pgx", d.dsn)

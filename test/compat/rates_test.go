@@ -77,10 +77,10 @@ func TestWorkersOfTwoReleasesShareARate(t *testing.T) {
 						server.URL+path, concurrency, fmt.Sprintf(rate, perSecond)))
 				}
 				configure("/released")
-				ninthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
+				tenthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
 				d.exec(`insert into outbox_tasks (task_type) values ('quick')` + strings.Repeat(`, ('quick')`, 3999))
 				current.program(t, "outrider") // the backlog would not outlast a slow build
-				stopOld := d.startRelay(ninthRelease)
+				stopOld := d.startRelay(tenthRelease)
 				configure("/current")
 				stopNew := d.startRelay(current)
 				starts.await(t, startsOfEach, "/released", "/current")

@@ -57,7 +57,7 @@ func (l *steadyLoad) awaitDelivery() {
 // Each build in turn shares the lanes with the other, and then continues from its open claims.
 func TestRelaysOfTwoReleases(t *testing.T) {
 	t.Parallel()
-	onReleases(t, upgradesSince(thirdRelease), func(t *testing.T, released *build) {
+	onReleases(t, upgradesSince(tenthRelease), func(t *testing.T, released *build) {
 		onVariants(t, []string{"Postgres", "MySQLStream"}, []string{"NotMigrated"}, []string{"Postgres/NotMigrated"}, func(t *testing.T, database, _ string) {
 			l := &steadyLoad{deployment: newDeployment(t, database), next: map[string]int{}}
 			leases := map[string]string{"Postgres": "outbox_leases", "MySQLStream": "outbox_stream_leases"}[database]

@@ -39,7 +39,7 @@ func (d *deployment) awaitTasks(want int, where string) {
 	d.awaitCount(want, "select 1 from outbox_tasks where "+where)
 }
 
-// A released worker that keeps running through the migration shares the table, and cannot complete a replacement.
+// A released worker that keeps running through the migration shares the table, and leaves a replacement to its own run.
 func TestWorkersOfTwoReleases(t *testing.T) {
 	t.Parallel()
 	for _, database := range testkit.Variants(t, "Postgres", "MySQL") {
@@ -49,20 +49,20 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 			server := httptest.NewServer(endpoint)
 			t.Cleanup(server.Close)
 			d.configure(fmt.Sprintf("\nsources:\n  - name: shop\n    DATABASE\nworkers: [{name: tasks, url: %q, concurrency: 4, timeout: 5m, http: {allow: [127.0.0.1/32]}}]\n", server.URL))
-			thirdRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
-			d.app(thirdRelease, "task", "slow")
-			stopOld := d.startRelay(thirdRelease)
+			tenthRelease.run(t, "outrider", "migrate", "up", "-c", d.config)
+			d.app(tenthRelease, "task", "slow")
+			stopOld := d.startRelay(tenthRelease)
 			d.awaitTasks(1, `status = 'RUNNING'`)
 			stopNew := d.startRelay(current)
 			share := func(round int) {
-				d.app(thirdRelease, "task", fmt.Sprint("released-client-", round))
+				d.app(tenthRelease, "task", fmt.Sprint("released-client-", round))
 				for range 49 {
 					d.exec(`insert into outbox_tasks (task_type) values ('quick')`)
 				}
 				d.awaitTasks(50*round, `status = 'DONE'`)
 			}
 			share(1)
-			current.run(t, "outrider", "migrate", "up", "-c", d.config)
+			current.run(t, "outrider", "migrate", "up", "-c", d.config, "--force")
 			share(2)
 
 			outbox, err := outrider.New(outrider.Config{Dialect: map[string]outrider.Dialect{"Postgres": outrider.Postgres, "MySQL": outrider.MySQL}[database]})
@@ -71,8 +71,6 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 			d.check(err)
 			close(endpoint.release)
 			d.check(stopOld(os.Interrupt))
-			d.awaitTasks(1, `task_type = 'slow' and status = 'RUNNING'`)
-			d.exec(`update outbox_tasks set claimed_at = ` + map[string]string{"Postgres": `'2000-01-01'`, "MySQL": `1`}[database] + ` where task_type = 'slow'`)
 			d.awaitTasks(101, `status = 'DONE'`)
 			d.check(stopNew(os.Interrupt))
 

@@ -105,20 +105,6 @@ func TestRedriveAccountsForFailureTasks(t *testing.T) {
 	})
 }
 
-func TestBatchesNeedTheirMigration(t *testing.T) {
-	t.Parallel()
-	r := newRetentionDB(t, "sqlite")
-	mustRun(t, "migrate", "up", "--set", "tasks", "--to", "3", "--db", r.owner)
-	r.exec(t, `insert into outbox_tasks (task_type, status) values ('Mail', 'FAILED')`)
-	for _, command := range []string{"list --where batch:a", "explain --batch a", "skip --batch a"} {
-		_, said := tell(t, append(strings.Fields(command), "--tasks", "--db", r.owner)...)
-		wantTexts(t, said, "needs a migration for batches", "outrider migrate up --set tasks")
-	}
-	for _, command := range []string{"status", "show 1", "explain 1", "retry 1"} {
-		mustRun(t, append(strings.Fields(command), "--tasks", "--db", r.owner)...)
-	}
-}
-
 func TestBatchesNeedTheirGrant(t *testing.T) {
 	t.Parallel()
 	onGrantedDatabases(t, "mysql", func(t *testing.T, g *grantedDB) {

@@ -19,13 +19,16 @@ import (
 func TestDoctorAsksForStoredIDs(t *testing.T) {
 	t.Parallel()
 	dsn := testdb.MySQL(t)
-	mustRun(t, "migrate", "up", "--db", dsn, "--to", "2")
-	mustRun(t, "migrate", "up", "--db", dsn, "--set", "tasks", "--to", "1")
-	wantFindings(t, "schema-outdated ids-can-repeat", "--db", dsn)
-	wantFindings(t, "schema-outdated ids-can-repeat", "--db", dsn, "--tasks")
 	mustRun(t, "migrate", "up", "--db", dsn, "--set", "stream,tasks")
-	wantFindings(t, "-schema-outdated -ids-can-repeat", "--db", dsn)
-	wantFindings(t, "-schema-outdated -ids-can-repeat", "--db", dsn, "--tasks")
+	wantFindings(t, "-ids-can-repeat", "--db", dsn)
+	wantFindings(t, "-ids-can-repeat", "--db", dsn, "--tasks")
+	// These are the tables that a server before MySQL 8.0.13 gets.
+	execute(t, dsn, "alter table outbox_events alter column event_id set default null")
+	execute(t, dsn, "alter table outbox_tasks alter column task_id set default null")
+	execute(t, dsn, "delete from outbox_migrations")
+	mustRun(t, "migrate", "truncate", "--yes", "--db", dsn)
+	wantFindings(t, "ids-can-repeat", "--db", dsn)
+	wantFindings(t, "ids-can-repeat", "--db", dsn, "--tasks")
 }
 
 // registerAsBefore makes the event IDs of the table shop depend only on its row IDs, as release 0.9.0 did.

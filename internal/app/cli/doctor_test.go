@@ -184,9 +184,9 @@ func TestDoctorPostgres(t *testing.T) {
 	t.Parallel()
 	r := &retentionDB{dialect: "postgres", owner: testdb.Postgres(t), destinations: "{name: out, log: {}}"}
 	r.connect(t, r.owner)
-	mustRun(t, "migrate", "up", "--to", "4", "--db", r.owner)
+	mustRun(t, "migrate", "up", "--set", "stream,ops", "--release", "0.10.0", "--db", r.owner)
 	wantFindings(t, "schema-outdated", "--db", r.owner)
-	r.migrate(t, "stream", "rows")
+	r.migrate(t, "stream", "rows", "ops")
 	pooled := writeConfig(t, fmt.Sprintf("listen: off\ndestinations: [%s]\nsources: [{name: shop, postgres: {doorbell: true, dsn: %q}}]",
 		r.destinations, testdb.Pooler(t, testdb.DatabaseName(t, r.owner))))
 	wantFindings(t, "transaction-pooler doorbell-missing age-unmonitored -schema-outdated", "-c", pooled)

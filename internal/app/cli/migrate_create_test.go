@@ -25,14 +25,6 @@ func wantOutput(t *testing.T, got string, want ...string) {
 	}
 }
 
-// oldestVersion returns the oldest version of the set stream or rows that a relay runs on.
-func oldestVersion(database, set string) string {
-	if set == "rows" {
-		return "2"
-	}
-	return map[string]string{"postgres": "4", "mysql": "2", "mariadb": "2", "sqlite": "3"}[database]
-}
-
 func TestCreateOnlyKeepsInstalledSets(t *testing.T) {
 	t.Parallel()
 	for _, name := range testkit.Variants(t, "postgres", "mysql", "mariadb", "sqlite") {
@@ -42,15 +34,13 @@ func TestCreateOnlyKeepsInstalledSets(t *testing.T) {
 			up := func(args ...string) string {
 				return mustRun(t, append([]string{"migrate", "up", "--db", dsn}, args...)...)
 			}
-			stream := oldestVersion(name, "stream")
-			up("--to", stream)
-			up("--set", "rows", "--to", "2")
-			if got := up("--create-only"); !strings.HasPrefix(got, "stream: kept at version "+stream+" of ") || strings.Contains(got, "nothing to do") {
+			up("--set", "stream,rows", "--release", "0.10.0")
+			if got := up("--create-only", "--set", "rows"); !strings.HasPrefix(got, "rows: kept at version 3 of ") || strings.Contains(got, "nothing to do") {
 				t.Errorf("unexpected output:\n%s", got)
 			}
-			wantOutput(t, up("--create-only", "--set", "all,rows"), "tasks: applied 0001", "inbox: applied 0001", "rows: kept at version 2")
-			wantOutput(t, up("--create-only", "--set", "rows", "-o", "json"), `"deferred"`, `"version": 2`)
-			wantOutput(t, up("--set", "all,rows"), "stream: applied ", "rows: applied 0003", "tasks: up to date")
+			wantOutput(t, up("--create-only", "--set", "all,rows"), "tasks: applied 0001", "inbox: applied 0001", "rows: kept at version 3")
+			wantOutput(t, up("--create-only", "--set", "rows", "-o", "json"), `"deferred"`, `"version": 3`)
+			wantOutput(t, up("--set", "all,rows"), "stream: up to date", "rows: applied 0004", "tasks: up to date")
 			wantOutput(t, up("--create-only"), "nothing to do")
 
 			execute(t, dsn, "update outbox_migrations set version = 99 where set_name = 'tasks' and version = 1")
@@ -62,10 +52,10 @@ func TestCreateOnlyKeepsInstalledSets(t *testing.T) {
 func TestCreateOnlyFromTheEnvironment(t *testing.T) {
 	t.Parallel()
 	dsn := testdb.Postgres(t)
-	mustRun(t, "migrate", "up", "--to", "4", "--db", dsn)
+	mustRun(t, "migrate", "up", "--set", "ops", "--release", "0.10.0", "--db", dsn)
 	setenv(t, "OUTRIDER_CREATE_ONLY", "true")
 	file := createOnlyConfig(t, "postgres", dsn, "retention: {published: 24h}", twoDestinations)
-	wantOutput(t, mustRun(t, "migrate", "up", "-c", file), "applied 0001 retention", "stream: kept at version 4")
+	wantOutput(t, mustRun(t, "migrate", "up", "-c", file), "stream: applied 0001", "ops: kept at version 7")
 }
 
 func TestCreateOnlyConvertsOnlyANewOutbox(t *testing.T) {
@@ -75,18 +65,18 @@ func TestCreateOnlyConvertsOnlyANewOutbox(t *testing.T) {
 	wantOutput(t, mustRun(t, "migrate", "up", "--create-only", "-c", fresh), "nothing to do")
 
 	dsn := testdb.MySQL(t)
-	mustRun(t, "migrate", "up", "--to", "2", "--db", dsn)
+	mustRun(t, "migrate", "up", "--db", dsn)
 	existing := createOnlyConfig(t, "mysql", dsn, "", twoDestinations)
 	wantFailure(t, exitFailed, "does not convert an existing outbox", "migrate", "up", "--create-only", "-c", existing)
 	wantFailure(t, exitFailed, "migration.onUpgrade=before", "migrate", "up", "--create-only", "--set", "positions", "--db", dsn)
-	wantOutput(t, mustRun(t, "migrate", "up", "-c", existing), "applied 0003 event_ids", "positions: applied 0001")
+	wantOutput(t, mustRun(t, "migrate", "up", "-c", existing), "positions: applied 0001")
 }
 
 func TestCreateOnlyInstallsButKeepsTriggers(t *testing.T) {
 	t.Parallel()
 	for _, kind := range testkit.Variants(t, "postgres", "mysql") {
 		for name, c := range map[string]struct{ set, settings, destinations string }{
-			"capture": {"stream", "capture: trigger, table: {name: orders, payload: payload, type: =%s}", "{name: a, log: {}}"},
+			"capture": {"ops", "capture: trigger, table: {name: orders, payload: payload, type: =%s}", "{name: a, log: {}}"},
 			"copies":  {"rows", "table: {name: orders, payload: payload, status: {}, type: =%s}", twoDestinations},
 		} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
@@ -94,7 +84,7 @@ func TestCreateOnlyInstallsButKeepsTriggers(t *testing.T) {
 				dsn := emptyDatabases[kind](t)
 				execute(t, dsn, "create table orders (id bigint primary key, payload text, status varchar(20) not null default 'PENDING')")
 				execute(t, dsn, "insert into orders (id, payload) values (1, '1')")
-				mustRun(t, "migrate", "up", "--set", c.set, "--to", oldestVersion(kind, c.set), "--db", dsn)
+				mustRun(t, "migrate", "up", "--set", c.set, "--release", "0.10.0", "--db", dsn)
 				file := createOnlyConfig(t, kind, dsn, fmt.Sprintf(c.settings, "Placed"), c.destinations)
 				wantOutput(t, mustRun(t, "migrate", "up", "--create-only", "-c", file), "copied 1 ", c.set+": kept at version ")
 				if got := mustRun(t, "migrate", "up", "--create-only", "-c", file); strings.Contains(got, "copied 1 ") || strings.Contains(got, "applied") {

@@ -55,8 +55,7 @@ func TestMigrateSQLRejectsUnknownVersion(t *testing.T) {
 func TestMigrateStatusSuggestsOptionalUpgrade(t *testing.T) {
 	t.Parallel()
 	onFirstSchema(t, func(t *testing.T, dsn string) {
-		database, _, _ := strings.Cut(dsn, ":")
-		mustRun(t, "migrate", "up", "--to", oldestVersion(database, "stream"), "--db", dsn)
+		mustRun(t, "migrate", "up", "--set", "stream,ops", "--release", "0.10.0", "--db", dsn)
 		const hint = "upgrade all relays, then: outrider migrate up --db "
 		status := []string{"migrate", "status", "--db", dsn}
 		expectation{"text", nil, status, []string{"not applied", "next: " + hint, "--- exit 0"}, nil}.check(t)
@@ -77,7 +76,7 @@ func TestOlderSchemaNamesTheCommandThatMigratesIt(t *testing.T) {
 		} {
 			t.Run(database+"/"+set, func(t *testing.T) {
 				t.Parallel()
-				dsn, version := emptyDatabases[database](t), oldestVersion(database, set)
+				dsn := emptyDatabases[database](t)
 				mustRun(t, "migrate", "up", "--set", set, "--to", "1", "--db", dsn)
 				execute(t, dsn, "create table jobs (id bigint primary key, payload text, attempts int not null, claimed_at bigint, status varchar(20) not null)")
 				address := fmt.Sprintf("dsn: %q", dsn)
@@ -85,7 +84,7 @@ func TestOlderSchemaNamesTheCommandThatMigratesIt(t *testing.T) {
 					address = fmt.Sprintf("path: %q", path)
 				}
 				file := writeConfig(t, fmt.Sprintf("listen: off\nsources: [{name: shop, %s: {%s}, %s}]\n%s", database, address, c.source, c.consumer))
-				advice := regexp.MustCompile(`outrider (migrate up (?:--set rows )?--to ` + version + ` -c \S+)`)
+				advice := regexp.MustCompile(`outrider (migrate up --release 0\.10\.0 -c \S+)`)
 				var command []string
 				for _, verb := range []string{"run", "status", "list", "doctor", "migrate status", "migrate up --create-only"} {
 					said := callWithin(t.Context(), nil, append(strings.Fields(verb), "-c", file)...)
@@ -94,7 +93,7 @@ func TestOlderSchemaNamesTheCommandThatMigratesIt(t *testing.T) {
 					}
 				}
 				mustRun(t, strings.Fields(command[1])...)
-				wantOutput(t, mustRun(t, "migrate", "status", "-c", file), "version "+version+";")
+				wantOutput(t, mustRun(t, "migrate", "status", "-c", file), map[string]string{"stream": "(latest)", "rows": "version 3;"}[set])
 				mustRun(t, "list", "-c", file)
 			})
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -85,18 +86,20 @@ func countTasks(t *testing.T, db *sql.DB, where string) (n int) {
 	return n
 }
 
-func TestScheduleWithoutItsMigrationIsFailing(t *testing.T) {
+func TestScheduleWithoutItsGrantIsFailing(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "shop.db")
-	mustRun(t, "migrate", "up", "--set", "tasks", "--to", "1", "--db", "sqlite:"+path)
-	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer endpoint.Close()
-	p := startRetentionRelay(t, writeConfig(t, fmt.Sprintf(`listen: 127.0.0.1:0
+	onGrantedDatabases(t, "postgres", func(t *testing.T, g *grantedDB) {
+		g.migrate(t, "tasks")
+		g.apply([]string{"--db", g.owner, "--with", "tasks"}, grants.Worker)
+		endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		defer endpoint.Close()
+		p := startRetentionRelay(t, writeConfig(t, fmt.Sprintf(`listen: 127.0.0.1:0
 metrics: {database_every: 1s}
-sources: [{name: s, sqlite: {path: %q}}]
-workers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, schedules: [{type: A, every: 1h}, {type: B, cron: "-"}]}]`, path, endpoint.URL)))
-	testkit.Until(t, "the gauge", func() bool { return p.metric(t, "failing_schedules") == 1 })
-	p.stop(t)
+sources: [{name: s, %s: {dsn: %q}}]
+workers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, schedules: [{type: A, every: 1h}, {type: B, cron: "-"}]}]`, g.dialect, g.dsn(grants.Worker), endpoint.URL)))
+		testkit.Until(t, "the gauge", func() bool { return p.metric(t, "failing_schedules") == 1 })
+		p.stop(t)
+	})
 }
 
 func TestClonesShareOccurrenceIDs(t *testing.T) {

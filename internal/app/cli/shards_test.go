@@ -48,14 +48,14 @@ destinations: [{name: x, source: a, log: {}}, {name: y, source: b, log: {}}]
 	}
 	migrate(exitUsage, "up", "--set", "typo")
 	migrate(exitMigrate, "status")
-	wantOutput(t, migrate(exitFailed, "up"), "source a\napplied 0001", "error: source b: ")
+	wantOutput(t, migrate(exitFailed, "up"), "source a\nstream: applied 0001", "error: source b: ")
 
 	if err := os.Mkdir(filepath.Dir(b), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	migrate(exitOK, "up", "--source", "b", "--set", "inbox")
-	wantOutput(t, migrate(exitMigrate, "status"), "source b\nthere is no outbox", "(latest)", "next: outrider migrate up -c "+file+"\n")
-	wantOutput(t, migrate(exitOK, "up"), "source b\napplied 0001", "source a\nnothing to do", "next: outrider run -c "+file+"\n")
+	wantOutput(t, migrate(exitMigrate, "status"), "source b\nstream: there is no outbox", "(latest)", "next: outrider migrate up -c "+file+"\n")
+	wantOutput(t, migrate(exitOK, "up"), "source b\nstream: applied 0001", "source a\nnothing to do", "next: outrider run -c "+file+"\n")
 	wantOutput(t, migrate(exitOK, "up", "--set", "inbox"), "outrider migrate sql -c "+file+" --set inbox --source b\n")
 
 	var view struct {
@@ -114,10 +114,10 @@ func TestShardsOfTheDeploymentGuide(t *testing.T) {
 	file := writeConfig(t, "listen: 127.0.0.1:0\n"+strings.Replace(guide, "order-events", topic, 1))
 
 	proxy.SetDown(true)
-	wantOutput(t, wantExit(t, exitFailed, "migrate", "up", "-c", file), "source shard4\napplied 0001", "error: source shard2: ")
-	wantOutput(t, wantExit(t, exitFailed, "migrate", "status", "-c", file), "source shard4\nversion", "error: source shard2: ")
+	wantOutput(t, wantExit(t, exitFailed, "migrate", "up", "-c", file), "source shard4\nstream: applied 0001", "error: source shard2: ")
+	wantOutput(t, wantExit(t, exitFailed, "migrate", "status", "-c", file), "source shard4\nstream: version", "error: source shard2: ")
 	proxy.SetDown(false)
-	wantOutput(t, mustRun(t, "migrate", "up", "-c", file), "source shard2\napplied 0001")
+	wantOutput(t, mustRun(t, "migrate", "up", "-c", file), "source shard2\nstream: applied 0001")
 	mustRun(t, "migrate", "status", "-c", file)
 
 	for i, dsn := range shards {

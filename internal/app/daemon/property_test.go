@@ -123,7 +123,7 @@ func startAndStop(t *testing.T, c *config.Config, table string, warnings []confi
 // prepareDatabase creates the mapped table, and removes the destination of the previous configuration.
 func prepareDatabase(ctx context.Context, src config.Source, table string) error {
 	if src.Copies != nil { // the source of its table comes first, and has created the table
-		_, err := drivers.InstallCopies(ctx, src, drivers.MigrateOptions{Warn: func(string) {}})
+		_, err := drivers.Migration{MigrateOptions: drivers.MigrateOptions{Warn: func(string) {}}, Source: src.Copies.Origin, Copies: &src}.Apply(ctx, nil)
 		return err
 	}
 	db, dialect, err := drivers.OpenDB(src)

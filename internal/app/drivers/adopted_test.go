@@ -263,7 +263,7 @@ func TestStatusReportsOutdatedCopyTrigger(t *testing.T) {
 		const two = `destinations: [{name: hook, log: {}}, {name: audit, log: {}}]`
 		a.configure(orderedMapping, two)
 		SplitDestinations(a.Context(), a.config)
-		_, err := InstallCopies(a.Context(), a.config.Sources[1], MigrateOptions{})
+		_, err := Migration{Source: a.config.Sources[0], Copies: &a.config.Sources[1]}.Apply(a.Context(), nil)
 		a.check(err)
 		a.open(orderedMapping, two)
 		a.want("the finding for a current trigger", withCode(a.reasons(), "capture-mismatch").Code, "")

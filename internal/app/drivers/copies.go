@@ -2,7 +2,6 @@ package drivers
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -118,7 +117,7 @@ func addCopySettings(spec *capture.Spec, copies *config.Copies) {
 	}
 }
 
-// CopyInstallation describes what InstallCopies did.
+// CopyInstallation describes what a Migration did for the copies.
 type CopyInstallation struct {
 	Source       string   `json:"source"`
 	Schema       string   `json:"schema"`
@@ -127,12 +126,14 @@ type CopyInstallation struct {
 	// Migrated reports that tables were created or upgraded. The Result concerns the trigger.
 	Migrated bool   `json:"migrated"`
 	Trigger  string `json:"trigger"`
+	// Created reports that the outbox is new.
+	Created bool `json:"-"`
 	capture.Result
 }
 
-// InstallCopies creates or updates the outbox of a derived source, and the trigger that fills it.
+// installCopySource creates or updates the outbox of a derived source, and the trigger that fills it.
 // The adopted table's own migrations must have been applied.
-func InstallCopies(ctx context.Context, src config.Source, o MigrateOptions) (*CopyInstallation, error) {
+func (r *migrationRun) installCopySource(ctx context.Context, src config.Source) (*CopyInstallation, error) {
 	spec := CaptureSpec(src)
 	if _, err := spec.CompileRows(ctx); err != nil { // a refused mapping leaves no schema behind
 		return nil, err
@@ -149,12 +150,18 @@ func InstallCopies(ctx context.Context, src config.Source, o MigrateOptions) (*C
 	for _, d := range src.Copies.Destinations {
 		done.Destinations = append(done.Destinations, d.Name)
 	}
-	if done.Migrated, err = migrateCopies(ctx, src, db, o); err != nil {
+	if err := r.on(src, db).migrateCopies(ctx); err != nil {
 		return nil, fmt.Errorf("create the outbox for copies in %s: %w", done.Schema, err)
 	}
+	for _, set := range r.done.Sets {
+		if set.Copies && len(set.Steps) > 0 {
+			done.Migrated = true
+			done.Created = done.Created || set.Set == migrate.Stream && set.Steps[0].Version == 1
+		}
+	}
 	installer := CaptureAdmin(db, dialect)
-	installer.Warn, installer.CreateOnly = o.Warn, o.CreateOnly
-	installer.Unattended, installer.BeforeCopy = o.AtStartup, o.BeforeCopy
+	installer.Warn, installer.CreateOnly = r.Warn, r.CreateOnly
+	installer.Unattended, installer.BeforeCopy = r.AtStartup, r.BeforeCopy
 	if done.Result, err = installer.Install(ctx, spec); err != nil {
 		return nil, err
 	}
@@ -165,43 +172,30 @@ func InstallCopies(ctx context.Context, src config.Source, o MigrateOptions) (*C
 	return done, err
 }
 
-func migrateCopies(ctx context.Context, src config.Source, db *sql.DB, options MigrateOptions) (changed bool, err error) {
+func (r *migrationRun) migrateCopies(ctx context.Context) error {
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Ops, migrate.Capture} {
-		o := migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}
-		if options.AtStartup {
-			steps, err := options.upAtStartup(ctx, db, o)
-			if changed = changed || len(steps) > 0; err != nil {
-				return changed, err
-			}
-			continue
+		if err := r.applySet(ctx, SetOptions(r.Source, set)); err != nil {
+			return err
 		}
-		// Current tables need no owner's privileges, and newer ones are normal during a rolling upgrade.
-		state, err := migrate.Versions(ctx, db, o)
-		if err != nil && options.CreateOnly {
-			return changed, err
-		}
-		if err == nil && (state.Version >= state.Newest || options.CreateOnly && state.Version > 0) {
-			continue
-		}
-		if _, err := migrate.Up(ctx, db, o); err != nil {
-			return changed, err
-		}
-		changed = true
 	}
-	if src.MySQL == nil {
-		return changed, nil
+	if r.Source.MySQL == nil {
+		return nil
 	}
 	// No relay uses this outbox before it has the stream layout.
-	if options.CreateOnly || options.AtStartup {
-		if layout, err := migrate.ReadLayout(ctx, db); err != nil || layout == migrate.StreamLayout {
-			return changed, err
+	layout, err := migrate.ReadLayout(ctx, r.db)
+	if err != nil {
+		return err
+	}
+	if layout == migrate.StreamLayout {
+		if err := r.applySet(ctx, SetOptions(r.Source, migrate.Positions)); err != nil || r.CreateOnly || r.AtStartup {
+			return err
 		}
 	}
-	if err := options.checkConversion(ctx, db); err != nil {
-		return changed, err
+	if err := r.checkConversion(ctx, r.db); err != nil {
+		return err
 	}
-	_, err = EnsureStreamLayout(ctx, db, src.Copies.Destinations)
-	return changed, err
+	_, err = EnsureStreamLayout(ctx, r.db, r.Source.Copies.Destinations)
+	return err
 }
 
 // TruncateCopies empties the outbox of a derived source after that of its origin, and returns the qualified names of its tables.

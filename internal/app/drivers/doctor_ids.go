@@ -30,13 +30,13 @@ func checkEventIDs(ctx context.Context, src config.Source) ([]ops.Finding, error
 }
 
 func checkNativeIDs(ctx context.Context, src config.Source) ([]ops.Finding, error) {
-	db, dialect, err := OpenExistingDB(src)
+	db, _, err := OpenExistingDB(src)
 	if err != nil {
 		return nil, err
 	}
 	defer db.Close()
-	set, column := TableSet(src), "event_id"
-	if set == migrate.Tasks {
+	column := "event_id"
+	if TableSet(src) == migrate.Tasks {
 		column = "task_id"
 	}
 	var derived bool
@@ -44,14 +44,7 @@ func checkNativeIDs(ctx context.Context, src config.Source) ([]ops.Finding, erro
 	if err != nil || !derived {
 		return nil, err
 	}
-	state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: dialect, Set: set})
-	if err != nil {
-		return nil, err
-	}
-	fix := "upgrade all relays and workers, then run: outrider migrate up --set " + string(set)
-	if state.Version >= state.Newest {
-		fix = "set " + column + " in each INSERT, or revert and repeat the migration " + column + "s on MySQL 8.0.13 or later; see docs/guides/upgrading.md"
-	}
+	fix := "set " + column + " in each INSERT, or revert and repeat the migration " + column + "s on MySQL 8.0.13 or later; see docs/reference/tables.md"
 	return []ops.Finding{{Code: "ids-can-repeat", Fix: fix,
 		Message: "a row that is inserted without " + column + " gets an ID that derives from its row ID; " + repeatedIDs}}, nil
 }

@@ -48,30 +48,25 @@ func TestDoctorChecksSchedules(t *testing.T) {
 	defer server.Close()
 
 	for _, test := range []struct {
-		version        int
 		path, settings string
 		want           []string
 	}{
-		{1, "/old", "", nil},
-		{1, "/old", "schedules: [{type: A, every: 1h}]", []string{"schedules-unavailable "}},
-		{0, "/valid", "endpoint_schedules: true", nil},
-		{0, "/valid", "", nil},
-		{0, "/valid", "types: [B]", nil},
-		{1, "/valid", "", []string{"schedules-unavailable "}},
-		{1, "/valid", "endpoint_schedules: false", nil},
-		{0, "/cors", "", nil},
-		{0, "/cors-headers", "", []string{"endpoint-schedules-unread "}},
-		{0, "/cors", "endpoint_schedules: true", []string{"endpoint-schedules-unread "}},
-		{0, "/cors/{type}", "endpoint_schedules: true, types: [A]", []string{"endpoint-schedules-unread "}},
-		{0, "/off", "", nil},
-		{0, "/by/{type}", "types: [A, B]", nil},
-		{0, "/invalid", "", []string{"endpoint-schedule-invalid A"}},
-		{0, "/twice", "endpoint_schedules: true", []string{"endpoint-schedule-invalid "}},
+		{"/valid", "endpoint_schedules: true", nil},
+		{"/valid", "", nil},
+		{"/valid", "types: [B]", nil},
+		{"/cors", "", nil},
+		{"/cors-headers", "", []string{"endpoint-schedules-unread "}},
+		{"/cors", "endpoint_schedules: true", []string{"endpoint-schedules-unread "}},
+		{"/cors/{type}", "endpoint_schedules: true, types: [A]", []string{"endpoint-schedules-unread "}},
+		{"/off", "", nil},
+		{"/by/{type}", "types: [A, B]", nil},
+		{"/invalid", "", []string{"endpoint-schedule-invalid A"}},
+		{"/twice", "endpoint_schedules: true", []string{"endpoint-schedule-invalid "}},
 	} {
 		path := filepath.Join(t.TempDir(), "shop.db")
 		db, err := sql.Open("sqlite", path)
 		must(err)
-		_, err = migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Tasks, To: test.version})
+		_, err = migrate.Up(t.Context(), db, migrate.Options{Dialect: outrider.SQLite, Set: migrate.Tasks})
 		must(err)
 		must(db.Close())
 		c, err := alldrivers.Link(config.Parse("outrider.yaml", fmt.Appendf(nil, "sources: [{name: s, sqlite: {path: %q}}]\nworkers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, %s}]",

@@ -14,9 +14,6 @@ import (
 type StartupMigration struct {
 	// Payload applies to new tables on PostgreSQL.
 	Payload outrider.PayloadKind
-	// ApplicationSets are the sets of the first source whose versions the application chooses.
-	// They are only created, or upgraded if this program could not run on them.
-	ApplicationSets []migrate.Set
 	// Elsewhere has, by source, the registered destinations that the configuration is known to omit.
 	// A conversion of MySQL's outbox keeps their positions instead of refusing it.
 	Elsewhere map[string][]string
@@ -37,7 +34,6 @@ func MigrateAll(ctx context.Context, c *config.Config, o StartupMigration, log *
 		if err := migrateSource(ctx, c, src, o, log.With("source", src.Name)); err != nil {
 			return fmt.Errorf("migrate source %s: %w", src.Name, Explain(err))
 		}
-		o.ApplicationSets = nil
 	}
 	return nil
 }
@@ -53,12 +49,8 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, sta
 			AtStartup: true,
 			ForTests:  startup.ForTests,
 			Warn:      func(warning string) { log.Warn("check the capture", "warning", warning) },
-			Postponed: func(err error) {
-				log.Warn("starting without a migration that the next release will require", "error", err, "hint", outrider.Hint(err))
-			},
 		},
-		ApplicationSets: startup.ApplicationSets,
-		Source:          src, Layout: LayoutOfSource, Destinations: c.DestinationsOf(src.Name), Capture: true,
+		Source: src, Layout: LayoutOfSource, Destinations: c.DestinationsOf(src.Name), Capture: true,
 		BeforeConversion: func() { log.Info("installing the stream layout, which requires the PROCESS privilege") },
 	}
 	for _, name := range startup.Elsewhere[src.Name] {
@@ -75,9 +67,9 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, sta
 		plan.Sets = append(plan.Sets, o)
 	}
 	done, err := plan.Apply(ctx, db)
-	for _, o := range plan.Sets {
-		if steps := done.Steps[o.Set]; len(steps) > 0 {
-			log.Info("migrations applied", "set", string(o.Set), "version", steps[len(steps)-1].Version)
+	for _, set := range done.Sets {
+		if len(set.Steps) > 0 && !set.Copies {
+			log.Info("migrations applied", "set", string(set.Set), "version", set.Steps[len(set.Steps)-1].Version)
 		}
 	}
 	if err != nil {
@@ -90,40 +82,4 @@ func migrateSource(ctx context.Context, c *config.Config, src config.Source, sta
 		log.Info("installed the trigger for further destinations", "trigger", copies.Trigger, "schema", copies.Schema, "copied", copies.Copied)
 	}
 	return nil
-}
-
-// ExistingSets returns the sets that a source's database has, except for capture and positions.
-func ExistingSets(ctx context.Context, src config.Source) ([]migrate.Set, error) {
-	db, dialect, err := OpenMigrationDB(src)
-	if err != nil {
-		return nil, err
-	}
-	defer db.Close() // nothing was written
-	var existing []migrate.Set
-	for _, set := range []migrate.Set{migrate.Stream, migrate.Rows, migrate.Tasks, migrate.Inbox, migrate.Ops} {
-		state, err := migrate.Versions(ctx, db, migrate.Options{Dialect: dialect, Set: set, Schema: src.PostgresSchema()})
-		if err != nil {
-			return nil, err
-		}
-		if state.Version > 0 {
-			existing = append(existing, set)
-		}
-	}
-	return existing, nil
-}
-
-// RequiredSets returns the sets that MigrateAll applies to a source.
-func RequiredSets(c *config.Config, src config.Source) []migrate.Set {
-	sets := []migrate.Set{TableSet(src), migrate.Ops}
-	r := src.Retention
-	if !src.TasksOnly() && (len(c.WorkersOf(src.Name)) > 0 || r != nil && r.Tasks != nil) {
-		sets = append(sets, migrate.Tasks)
-	}
-	if r != nil && r.Inbox > 0 && !src.InboxOnly() {
-		sets = append(sets, migrate.Inbox)
-	}
-	if src.Captured != nil {
-		sets = append(sets, migrate.Capture)
-	}
-	return sets
 }

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
@@ -21,21 +20,14 @@ type MigrateOptions struct {
 	BeforeCopy func(table string, rows int64)
 	// CreateOnly leaves existing tables and existing capture unchanged.
 	CreateOnly bool
-	// AtStartup applies the sets with migrate.UpAtStartup, and limits the rows that are copied for
-	// further destinations. It requires Postponed.
+	// AtStartup applies the sets with migrate.UpAtStartup, and limits the rows that a new trigger copies.
 	AtStartup bool
 	// ForTests lets AtStartup convert an empty MySQL outbox without the privilege that a long run needs.
 	ForTests bool
-	// Postponed receives the reason for each migration that AtStartup leaves to the operator.
-	Postponed func(error)
-}
-
-func (m MigrateOptions) upAtStartup(ctx context.Context, db *sql.DB, o migrate.Options) ([]migrate.Step, error) {
-	result, err := migrate.UpAtStartup(ctx, db, o)
-	if err == nil && result.Postponed != nil {
-		m.Postponed(result.Postponed)
-	}
-	return result.Steps, err
+	// Release, if set, limits each set to the versions that this release knows.
+	Release string
+	// Rollout, if set, defers the migrations that a running process does not know.
+	Rollout *Rollout
 }
 
 // LayoutChoice determines whether a Migration gives a MySQL outbox the stream layout.
@@ -49,13 +41,13 @@ const (
 )
 
 // A Migration is the plan for one source. Apply runs its parts in this order: the sets, the
-// conversion to the stream layout, capture, and copies.
+// conversion to the stream layout, capture, copies, and the other existing sets.
 type Migration struct {
 	MigrateOptions
 	Source config.Source
 	Sets   []migrate.Options
-	// ApplicationSets applies with AtStartup; see StartupMigration.
-	ApplicationSets []migrate.Set
+	// Existing also upgrades the other sets of the database, and those of copies that the configuration lacks.
+	Existing bool
 
 	Layout       LayoutChoice
 	Destinations []config.Destination // see EnsureStreamLayout
@@ -68,23 +60,39 @@ type Migration struct {
 
 // Migrated describes what a Migration did. A pointer is nil if its part did not run.
 type Migrated struct {
-	Steps      map[migrate.Set][]migrate.Step // of Migration.Sets
+	Sets       []MigratedSet
 	Deferred   []DeferredSet
 	Conversion *migrate.Conversion
 	Capture    *capture.Result
 	Copies     *CopyInstallation
 }
 
-// DeferredSet is a set that CreateOnly did not upgrade.
-type DeferredSet struct {
-	Set     migrate.Set `json:"set"`
-	Version int         `json:"version"`
-	Newest  int         `json:"newest"`
+// MigratedSet has the migrations that were applied to a set, which can be none.
+type MigratedSet struct {
+	Set    migrate.Set
+	Copies bool
+	Steps  []migrate.Step
 }
 
-// Defers reports whether Deferred has a set.
-func (m *Migrated) Defers(set migrate.Set) bool {
-	return slices.ContainsFunc(m.Deferred, func(d DeferredSet) bool { return d.Set == set })
+// DeferredSet is a set that CreateOnly or Rollout has kept from its newest version.
+type DeferredSet struct {
+	Set        migrate.Set `json:"set"`
+	Copies     bool        `json:"copies,omitempty"`
+	Version    int         `json:"version"`
+	Newest     int         `json:"newest"`
+	Migrations []string    `json:"migrations"`
+	// Reason is empty for CreateOnly.
+	Reason string `json:"reason,omitempty"`
+}
+
+// StepsOf returns the migrations that were applied to a set of the source itself.
+func (m *Migrated) StepsOf(set migrate.Set) []migrate.Step {
+	for _, s := range m.Sets {
+		if s.Set == set && !s.Copies {
+			return s.Steps
+		}
+	}
+	return nil
 }
 
 const createOnlyHint = "first upgrade all relays with the previous configuration; " +
@@ -92,58 +100,24 @@ const createOnlyHint = "first upgrade all relays with the previous configuration
 
 // Apply migrates the source's database. After an error, the result has the sets that were completed.
 func (m Migration) Apply(ctx context.Context, db *sql.DB) (Migrated, error) {
-	r := &migrationRun{m, db, Migrated{Steps: map[migrate.Set][]migrate.Step{}}}
-	for _, part := range []func(context.Context) error{r.applySets, r.convert, r.installCapture, r.installCopies} {
+	r := &migrationRun{m, db, &Migrated{}}
+	for _, part := range []func(context.Context) error{r.applySets, r.convert, r.installCapture, r.installCopies, r.upgradeExisting} {
 		err := part(ctx)
 		if m.CreateOnly && errors.Is(err, capture.ErrOutdated) {
 			err = outrider.WithHint(err, createOnlyHint) // replaces the advice to run migrate up
 		}
 		if err != nil {
-			return r.done, err
+			return *r.done, err
 		}
 	}
-	return r.done, nil
+	return *r.done, nil
 }
 
 // migrationRun is one call of Apply.
 type migrationRun struct {
 	Migration
 	db   *sql.DB
-	done Migrated
-}
-
-func (r *migrationRun) applySets(ctx context.Context) error {
-	for _, o := range r.Sets {
-		steps, err := r.applySet(ctx, o)
-		if err != nil && len(r.Sets) > 1 {
-			return fmt.Errorf("set %s: %w", o.Set, err)
-		} else if err != nil {
-			return err
-		}
-		r.done.Steps[o.Set] = steps
-	}
-	return nil
-}
-
-func (r *migrationRun) applySet(ctx context.Context, o migrate.Options) ([]migrate.Step, error) {
-	if !r.CreateOnly && !r.AtStartup {
-		return migrate.Up(ctx, r.db, o)
-	}
-	state, err := migrate.Versions(ctx, r.db, o)
-	switch {
-	case err != nil:
-		return nil, err
-	case r.AtStartup && state.Version > 0 && state.TooOld == nil && slices.Contains(r.ApplicationSets, o.Set):
-		return nil, nil
-	case r.AtStartup:
-		return r.upAtStartup(ctx, r.db, o)
-	case state.Version > 0:
-		if state.Version < state.Newest && !r.done.Defers(o.Set) {
-			r.done.Deferred = append(r.done.Deferred, DeferredSet{o.Set, state.Version, state.Newest})
-		}
-		return nil, migrate.Check(ctx, r.db, o) // a failure stops a rollout whose relays could not start
-	}
-	return migrate.Up(ctx, r.db, o)
+	done *Migrated
 }
 
 // convert installs or upgrades the stream layout.
@@ -180,13 +154,11 @@ func (r *migrationRun) skipsConversion(ctx context.Context, layout migrate.Layou
 	positions := migrate.Options{Dialect: outrider.MySQL, Set: migrate.Positions}
 	switch {
 	case r.AtStartup && layout == migrate.StreamLayout:
-		_, err := r.applySet(ctx, positions)
-		return true, err
-	case !r.CreateOnly, len(r.done.Steps[migrate.Stream]) > 0:
+		return true, r.applySet(ctx, positions)
+	case !r.CreateOnly, len(r.done.StepsOf(migrate.Stream)) > 0:
 		return false, nil
 	case layout == migrate.StreamLayout:
-		_, err := r.applySet(ctx, positions)
-		return true, err
+		return true, r.applySet(ctx, positions)
 	}
 	state, err := migrate.Versions(ctx, r.db, migrate.Options{Dialect: outrider.MySQL})
 	if err != nil || state.Version == 0 {
@@ -204,12 +176,12 @@ func (r *migrationRun) installCapture(ctx context.Context) error {
 		return err
 	}
 	for _, set := range []migrate.Set{migrate.Capture, migrate.Ops} { // a resync requires the audit log
-		if _, err := r.applySet(ctx, migrate.Options{Dialect: src.Dialect(), Schema: src.PostgresSchema(), Set: set}); err != nil {
+		if err := r.applySet(ctx, SetOptions(src, set)); err != nil {
 			return err
 		}
 	}
 	installer := CaptureAdmin(r.db, src.Dialect())
-	installer.Warn, installer.CreateOnly = r.Warn, r.CreateOnly
+	installer.Warn, installer.CreateOnly, installer.Unattended = r.Warn, r.CreateOnly, r.AtStartup
 	result, err := installer.Install(ctx, CaptureSpec(src))
 	r.done.Capture = &result
 	return err
@@ -219,7 +191,7 @@ func (r *migrationRun) installCopies(ctx context.Context) (err error) {
 	if r.Copies == nil {
 		return nil
 	}
-	if r.done.Copies, err = InstallCopies(ctx, *r.Copies, r.MigrateOptions); err != nil {
+	if r.done.Copies, err = r.installCopySource(ctx, *r.Copies); err != nil {
 		return fmt.Errorf("prepare table %s for its further destinations: %w", r.Source.Table.Name, err)
 	}
 	return nil

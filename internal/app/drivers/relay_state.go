@@ -12,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/rowstore"
 )
 
-// RelayState is what relays have recorded in the database of a source. For an adopted table, only LacksMatches is set.
+// RelayState is what relays have recorded in the database of a source. It is empty for an adopted table.
 type RelayState struct {
 	// Destinations are the names that have a position.
 	Destinations []string
@@ -21,8 +21,6 @@ type RelayState struct {
 	Served bool
 	// HasEvents reports that the outbox is not empty.
 	HasEvents bool
-	// LacksMatches reports that the tables exist, but without the migration matches.
-	LacksMatches bool
 	// RowLayout reports a MySQL outbox that has not been converted.
 	RowLayout bool
 }
@@ -33,9 +31,12 @@ type RelayState struct {
 // Until the outbox for the copies of an adopted table exists, the result describes that table. It
 // always counts as served, because its rows can have been delivered before it was adopted.
 func ReadRelayState(ctx context.Context, s config.Source) (RelayState, error) {
+	var r RelayState
+	if s.Table != nil {
+		return r, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, sqlCheckTimeout)
 	defer cancel()
-	var r RelayState
 	exists, err := true, error(nil)
 	if s.Copies != nil {
 		exists, err = HasCopySchema(ctx, s.Copies)
@@ -60,10 +61,7 @@ func (r *RelayState) read(ctx context.Context, s config.Source) error {
 		return err
 	}
 	defer db.Close() // nothing was written
-	if s.Table != nil {
-		return r.readRelays(ctx, db, "outbox_row_relays")
-	}
-	destinations, relays := "select destination, max(epoch) > 0 from outbox_leases group by destination", "outbox_relays"
+	destinations := "select destination, max(epoch) > 0 from outbox_leases group by destination"
 	if s.MySQL != nil {
 		layout, err := migrate.ReadLayout(ctx, db)
 		if err != nil {
@@ -76,16 +74,12 @@ func (r *RelayState) read(ctx context.Context, s config.Source) error {
 		} else {
 			// A conversion keeps the position of the row layout's destination, but not its epoch.
 			destinations = "select destination, max(epoch) > 0 or max(base) > 0 from outbox_stream_leases group by destination"
-			relays = "outbox_stream_relays"
 		}
 	}
 	if err := r.readDestinations(ctx, db, destinations); err != nil {
 		return err
 	}
-	if err := db.QueryRowContext(ctx, "select exists (select 1 from outbox_events)").Scan(&r.HasEvents); err != nil {
-		return err
-	}
-	return r.readRelays(ctx, db, relays)
+	return db.QueryRowContext(ctx, "select exists (select 1 from outbox_events)").Scan(&r.HasEvents)
 }
 
 func (r *RelayState) readDestinations(ctx context.Context, db *sql.DB, query string) error {
@@ -121,18 +115,4 @@ func (r *RelayState) readOrigin(ctx context.Context, copies *config.Copies) erro
 		name = quote(schema) + "." + name
 	}
 	return db.QueryRowContext(ctx, "select exists (select 1 from "+name+")").Scan(&r.HasEvents)
-}
-
-func (r *RelayState) readRelays(ctx context.Context, db *sql.DB, table string) error {
-	rows, err := db.QueryContext(ctx, "select * from "+table+" where 1 = 0") //nolint:gosec // table is a constant
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	columns, err := rows.Columns()
-	if err != nil {
-		return err
-	}
-	r.LacksMatches = !slices.Contains(columns, "matches")
-	return rows.Err()
 }

@@ -27,7 +27,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/drivers/alldrivers"
 	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
@@ -98,9 +97,6 @@ func (c *child) describeError(err error) string {
 	text := err.Error()
 	if c.settings.Client == "node" && errors.As(err, new(*pgconn.ConnectError)) && errors.As(err, new(*tls.CertificateVerificationError)) {
 		err = outrider.WithHint(err, "as in pg, sslmode=require verifies the server; add sslrootcert=FILE to the URL for a private CA, or set sslmode=no-verify")
-	}
-	if errors.Is(err, drivers.ErrFailureHandlers) && !sqldb.IsDenied(err) {
-		err = outrider.WithHint(err, c.batchesAdvice())
 	}
 	if added, ok := errors.AsType[*ops.AddedTypeError](err); ok {
 		err = outrider.WithHint(err, c.settings.addedTypeAdvice(added))

@@ -5,13 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
-	"github.com/outrider-dev/outrider/internal/text/shell"
-	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/ops"
 )
 
@@ -28,16 +25,11 @@ func (c *child) checkDestinations(ctx context.Context) error {
 			continue
 		}
 		registered, err := drivers.ReadRelayState(ctx, *source)
-		if listens && err == nil {
-			registered, err = awaitNewTables(ctx, *source, registered)
-		}
 		switch {
 		case err != nil && !listens:
 			continue // opening the source repeats the check
 		case err != nil:
 			return fmt.Errorf("read the destinations of source %s: %w", source.Name, drivers.Explain(err))
-		case listens && registered.LacksMatches:
-			return c.errLacksMatches(*source)
 		}
 		for j := range c.config.Destinations {
 			if d := &c.config.Destinations[j]; d.Source == source.Name {
@@ -48,17 +40,6 @@ func (c *child) checkDestinations(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// awaitNewTables waits for the migration matches if no relay has used the tables. An instance that has
-// started at the same time may be creating them, which it does in several steps.
-func awaitNewTables(ctx context.Context, source config.Source, state drivers.RelayState) (_ drivers.RelayState, err error) {
-	const patience, interval = 15 * time.Second, 200 * time.Millisecond
-	deadline := time.Now().Add(patience)
-	for err == nil && state.LacksMatches && len(state.Destinations) == 0 && time.Now().Before(deadline) && ctxtime.Sleep(ctx, interval) {
-		state, err = drivers.ReadRelayState(ctx, source)
-	}
-	return state, err
 }
 
 // checkStart applies the rule of drivers.NewDestinationError. A test never has to state from.
@@ -154,14 +135,4 @@ func (s Settings) fromOption(from string) string {
 		return fmt.Sprintf("from: %q", from)
 	}
 	return "from = OutboxListener.From." + strings.ToUpper(from)
-}
-
-// errLacksMatches refuses tables with which an old instance would exclude the types that only a new one listens to.
-func (c *child) errLacksMatches(source config.Source) error {
-	command := "outrider migrate up --db " + shell.Quote(ownerDSN(*c.login.dsn.Load()))
-	if source.Table != nil || source.Copies != nil || source.Name != c.config.Sources[0].Name {
-		command = "outrider migrate up -c outrider.yaml"
-	}
-	return outrider.WithHint(fmt.Errorf("listeners require the migration matches, which source %s lacks", source.Name),
-		"upgrade all instances without the listener first, and then with the login of the tables' owner, run: "+command)
 }

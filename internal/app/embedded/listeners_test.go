@@ -209,14 +209,15 @@ func TestListenersOfAnAdoptedTable(t *testing.T) {
 	in.shutDown()
 }
 
-func TestListenersStartOnTablesWithoutMatches(t *testing.T) {
+func TestStartGivesListenersTheMigrationMatches(t *testing.T) {
 	t.Parallel()
 	eachShop(t, func(t *testing.T, s *shop) {
 		previous := map[bool]string{true: "4", false: "3"}[strings.HasPrefix(s.dsn, "postgres")]
 		s.operate("migrate", "up", "--set", "stream", "--to", previous)
-		settings := Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}}
-		s.start(settings.Listeners...).shutDown()
-		s.start(settings.Listeners...).shutDown()
+		s.publish("1/Placed")
+		in := s.start(Listener{Name: "view"}, Listener{Name: "mail"})
+		s.awaitEffects("mail:", "1/Placed")
+		in.shutDown()
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
-	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -67,20 +66,8 @@ func (c *child) findOtherSchemas(ctx context.Context, source config.Source) (own
 		return "", nil, err
 	}
 	own = cmp.Or(source.PostgresSchema(), current.String, "(none)")
-	others, err = schemasWithAny(ctx, db, slices.Collect(maps.Values(absent)))
+	others, err = drivers.SchemasWithAny(ctx, db, slices.Collect(maps.Values(absent)))
 	return own, slices.DeleteFunc(others, func(name string) bool { return name == own || c.namesSchema(name) }), err
-}
-
-// schemasWithAny returns the schemas that have one of the tables, as far as the login has privileges on them.
-// It also requires outbox_migrations, because an application's own table can have such a name.
-func schemasWithAny(ctx context.Context, db *sql.DB, tables []string) ([]string, error) {
-	rows, err := db.QueryContext(ctx, `select table_schema from information_schema.tables
-		where table_name in ('outbox_migrations', '`+strings.Join(tables, "', '")+`') group by table_schema
-		having count(*) > 1 and count(case when table_name = 'outbox_migrations' then 1 end) = 1 order by table_schema`)
-	if err != nil {
-		return nil, err
-	}
-	return sqldb.Collect(rows, sqldb.OneColumn[string])
 }
 
 func (c *child) namesSchema(name string) bool {

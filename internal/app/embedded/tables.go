@@ -37,7 +37,7 @@ func (c *child) createTables(ctx context.Context) error {
 	if other := c.checkOtherSchemas(ctx); other != nil {
 		c.log.Warn("creating a second set of tables: "+other.Error(), "hint", outrider.Hint(other))
 	}
-	startup := drivers.StartupMigration{Payload: payload, ApplicationSets: s.MigrationSets, Elsewhere: c.elsewhere, ForTests: s.Mode == modeTest}
+	startup := drivers.StartupMigration{Payload: payload, Elsewhere: c.elsewhere, ForTests: s.Mode == modeTest}
 	err := drivers.MigrateAll(ctx, c.config, startup, c.log)
 	if !sqldb.IsTableDenied(err) || errors.Is(err, migrate.ErrOlder) {
 		return err
@@ -179,23 +179,6 @@ func (c *child) describeMigrations(err error) string {
 		text += " and " + setsProperty(s.MigrationSets, needed)
 	}
 	return text + "."
-}
-
-// batchesAdvice says how to apply the migration that failure handlers need. The command cannot read the application's settings, so it names the database.
-func (c *child) batchesAdvice() string {
-	advice := "upgrade all instances without the failure handler first, and then "
-	if c.settings.Client == "" {
-		version := 4
-		if c.config != nil && c.config.Sources[0].MySQL != nil {
-			version = 5
-		}
-		advice += fmt.Sprintf("set outrider.migrations.enabled=true and outrider.migrations.versions.tasks=%d, with tasks in outrider.migrations.sets; or ", version)
-	}
-	dsn := "DSN"
-	if login := c.login.dsn.Load(); login != nil {
-		dsn = shell.Quote(ownerDSN(*login))
-	}
-	return advice + "with the login of the tables' owner, run: outrider migrate up --set tasks --db " + dsn
 }
 
 // isDenied reports whether err is about privileges. For a table that does not exist, the hint names USAGE only as a second cause.

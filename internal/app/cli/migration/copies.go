@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/app/cli/output"
-	"github.com/outrider-dev/outrider/internal/app/cli/selection"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/internal/text/words"
@@ -48,7 +47,7 @@ func (v *copiesView) write(w io.Writer) {
 	if v.source.MySQL != nil {
 		kind, trigger = "database", fmt.Sprintf("triggers %[1]s and %[1]s_update", v.Trigger)
 	}
-	if v.Migrated {
+	if v.Created {
 		fmt.Fprintf(w, "installed an outbox for the copies of %s in %s %s\n", table, kind, v.Schema)
 	}
 	switch {
@@ -64,16 +63,5 @@ func (v *copiesView) write(w io.Writer) {
 	}
 	for _, limit := range v.Limits {
 		fmt.Fprintf(w, "note: %s\n", limit)
-	}
-}
-
-// selectOutdatedCopies selects the derived source if only its tables are missing or outdated.
-func (c *migrateStatusCmd) selectOutdatedCopies(t *selection.Table) {
-	src, err := t.OneSource()
-	if err != nil || c.Set != "" { // the command reports the error
-		return
-	}
-	if copies, ok := t.Config.CopiesOf(src); ok && drivers.CheckTables(t.Ctx, src) == nil && drivers.CheckTables(t.Ctx, copies) != nil {
-		t.UseCopies(copies)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/cli/output"
 	"github.com/outrider-dev/outrider/internal/app/cli/selection"
 	"github.com/outrider-dev/outrider/internal/app/config"
-	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
@@ -30,14 +29,6 @@ const conversionNotice = `installing the stream layout: the tables outbox_stream
 func (s *schema) namesPositions() bool {
 	sets, _ := s.sets() // options reports the error
 	return slices.Contains(sets, migrate.Positions)
-}
-
-// alsoPositions reports whether the command covers the set positions although --set is absent.
-func (s *schema) alsoPositions(t *selection.Table, src config.Source, db *sql.DB) (bool, error) {
-	if s.Set != "" || s.To != 0 {
-		return false, nil
-	}
-	return drivers.UsesStreamLayout(t.Ctx, db, src)
 }
 
 // warnOfMissingLayout reports a source whose relays cannot start, because --set or --to has kept the row layout.

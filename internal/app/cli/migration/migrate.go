@@ -20,8 +20,8 @@ import (
 // Migrate is the command migrate.
 type Migrate struct {
 	Up       migrateUpCmd       `cmd:"" help:"Create the tables or upgrade them to the latest version."`
-	Status   migrateStatusCmd   `cmd:"" help:"Show the applied migrations and check for schema drift."`
-	Down     migrateDownCmd     `cmd:"" help:"Revert migrations. Fails if that would drop tables that contain events."`
+	Status   migrateStatusCmd   `cmd:"" help:"Show the applied migrations, and check whether this release would start."`
+	Down     migrateDownCmd     `cmd:"" help:"Revert migrations, as before a rollback. Fails if that would drop tables that contain events."`
 	Truncate migrateTruncateCmd `cmd:"" help:"Empty all of Outrider's tables in a test database."`
 	Bell     migrateBellCmd     `cmd:"" name:"doorbell" help:"Enable or disable the optional LISTEN/NOTIFY trigger that wakes idle relays (PostgreSQL)."`
 	Grants   migrateGrantsCmd   `cmd:"" help:"Print the GRANT statements that each database role needs."`
@@ -192,41 +192,4 @@ func writeSteps(w io.Writer, verb string, steps []migrate.Step, none string) {
 	if len(steps) == 0 {
 		fmt.Fprintln(w, none)
 	}
-}
-
-type migrateDownCmd struct {
-	schema
-	Force bool `help:"Drop the tables even if they contain events."`
-}
-
-func (c *migrateDownCmd) Run(t *selection.Table) (*output.Result, error) {
-	if c.severalSets() {
-		return nil, outrider.WithHint(command.Usagef("migrate down reverts one set at a time"), "name one set with --set; to keep the tables but empty them, use: outrider migrate truncate"+t.Args())
-	}
-	return c.existing(t, func(_ config.Source, o migrate.Options, db *sql.DB) (*output.Result, error) {
-		if err := refuseDropWhileCapturing(t, o, db); err != nil {
-			return nil, err
-		}
-		o.Force = c.Force
-		steps, err := migrate.Down(t.Ctx, db, o)
-		if errors.Is(err, migrate.ErrNoVersion) {
-			return nil, command.AsUsage(err)
-		}
-		if err != nil {
-			return nil, err
-		}
-		none := "nothing to do: there are no tables"
-		if len(steps) == 0 {
-			s, err := migrate.Status(t.Ctx, db, o)
-			if err != nil {
-				return nil, err
-			}
-			if s.Version > 0 {
-				none = fmt.Sprintf("nothing to do: the tables are already at version %d", s.Version)
-			}
-		}
-		return t.Result(viewSteps(steps), func(w io.Writer) {
-			writeSteps(w, "removed", steps, none)
-		}, "outrider migrate status"+c.flags(t)), nil
-	})
 }

@@ -1,13 +1,10 @@
 package migration
 
 import (
-	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/app/cli/command"
-	"github.com/outrider-dev/outrider/internal/app/cli/output"
 	"github.com/outrider-dev/outrider/internal/app/cli/selection"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
@@ -75,54 +72,7 @@ func (s *schema) furtherSets(t *selection.Table, src config.Source, o migrate.Op
 }
 
 type setStepsView struct {
-	Set migrate.Set `json:"set"`
+	Set    migrate.Set `json:"set"`
+	Copies bool        `json:"copies,omitempty"`
 	stepsView
-}
-
-type setStatusView struct {
-	Set migrate.Set `json:"set"`
-	StatusView
-}
-
-// setStatus is the result of migrate status for one set.
-type setStatus struct {
-	setStatusView
-	state   migrate.State
-	problem error
-	code    int
-	next    string
-}
-
-// printStatuses reports the set with the highest exit code at the top level of the JSON output.
-func (c *migrateStatusCmd) printStatuses(t *selection.Table, all []setStatus) (*output.Result, error) {
-	worst := slices.MaxFunc(all, func(x, y setStatus) int { return x.urgency() - y.urgency() })
-	view := struct {
-		StatusView
-		Sets []setStatusView `json:"sets,omitempty"`
-	}{StatusView: worst.StatusView}
-	if len(all) > 1 {
-		for _, s := range all {
-			view.Sets = append(view.Sets, s.setStatusView)
-		}
-	}
-	r := t.Result(view, func(w io.Writer) {
-		for _, s := range all {
-			if len(all) > 1 {
-				fmt.Fprintf(w, "%s: ", s.Set)
-			}
-			writeMigrateStatus(w, s.state, s.Set, s.problem)
-		}
-	}, worst.next)
-	if worst.code == command.ExitOK {
-		return r, nil
-	}
-	return r, &command.ExitError{Code: worst.code}
-}
-
-// urgency ranks an optional upgrade above a current set, and below any problem.
-func (s setStatus) urgency() int {
-	if s.code == command.ExitOK && s.Version < s.Newest {
-		return 1
-	}
-	return s.code
 }

@@ -31,6 +31,18 @@ func (s *schema) severalSources(t *selection.Table) ([]config.Source, error) {
 	return all, nil
 }
 
+// eachTable returns a selection for each source that a command covers.
+func (s *schema) eachTable(t *selection.Table) (tables []*selection.Table, _ error) {
+	sources, err := s.severalSources(t)
+	if sources == nil {
+		return []*selection.Table{t}, err
+	}
+	for _, src := range sources {
+		tables = append(tables, t.ForSource(src))
+	}
+	return tables, nil
+}
+
 // sqlCommand returns the command that prints the SQL of the current source. It requires a single one.
 func (s *schema) sqlCommand(t *selection.Table) string {
 	if t.OneOfSeveral {

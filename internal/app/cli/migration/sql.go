@@ -21,7 +21,7 @@ import (
 
 type migrateSQLCmd struct {
 	schema
-	From   string `placeholder:"VERSION" help:"Emit only the upgrade from this version. With several sets, name each one: stream=3,ops=6."`
+	From   string `placeholder:"VERSION" help:"Emit only the upgrade from this release, such as 0.10.0, or from this version of a set. With several sets, name each one: stream=3,ops=6."`
 	Format string `enum:",flyway,liquibase,alembic,django,drizzle,goose,golang-migrate" default:"" placeholder:"TOOL" help:"Write migration files for flyway, liquibase, alembic, django, drizzle, goose or golang-migrate (PostgreSQL and MySQL). Requires --out."`
 	Out    string `placeholder:"DIR" help:"Directory of the tool's migrations. Missing files are added; existing migrations are never changed."`
 	After  string `placeholder:"MIGRATION" help:"Alembic revision, Django migration or Flyway version that the new files follow. Default: the last one in --out; for Flyway, write repeatable migrations."`
@@ -31,7 +31,7 @@ type migrateSQLCmd struct {
 func (c *migrateSQLCmd) Help() string {
 	return "Use this command to apply the schema with your own migration tool. " +
 		"It does not connect to the database. " +
-		"With a configuration file, it covers the same sets as migrate up, unless --set, --to, --from or --dialect is given. " +
+		"With a configuration file, it covers the same sets as migrate up, unless --set, --to, --dialect or the version of a set is given. " +
 		"Without --format, it prints statements: run them in one transaction. " +
 		"On MySQL, where DDL is not transactional, run them again if they are interrupted. " +
 		"With --dialect mysql, --schema names a separate database for the tables."
@@ -95,10 +95,10 @@ func (c *migrateSQLCmd) upgrades(t *selection.Table) ([]setUpgrade, error) {
 		}
 	}
 	sets := c.eachSet(src, o)
-	if c.Dialect == "" && c.Set == "" && c.To == 0 && c.From == "" {
+	if c.Dialect == "" && c.Set == "" && c.To == 0 && !c.fromNamesVersions() {
 		sets = append(sets, c.configuredSets(t, src, o)...)
 	}
-	if src.NeedsStreamLayout() && c.To == 0 && !c.namesPositions() && (c.Set == "" && c.From == "" || c.includesAll()) {
+	if src.NeedsStreamLayout() && c.To == 0 && !c.namesPositions() && (c.Set == "" && !c.fromNamesVersions() || c.includesAll()) {
 		sets = append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Positions})
 	}
 	var upgrades []setUpgrade
@@ -120,9 +120,23 @@ func (c *migrateSQLCmd) configuredSets(t *selection.Table, src config.Source, o 
 	return append(sets, migrate.Options{Dialect: o.Dialect, Set: migrate.Ops}, migrate.Options{Dialect: o.Dialect, Set: migrate.Capture})
 }
 
+// fromNamesVersions reports whether --from has the versions of sets. The name of a release has dots instead.
+func (c *migrateSQLCmd) fromNamesVersions() bool {
+	return c.From != "" && !strings.Contains(c.From, ".")
+}
+
 // parseFrom sets each upgrade's first version. A set that --from does not name is emitted in full.
 func (c *migrateSQLCmd) parseFrom(upgrades []setUpgrade) error {
 	if c.From == "" {
+		return nil
+	}
+	if !c.fromNamesVersions() {
+		for i, u := range upgrades {
+			var err error
+			if upgrades[i].from, err = migrate.ReleaseVersion(u.Options, strings.TrimPrefix(c.From, "v")); err != nil {
+				return command.Usagef("--from: %w", err)
+			}
+		}
 		return nil
 	}
 	for item := range strings.SplitSeq(c.From, ",") {

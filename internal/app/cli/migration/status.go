@@ -1,10 +1,10 @@
 package migration
 
 import (
+	"cmp"
 	"database/sql"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -12,15 +12,18 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/cli/output"
 	"github.com/outrider-dev/outrider/internal/app/cli/selection"
 	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
 type migrateStatusCmd struct {
-	schema
+	installation
 }
 
 func (*migrateStatusCmd) Help() string {
-	return "Exit status: 0 if this version of the relay can use the tables; 3 if they are missing or too old (run migrate up); 4 if they are too new or were modified outside migrations; 1 for other errors, such as an unreachable database. " +
+	return "With a configuration file, it also applies the checks of a start to the file and the tables, unless --set or --to is given. It writes nothing. " +
+		"Exit status: 0 if outrider run would start; 3 if tables that it needs are missing or too old (run migrate up); 4 if they are too new or were modified outside migrations; " +
+		"1 for other errors, such as a setting that the start refuses or an unreachable database. " +
 		"Without --source or --to, it checks all sources of the file, and exits with the first of 1, 4 and 3 that applies to any of them."
 }
 
@@ -41,56 +44,112 @@ type StatusView struct {
 	stepsView
 }
 
-func (c *migrateStatusCmd) Run(t *selection.Table) (*output.Result, error) {
+func (c *migrateStatusCmd) Run(t *selection.Table) (r *output.Result, err error) {
 	c.absent = exitMigrate
+	if err := c.selectApplication(t); err != nil {
+		return nil, err
+	}
 	sources, err := c.severalSources(t)
 	if err != nil {
 		return nil, err
 	}
 	if sources != nil {
-		return eachSource(t, sources, c.check)
+		r, err = eachSource(t, sources, c.check)
+	} else {
+		r, err = c.check(t)
 	}
-	return c.check(t)
+	if r == nil || !c.checksStart(t) || c.Embedded { // only the application can complete its file
+		return r, err
+	}
+	if _, refusal := drivers.Check(t.Ctx, t.Config, config.ToRun); refusal != nil {
+		return refused(r, refusal)
+	}
+	return r, err
 }
 
-// check reports on one source.
+func (c *migrateStatusCmd) checksStart(t *selection.Table) bool { return t.File != "" && c.coversAll() }
+
+// refused adds the reason for which a start would fail to the report of the tables.
+func refused(r *output.Result, reason error) (*output.Result, error) {
+	r.Next = ""
+	return r, &command.ExitError{Err: fmt.Errorf("this release would not start: %w", reason), Code: command.ExitFailed}
+}
+
+// check reports on one source and its copies.
 func (c *migrateStatusCmd) check(t *selection.Table) (*output.Result, error) {
-	c.selectOutdatedCopies(t)
 	return c.existing(t, func(src config.Source, o migrate.Options, db *sql.DB) (*output.Result, error) {
-		tasks := migrate.Options{Dialect: o.Dialect, Schema: o.Schema, Set: migrate.Tasks}
-		if c.alsoTasks(t, src) && migrate.Check(t.Ctx, db, o) == nil && migrate.Check(t.Ctx, db, tasks) != nil {
-			o = tasks // report the set that needs attention
-		}
-		if also, err := c.alsoPositions(t, src, db); err != nil {
+		o.Set = cmp.Or(o.Set, migrate.Stream)
+		own, err := c.statusesOf(t, src, o, db)
+		if err != nil {
 			return nil, err
-		} else if also && migrate.Check(t.Ctx, db, o) == nil {
-			if positions := (migrate.Options{Dialect: o.Dialect, Set: migrate.Positions}); migrate.Check(t.Ctx, db, positions) != nil {
-				o = positions
-			}
 		}
-		var all []setStatus
-		for _, options := range c.eachSet(src, o) {
-			status, err := c.statusOf(t, db, options)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, status)
+		copies, err := c.statusesOfCopies(t, src)
+		if err != nil {
+			return nil, err
 		}
-		return c.printStatuses(t, all)
+		r, err := printStatuses(t, append(own, copies...))
+		if err != nil || !c.checksStart(t) || c.Embedded && src.Table == nil {
+			return r, err
+		}
+		if err := drivers.CheckSourceStart(t.Ctx, t.Config, src); err != nil {
+			return refused(r, err)
+		}
+		return r, nil
 	})
 }
 
-func (c *migrateStatusCmd) statusOf(t *selection.Table, db *sql.DB, o migrate.Options) (setStatus, error) {
-	s, err := migrate.Status(t.Ctx, db, o)
+func (c *migrateStatusCmd) statusesOf(t *selection.Table, src config.Source, o migrate.Options, db *sql.DB) (all []setStatus, _ error) {
+	sets, err := c.coveredSets(t, src, o, db)
+	if err != nil {
+		return nil, err
+	}
+	for _, set := range sets {
+		status, err := c.statusOf(t, db, set)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, status)
+	}
+	return all, nil
+}
+
+func (c *migrateStatusCmd) statusesOfCopies(t *selection.Table, origin config.Source) ([]setStatus, error) {
+	src, needed, err := c.copiesOf(t, origin)
+	if err != nil || src == nil {
+		return nil, err
+	}
+	if err := drivers.CheckTables(t.Ctx, *src); errors.Is(err, drivers.ErrCopiesMissing) {
+		view := setStatusView{migrate.Stream, true, StatusView{State: "missing", Problem: err.Error(), stepsView: viewSteps(nil)}}
+		return []setStatus{{setStatusView: view, problem: err, needed: needed, code: exitMigrate, next: "outrider migrate up" + c.flags(t)}}, nil
+	}
+	db, _, err := drivers.OpenMigrationDB(*src)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close() // nothing was written
+	all, err := c.statusesOf(t, *src, drivers.SetOptions(*src, migrate.Stream), db)
+	for i := range all {
+		all[i].Copies, all[i].needed = true, all[i].needed && needed
+	}
+	return all, err
+}
+
+func (c *migrateStatusCmd) statusOf(t *selection.Table, db *sql.DB, set coveredSet) (setStatus, error) {
+	s, err := migrate.Status(t.Ctx, db, set.Options)
 	if err != nil {
 		return setStatus{}, err
 	}
 	view := StatusView{Version: s.Version, Newest: s.Newest, Drift: s.Drift, stepsView: viewSteps(s.Steps)}
-	problem := migrate.Check(t.Ctx, db, o)
+	problem := migrate.Check(t.Ctx, db, set.Options)
+	if set.Set == migrate.Positions && !set.needed && errors.Is(problem, migrate.ErrLayout) { // the tables exist, but nothing uses them
+		problem = nil
+	}
 	code, next := exitDrift, output.Runnable(outrider.Hint(problem), t.HintFlags)
 	switch {
 	case problem == nil && s.Version < s.Newest:
 		view.State, code, next = "ok", command.ExitOK, "upgrade all relays, then: outrider migrate up"+c.flags(t)
+	case problem == nil && c.Embedded:
+		view.State, code, next = "ok", command.ExitOK, deployApplication
 	case problem == nil:
 		view.State, code, next = "ok", command.ExitOK, c.served(t, "outrider status"+t.Args())
 	case errors.Is(problem, migrate.ErrMissing) && s.Version == 0:
@@ -110,42 +169,5 @@ func (c *migrateStatusCmd) statusOf(t *selection.Table, db *sql.DB, o migrate.Op
 	if problem != nil {
 		view.Problem = problem.Error()
 	}
-	return setStatus{setStatusView{o.Set, view}, s, problem, code, next}, nil
-}
-
-func writeMigrateStatus(w io.Writer, s migrate.State, set migrate.Set, wrong error) {
-	switch {
-	case s.Version == 0 && set == migrate.Inbox:
-		fmt.Fprintln(w, "there is no inbox in this database")
-	case s.Version == 0 && set == migrate.Tasks:
-		fmt.Fprintln(w, "there is no task table in this database")
-	case s.Version == 0 && set == migrate.Ops:
-		fmt.Fprintln(w, "there are no retention tables in this database")
-	case s.Version == 0 && set == migrate.Capture:
-		fmt.Fprintln(w, "there are no capture tables in this database")
-	case s.Version == 0 && set == migrate.Positions:
-		fmt.Fprintln(w, "the stream layout is not installed in this database")
-	case s.Version == 0:
-		fmt.Fprintln(w, "there is no outbox in this database")
-	case s.Version == s.Newest:
-		fmt.Fprintf(w, "version %d (latest)\n", s.Version)
-	default:
-		fmt.Fprintf(w, "version %d; the latest version in this build is %d\n", s.Version, s.Newest)
-	}
-	for _, x := range s.Steps {
-		when := "not applied"
-		if !x.AppliedAt.IsZero() {
-			when = "applied " + output.When(x.AppliedAt)
-		}
-		fmt.Fprintf(w, "%04d %s: %s\n", x.Version, x.Name, when)
-	}
-	for _, d := range s.Drift {
-		fmt.Fprintf(w, "schema drift: %s\n", d)
-	}
-	switch {
-	case wrong == nil && len(s.Drift) > 0:
-		fmt.Fprintln(w, "these changes are compatible with the relay")
-	case errors.Is(wrong, migrate.ErrNewer), errors.Is(wrong, migrate.ErrDrift), errors.Is(wrong, migrate.ErrLayout):
-		fmt.Fprintf(w, "this version of the relay cannot start: %v\n", wrong)
-	}
+	return setStatus{setStatusView{Set: set.Set, StatusView: view}, s, problem, set.needed, code, next}, nil
 }

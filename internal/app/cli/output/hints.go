@@ -11,10 +11,13 @@ import (
 
 // bare are commands as other packages name them: they do not know how the
 // database was named. It matches command syntax only, never the surrounding text.
-var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|truncate|doorbell on)|ops (?:show|approve|pause|resume|cancel) [\w-]+|(?:redrive|discard(?: --as-published)?) --where (?:FILTER|state:expired) --dry-run|(?:retry|skip) ID|adopt --table outbox_events|rebase (?:--force )?--dry-run|rebase|status|capture (?:resync|remove)|archive forget NAME|cleanup (?:run|history|resume))(?: --set (?:rows|tasks|inbox|ops|capture|all))?(?: --to \d+)?(?: --db DSN)?(` + schemaInHint + `)?`)
+var bare = regexp.MustCompile(`outrider (?:migrate (?:up|status|down|truncate|doorbell on)|ops (?:show|approve|pause|resume|cancel) [\w-]+|(?:redrive|discard(?: --as-published)?) --where (?:FILTER|state:expired) --dry-run|discard --tasks --where 'state:failed row:[\d,]+' --dry-run|(?:retry|skip) ID|adopt --table outbox_events|rebase (?:--force )?--dry-run|rebase|status|capture (?:resync|remove)|archive forget NAME|cleanup (?:run|history|resume))(?: --set (?:rows|tasks|inbox|ops|capture|all))?(?: --to \d+| --release \d+\.\d+\.\d+)?(?: --db DSN)?(` + schemaInHint + `)?`)
 
 // schemaInHint matches the --schema flag that packages migrate and pgstore add. The selection's flags replace it.
 const schemaInHint = ` --schema=(?:'[^']*'|\\'|[^\s;'])+`
+
+// narrowingFlags matches the flags at the end of a selection that choose one of its tables.
+var narrowingFlags = regexp.MustCompile(`(?: --source [\w.-]+| --copies| --tasks)+$`)
 
 // releaseCommand matches the start of the command that releases archives.
 const releaseCommand = "outrider cleanup run --dry-run --table "
@@ -49,7 +52,9 @@ func Runnable(hint, flags string) string {
 		switch {
 		case named, strings.HasPrefix(flags, " --server") && DatabaseOnly(hint[at[0]:at[1]]):
 			b.WriteString(schema)
-		case strings.Contains(hint[at[0]:at[1]], " --set "): // makes --tasks redundant
+		case strings.Contains(hint[at[0]:at[1]], " --release "): // covers all tables
+			b.WriteString(narrowingFlags.ReplaceAllString(flags, ""))
+		case strings.Contains(hint[at[0]:at[1]], " --set "), strings.Contains(hint[at[0]:at[1]], " --tasks "): // makes --tasks redundant
 			b.WriteString(strings.TrimSuffix(flags, " --tasks"))
 		default:
 			b.WriteString(flags)

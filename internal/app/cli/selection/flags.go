@@ -59,7 +59,10 @@ func (t *Table) Args() string {
 	if t.File != "" && (t.File != file || db+server != "") {
 		b.WriteString(" -c " + output.Quote(t.File))
 	}
-	if (t.File == "" || t.Config != nil && t.Config.Partial()) && t.Server == "" {
+	if t.Embedded {
+		b.WriteString(" --embedded")
+	}
+	if (t.File == "" || t.Embedded || t.Config != nil && t.Config.Partial()) && t.Server == "" {
 		b.WriteString(t.SchemaOption())
 	}
 	b.WriteString(t.Options())

@@ -30,6 +30,9 @@ func (t *Table) load() (*config.Config, error) {
 }
 
 func (t *Table) readConfig() (*config.Config, error) {
+	if t.ReadConfig != nil {
+		return t.ReadConfig()
+	}
 	f := t.programFile()
 	if f != nil && t.canComplete(f) {
 		return t.loadProgramFile(f)

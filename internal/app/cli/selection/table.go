@@ -24,6 +24,9 @@ type Table struct {
 	SharesIDs bool
 	// OmitsTasks reports that a server could not read one of its task tables.
 	OmitsTasks bool
+	// Embedded reports the flag --embedded of a migration command. ReadConfig, if set, then reads the application's file.
+	Embedded   bool
+	ReadConfig func() (*config.Config, error)
 
 	chosen          *sourceTable // nil if the flags decide
 	tasksOnly       bool         // the source has only tasks, so --tasks is implied
@@ -70,15 +73,6 @@ func (t *Table) ForSource(src config.Source) *Table {
 	one := *t
 	one.chosen, one.HintFlags, one.OneOfSeveral = &sourceTable{Source: src}, t.Of(src.Name, true).HintFlags, true
 	return &one
-}
-
-// UseCopies replaces an adopted table with the source of its copies.
-func (t *Table) UseCopies(copies config.Source) {
-	if t.chosen != nil {
-		t.chosen = &sourceTable{Source: copies}
-	} else {
-		t.Source = copies.Name
-	}
 }
 
 // Logger returns a logger whose hints select the table.

@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/testdb"
+)
+
+const (
+	ordersTable   = "create table orders (id bigint primary key, payload text, status varchar(20) not null default 'PENDING')"
+	ordersMapping = "table: {name: orders, payload: payload, status: {}, type: =Placed}"
+)
+
+func TestRollbackKeepsTheRecordOfSupersededTasks(t *testing.T) {
+	t.Parallel()
+	eachEmptyDatabase(t, "postgres", func(t *testing.T, dsn string, db *retentionDB) {
+		t.Helper()
+		mustRun(t, "migrate", "up", "--set", "all", "--db", dsn)
+		db.exec(t, `insert into outbox_tasks (task_type, status, failed_key, superseded) values
+			('Charge', 'FAILED', 'recorded', true), ('Charge', 'FAILED', 'paid', false), ('Charge', 'FAILED', 'alone', false), ('Mail', 'FAILED', 'paid', false)`)
+		db.exec(t, `insert into outbox_tasks (task_type, status, unique_key) values ('Charge', 'DONE', 'paid')`)
+		applied := db.count(t, "outbox_migrations")
+		down := []string{"migrate", "down", "--release", "0.9.0", "--db", dsn}
+
+		said := callWithin(t.Context(), nil, down...)
+		advice := regexp.MustCompile(`outrider discard --tasks --where '(state:failed row:1,2)' --dry-run --db `).FindStringSubmatch(said)
+		if advice == nil || !strings.Contains(said, "nothing was changed") {
+			t.Fatalf("unexpected output:\n%s", said)
+		}
+		db.wantCount(t, "outbox_migrations", applied)
+		wantFailure(t, exitFailed, "a redrive would run those too", "migrate", "down", "--set", "tasks", "--to", "2", "--db", dsn)
+
+		var preview struct{ Token string }
+		runInto(t, &preview, "discard", "--tasks", "--where", advice[1], "--dry-run", "--db", dsn)
+		mustRun(t, "discard", "--tasks", "--token", preview.Token, "--reason", "rollback", "--db", dsn)
+		wantOutput(t, mustRun(t, down...), "tasks: removed", " outcomes", "stream: removed", "ops: removed 0008")
+		db.wantCount(t, "outbox_tasks where status = 'FAILED' and unique_key is not null", 2)
+
+		wantOutput(t, wantExit(t, exitMigrate, "migrate", "status", "--db", dsn), "outrider migrate up --release 0.10.0 --db ")
+		wantOutput(t, mustRun(t, "migrate", "up", "--release", "v0.10.0", "--db", dsn), " batches", " matches")
+		wantOutput(t, mustRun(t, "migrate", "status", "--db", dsn), "stream: version ", "tasks: version ", "inbox: version ", "0008 listeners: not applied")
+	})
+}
+
+func TestMigrateUpCreatesNoSecondOutboxUnasked(t *testing.T) {
+	t.Parallel()
+	dsn := testdb.Postgres(t)
+	mustRun(t, "migrate", "up", "--set", "tasks", "--release", "0.10.0", "--db", dsn, "--schema", "outrider")
+	for _, command := range []string{"up", "up --set tasks", "up --release 0.10.0", "down --release 0.10.0"} {
+		wantFailure(t, exitFailed, "add --schema outrider", append([]string{"migrate"}, append(strings.Fields(command), "--db", dsn)...)...)
+	}
+	mustRun(t, "migrate", "up", "--set", "inbox", "--db", dsn)
+	mustRun(t, "migrate", "up", "--db", dsn, "--schema", "tenant")
+	mustRun(t, "migrate", "up", "--db", dsn, "--schema", "public")
+	wantOutput(t, mustRun(t, "migrate", "up", "--db", dsn), "nothing to do")
+
+	upgraded := mustRun(t, "migrate", "up", "--embedded", "--force", "--db", dsn, "--schema", "outrider")
+	if !strings.HasPrefix(upgraded, "tasks: applied 0005 guard\nnext: deploy") {
+		t.Errorf("an application without events got:\n%s", upgraded)
+	}
+	mustRun(t, "migrate", "status", "--embedded", "--db", dsn, "--schema", "outrider")
+}
+
+func TestMigrateStatusIsTheGateOfAStart(t *testing.T) {
+	t.Parallel()
+	for _, kind := range testkit.Variants(t, "postgres", "mysql") {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			dsn := emptyDatabases[kind](t)
+			execute(t, dsn, ordersTable)
+			one := createOnlyConfig(t, kind, dsn, ordersMapping, "{name: a, log: {}}")
+			two := createOnlyConfig(t, kind, dsn, ordersMapping+", operations: {}", twoDestinations)
+			wantOutput(t, wantExit(t, exitMigrate, "migrate", "status", "-c", one), "rows: there is no outbox")
+			mustRun(t, "migrate", "up", "-c", one)
+			mustRun(t, "migrate", "status", "-c", one)
+			r := &retentionDB{dialect: kind}
+			r.connect(t, dsn)
+			r.wantCount(t, "outbox_row_sources", 0)
+
+			wantOutput(t, wantExit(t, exitMigrate, "migrate", "status", "-c", two), "stream of the copies: there is no outbox")
+			mustRun(t, "migrate", "up", "-c", two)
+			wantOutput(t, mustRun(t, "migrate", "status", "-c", two), "rows: version ", "ops: version ", "stream of the copies: version ", "ops of the copies: version ")
+
+			for reason, file := range map[string]string{
+				`serves "a", not "renamed"`: createOnlyConfig(t, kind, dsn, ordersMapping, "{name: renamed, log: {}}"),
+				"is required":               createOnlyConfig(t, kind, dsn, "table: {name: orders, payload: payload, delivered: note, type: =Placed}", "{name: a, log: {}}"),
+				"absent":                    createOnlyConfig(t, kind, dsn, strings.Replace(ordersMapping, "payload: payload", "payload: absent", 1), "{name: a, log: {}}"),
+			} {
+				wantFailure(t, exitFailed, reason, "migrate", "status", "-c", file)
+				wantFailure(t, exitFailed, reason, "run", "-c", file)
+			}
+
+			application := []string{"--embedded", "--db", dsn, "-c", writeConfig(t, fmt.Sprintf("sources: [{name: shop, %s}]", ordersMapping))}
+			on := func(command string) []string { return append(strings.Fields(command), application...) }
+			wantOutput(t, mustRun(t, on("migrate down --release 0.10.0")...), "rows: removed 0004", "ops of the copies: removed 0008")
+			wantOutput(t, mustRun(t, on("migrate status")...), "ops of the copies: version 7", " --embedded")
+			wantOutput(t, mustRun(t, on("migrate up")...), "rows: applied 0004", "ops of the copies: applied 0008")
+		})
+	}
+}
+
+func TestMigrateSQLFromARelease(t *testing.T) {
+	t.Parallel()
+	script := mustRun(t, "migrate", "sql", "--dialect", "postgres", "--set", "all", "--from", "0.10.0")
+	if got := regexp.MustCompile(`-- Version \d+: \w+`).FindAllString(script, -1); fmt.Sprint(got) != "[-- Version 5: guard -- Version 8: listeners]" {
+		t.Errorf("the script has %q", got)
+	}
+}
