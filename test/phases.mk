@@ -10,14 +10,14 @@ plan-all:
 .PHONY: test-full
 test-full: test-ci ## run every check of test-ci on every variant
 
-# The product's packages, in the order of PKG, and the suite for troubled tasks.
-MAIN_PKG = $(filter-out ./test/% ./bench/% ./examples/% ./...,$(PKG)) ./test/troubles \
-	$(shell $(GO) list ./... | grep -vE '^$(MODULE)/(test|bench|examples)(/|$$)')
+# The product's packages, in the order of PKG, the model tests and the suite for troubled tasks. make lint runs the layout checks.
+MAIN_PKG = $(filter-out ./test/% ./bench/% ./examples/% ./...,$(PKG)) ./test/model ./test/troubles \
+	$(shell $(GO) list ./... | grep -vE '^$(MODULE)/(test|bench|examples|internal/testkit/layout)(/|$$)')
 
 .PHONY: test-main
 test-main: test ## run make test, and then all linters and the main tests, as .ci/run does
 	+@$(if $(CORE),AFTER_CORE=1 $(SUBMAKE) test-all PKG='$(MAIN_PKG)' LINT=./... TOOLS=client-tools \
-		FURTHER='test-client-delivery lint-examples test-previous-release')
+		FURTHER='test-client-delivery lint-examples test-previous-release' ALONE=test-crash-short)
 
 .PHONY: test-core
 test-core: $(if $(WHOLE),plan-all)
@@ -55,11 +55,13 @@ test-phases:
 	@$(SUBMAKE) -j2 timed-install-all timed-compile
 	@$(SUBMAKE) timed-lint
 	@$(SUBMAKE) -k -j2 $(addprefix timed-,test-concurrent test-race $(FURTHER)); concurrent=$$?; \
-		$(SUBMAKE) -k -j1 $(addprefix timed-,test-timed $(if $(EVERYTHING),test-spring-shutdown)) && exit $$concurrent
+		$(SUBMAKE) -k -j1 $(addprefix timed-,test-timed $(ALONE)) && exit $$concurrent
 
 EXTERNAL = test-clients test-spring test-alembic-drizzle test-browser test-plain-sql test-oidc lint-examples
 # The phases that run concurrently with the Go tests, and the tools that they need.
 FURTHER = $(if $(EVERYTHING),$(EXTERNAL))
+# The phases that follow test-timed, each on an otherwise idle machine.
+ALONE = $(if $(EVERYTHING),test-spring-shutdown)
 TOOLS = $(if $(EVERYTHING),chromium client-tools)
 
 # Two runs of apt-get must not overlap, so this installs all that the concurrent checks need.
@@ -86,6 +88,10 @@ test-concurrent: servers
 .PHONY: test-timed
 test-timed: servers ## run the tests of test/timed.txt that need the machine for themselves, with the shipped time limits
 	@eval "$$(scripts/servers env)" && scripts/test timed $(GO_TEST)
+
+.PHONY: test-crash-short
+test-crash-short: servers ## kill relays and workers of Outrider's tables and of adopted ones, and count at the other side
+	@eval "$$(scripts/servers env)" && AFTER_CORE= scripts/test go -timeout=$(TIMEOUT) -run '^TestCrash(Adopted|Tasks)?$$' -- ./test/chaos
 
 .PHONY: test-spring-shutdown
 test-spring-shutdown: servers spring-tools
