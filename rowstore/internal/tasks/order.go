@@ -27,9 +27,6 @@ func (c *claim) untimed() bool { return !c.timed() }
 // dueAt returns when a task became due, in microseconds since 1970.
 func (c *claim) dueAt() int64 { return max(c.row.NextAttempt, c.row.Record.CreatedAt.UnixMicro()) }
 
-// backdated reports whether a task was enqueued with a time in the past.
-func (c *claim) backdated() bool { return c.row.NextAttempt < c.dueAt() }
-
 // first returns the first n of some tasks, which must include the first n of each range.
 func (d *dueOrder) first(claims []*claim, n int) (merged []*claim) {
 	untimed, timed := slices.DeleteFunc(slices.Clone(claims), (*claim).timed), slices.DeleteFunc(slices.Clone(claims), (*claim).untimed)
@@ -66,8 +63,8 @@ func (d *dueOrder) forget(c *claim) {
 	delete(d.created, c.row.Key)
 }
 
-// backdating returns the condition for claim.backdated, and created_at in the type of available_at. A search
-// copies that time to available_at, because a stream of such tasks would stay ahead of all other timed ones.
+// backdating returns the condition that a task was enqueued with a time in the past, and created_at in the type of available_at.
+// A search copies that time to available_at, because a stream of such tasks would stay ahead of all other timed ones.
 func backdating(o *state.Outbox) (condition, created string) {
 	if created = o.Quote(o.CreatedAt); o.Columns[o.NextAttempt].Class != o.Columns[o.CreatedAt].Class {
 		created = o.Times.Micros(o.CreatedAt)
