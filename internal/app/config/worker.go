@@ -75,7 +75,7 @@ type Worker struct {
 	// `idle_poll` is `1s` or more.
 	Poll time.Duration `yaml:"poll" means:"250ms" min:"1ms" max:"1h"`
 
-	// Recurring tasks that the worker enqueues. They need `outbox_tasks` with all its migrations.
+	// Recurring tasks that the worker enqueues. They need `outbox_tasks`.
 	Schedules []Schedule `yaml:"schedules" means:"none"`
 
 	// Asks the endpoint every 30 seconds for the schedules that its handlers declare. The default does not
