@@ -12,7 +12,7 @@ import (
 
 func TestDoctorProposesADiscardThatIsAccepted(t *testing.T) {
 	t.Parallel()
-	r := &redriveDB{retentionDB: newRetentionDB(t, "sqlite"), t: t}
+	r := &redriveDB{retentionDB: newRetentionDB(t, "sqlite")}
 	r.migrate(t, "rows", "ops")
 	r.exec(t, `create table events (id integer primary key autoincrement, payload text, status text default 'FAILED');
 		insert into events (id) values (1), (2)`)
