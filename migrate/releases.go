@@ -75,5 +75,5 @@ func (m *migrator) tooOld(s *state) error {
 		return nil
 	}
 	return outrider.WithHint(fmt.Errorf("%w: the set %s is at version %d, but version %d is required", ErrOlder, m.Set, found, m.required()),
-		"run: outrider migrate up --release "+RequiredRelease+m.schema().flag())
+		"run: outrider migrate up --release "+RequiredRelease+" --db DSN"+m.schema().flag())
 }

@@ -213,7 +213,7 @@ func TestStartupWithoutTheOwnersPrivileges(t *testing.T) {
 		}
 
 		_, err := migrate.UpAtStartup(s.Context(), db, rows)
-		if !errors.Is(err, migrate.ErrOlder) || !strings.HasSuffix(outrider.Hint(err), "run: outrider migrate up --release 0.10.0") {
+		if !errors.Is(err, migrate.ErrOlder) || !strings.HasSuffix(outrider.Hint(err), "run: outrider migrate up --release 0.10.0 --db DSN") {
 			s.Errorf("with a required migration: %v, hint %q", err, outrider.Hint(err))
 		}
 		s.upTo(rows, 3)

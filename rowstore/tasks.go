@@ -48,6 +48,9 @@ func (s *Store) Tasks(ctx context.Context, destination string, rest time.Duratio
 	return &Tasks{s.table, queue, schedules.New(s.outbox), batches.New(s.outbox)}, nil
 }
 
+// CheckTasks returns the error with which Tasks would fail, or with which every claim would. It writes nothing.
+func (s *Store) CheckTasks(ctx context.Context) error { return tasks.Check(ctx, s.outbox) }
+
 // Features implements store.Tasks. Delays require Table.NextAttempt or Table.Workers, and shared holds require
 // that the role can write the table of rates.
 func (q *Tasks) Features() store.TaskFeatures {

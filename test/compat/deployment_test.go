@@ -145,7 +145,11 @@ func (d *deployment) migrate(b *build, additional ...string) {
 		sets = []string{strings.Join(sets, ",")}
 	}
 	for _, set := range append(sets, d.layoutSets...) {
-		b.run(d.t, "outrider", "migrate", "up", "--db", d.dsn, "--set", set)
+		up := []string{"migrate", "up", "--db", d.dsn, "--set", set}
+		if b == current { // a test can have killed an old relay, or lack the set ops
+			up = append(up, "--force")
+		}
+		b.run(d.t, "outrider", up...)
 		b.run(d.t, "outrider", "migrate", "status", "--db", d.dsn, "--set", set)
 	}
 }

@@ -40,7 +40,7 @@ func TestCreateOnlyKeepsInstalledSets(t *testing.T) {
 			}
 			wantOutput(t, up("--create-only", "--set", "all,rows"), "tasks: applied 0001", "inbox: applied 0001", "rows: kept at version 3")
 			wantOutput(t, up("--create-only", "--set", "rows", "-o", "json"), `"deferred"`, `"version": 3`)
-			wantOutput(t, up("--set", "all,rows"), "stream: up to date", "rows: applied 0004", "tasks: up to date")
+			wantOutput(t, up("--force", "--set", "all,rows"), "stream: up to date", "rows: applied 0004", "tasks: up to date")
 			wantOutput(t, up("--create-only"), "nothing to do")
 
 			execute(t, dsn, "update outbox_migrations set version = 99 where set_name = 'tasks' and version = 1")

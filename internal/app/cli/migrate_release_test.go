@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/outrider-dev/outrider/internal/app/drivers/grants"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -99,8 +100,37 @@ func TestMigrateStatusIsTheGateOfAStart(t *testing.T) {
 			wantOutput(t, mustRun(t, on("migrate down --release 0.10.0")...), "rows: removed 0004", "ops of the copies: removed 0008")
 			wantOutput(t, mustRun(t, on("migrate status")...), "ops of the copies: version 7", " --embedded")
 			wantOutput(t, mustRun(t, on("migrate up")...), "rows: applied 0004", "ops of the copies: applied 0008")
+
+			wantOutput(t, mustRun(t, "migrate", "down", "--release", "0.10.0", "--db", dsn), "ops of the copies: removed 0008")
+			wantOutput(t, mustRun(t, "migrate", "status", "--db", dsn), "ops of the copies: version 7", "--set rows,ops")
 		})
 	}
+}
+
+func TestMigrateStatusChecksTheLoginOfTheFile(t *testing.T) {
+	t.Parallel()
+	onGrantedDatabases(t, "mysql", func(t *testing.T, g *grantedDB) {
+		g.migrate(t, "all")
+		g.apply([]string{"--db", g.owner}, grants.Relay)
+		g.apply([]string{"--db", g.owner, "--with", "tasks"}, grants.Worker, grants.Viewer)
+		status := func(role grants.Role, work string) []string {
+			return []string{"migrate", "status", "-c", writeConfig(t, fmt.Sprintf("sources: [{name: s, %s: {dsn: %q}}]\n%s", g.dialect, g.dsn(role), work))}
+		}
+		const workers = "workers: [{name: w, url: 'https://worker.invalid'}]"
+		if out := mustRun(t, status(grants.Relay, "destinations: [{name: a, log: {}}]")...); strings.Contains(out, "drift") {
+			t.Errorf("tables that the relay does not use are reported as changed:\n%s", out)
+		}
+		mustRun(t, status(grants.Worker, workers)...)
+		wantFailure(t, exitFailed, "would not start", status(grants.Viewer, workers)...)
+	})
+}
+
+func TestMigrateUpDefersForWorkersThatCannotReport(t *testing.T) {
+	t.Parallel()
+	dsn := emptyDatabases["sqlite"](t)
+	mustRun(t, "migrate", "up", "--set", "rows", "--release", "0.10.0", "--db", dsn)
+	wantOutput(t, mustRun(t, "migrate", "up", "--set", "rows", "--db", dsn), "deferred fingerprints, because workers cannot report")
+	wantOutput(t, mustRun(t, "migrate", "up", "--set", "rows", "--force", "--db", dsn), "applied 0004")
 }
 
 func TestMigrateSQLFromARelease(t *testing.T) {

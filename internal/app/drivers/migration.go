@@ -72,6 +72,8 @@ type MigratedSet struct {
 	Set    migrate.Set
 	Copies bool
 	Steps  []migrate.Step
+
+	source string
 }
 
 // DeferredSet is a set that CreateOnly or Rollout has kept from its newest version.

@@ -24,8 +24,8 @@ func (r *migrationRun) applySets(ctx context.Context) error {
 
 // applySet does nothing for a set that the run has already covered.
 func (r *migrationRun) applySet(ctx context.Context, o migrate.Options) (err error) {
-	set := MigratedSet{Set: o.Set, Copies: r.Source.Copies != nil}
-	if slices.ContainsFunc(r.done.Sets, func(s MigratedSet) bool { return s.Set == set.Set && s.Copies == set.Copies }) {
+	set := MigratedSet{Set: o.Set, Copies: r.Source.Copies != nil, source: r.Source.Name}
+	if slices.ContainsFunc(r.done.Sets, func(s MigratedSet) bool { return s.Set == set.Set && s.source == set.source }) {
 		return nil
 	}
 	switch {

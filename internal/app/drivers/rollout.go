@@ -13,6 +13,8 @@ import (
 type Rollout struct {
 	// Origin is the source whose processes count, together with those of its copies.
 	Origin config.Source
+	// OnlyRelaysAdopt reports that the adopted tables are known to hold events, so that the set rows has no workers.
+	OnlyRelaysAdopt bool
 	// Waiting is passed to FindRunning.
 	Waiting func([]Process)
 
@@ -35,7 +37,8 @@ func (r *Rollout) obstacle(ctx context.Context, db *sql.DB, o migrate.Options, s
 	if r.older != nil {
 		return r.older.String() + " is of an earlier release", nil
 	}
-	if state.Version == 0 || o.Set != migrate.Tasks && (o.Set != migrate.Rows || !r.Origin.IsTasks()) {
+	hasWorkers := o.Set == migrate.Tasks || o.Set == migrate.Rows && !r.OnlyRelaysAdopt
+	if state.Version == 0 || !hasWorkers {
 		return "", nil
 	}
 	ops, err := migrate.Versions(ctx, db, SetOptions(r.Origin, migrate.Ops))

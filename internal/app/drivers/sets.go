@@ -10,6 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/migrate"
+	"github.com/outrider-dev/outrider/rowstore"
 )
 
 // SetOptions selects a set in the database of a source.
@@ -60,19 +61,53 @@ func RequiredSets(c *config.Config, src config.Source) []migrate.Set {
 	return sets
 }
 
-// WithExistingCopies returns a source, followed by that of its copies if their outbox exists. The configuration
-// need not have their destinations, which can be the listeners of an application.
+// WithExistingCopies returns a source, followed by those of the copies that exist. The configuration need not have
+// their destinations, which can be the listeners of an application. For a source without an adopted table, it
+// returns the copies of all adopted tables that are registered in its database.
 func WithExistingCopies(ctx context.Context, src config.Source) ([]config.Source, error) {
-	sources := []config.Source{src}
-	if !src.CanHaveCopies() {
-		return sources, nil
+	sources, origins := []config.Source{src}, []config.Source{src}
+	if TableSet(src) != migrate.Rows && src.SQLite == nil {
+		var err error
+		if origins, err = registeredTables(ctx, src); err != nil {
+			return nil, err
+		}
 	}
-	copies := src.CopySource()
-	exists, err := HasCopySchema(ctx, copies.Copies)
-	if exists {
-		sources = append(sources, copies)
+	for _, origin := range origins {
+		if !origin.CanHaveCopies() {
+			continue
+		}
+		copies := origin.CopySource()
+		if exists, err := HasCopySchema(ctx, copies.Copies); err != nil {
+			return nil, err
+		} else if exists {
+			sources = append(sources, copies)
+		}
 	}
-	return sources, err
+	return sources, nil
+}
+
+// registeredTables returns a source for each adopted table of a database, or none if the login cannot read
+// their registration. Such a source has no mapping, so it only locates the table's copies.
+func registeredTables(ctx context.Context, src config.Source) (tables []config.Source, _ error) {
+	db, _, err := OpenMigrationDB(src)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close() // nothing was written
+	if state, err := migrate.Versions(ctx, db, SetOptions(src, migrate.Rows)); err != nil || state.Version == 0 {
+		return nil, err
+	}
+	rows, err := db.QueryContext(ctx, "select source from outbox_row_sources order by source")
+	if sqldb.IsDenied(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	names, err := sqldb.Collect(rows, sqldb.OneColumn[string])
+	for _, name := range names {
+		tables = append(tables, config.Source{Name: name, Postgres: src.Postgres, MySQL: src.MySQL, Drivers: src.Drivers, Table: &rowstore.Table{Name: name}})
+	}
+	return tables, err
 }
 
 // SchemasWithAny returns the schemas that have one of the tables, as far as the login has privileges on them.

@@ -32,15 +32,27 @@ func checkTableStart(ctx context.Context, c *config.Config, s config.Source) err
 		return cmp.Or(StartRefusal(ctx, s), err)
 	}
 	defer st.Close() //nolint:errcheck // nothing was written
-	checker, ok := st.(interface {
-		CheckJoin(ctx context.Context, destinations []string) error
-	})
-	if err := StartRefusal(ctx, s); err != nil || !ok || s.IsTasks() {
+	if err := StartRefusal(ctx, s); err != nil {
 		return err
+	}
+	if queue, ok := st.(taskChecker); ok && s.IsTasks() {
+		return queue.CheckTasks(ctx)
+	}
+	outbox, ok := st.(joinChecker)
+	if !ok {
+		return nil
 	}
 	var names []string
 	for _, d := range c.DestinationsOf(s.Name) {
 		names = append(names, d.Name)
 	}
-	return checker.CheckJoin(ctx, names)
+	return outbox.CheckJoin(ctx, names)
+}
+
+type taskChecker interface {
+	CheckTasks(ctx context.Context) error
+}
+
+type joinChecker interface {
+	CheckJoin(ctx context.Context, destinations []string) error
 }

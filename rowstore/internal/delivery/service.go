@@ -91,7 +91,7 @@ func (s *Service) CheckJoin(ctx context.Context, destinations []string) error {
 	if err := s.checkTable(ctx); err != nil {
 		return err
 	}
-	return s.o.DB.Read(ctx, func(t *state.Tx) error { return s.o.Sources.CheckRegistered(t, destinations) })
+	return s.o.DB.Write(ctx, func(t *state.Tx) error { return s.o.Sources.CheckRegister(t, destinations) })
 }
 
 func (s *Service) checkTable(ctx context.Context) error {

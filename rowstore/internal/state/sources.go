@@ -56,8 +56,18 @@ func (s *Sources) Register(t *Tx, d store.Destination) (number int64, err error)
 	return number, err
 }
 
-// CheckRegistered returns the error with which Register would refuse one of some destinations.
-func (s *Sources) CheckRegistered(t *Tx, destinations []string) error {
+// CheckRegister returns the error with which Register would refuse the role or one of some destinations.
+// It needs a transaction that can write, but its statements affect no row.
+func (s *Sources) CheckRegister(t *Tx, destinations []string) error {
+	for _, statement := range []string{
+		`insert into {sources} (source, destination, number) select source, destination, number from {sources} where 1 = 0`,
+		`update {sources} set source = source where 1 = 0`,
+		`update {leases} set source = source where 1 = 0`,
+	} {
+		if _, err := t.Exec(statement); err != nil {
+			return err
+		}
+	}
 	var registered string
 	if err := t.Row([]any{&registered}, `select coalesce(max(destination), '') from {sources} where source = ?`, s.m.Source); err != nil {
 		return err

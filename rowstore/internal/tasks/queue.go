@@ -44,15 +44,37 @@ type Queue struct {
 	destination string
 }
 
+// Check returns the error with which New would fail, or with which every claim would. It writes nothing.
+func Check(ctx context.Context, o *state.Outbox) error {
+	if err := checkTable(ctx, o); err != nil {
+		return err
+	}
+	err := tablecheck.MayWrite(ctx, o)
+	if err == nil {
+		err = o.DB.Write(ctx, func(t *state.Tx) error { return o.Sources.CheckRegister(t, nil) })
+	}
+	if err != nil {
+		return fmt.Errorf("rowstore: tasks: %w", err)
+	}
+	return nil
+}
+
+func checkTable(ctx context.Context, o *state.Outbox) error {
+	if err := checkMapping(o.Spec); err != nil {
+		return err
+	}
+	if err := o.CheckUse(ctx, o.DB.DB, mapping.Use{Workers: true}); err != nil {
+		return fmt.Errorf("rowstore: table %s: %w", o.Name, err)
+	}
+	return nil
+}
+
 // New registers a destination and returns its queue. retryDelay is the shortest time between a
 // failure of a task and its next attempt.
 func New(ctx context.Context, o *state.Outbox, survey *tablecheck.Survey, security *tablecheck.RowSecurity, reuse *history.Reuse,
 	watcher *watch.Watcher, destination string, retryDelay time.Duration) (*Queue, error) {
-	if err := checkMapping(o.Spec); err != nil {
+	if err := checkTable(ctx, o); err != nil {
 		return nil, err
-	}
-	if err := o.CheckUse(ctx, o.DB.DB, mapping.Use{Workers: true}); err != nil {
-		return nil, fmt.Errorf("rowstore: table %s: %w", o.Name, err)
 	}
 	if len(o.OnDelivery)+len(o.OnFailure) > 0 {
 		if err := tablecheck.MayWrite(ctx, o); err != nil {

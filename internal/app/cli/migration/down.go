@@ -163,35 +163,45 @@ func (c *migrateDownCmd) planReturn(t *selection.Table, release string) (plan []
 		if err != nil {
 			return nil, err
 		}
-		if err := refuseOtherSchema(table, origin, "down"); err != nil {
+		reversals, err := c.reversalsOf(table, origin, release)
+		if err != nil && table.OneOfSeveral {
+			return nil, fmt.Errorf("nothing was changed: source %s: %w", origin.Name, err)
+		} else if err != nil {
 			return nil, err
 		}
-		sources, err := drivers.WithExistingCopies(t.Ctx, origin)
-		if err != nil {
-			return nil, err
-		}
-		for _, src := range sources {
-			sets, err := drivers.ExistingSets(t.Ctx, src)
-			if err != nil {
-				return nil, err
-			}
-			for _, set := range slices.Backward(sets) {
-				if len(named) > 0 && !slices.Contains(named, set) {
-					continue
-				}
-				o := drivers.SetOptions(src, set)
-				o.Force = c.Force
-				if o.To, err = migrate.ReleaseVersion(o, release); err != nil {
-					return nil, err
-				}
-				plan = append(plan, &reversal{Source: origin.Name, Set: set, Copies: src.Copies != nil, Version: o.To, source: src, options: o, table: table})
-			}
-		}
+		plan = append(plan, reversals...)
 	}
+	plan = slices.DeleteFunc(plan, func(r *reversal) bool { return len(named) > 0 && !slices.Contains(named, r.Set) })
 	if len(plan) == 0 {
 		return nil, outrider.WithHint(errors.New("there are no tables to revert"), "check the database and the schema")
 	}
 	return plan, nil
+}
+
+// reversalsOf returns the sets of a source and of its copies, each before those on which it depends.
+func (c *migrateDownCmd) reversalsOf(t *selection.Table, origin config.Source, release string) (reversals []*reversal, _ error) {
+	if err := refuseOtherSchema(t, origin, "down"); err != nil {
+		return nil, err
+	}
+	sources, err := drivers.WithExistingCopies(t.Ctx, origin)
+	if err != nil {
+		return nil, err
+	}
+	for _, src := range sources {
+		sets, err := drivers.ExistingSets(t.Ctx, src)
+		if err != nil {
+			return nil, err
+		}
+		for _, set := range slices.Backward(sets) {
+			o := drivers.SetOptions(src, set)
+			o.Force = c.Force
+			if o.To, err = migrate.ReleaseVersion(o, release); err != nil {
+				return nil, err
+			}
+			reversals = append(reversals, &reversal{Source: origin.Name, Set: set, Copies: src.Copies != nil, Version: o.To, source: src, options: o, table: t})
+		}
+	}
+	return reversals, nil
 }
 
 // refuseStoppingProcesses protects the processes of this release, which cannot run on the tables of one before migrate.RequiredRelease.

@@ -18,6 +18,18 @@ import (
 
 type migrateStatusCmd struct {
 	installation
+
+	// withoutOutbox has the sets of a database that --db selects, if it has other tables than outbox_events.
+	withoutOutbox []migrate.Set
+}
+
+// upCommand returns the command that upgrades the sets. With only --db, it would also create outbox_events.
+func (c *migrateStatusCmd) upCommand(t *selection.Table) string {
+	var names []string
+	for _, set := range c.withoutOutbox {
+		names = append(names, string(set))
+	}
+	return "outrider migrate up" + c.flags(t) + output.OptionIfSet("set", strings.Join(names, ","))
 }
 
 func (*migrateStatusCmd) Help() string {
@@ -35,7 +47,7 @@ const (
 
 // StatusView is the result of migrate status.
 type StatusView struct {
-	// State is ok, missing, older, newer or changed.
+	// State is ok, missing, older, newer, changed or unreadable.
 	State   string   `json:"state"`
 	Problem string   `json:"problem,omitempty"`
 	Version int      `json:"version"`
@@ -79,15 +91,22 @@ func refused(r *output.Result, reason error) (*output.Result, error) {
 func (c *migrateStatusCmd) check(t *selection.Table) (*output.Result, error) {
 	return c.existing(t, func(src config.Source, o migrate.Options, db *sql.DB) (*output.Result, error) {
 		o.Set = cmp.Or(o.Set, migrate.Stream)
-		own, err := c.statusesOf(t, src, o, db)
+		all, err := c.statusesOf(t, src, o, db)
 		if err != nil {
 			return nil, err
 		}
-		copies, err := c.statusesOfCopies(t, src)
+		copies, needed, err := c.copiesOf(t, src)
 		if err != nil {
 			return nil, err
 		}
-		r, err := printStatuses(t, append(own, copies...))
+		for _, each := range copies {
+			statuses, err := c.statusesOfCopies(t, each, needed)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, statuses...)
+		}
+		r, err := printStatuses(t, all)
 		if err != nil || !c.checksStart(t) || c.Embedded && src.Table == nil {
 			return r, err
 		}
@@ -113,21 +132,17 @@ func (c *migrateStatusCmd) statusesOf(t *selection.Table, src config.Source, o m
 	return all, nil
 }
 
-func (c *migrateStatusCmd) statusesOfCopies(t *selection.Table, origin config.Source) ([]setStatus, error) {
-	src, needed, err := c.copiesOf(t, origin)
-	if err != nil || src == nil {
-		return nil, err
-	}
-	if err := drivers.CheckTables(t.Ctx, *src); errors.Is(err, drivers.ErrCopiesMissing) {
+func (c *migrateStatusCmd) statusesOfCopies(t *selection.Table, src config.Source, needed bool) ([]setStatus, error) {
+	if err := drivers.CheckTables(t.Ctx, src); errors.Is(err, drivers.ErrCopiesMissing) {
 		view := setStatusView{migrate.Stream, true, StatusView{State: "missing", Problem: err.Error(), stepsView: viewSteps(nil)}}
 		return []setStatus{{setStatusView: view, problem: err, needed: needed, code: exitMigrate, next: "outrider migrate up" + c.flags(t)}}, nil
 	}
-	db, _, err := drivers.OpenMigrationDB(*src)
+	db, _, err := drivers.OpenMigrationDB(src)
 	if err != nil {
 		return nil, err
 	}
 	defer db.Close() // nothing was written
-	all, err := c.statusesOf(t, *src, drivers.SetOptions(*src, migrate.Stream), db)
+	all, err := c.statusesOf(t, src, drivers.SetOptions(src, migrate.Stream), db)
 	for i := range all {
 		all[i].Copies, all[i].needed = true, all[i].needed && needed
 	}
@@ -147,7 +162,7 @@ func (c *migrateStatusCmd) statusOf(t *selection.Table, db *sql.DB, set coveredS
 	code, next := exitDrift, output.Runnable(outrider.Hint(problem), t.HintFlags)
 	switch {
 	case problem == nil && s.Version < s.Newest:
-		view.State, code, next = "ok", command.ExitOK, "upgrade all relays, then: outrider migrate up"+c.flags(t)
+		view.State, code, next = "ok", command.ExitOK, "upgrade all relays, then: "+c.upCommand(t)
 	case problem == nil && c.Embedded:
 		view.State, code, next = "ok", command.ExitOK, deployApplication
 	case problem == nil:
@@ -163,6 +178,9 @@ func (c *migrateStatusCmd) statusOf(t *selection.Table, db *sql.DB, set coveredS
 		view.State = "newer"
 	case errors.Is(problem, migrate.ErrDrift):
 		view.State = "changed"
+	case !set.needed: // MySQL hides the tables on which the login has no privileges
+		view.State, code, view.Drift = "unreadable", command.ExitOK, nil
+		next = c.served(t, "outrider status"+t.Args())
 	default:
 		return setStatus{}, problem
 	}

@@ -44,7 +44,10 @@ func printStatuses(t *selection.Table, all []setStatus) (*output.Result, error) 
 		}
 	}
 	r := t.Result(view, func(w io.Writer) {
-		for _, s := range all {
+		for i, s := range all {
+			if i > 0 && s.problem == nil { // a login that lacks the privileges of a feature would see its tables as missing
+				s.Drift = nil
+			}
 			s.write(w, len(all) == 1)
 		}
 	}, worst.next)
@@ -104,6 +107,8 @@ func (s setStatus) write(w io.Writer, history bool) {
 	case s.problem == nil && len(s.Drift) > 0:
 		fmt.Fprintln(w, "  these changes are compatible with the relay")
 	case s.problem == nil:
+	case s.State == "unreadable":
+		fmt.Fprintln(w, "  this login cannot read these tables, and a start does not need them")
 	case !s.needed:
 		fmt.Fprintf(w, "  the relay starts, but cannot use this set: %v\n", s.problem)
 	case !errors.Is(s.problem, migrate.ErrMissing) && s.Version > 0:

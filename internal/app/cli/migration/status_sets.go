@@ -43,8 +43,10 @@ func (c *migrateStatusCmd) coveredSets(t *selection.Table, src config.Source, o 
 	}
 	// Without a complete file, any table that exists can be in use.
 	inUse := func(set migrate.Set) bool { return (t.File == "" || c.Embedded) && slices.Contains(deliverySets, set) }
-	if !c.Embedded || src.Table != nil || !slices.ContainsFunc(existing, inUse) {
+	if src.Table != nil || slices.Contains(existing, migrate.Stream) || !slices.ContainsFunc(existing, inUse) {
 		add(drivers.TableSet(src), true)
+	} else if !c.Embedded {
+		c.withoutOutbox = existing
 	}
 	if stream, err := drivers.UsesStreamLayout(t.Ctx, db, src); err != nil {
 		return nil, err
@@ -63,17 +65,18 @@ func (c *migrateStatusCmd) coveredSets(t *selection.Table, src config.Source, o 
 	return sets, nil
 }
 
-// copiesOf returns the source of the copies that are configured or exist, or nil.
-func (c *migrateStatusCmd) copiesOf(t *selection.Table, src config.Source) (copies *config.Source, needed bool, _ error) {
-	if !c.coversAll() {
+// copiesOf returns the sources of the copies that are configured or exist. needed is as in coveredSet.
+func (c *migrateStatusCmd) copiesOf(t *selection.Table, src config.Source) (copies []config.Source, needed bool, _ error) {
+	if configured, ok := t.Config.CopiesOf(src); ok && c.coversAll() {
+		return []config.Source{configured}, true, nil
+	}
+	complete := t.File != "" && !c.Embedded
+	if !c.coversAll() || complete && !src.CanHaveCopies() { // other copies are listed with their own source
 		return nil, false, nil
 	}
-	if configured, ok := t.Config.CopiesOf(src); ok {
-		return &configured, true, nil
-	}
 	sources, err := drivers.WithExistingCopies(t.Ctx, src)
-	if err != nil || len(sources) == 1 {
+	if err != nil {
 		return nil, false, err
 	}
-	return &sources[1], c.Embedded, nil
+	return sources[1:], !complete, nil
 }

@@ -149,7 +149,7 @@ func (c *migrateUpCmd) plan(t *selection.Table, src config.Source, o migrate.Opt
 		BeforeConversion: func() { t.Say("%s", conversionNotice) },
 	}
 	if !c.Force && !c.CreateOnly {
-		plan.Rollout = &drivers.Rollout{Origin: src, Waiting: sayWaiting(t)}
+		plan.Rollout = &drivers.Rollout{Origin: src, OnlyRelaysAdopt: onlyRelaysAdopt(t), Waiting: sayWaiting(t)}
 	}
 	plan.BeforeCopy = func(table string, rows int64) {
 		t.Say("copying %s of table %s for its further destinations; writes to the table wait until that ends, and Ctrl-C cancels it",
@@ -175,6 +175,12 @@ func (c *migrateUpCmd) plan(t *selection.Table, src config.Source, o migrate.Opt
 		return plan, err
 	}
 	return plan, c.omitUnusedOutbox(t, &plan)
+}
+
+// onlyRelaysAdopt is drivers.Rollout.OnlyRelaysAdopt. Only a complete file shows what serves an adopted table.
+func onlyRelaysAdopt(t *selection.Table) bool {
+	adopted := slices.DeleteFunc(slices.Clone(t.Config.Sources), func(s config.Source) bool { return drivers.TableSet(s) != migrate.Rows })
+	return !t.Embedded && len(adopted) > 0 && !slices.ContainsFunc(adopted, func(s config.Source) bool { return s.IsTasks() })
 }
 
 // omitUnusedOutbox keeps an upgrade from creating outbox_events, which is only the default of --db, in a database that has other tables.

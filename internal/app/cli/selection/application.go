@@ -16,7 +16,7 @@ import (
 // reportCommands are the reports, and the actions that they suggest. Others depend on settings that an application's file can lack.
 var reportCommands = []string{"status", "doctor", "failures", "list", "show", "explain", "trace", "top", "tail", "retry", "skip", "redrive", "discard"}
 
-const programFileHint = "set the source's address; if an application completes this file, use --server, " +
+const programFileHint = "set the source's address; if an application completes this file, use --server, add --embedded --db DSN to migrate status, up or down, " +
 	"or add --db DSN --tasks to a command that reads, redrives or discards its tasks"
 
 // programFile returns nil unless the selected file has no address.
