@@ -12,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-// The released relay records no period, and its grants must be enough for the relay that does.
+// The released relay excludes events after the new one has left. Its grants must be enough to record that period.
 func TestEventsThatAReleasedRelayExcludedAreReported(t *testing.T) {
 	t.Parallel()
 	for _, database := range []string{"Postgres", "MySQL", "MySQLStream", "SQLite"} {
@@ -55,8 +55,13 @@ func TestEventsThatAReleasedRelayExcludedAreReported(t *testing.T) {
 // replayMissed runs the command that status prints.
 func (d *deployment) replayMissed(source string) {
 	d.t.Helper()
-	status := d.operate(current, source, "status")
-	d.t.Log(status)
+	var status string
+	testkit.Eventually(d.t, func() error {
+		if status = d.operate(current, source, "status"); !strings.Contains(status, "outrider replay") {
+			return fmt.Errorf("status proposes no replay:\n%s", status)
+		}
+		return nil
+	})
 	command := regexp.MustCompile(`outrider replay --destination (\w+) --where '(.*?)' --dry-run`).FindStringSubmatch(status)
 	if command == nil || !strings.Contains(status, fmt.Sprintf("2 events for %s were excluded", source)) {
 		d.t.Fatal("status does not report the two events")

@@ -12,17 +12,18 @@ func TestOwnEventsTableSuggestsAdopt(t *testing.T) {
 	t.Parallel()
 	onManualDatabases(t, func(t *testing.T, _, dsn string) {
 		runManualSQL(t, dsn, doctest.Block{Code: "create table outbox_events (id bigint primary key, status varchar(20), payload text)"})
-		check := func() {
-			for _, command := range []string{"status", "migrate status", "migrate up"} {
+		check := func(commands ...string) {
+			for _, command := range commands {
 				out := call(t, nil, append(strings.Fields(command), "--db", dsn)...)
 				if !strings.Contains(out, "outrider adopt --table outbox_events --db ") || strings.Contains(out, "--db DSN") {
 					t.Error(out)
 				}
 			}
 		}
-		check()
+		check("status", "migrate status", "migrate up")
 		mustRun(t, "migrate", "up", "--set", "rows", "--db", dsn)
-		check()
+		check("status", "migrate up")
+		wantOutput(t, mustRun(t, "migrate", "status", "--db", dsn), "rows: version ")
 	})
 }
 

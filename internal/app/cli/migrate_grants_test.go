@@ -128,7 +128,9 @@ func (g *grantedDB) operate(withOps bool) {
 	viewer, operator := g.as(grants.Viewer, ""), g.as(grants.Operator, "")
 	p := startRetentionRelay(g.t, g.as(grants.Relay, "").on[1])
 	testkit.Until(g.t, "three events fail", func() bool { return strings.Count(viewer.run(exitOK, "list", "--state", "failed"), "no_target") == 3 })
-	g.run(viewer, "status", "show 2", "explain 2", "failures", "migrate status")
+	g.run(viewer, "status", "show 2", "explain 2", "failures")
+	viewer.expect(exitFailed, "(latest)", "migrate", "status") // it reads the versions, but a relay could not start with this login
+	g.run(g.as(grants.Relay, ""), "migrate status")
 	viewer.expect(exitFailed, "denied", "skip", "2")
 	g.run(operator, "skip 2")
 	if withOps {
