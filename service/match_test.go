@@ -21,8 +21,8 @@ import (
 	"github.com/outrider-dev/outrider/sink"
 )
 
-// instances are services that share a PostgreSQL database. Their methods use the newest one. The
-// schema has no column for their matches, so they exclude events like the relays of earlier releases.
+// instances are services that share a PostgreSQL database. Their methods use the newest one. Their
+// stored matches are erased, so they exclude events like a relay that has not seen the other one yet.
 type instances struct {
 	*testing.T
 	config service.Config
@@ -51,6 +51,8 @@ func (in *instances) start(name string, d service.Destination) (stop func()) {
 	client, err := admin.NewClient(admin.ClientConfig{URL: server.URL, Token: adminToken})
 	check(in.T, err)
 	in.client, in.outbox = client, svc.Outbox()
+	awaitTrue(in.T, in.db, `select count(*) > 0 from outbox_relays where relay = '`+name+`'`)
+	in.exec(`update outbox_relays set matches = ''`)
 	in.await(name+" has a lease", func(d ops.DestinationStatus) bool {
 		return slices.ContainsFunc(d.Leases, func(l ops.LeaseStatus) bool { return l.Owner == name })
 	})
