@@ -137,7 +137,7 @@ func TestOlderOpsTablesAreRefused(t *testing.T) {
 		f.check(down(f.Context(), true))
 
 		log, cleaner := f.auditLog(), f.cleaner(f.store, ops.Config{})
-		if err := log.Ready(f.Context()); !errors.Is(err, migrate.ErrOlder) || errors.Is(err, ops.ErrNoOpsTables) || !strings.Contains(outrider.Hint(err), "--set ops") {
+		if err := log.Ready(f.Context()); !errors.Is(err, migrate.ErrOlder) || errors.Is(err, ops.ErrNoOpsTables) || !strings.Contains(outrider.Hint(err), "--release 0.10.0") {
 			f.Fatalf("Ready: %v", err)
 		}
 		equal(f, "a change without the log is refused", errors.Is(cleaner.Pause(f.Context(), "dba", ""), migrate.ErrOlder), true)
