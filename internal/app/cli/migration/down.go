@@ -131,6 +131,9 @@ func (c *migrateDownCmd) returnTo(t *selection.Table, release string) (*output.R
 		})
 		if err != nil {
 			plan, next = plan[:i], ""
+			if len(r.Steps) > 0 {
+				plan = append(plan, r)
+			}
 			break
 		}
 	}

@@ -108,9 +108,9 @@ func (s setStatus) write(w io.Writer, history bool) {
 		fmt.Fprintln(w, "  these changes are compatible with the relay")
 	case s.problem == nil:
 	case s.State == "unreadable":
-		fmt.Fprintln(w, "  this login cannot read these tables, and a start does not need them")
+		fmt.Fprintf(w, "  a start does not need these tables, and they could not be checked: %v\n", s.problem)
 	case !s.needed:
-		fmt.Fprintf(w, "  the relay starts, but cannot use this set: %v\n", s.problem)
+		fmt.Fprintf(w, "  a start does not need this set, but the relay cannot use it: %v\n", s.problem)
 	case !errors.Is(s.problem, migrate.ErrMissing) && s.Version > 0:
 		fmt.Fprintf(w, "  this version of the relay cannot start: %v\n", s.problem)
 	}
