@@ -27,8 +27,16 @@ func TestDoctorAsksForStoredIDs(t *testing.T) {
 	execute(t, dsn, "alter table outbox_tasks alter column task_id set default null")
 	execute(t, dsn, "delete from outbox_migrations")
 	mustRun(t, "migrate", "truncate", "--yes", "--db", dsn)
-	wantFindings(t, "ids-can-repeat", "--db", dsn)
-	wantFindings(t, "ids-can-repeat", "--db", dsn, "--tasks")
+	for _, table := range [][]string{{"--db", dsn}, {"--db", dsn, "--tasks"}} {
+		findings := doctorFindings(t, table...)
+		i := slices.IndexFunc(findings, func(f ops.Finding) bool { return f.Code == "ids-can-repeat" })
+		if i < 0 {
+			t.Fatalf("findings: %+v", findings)
+		}
+		_, command, _ := strings.Cut(findings[i].Fix, ": outrider ")
+		execute(t, dsn, regexp.MustCompile(`alter table [^;]+`).FindString(mustRun(t, strings.Fields(command)...)))
+		wantFindings(t, "-ids-can-repeat", table...)
+	}
 }
 
 // registerAsBefore makes the event IDs of the table shop depend only on its row IDs, as release 0.9.0 did.

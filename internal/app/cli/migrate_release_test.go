@@ -47,6 +47,24 @@ func TestRollbackKeepsTheRecordOfSupersededTasks(t *testing.T) {
 	})
 }
 
+func TestRollbackStopsNoRunningRelay(t *testing.T) {
+	t.Parallel()
+	r := &retentionDB{dialect: "postgres", owner: testdb.Postgres(t)}
+	r.connect(t, r.owner)
+	mustRun(t, "migrate", "up", "--set", "all", "--db", r.owner)
+	applied := r.count(t, "outbox_migrations")
+	file := writeConfig(t, fmt.Sprintf("sources: [{name: s, postgres: {dsn: %q}}]\ndestinations: [{name: a, log: {}}]", r.owner))
+	defer startRetentionRelay(t, file).stop(t)
+	testkit.Until(t, "the relay has registered", func() bool { return r.count(t, "outbox_relays") > 0 })
+
+	wantFailure(t, exitFailed, "cannot run on the tables of release 0.9.0", "migrate", "down", "--release", "0.9.0", "-c", file)
+	r.wantCount(t, "outbox_migrations", applied)
+
+	oneSet := mustRun(t, "migrate", "down", "--release", "0.10.0", "--set", "tasks", "-c", file)
+	wantOutput(t, oneSet, "tasks: removed 0005", "to revert the other sets: outrider migrate down --release 0.10.0 -c ")
+	wantOutput(t, mustRun(t, "migrate", "down", "--release", "0.10.0", "-c", file), "ops: removed 0008", "next: start release 0.10.0")
+}
+
 func TestMigrateUpCreatesNoSecondOutboxUnasked(t *testing.T) {
 	t.Parallel()
 	dsn := testdb.Postgres(t)

@@ -35,16 +35,16 @@ func checkNativeIDs(ctx context.Context, src config.Source) ([]ops.Finding, erro
 		return nil, err
 	}
 	defer db.Close()
-	column := "event_id"
+	column, migration := "event_id", "--set stream --from 2 --to 3"
 	if TableSet(src) == migrate.Tasks {
-		column = "task_id"
+		column, migration = "task_id", "--set tasks --from 1 --to 2"
 	}
 	var derived bool
 	err = db.QueryRowContext(ctx, sqldb.MySQLLacksDefault(tableName(src), column)).Scan(&derived)
 	if err != nil || !derived {
 		return nil, err
 	}
-	fix := "set " + column + " in each INSERT, or revert and repeat the migration " + column + "s on MySQL 8.0.13 or later; see docs/reference/tables.md"
+	fix := "set " + column + " in each INSERT, or on MySQL 8.0.13 or later, run only the alter table statement that this prints: outrider migrate sql --dialect mysql " + migration
 	return []ops.Finding{{Code: "ids-can-repeat", Fix: fix,
 		Message: "a row that is inserted without " + column + " gets an ID that derives from its row ID; " + repeatedIDs}}, nil
 }

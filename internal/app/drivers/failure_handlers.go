@@ -12,9 +12,6 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 )
 
-// ErrFailureHandlers reports that the task table or the login is not prepared for a type with on_failed.
-var ErrFailureHandlers = errors.New("a failure handler cannot run")
-
 // refuseFailureHandlers stops a start or a reload whose workers could not start. It ignores an unreachable database, because the worker repeats the check.
 func refuseFailureHandlers(ctx context.Context, c *config.Config, s config.Source) error {
 	if !slices.ContainsFunc(c.WorkersOf(s.Name), config.Worker.HasFailureHandlers) || !s.IsTasks() {
@@ -29,7 +26,7 @@ func refuseFailureHandlers(ctx context.Context, c *config.Config, s config.Sourc
 	defer st.Close() //nolint:errcheck // nothing was written
 	if table, ok := st.(interface{ CheckFailureHandlers(context.Context) error }); ok {
 		if err := table.CheckFailureHandlers(ctx); errors.Is(err, errors.ErrUnsupported) {
-			return fmt.Errorf("source %s: %w: %w", s.Name, ErrFailureHandlers, err)
+			return fmt.Errorf("source %s: a failure handler cannot run: %w", s.Name, err)
 		}
 	}
 	return nil

@@ -34,7 +34,8 @@ func (p Process) IsOlder() bool { return p.Release == "" }
 //
 // A process that was killed leaves its record behind, so a record proves nothing until it is renewed. A relay does
 // that within seconds, and a worker within a minute. FindRunning therefore waits until one of the records is
-// renewed or all have expired, which takes up to 150 seconds. It calls waiting once before it does so.
+// renewed or all have expired, which takes up to 150 seconds, or a relay's lease_ttl if that is longer.
+// It calls waiting once before it does so.
 func FindRunning(ctx context.Context, sources []config.Source, matches func(Process) bool, waiting func([]Process)) (*Process, error) {
 	var began time.Time
 	for {

@@ -123,6 +123,9 @@ func (c *migrateDownCmd) returnTo(t *selection.Table, release string) (*output.R
 		return nil, err
 	}
 	next := "start release " + release
+	if c.Set != "" { // the other sets can still be too new for that release
+		next = "to revert the other sets: outrider migrate down --release " + release + t.Args()
+	}
 	for i, r := range plan {
 		err = r.with(func(db *sql.DB) error {
 			steps, err := migrate.Down(t.Ctx, db, r.options)
@@ -234,6 +237,6 @@ func supportedReleases() []string {
 
 func sayWaiting(t *selection.Table) func([]drivers.Process) {
 	return func(found []drivers.Process) {
-		t.Say("checking whether %s is still running; this can take up to 150 seconds", output.Printable(found[0].String()))
+		t.Say("checking whether %s is still running; this can take 150 seconds, or its lease_ttl if that is longer", output.Printable(found[0].String()))
 	}
 }
