@@ -38,7 +38,7 @@ func (q *heldQueue) Take(_ context.Context, p store.TakeParams) ([]*store.Task, 
 	if now.Before(q.until) || len(p.Successes) >= p.Size {
 		return nil, store.TakeWait{}, nil
 	}
-	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(now) })
+	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(now) && !slices.Contains(p.Except, t.Type) })
 	if i < 0 {
 		return nil, store.TakeWait{}, nil
 	}
@@ -113,17 +113,29 @@ func TestLengthOfHolds(t *testing.T) {
 	}
 }
 
+// A task's first refusal always holds its type, so those cost at most one call per slot. A later one can look like
+// that of an oversized task, and hold nothing. Each instance then starts one further task per second.
 func TestQuotaFailsNoTask(t *testing.T) {
 	t.Parallel()
 	const tasks, instances, slots = 200, 2, 4
 	for i, perMinute := range []int{2, 2, 5, 5, 50, 50} {
 		var mu sync.Mutex
 		calls := map[time.Time]int{}
-		q := runHeld(t, time.Duration(tasks/perMinute+1)*time.Minute, tasks, instances, Config{Concurrency: slots, MaxAttempts: 1, Do: func(context.Context, *store.Task) error {
+		firstRefusals := map[time.Time]int{} // by minute
+		refusals := map[time.Time]int{}      // by second
+		wasRefused := map[string]bool{}
+		q := runHeld(t, time.Duration(tasks/perMinute+1)*time.Minute, tasks, instances, Config{Concurrency: slots, MaxAttempts: 1, Do: func(_ context.Context, task *store.Task) error {
 			minute := time.Now().Truncate(time.Minute)
 			mu.Lock()
 			calls[minute]++
 			refused := calls[minute] > perMinute
+			if refused {
+				refusals[time.Now().Truncate(time.Second)]++
+				if !wasRefused[task.ID] {
+					firstRefusals[minute]++
+				}
+				wasRefused[task.ID] = true
+			}
 			mu.Unlock()
 			if refused {
 				time.Sleep(50 * time.Millisecond)
@@ -132,9 +144,14 @@ func TestQuotaFailsNoTask(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			return nil
 		}}, func(q *heldQueue) { q.inTurn = i%2 == 0 })
-		for minute, n := range calls {
-			if n-perMinute > instances*(slots+1) { // a task that is refused twice may not hold its type, so another starts
-				t.Errorf("a quota of %d: %d calls were refused at %v", perMinute, n-perMinute, minute)
+		for minute, n := range firstRefusals {
+			if n > instances*slots {
+				t.Errorf("a quota of %d: %d tasks had their first refusal at %v", perMinute, n, minute)
+			}
+		}
+		for second, n := range refusals {
+			if n > instances*(slots+1) {
+				t.Errorf("a quota of %d: %d calls were refused at %v", perMinute, n, second)
 			}
 		}
 		if q.count(store.Published) != tasks {
