@@ -16,7 +16,7 @@ MAIN_PKG = $(filter-out ./test/% ./bench/% ./examples/% ./...,$(PKG)) ./test/mod
 
 .PHONY: test-main
 test-main: test ## run make test, and then all linters and the main tests, as .ci/run does
-	+@$(if $(CORE),AFTER_CORE=1 $(SUBMAKE) test-all PKG='$(MAIN_PKG)' LINT=./... TOOLS=client-tools \
+	+@$(if $(CORE),AFTER_CORE=1 OUTRIDER_TEST_MAIN=1 $(SUBMAKE) test-all PKG='$(MAIN_PKG)' LINT=./... TOOLS=client-tools \
 		FURTHER='test-client-delivery lint-examples test-previous-release' ALONE=test-crash-short)
 
 .PHONY: test-core

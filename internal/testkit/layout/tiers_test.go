@@ -16,7 +16,7 @@ func TestListedTestsExist(t *testing.T) {
 	for name, text := range files(t, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		code[path.Dir(name)] += text
 	}
-	for _, list := range []string{"test/core.txt", "test/timed.txt", "test/readers.txt"} {
+	for _, list := range []string{"test/core.txt", "test/timed.txt", "test/extended.txt", "test/readers.txt"} {
 		entry := regexp.MustCompile(`(?m)^([^#\s]+)(.*)`)
 		if list == "test/readers.txt" {
 			entry = regexp.MustCompile(` test (\./\S+)(.*)`)
