@@ -74,7 +74,7 @@ func TestGroupRateCountsFromThePacedStart(t *testing.T) {
 			t.Errorf("the tasks start after %v and %v", tasks[0].Start.Sub(began), tasks[1].Start.Sub(began))
 		}
 		_, wait := expectLimited(t, q, p, "", store.LimitGroupEvery)
-		if gap := time.Now().Add(wait).Sub(tasks[0].Start); gap < time.Hour-50*time.Millisecond {
+		if gap := time.Now().Add(wait).Sub(began.Add(p.Pace.After)); gap < time.Hour-50*time.Millisecond {
 			t.Errorf("the group's next start is %v after its last", gap)
 		}
 	})

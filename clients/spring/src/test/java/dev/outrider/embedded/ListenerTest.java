@@ -167,7 +167,10 @@ class ListenerTest extends Applications {
   void addedListenerMustSayWhereItBegins() {
     try (var db = TestDatabase.empty(Server.POSTGRES)) {
       var application = application(db.dataSource());
-      application.withBean(Earlier.class).run(context -> publish(db, context, "A", 0));
+      application.withBean(Earlier.class).run(context -> {
+        publish(db, context, "A", 0);
+        until(() -> !db.jdbc().queryForList("select 1 from outbox_leases").isEmpty());
+      });
       application.withBean(Earlier.class).withBean(Added.class).run(context -> assertThat(context).getFailure().rootCause()
           .hasMessageContainingAll("mail", "OutboxListener.From.EARLIEST", "OutboxListener.From.NOW"));
     }
