@@ -3,6 +3,7 @@ package capture
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/outrider-dev/outrider"
@@ -16,14 +17,23 @@ const updateTriggerSuffix = "_update"
 // mysqlCopy generates the triggers that copy the rows of an adopted table.
 type mysqlCopy struct{ copySQL }
 
+// variableLength matches the column types whose values MariaDB finds through a length or a pointer.
+var variableLength = regexp.MustCompile(`^var|text|blob|json|geom|point|linestring|polygon`)
+
 // from presents the row old or new under the table's name. It converts a TIMESTAMP to UTC, which is
 // the zone of the relay's sessions, but need not be that of the application's.
+//
+// MariaDB copies the default of each plain column of a derived table. For a column of the row old, it reads that default from
+// unrelated memory, which can crash the server if the type has a variable length. An expression has no default.
 func (s mysqlCopy) from(row, expressions string) string {
 	list := []string{expand("1 as #one")}
 	for _, name := range s.inputsOf(expressions) {
 		value := row + "." + s.db.Quote(name)
 		if precision, ok := strings.CutPrefix(s.Inputs[name], "timestamp"); ok {
 			value = "cast(timestampadd(microsecond, nullif(unix_timestamp(" + value + "), 0) * 1000000, '1970-01-01 00:00:00') as datetime" + precision + ")"
+		}
+		if row == "old" && variableLength.MatchString(s.Inputs[name]) {
+			value = "/*M! coalesce */ (" + value + ")"
 		}
 		list = append(list, value+" as "+s.db.Quote(name))
 	}

@@ -106,6 +106,23 @@ func TestMigrationReportsTheTriggersSideEffects(t *testing.T) {
 	}
 }
 
+// The comments fill the memory from which MariaDB reads the default of a column of the old row.
+func TestUpdateDoesNotCrashMariaDB(t *testing.T) {
+	t.Parallel()
+	c := newOrders(t, "mariadb")
+	c.db.exec(superuser, "alter table shop_outbox modify payload text comment '%[1]s', comment '%[1]s%[1]s'", strings.Repeat("x", 1000))
+	c.configure("first", "second")
+	c.run(superuser, "migrate", "up")
+	c.db.exec(superuser, insertOrder, "one", "a")
+	for width := range 20 {
+		c.db.exec(superuser, "alter table shop_outbox add column extra%d varchar(10)", width)
+		c.db.exec(superuser, "update shop_outbox set event_key = 'key %d'", width)
+	}
+	if n := c.copyCount("1 = 1"); n != 21 {
+		t.Errorf("a row with 20 updates has %d copies, want 21", n)
+	}
+}
+
 func TestAdministratorGrantsAfterTheOwnersMigration(t *testing.T) {
 	t.Parallel()
 	c := newOrders(t, "mysql")
