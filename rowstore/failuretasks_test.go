@@ -31,6 +31,41 @@ func TestFailureTaskDescribesTheFailure(t *testing.T) {
 	})
 }
 
+func TestOnlyARejectedFirstRunHadNoEffect(t *testing.T) {
+	exception := store.Outcome{State: store.Waiting, Attempts: 1, Class: "refused", Message: "the handler threw an exception"}
+	snooze := store.Outcome{State: store.Waiting, Deferred: true, Snoozed: true, Due: time.Hour}
+	deferral := store.Outcome{State: store.Waiting, Deferred: true, Class: "throttled", Message: "the API answered 502", Due: time.Hour}
+	interruption := store.Outcome{State: store.Waiting, Interrupted: true, Class: "stopped", Message: "interrupted"}
+	release := store.Outcome{State: store.Pending, Unstarted: true}
+	rejection := store.Outcome{State: store.Failed, Attempts: 1, Class: "refused"}
+	onKeyedTasks(t, func(k keyedTasks) {
+		for name, c := range map[string]struct {
+			earlier []store.Outcome
+			want    bool
+		}{
+			"no earlier run":      {nil, false},
+			"released unstarted":  {[]store.Outcome{release}, false},
+			"exception":           {[]store.Outcome{exception}, true},
+			"snooze":              {[]store.Outcome{snooze}, true},
+			"deferral":            {[]store.Outcome{deferral}, true},
+			"deferral and snooze": {[]store.Outcome{deferral, snooze}, true},
+			"deferral, release":   {[]store.Outcome{deferral, release}, true},
+			"interruption":        {[]store.Outcome{interruption}, true},
+			"redrive":             {[]store.Outcome{rejection}, true},
+		} {
+			k.add(1, name)
+			for _, outcome := range c.earlier {
+				x := k.run("charge", outcome)
+				k.redrive(1, store.Target{ID: x.ID, KeepAttempts: true})
+			}
+			k.run("charge", withFailureHandler(rejection, true))
+			if got := k.run("charge.failed", charged).Failure.MayHaveRun; got != c.want {
+				k.Errorf("%s: MayHaveRun is %t", name, got)
+			}
+		}
+	})
+}
+
 func TestFailureTaskAfterOtherAttempts(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
 		retryNow := func(class string) {
@@ -38,13 +73,6 @@ func TestFailureTaskAfterOtherAttempts(t *testing.T) {
 			k.redrive(1, store.Target{ID: x.ID, KeepAttempts: true})
 		}
 		last := withFailureHandler(store.Outcome{State: store.Failed, Attempts: 2, Class: "refused"}, true)
-		k.add(1, "error first")
-		retryNow("other")
-		k.run("charge", last)
-		if x := k.run("charge.failed", charged); !x.Failure.MayHaveRun {
-			k.Fatal("an earlier attempt may have taken effect")
-		}
-
 		k.add(1, "timeout first")
 		retryNow("timeout")
 		failed := k.run("charge", last)

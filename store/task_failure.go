@@ -16,8 +16,8 @@ type TaskFailure struct {
 	Class string `json:"class"`
 	// Error is the message of the last attempt, up to MaxMessage bytes. It is not masked, and can quote the payload.
 	Error string `json:"error"`
-	// MayHaveRun is false only if every attempt was rejected, by its handler or because its payload could not be
-	// decoded. After any other error, a timeout or a crash, the work may have taken effect.
+	// MayHaveRun is false only if the task's only run was rejected, by its handler or because its payload could not
+	// be decoded. After any other error, a snooze, a deferral, a timeout or a crash, the work may have taken effect.
 	MayHaveRun bool `json:"may_have_run"`
 }
 

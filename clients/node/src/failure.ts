@@ -13,7 +13,7 @@ export interface TaskFailure {
   errorClass: string;
   /** The message of the last attempt. It is not masked, and can quote the payload. */
   error: string;
-  /** False only if every attempt was rejected, by `Fail` or because the payload could not be decoded. */
+  /** False only if the task's only run was rejected, by `Fail` or because the payload could not be decoded. */
   mayHaveRun: boolean;
 }
 

@@ -32,7 +32,7 @@ func (r *recorder) enqueueFailures(t *state.Tx, all []*settlement) error {
 		}
 		failed, attempts := &s.row.Record, s.endedAttempts(r.attempts.worker)
 		failure, err := json.Marshal(store.TaskFailure{ID: failed.ID, Key: failed.AggregateID, Group: s.group, Batch: s.batch, Class: s.outcome.Class,
-			Error: state.Truncate(store.CleanText(cause.Display(s.outcome.Message)), store.MaxMessage), MayHaveRun: s.mayHaveRun(attempts)})
+			Error: state.Truncate(store.CleanText(cause.Display(s.outcome.Message)), store.MaxMessage), MayHaveRun: s.mayHaveRun()})
 		if err != nil {
 			return err
 		}
@@ -74,17 +74,12 @@ func (s *settlement) endedAttempts(worker string) (attempts []store.AttemptError
 	return append(attempts, store.AttemptError{Worker: worker, EndedAt: timeOf(s.attempt.now), Class: s.outcome.Class})
 }
 
-// mayHaveRun is false only if the row shows that every run was rejected. A deferral is in doubt, because it can be a proxy's 502.
-func (s *settlement) mayHaveRun(attempts []store.AttemptError) bool {
-	if !s.outcome.OnFailed.Rejected || s.deferred || !s.row.Record.ReplayedAt.IsZero() || len(attempts) > store.MaxAttemptErrors {
-		return true
-	}
-	for _, a := range attempts {
-		if a.Class != s.outcome.Class {
-			return true
-		}
-	}
-	return false
+// mayHaveRun is false only if the task's first run has ended with a rejection. Every other run leaves a trace in the
+// row: a failure, an interruption or a snooze in errors, and a deferral or hold in error. The class of an earlier
+// failure proves nothing, because an endpoint's exception and its rejection have the same one.
+func (s *settlement) mayHaveRun() bool {
+	ranEarlier := s.attempt.earlierErrors != "" || s.hadError || !s.row.Record.ReplayedAt.IsZero()
+	return ranEarlier || !s.outcome.OnFailed.Rejected
 }
 
 // remainingTimeout returns for how long the handler of an attempt that has timed out is assumed to continue. own

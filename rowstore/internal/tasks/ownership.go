@@ -46,6 +46,7 @@ type claim struct {
 
 	batchCanceled  bool // when it was claimed
 	lostConnection bool // see store.Task
+	hadError       bool // the row had an error when it was claimed
 	deferred       bool // the stored error is that of a deferral
 
 	// These are set for a table without claimed_by; see queueCurrent.

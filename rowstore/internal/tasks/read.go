@@ -53,6 +53,7 @@ func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
 		c.row.Record.AggregateID = r.failedKey.String
 	}
 	c.lostConnection = strings.HasPrefix(lastError, lostConnectionError)
+	c.hadError = lastError != ""
 	c.deferred = strings.HasPrefix(lastError, state.ClassDeferred+": ")
 	return c, err
 }

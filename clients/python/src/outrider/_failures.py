@@ -21,7 +21,7 @@ class TaskFailure:
     error: str
     """The message of the last attempt. It is not masked, and can quote the payload."""
     may_have_run: bool
-    """False only if every attempt was rejected, by Fail or because the payload could not be decoded."""
+    """False only if the task's only run was rejected, by Fail or because the payload could not be decoded."""
 
 
 def parse_failure(header: str) -> TaskFailure | None:

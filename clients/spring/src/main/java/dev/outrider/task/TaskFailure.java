@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param batch empty if there is none
  * @param errorClass the error class of the last attempt, such as "refused" or "timeout"
  * @param error the message of the last attempt; not masked, so it can contain personal data
- * @param mayHaveRun false only if every attempt was rejected, by {@link TaskOutcome#fail} or
+ * @param mayHaveRun false only if the task's only run was rejected, by {@link TaskOutcome#fail} or
  *     because the payload could not be decoded. Otherwise, the work may have taken effect.
  */
 public record TaskFailure(
