@@ -46,14 +46,30 @@ func redriveNote(e store.Entry) string {
 }
 
 // failureReasons names the task that a failure task reports, or the failure task of a FAILED task.
-func failureReasons(e store.Entry) []StateReason {
+func failureReasons(e store.Entry, settings settingsInUse) []StateReason {
+	hasHandler := func(p processSettings) bool { return p.OnFailed && p.Type == e.Type }
 	switch {
-	case e.Task != nil && e.Task.FailureOf != "":
+	case e.Task == nil:
+	case e.Task.FailureOf != "":
 		return []StateReason{{"failure_of", "It is the failure task of task " + e.Task.FailureOf + "."}}
 	case failureTaskOf(e) != store.FailureTask{}:
 		return []StateReason{{"failure_task", strings.TrimSpace("Failure task: " + newTaskDetails(e).FailureTaskText() + ". " + redriveNote(e))}}
+	case e.State == store.Failed && slices.ContainsFunc(settings.all, hasHandler):
+		return []StateReason{{"no_failure_task", "It has no failure task, so the failure handler of its type does not run for it. " +
+			"That happens if the worker that recorded the failure lacked the handler, as during a deployment."}}
 	}
 	return nil
+}
+
+// awaitsFailedHandler reports whether a failure task still has the delay with which it was enqueued.
+func awaitsFailedHandler(e store.Entry) bool {
+	return e.State == store.Scheduled && e.Task != nil && e.Task.FailureOf != "" && !hasRun(e)
+}
+
+func awaitedHandlerText(e store.Entry) string {
+	return "It is due " + dueText(e) + ", because the handler of the failed task has not answered, and may still be running. " +
+		"If it runs sooner, it can report a failure of work that then succeeds. " +
+		"Only if you know that this handler has ended, run: " + rowCommand("retry", e.Row)
 }
 
 // failureTaskOf returns the failure task of a FAILED task, or the zero value.

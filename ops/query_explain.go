@@ -114,7 +114,9 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 			return out, err
 		}
 	}
-	if e.State == store.Scheduled && x.queries.cfg.Tasks {
+	if awaitsFailedHandler(e) {
+		reason.Text = awaitedHandlerText(e)
+	} else if e.State == store.Scheduled && x.queries.cfg.Tasks {
 		reason.Text += " To run it now: " + rowCommand("retry", e.Row)
 	}
 	if e.Reason == store.ReasonNotMatched || e.State == store.Published && e.Task == nil {
@@ -135,7 +137,7 @@ func (x *explainer) explain(ctx context.Context, e store.Entry, lane int) (out E
 	case reason.Code != "queued" || len(out.Reasons) == 0 || hasRun(e):
 		out.Reasons = append(out.Reasons, reason)
 	}
-	out.Reasons = append(out.Reasons, failureReasons(e)...)
+	out.Reasons = append(out.Reasons, failureReasons(e, x.settings)...)
 	out.Next = cmp.Or(out.Next, stateCommand(reason.Code, &failing, x.queries.originRows(ctx, failing.Row)[failing.Row], out))
 	return out, nil
 }

@@ -92,6 +92,33 @@ func TestFailureTaskAfterOtherAttempts(t *testing.T) {
 	})
 }
 
+func TestFailureTaskWaitsForHandlersThatMayContinue(t *testing.T) {
+	abandoned := store.Outcome{State: store.Waiting, Interrupted: true, Class: "stopped", Unanswered: true}
+	interrupted := store.Outcome{State: store.Waiting, Interrupted: true, Class: "stopped"}
+	crashed := store.Outcome{State: store.Waiting, Attempts: 1, Class: "worker_died"}
+	onKeyedTasks(t, func(k keyedTasks) {
+		for name, c := range map[string]struct {
+			earlier       store.Outcome
+			remote, waits bool
+		}{
+			"abandoned request":      {abandoned, true, true},
+			"answered interruption":  {interrupted, true, false},
+			"crash of a worker":      {crashed, true, true},
+			"crash with its handler": {crashed, false, false},
+		} {
+			k.add(1, name)
+			x := k.run("charge", c.earlier)
+			k.redrive(1, store.Target{ID: x.ID, KeepAttempts: true})
+			last := withFailureHandler(declined, true)
+			last.OnFailed.Remote = c.remote
+			k.run("charge", last)
+			if waits := take(k.T, k.worker, "charge.failed") == nil; waits != c.waits {
+				k.Errorf("%s: the failure task waits: %t", name, waits)
+			}
+		}
+	})
+}
+
 func TestNoFailureTaskForCanceledOrReplacedTask(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
 		db := outrider.WithoutTransaction(k.db.DB)

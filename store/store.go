@@ -430,6 +430,8 @@ type Outcome struct {
 	// Interrupted, for a task, reports that a shutdown has ended the run. That uses no attempt,
 	// and the retry delay does not apply.
 	Interrupted bool
+	// Unanswered, for a task, reports that the run has ended without the answer of its handler, which may still be running.
+	Unanswered bool
 	// KeepSlot, if positive, reports that a handler of the task may still be running. If that run was
 	// interrupted, the task keeps its slot under TakeParams.GroupLimit and Concurrency: it stays claimed, and is soon
 	// claimed again. Once outcomes without Interrupted have done so for this long, it loses the slot.

@@ -26,6 +26,8 @@ type TaskFailure struct {
 type FailureRequest struct {
 	// Rejected reports that the last attempt has ended with a rejection, so that it had no effect.
 	Rejected bool
-	// Timeout is for how long the failure task waits after an attempt with the class timeout, whose handler can still be running.
+	// Timeout is for how long the failure task waits after an attempt whose handler can still be running; see Outcome.Unanswered.
 	Timeout time.Duration
+	// Remote reports that the handlers run in another process, so that they survive a crash of their worker.
+	Remote bool
 }

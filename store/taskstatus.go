@@ -18,6 +18,8 @@ type AttemptError struct {
 	Message string `json:"error"`
 	// Interrupted reports a run that ended with its worker's shutdown. It has not used the attempt.
 	Interrupted bool `json:"interrupted,omitempty"`
+	// Unanswered reports that the run has ended without the answer of its handler, which may have continued.
+	Unanswered bool `json:"unanswered,omitempty"`
 }
 
 // Verb is "failed" or "was interrupted".

@@ -126,7 +126,7 @@ func kindAfterStop(f *taskfail.Failure) taskfail.Kind {
 // failed applies the rules to a handler's error, which contains f.
 func (w *Worker) failed(ctx context.Context, j *job, err error, f *taskfail.Failure) store.Outcome {
 	rule := rules[f.Kind]
-	o := store.Outcome{State: store.Waiting, Attempts: j.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After}
+	o := store.Outcome{State: store.Waiting, Attempts: j.Attempts, Class: string(f.Class), Message: err.Error(), Due: f.After, Unanswered: f.Unanswered}
 	if rule.attempt == attemptLimited && holdsGroup(j.Task, f) {
 		o.GroupHold = min(max(f.After, minGroupHold), maxGroupHold)
 	}

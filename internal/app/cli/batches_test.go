@@ -155,4 +155,13 @@ workers: [{name: w, url: %q, http: {allow: [127.0.0.1/32]}, types: [{name: Charg
 		return strings.Contains(mustRun(t, "status", "--tasks", "--db", r.owner), "type Charge has on_failed in ")
 	})
 	wantFindings(t, "-relays-differ", "--tasks", "--db", r.owner)
+
+	r.exec(t, `insert into outbox_tasks (task_type, status) values ('Charge', 'FAILED'), ('Mail', 'FAILED')`)
+	r.exec(t, `insert into outbox_tasks (task_type, failure, unique_key, available_at) values ('Charge.failed', '{}', 'other', now() + '1h')`)
+	explain := func(row string) string { return mustRun(t, "explain", row, "--tasks", "--db", r.owner) }
+	wantTexts(t, explain("1"), "It has no failure task")
+	if out := explain("2"); strings.Contains(out, "failure task") {
+		t.Errorf("a type without a failure handler:\n%s", out)
+	}
+	wantTexts(t, explain("3"), "may still be running", "Only if you know that this handler has ended")
 }

@@ -70,6 +70,8 @@ type Failure struct {
 	Class sink.Class
 	After time.Duration // the shortest delay before the next attempt
 
+	// Unanswered reports that the call has ended without the answer of its handler, which may still be running.
+	Unanswered bool
 	// Timeout is how long a handler can continue without its worker. Default: the timeout of the task's type.
 	Timeout time.Duration
 	// Refusal is set for the kind Refused.
@@ -91,7 +93,7 @@ var errNoReason = errors.New("unspecified error")
 
 // OfResult converts the result of a task that a sink has not delivered.
 func OfResult(r sink.Result) *Failure {
-	f := &Failure{Kind: Retry, Err: r.Err, Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter}
+	f := &Failure{Kind: Retry, Err: r.Err, Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter, Unanswered: r.Status == sink.Unknown}
 	switch wait, stated := errors.AsType[WaitError](r.Err); {
 	case stated:
 		f.Kind = wait.Kind

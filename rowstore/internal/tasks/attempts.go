@@ -58,13 +58,13 @@ func (l attemptLog) queue(t *state.Tx, claims []*claim, found func(*claim, store
 }
 
 // addFailure adds the error of the attempt that has just ended.
-func (a storedAttempt) addFailure(change *state.Change, class, message string) error {
-	return a.add(change, a.now, store.AttemptError{Class: class, Message: message})
+func (a storedAttempt) addFailure(change *state.Change, outcome store.Outcome) error {
+	return a.add(change, a.now, store.AttemptError{Class: outcome.Class, Message: outcome.Message, Unanswered: outcome.Unanswered})
 }
 
 // addInterruption adds the run that the worker's shutdown has just ended.
-func (a storedAttempt) addInterruption(change *state.Change) error {
-	return a.add(change, a.now, store.AttemptError{Class: string(sink.ClassStopped), Interrupted: true,
+func (a storedAttempt) addInterruption(change *state.Change, outcome store.Outcome) error {
+	return a.add(change, a.now, store.AttemptError{Class: string(sink.ClassStopped), Interrupted: true, Unanswered: outcome.Unanswered,
 		Message: "the worker stopped before the handler had ended; this used no attempt"})
 }
 

@@ -71,7 +71,7 @@ func (s *settlement) endedAttempts(worker string) (attempts []store.AttemptError
 		_ = json.Unmarshal([]byte(line), &a)
 		attempts = append(attempts, a)
 	}
-	return append(attempts, store.AttemptError{Worker: worker, EndedAt: timeOf(s.attempt.now), Class: s.outcome.Class})
+	return append(attempts, store.AttemptError{Worker: worker, EndedAt: timeOf(s.attempt.now), Class: s.outcome.Class, Unanswered: s.outcome.Unanswered})
 }
 
 // mayHaveRun is false only if the task's first run has ended with a rejection. Every other run leaves a trace in the
@@ -82,16 +82,25 @@ func (s *settlement) mayHaveRun() bool {
 	return ranEarlier || !s.outcome.OnFailed.Rejected
 }
 
-// remainingTimeout returns for how long the handler of an attempt that has timed out is assumed to continue. own
+// remainingTimeout returns for how long the handlers of some attempts are assumed to continue. own
 // reports that this worker has started all such handlers.
 func (s *settlement) remainingTimeout(attempts []store.AttemptError, worker string) (remaining time.Duration, own bool) {
 	own = true
 	for _, a := range attempts {
-		if left := a.EndedAt.Add(s.outcome.OnFailed.Timeout).Sub(timeOf(s.attempt.now)); a.Class == string(sink.ClassTimeout) && left > 0 {
-			remaining, own = max(remaining, left), own && a.Worker == worker
+		left := a.EndedAt.Add(s.outcome.OnFailed.Timeout).Sub(timeOf(s.attempt.now))
+		if left > 0 && s.mayHaveContinued(a) {
+			remaining = max(remaining, left)
+			own = own && a.Worker == worker
 		}
 	}
 	return remaining, own
+}
+
+// mayHaveContinued reports whether a handler can have outlasted its attempt. Release 0.10.0 has recorded only the class
+// of a timeout, and a worker that crashes records nothing.
+func (s *settlement) mayHaveContinued(a store.AttemptError) bool {
+	class := sink.Class(a.Class)
+	return a.Unanswered || class == sink.ClassTimeout || class == sink.ClassWorkerDied && s.outcome.OnFailed.Remote
 }
 
 // AwaitsHandler reports whether the failure task of a task waits only for handlers that this worker has started.

@@ -130,11 +130,11 @@ func (r *recorder) changeOf(s *settlement) (change *state.Change, err error) {
 	}
 	switch {
 	case outcome.Interrupted:
-		err = s.attempt.addInterruption(change)
+		err = s.attempt.addInterruption(change, outcome)
 	case outcome.Snoozed:
 		err = s.attempt.addSnooze(change, outcome.Message, s.row.Record.WaitingSince())
 	case outcome.Attempts == s.row.Record.Attempts && outcome.Class != "": // a deferral is not an attempt
-		err = s.attempt.addFailure(change, outcome.Class, outcome.Message)
+		err = s.attempt.addFailure(change, outcome)
 	}
 	return change, err
 }

@@ -19,6 +19,7 @@ type claims struct {
 	gateway       *gatewayErrors
 	retryDelay    time.Duration
 	signalsCancel bool // the endpoint can be asked to stop a handler
+	remote        bool // see store.FailureRequest
 	schedules     *declarations
 	timeoutOf     func(*store.Task) time.Duration
 
@@ -69,7 +70,7 @@ func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error 
 		o.Due = c.retryDelay
 	}
 	if o.OnFailed != nil { // the scheduler's timeout includes a margin
-		o.OnFailed = &store.FailureRequest{Rejected: o.OnFailed.Rejected, Timeout: c.timeoutOf(t)}
+		o.OnFailed = &store.FailureRequest{Rejected: o.OnFailed.Rejected, Timeout: c.timeoutOf(t), Remote: c.remote}
 	}
 	return c.Tasks.End(ctx, t, o)
 }

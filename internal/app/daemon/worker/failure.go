@@ -18,7 +18,7 @@ const handlerEndPoll = 250 * time.Millisecond
 
 // ended implements task.Config.Ended.
 func (w *worker) ended(t *store.Task, o store.Outcome, took time.Duration) {
-	if embedded := w.ReportedTarget != ""; embedded && w.Cancel != nil && w.claims.AwaitsHandler(t) {
+	if w.isEmbedded() && w.Cancel != nil && w.claims.AwaitsHandler(t) {
 		w.pool.awaiting.Go(func() { w.awaitHandler(t) })
 	}
 	w.pool.ended(t, o, took)

@@ -3,6 +3,7 @@ package worker_test
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -30,7 +31,7 @@ func TestFailureTaskWaitsForTheHandler(t *testing.T) {
 			var failure store.TaskFailure
 			q.configure = func(c *worker.Config) {
 				if c.Endpoints[0].Types[0].Timeout = testkit.Patience; embedded { // only the request times out early
-					c.Endpoints[0].ReportedTarget = "the application"
+					c.Endpoints[0].Transport = http.DefaultTransport
 				}
 			}
 			running.Store(true)
@@ -62,6 +63,38 @@ func TestFailureTaskWaitsForTheHandler(t *testing.T) {
 			if failure.Key != "42" || failure.Batch != "up/é" || failure.Class != "timeout" || !failure.MayHaveRun {
 				t.Errorf("got %+v", failure)
 			}
+		})
+	}
+}
+
+func TestFailureTaskAfterALostConnection(t *testing.T) {
+	t.Parallel()
+	const delayed, due = `available_at > created_at + 600e6 and status = 'PENDING'`, `status = 'DONE'`
+	drop := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+	reject := func(w http.ResponseWriter) { w.WriteHeader(http.StatusUnprocessableEntity) }
+	for name, c := range map[string]struct {
+		embedded  bool
+		responses []func(http.ResponseWriter)
+		want      string
+	}{
+		"last attempt":    {false, []func(http.ResponseWriter){drop}, delayed},
+		"earlier attempt": {false, []func(http.ResponseWriter){drop, reject}, delayed},
+		"answered":        {false, []func(http.ResponseWriter){reject}, due},
+		"embedded":        {true, []func(http.ResponseWriter){drop}, due},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			q := newQueue(t, "A")
+			if c.embedded {
+				q.configure = func(c *worker.Config) { c.Endpoints[0].Transport = http.DefaultTransport }
+			}
+			var requests atomic.Int64
+			q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodPost && r.Header.Get("Outrider-Type") == "A" {
+					c.responses[requests.Add(1)-1](w)
+				}
+			}), fmt.Sprintf("retry_delay: 1s, types: [{name: A, max_attempts: %d, on_failed: true}]", len(c.responses)))
+			q.await(1, `task_type = 'A.failed' and `+c.want)
 		})
 	}
 }

@@ -41,6 +41,12 @@ type Endpoint struct {
 	DeclaredSchedules func(ctx context.Context, taskType string) ([]httpsink.Schedule, error)
 }
 
+// isEmbedded reports whether the handlers run in the parent of this process.
+func (e Endpoint) isEmbedded() bool { return e.Transport != nil }
+
+// isRemote reports whether the handlers run in an application that this worker reaches over the network.
+func (e Endpoint) isRemote() bool { return e.Handlers == nil && !e.isEmbedded() }
+
 // Table is a rowstore.Store, or a driver that embeds one.
 type Table interface {
 	store.TroubleLister

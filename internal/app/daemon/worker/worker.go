@@ -40,6 +40,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 	w.claims = &claims{Tasks: tasks, retryDelay: e.RetryDelay, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
 	w.claims.gateway = &gatewayErrors{concurrency: e.Concurrency, tasks: map[string]gatewayHistory{}}
 	w.claims.timeoutOf = w.timeoutOf
+	w.claims.remote = e.isRemote()
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
@@ -85,7 +86,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	}
 	r := w.checkRoute(ctx, t, w.sendDetectingCrashes(ctx, t))
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
-		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t)}
+		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t), Unanswered: w.mayContinue(r)}
 	}
 	w.claims.breaker.record(r)
 	switch {
@@ -101,15 +102,22 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 		return task.Result(ctx, r.Receipt)
 	}
 	f := taskfail.OfResult(w.attributeRejection(r))
+	f.Unanswered = w.mayContinue(r)
 	if r.Status == sink.Retry {
 		f.Kind = taskfail.ErrorResponse
 	}
 	return f
 }
 
+// mayContinue reports whether the handler of a request can still be running. A connection can be lost at any proxy,
+// whereas the channel of embedded mode ends only with the application.
+func (w *worker) mayContinue(r sink.Result) bool {
+	return r.Status == sink.Unknown && (r.Class == sink.ClassTimeout || w.isRemote())
+}
+
 // attributeRejection marks a 422 response in embedded mode, so that reports do not mention an endpoint that the user has never seen.
 func (w *worker) attributeRejection(r sink.Result) sink.Result {
-	if w.ReportedTarget != "" && taskfail.ResponseOf(r.Err).Status == http.StatusUnprocessableEntity {
+	if w.isEmbedded() && taskfail.ResponseOf(r.Err).Status == http.StatusUnprocessableEntity {
 		status, body, _ := strings.Cut(r.Err.Error(), ": ")
 		r.Err = errors.New(strings.TrimSuffix(status+": "+cause.HandlerRejected+": "+body, ": "))
 	}
