@@ -119,6 +119,41 @@ func TestFailureTaskWaitsForHandlersThatMayContinue(t *testing.T) {
 	})
 }
 
+func TestFailureTaskLearnsOfLaterChanges(t *testing.T) {
+	onKeyedTasks(t, func(k keyedTasks) {
+		db := outrider.WithoutTransaction(k.db.DB)
+		check := func(changed bool, err error) {
+			if !changed || err != nil {
+				k.Fatalf("changed %t: %v", changed, err)
+			}
+		}
+		replace := func(x *store.Task) {
+			check(k.outbox.ReplaceTask(k.Context(), db, outrider.Task{Type: "charge", Unique: x.AggregateID, Delay: time.Hour}))
+		}
+		for key, c := range map[string]struct {
+			once                 bool
+			change               func(*store.Task)
+			superseded, canceled bool
+		}{
+			"unchanged":      {change: func(*store.Task) {}},
+			"unchanged once": {once: true, change: func(*store.Task) {}},
+			"paid again": {superseded: true, change: func(x *store.Task) {
+				k.add(1, x.AggregateID)
+				k.run("charge", charged)
+			}},
+			"replaced once": {once: true, superseded: true, change: replace},
+			"canceled":      {canceled: true, change: func(x *store.Task) { check(k.outbox.CancelTask(k.Context(), db, "charge", x.AggregateID)) }},
+			"stopped once":  {once: true, canceled: true, change: func(x *store.Task) { check(k.outbox.StopTask(k.Context(), db, x.ID)) }},
+		} {
+			add(k, k.outbox, k.db, 1, outrider.Task{Type: "charge", Unique: key, Once: c.once})
+			c.change(k.run("charge", withFailureHandler(declined, true)))
+			if f := k.run("charge.failed", charged).Failure; f.Superseded != c.superseded || f.Canceled != c.canceled {
+				k.Errorf("%s: got %+v", key, f)
+			}
+		}
+	})
+}
+
 func TestNoFailureTaskForCanceledOrReplacedTask(t *testing.T) {
 	onKeyedTasks(t, func(k keyedTasks) {
 		db := outrider.WithoutTransaction(k.db.DB)

@@ -19,6 +19,10 @@ type TaskFailure struct {
 	// MayHaveRun is false only if the task's only run was rejected, by its handler or because its payload could not
 	// be decoded. After any other error, a snooze, a deferral, a timeout or a crash, the work may have taken effect.
 	MayHaveRun bool `json:"may_have_run"`
+	// Superseded reports that a newer task has taken the unique key since the failure, and Canceled that the failed
+	// task has been canceled or discarded. A worker reads both when it claims the failure task; the column has neither.
+	Superseded bool `json:"superseded,omitempty"`
+	Canceled   bool `json:"canceled,omitempty"`
 }
 
 // FailureRequest asks Tasks.End to enqueue a failure task in the transaction that makes a task FAILED. It enqueues none if

@@ -15,6 +15,10 @@ export interface TaskFailure {
   error: string;
   /** False only if the task's only run was rejected, by `Fail` or because the payload could not be decoded. */
   mayHaveRun: boolean;
+  /** A newer task has taken the unique key since the failure. */
+  superseded: boolean;
+  /** The failed task has since been canceled or discarded. */
+  canceled: boolean;
 }
 
 /** Returns the content of the header `Outrider-Failure`, or undefined if it is not valid. */
@@ -30,10 +34,12 @@ export function parseFailure(header: string): TaskFailure | undefined {
   const { id, key = "", group = "", batch = "", class: errorClass, error, may_have_run: mayHaveRun } = fields;
   if (typeof id !== "string" || !id || typeof errorClass !== "string" || typeof error !== "string" || typeof mayHaveRun !== "boolean") return undefined;
   if (typeof key !== "string" || typeof group !== "string" || typeof batch !== "string") return undefined;
-  return { id, uniqueKey: key || undefined, group: group || undefined, batch: batch || undefined, errorClass, error, mayHaveRun };
+  const superseded = fields["superseded"] === true;
+  const canceled = fields["canceled"] === true;
+  return { id, uniqueKey: key || undefined, group: group || undefined, batch: batch || undefined, errorClass, error, mayHaveRun, superseded, canceled };
 }
 
 /** The inverse of `parseFailure`. */
-export function formatFailure({ id, uniqueKey, group, batch, errorClass, error, mayHaveRun }: TaskFailure): string {
-  return Buffer.from(JSON.stringify({ id, key: uniqueKey, group, batch, class: errorClass, error, may_have_run: mayHaveRun })).toString("base64");
+export function formatFailure({ id, uniqueKey, group, batch, errorClass, error, mayHaveRun, superseded, canceled }: TaskFailure): string {
+  return Buffer.from(JSON.stringify({ id, key: uniqueKey, group, batch, class: errorClass, error, may_have_run: mayHaveRun, superseded, canceled })).toString("base64");
 }

@@ -16,13 +16,13 @@ test("a failure handler gets the payload and the failure, and a member gets its 
       ({ batch, payload }) => `${batch} ${payload.at.slice(0, 4)}`,
       ({ payload, failure, batch, uniqueKey, type }) => {
         assert.deepEqual([payload?.at.slice(0, 4), batch, uniqueKey, type], ["1970", undefined, task.id, "Charge.failed"]);
-        assert.deepEqual(failure, { id: task.id, uniqueKey: "k", group: "g", batch: "김 %41", errorClass: "refused", error: "거절", mayHaveRun: false });
+        assert.deepEqual(failure, { id: task.id, uniqueKey: "k", group: "g", batch: "김 %41", errorClass: "refused", error: "거절", mayHaveRun: false, superseded: false, canceled: true });
         return new Fail("no address");
       },
     ),
   };
   assert.deepEqual(await runTask(handlers, task), { outcome: "complete", result: "김 %41 1970" });
-  assert.deepEqual(await runTask(handlers, failureTask(task, { error: "거절", mayHaveRun: false })), { outcome: "fail", message: "no address" });
+  assert.deepEqual(await runTask(handlers, failureTask(task, { error: "거절", mayHaveRun: false, canceled: true })), { outcome: "fail", message: "no address" });
 });
 
 test("a failure handler gets no payload if it cannot be decoded", async () => {

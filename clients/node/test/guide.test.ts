@@ -112,10 +112,15 @@ test("the guide's failure handler reports a failure only if nothing was charged"
   const handlers: TaskHandlers<{ Charge: { order: number } }> = {
     Charge: withFailureHandler(
       ({ id, payload }) => charge(payload.order, id),
-      ({ payload, failure }) => payload && setStatus(payload.order, failure.mayHaveRun ? "in review" : "payment failed"),
+      ({ payload, failure }) => {
+        if (!payload || failure.superseded || failure.canceled) return;
+        return setStatus(payload.order, failure.mayHaveRun ? "in review" : "payment failed");
+      },
     ),
   };
-  for (const mayHaveRun of [true, false]) await runTask(handlers, failureTask({ type: "Charge", payload: { order: 7 } }, { mayHaveRun }));
+  for (const details of [{ mayHaveRun: true }, { mayHaveRun: false }, { superseded: true }, { canceled: true }]) {
+    await runTask(handlers, failureTask({ type: "Charge", payload: { order: 7 } }, details));
+  }
   assert.deepEqual(statuses, ["7 in review", "7 payment failed"]);
 });
 

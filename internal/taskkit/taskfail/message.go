@@ -11,7 +11,7 @@ import (
 func MessageOf(t *store.Task, to string) sink.Message {
 	m := sink.Message{Record: t.Record, To: to, Redelivery: t.Again || t.Attempts > 1, MaxAttempts: t.MaxAttempts, Batch: t.Batch}
 	if t.Failure != nil {
-		m.Failure, _ = json.Marshal(t.Failure) //nolint:errchkjson // it has only strings and a boolean
+		m.Failure, _ = json.Marshal(t.Failure) //nolint:errchkjson // it has only strings and booleans
 	}
 	return m
 }

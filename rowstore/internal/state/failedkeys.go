@@ -39,12 +39,22 @@ func sameKey(f string) string {
 
 // held returns the condition that another task holds the key which a row has freed.
 func (k *FailedKeys) held() string {
-	f := k.m.Quoted
-	holds := `n.unique_key = ` + f + `.failed_key and (n.unique_kept or n.status in ('PENDING', 'RUNNING', 'FAILED'))`
+	return k.holderExists(k.m.Quoted+`.task_type`, k.m.Quoted+`.failed_key`)
+}
+
+// holderExists returns the condition that a task holds a key. Its arguments are SQL expressions.
+func (k *FailedKeys) holderExists(taskType, key string) string {
+	holds := `n.unique_key = ` + key + ` and (n.unique_kept or n.status in ('PENDING', 'RUNNING', 'FAILED'))`
 	if k.m.Kind() == outrider.MySQL {
-		holds = `n.unique_now = concat(` + f + `.failed_key, '.')`
+		holds = `n.unique_now = concat(` + key + `, '.')`
 	}
-	return `exists (select 1 from ` + f + ` n where n.task_type = ` + f + `.task_type and ` + holds + `)`
+	return `exists (select 1 from ` + k.m.Quoted + ` n where n.task_type = ` + taskType + ` and ` + holds + `)`
+}
+
+// IsHeld reports whether a task holds a unique key. It is valid only for outbox_tasks.
+func (k *FailedKeys) IsHeld(t *Tx, taskType, key string) (held bool, err error) {
+	err = t.Row([]any{&held}, `select `+k.holderExists(`?`, `?`), taskType, key)
+	return held, err
 }
 
 // SupersededSQL returns the condition for a failed task that is superseded. It is valid only for outbox_tasks.

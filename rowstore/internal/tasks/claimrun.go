@@ -178,6 +178,9 @@ func (r *claimRun) write(starts []int64) error {
 	if err := r.limits.reserve(r.t, r.claims, starts); err != nil {
 		return err
 	}
+	if err := readFailedTasks(r.t.Tx, r.o, r.claims); err != nil {
+		return err
+	}
 	if r.found.expired {
 		if err := r.recovery.resume(r.t.Tx, r.claims[0], r.found.stored); err != nil {
 			return err

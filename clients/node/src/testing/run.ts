@@ -40,10 +40,10 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
 }
 
 /** Returns the task that a worker enqueues when `task` fails. Pass it to `runTask` to call the failure handler. By default, the work may have run. */
-export function failureTask<Tasks = AnyTasks>(task: NewTask<Tasks> | StoredTask, details: Partial<Pick<TaskFailure, "error" | "errorClass" | "mayHaveRun">> = {}): StoredTask {
+export function failureTask<Tasks = AnyTasks>(task: NewTask<Tasks> | StoredTask, details: Partial<Pick<TaskFailure, "error" | "errorClass" | "mayHaveRun" | "superseded" | "canceled">> = {}): StoredTask {
   const { batch, ...failed } = toStored(task);
   delete failed.memberKey;
-  const failure = { id: failed.id, uniqueKey: failed.uniqueKey, group: failed.group, batch, errorClass: "refused", error: "", mayHaveRun: true, ...details };
+  const failure = { id: failed.id, uniqueKey: failed.uniqueKey, group: failed.group, batch, errorClass: "refused", error: "", mayHaveRun: true, superseded: false, canceled: false, ...details };
   return { ...failed, id: newId(), type: failed.type + FAILURE_SUFFIX, uniqueKey: failed.id, once: false, availableAt: undefined, failure };
 }
 

@@ -22,6 +22,10 @@ class TaskFailure:
     """The message of the last attempt. It is not masked, and can quote the payload."""
     may_have_run: bool
     """False only if the task's only run was rejected, by Fail or because the payload could not be decoded."""
+    superseded: bool = False
+    """A newer task has taken the unique key since the failure."""
+    canceled: bool = False
+    """The failed task has since been canceled or discarded."""
 
 
 def parse_failure(header: str) -> TaskFailure | None:
@@ -42,5 +46,7 @@ def parse_failure(header: str) -> TaskFailure | None:
                     error_class=error_class,
                     error=error,
                     may_have_run=may_have_run,
+                    superseded=fields.get("superseded") is True,
+                    canceled=fields.get("canceled") is True,
                 )
     return None

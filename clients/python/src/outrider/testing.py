@@ -418,7 +418,13 @@ def _enqueued(task: Task | EnqueuedTask) -> EnqueuedTask:
 
 
 def failure_task(
-    task: Task | EnqueuedTask, error: str = "", *, error_class: str = "refused", may_have_run: bool = True
+    task: Task | EnqueuedTask,
+    error: str = "",
+    *,
+    error_class: str = "refused",
+    may_have_run: bool = True,
+    superseded: bool = False,
+    canceled: bool = False,
 ) -> EnqueuedTask:
     """Return the task that a worker enqueues when task fails. Pass it to run_task to call the failure handler."""
     failed = _enqueued(task)
@@ -430,6 +436,8 @@ def failure_task(
         error_class=error_class,
         error=error,
         may_have_run=may_have_run,
+        superseded=superseded,
+        canceled=canceled,
     )
     unbatched = replace(failed, once=False, available_at=None, batch=None, member_key=None)
     return replace(unbatched, id=new_id(), type=failed.type + SUFFIX, unique_key=failure.id, failure=failure)

@@ -17,12 +17,21 @@ import org.jspecify.annotations.Nullable;
  * @param error the message of the last attempt; not masked, so it can contain personal data
  * @param mayHaveRun false only if the task's only run was rejected, by {@link TaskOutcome#fail} or
  *     because the payload could not be decoded. Otherwise, the work may have taken effect.
+ * @param superseded whether a newer task has taken the unique key since the failure
+ * @param canceled whether the failed task has since been canceled or discarded
  */
 public record TaskFailure(
     String id, String key, String group, String batch, String errorClass, String error,
-    boolean mayHaveRun) {
+    boolean mayHaveRun, boolean superseded, boolean canceled) {
   static final String HEADER = "Outrider-Failure";
   static final String TYPE_SUFFIX = ".failed";
+
+  /** Describes a task that is neither superseded nor canceled, as for a test. */
+  public TaskFailure(
+      String id, String key, String group, String batch, String errorClass, String error,
+      boolean mayHaveRun) {
+    this(id, key, group, batch, errorClass, error, mayHaveRun, false, false);
+  }
 
   /** Returns null if the header is missing or invalid. */
   static @Nullable TaskFailure of(TaskContext task) {
@@ -39,13 +48,15 @@ public record TaskFailure(
         && json.get("class") instanceof String errorClass
         && json.get("error") instanceof String error
         && json.get("may_have_run") instanceof Boolean mayHaveRun
-        ? new TaskFailure(id, key, group, batch, errorClass, error, mayHaveRun)
+        ? new TaskFailure(id, key, group, batch, errorClass, error, mayHaveRun,
+            Boolean.TRUE.equals(json.get("superseded")), Boolean.TRUE.equals(json.get("canceled")))
         : null;
   }
 
   String header() {
     String json = Json.of(Map.of("id", id, "key", key, "group", group, "batch", batch,
-        "class", errorClass, "error", error, "may_have_run", mayHaveRun));
+        "class", errorClass, "error", error, "may_have_run", mayHaveRun,
+        "superseded", superseded, "canceled", canceled));
     return Base64.getEncoder().encodeToString(json.getBytes(StandardCharsets.UTF_8));
   }
 }

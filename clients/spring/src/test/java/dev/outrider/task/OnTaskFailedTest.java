@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 
 class OnTaskFailedTest {
-  private static final TaskFailure FAILURE = new TaskFailure("1", "42", "김", "", "timeout", "a \"b\"\n\\ $1 🎉", true);
+  private static final TaskFailure FAILURE = new TaskFailure("1", "42", "김", "", "timeout", "a \"b\"\n\\ $1 🎉", true, true, false);
 
   private final Shop shop = new Shop();
   private final TaskHandlers handlers = handlers(shop);
@@ -102,7 +102,8 @@ class OnTaskFailedTest {
     assertThat(statusFor(Map.of("outrider-failure", vector.get("header").asText()))).isEqualTo(want.isNull() ? 422 : 204);
     assertThat(shop.received.stream().skip(1)).isEqualTo(want.isNull() ? List.of() : List.of(new TaskFailure(
         want.get("id").asText(), want.path("key").asText(), want.path("group").asText(), want.path("batch").asText(),
-        want.get("class").asText(), want.get("error").asText(), want.get("may_have_run").asBoolean())));
+        want.get("class").asText(), want.get("error").asText(), want.get("may_have_run").asBoolean(),
+        want.get("superseded").asBoolean(), want.get("canceled").asBoolean())));
   }
 
   @Test
