@@ -179,7 +179,7 @@ func (l *lease) check(p store.CommitParams) error {
 		for _, x := range l.claims {
 			busy := left[x] > 0 || starting[x]
 			switch {
-			case x == c:
+			case x == c, x.Exclusive && x.settled:
 			case busy && (c.Exclusive || x.Exclusive):
 				return misuse("cannot start a claim concurrently with an exclusive claim")
 			case c.Kind == store.Fresh && x.Kind == store.Fresh && !x.started && !starting[x] &&

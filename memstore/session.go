@@ -162,10 +162,10 @@ func (l *lease) split(s *Store, lanes store.LaneSet) *lease {
 // kills its process is found in few steps, and counted when it was alone.
 func (l *lease) giveUp(death bool) {
 	var hand []*cell
-	alone := false
+	var suspect *cell
 	for _, c := range slices.Clone(l.claims) {
-		if c.started {
-			alone = c.Alone
+		if c.started && c.Alone && !c.settled {
+			suspect = c.cells[0]
 		}
 		for _, x := range c.cells {
 			if x.claim == c && c.started {
@@ -180,7 +180,7 @@ func (l *lease) giveUp(death bool) {
 		x.dest.again[x] = struct{}{}
 		switch {
 		case !death:
-		case alone && len(hand) == 1:
+		case x == suspect:
 			x.starts++
 			x.piece = 1
 		default:

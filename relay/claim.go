@@ -77,6 +77,7 @@ type activeClaim struct {
 	postponed int           // records that wait in the store because they have failed
 	progress  claimProgress
 
+	released     bool // its isolation has ended before its calls; see worker.endIsolation
 	stalled      bool // nothing of it could be sent; see claimQueue.retryStalled
 	keys         int  // see keyCount
 	fetchedAt    time.Duration
@@ -103,6 +104,7 @@ func (cl *activeClaim) load(c *store.Claim, seq int64, s share) {
 // reset empties it and keeps its buffers.
 func (cl *activeClaim) reset() {
 	cl.postponed, cl.keys, cl.needsRenewal = 0, 0, 0
+	cl.released = false
 	clear(cl.cost)
 	clear(cl.waitingSince[:])
 	clear(cl.redelivery)
@@ -117,7 +119,9 @@ func (cl *activeClaim) record(i int) *outrider.Record { return &cl.claim.Records
 func (cl *activeClaim) position(i int) position { return position{cl.seq, i} }
 
 // exclusive reports whether the lease may have no other started claim.
-func (cl *activeClaim) exclusive() bool { return cl.claim.Exclusive || cl.claim.Alone }
+func (cl *activeClaim) exclusive() bool {
+	return (cl.claim.Exclusive || cl.claim.Alone) && !cl.released
+}
 
 // settleable reports whether the first settlement can be committed.
 func (cl *activeClaim) settleable() bool { return cl.stage == stageStarted && cl.unresolved == 0 }

@@ -161,7 +161,7 @@ func (q *claimQueue) canAdvance(c *commit) bool {
 // started, and with those that start in the same commit.
 func (q *claimQueue) compatible(cl *activeClaim, starting []*activeClaim) bool {
 	for _, other := range q.all() {
-		active := other.stage != stageFetched || slices.Contains(starting, other)
+		active := other.stage != stageFetched && !other.released || slices.Contains(starting, other)
 		if other != cl && active && (cl.exclusive() || other.exclusive()) {
 			return false
 		}

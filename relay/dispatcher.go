@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/sink"
 )
 
@@ -18,9 +17,9 @@ const (
 	// initialKeyRun is the first value of dispatcher.keyRun. It is small, because a long run
 	// delays other keys at a slow destination, and it doubles with each fast call.
 	initialKeyRun = 4
-	// recoveryTimeout limits the calls of a crash-recovery batch, which block all others.
+	// isolationTime is how long the calls of a crash-recovery batch keep others from starting.
 	// A message that crashes the process does so quickly.
-	recoveryTimeout = 5 * time.Second
+	isolationTime = 5 * time.Second
 )
 
 // dispatcher owns the sink calls of one worker. It limits their concurrency, runs each in a
@@ -135,6 +134,15 @@ func (d *dispatcher) recall(cl *activeClaim) {
 	}
 }
 
+// leaveGate releases the gate for the calls of a claim, which continue.
+func (d *dispatcher) leaveGate(cl *activeClaim) {
+	for _, c := range d.open {
+		if c.claim == cl {
+			d.relay.cfg.Gate.leave(&c.pass)
+		}
+	}
+}
+
 // keysInFlight yields the key of each outstanding message, including those of settled claims.
 func (d *dispatcher) keysInFlight(yield func(string) bool) {
 	for _, c := range d.open {
@@ -196,10 +204,6 @@ func (d *dispatcher) recycle(c *call) {
 // start publishes a call in a new goroutine.
 func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	r, dest := d.relay, d.dest
-	timeout := dest.PublishTimeout
-	if c.claim.claim.Exclusive {
-		timeout = min(timeout, ctxtime.Limit(recoveryTimeout))
-	}
 	msgs, h := c.msgs, c.open(d.knownFailures)
 	c.began, c.deliveredBefore = now, dest.availability.delivered()
 	if cl := c.claim; !cl.sent {
@@ -209,7 +213,7 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 	d.open = append(d.open, c)
 	d.share.startedAt[c.kind] = now
 	dest.publishing.Add(1)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, dest.PublishTimeout)
 	// Few calls last that long, so the goroutine that follows the renewals starts late.
 	expiry := time.AfterFunc(r.renewer.untilExpiry(), func() { r.renewer.cancelAtExpiry(ctx, cancel) })
 	maySend := func() bool { return !c.recalled.Load() && r.renewer.valid() }
@@ -234,7 +238,7 @@ func (d *dispatcher) start(ctx context.Context, c *call, now time.Duration) {
 // because only a crash with that claim open counts toward Config.MaxStarts in every store.
 func (d *dispatcher) slowAt(c *call) time.Duration {
 	if c.claim.claim.Alone {
-		return c.began + max(d.dest.SlowAfter, recoveryTimeout)
+		return c.began + isolationTime
 	}
 	return c.began + d.dest.SlowAfter
 }

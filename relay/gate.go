@@ -4,8 +4,8 @@ import "sync"
 
 // Gate lets the relays of one process send concurrently, or one of them in isolation.
 // See Config.Gate. A sink call holds it in shared mode. The claim of a suspected poison
-// message holds it exclusively, from before its start is committed until it is settled
-// or its lease expires, so that a crash in between can have no other cause.
+// message holds it exclusively, from before its start is committed until its first settlement
+// or the expiry of its lease, so that a crash in between can have no other cause.
 type Gate struct {
 	mu        sync.Mutex
 	shared    int // holders in shared mode

@@ -70,6 +70,8 @@ func (p *slowPolicy) detachSlow(cl *activeClaim, now time.Duration) (recheckAt t
 	case c == nil:
 	case now < p.calls.slowAt(c):
 		return p.calls.slowAt(c)
+	case cl.claim.Alone: // all relays of the process wait for it
+		p.detach(cl, now)
 	case !p.few(c, cl.unresolved-cl.unsent, len(cl.state), now) || p.hasSendableRecord(cl):
 		return now + p.dest.SlowAfter/4
 	default:

@@ -127,6 +127,7 @@ func (w *worker) step() {
 	w.interruptAdvance()
 	w.abandonIfStopping()
 	w.releaseIfPaused()
+	w.endIsolation()
 	w.yieldGate()
 
 	w.dispatch()

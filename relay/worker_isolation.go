@@ -55,6 +55,24 @@ func (w *worker) yieldGate() {
 	}
 }
 
+// endIsolation lets other claims start beside a crash-recovery batch whose calls have outlasted isolationTime.
+// Those calls continue until their own timeout, because a healthy receiver can be that slow. The batch must have
+// had its first settlement, after which a crash no longer counts against its records.
+func (w *worker) endIsolation() {
+	for _, cl := range w.claims.detached {
+		if !cl.exclusive() {
+			continue
+		}
+		if at := cl.firstSent + isolationTime; w.relay.now() < at {
+			w.alarm.set(at)
+			continue
+		}
+		cl.released = true
+		w.relay.cfg.Gate.leave(&cl.pass)
+		w.calls.leaveGate(cl)
+	}
+}
+
 // leaveGateQueue withdraws the requests of suspects while no claim can be started.
 func (w *worker) leaveGateQueue() {
 	for _, cl := range w.claims.all() {

@@ -285,12 +285,12 @@ type Claim struct {
 	Kind    Kind
 	Records []outrider.Record // in the order to be sent
 
-	// Exclusive: no other claim of the lease may be in hand beside it. Set
-	// while events that were in hand when a process died are sent again.
+	// Exclusive is set while events that were in flight at a crash are sent again. Until its first
+	// settlement, the lease has nothing else in flight, except for the slow records of such claims.
 	Exclusive bool
 
-	// Alone: nothing else at all may be in hand in this process beside it, so
-	// that a further death counts against its one record.
+	// Alone extends Exclusive to the whole process. A crash before its first settlement
+	// counts against its one record, and against no other.
 	Alone bool
 
 	// Redelivery: records may have been delivered before.

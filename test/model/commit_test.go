@@ -136,7 +136,7 @@ func (c *commit) endAside(w *work) {
 func (w *work) mayStart(c *commit) bool {
 	for _, h := range w.h.r.holdings {
 		for _, x := range h.inHand() {
-			if x == w || h.over {
+			if x == w || h.over || x.claim.Exclusive && slices.Contains(h.aside, x) {
 				continue
 			}
 			in := x.started && !(slices.Contains(c.first, x) && !slices.Contains(x.state, set)) || slices.Contains(c.start, x)

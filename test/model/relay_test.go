@@ -122,7 +122,7 @@ func (h *holding) inHand() []*work { return slices.Concat(h.fresh, h.due, h.asid
 func (h *holding) loseToDeath() {
 	h.taken = true
 	for _, w := range h.inHand() {
-		if (w.started || h.lost != nil && slices.Contains(h.lost.start, w)) && w.claim.Alone {
+		if (w.started || h.lost != nil && slices.Contains(h.lost.start, w)) && w.claim.Alone && !slices.Contains(h.aside, w) {
 			h.view().died(w.claim.Records[0].ID)
 		}
 	}

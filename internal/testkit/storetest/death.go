@@ -18,6 +18,7 @@ var deathTests = []test{
 	{"NotStarted", testDeathNotStarted},
 	{"Settled", testDeathSettled},
 	{"SlowInHand", testDeathSlow},
+	{"BesideSlowSuspect", testDeathBesideSlowSuspect},
 	{"LateBehindPieces", testLateBehindPieces},
 	{"DueInHand", testDeathDue},
 	{"AloneThenReleased", testAloneReleased},
@@ -354,6 +355,29 @@ func testDeathSlow(b *bench) {
 	wantIDs(b.t, "slow at the death", c.Records, e[0])
 	m.finish(c)
 	wantIDs(b.t, "behind it", m.drain(2, nil), e[2], e[4])
+	m.idle()
+}
+
+// A suspect whose isolation has ended can still be in flight beside the next one. A crash counts only against the latter.
+func testDeathBesideSlowSuspect(b *bench) {
+	m := b.mortalOwner()
+	b.put(events("a", "b")...)
+	m.hand()
+	m.die()
+	m = b.heir()
+	slow := m.piece(1)
+	m.settle(slow, inHand)
+	next := m.piece(1)
+	want := map[string]int{slow.Records[0].ID: 0, next.Records[0].ID: 1}
+	m.die()
+	m = b.heir()
+	for range want {
+		c := m.piece(1)
+		if r := c.Records[0]; r.Starts != want[r.ID] {
+			b.t.Errorf("the event of key %s has %d starts, want %d", r.Key, r.Starts, want[r.ID])
+		}
+		m.finish(c)
+	}
 	m.idle()
 }
 

@@ -55,7 +55,7 @@ func (s *Service) recoverRows(t *state.Tx, lease int64, lanes store.LaneSet, cra
 			x.SetBlocking(o.Spec, false)
 			if crashed {
 				x.RecoveryBatch = storekit.RecoveryBatchSize(len(sent))
-				if claims.Alone {
+				if claims.Alone && started[r.Key] {
 					x.Starts++
 				}
 			}
