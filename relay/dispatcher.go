@@ -107,6 +107,16 @@ func (d *dispatcher) unansweredFor(now time.Duration) time.Duration {
 	return 0
 }
 
+// silentSince returns the earliest time since which an unfinished call has delivered nothing, or now if there is none.
+func (d *dispatcher) silentSince(now time.Duration) time.Duration {
+	for _, c := range d.open {
+		if c.unreported.Load() > 0 {
+			now = min(now, max(c.began, time.Duration(c.latestAt.Load())))
+		}
+	}
+	return now
+}
+
 // outstanding counts the messages whose results have not been collected.
 func (d *dispatcher) outstanding() (n int) {
 	for _, c := range d.open {

@@ -280,8 +280,17 @@ func (m *membership) acquire(ctx context.Context, h *leaseBalance, lanes int) {
 	}
 }
 
-// shrink begins to release lanes of the largest lease. It waits until that has no slow
-// message, for at most PublishTimeout.
+// awaitsSlowMessage reports whether the split of a lease should wait, because a drain could stop its other keys for long.
+//
+// Every call of a busy, slow receiver counts as slow, although each message ends soon. The accepted pause therefore
+// grows with the time for which another relay has waited for its share: a call can have been silent for half of that.
+func (m *membership) awaitsSlowMessage(h *leaseBalance, x *heldLease) bool {
+	now := m.relay.now()
+	silence := now - time.Duration(x.w.status.silentSince.Load())
+	return x.w.status.slow.Load() && silence > (now-h.surplusAt)/2
+}
+
+// shrink begins to release lanes of the largest lease. It waits for slow messages for at most PublishTimeout.
 func (m *membership) shrink(h *leaseBalance, held []*heldLease, surplus int) {
 	now := m.relay.now()
 	if h.surplusAt == 0 {
@@ -292,7 +301,7 @@ func (m *membership) shrink(h *leaseBalance, held []*heldLease, surplus int) {
 	}
 	x := held[0]
 	urgent := now-h.surplusAt >= h.d.PublishTimeout
-	if x.w.status.slow.Load() && !urgent {
+	if m.awaitsSlowMessage(h, x) && !urgent {
 		return
 	}
 	m.begin(h, &leaseChange{of: []*heldLease{x}, keep: x.lease.Lanes.First(max(0, x.lease.Lanes.Len()-surplus)), urgent: urgent})
@@ -346,6 +355,9 @@ func (m *membership) proceed(ctx context.Context, h *leaseBalance) {
 		slow = slow || x.w.status.slow.Load()
 	}
 	m.mu.Unlock()
+	if len(op.of) == 1 {
+		slow = m.awaitsSlowMessage(h, op.of[0])
+	}
 	giveUp := gone || !ready && slow && !op.urgent
 	if !giveUp && !ready {
 		return

@@ -57,6 +57,7 @@ type workerStatus struct {
 	backlog    atomic.Bool // its latest Fresh claim left more events in the store
 	atLimit    atomic.Bool // its latest Fresh claim had reached Config.MaxExceptions
 
+	silentSince  atomic.Int64 // dispatcher.silentSince
 	rivalEventAt atomic.Int64 // when it first left an event to a rival, by Relay.now; 0: never
 	needsRenewal atomic.Int64 // the highest activeClaim.needsRenewal
 }
@@ -179,6 +180,7 @@ func (w *worker) reportStatus() {
 	if w.status.idle.Swap(idle) != idle && idle && w.status.reportIdle.Load() {
 		w.manager.waker.signal()
 	}
+	w.status.silentSince.Store(int64(w.calls.silentSince(w.relay.now())))
 	w.status.slow.Store(w.claims.detachedRecords() > 0 || w.calls.hasBackgroundCall())
 	if empty && w.drain.awaited() && !w.reconcile() {
 		postReport(w.manager, &w.manager.drained, drainReport{w, w.drain.complete()})
