@@ -87,6 +87,22 @@ test("the handlers of a dead child are aborted, and hold their task and key unti
   assert.deepEqual(dead.replies, []);
 });
 
+test("a call that is abandoned while the loop is blocked does not start", async () => {
+  const started: string[] = [];
+  const record = ({ id }: Delivery) => void started.push(id);
+  const Block = () => {
+    setImmediate(() => {
+      child.channel.push(Buffer.from('abandon {"call":4}\nabandon {"call":5}\n'));
+    });
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+  };
+  const child = connect(application({ T: record, Block }, { view: { allTypes: record } }));
+  const abandonedAtOnce = task(1, "T") + event(2) + 'abandon {"call":1}\nabandon {"call":2}\n';
+  const replies = await child.exchange(abandonedAtOnce + task(3, "Block") + task(4, "T") + event(5) + task(6, "T"), 2);
+  assert.deepEqual(replies.map(({ reply }) => reply), [3, 6]);
+  assert.deepEqual(started, ["6"]);
+});
+
 test("an interruption concerns only tasks", async () => {
   const { exchange } = connect(application({ T: untilAborted }, { view: { handlers: { Wait: untilAborted, Next: () => undefined } } }));
   await exchange(task(1, "T") + event(2, { type: "Wait" }) + 'probe {"call":3}\n', 1);

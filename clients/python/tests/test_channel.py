@@ -170,7 +170,7 @@ def test_running_work_outlives_its_child(rest):
         second.end()
 
 
-def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_event_does_not_start(monkeypatch):
+def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_call_does_not_start(monkeypatch):
     # With Django, an async handler ends only after it has closed its connections, for which it needs the loop.
     monkeypatch.setattr("outrider._django_connections._db", lambda: None)
     tasks, listeners, release, events = Tasks(), Listeners(), threading.Event(), []
@@ -184,6 +184,7 @@ def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_event_does_not_st
     async def block():
         release.wait(PATIENCE)
 
+    @tasks.handler("Late")
     @listeners.register("view", types="*")
     async def listen():
         events.append(1)
@@ -192,11 +193,12 @@ def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_event_does_not_st
         child.task(1, "Quick", "a")
         child.task(2, "Block", "b")
         child.event(3)
-        child.send(b'abandon {"call":3}\n')
+        child.task(5, "Late", "d")
+        child.send(b'abandon {"call":3}\nabandon {"call":5}\n')
         child.task(4, "Thread", "c")
         assert {child.reply()["reply"] for _ in range(2)} == {1, 4}
         release.set()
-        assert [child.reply()["status"] for _ in range(2)] == [204, 500]
+        assert [child.reply()["status"] for _ in range(3)] == [204, 500, 500]
     assert events == []
 
 

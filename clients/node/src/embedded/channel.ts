@@ -4,6 +4,7 @@ import type { Reply } from "../exchange.js";
 import { tooLarge } from "../invoke.js";
 import { INTERRUPTED, Interruption, textResponse } from "../outcome.js";
 import type { EventDispatcher } from "./listeners.js";
+import { CallQueue } from "./queue.js";
 import { type Call, MessageReader } from "./reader.js";
 
 /** What a child calls. It outlives the child, and therefore knows the handlers that a dead child has left running. */
@@ -14,13 +15,12 @@ export interface Application {
 }
 
 const UNREPORTABLE = textResponse(500, "the handler threw an exception that could not be reported");
+const EXPIRED = textResponse(503, "the call was not started, because its deadline has passed");
 
-/**
- * Answers the calls of one child. Each call begins in its own callback of the event loop, and each reply is written at once.
- * The outcome of a handler that has finished is therefore sent before the next handler can block the loop.
- */
+/** Answers the calls of one child. It writes each reply at once, and starts no call that the child has given up. */
 export class Channel {
   private readonly reader: MessageReader;
+  private readonly queue = new CallQueue(this.answer.bind(this));
   private readonly unanswered = new Map<number, { kind: Call["kind"]; cancellation: Cancellation }>();
   private acceptsTasks = true;
   private closed = false;
@@ -31,9 +31,11 @@ export class Channel {
     private readonly write: (line: string) => void,
     receive: (kind: string, text: string) => void,
   ) {
-    const answer = this.answer.bind(this);
     this.reader = new MessageReader(application.maxBodyBytes, {
-      call: (call, payload) => setImmediate(answer, call, payload),
+      call: (call, payload) => {
+        if (call.kind === "abandon") this.abandon(call.call);
+        else this.queue.add(call, payload);
+      },
       line: (kind, text) => {
         if (kind === "interrupt") this.interruptTasks();
         else receive(kind, text);
@@ -57,6 +59,11 @@ export class Channel {
     for (const { cancellation } of this.unanswered.values()) cancellation.abort();
   }
 
+  private abandon(call: number): void {
+    this.queue.remove(call);
+    this.unanswered.get(call)?.cancellation.abort();
+  }
+
   private interruptTasks(): void {
     this.refuseTasks();
     for (const { kind, cancellation } of this.unanswered.values()) {
@@ -65,12 +72,12 @@ export class Channel {
   }
 
   private answer(call: Call, payload: Buffer | undefined): void {
-    if (this.closed) return;
+    if (this.closed || call.kind === "abandon") return;
     const { tasks, events, maxBodyBytes } = this.application;
-    if (call.kind === "abandon") this.unanswered.get(call.call)?.cancellation.abort();
-    else if (call.kind === "probe") this.reply(call, textResponse(200, tasks.listTypes()));
+    if (call.kind === "probe") this.reply(call, textResponse(200, tasks.listTypes()));
     else if (call.kind === "cancel") this.reply(call, tasks.cancel(call.id));
     else if (call.kind === "task" && !this.acceptsTasks) this.reply(call, INTERRUPTED);
+    else if (call.deadline && call.deadline <= Date.now()) this.reply(call, EXPIRED);
     else if (!payload) this.reply(call, tooLarge(maxBodyBytes));
     else {
       const cancellation = new Cancellation();

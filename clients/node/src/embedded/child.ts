@@ -41,9 +41,12 @@ export class Child {
         this.keep(error.message);
       });
     }
+    // "close" follows only when the output has been read, whose calls must not start.
+    this.process.on("exit", () => {
+      this.channel.close();
+    });
     this.ended = new Promise((resolve) => {
       this.process.on("close", (code, signal) => {
-        this.channel.close();
         resolve(new OutriderError([`outrider: the process has ended (${String(signal ?? code)})`, ...this.log, ...failure].join("\n")));
       });
     });

@@ -2,7 +2,7 @@ import type { HeaderFields } from "../exchange.js";
 import type { EventCall } from "./listeners.js";
 
 /** A message of the child that belongs to the channel. */
-export type Call = { call: number; size?: number } & (
+export type Call = { call: number; size?: number; deadline?: number } & (
   | { kind: "task"; headers: HeaderFields }
   | ({ kind: "event" } & EventCall)
   | { kind: "cancel"; id: string }

@@ -28,8 +28,10 @@ class Call:
     The dispatcher counts the task or event as running until the handler has really ended.
     """
 
-    def __init__(self, work: RunningTask | RunningEvent, send: Callable[[Call, Reply], None]) -> None:
+    def __init__(self, work: RunningTask | RunningEvent, send: Callable[[Call, Reply], None], deadline: float) -> None:
+        """deadline is the Unix time at which the child gives the call up."""
         self.work = work
+        self._deadline = deadline
         self._send = send
         self._reply: Reply | None = None
         self._interrupted = False
@@ -41,7 +43,7 @@ class Call:
         work, outcome = self.work, _NOT_STARTED
         try:
             with _django_connections.as_request():
-                if not self._interrupted:
+                if self._may_start():
                     outcome = work.handler.run(work.request, lambda awaitable: wait(self._guard(awaitable)))
             self._reply = work.reply(outcome)
         except BaseException as error:
@@ -61,6 +63,15 @@ class Call:
         self.work.end()
         self._send(self, self._reply or self.work.reply(_NOT_STARTED))
 
+    def abandon(self) -> None:
+        """Keep the handler from starting. A running listener is interrupted, whereas a running task continues."""
+        self._deadline = 0
+        if isinstance(self.work, RunningEvent):
+            self.interrupt()
+
+    def _may_start(self) -> bool:
+        return not self._interrupted and time.time() < self._deadline
+
     def interrupt(self) -> None:
         self._interrupted = True
         self.work.interrupt()
@@ -77,7 +88,7 @@ class Call:
     async def _run_async(self) -> None:
         work = self.work
         try:
-            outcome = _NOT_STARTED if self._interrupted else await work.handler.run_async(work.request, self._guard)
+            outcome = await work.handler.run_async(work.request, self._guard) if self._may_start() else _NOT_STARTED
             self._reply = work.reply(outcome)
         except BaseException as error:
             self.fail(error)

@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import math
+import time
 from collections.abc import Callable
 from functools import partial
 from io import BufferedIOBase
@@ -18,6 +20,7 @@ from ._threads import Threads
 
 _KINDS = {b"task", b"event", b"cancel", b"probe", b"abandon"}
 _SKIP = 64 << 10  # bytes of a refused payload that are read at once
+_EXPIRED = Reply(503, "the call was not started, because its deadline has passed")
 
 _from_json = json.JSONDecoder().decode
 _to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
@@ -28,6 +31,10 @@ def _encode(number: int, reply: Reply) -> bytes:
         return b'{"reply":%d,"status":204}\n' % number
     members = {"reply": number, "status": reply.status, "headers": reply.headers, "body": reply.body}
     return _to_json(members).encode(errors="replace") + b"\n"
+
+
+def _deadline_of(message: dict[str, Any]) -> float:
+    return float(message.get("deadline", math.inf)) / 1000
 
 
 def _read_payload(output: BufferedIOBase, size: int, limit: int) -> bytes | None:
@@ -72,12 +79,12 @@ class Channel:
 
     def serve(self, output: BufferedIOBase, write: Callable[[bytes], None], other: Callable[[bytes], None]) -> None:
         """Answer one child until its output ends. write must not block. other receives the lines that are not calls."""
-        events: dict[int, Call] = {}  # the running listeners, by the number of their call
+        unanswered: dict[int, Call] = {}  # by the number of the call
         interrupted = False
 
         def send(number: int, call: Call, reply: Reply) -> None:
             self._calls.discard(call)
-            events.pop(number, None)
+            unanswered.pop(number, None)
             write(_encode(number, reply))
 
         try:
@@ -94,23 +101,21 @@ class Channel:
                     raise EOFError
                 message = _from_json(text.decode(errors="replace"))
                 number = message["call"]
-                if kind == b"abandon":  # A task's handler continues until its deadline.
-                    if abandoned := events.get(number):
-                        abandoned.interrupt()
+                if kind == b"abandon":
+                    if abandoned := unanswered.get(number):
+                        abandoned.abandon()
                     continue
                 answer = self._answer(kind, message, output, interrupted)
                 if isinstance(answer, Reply):
                     write(_encode(number, answer))
                     continue
-                call = Call(answer, partial(send, number))
-                if kind == b"event":
-                    events[number] = call
+                call = unanswered[number] = Call(answer, partial(send, number), _deadline_of(message))
                 self._start(call)
         except EOFError:  # The child has ended in the middle of a call.
             pass
         finally:
-            for call in events.copy().values():
-                call.interrupt()
+            for call in unanswered.copy().values():
+                call.abandon()
 
     def close(self) -> None:
         """Cancel the async handlers that remain, and end the threads. The last child must have ended."""
@@ -130,6 +135,8 @@ class Channel:
         payload = _read_payload(output, message.get("size", 0), limit)
         if payload is None:
             return too_large(limit)
+        if _deadline_of(message) <= time.time():
+            return _EXPIRED
         if kind == b"event":
             return self._events.admit(message, payload)
         return INTERRUPTED if interrupted else self._tasks.admit(message["headers"], payload)

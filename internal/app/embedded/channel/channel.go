@@ -14,6 +14,7 @@ import (
 	"io"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // ErrClosed is the error of every call after the parent has died.
@@ -70,10 +71,11 @@ func (c *Channel) Close() {
 func (c *Channel) Closed() <-chan struct{} { return c.closed }
 
 // call sends a message, and waits for its reply. object is JSON, to which call adds the
-// members call and size. After an error, written reports whether the parent may have received the message.
+// members call, size and deadline. After an error, written reports whether the parent may have received the message.
 func (c *Channel) call(ctx context.Context, kind string, object, payload []byte) (_ Reply, written bool, err error) {
 	id, replies := c.add()
-	m := &message{line: callLine(kind, id, payload, object), payload: payload, isCall: true}
+	deadline, _ := ctx.Deadline()
+	m := &message{line: callLine(kind, id, deadline, payload, object), payload: payload, isCall: true}
 	c.enqueue(m)
 	select {
 	case r := <-replies:
@@ -92,12 +94,15 @@ func (c *Channel) call(ctx context.Context, kind string, object, payload []byte)
 	return Reply{}, written, err
 }
 
-// callLine returns the first line of a call. It has a size unless payload is nil.
-func callLine(kind string, id uint64, payload, object []byte) []byte {
-	line := append(make([]byte, 0, len(object)+64), kind...)
+// callLine returns the first line of a call. It has a size unless payload is nil, and a deadline unless that is zero.
+func callLine(kind string, id uint64, deadline time.Time, payload, object []byte) []byte {
+	line := append(make([]byte, 0, len(object)+96), kind...)
 	line = strconv.AppendUint(append(line, ` {"call":`...), id, 10)
 	if payload != nil {
 		line = strconv.AppendInt(append(line, `,"size":`...), int64(len(payload)), 10)
+	}
+	if !deadline.IsZero() {
+		line = strconv.AppendInt(append(line, `,"deadline":`...), deadline.UnixMilli(), 10)
 	}
 	if len(object) > len("{}") {
 		line = append(line, ',')

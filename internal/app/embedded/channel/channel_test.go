@@ -28,7 +28,7 @@ func TestBlockedParentDelaysNeitherTimeoutsNorTheLog(t *testing.T) {
 		}
 		go func() { <-c.Finish(); out.Close() }()
 		got, err := io.ReadAll(parent)
-		if want := `task {"call":1,"size":3,"n":0}` + "\na\nb" + `abandon {"call":1}` + "\ninfo still running\n"; string(got) != want || err != nil {
+		if want := `task {"call":1,"size":3,"deadline":946684860000,"n":0}` + "\na\nb" + `abandon {"call":1}` + "\ninfo still running\n"; string(got) != want || err != nil {
 			t.Errorf("got %q and %v, want %q", got, err, want)
 		}
 	})

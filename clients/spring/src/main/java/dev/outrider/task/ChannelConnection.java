@@ -17,6 +17,9 @@ import org.springframework.scheduling.concurrent.CustomizableThreadFactory;
  * the child's slots limit the number of threads that do. Applications do not use this class.
  */
 public final class ChannelConnection {
+  private static final TaskResponse EXPIRED =
+      TaskResponse.refusal(503, "the call was not started, because its deadline has passed");
+
   private final TaskDispatcher tasks;
   private final EventDispatcher events;
   private final int maxBody;
@@ -64,6 +67,11 @@ public final class ChannelConnection {
       return;
     }
     byte[] body = output.readBytes((int) size);
+    long deadline = call.number("deadline");
+    if (deadline > 0 && deadline <= System.currentTimeMillis()) { // as after a pause of the JVM
+      reply(number, EXPIRED);
+      return;
+    }
     switch (kind) {
       case "task" ->
           tasks.run(call.headers(), body, threads).thenAccept(response -> reply(number, response));
