@@ -55,7 +55,7 @@ final class EventDispatcher {
     TaskOutcome outcome;
     try {
       outcome = event.enter()
-          ? observation(event).observe(() -> receiver.run(event, codec))
+          ? ObservedAttempt.run(observation(event), () -> runAndLog(receiver, event))
           : TaskOutcome.retry("it had not started");
     } finally {
       event.leave();
@@ -63,10 +63,16 @@ final class EventDispatcher {
     if (event.isAbandoned()) {
       LOG.info(event + " ended after a timeout, a shutdown or the end of the child process, so its"
           + " outcome is ignored: " + outcome.kind() + " " + outcome.message());
-    } else if (outcome.isFailure()) {
-      LOG.warn(event + " failed: " + outcome.message(), outcome.cause());
     }
     return TaskResponse.of(outcome);
+  }
+
+  private TaskOutcome runAndLog(Listener.Receiver receiver, ReceivedEvent event) {
+    TaskOutcome outcome = receiver.run(event, codec);
+    if (outcome.isFailure() && !event.isAbandoned()) {
+      LOG.warn(event + " failed: " + outcome.message(), outcome.cause());
+    }
+    return outcome;
   }
 
   /** Continues the trace of the code that published the event. */

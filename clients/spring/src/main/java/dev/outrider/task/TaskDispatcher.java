@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
@@ -52,19 +53,23 @@ final class TaskDispatcher {
     if (!running.enter(task)) {
       return TaskResponse.INTERRUPTED;
     }
+    var interrupted = new AtomicBoolean();
     TaskOutcome outcome;
-    boolean interrupted;
     try {
-      outcome = observation(task).observe(() -> handlers.run(task, body));
+      outcome = ObservedAttempt.run(observation(task), () -> {
+        TaskOutcome result = handlers.run(task, body);
+        interrupted.set(running.leave(task) && result.mayResultFromInterrupt());
+        if (result.isFailure() && !interrupted.get()) {
+          LOG.warn(task + " failed: " + result.message(), result.cause());
+        }
+        return result;
+      });
     } finally {
-      interrupted = running.leave(task);
+      running.leave(task);
     }
-    if (interrupted && outcome.mayResultFromInterrupt()) {
+    if (interrupted.get()) {
       LOG.info(task + " was interrupted by the shutdown, and will run again: " + outcome.message());
       return TaskResponse.INTERRUPTED;
-    }
-    if (outcome.isFailure()) {
-      LOG.warn(task + " failed: " + outcome.message(), outcome.cause());
     }
     task.deadline().filter(Instant.now()::isAfter).ifPresent(deadline -> LOG.warn(task
         + " ended after its deadline of " + deadline + ", when the worker stops waiting for the"

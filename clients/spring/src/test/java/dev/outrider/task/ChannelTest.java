@@ -12,6 +12,8 @@ import dev.outrider.OutboxListener;
 import dev.outrider.PayloadCodec;
 import dev.outrider.internal.LineInput;
 import dev.outrider.json.PayloadCodecs;
+import io.micrometer.core.instrument.observation.DefaultMeterObservationHandler;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationHandler;
 import io.micrometer.observation.ObservationRegistry;
@@ -130,6 +132,20 @@ class ChannelTest {
       write(text, Integer.MAX_VALUE);
       return reply();
     }
+  }
+
+  @Test
+  void failedAttemptIsAnErrorInMicrometer() throws Exception {
+    var meters = new SimpleMeterRegistry();
+    observations.observationConfig().observationHandler(new DefaultMeterObservationHandler(meters));
+    var child = new FakeChild(channel(PayloadCodecs.standalone()));
+    for (String payload : List.of("error", "hello")) {
+      child.call("task {\"call\":1,\"size\":5,\"headers\":{\"outrider-type\":\"Echo\",\"webhook-id\":\"1\"}}\n" + payload);
+    }
+    child.call("event {\"call\":2,\"listener\":\"view\",\"id\":\"2\",\"type\":\"Throw\"}\n");
+    assertThat(meters.get("outrider.task").tags("outcome", "retry", "error", "TaskException").timer().count()).isOne();
+    assertThat(meters.get("outrider.task").tags("outcome", "complete", "error", "none").timer().count()).isOne();
+    assertThat(meters.get("outrider.listener").tags("outcome", "retry", "error", "AssertionError").timer().count()).isOne();
   }
 
   @TestFactory
