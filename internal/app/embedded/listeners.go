@@ -53,6 +53,7 @@ func (c *configurer) completeListeners() error {
 	})
 	for i, l := range c.Listeners {
 		d := c.draft.From("the listener "+l.Name).Item("destinations", l.Name)
+		c.Listeners[i].statesConcurrency = d.Map(listenerKey).Has("concurrency")
 		c.Listeners[i].inheritsFrom = !d.Has("from") && !c.fromIsOnlyForTypes()
 		if stated := l.statedFroms(); len(stated) == 1 && c.Listeners[i].inheritsFrom {
 			d.Set("from", stated[0])
@@ -100,12 +101,14 @@ func (l Listener) declaredTypes(onlyIfAdded bool) *config.DeclaredTypes {
 // because its database can be that of a developer, and the stored events are not the test's.
 func (c *child) connectListeners() {
 	crashed := sync.OnceFunc(func() { close(c.crashed) })
+	spare := c.spareSlots()
 	for i, d := range c.config.Destinations {
 		if l := d.Listener; l != nil {
 			if c.settings.Mode != modeTest {
 				c.config.Destinations[i].Declared = c.settings.listener(d.Name).declaredTypes(c.settings.fromIsOnlyForTypes())
 			}
 			l.Sink = c.channel.Listener(channel.ListenerConfig{Name: d.Name, Concurrency: l.Concurrency, Timeout: l.Timeout, Crashed: crashed,
+				Spare:       spare[d.Name],
 				MaxAttempts: func(m sink.Message) int { return maxAttempts(d, m) }})
 		}
 	}

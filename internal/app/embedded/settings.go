@@ -58,6 +58,8 @@ type Settings struct {
 	Launcher *LauncherSettings `json:"launcher"`
 	// MaxConns replaces max_conns of the sources. If it is absent, they keep their own.
 	MaxConns *int `json:"max_conns"`
+	// PoolSize is the size of the parent's own connection pool, or 0 if that is unknown; see Listener.HoldsConnection.
+	PoolSize int `json:"pool_size"`
 	// FileName and FileText are an optional configuration file.
 	FileName string `json:"file_name"`
 	FileText string `json:"file_text"`
@@ -115,9 +117,12 @@ type Listener struct {
 	From string `json:"from"`
 	// TypeFrom has an entry for each method or function that states where its own types begin.
 	TypeFrom []TypeFrom `json:"type_from"`
+	// HoldsConnection reports that its calls occupy a connection of the parent's pool.
+	HoldsConnection bool `json:"holds_connection"`
 
 	// configure sets these.
-	inFile bool
+	inFile            bool
+	statesConcurrency bool
 	// inheritsFrom reports that the destination has no from, except one that it has taken from TypeFrom.
 	inheritsFrom bool
 }

@@ -30,6 +30,9 @@ var (
 type ListenerConfig struct {
 	Name        string
 	Concurrency int
+	// Spare, if set, lets the listener run only one event of its own. Each further one occupies an element of
+	// this channel, which several listeners share.
+	Spare chan struct{}
 	// Timeout applies to each event. The context of Publish should allow three times as long.
 	Timeout time.Duration
 	// MaxAttempts returns the limit of an event, or 0 if it has none.
@@ -49,12 +52,12 @@ type ListenerConfig struct {
 type Listener struct {
 	channel *Channel
 	config  ListenerConfig
-	slots   chan struct{} // shared by all calls of Publish
+	slots   *slots // shared by all calls of Publish
 }
 
 // Listener returns the sink of a listener.
 func (c *Channel) Listener(config ListenerConfig) *Listener {
-	return &Listener{channel: c, config: config, slots: make(chan struct{}, config.Concurrency)}
+	return &Listener{channel: c, config: config, slots: newSlots(config.Concurrency, config.Spare)}
 }
 
 // Capabilities implements sink.Sink.
@@ -68,12 +71,11 @@ func (l *Listener) Publish(ctx context.Context, b sink.Batch) {
 	starting, cancel := context.WithTimeout(ctx, 2*l.config.Timeout)
 	defer cancel()
 	fanout.Publish(starting, b, l.config.Concurrency, errNotStarted, func(i int) sink.Result {
-		select {
-		case l.slots <- struct{}{}:
-			defer func() { <-l.slots }()
-		case <-starting.Done():
+		release := l.slots.acquire(starting)
+		if release == nil {
 			return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
 		}
+		defer release()
 		if !b.MaySend() {
 			return sink.LeaseExpired()
 		}

@@ -183,6 +183,7 @@ public final class ChildSettings {
     }
     if (!channel.listeners().isEmpty()) {
       settings.put("listeners", channel.listeners());
+      settings.put("pool_size", dataSource.poolSize());
     }
   }
 

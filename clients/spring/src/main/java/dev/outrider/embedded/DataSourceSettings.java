@@ -45,7 +45,12 @@ final class DataSourceSettings {
           + database.get().dataSource().getClass().getName()
           + "; set outrider.embedded.url, .username and .password");
     }
-    return pool == null ? new Pool(new DriverArguments("", "", Map.of()), true) : pool;
+    return pool == null ? new Pool(new DriverArguments("", "", Map.of()), true, 0) : pool;
+  }
+
+  /** Returns {@link Pool#size}. */
+  int poolSize() {
+    return pool().size();
   }
 
   private DriverArguments forChild(Supplier<DriverArguments> application) {

@@ -22,8 +22,9 @@ import org.springframework.util.StringUtils;
  * What a data source passes to its driver.
  *
  * @param hidesProperties whether only the URL and the login can be read
+ * @param size the maximum number of connections, or 0 if that is unknown or unlimited
  */
-record Pool(DriverArguments arguments, boolean hidesProperties) {
+record Pool(DriverArguments arguments, boolean hidesProperties, int size) {
   /** Reads a data source without connecting. It returns null if it finds no URL. */
   static @Nullable Pool of(DataSource given) {
     DataSource dataSource = Routes.target(given);
@@ -57,7 +58,7 @@ record Pool(DriverArguments arguments, boolean hidesProperties) {
     if (StringUtils.hasLength(password)) {
       properties.put("password", password);
     }
-    return url == null ? null : new Pool(new DriverArguments(url, "", properties), false);
+    return url == null ? null : new Pool(new DriverArguments(url, "", properties), false, 0);
   }
 
   private static @Nullable Pool ofOther(DataSource dataSource) {
@@ -65,10 +66,14 @@ record Pool(DriverArguments arguments, boolean hidesProperties) {
       var copy = DataSourceBuilder.derivedFrom(dataSource).type(SimpleDriverDataSource.class);
       SimpleDriverDataSource plain = copy.build();
       Pool pool = of(plain.getUrl(), plain.getUsername(), plain.getPassword(), null);
-      return new Pool(Objects.requireNonNull(pool).arguments(), true);
+      return new Pool(Objects.requireNonNull(pool).arguments(), true, 0);
     } catch (RuntimeException e) {
       return null;
     }
+  }
+
+  private static @Nullable Pool limited(@Nullable Pool pool, int size) {
+    return pool == null ? null : new Pool(pool.arguments, pool.hidesProperties, size);
   }
 
   /** Is loaded only if HikariCP is present. */
@@ -76,11 +81,14 @@ record Pool(DriverArguments arguments, boolean hidesProperties) {
     static @Nullable Pool of(DataSource dataSource) {
       HikariDataSource pool =
           DataSourceUnwrapper.unwrap(dataSource, HikariConfigMXBean.class, HikariDataSource.class);
-      if (pool != null && pool.getDataSource() != null) {
-        return Pool.of(pool.getDataSource());
+      if (pool == null) {
+        return null;
       }
-      return pool == null ? null : Pool.of(pool.getJdbcUrl(), pool.getUsername(),
-          pool.getPassword(), pool.getDataSourceProperties());
+      Pool target = pool.getDataSource() != null
+          ? Pool.of(pool.getDataSource())
+          : Pool.of(pool.getJdbcUrl(), pool.getUsername(), pool.getPassword(),
+              pool.getDataSourceProperties());
+      return limited(target, pool.getMaximumPoolSize());
     }
   }
 
@@ -93,9 +101,10 @@ record Pool(DriverArguments arguments, boolean hidesProperties) {
         return null;
       }
       PoolConfiguration pool = proxy.getPoolProperties(); // the proxy hides the password
-      return pool.getDataSource() instanceof DataSource inner
+      Pool target = pool.getDataSource() instanceof DataSource inner
           ? Pool.of(inner)
           : Pool.of(pool.getUrl(), pool.getUsername(), pool.getPassword(), pool.getDbProperties());
+      return limited(target, pool.getMaxActive());
     }
   }
 }

@@ -7,6 +7,7 @@ import dev.outrider.OutboxListener;
 import dev.outrider.OutboxListener.From;
 import dev.outrider.PayloadCodec;
 import dev.outrider.inbox.CurrentMessage;
+import dev.outrider.inbox.Idempotent;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,6 +19,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 
 /**
  * The {@link OutboxListener} methods that share a name.
@@ -43,6 +46,9 @@ final class Listener {
   }
 
   private static final Pattern AGGREGATE_TERM = Pattern.compile("(^|\\s)!?aggregate(_type)?:");
+  private static final List<String> TRANSACTIONAL = List.of(Idempotent.class.getName(),
+      "org.springframework.transaction.annotation.Transactional",
+      "jakarta.transaction.Transactional");
 
   private final String name;
   private final List<AnnotatedMethod<OutboxListener>> methods;
@@ -164,11 +170,18 @@ final class Listener {
   Map<String, Object> entry() {
     return Map.of(
         "name", name,
+        "holds_connection", methods.stream().anyMatch(Listener::holdsConnection),
         "types", forAllTypes == null ? List.copyOf(byType.keySet()) : List.of(),
         "type_from", methods.stream()
             .filter(found -> found.annotation().from() != From.UNSPECIFIED)
             .map(this::fromEntry)
             .toList());
+  }
+
+  private static boolean holdsConnection(AnnotatedMethod<OutboxListener> found) {
+    return Stream.of(found.method(), found.beanClass())
+        .map(element -> MergedAnnotations.from(element, SearchStrategy.TYPE_HIERARCHY))
+        .anyMatch(annotations -> TRANSACTIONAL.stream().anyMatch(annotations::isPresent));
   }
 
   private Map<String, Object> fromEntry(AnnotatedMethod<OutboxListener> found) {

@@ -3,6 +3,7 @@ package dev.outrider.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
+import com.zaxxer.hikari.HikariDataSource;
 import dev.outrider.EventContext;
 import dev.outrider.Outbox;
 import dev.outrider.OutboxListener;
@@ -10,10 +11,12 @@ import dev.outrider.TestDatabase;
 import dev.outrider.TestDatabase.Server;
 import dev.outrider.autoconfigure.OutriderInboxAutoConfiguration;
 import dev.outrider.inbox.Idempotent;
+import java.sql.SQLException;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
 import java.util.stream.IntStream;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -21,6 +24,7 @@ import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.context.ApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 class ListenerTest extends Applications {
   record Step(int number) {}
@@ -79,6 +83,58 @@ class ListenerTest extends Applications {
       application(db.dataSource(), "outrider.migrations.sets=stream,tasks,ops").withConfiguration(AutoConfigurations.of(OutriderInboxAutoConfiguration.class))
           .withBean(JdbcTransactionManager.class, db.dataSource()).withBean(Views.class, () -> new Views(db.jdbc()))
           .run(context -> assertThat(context).getFailure().rootCause().hasMessageContainingAll("inbox_events", "outrider.migrations.sets"));
+    }
+  }
+
+  /** Each call holds the inbox's connection, and then needs a second one. */
+  static class Audited {
+    private final DataSource pool;
+
+    Audited(DataSource pool) {
+      this.pool = pool;
+    }
+
+    @OutboxListener("mail")
+    @Idempotent("mail")
+    void mail(Step step) throws SQLException {
+      audit();
+    }
+
+    @OutboxListener("points")
+    @Idempotent("points")
+    void points(Step step) throws SQLException {
+      audit();
+    }
+
+    @OutboxListener("search")
+    @Idempotent("search")
+    void search(Step step) throws SQLException {
+      audit();
+    }
+
+    private void audit() throws SQLException {
+      new JdbcTemplate(pool).execute("select pg_sleep(0.02)");
+      try (var second = pool.getConnection(); var statement = second.createStatement()) {
+        statement.execute("insert into audits (connections) values (" + pool.unwrap(HikariDataSource.class).getHikariPoolMXBean().getActiveConnections() + ")");
+      }
+    }
+  }
+
+  @Test
+  void listenersLeaveConnectionsInThePool() {
+    try (var db = TestDatabase.empty(Server.POSTGRES); var pool = new HikariDataSource()) {
+      var login = (HikariDataSource) db.dataSource();
+      pool.setJdbcUrl(login.getJdbcUrl());
+      pool.setUsername(login.getUsername());
+      pool.setPassword(login.getPassword());
+      db.jdbc().execute("create table audits (connections int)");
+      application(pool).withConfiguration(AutoConfigurations.of(OutriderInboxAutoConfiguration.class))
+          .withBean(JdbcTransactionManager.class, pool).withBean(Audited.class, () -> new Audited(pool)).run(context -> {
+            new TransactionTemplate(context.getBean(JdbcTransactionManager.class)).executeWithoutResult(_ ->
+                IntStream.range(0, 40).forEach(n -> context.getBean(Outbox.class).publish("order", "" + n, new Step(n))));
+            until(() -> db.jdbc().queryForList("select 1 from audits").size() >= 120);
+          });
+      assertThat(db.jdbc().queryForObject("select max(connections) from audits", int.class)).isBetween(3, 8);
     }
   }
 
