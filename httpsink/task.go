@@ -95,6 +95,7 @@ type TaskConfig struct {
 //   - Outrider-Delay, in seconds and up to 30 days, replaces Retry-After in a Retry result.
 //   - Outrider-Cost, with any status, has the effect of task.ReportCost.
 //   - With status 429, task.ErrorOf converts "Outrider-Wait: task" to a snooze, and "Outrider-Wait: type" to task.HoldType.
+//     With "Outrider-Ambiguous: 1", the latter uses an attempt if other tasks of the type complete.
 //   - An error status with "Outrider-Refusal: running" is throttling, with ErrTaskRunning. One with
 //     "Outrider-Refusal: interrupted" has ErrTaskInterrupted.
 //   - A status in TaskConfig.Unavailable, 401, 403, 407 and a forbidden address are NotSent, which
@@ -374,7 +375,7 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	delay, retryAfter := handlerDelay(resp), backoff.RetryAfter(resp.Header.Get("Retry-After"), s.webhook.now())
 	if kind, ok := waitKinds[strings.ToLower(resp.Header.Get("Outrider-Wait"))]; ok && resp.StatusCode == http.StatusTooManyRequests {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: cmp.Or(delay, retryAfter),
-			Err: taskfail.WaitError{Kind: kind, Message: cause.HandlerDeferred + s.webhook.evidence(resp)}}
+			Err: taskfail.WaitError{Kind: kind, Message: cause.HandlerDeferred + s.webhook.evidence(resp), Ambiguous: resp.Header.Get("Outrider-Ambiguous") == "1"}}
 	}
 	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {
 		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 )
 
 const (
@@ -26,12 +28,17 @@ var holdingStatuses = []int{401, 402, 403, 407, 429, 502, 503, 521, 522, 523, 52
 // accountProblems are what AI providers put in the body if they report such a problem with status 400.
 var accountProblems = []string{"API usage limits", "credit balance is too low", "API_KEY_INVALID", "billing_hard_limit_reached", "billing_not_active"}
 
+// requestRefusals has the words with which an API refuses one request, under a status that otherwise concerns the account:
+// Stripe's declined card, and an input that OpenRouter's moderation has flagged.
+var requestRefusals = map[int]string{http.StatusPaymentRequired: "card_error", http.StatusForbidden: "flagged_input"}
+
 // urlQuery matches the query of a URL that a body quotes. It can contain a key, and the error is stored.
 var urlQuery = regexp.MustCompile(`(/[^\s?"]*)\?[^\s"]+`)
 
 // APIOutcome returns a handler's error for an API's response, or nil for a 2xx status. A limit, an outage
-// or a problem with the account is a HoldType, with the delay of Retry-After. Any other response uses an
-// attempt, because the call may have been paid. header can be nil.
+// or a problem with the account is a HoldType, with the delay of Retry-After. A declined card or a flagged
+// input is a Reject. Any other 402 or 403 is a HoldType that uses an attempt if other tasks of the type complete
+// meanwhile. Any other response uses an attempt, because the call may have been paid. header can be nil.
 func APIOutcome(status int, header http.Header, body []byte) error {
 	if status/100 == 2 {
 		return nil
@@ -41,8 +48,15 @@ func APIOutcome(status int, header http.Header, body []byte) error {
 		err = fmt.Errorf("%w: %s", err, urlQuery.ReplaceAllString(fmt.Sprintf("%.*s", maxAPIMessage, body), "$1"))
 	}
 	mentions := func(problem string) bool { return bytes.Contains(body, []byte(problem)) }
-	if slices.Contains(holdingStatuses, status) || status == http.StatusBadRequest && slices.ContainsFunc(accountProblems, mentions) {
-		return HoldType(err, ParseRetryAfter(header.Get("Retry-After")))
+	refusal, ambiguous := requestRefusals[status]
+	ofAccount := slices.ContainsFunc(accountProblems, mentions)
+	switch {
+	case ambiguous && mentions(refusal):
+		return Reject(err)
+	case slices.Contains(holdingStatuses, status), status == http.StatusBadRequest && ofAccount:
+		hold := taskfail.Of(HoldType(err, ParseRetryAfter(header.Get("Retry-After"))))
+		hold.Ambiguous = ambiguous && !ofAccount && !mentions("rate limit") // GitHub reports that with 403
+		return hold
 	}
 	return err
 }

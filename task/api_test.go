@@ -24,6 +24,7 @@ type apiVectors struct {
 		Status                             int
 		Headers                            map[string]string
 		Body                               vectors.Text
+		Ambiguous                          bool
 	}
 	Errors []struct{ Name, Failure, Outcome string }
 }
@@ -34,6 +35,8 @@ func apiOutcomeName(err error) string {
 		return "success"
 	case taskfail.Of(err).Kind == taskfail.HoldType:
 		return "hold"
+	case taskfail.Of(err).Kind == taskfail.Reject:
+		return "fail"
 	}
 	return "attempt"
 }
@@ -48,6 +51,9 @@ func TestAPIOutcome(t *testing.T) {
 		err := task.APIOutcome(v.Status, header, []byte(v.Body))
 		if apiOutcomeName(err) != v.Outcome || taskfail.Of(err).After != task.ParseRetryAfter(v.RetryAfter) || v.Message != "" && err.Error() != v.Message {
 			t.Errorf("%s: got %s after %v: %v", v.Name, apiOutcomeName(err), taskfail.Of(err).After, err)
+		}
+		if taskfail.Of(err).Ambiguous != v.Ambiguous {
+			t.Errorf("%s: Ambiguous is not %t", v.Name, v.Ambiguous)
 		}
 	}
 }

@@ -210,6 +210,40 @@ func TestSeveralOversizedTasksStopHoldingTheirType(t *testing.T) {
 	}
 }
 
+func TestAmbiguousRefusalUsesAttemptsOnlyWhileOthersComplete(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{http.StatusPaymentRequired, http.StatusForbidden} {
+		for _, instances := range []int{1, 3} {
+			var refused atomic.Int32
+			const declined, attempts = 5, 3
+			q := runHeld(t, 25*time.Minute, 200+declined, instances, Config{Concurrency: 2, MaxAttempts: attempts, Do: func(_ context.Context, t *store.Task) error {
+				time.Sleep(time.Second)
+				if !t.AvailableAt.IsZero() {
+					return nil
+				}
+				refused.Add(1)
+				return APIOutcome(status, nil, nil)
+			}}, trickle(declined))
+			if q.count(store.Published) != 200 || q.count(store.Failed) != declined || int(refused.Load()) > 2*declined*(attempts+instances) {
+				t.Errorf("%d on %d instances: %d tasks completed, and %d failed after %d calls", status, instances, q.count(store.Published), q.count(store.Failed), refused.Load())
+			}
+
+			var began time.Time
+			q = runHeld(t, 2*time.Hour, 200, instances, Config{Concurrency: 4, MaxAttempts: 1, Do: func(context.Context, *store.Task) error {
+				at := time.Since(began)
+				time.Sleep(time.Second)
+				if at > 5*time.Second && at < time.Hour {
+					return APIOutcome(status, nil, nil)
+				}
+				return nil
+			}}, func(*heldQueue) { began = time.Now() })
+			if q.count(store.Published) != 200 {
+				t.Errorf("%d for the account on %d instances: %d tasks failed", status, instances, q.count(store.Failed))
+			}
+		}
+	}
+}
+
 func TestSnoozeEndsTheSlowStartAfterAHold(t *testing.T) {
 	t.Parallel()
 	var calls []time.Time

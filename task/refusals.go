@@ -39,6 +39,7 @@ func (w *Worker) recordPostponement(t *store.Task, f *taskfail.Failure) refusal.
 	verdict := w.refusals.Refused(refusal.Refusal{
 		Row: t.ID, Group: t.Type, Result: sink.Result{Class: f.Class, RetryAfter: f.After, Err: f}, Interval: interval,
 		Allowance: w.cfg.MaxPostponements, RetryDelay: maxThrottleBackoff, Pace: f.Class == sink.ClassThrottled, Stated: f.Kind == taskfail.HoldType,
+		Ambiguous: f.Ambiguous,
 	})
 	if verdict.Began {
 		w.cfg.Logger.Warn("the handler defers tasks of this type; they wait and use no attempts", "type", t.Type, "error", errtext.Logged(f.Error()))

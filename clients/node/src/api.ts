@@ -1,7 +1,7 @@
 import { subscribe } from "node:diagnostics_channel";
 import { inspect } from "node:util";
 import { causes } from "./errors.js";
-import { HoldType, isOutcome, messageWithCauses, Retry } from "./outcome.js";
+import { ambiguousHolds, Fail, HoldType, isOutcome, messageWithCauses, Retry } from "./outcome.js";
 import { asBuffer } from "./payload.js";
 
 /** The Fetch API's `Headers`, or an object whose names can have any case. */
@@ -11,6 +11,8 @@ type ResponseHeaders = Pick<Headers, "get"> | Readonly<Record<string, unknown>>;
 const HOLDING_STATUSES = new Set([401, 402, 403, 407, 429, 502, 503, 521, 522, 523, 525, 526, 529, 530]);
 /** Some providers report a problem with the account as status 400. */
 const ACCOUNT_PROBLEM = /API usage limits|credit balance is too low|API_KEY_INVALID|billing_hard_limit_reached|billing_not_active/;
+/** With these words, a status that otherwise concerns the account refuses one request: Stripe's declined card, and OpenRouter's moderation. */
+const REQUEST_REFUSALS: Partial<Record<number, string>> = { 402: "card_error", 403: "flagged_input" };
 const UNSENT_CODE = /(^|_)CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^UND_ERR_CONNECT_TIMEOUT$|^ERR_SOCKET_CONNECTION_TIMEOUT$|^ERR_PROXY_TUNNEL$/;
 const MAX_CHARACTERS = 500;
 
@@ -20,7 +22,8 @@ subscribe("undici:client:connectError", (message) => connectErrors.add(Object((m
 
 /**
  * Returns what a handler should throw for an API's unsuccessful response. A limit, an outage or a problem with the account
- * gives `HoldType`, with the API's `Retry-After`. Any other response uses an attempt, because the call may have been paid.
+ * gives `HoldType`, with the API's `Retry-After`. A declined card or a flagged input gives `Fail`.
+ * Any other response uses an attempt, because the call may have been paid.
  */
 export function apiOutcome(status: number, headers: ResponseHeaders, body: string): Error;
 /**
@@ -35,8 +38,14 @@ export function apiOutcome(statusOrError: unknown, headers?: ResponseHeaders, bo
 function ofResponse(status: number, headers: unknown, body: unknown): Error {
   const text = textOf(body);
   const message = `the API answered ${status}${text && `: ${excerpt(text)}`}`;
-  if (HOLDING_STATUSES.has(status) || (status === 400 && ACCOUNT_PROBLEM.test(text))) return new HoldType(message, { retryAfter: retryAfterOf(headers) });
-  return new Retry(message);
+  const refusal = REQUEST_REFUSALS[status];
+  if (refusal && text.includes(refusal)) return new Fail(message);
+  const ofAccount = ACCOUNT_PROBLEM.test(text);
+  if (!HOLDING_STATUSES.has(status) && !(status === 400 && ofAccount)) return new Retry(message);
+  const hold = new HoldType(message, { retryAfter: retryAfterOf(headers) });
+  // GitHub reports its rate limit with 403.
+  if (refusal && !ofAccount && !text.includes("rate limit")) ambiguousHolds.add(hold);
+  return hold;
 }
 
 /** The result has no `cause`, because a client's error can contain the URL and the credentials, and causes are logged and stored. */
@@ -49,11 +58,16 @@ function ofError(error: unknown): Error {
     const status = [response["status"], response["statusCode"]].find((value) => typeof value === "number");
     if (!status || status < 300) continue;
     const body = response["data"] ?? response["responseBody"] ?? response["error"] ?? (response instanceof Response ? cause["data"] : response["body"]);
-    return ofResponse(status, response["headers"] ?? response["responseHeaders"], body ?? cause["message"]);
+    return ofResponse(status, response["headers"] ?? response["responseHeaders"], body ?? messageInPlaceOfBody(cause));
   }
   const reason = excerpt(messageWithCauses(error));
   // Unlike Retry, a plain error counts as an interruption if the shutdown has aborted the handler's signal.
   return chain.some(isUnsent) ? new HoldType(`the API is unreachable: ${reason}`) : new Error(`the API call failed: ${reason}`);
+}
+
+/** Stripe's error has the type of the API's error in `rawType`. Its `raw` can contain a client secret. */
+function messageInPlaceOfBody({ rawType, message }: Record<string, unknown>): unknown {
+  return typeof rawType === "string" ? `${rawType}: ${String(message)}` : message;
 }
 
 function isUnsent(error: Record<string, unknown>): boolean {

@@ -17,6 +17,9 @@ interface Delay {
 /** Distinguishes an absent `Defer.afterMs`, whose type is number, from 0, which means one second. */
 const withoutAfterMs = new WeakSet<Error>();
 
+/** The holds whose cause can also be their own task. */
+export const ambiguousHolds = new WeakSet<Error>();
+
 function checkDelay(millis: number | undefined): void {
   if (millis !== undefined && millis > MAX_DELAY_MS) throw new RangeError("the delay exceeds the limit of 30 days");
 }
@@ -144,7 +147,7 @@ export function failure(error: unknown): Reply {
   const message = messageWithCauses(error);
   if (error instanceof Fail) return textResponse(422, message);
   if (error instanceof Snooze) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "task" });
-  if (error instanceof HoldType) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "type" });
+  if (error instanceof HoldType) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "type", ...(ambiguousHolds.has(error) && { "outrider-ambiguous": "1" }) });
   if (error instanceof Defer) return textResponse(429, message, delayHeaders(error));
   return textResponse(500, message, error instanceof Retry ? delayHeaders(error) : {});
 }

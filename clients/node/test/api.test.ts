@@ -18,6 +18,7 @@ const { answers, errors } = load("api");
 /** Returns the conclusion of a worker, in the terms of api.json. */
 async function conclude(thrown: Error) {
   const result = await runTask({ T: () => Promise.reject(thrown) }, { type: "T" });
+  if (result.outcome === "fail") return { outcome: "fail", retryAfter: undefined, message: result.message };
   assert.ok(result.outcome === "retry" || (result.outcome === "defer" && result.wait === "type"));
   return { outcome: result.outcome === "retry" ? "attempt" : "hold", retryAfter: result.retryAfter, message: result.message };
 }
@@ -72,12 +73,14 @@ const failures: Record<string, (t: TestContext) => Promise<unknown>> = {
 };
 
 describe("api.json", () => {
-  for (const { name, status, headers, body, outcome, retryAfter, message } of answers) {
+  for (const { name, status, headers, body, outcome, retryAfter, message, ambiguous } of answers) {
     test(name, async () => {
       for (const form of [headers, new Headers(headers)]) {
         const result = await conclude(apiOutcome(status, form, body));
         assert.deepEqual(result, { outcome, retryAfter, message: message ?? result.message });
       }
+      const response = await taskEndpoint({ secrets: SECRET, handlers: { T: () => apiOutcome(status, headers, body) } })(taskRequest());
+      assert.equal(response.headers.get("outrider-ambiguous"), ambiguous ? "1" : null);
     });
   }
   for (const { name, failure, outcome } of [...errors, { name: "a reset during the handshake", failure: "resetDuringHandshake", outcome: "hold" }]) {

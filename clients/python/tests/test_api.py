@@ -15,9 +15,11 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from outrider import Fail, HoldType, Retry, api_outcome
+from outrider._handlers import _interpret
+from outrider._replies import reply_to
 from vectors import cases
 
-KINDS = {"hold": HoldType, "attempt": Retry}
+KINDS = {"hold": HoldType, "attempt": Retry, "fail": Fail}
 ANSWERS = {
     "bodyCut": b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut",
     "limited": b"HTTP/1.1 429 Too Many Requests\r\nRetry-After: 7\r\nContent-Length: 4\r\n\r\nslow",
@@ -121,8 +123,10 @@ def outcome_of(call, failure, tls=None):
 def test_answer(case):
     for body in case["body"], case["body"].encode():
         outcome = api_outcome(case["status"], case["headers"], body)
-        assert (type(outcome), outcome._header) == (KINDS[case["outcome"]], case.get("retryAfter"))
-        assert not outcome.seconds
+        assert type(outcome) is KINDS[case["outcome"]]
+        headers = reply_to(_interpret(None, outcome)).headers
+        assert (headers.get("retry-after"), headers.get("outrider-delay")) == (case.get("retryAfter"), None)
+        assert headers.get("outrider-ambiguous") == ("1" if case.get("ambiguous") else None)
         assert str(outcome) == case.get("message", str(outcome))
 
 

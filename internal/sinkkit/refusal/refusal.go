@@ -53,6 +53,8 @@ type Tracker struct {
 	rows   map[string]*history
 	groups map[string]*group
 	doubts map[string]*doubts // by group
+	// ambiguous has the groups with rows whose latest refusal had Refusal.Ambiguous.
+	ambiguous map[string]*ambiguousRows
 }
 
 // history describes the consecutive refusals of a row.
@@ -93,6 +95,9 @@ type Refusal struct {
 	// Stated reports that a handler, whose endpoint works, asks to hold the whole group. The outage then
 	// begins at once, unless there are doubts about the row. Only a success ends it.
 	Stated bool
+	// Ambiguous reports that an API gives this answer both for the account and for a single request, as with
+	// status 402. The refusal counts if another row of the group has succeeded since this row's previous one.
+	Ambiguous bool
 }
 
 // Verdict is the meaning of a refusal.
@@ -114,6 +119,9 @@ func (t *Tracker) Refused(r Refusal) Verdict {
 	t.tracking.Store(true)
 	r.Result.RetryAfter = min(r.Result.RetryAfter, maxHold)
 	now, g := time.Now(), t.groups[r.Group]
+	if r.Ambiguous && t.wasOvertaken(r, now) {
+		return Verdict{Counts: true}
+	}
 	wasDown := g.down()
 	holds := r.Stated && t.allowsHold(r, now, wasDown)
 	if !wasDown && !r.Certain && !holds && t.bypassed(r, now) > r.Allowance {
@@ -192,6 +200,7 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.rows, r.Row)
+	t.resolveAmbiguous(r)
 	if d := t.doubts[r.Group]; d != nil {
 		delete(d.rows, r.Row)
 		if len(d.rows) == 0 {
@@ -207,7 +216,7 @@ func (t *Tracker) Responded(r Response) (recovered bool) {
 			delete(t.groups, r.Group)
 		}
 	}
-	t.tracking.Store(len(t.rows)+len(t.groups)+len(t.doubts) > 0)
+	t.tracking.Store(len(t.rows)+len(t.groups)+len(t.doubts)+len(t.ambiguous) > 0)
 	return recovered
 }
 

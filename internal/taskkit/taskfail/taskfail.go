@@ -35,8 +35,9 @@ func (e BadGatewayError) Unwrap() error { return e.Err }
 
 // WaitError is the error of a response in which the handler says what must wait.
 type WaitError struct {
-	Kind    Kind
-	Message string
+	Kind      Kind
+	Message   string
+	Ambiguous bool // see Failure
 }
 
 func (e WaitError) Error() string { return e.Message }
@@ -70,6 +71,8 @@ type Failure struct {
 	Class sink.Class
 	After time.Duration // the shortest delay before the next attempt
 
+	// Ambiguous, with the kind HoldType, reports that the cause can also be this task alone; see refusal.Refusal.
+	Ambiguous bool
 	// Unanswered reports that the call has ended without the answer of its handler, which may still be running.
 	Unanswered bool
 	// Timeout is how long a handler can continue without its worker. Default: the timeout of the task's type.
@@ -97,6 +100,7 @@ func OfResult(r sink.Result) *Failure {
 	switch wait, stated := errors.AsType[WaitError](r.Err); {
 	case stated:
 		f.Kind = wait.Kind
+		f.Ambiguous = wait.Ambiguous && wait.Kind == HoldType
 	case errors.Is(r.Err, ErrInterrupted):
 		f.Kind = Interrupted
 	case errors.Is(r.Err, ErrRunning):

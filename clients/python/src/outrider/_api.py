@@ -17,6 +17,9 @@ _ACCOUNT_PROBLEMS = (  # Some APIs report these with status 400.
     "billing_hard_limit_reached",
     "billing_not_active",
 )
+# With these words, a status that otherwise concerns the account refuses one request: Stripe's declined card, and
+# OpenRouter's moderation.
+_REQUEST_REFUSALS = {402: "card_error", 403: "flagged_input"}
 
 # Errors that occur only before a request is written, by package and class. The packages need not be installed.
 _HTTPX_ERRORS = {"ConnectError", "ConnectTimeout", "PoolTimeout", "ProxyError"}
@@ -48,6 +51,7 @@ def api_outcome(
 
     Pass the HTTP client's error, or the status, headers and body of a response that is not a success.
     Limits, outages, problems with the account, and failures before the request was sent yield HoldType.
+    A declined card or a flagged input yields Fail.
     Anything else may have been paid for, and yields Retry, which uses an attempt.
 
     It recognizes the errors of httpx, requests, urllib3, urllib and aiohttp, and of SDKs that are built on them.
@@ -70,10 +74,16 @@ def api_outcome(
 def _response_outcome(status: int, headers: HeaderSource | None, body: str | bytes | None) -> Exception:
     text = body.decode(errors="replace") if isinstance(body, bytes | bytearray) else body or ""
     message = f"the API answered {status:d}" + (f": {_quote(text)}" if text else "")
-    if status in _HOLDING_STATUSES or (status == 400 and any(words in text for words in _ACCOUNT_PROBLEMS)):
-        delays = (value for name, value in (headers.items() if headers else ()) if name.lower() == "retry-after")
-        return HoldType(message, retry_after=next(delays, None))
-    return Retry(message)
+    refusal = _REQUEST_REFUSALS.get(status)
+    if refusal and refusal in text:
+        return Fail(message)
+    of_account = any(words in text for words in _ACCOUNT_PROBLEMS)
+    if status not in _HOLDING_STATUSES and not (status == 400 and of_account):
+        return Retry(message)
+    delays = (value for name, value in (headers.items() if headers else ()) if name.lower() == "retry-after")
+    hold = HoldType(message, retry_after=next(delays, None))
+    hold._ambiguous = bool(refusal) and not of_account and "rate limit" not in text  # GitHub reports that with 403.
+    return hold
 
 
 def _quote(text: str) -> str:

@@ -145,6 +145,7 @@ class HoldType(Defer):
     """
 
     _wait = "type"
+    _ambiguous = False  # Its cause can also be this task alone.
 
 
 class Fail(Exception):

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ._handlers import Outcome, Retry
+from ._handlers import HoldType, Outcome, Retry
 from ._lookup import TRUNCATED_MARK
 
 HANDLER_THREW = "the handler threw an exception: "  # reports show it without the HTTP status
@@ -48,6 +48,8 @@ def _outcome_reply(outcome: Outcome) -> Reply:
     if outcome.kind == "complete":
         return Reply(200, _fit_result(outcome.message), {"outrider-result-in": "body"}) if outcome.message else DONE
     headers: dict[str, str] = {"outrider-wait": outcome.wait} if outcome.wait else {}
+    if isinstance(outcome.error, HoldType) and outcome.error._ambiguous:
+        headers["outrider-ambiguous"] = "1"
     if outcome.retry_after_header:
         headers["retry-after"] = outcome.retry_after_header
     elif outcome.retry_after is not None:

@@ -7,6 +7,7 @@ import java.net.UnknownHostException;
 import java.nio.channels.UnresolvedAddressException;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -28,6 +29,12 @@ final class ApiOutcomes {
   private static final List<String> ACCOUNT_PROBLEMS = List.of("API usage limits",
       "credit balance is too low", "API_KEY_INVALID", "billing_hard_limit_reached",
       "billing_not_active");
+  /**
+   * With these words, a status that otherwise concerns the account refuses one request: Stripe's
+   * declined card, and OpenRouter's moderation.
+   */
+  private static final Map<Integer, String> REQUEST_REFUSALS =
+      Map.of(402, "card_error", 403, "flagged_input");
   /** The JDK's, Apache's and Netty's clients throw these before they have a connection. */
   private static final Set<String> CONNECT_TIMEOUTS = Set.of("HttpConnectTimeoutException",
       "ConnectTimeoutException", "ConnectionRequestTimeoutException",
@@ -41,12 +48,17 @@ final class ApiOutcomes {
   static TaskOutcome of(ApiResponse response) {
     String body = excerpt(response.body());
     String message = "the API answered " + response.status() + (body.isEmpty() ? "" : ": " + body);
-    boolean holds = HOLDING_STATUSES.contains(response.status())
-        || response.status() == 400
-            && ACCOUNT_PROBLEMS.stream().anyMatch(response.body()::contains);
-    return holds
-        ? TaskOutcome.holdType(message).retryAfter(response.retryAfter())
-        : TaskOutcome.retry(message);
+    String refusal = REQUEST_REFUSALS.get(response.status());
+    if (refusal != null && response.body().contains(refusal)) {
+      return TaskOutcome.fail(message);
+    }
+    boolean ofAccount = ACCOUNT_PROBLEMS.stream().anyMatch(response.body()::contains);
+    if (!HOLDING_STATUSES.contains(response.status()) && !(response.status() == 400 && ofAccount)) {
+      return TaskOutcome.retry(message);
+    }
+    TaskOutcome hold = TaskOutcome.holdType(message).retryAfter(response.retryAfter());
+    boolean rateLimit = response.body().contains("rate limit"); // GitHub reports it with 403
+    return refusal == null || ofAccount || rateLimit ? hold : hold.ambiguous();
   }
 
   static TaskOutcome of(Throwable error) {

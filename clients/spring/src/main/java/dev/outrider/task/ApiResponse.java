@@ -31,9 +31,17 @@ record ApiResponse(int status, @Nullable String retryAfter, String body) {
     if (!(status instanceof Integer code) || code < 100 || code > 999) {
       return null;
     }
+    Object body = get(error, List.of("getResponseBodyAsString", "contentUTF8", "body"));
     return of(code,
         get(error, List.of("getResponseHeaders", "getHeaders", "responseHeaders", "headers")),
-        get(error, List.of("getResponseBodyAsString", "contentUTF8", "body")));
+        body == null ? messageInPlaceOfBody(error) : body);
+  }
+
+  /** The message of Stripe's exception lacks the type of the API's error. */
+  private static @Nullable String messageInPlaceOfBody(Throwable error) {
+    Object details = get(error, List.of("getStripeError"));
+    Object type = details == null ? null : get(details, List.of("getType"));
+    return type == null ? error.getMessage() : type + ": " + error.getMessage();
   }
 
   private static @Nullable String retryAfterIn(@Nullable Object headers) {

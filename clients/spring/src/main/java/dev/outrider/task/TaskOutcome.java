@@ -115,6 +115,7 @@ public record TaskOutcome(
   /**
    * Classifies the exception of an API's client. A limit, an outage, a problem with the account and
    * a failure before the request was sent hold the type, with the API's {@code Retry-After}.
+   * A declined card or a flagged input fails the task.
    * Anything else may have been paid for, and uses an attempt. An interrupt still counts as one.
    */
   public static TaskOutcome ofApi(Throwable error) {
@@ -161,6 +162,11 @@ public record TaskOutcome(
   /** Returns the value that {@link #retryAfter(String)} has accepted, or null. */
   public @Nullable String retryAfter() {
     return WaitHeaders.of(this).get(WaitHeaders.RETRY_AFTER);
+  }
+
+  /** Returns this hold with the note that its cause can also be this task alone. */
+  TaskOutcome ambiguous() {
+    return with(WaitHeaders.AMBIGUOUS, "1");
   }
 
   private TaskOutcome with(String header, String value) {

@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class WaitHeaders extends Exception {
   static final String WAIT = "Outrider-Wait";
+  static final String AMBIGUOUS = "Outrider-Ambiguous";
   static final String RETRY_AFTER = "Retry-After";
   private static final long serialVersionUID = 1L;
 
