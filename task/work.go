@@ -118,7 +118,10 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	if o.State == store.Published {
 		return
 	}
-	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts)
+	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts, "type", t.Type)
+	if t.Group != "" {
+		log = log.With("group", t.Group)
+	}
 	switch {
 	case o.State == store.Failed:
 		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(cause.Display(o.Message)))
