@@ -23,7 +23,7 @@ QUICK_GOFLAGS = -buildvcs=false -trimpath '-gcflags=all=-N -l -dwarf=false' $(PA
 MODULE = github.com/outrider-dev/outrider
 MIN_LIMIT = 15s
 PATIENT := -ldflags=-X=$(MODULE)/internal/timing/ctxtime.minLimit=$(MIN_LIMIT) $(patsubst %,-ldflags=$(MODULE)/%=,$(shell grep -x '[a-z][^ ]*' test/timed.txt))
-CHECKS_IN_GO = test-crash-short test-previous-release test-client-delivery check test-again lint-layout test-all test-stall test-go test-concurrent test-timed test-spring-shutdown test-race test-relay-race test-reports test-node-libraries test-python-libraries lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-spring test-slow-api test-provider-limits test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
+CHECKS_IN_GO = test-crash-short test-previous-release test-client-delivery check test-again lint-layout test-all test-stall test-go test-concurrent test-timed test-spring-shutdown test-race test-relay-race test-reports test-node-libraries test-python-libraries lint-go test-env test-browser test-oidc test-plain-sql test-analytics test-clients test-clients-matrix test-sdks test-spring test-slow-api test-provider-limits test-examples test-publishers test-migration-tools test-alembic-drizzle test-mysql-stream lint compile drills accounts crash restarts failover ledger model bite race
 OWN_GOFLAGS := $(subst $(CHECK_GOFLAGS),,$(shell $(GO) env GOFLAGS))
 $(CHECKS_IN_GO): export GOFLAGS := $(OWN_GOFLAGS) $(CHECK_GOFLAGS)
 $(CHECKS_IN_GO): export OUTRIDER_TEST_MIN_LIMIT := $(MIN_LIMIT)

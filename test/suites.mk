@@ -53,6 +53,10 @@ test-api: python-tools ## test the admin API against its OpenAPI document with S
 test-clients-matrix: servers client-tools ## test the clients with other versions of their frameworks
 	@scripts/clients matrix $(CLIENTS)
 
+.PHONY: test-sdks
+test-sdks: servers client-tools ## test the classification of an API's answer with the SDKs of providers, against a mock
+	@scripts/clients sdks $(CLIENTS)
+
 .PHONY: test-plain-sql
 test-plain-sql: servers client-tools ## run the documented INSERT from JDBC, psycopg and node-postgres
 	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/clients/run -vet=off

@@ -14,7 +14,11 @@ const ACCOUNT_PROBLEM = /API usage limits|credit balance is too low|API_KEY_INVA
 /** With these words, a status that otherwise concerns the account refuses one request: Stripe's declined card, and OpenRouter's moderation. */
 const REQUEST_REFUSALS: Partial<Record<number, string>> = { 402: "card_error", 403: "flagged_input" };
 const UNSENT_CODE = /(^|_)CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^UND_ERR_CONNECT_TIMEOUT$|^ERR_SOCKET_CONNECTION_TIMEOUT$|^ERR_PROXY_TUNNEL$/;
+const TRANSPORT_CODE = /^(E[A-Z]+$|UND_ERR_|ERR_HTTP2_|ERR_STREAM_|HPE_)/;
 const MAX_CHARACTERS = 500;
+
+/** The classes of the errors that were not recognized. */
+const warned = new Set<string>();
 
 // A reset looks the same during the TLS handshake and after the request. Only this channel of fetch distinguishes the two.
 const connectErrors = new WeakSet<object>();
@@ -51,16 +55,20 @@ function ofResponse(status: number, headers: unknown, body: unknown): Error {
 /** The result has no `cause`, because a client's error can contain the URL and the credentials, and causes are logged and stored. */
 function ofError(error: unknown): Error {
   if (isOutcome(error)) return error;
-  const chain = causes(error).map(membersOf);
+  // Stripe's error has its cause in `detail`.
+  const chain = causes(error).flatMap((cause) => [cause, ...causes(membersOf(cause)["detail"])]).map(membersOf);
   for (const cause of chain) {
-    // Axios, Got and Ky have a member `response`. The SDKs of AI providers copy its parts to the error.
-    const response = membersOf(cause["response"] ?? cause);
+    // Octokit gives an error without a response the status 500.
+    if (cause["name"] === "HttpError" && cause["request"] && !cause["response"]) continue;
+    // Axios, Got, Ky and Octokit have a member `response`, and AWS has `$response`. Other SDKs copy its parts to the error.
+    const response = membersOf(cause["response"] ?? cause["$response"] ?? cause);
     const status = [response["status"], response["statusCode"]].find((value) => typeof value === "number");
     if (!status || status < 300) continue;
     const body = response["data"] ?? response["responseBody"] ?? response["error"] ?? (response instanceof Response ? cause["data"] : response["body"]);
-    return ofResponse(status, response["headers"] ?? response["responseHeaders"], body ?? messageInPlaceOfBody(cause));
+    return ofResponse(status, response["headers"] ?? response["responseHeaders"], textOf(body) || messageInPlaceOfBody(cause));
   }
   const reason = excerpt(messageWithCauses(error));
+  if (!chain.some((cause) => isUnsent(cause) || isTransportError(cause))) warnOnce(error);
   // Unlike Retry, a plain error counts as an interruption if the shutdown has aborted the handler's signal.
   return chain.some(isUnsent) ? new HoldType(`the API is unreachable: ${reason}`) : new Error(`the API call failed: ${reason}`);
 }
@@ -68,6 +76,18 @@ function ofError(error: unknown): Error {
 /** Stripe's error has the type of the API's error in `rawType`. Its `raw` can contain a client secret. */
 function messageInPlaceOfBody({ rawType, message }: Record<string, unknown>): unknown {
   return typeof rawType === "string" ? `${rawType}: ${String(message)}` : message;
+}
+
+/** Such an error has no response, but can occur after the request was sent. */
+function isTransportError({ code, name, message }: Record<string, unknown>): boolean {
+  return TRANSPORT_CODE.test(String(code)) || /abort|timeout|timed out/i.test(`${String(name)} ${String(message)}`);
+}
+
+function warnOnce(error: unknown): void {
+  const errorClass = String(membersOf(membersOf(error)["constructor"])["name"]);
+  if (warned.has(errorClass)) return;
+  warned.add(errorClass);
+  console.warn(`outrider: apiOutcome does not recognize ${errorClass}, so it uses an attempt even for a limit or an outage; if the error has a response, pass its status, headers and body instead`);
 }
 
 function isUnsent(error: Record<string, unknown>): boolean {

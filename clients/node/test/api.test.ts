@@ -130,3 +130,10 @@ test("an interruption remains one, even if the client has translated it", async 
   const response = await endpoint(new Request(taskRequest(), { signal: AbortSignal.abort(new Interruption()) }));
   assert.equal(response.headers.get("outrider-refusal"), "interrupted");
 });
+
+test("an unknown error is logged once for its class", (t) => {
+  class UnknownError extends Error {}
+  const warn = t.mock.method(console, "warn", () => undefined);
+  for (const error of [new UnknownError("first"), new UnknownError("second"), new DOMException("late", "TimeoutError")]) apiOutcome(error);
+  assert.deepEqual(warn.mock.calls.map((call) => String(call.arguments[0]).includes("UnknownError")), [true]);
+});

@@ -158,3 +158,12 @@ def test_only_the_cause_of_an_error_counts():
 @pytest.mark.parametrize("error", [asyncio.CancelledError(), KeyboardInterrupt(), Fail("no"), HoldType()])
 def test_cancellation_and_outcomes_pass_through(error):
     assert api_outcome(error) is error
+
+
+def test_unknown_error_is_logged_once(caplog):
+    class UnknownError(Exception):
+        pass
+
+    for error in UnknownError("first"), UnknownError("second"), TimeoutError():
+        assert type(api_outcome(error)) is Retry
+    assert ["UnknownError" in message for message in caplog.messages] == [True]

@@ -1,8 +1,10 @@
 """Decides whether a failed call to an API holds the task's type or uses an attempt."""
 
+import logging
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import cache
 from typing import Any, overload
 lazy from traceback import walk_tb
 
@@ -31,9 +33,22 @@ _UNSENT_ERRORS = {
     "httpx2": _HTTPX_ERRORS,
     "urllib3": {"ConnectTimeoutError", "EmptyPoolError"},
     "aiohttp": {"ClientConnectorError", "ConnectionTimeoutError"},
+    "botocore": {"ConnectTimeoutError", "EndpointConnectionError", "ProxyConnectionError"},
+}
+# These errors have no response, but can occur after the request was written.
+_TRANSPORT_ERRORS = {
+    "builtins": {"OSError"},
+    "http": {"HTTPException"},
+    "httpx": {"TransportError"},
+    "httpx2": {"TransportError"},
+    "urllib3": {"HTTPError"},
+    "aiohttp": {"ClientError"},
+    "botocore": {"HTTPClientError"},
 }
 # These modules raise the same errors during and after a TLS handshake, so only the traceback distinguishes them.
 _CONNECTING_MODULES = ("http.client", "urllib3.connection")
+
+type _Response = tuple[int, HeaderSource | None, str | bytes | None]
 
 _MAX_QUOTE = 500  # characters
 _MAX_BODY = 64 << 10  # bytes that are read from an error of urllib
@@ -54,7 +69,7 @@ def api_outcome(
     A declined card or a flagged input yields Fail.
     Anything else may have been paid for, and yields Retry, which uses an attempt.
 
-    It recognizes the errors of httpx, requests, urllib3, urllib and aiohttp, and of SDKs that are built on them.
+    It recognizes the errors of httpx, requests, urllib3, urllib and aiohttp, and of the SDKs in the manual.
     A cancellation, and an outcome such as Fail, is returned unchanged.
     """
     if isinstance(answer, int):
@@ -68,7 +83,18 @@ def api_outcome(
             return _response_outcome(*response)
         if _precedes_request(error):
             return HoldType(f"the API is unreachable: {_quote(describe(error))}")
+    if not any(_is_instance(error, _TRANSPORT_ERRORS) for error in _causes(answer)):
+        _warn_once(f"{type(answer).__module__}.{type(answer).__qualname__}")
     return Retry(f"the API call failed: {_quote(describe(answer))}")
+
+
+@cache
+def _warn_once(error_class: str) -> None:
+    logging.getLogger("outrider").warning(
+        "api_outcome does not recognize %s, so it uses an attempt even for a limit or an outage;"
+        " if the error has a response, pass its status, headers and body instead",
+        error_class,
+    )
 
 
 def _response_outcome(status: int, headers: HeaderSource | None, body: str | bytes | None) -> Exception:
@@ -104,7 +130,11 @@ def _is_instance(error: BaseException, classes: dict[str, set[str]]) -> bool:
     return any(kind.__name__ in classes.get(kind.__module__.partition(".")[0], ()) for kind in type(error).__mro__)
 
 
-def _response_of(error: Any) -> tuple[int, HeaderSource | None, str | bytes | None] | None:
+def _if_answered(status: object, headers: HeaderSource | None, body: str) -> _Response | None:
+    return (status, headers, body) if isinstance(status, int) else None
+
+
+def _response_of(error: Any) -> _Response | None:
     body = None
     if _is_instance(error, {"urllib": {"HTTPError"}}):
         with suppress(Exception):
@@ -112,6 +142,15 @@ def _response_of(error: Any) -> tuple[int, HeaderSource | None, str | bytes | No
         return error.code, error.headers, body
     if _is_instance(error, {"aiohttp": {"ClientResponseError"}}):
         return error.status, error.headers, error.message  # It does not keep the body.
+    if _is_instance(error, {"botocore": {"ClientError"}}):
+        metadata = error.response.get("ResponseMetadata", {})
+        return _if_answered(metadata.get("HTTPStatusCode"), metadata.get("HTTPHeaders"), str(error))
+    if _is_instance(error, {"google": {"APIError"}}):
+        return _if_answered(error.code, getattr(error.response, "headers", None), str(error))
+    if _is_instance(error, {"stripe": {"StripeError"}}):  # The body can contain a client secret.
+        return _if_answered(error.http_status, error.headers, f"{getattr(error.error, 'type', 'error')}: {error}")
+    if _is_instance(error, {"github": {"GithubException"}}):
+        return _if_answered(error.status, error.headers, str(error))
     response: Any = getattr(error, "response", None)
     if not isinstance(getattr(response, "status_code", None), int):
         return None

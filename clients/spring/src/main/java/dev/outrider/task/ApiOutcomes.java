@@ -1,5 +1,6 @@
 package dev.outrider.task;
 
+import java.io.IOException;
 import java.net.ConnectException;
 import java.net.NoRouteToHostException;
 import java.net.SocketTimeoutException;
@@ -10,10 +11,12 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.SSLPeerUnverifiedException;
+import org.apache.commons.logging.LogFactory;
 
 /**
  * Decides what the failed call of an API means for a task.
@@ -42,6 +45,8 @@ final class ApiOutcomes {
   private static final Pattern URL_QUERY = Pattern.compile("(://[^\\s?\"]*+)\\?[^\\s\"]*+");
   private static final int MAX_CHARACTERS = 500;
   private static final int MAX_CAUSES = 20;
+  /** The classes of the exceptions that were not recognized. */
+  private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
 
   private ApiOutcomes() {}
 
@@ -73,6 +78,9 @@ final class ApiOutcomes {
         return of(response);
       }
     }
+    if (causes.stream().noneMatch(ApiOutcomes::isTransportError)) {
+      warnOnce(error.getClass().getName());
+    }
     TaskOutcome attempt = TaskOutcome
         .retry("the API call failed: " + excerpt(causes.getLast().toString()))
         .causedBy(error);
@@ -82,6 +90,19 @@ final class ApiOutcomes {
         : causes.stream().filter(ApiOutcomes::precedesRequest).findFirst()
             .map(cause -> TaskOutcome.holdType("the API is unreachable: " + excerpt("" + cause)))
             .orElse(attempt);
+  }
+
+  private static boolean isTransportError(Throwable error) {
+    return error instanceof IOException || TaskOutcome.isInterrupt(error) || precedesRequest(error)
+        || error.getClass().getSimpleName().endsWith("TimeoutException");
+  }
+
+  private static void warnOnce(String errorClass) {
+    if (WARNED.add(errorClass)) {
+      LogFactory.getLog(TaskOutcome.class).warn("TaskOutcome.ofApi does not recognize " + errorClass
+          + ", so it uses an attempt even for a limit or an outage; if the exception has a"
+          + " response, pass its status, headers and body instead");
+    }
   }
 
   private static boolean precedesRequest(Throwable error) {
