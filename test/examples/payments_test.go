@@ -54,7 +54,9 @@ func (p *cardProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if _, known := p.charged[id]; !known && body.Total > 0 {
 			p.charged[id], p.history[body.Order] = true, append(p.history[body.Order], "charged")
 		}
-		if !p.charged[id] {
+		if body.Total < 0 {
+			w.WriteHeader(http.StatusInternalServerError)
+		} else if !p.charged[id] {
 			w.WriteHeader(http.StatusConflict)
 		}
 	}
@@ -147,7 +149,8 @@ func TestSpringPayments(t *testing.T) {
 	p.api.release()
 	p.expectHistory(100, "charged", "PAID")
 	p.expectHistory(101, "FAILED")
-	p.expect(together/2+2, "outbox_tasks where task_type = 'ChargeCard.failed' and status = 'DONE'")
+	p.expect(2, "outbox_tasks where task_type = 'ChargeCard.failed' and status = 'DONE'")
+	p.expect(2, "outbox_tasks where task_type = 'ChargeCard' and status = 'FAILED'")
 }
 
 func TestSpringPaymentOutlastsItsLastAttempt(t *testing.T) {
@@ -175,13 +178,14 @@ func TestSpringPaymentOutlastsItsLastAttempt(t *testing.T) {
 func TestSpringPaymentsWithASeparateWorker(t *testing.T) {
 	t.Parallel()
 	p := deployPayments(t)
-	p.configure(p.output("java", p.javaArguments("--outrider.print-config", "--outrider.tasks.listen="+p.address)...))
+	p.configure(p.output("java", p.javaArguments("--outrider.print-config", "--outrider.tasks.listen="+p.address, "--outrider.worker.max-attempts=1")...))
 	p.start("--outrider.embedded.enabled=false", "--outrider.tasks.secrets=${WEBHOOK_SECRET}")
 	p.outrider("run")
-	p.pay(1, 0)
+	p.pay(1, -1) // the provider fails
 	p.awaitCalls(1)
 	p.api.release()
 	p.expectHistory(1, "FAILED")
+	p.expect(1, "outbox_tasks where task_type = 'ChargeCard.failed' and status = 'DONE'")
 }
 
 func TestSpringGuideShowsTheTestedFailureHandlerAndBatch(t *testing.T) {

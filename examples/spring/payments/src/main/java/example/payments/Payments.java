@@ -50,10 +50,8 @@ class Payments {
     if (!status.equals("PENDING")) { // after a redrive, the customer already has an answer
       return TaskOutcome.complete();
     }
-    if (!provider.charge(task.id(), card)) {
-      return TaskOutcome.fail("the card was declined");
-    }
-    settle(card.orderId(), "PAID");
+    // A declined card is a result, so it completes the task, and needs no operator.
+    settle(card.orderId(), provider.charge(task.id(), card) ? "PAID" : "FAILED");
     return TaskOutcome.complete();
   }
 
