@@ -55,6 +55,7 @@ test-clients-matrix: servers client-tools ## test the clients with other version
 
 .PHONY: test-sdks
 test-sdks: servers client-tools ## test the classification of an API's answer with the SDKs of providers, against a mock
+	@CGO_ENABLED=0 $(GO) test -C test/sdks -count=1 .
 	@scripts/clients sdks $(CLIENTS)
 
 .PHONY: test-plain-sql
