@@ -79,8 +79,8 @@ func TestRecoveryInterruptsNoSlowCall(t *testing.T) {
 			receiver := newSlowReceiver(always(c.took))
 			w.events = newEventLog()
 			survivor := w.start(receiver.serve)
-			rounds := time.Duration((c.events + 7) / 8)
-			time.Sleep(20*isolationTime + rounds*c.took + 5*time.Second)
+			rounds := (c.events + 7) / 8
+			time.Sleep(20*isolationTime + time.Duration(rounds)*c.took + 5*time.Second)
 			if delivered, interrupted := receiver.counts(); delivered != c.events || interrupted > 0 {
 				t.Errorf("%d calls of %v: %d were delivered, and %d interrupted", c.events, c.took, delivered, interrupted)
 			}
