@@ -39,7 +39,7 @@ func TestGroupWaitsForAnInterruptedHandler(t *testing.T) {
 	q.await(1, `status = 'RUNNING' and attempts = 0`)
 	running.Store(false)
 	q.await(2, `status = 'DONE' and attempts = 1`)
-	q.await(1, `errors like '{"attempt":1,%"interrupted":true}_'`)
+	q.await(1, `errors like '{"attempt":1,%"interrupted":true,"unanswered":true}_'`)
 }
 
 func TestCancellationReachesAnInterruptedHandler(t *testing.T) {
