@@ -30,7 +30,7 @@ func SDKOutcome(err error) error {
 	}
 	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
 		if status, header := responseIn(reflect.ValueOf(cause)); status >= http.StatusMultipleChoices {
-			return APIOutcome(status, header, []byte(err.Error()))
+			return APIOutcome(status, header, []byte(reasonOf(cause, err)))
 		}
 	}
 	text := urlQuery.ReplaceAllString(fmt.Sprintf("%.*s", maxAPIMessage, err.Error()), "$1")
@@ -73,6 +73,24 @@ func responseIn(v reflect.Value) (status int, header http.Header) {
 		}
 	}
 	return status, header
+}
+
+// bodyError is the error of OpenAI's and Anthropic's SDKs.
+type bodyError interface {
+	error
+	RawJSON() string
+}
+
+// reasonOf returns the text that stands for the body of a response. The whole text of Stripe's error can contain a client secret.
+func reasonOf(cause, outermost error) string {
+	if withBody, ok := errors.AsType[bodyError](cause); ok && withBody.RawJSON() != "" {
+		return withBody.RawJSON()
+	}
+	v := reflect.ValueOf(cause)
+	if kind, message := fieldOf(v, "Type"), fieldOf(v, "Msg"); kind.Kind() == reflect.String && message.Kind() == reflect.String {
+		return kind.String() + ": " + message.String()
+	}
+	return outermost.Error()
 }
 
 // fieldOf returns an exported field of a struct or of a pointer to one, or else the zero Value.

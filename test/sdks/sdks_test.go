@@ -12,6 +12,7 @@ import (
 
 	"github.com/anthropics/anthropic-sdk-go/v2"
 	anthropicoption "github.com/anthropics/anthropic-sdk-go/v2/option"
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/bedrockruntime"
 	"github.com/google/go-github/v93/github"
 	"github.com/openai/openai-go/v3"
@@ -35,7 +36,10 @@ var sdks = map[string]func(ctx context.Context, url string) error{
 		return err
 	},
 	"bedrock": func(ctx context.Context, url string) error {
-		client := bedrockruntime.New(bedrockruntime.Options{BaseEndpoint: &url, Region: "us-east-1", RetryMaxAttempts: 1})
+		login := aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
+			return aws.Credentials{AccessKeyID: "k", SecretAccessKey: "s"}, nil
+		})
+		client := bedrockruntime.New(bedrockruntime.Options{BaseEndpoint: &url, Region: "us-east-1", Credentials: login, RetryMaxAttempts: 1})
 		_, err := client.InvokeModel(ctx, &bedrockruntime.InvokeModelInput{ModelId: new("m"), Body: []byte("{}")})
 		return err
 	},
@@ -72,11 +76,8 @@ func outcomeOf(t *testing.T, sdk string, status int, errorType string) *taskfail
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Retry-After", "7")
 		w.WriteHeader(status)
-		code := ""
-		if sdk == "gemini" {
-			code = fmt.Sprintf(`"code": %d, `, status)
-		}
-		fmt.Fprintf(w, `{"message": %[1]q, "error": {%[3]s"type": %[2]q, "message": %[1]q}}`, reason, errorType, code)
+		further := map[string]string{"gemini": fmt.Sprintf(`"code": %d, `, status), "stripe": `"payment_intent": {"client_secret": "secret"}, `}[sdk]
+		fmt.Fprintf(w, `{"message": %[1]q, "error": {%[3]s"type": %[2]q, "message": %[1]q}}`, reason, errorType, further)
 	}))
 	defer server.Close()
 	if status == refused {
@@ -100,7 +101,7 @@ func TestSDKs(t *testing.T) {
 			t.Errorf("%s, refused connection: kind %d: %v", sdk, f.Kind, f)
 		}
 	}
-	if f := outcomeOf(t, "stripe", http.StatusPaymentRequired, "card_error"); f.Kind != taskfail.Reject {
+	if f := outcomeOf(t, "stripe", http.StatusPaymentRequired, "card_error"); f.Kind != taskfail.Reject || f.Error() != "the API answered 402: card_error: "+reason {
 		t.Errorf("a declined card: kind %d: %v", f.Kind, f)
 	}
 }
