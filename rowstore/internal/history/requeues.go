@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -117,11 +118,23 @@ func (q *Requeues) Delivered(highest *HighestDelivered, rows []*state.Row) {
 }
 
 // CheckSample reports those of the sampled rows whose last delivery has repeated an event ID.
+// If the check fails or is canceled, the next one gets the same rows.
 func (q *Requeues) CheckSample(ctx context.Context) error {
 	q.mu.Lock()
 	sample := q.sample
 	q.sample = nil
 	q.mu.Unlock()
+	err := cmp.Or(q.check(ctx, sample), ctx.Err())
+	if err != nil {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		sample = append(sample, q.sample...)
+		q.sample = sample[:min(len(sample), maxSampledRows)]
+	}
+	return err
+}
+
+func (q *Requeues) check(ctx context.Context, sample []sampledRow) error {
 	if len(sample) == 0 {
 		return nil
 	}
