@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/headerfield"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/secret"
@@ -139,7 +139,7 @@ func (c Config) validate() ([]signer, error) {
 		}
 	}
 	for name, value := range c.Headers {
-		if err := checkHeader(name, value); err != nil {
+		if err := headerfield.Check(name, value); err != nil {
 			bad("Headers: %v", err)
 		}
 	}
@@ -225,17 +225,4 @@ var inner = func() (out []netip.Prefix) {
 
 func public(ip netip.Addr) bool {
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !slices.ContainsFunc(inner, func(p netip.Prefix) bool { return p.Contains(ip) })
-}
-
-// checkHeader applies the rules of HTTP.
-func checkHeader(name, value string) error {
-	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
-		return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
-	}) {
-		return fmt.Errorf("invalid HTTP header name %q", name)
-	}
-	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) || value != strings.Trim(value, " \t") {
-		return fmt.Errorf("header %s contains a control character or leading or trailing whitespace", http.CanonicalHeaderKey(name))
-	}
-	return nil
 }

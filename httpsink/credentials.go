@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/outrider-dev/outrider/internal/sinkkit/headerfield"
 	"github.com/outrider-dev/outrider/secret"
 )
 
@@ -39,7 +40,7 @@ func (s *Sink) refreshCredentials(ctx context.Context) error {
 		current.signers = append(current.signers, signer)
 	}
 	for name, value := range current.headers {
-		if err := checkHeader(name, value); err != nil {
+		if err := headerfield.Check(name, value); err != nil {
 			return fmt.Errorf("%w: %w", secret.ErrUnavailable, err)
 		}
 	}

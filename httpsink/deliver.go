@@ -22,6 +22,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/sinkkit/headerfield"
 	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/internal/timing/backoff"
 	"github.com/outrider-dev/outrider/sink"
@@ -107,7 +108,7 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 	h, values := make(http.Header, usualHeaders), make([]string, 0, usualHeaders)
 	var err error
 	add := func(name, value string) {
-		if bad := checkHeader(name, value); bad != nil {
+		if bad := headerfield.Check(name, value); bad != nil {
 			err = bad
 		}
 		if earlier, repeated := h[name]; repeated { // HTTP takes names that differ by case for one
@@ -122,7 +123,7 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 			return nil, err
 		}
 		sink.TraceHeaders(m, func(name, value string) {
-			if checkHeader(name, value) == nil { // the attribute can carry any value
+			if headerfield.Check(name, value) == nil { // the attribute can carry any value
 				add(name, value)
 			}
 		})
@@ -131,17 +132,14 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 	case CloudEvent:
 		sink.CloudEvent(m, s.cfg.Source, func(name, value string) {
 			if name != "datacontenttype" {
-				add("ce-"+name, escape(value))
+				add("ce-"+name, headerfield.Escape(value))
 			}
 		})
 	case CloudEventJSON:
 		kind = sink.CloudEventsJSON
 		body = sink.CloudEventJSON(m, s.cfg.Source)
 	default:
-		sink.Headers(m, func(name, value string) { add(headerName(name), value) })
-		if m.Key != "" {
-			add("outrider-key", m.Key)
-		}
+		headerfield.Each(m, add)
 	}
 	if kind != "" {
 		add("content-type", kind)
@@ -166,45 +164,6 @@ func (s *Sink) request(ctx context.Context, m *sink.Message, u *url.URL) (*http.
 		req.Body, _ = read() // it never fails
 	}
 	return req.WithContext(ctx), nil
-}
-
-// ours are the headers of sink.Headers that HTTP could take for something else.
-var ours = map[string]bool{
-	"id": true, "type": true, "aggregate_type": true, "aggregate_id": true, "content_type": true, "created_at": true, "sequence": true,
-}
-
-// headerName is how a header of sink.Headers is called in HTTP. What commands a server or a
-// proxy, or is the sink's own, is not for an event to say.
-func headerName(name string) string {
-	if ours[name] || strings.HasPrefix(name, sink.DeadLetterPrefix) { // some servers drop what has an underscore
-		return "outrider-" + strings.ReplaceAll(name, "_", "-")
-	}
-	low := strings.ToLower(name)
-	for _, p := range []string{"outrider-", "webhook-", "ce-", "content-", "proxy-", "sec-", "x-forwarded-", "x-http-method", "accept-", "if-"} {
-		if strings.HasPrefix(low, p) {
-			return "outrider-" + sink.HeaderPrefix + low
-		}
-	}
-	switch low {
-	case "host", "connection", "keep-alive", "transfer-encoding", "te", "trailer", "upgrade", "expect", "authorization", "cookie",
-		"user-agent", "accept", "range", "forwarded", "via", "date", "origin", "referer", "max-forwards", "cache-control", "pragma":
-		return "outrider-" + sink.HeaderPrefix + low
-	}
-	return name
-}
-
-// escape writes an attribute of CloudEvents as a header's value has it: what is not printable
-// ASCII, a space, a quote and a percent sign as %XX.
-func escape(s string) string {
-	var b strings.Builder
-	for i := range len(s) {
-		if c := s[i]; c <= ' ' || c >= 0x7f || c == '"' || c == '%' {
-			fmt.Fprintf(&b, "%%%02X", c)
-		} else {
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
 }
 
 // failed is the answer to a request without one. left: something of it may have.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/sinkkit/headerfield"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/sinktest"
 )
@@ -75,7 +76,7 @@ func headers(h http.Header) map[string]string {
 func wanted(m sink.Message) map[string]string {
 	h := http.Header{}
 	for name, value := range sinktest.Headers(m) {
-		name = strings.ToLower(headerName(name))
+		name = strings.ToLower(headerfield.Name(name))
 		h[name] = append(h[name], value)
 	}
 	h["content-type"] = []string{m.ContentType}

@@ -3,10 +3,6 @@ package httpsink
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,17 +19,14 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/taskkit/taskcost"
 	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
-	"github.com/outrider-dev/outrider/internal/timing/backoff"
 	"github.com/outrider-dev/outrider/sink"
 )
 
 const (
 	maxTaskResponse = 1 << 20
-	// maxHandlerDelay limits Outrider-Delay.
-	maxHandlerDelay = 30 * 24 * time.Hour
 	// taskIdleTimeout is below the keep-alive timeouts of common application servers. A request
 	// on a connection that the server is closing would cost an attempt.
 	taskIdleTimeout = 1500 * time.Millisecond
@@ -72,10 +65,6 @@ type TaskConfig struct {
 	// AcceptPages lets a successful response complete a task even if its body is an HTML page. By default
 	// that is a failed attempt, unless AnswerType is text/html, because a login page runs no handler.
 	AcceptPages bool
-
-	// Transport, if set, replaces the sink's connections, so that Check and Probe do nothing. If a request
-	// fails after it may have arrived, the transport must have called httptrace.ClientTrace.GotConn.
-	Transport http.RoundTripper
 }
 
 // TaskSink sends tasks to an application's endpoint, for example through task.Send. It differs
@@ -102,11 +91,8 @@ type TaskConfig struct {
 //     normally uses no attempt. 409 is Retry.
 type TaskSink struct {
 	webhook     *Sink
-	transport   http.RoundTripper
-	timeouts    map[string]time.Duration
+	calls       taskcall.Config
 	unavailable []int
-	sendIDs     bool
-	uniqueIn    string
 	acceptPages bool
 }
 
@@ -125,10 +111,8 @@ func NewTaskSink(c TaskConfig) (*TaskSink, error) {
 	if c.Unavailable == nil {
 		c.Unavailable = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 525, 526, 530}
 	}
-	if c.Transport == nil {
-		c.Transport = webhook.transport
-	}
-	return &TaskSink{webhook, c.Transport, maps.Clone(c.Timeouts), slices.Clone(c.Unavailable), c.SendIDs, c.UniqueIn, c.AcceptPages || webhook.expectsPages()}, nil
+	calls := taskcall.Config{Timeout: c.Timeout, Timeouts: maps.Clone(c.Timeouts), SendIDs: c.SendIDs, UniqueIn: c.UniqueIn}
+	return &TaskSink{webhook, calls, slices.Clone(c.Unavailable), c.AcceptPages || webhook.expectsPages()}, nil
 }
 
 // Capabilities implements sink.Sink.
@@ -138,21 +122,14 @@ func (s *TaskSink) Capabilities() sink.Capabilities { return sink.Capabilities{}
 func (s *TaskSink) Close(ctx context.Context) error { return s.webhook.Close(ctx) }
 
 // Check implements sink.Checker with Sink.Reach.
-func (s *TaskSink) Check(ctx context.Context) error {
-	if !s.connects() {
-		return nil
-	}
-	return s.webhook.Reach(ctx)
-}
-
-func (s *TaskSink) connects() bool { return s.transport == http.RoundTripper(s.webhook.transport) }
+func (s *TaskSink) Check(ctx context.Context) error { return s.webhook.Reach(ctx) }
 
 // Probe checks that each fixed host accepts a connection and keeps it open, which a TCP proxy
 // without a backend does not. It sends nothing.
 func (s *TaskSink) Probe(ctx context.Context) error {
 	for _, rule := range s.webhook.cfg.URLs {
 		u, err := parseURL(constantOrigin.FindString(rule.To.String()))
-		if err != nil || !s.connects() {
+		if err != nil {
 			continue
 		}
 		conn, err := s.webhook.transport.DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)))
@@ -185,7 +162,7 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 	if err := s.webhook.refreshCredentials(ctx); err != nil {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassAuth, Err: outrider.WithHint(err, hintAuth)}
 	}
-	timeout := cmp.Or(s.timeouts[m.Type], s.webhook.cfg.Timeout)
+	timeout := s.calls.TimeoutOf(m.Type)
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var connected atomic.Bool
@@ -196,14 +173,14 @@ func (s *TaskSink) call(ctx context.Context, m sink.Message) sink.Result {
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
 	}
-	resp, err := s.transport.RoundTrip(req)
+	resp, err := s.webhook.transport.RoundTrip(req)
 	if errors.Is(err, errForbidden) {
 		return sink.Result{Status: sink.NotSent, Class: sink.ClassUnreachable, Err: outrider.WithHint(err, "if you trust this address, add its network to http.allow")}
 	}
 	if err != nil {
 		r := failed(ctx, err, connected.Load())
 		if r.Class == sink.ClassTimeout {
-			r.Err = fmt.Errorf(cause.TaskTimedOut+" without a response (timeout: %v)", timeout)
+			r.Err = taskcall.TimedOut(timeout)
 		}
 		// The error can quote a malformed response, which may contain secrets.
 		r.Err = outrider.WithHint(fmt.Errorf("%.1000s", s.webhook.mask(r.Err.Error())), outrider.Hint(r.Err))
@@ -245,51 +222,21 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 	if err != nil {
 		return nil, err
 	}
-	m.Record = new(*m.Record)
-	if len(m.Payload) == 0 && m.ContentType == "application/json" { // JSON middleware rejects an empty body
-		if m.Payload, err = s.emptyBody(m.Record); err != nil {
-			return nil, err
-		}
-	}
-	// A unique key can be any string. The usual header never has an altered one, which could be
-	// the key of another task.
-	encodedID, unique := "", s.uniqueValue(m.Record)
-	if checkHeader("outrider-aggregate-id", m.AggregateID) != nil {
-		if m.Key == m.AggregateID {
-			m.Key = ""
-		}
-		encodedID, m.AggregateID = escape(m.AggregateID), ""
-	}
-	req, err := s.webhook.request(ctx, &m, u)
+	call, err := s.calls.New(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	if encodedID != "" {
-		setLowercase(req.Header, "outrider-aggregate-id-encoded", encodedID)
+	req, err := s.webhook.request(ctx, &call.Message, u)
+	if err != nil {
+		return nil, err
 	}
-	own := append(make([]string, 0, 16), "idempotency-key", m.ID, "outrider-attempt", strconv.Itoa(m.Attempts), "outrider-row", escape(m.Row))
+	setLowercase(req.Header, call.Fields...)
 	if version := m.SchemaVersion(); version != "" && s.webhook.cfg.Format == Webhook { // some servers drop schema_version for its underscore
-		own = append(own, "outrider-schema-version", version)
+		setLowercase(req.Header, "outrider-schema-version", version)
 	}
 	if signers := s.webhook.credentials.Load().signers; len(signers) > 0 && s.webhook.cfg.Format == Webhook {
-		own = append(own, "outrider-signature", signTask(signers, req.Header, m.Payload))
+		setLowercase(req.Header, "outrider-signature", signTask(signers, req.Header, call.Payload))
 	}
-	if unique != "" {
-		own = append(own, "outrider-unique", unique)
-	}
-	if m.MaxAttempts > 0 {
-		own = append(own, "outrider-max-attempts", strconv.Itoa(m.MaxAttempts))
-	}
-	if m.Batch != "" {
-		own = append(own, "outrider-batch", escape(m.Batch))
-	}
-	if m.Failure != nil {
-		own = append(own, "outrider-failure", base64.StdEncoding.EncodeToString(m.Failure))
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		own = append(own, "outrider-deadline", strconv.FormatInt(deadline.UnixMilli(), 10))
-	}
-	setLowercase(req.Header, own...)
 	// net/http silently repeats a request that has an idempotency key in its canonical spelling.
 	// That would run a task several times in one attempt, so both such headers are sent in lower case.
 	if values := req.Header["X-Idempotency-Key"]; values != nil {
@@ -297,29 +244,6 @@ func (s *TaskSink) request(ctx context.Context, m sink.Message) (_ *http.Request
 		req.Header["x-idempotency-key"] = values
 	}
 	return req, nil
-}
-
-// uniqueValue returns the value of Outrider-Unique, or "". Processes of different releases must agree on it.
-func (s *TaskSink) uniqueValue(r *outrider.Record) string {
-	if s.uniqueIn == "" || r.AggregateID == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(s.uniqueIn + "\x00" + r.Type + "\x00" + r.AggregateID))
-	return hex.EncodeToString(sum[:16])
-}
-
-// emptyBody returns the body of a task that has no payload.
-func (s *TaskSink) emptyBody(r *outrider.Record) ([]byte, error) {
-	if !s.sendIDs {
-		return []byte("{}"), nil
-	}
-	return json.Marshal(struct {
-		ID            string `json:"id"`
-		Row           string `json:"row"`
-		AggregateType string `json:"aggregate_type,omitempty"`
-		AggregateID   string `json:"aggregate_id,omitempty"`
-		Type          string `json:"type,omitempty"`
-	}{r.ID, r.Row, r.AggregateType, r.AggregateID, r.Type})
 }
 
 // setLowercase replaces every spelling of some headers. pairs has each name, followed by its value.
@@ -356,34 +280,42 @@ func (s *TaskSink) readSuccess(resp *http.Response, timeout time.Duration) sink.
 	case n > maxTaskResponse:
 		r.Err = errors.New("the response is longer than 1 MiB")
 	default:
-		text := strings.ReplaceAll(strings.ToValidUTF8(result.String(), "?"), "\x00", "?") // PostgreSQL cannot store either
-		return sink.Result{Status: sink.Delivered, Receipt: text}
+		return taskcall.Outcome{Kind: taskcall.Done, Message: result.String()}.ForTask(s.webhook.now())
 	}
 	return r
 }
 
-// waitKinds has the meaning of each value of Outrider-Wait.
-var waitKinds = map[string]taskfail.Kind{"task": taskfail.SnoozeResponse, "type": taskfail.HoldType}
+// statedOutcome returns the outcome that a client has stated in the headers of a response. Its Kind is
+// empty if there is none, because a status alone can also come from a proxy or a framework.
+func (s *TaskSink) statedOutcome(resp *http.Response) taskcall.Outcome {
+	o := taskcall.Outcome{RetryAfter: resp.Header.Get("Retry-After"), Ambiguous: resp.Header.Get("Outrider-Ambiguous") == "1"}
+	if seconds, err := strconv.ParseUint(resp.Header.Get("Outrider-Delay"), 10, 64); err == nil {
+		o.Delay = seconds
+	}
+	switch refusal, wait := resp.Header.Get("Outrider-Refusal"), strings.ToLower(resp.Header.Get("Outrider-Wait")); {
+	case refusal == "running":
+		return taskcall.Outcome{Kind: taskcall.Running}
+	case refusal == "interrupted":
+		return taskcall.Outcome{Kind: taskcall.Interrupted}
+	case resp.StatusCode != http.StatusTooManyRequests:
+	case wait == "task":
+		o.Kind = taskcall.Snooze
+	case wait == "type":
+		o.Kind = taskcall.Hold
+	case o.Delay > 0 && !slices.Contains(s.unavailable, resp.StatusCode):
+		o.Kind = taskcall.Defer
+	}
+	return o
+}
 
 func (s *TaskSink) classify(resp *http.Response) sink.Result {
-	switch resp.Header.Get("Outrider-Refusal") {
-	case "running":
-		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, Err: ErrTaskRunning}
-	case "interrupted":
-		return sink.Result{Status: sink.Retry, Class: sink.ClassStopped, Err: ErrTaskInterrupted}
-	}
-	delay, retryAfter := handlerDelay(resp), backoff.RetryAfter(resp.Header.Get("Retry-After"), s.webhook.now())
-	if kind, ok := waitKinds[strings.ToLower(resp.Header.Get("Outrider-Wait"))]; ok && resp.StatusCode == http.StatusTooManyRequests {
-		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: cmp.Or(delay, retryAfter),
-			Err: taskfail.WaitError{Kind: kind, Message: cause.HandlerDeferred + s.webhook.evidence(resp), Ambiguous: resp.Header.Get("Outrider-Ambiguous") == "1"}}
-	}
-	if delay > 0 && resp.StatusCode == http.StatusTooManyRequests && !slices.Contains(s.unavailable, resp.StatusCode) {
-		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delay,
-			Err: fmt.Errorf(cause.HandlerDeferred+"%s", s.webhook.evidence(resp))}
+	now, stated := s.webhook.now(), s.statedOutcome(resp)
+	if stated.Kind != "" {
+		stated.Message = strings.TrimPrefix(s.webhook.evidence(resp), ": ")
+		return stated.ForTask(now)
 	}
 	response := taskfail.Response{Status: resp.StatusCode, Page: isPage(resp)}
 	r := s.webhook.verdict(resp)
-	r.RetryAfter = retryAfter
 	switch code := resp.StatusCode; {
 	case slices.Contains(s.unavailable, code):
 		r.Status, r.Class = sink.NotSent, sink.ClassUnreachable
@@ -397,17 +329,9 @@ func (s *TaskSink) classify(resp *http.Response) sink.Result {
 	case r.Status == sink.Reject:
 		r.Err = taskfail.ResponseError{Response: response, Err: r.Err}
 	}
-	if delay > 0 && r.Status == sink.Retry { // NotSent means that no handler ran
-		r.RetryAfter = delay
+	if r.Status != sink.Retry { // Outrider-Delay applies only after a handler has run.
+		stated.Delay = 0
 	}
+	r.RetryAfter = stated.Wait(now)
 	return r
-}
-
-// handlerDelay returns the value of Outrider-Delay, or 0 if it is absent or invalid.
-func handlerDelay(resp *http.Response) time.Duration {
-	seconds, err := strconv.ParseUint(resp.Header.Get("Outrider-Delay"), 10, 64)
-	if err != nil {
-		return 0
-	}
-	return time.Duration(min(seconds, uint64(maxHandlerDelay/time.Second))) * time.Second
 }

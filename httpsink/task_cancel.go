@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 )
 
@@ -21,14 +20,13 @@ func (s *TaskSink) Cancel(ctx context.Context, task *outrider.Record) error {
 		return err
 	}
 	req.Header.Set("Outrider-Cancel", "1")
-	resp, err := s.transport.RoundTrip(req)
+	resp, err := s.webhook.transport.RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("the request to cancel failed: %.1000s", s.webhook.mask(err.Error()))
 	}
 	defer resp.Body.Close() //nolint:errcheck // it has no content
 	if resp.StatusCode != http.StatusNoContent {
-		err := fmt.Errorf("the endpoint did not accept the request to cancel: status %d", resp.StatusCode)
-		return taskfail.ResponseError{Response: taskfail.Response{Status: resp.StatusCode}, Err: err}
+		return fmt.Errorf("the endpoint did not accept the request to cancel: status %d", resp.StatusCode)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (s *TaskSink) probe(ctx context.Context, task *outrider.Record, subject str
 	if subject != "" {
 		req.Header.Set("Outrider-Probe", subject)
 	}
-	resp, err := s.transport.RoundTrip(req)
+	resp, err := s.webhook.transport.RoundTrip(req)
 	if err != nil {
 		return nil, fmt.Errorf("the probe failed: %.1000s", s.webhook.mask(err.Error()))
 	}

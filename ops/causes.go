@@ -486,5 +486,8 @@ func (c Cause) subject(tasks bool) string {
 	if c.Failing().N == 0 {
 		return "delivery to " + destination + " " + singular + rest
 	}
+	if tasks && c.types != nil && !c.Outage { // An outage includes tasks that were not tried.
+		return tasksText(c.Failing(), *c.types, singular, plural) + rest
+	}
 	return rowsText(c.Failing(), destination, tasks, singular, plural) + rest
 }

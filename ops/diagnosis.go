@@ -15,7 +15,7 @@ import (
 // for the codes that are not listed.
 var reasonOrder = []string{
 	"position-invalid", "capture-rejects-writes", "capture-lost", "table-locked", "read-only", "capture-missing",
-	"privileges-missing", "old-transaction", "updates-slow", "renewals-slow", "database-failing", "", "gap-limit", "rows-missed",
+	"privileges-missing", "old-transaction", "updates-slow", "renewals-slow", "application-unresponsive", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "retries-starved", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
 	"outcome-unrecorded", "handler-overdue", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
@@ -36,6 +36,8 @@ var unfounded = map[string][]string{
 	"worker-absent": {"cause-unknown"},
 	"updates-slow":  {"cause-unknown"},
 	"renewals-slow": {"destination-unserved", "cause-unknown"},
+
+	"application-unresponsive": {"relay-absent", "relay-stopped", "destination-unserved", "cause-unknown"},
 }
 
 // symptoms has, for some codes, the causes from which they follow if the destination is the same.

@@ -18,7 +18,11 @@ func (o Overview) backlogReasons(d DestinationStatus) (reasons []Finding) {
 		return Finding{Code: code, Destination: d.Name, Message: rowsText(n, d.Name, o.Status.Tasks, singular, plural) + " " + rest}
 	}
 	if d.Failed.N > 0 {
-		reasons = append(reasons, o.describeFailures(counted("failed-events", d.Failed, "has", "have", "failed"+heldKeysText(d)), d.Failed))
+		f := counted("failed-events", d.Failed, "has", "have", "failed")
+		if o.Status.Tasks {
+			f.Message = tasksText(d.Failed, o.failedTypes(d.Failed), "has", "have") + " failed" + heldKeysText(d)
+		}
+		reasons = append(reasons, o.describeFailures(f, d.Failed))
 	}
 	reasons = slices.Concat(reasons, o.heldTypeReasons(d), heldGroupReasons(d), scheduleReasons(d))
 	if d.Expired.N > 0 {

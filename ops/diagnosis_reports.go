@@ -10,7 +10,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// checkReports returns what each process reports about itself: slow renewals, refused connections and unread schedules.
+// checkReports returns what each process reports about itself: an application that hangs, slow renewals, refused connections and unread schedules.
 func (q *Queries) checkReports(ctx context.Context, status store.Status) (findings []Finding, _ error) {
 	processes, _ := q.service.processes(ctx, status.Relays) // without the ops tables there are no reports
 	for _, p := range processes {
@@ -22,6 +22,11 @@ func (q *Queries) checkReports(ctx context.Context, status store.Status) (findin
 			if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Message == message }) {
 				findings = append(findings, Finding{Code: "endpoint-schedules-unread", Destination: worker, Message: message, Fix: cause.SchedulesUnreadFix})
 			}
+		}
+		if p.report.Unresponsive && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == "application-unresponsive" && f.Relay == p.Name }) {
+			findings = append(findings, Finding{Code: "application-unresponsive", Relay: p.Name,
+				Message: fmt.Sprintf("the application of %s does not respond, so that instance takes no new work, and leaves it to the others", p.Name)}.
+				remedy(cause.UnresponsiveFix+"; work resumes when it responds", "outrider status"))
 		}
 		if limit := p.report.RenewalLimit; limit != "" {
 			key, _, _ := strings.Cut(limit, ":")

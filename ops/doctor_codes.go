@@ -29,7 +29,7 @@ var findingCodes = map[Severity][]string{
 		"aws-credentials-unavailable",
 	},
 	SeverityWarning: {
-		"check-failed", "clock-skew", "fsync-off", "async-commit", "galera-cluster", "old-transaction", "connections-low", "connections-refused", "renewals-slow", "updates-slow", "slot-lag", "wal-large",
+		"check-failed", "clock-skew", "fsync-off", "async-commit", "galera-cluster", "old-transaction", "connections-low", "connections-refused", "renewals-slow", "application-unresponsive", "updates-slow", "slot-lag", "wal-large",
 		"schema-outdated", "ops-tables-missing", "doorbell-missing", "doorbell-queue-full",
 		"index-invalid", "index-missing", "autovacuum-off", "ids-low", "gaps-open", "partitions-low", "payload-oversize",
 		"delivery-failing", "cause-unknown", "unmapped-status", "rows-isolated", "stuck-publishing", "failed-events", "deliveries-unrecorded",

@@ -93,8 +93,12 @@ func (p *Pauses) processes(ctx context.Context, relays []store.RelayStatus) (all
 		all = append(all, next)
 	}
 	for _, r := range reports {
-		if r.Worker {
-			all = append(all, process{Process{Name: r.Name, Kind: "worker", Version: r.Version, ReportedSeconds: r.Age.Seconds()}, &r})
+		next := process{Process{Name: r.Name, Kind: "worker", Version: r.Version, ReportedSeconds: r.Age.Seconds()}, &r}
+		if !r.Worker {
+			next.Kind = "relay"
+		}
+		if r.Worker || r.Unresponsive { // A suspended relay has left the store, but still reports.
+			all = append(all, next)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b process) int { return strings.Compare(a.Name, b.Name) })

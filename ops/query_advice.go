@@ -32,7 +32,9 @@ func refinedClass(e *store.Entry) sink.Class {
 	switch code := status[:min(len(status), 3)]; {
 	case strings.HasPrefix(e.Message, cause.TaskTimedOut):
 		return sink.ClassTimeout
-	case strings.HasPrefix(e.Message, cause.HandlerThrew): // a summary
+	case strings.HasPrefix(e.Message, cause.HandlerThrew), strings.HasPrefix(e.Message, cause.HandlerReported):
+		return sink.ClassUnreachable
+	case strings.HasPrefix(e.Message, cause.NotStarted) && e.Class == cause.Deferred:
 		return sink.ClassUnreachable
 	case strings.HasPrefix(e.Message, cause.HandlerRejected):
 		return sink.ClassInvalid
@@ -157,6 +159,8 @@ func adviceFor(e *store.Entry) Advice {
 	case class == sink.ClassTimeout:
 		return advise("transient", "skip what the receiver has done; for the rest, raise the timeout", "No response arrived in time, and the receiver may have done the work. "+
 			"Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then).withCode(adviceTimeout)
+	case class == sink.ClassUnreachable && e.Task != nil && cause.IsHandlerFailure(e.Message):
+		return advise("transient", "correct the cause of the handler's error", "The handler has failed. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500") || e.Message == cause.HandlerThrew):
 		return advise("transient", "fix the handler, or restore the application", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable:

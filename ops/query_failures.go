@@ -158,6 +158,7 @@ func (g *failureGrouper) add(e *store.Entry, c store.FailureCount) {
 		Class: e.Class, Cause: cause.Group(e.Message), Row: e.Row, Message: e.Message, Advice: adviceFor(e),
 		Count: store.Count{N: c.Count.N}, Superseded: c.Superseded, FirstSeen: jsonTime(c.First), LastSeen: jsonTime(c.Last),
 	}
+	next.Types = firstTypes([]string{e.Type})
 	var labels []string
 	for _, field := range g.fields {
 		value := next.Cause
@@ -190,6 +191,7 @@ func (g *FailureGroup) merge(other *FailureGroup) {
 	g.Destination, g.Type = common(g.Destination, other.Destination), common(g.Type, other.Type)
 	g.AggregateType, g.AggregateID = common(g.AggregateType, other.AggregateType), common(g.AggregateID, other.AggregateID)
 	g.Class, g.Cause = common(g.Class, other.Class), common(g.Cause, other.Cause)
+	g.Types = firstTypes(g.Types, other.Types)
 	g.Count.N += other.Count.N
 	g.Superseded += other.Superseded
 	if g.Advice != other.Advice {

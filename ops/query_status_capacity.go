@@ -95,7 +95,7 @@ func (w *queueWorkers) capacityFor(taskType string) (c typeCapacity) {
 	case remaining > 0:
 		return typeCapacity{obstacle: "the type is held for " + words.Age(remaining)}
 	case w.isUnavailable(all[0].name):
-		return typeCapacity{obstacle: "the endpoint is unavailable"}
+		return typeCapacity{obstacle: "the application is unavailable"}
 	case len(active) == 0:
 		c.obstacle = "the running tasks take much longer than earlier ones"
 	default:

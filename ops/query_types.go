@@ -129,6 +129,8 @@ type FailureGroup struct {
 	AggregateID   string `json:"aggregate_id,omitempty"`
 	Class         string `json:"class,omitempty"`
 	Cause         string `json:"cause,omitempty"`
+	// Types has up to four of the group's types, in alphabetical order.
+	Types []string `json:"types,omitempty"`
 	// Label names the group by the values that it was grouped by.
 	Label string      `json:"label"`
 	Count store.Count `json:"count"`

@@ -134,7 +134,7 @@ func TestUniqueKeysOfTasks(t *testing.T) {
 	onDatabases(t, databases, func(f *fixture) {
 		b := stagedTasks(f)
 		f.exec(`insert into outbox_tasks (task_type, unique_key, status) values ('a', 'acme', 'FAILED'), ('a', 'other', 'FAILED'), ('a', null, 'FAILED'), ('b', 'acme', 'PENDING')`)
-		f.wantText("the finding", b.reasons(f.Context(), "failed-events")[0].Message, "3 tasks have failed (2 hold unique keys")
+		f.wantText("the finding", b.reasons(f.Context(), "failed-events")[0].Message, "3 a tasks have failed (2 hold unique keys")
 		for where, want := range map[string]string{"key:acme": "1acme 4acme ", `key:""`: "3 ", "!key:acme": "2other 3 "} {
 			page, err := b.service.Events(f.Context(), ops.EventsRequest{Where: where})
 			f.check(err)

@@ -85,9 +85,9 @@ func newMembership(r *Relay, sess store.Session) *membership {
 	return m
 }
 
-// serve returns nil when ctx ends, or the session that replaces this one.
+// serve returns nil when ctx ends or the relay is suspended, or else the session that replaces this one.
 func (m *membership) serve(ctx context.Context) store.Session {
-	for {
+	for !m.relay.suspension.on.Load() {
 		m.applyReports()
 		if m.relay.renewer.valid() {
 			for _, h := range m.dests {
@@ -98,11 +98,13 @@ func (m *membership) serve(ctx context.Context) store.Session {
 		case <-ctx.Done():
 			return nil
 		case <-m.waker:
+		case <-m.relay.suspension.changed:
 		case sess := <-m.next:
 			m.dropAll()
 			return sess
 		}
 	}
+	return nil
 }
 
 // leases lists the held leases.

@@ -47,6 +47,8 @@ type Relay struct {
 	cutOnce sync.Once
 	renewer renewer
 
+	suspension suspension
+
 	// Run sets these from its context. They can be nil.
 	silence *idle.Silence
 	follows [2]*idle.Silence // what the polls of each store.Kind follow
@@ -80,6 +82,7 @@ func New(cfg Config) (*Relay, error) {
 	}
 	r.failureLog = newFailureLog(r.log, r.now)
 	r.storeErrors = newStoreErrors(r.log, r.now)
+	r.suspension.changed = newWaker()
 	r.renewer.relay = r
 	r.renewer.liveTakeOver = c.Store.Capabilities().LiveTakeOver
 	for _, d := range c.Destinations {

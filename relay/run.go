@@ -56,7 +56,7 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 		next := m.serve(ctx)
 		unsweep()
 		if next == nil {
-			err = m.leave() //nolint:contextcheck // ctx has ended
+			err = m.leave(r.softTimeout(ctx)) //nolint:contextcheck // ctx can have ended
 		}
 		stop()
 		kept.Wait()
@@ -68,7 +68,9 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 		if next != nil {
 			r.abandon(sess) //nolint:contextcheck // ctx may have ended
 		}
-		sess = next
+		if sess = next; sess == nil && ctx.Err() == nil {
+			sess, err = r.awaitResumption(ctx, err), nil
+		}
 	}
 	background.Wait()
 	if !within(r.cfg.SettleTimeout/5, r.storeCalls.Wait) {
@@ -101,12 +103,12 @@ func (r *Relay) abandon(sess store.Session) {
 	_ = sess.Leave(ctx)
 }
 
-// leave performs the graceful shutdown. The workers drain. After Config.SoftTimeout, their
+// leave performs the graceful shutdown. The workers drain. After softTimeout, their
 // sink calls are canceled, and later abandoned. It uses its own contexts, because the context
 // of Run has ended.
-func (m *membership) leave() error {
+func (m *membership) leave(softTimeout time.Duration) error {
 	r := m.relay
-	soft := time.NewTimer(max(0, r.cfg.SoftTimeout))
+	soft := time.NewTimer(max(0, softTimeout))
 	defer soft.Stop()
 	all := m.commandAll(command{leave: true})
 	ctx, cancel := context.WithCancel(context.Background())

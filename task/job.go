@@ -46,6 +46,7 @@ type job struct {
 	completed bool // Complete was called
 
 	rejected bool // the handler has rejected the task in time; only the job's goroutine uses it
+	ownError bool // the error of the attempt comes from the program's own code
 }
 
 // cohort counts those of some jobs, which were started together, whose handlers have not returned.

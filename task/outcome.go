@@ -81,6 +81,7 @@ func (w *Worker) try(ctx, own context.Context, j *job) (_ store.Outcome, respond
 	if errors.Is(err, errStopped) {
 		f.Kind = kindAfterStop(&f)
 	}
+	j.ownError = !f.FromSink
 	j.rejected = f.Kind == taskfail.Reject && own.Err() == nil && !errors.As(err, new(timeoutError))
 	return w.failed(ctx, j, err, &f), f.Kind == taskfail.ErrorResponse || f.Kind == taskfail.SnoozeResponse
 }

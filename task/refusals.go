@@ -67,7 +67,7 @@ func (w *Worker) recordRefusal(t *store.Task, err error) error {
 	r, delay := refused.Refusal.Result, refused.Refusal.RetryDelay
 	verdict := w.refusals.Refused(*refused.Refusal)
 	if verdict.Began {
-		w.cfg.Logger.Warn("the endpoint refuses tasks of this type; they wait and use no attempts", "type", t.Type,
+		w.cfg.Logger.Warn("the application refuses tasks of this type; they wait and use no attempts", "type", t.Type,
 			"error", errtext.Logged(refused.Error()), "hint", outrider.Hint(r.Err))
 	}
 	switch {

@@ -223,7 +223,7 @@ func New(cfg Config) (*Worker, error) {
 	cfg.Grace = cmp.Or(cfg.Grace, 30*time.Second)
 	cfg.Poll = cmp.Or(cfg.Poll, taskfail.DefaultPoll)
 	cfg.Replaces = slices.Clone(cfg.Replaces)
-	cfg.Logger = errtext.WithDetails(cmp.Or(cfg.Logger, slog.Default()))
+	cfg.Logger = errtext.ForWorker(cmp.Or(cfg.Logger, slog.Default()))
 	w := &Worker{cfg: cfg, features: cfg.Tasks.Features(), wake: make(chan struct{}, 1)}
 	w.usage.slot, w.usage.cost = means{}, means{}
 	w.adjustments.added = make(chan struct{}, 1)

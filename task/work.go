@@ -107,16 +107,21 @@ func (w *Worker) report(j *job, o store.Outcome, began time.Time) {
 	if j.Batch != "" && o.State == store.Published {
 		w.batches.add(j.Batch)
 	}
-	w.tell(j.Task, o)
+	w.tell(j, o)
 	if w.cfg.Ended != nil {
 		w.cfg.Ended(j.Task, o, time.Since(began))
 	}
 }
 
 // tell says what became of a task, if people should know.
-func (w *Worker) tell(t *store.Task, o store.Outcome) {
+func (w *Worker) tell(j *job, o store.Outcome) {
 	if o.State == store.Published {
 		return
+	}
+	t := j.Task
+	var message any = errtext.Logged(cause.Display(o.Message))
+	if j.ownError {
+		message = errtext.Own(cause.Display(o.Message))
 	}
 	log := w.cfg.Logger.With("id", t.ID, "row", t.Row, "attempt", t.Attempts, "type", t.Type)
 	if t.Group != "" {
@@ -124,15 +129,15 @@ func (w *Worker) tell(t *store.Task, o store.Outcome) {
 	}
 	switch {
 	case o.State == store.Failed:
-		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", errtext.Logged(cause.Display(o.Message)))
+		log.Error("task marked FAILED; retry or skip it", "class", o.Class, "error", message)
 	case o.State == store.Discarded:
 		log.Info("task canceled")
 	case o.Interrupted:
 		log.Info("task interrupted by a shutdown; it will run again, and has used no attempt")
 	case o.State == store.Waiting && o.Attempts < t.Attempts:
-		log.Info("task deferred", "why", errtext.Logged(cause.Display(o.Message)))
+		log.Info("task deferred", "why", message)
 	case o.State == store.Waiting:
-		log.Warn("task failed and will be retried", "class", o.Class, "error", errtext.Logged(cause.Display(o.Message)))
+		log.Warn("task failed and will be retried", "class", o.Class, "error", message)
 	}
 }
 

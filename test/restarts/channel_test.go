@@ -3,6 +3,7 @@ package restarts
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 )
 
 // parent passes the calls of an embedded child to an endpoint's handler. One goroutine calls receive.
@@ -73,5 +75,7 @@ type replyWriter struct {
 
 func (w *replyWriter) Flush() {
 	w.Flushed = true
-	w.parent.send(channel.Reply{Call: w.call, Status: w.Code, Headers: map[string]string{"outrider-refusal": w.Header().Get("Outrider-Refusal")}})
+	kinds := map[int]taskcall.Kind{http.StatusOK: taskcall.Done, http.StatusNoContent: taskcall.Done, http.StatusNotFound: taskcall.NoHandler}
+	kind := cmp.Or(taskcall.Kind(w.Header().Get("Outrider-Refusal")), kinds[w.Code], taskcall.Retry)
+	w.parent.send(channel.Reply{Call: w.call, Outcome: taskcall.Outcome{Kind: kind}})
 }

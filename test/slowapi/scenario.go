@@ -165,7 +165,7 @@ func (s *scenario) oversizedRequest() {
 // stuckJob leaves its task FAILED.
 func (s *scenario) stuckJob() {
 	s.Add("job-stuck-0.example", "customer-1")
-	s.awaitStatus("1 task has failed", "the remote job is too old")
+	s.awaitStatus(" task has failed", "the remote job is too old")
 }
 
 // lostConnection must use an attempt, because the call has been paid. It is the last step, because awaitAllBut would count its website.

@@ -17,8 +17,8 @@ export class CostMeter {
     }
   }
 
-  /** Returns the response with the sum of the reports, if there is one. */
+  /** Returns the reply with the sum of the reports, if there is one. */
   annotate(reply: Reply): Reply {
-    return this.#sum === undefined ? reply : { ...reply, headers: { ...reply.headers, "outrider-cost": String(this.#sum) } };
+    return this.#sum === undefined ? reply : { ...reply, cost: this.#sum };
   }
 }

@@ -6,7 +6,7 @@ import { parseFailure } from "./failure.js";
 import { type Route, routesOf, type TaskHandlers } from "./handler.js";
 import { invoke, type OnError } from "./invoke.js";
 import { logError } from "./log.js";
-import { NO_CONTENT, stillRunning, textResponse } from "./outcome.js";
+import { reply } from "./outcome.js";
 import { RunningTasks } from "./running.js";
 
 /** Runs the tasks that arrive by HTTP or through the channel, and knows which of them are running. */
@@ -26,9 +26,9 @@ export class TaskDispatcher {
   async run(headers: HeaderFields, body: Buffer, cancellation: Cancellation): Promise<Reply> {
     const type = headers["outrider-type"] ?? "";
     const route = this.routes.get(type);
-    if (!route) return textResponse(503, `this endpoint has no handler for the task type ${type}`);
+    if (!route) return reply("no_handler", `the application has no handler for the task type ${type}`);
     const failure = route.failureOf && parseFailure(headers["outrider-failure"] ?? "");
-    if (route.failureOf && !failure) return textResponse(422, `${type} is a failure task, but the request has no valid header Outrider-Failure`);
+    if (route.failureOf && !failure) return reply("fail", `${type} is a failure task, but the request has no valid header Outrider-Failure`);
     const id = headers["webhook-id"] ?? "";
     const meter = new CostMeter(this.warn);
     const details = detailsOf(type, headers, (cost) => {
@@ -36,7 +36,7 @@ export class TaskDispatcher {
     });
     if (failure) Object.assign(details, { failure });
     if (!this.running.start(id, headers["outrider-unique"] ?? "", details.deadline, cancellation)) {
-      return stillRunning("an earlier attempt of this task, or a task with its unique key, is still running");
+      return reply("running", "an earlier attempt of this task, or a task with its unique key, is still running");
     }
     try {
       return meter.annotate(await invoke(route.handler, { id, headers, body, cancellation }, details, this.onError));
@@ -45,11 +45,11 @@ export class TaskDispatcher {
     }
   }
 
-  cancel(id: string): Reply {
+  /** Signals the handler of a task. Returns false if that is not running in this process. */
+  cancel(id: string): boolean {
     const cancellation = this.running.cancellation(id);
-    if (!cancellation) return textResponse(404, "this task is not running in this process");
-    cancellation.abort(new DOMException("the task was canceled", "AbortError"));
-    return NO_CONTENT;
+    cancellation?.abort(new DOMException("the task was canceled", "AbortError"));
+    return cancellation !== undefined;
   }
 
   /** Returns the body of the reply to a probe. */

@@ -1,14 +1,15 @@
 import { Cancellation } from "./cancellation.js";
 import { TaskDispatcher } from "./dispatch.js";
 import { messageOf, SignatureError } from "./errors.js";
-import { type HeaderFields, type Reply, toResponse } from "./exchange.js";
+import type { HeaderFields, Reply } from "./exchange.js";
 import { checkEventHandler, type Delivery, type Handler, type TaskHandlers } from "./handler.js";
 import { decodeHeaders } from "./header.js";
 import { bodyLimit, invoke, tooLarge } from "./invoke.js";
 import { logError } from "./log.js";
 import type { AnyTasks } from "./message.js";
-import { failure, textResponse } from "./outcome.js";
+import { DONE, failure } from "./outcome.js";
 import type { Received } from "./payload.js";
+import { textResponse, toResponse } from "./response.js";
 import { describeSchedules, type Schedule } from "./schedule.js";
 import { CANCEL, PROBE, type Scheme, type Secrets, TASK, textHeader, Verifier, WEBHOOK } from "./signature.js";
 
@@ -41,22 +42,19 @@ export function taskEndpoint<Tasks = AnyTasks>(
   for (const [type, route] of dispatcher.routes) {
     if (route.maxAttempts) console.warn(`outrider: withMaxAttempts has no effect on ${type} in taskEndpoint; set types[].max_attempts in the worker's configuration`);
   }
-  return toFetch((request) => {
+  const cancel = (id: string): Response => (dispatcher.cancel(id) ? toResponse(DONE) : textResponse(404, "this task is not running in this process"));
+  return async (request) => {
     const { method, headers } = request;
     if (method !== "OPTIONS") return serveTask(request);
-    if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? dispatcher.cancel(textHeader(headers, "webhook-id"));
+    if (headers.get("outrider-cancel") === "1") return unauthorized(cancels, headers, {}) ?? cancel(textHeader(headers, "webhook-id"));
     return unauthorized(probes, headers, RECOGNIZED) ?? answerProbe(headers, dispatcher.listTypes(), schedules);
-  });
-}
-
-function toFetch(serve: (request: Request) => Reply | Promise<Reply>): FetchHandler {
-  return async (request) => toResponse(await serve(request));
+  };
 }
 
 const RECOGNIZED = { "outrider-probe": "1" };
 
 /** Returns the refusal of an OPTIONS request that is not correctly signed. */
-function unauthorized(verifier: Verifier, headers: Headers, responseHeaders: Record<string, string>): Reply | undefined {
+function unauthorized(verifier: Verifier, headers: Headers, responseHeaders: Record<string, string>): Response | undefined {
   try {
     verifier.checkHeaders(headers);
     verifier.checkSignature(headers, new Uint8Array());
@@ -66,7 +64,7 @@ function unauthorized(verifier: Verifier, headers: Headers, responseHeaders: Rec
   }
 }
 
-function answerProbe(headers: Headers, types: string, schedules: string): Reply {
+function answerProbe(headers: Headers, types: string, schedules: string): Response {
   if (headers.get("outrider-probe") === "schedules") return textResponse(200, schedules, { ...RECOGNIZED, "content-type": "application/json" });
   return textResponse(200, types, RECOGNIZED);
 }
@@ -75,11 +73,11 @@ function answerProbe(headers: Headers, types: string, schedules: string): Reply 
 export function webhookEndpoint<Payload = unknown>(options: EndpointOptions & { handler: Handler<Delivery<Received<Payload>>, Delivery<Payload>> }): FetchHandler {
   const { handler, onError = logError } = options;
   checkEventHandler("handler", handler);
-  return toFetch(endpoint(WEBHOOK, options, (headers, body, cancellation) => invoke(handler as Handler<Delivery>, { id: headers["webhook-id"] ?? "", headers, body, cancellation }, {}, onError)));
+  return endpoint(WEBHOOK, options, (headers, body, cancellation) => invoke(handler as Handler<Delivery>, { id: headers["webhook-id"] ?? "", headers, body, cancellation }, {}, onError));
 }
 
 /** Returns a function that verifies a POST request, and passes its content to `dispatch`. */
-function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (headers: HeaderFields, body: Buffer, cancellation: Cancellation) => Promise<Reply>): (request: Request) => Promise<Reply> {
+function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (headers: HeaderFields, body: Buffer, cancellation: Cancellation) => Promise<Reply>): FetchHandler {
   const limit = bodyLimit(options.maxBodyBytes);
   const verifier = new Verifier(scheme, options.secrets);
   return async (request) => {
@@ -89,10 +87,10 @@ function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (headers: 
     try {
       verifier.checkHeaders(request.headers);
       body = await readBody(request, limit);
-      if (!body) return tooLarge(limit);
+      if (!body) return toResponse(tooLarge(limit));
       verifier.checkSignature(request.headers, body);
     } catch (error) {
-      return error instanceof SignatureError ? textResponse(401, error.message) : failure(error);
+      return error instanceof SignatureError ? textResponse(401, error.message) : toResponse(failure(error));
     }
     const cancellation = new Cancellation();
     const disconnect = (): void => {
@@ -101,7 +99,7 @@ function endpoint(scheme: Scheme, options: EndpointOptions, dispatch: (headers: 
     if (request.signal.aborted) disconnect();
     request.signal.addEventListener("abort", disconnect);
     try {
-      return await dispatch(decodeHeaders(request.headers), body, cancellation);
+      return toResponse(await dispatch(decodeHeaders(request.headers), body, cancellation));
     } finally {
       request.signal.removeEventListener("abort", disconnect);
     }

@@ -1,8 +1,8 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { FetchHandler } from "./endpoint.js";
-import { toResponse } from "./exchange.js";
 import { logError } from "./log.js";
-import { failure, textResponse } from "./outcome.js";
+import { failure } from "./outcome.js";
+import { textResponse, toResponse } from "./response.js";
 
 /** `express.raw` keeps the bytes in `body`. NestJS and a parser's `verify` option conventionally use `rawBody`. */
 type ParsedRequest = IncomingMessage & { body?: unknown; rawBody?: unknown };
@@ -45,7 +45,7 @@ async function call(handler: FetchHandler, request: ParsedRequest, signal: Abort
   if (request.method !== "POST") return handler(new Request("http://localhost/", { method: request.method === "OPTIONS" ? "OPTIONS" : "GET", headers }));
   const kept = [request.rawBody, request.body].find((value) => Buffer.isBuffer(value));
   // With status 503, tasks wait for the fix and use no attempts.
-  if (!kept && request.readableDidRead) return toResponse(textResponse(503, CONSUMED));
+  if (!kept && request.readableDidRead) return textResponse(503, CONSUMED);
   return handler(new Request("http://localhost/", { method: "POST", headers, body: kept ?? bodyOf(request), duplex: "half", signal }));
 }
 

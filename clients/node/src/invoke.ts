@@ -4,7 +4,7 @@ import { messageOf } from "./errors.js";
 import type { HeaderFields, Reply } from "./exchange.js";
 import type { Delivery, Handler } from "./handler.js";
 import { TextHeaders } from "./header.js";
-import { completion, exception, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, textResponse } from "./outcome.js";
+import { completion, exception, Fail, failure, INTERRUPTED, isInterrupted, isOutcome, reply } from "./outcome.js";
 import { decodePayload, JSON_TYPE } from "./payload.js";
 import { continueTrace } from "./trace.js";
 
@@ -58,5 +58,5 @@ export function bodyLimit(maxBodyBytes = 1 << 20): number {
 }
 
 export function tooLarge(limit: number): Reply {
-  return textResponse(413, `the body exceeds this endpoint's maxBodyBytes of ${limit}`);
+  return reply("too_large", `the payload exceeds the application's maxBodyBytes of ${limit}`);
 }

@@ -83,32 +83,26 @@ export class Fail extends Error {
   override name = "Fail";
 }
 
-const MAX_BODY_BYTES = 1 << 20; // the worker refuses a longer response
+const MAX_MESSAGE_BYTES = 1 << 20; // the worker refuses a longer one
 
 /** Ends a result or an error of which only the start could be kept. */
 export const TRUNCATED_MARK = " [truncated]";
 
-/** Returns a response whose body Outrider stores as the error message or the result. */
-export function textResponse(status: number, message: string, headers: Record<string, string> = {}): Reply {
-  return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body: fitBody(message) };
+/** Returns a reply whose message Outrider stores as the error or the result. */
+export function reply(outcome: Reply["outcome"], message: string): Reply {
+  return { outcome, message: fitMessage(message) };
 }
 
-export const NO_CONTENT: Reply = { status: 204 };
+export const DONE: Reply = { outcome: "done" };
 
-/** Returns the refusal of a call that must wait for a handler that is still running. */
-export function stillRunning(message: string): Reply {
-  return textResponse(429, message, { "outrider-refusal": "running" });
-}
-
-/** Returns the response for a handler's return value. A string is the task's result. */
+/** Returns the reply for a handler's return value. A string is the task's result. */
 export function completion(result: unknown): Reply {
-  if (typeof result !== "string" || result === "") return NO_CONTENT;
-  return textResponse(200, result, { "outrider-result-in": "body" });
+  return typeof result !== "string" || result === "" ? DONE : reply("done", result);
 }
 
-function fitBody(text: string): string {
-  if (Buffer.byteLength(text) <= MAX_BODY_BYTES) return text;
-  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_BODY_BYTES - TRUNCATED_MARK.length));
+export function fitMessage(text: string): string {
+  if (Buffer.byteLength(text) <= MAX_MESSAGE_BYTES) return text;
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_MESSAGE_BYTES - TRUNCATED_MARK.length));
   return text.slice(0, read) + TRUNCATED_MARK;
 }
 
@@ -122,17 +116,17 @@ export class Interruption extends Error {
   override message = "the application is shutting down";
 }
 
-export const INTERRUPTED = textResponse(503, "the application's shutdown interrupted the task", { "outrider-refusal": "interrupted" });
+export const INTERRUPTED = reply("interrupted", "the application's shutdown interrupted the task");
 
 /** Any exception can result from an interruption, because libraries translate it. An outcome must have it as a cause. */
 export function isInterrupted(error: unknown, interruption: Interruption | undefined): boolean {
   return interruption !== undefined && (!isOutcome(error) || causes(error).includes(interruption));
 }
 
-/** Returns the response for an exception that is not an outcome. Outrider recognizes the first words. The root cause is next, because reports truncate the rest. */
+/** Returns the reply for an exception that is not an outcome. The root cause is first, because reports truncate the rest. */
 export function exception(error: unknown): Reply {
   const chain = causes(error).map((cause) => (cause instanceof Error ? String(cause) : messageOf(cause)));
-  return textResponse(500, `the handler threw an exception: ${chain.reverse().join("; wrapped in ")}`);
+  return reply("threw", chain.reverse().join("; wrapped in "));
 }
 
 /** Messages such as "fetch failed" are of little use without their causes. */
@@ -142,20 +136,19 @@ export function messageWithCauses(error: unknown): string {
     .reduce((text, cause) => (text.includes(cause) ? text : `${text}: ${cause}`));
 }
 
-/** Returns the response for an outcome, or for an error outside the handler. */
+/** Returns the reply for an outcome, or for an error outside the handler. */
 export function failure(error: unknown): Reply {
   const message = messageWithCauses(error);
-  if (error instanceof Fail) return textResponse(422, message);
-  if (error instanceof Snooze) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "task" });
-  if (error instanceof HoldType) return textResponse(429, message, { ...delayHeaders(error), "outrider-wait": "type", ...(ambiguousHolds.has(error) && { "outrider-ambiguous": "1" }) });
-  if (error instanceof Defer) return textResponse(429, message, delayHeaders(error));
-  return textResponse(500, message, error instanceof Retry ? delayHeaders(error) : {});
+  if (error instanceof Fail) return reply("fail", message);
+  if (error instanceof Snooze) return { ...reply("snooze", message), ...delayOf(error) };
+  if (error instanceof HoldType) return { ...reply("hold", message), ...delayOf(error), ...(ambiguousHolds.has(error) && { ambiguous: true }) };
+  if (error instanceof Defer) return { ...reply("defer", message), ...delayOf(error) };
+  return { ...reply("retry", message), ...(error instanceof Retry && delayOf(error)) };
 }
 
-function delayHeaders(outcome: Retry | Defer): Record<string, string> {
+function delayOf(outcome: Retry | Defer): Pick<Reply, "delay" | "retry_after"> {
   const { afterMs, retryAfter } = outcome;
-  if (retryAfter && HEADER_VALUE.test(retryAfter)) return { "retry-after": retryAfter };
+  if (retryAfter && HEADER_VALUE.test(retryAfter)) return { retry_after: retryAfter };
   if (afterMs === undefined || withoutAfterMs.has(outcome)) return {};
-  const seconds = String(afterMs > 1000 ? Math.ceil(afterMs / 1000) : 1);
-  return { "retry-after": seconds, "outrider-delay": seconds };
+  return { delay: afterMs > 1000 ? Math.ceil(afterMs / 1000) : 1 };
 }

@@ -9,9 +9,8 @@ import { load } from "./load.js";
 
 interface Reply {
   reply: number;
-  status: number;
-  headers?: Record<string, string>;
-  body?: string;
+  outcome: string;
+  message?: string;
 }
 
 function application(handlers: TaskHandlers, listeners: Listeners = {}): Application {
@@ -38,7 +37,7 @@ function connect(app: Application) {
 
 const task = (call: number, type: string, id = call) => `task ${JSON.stringify({ call, headers: { "webhook-id": String(id), "outrider-type": type } })}\n`;
 const event = (call: number, members: object = {}) => `event ${JSON.stringify({ call, listener: "view", id: String(call), key: "k", ...members })}\n`;
-const statuses = (replies: Reply[]) => replies.map(({ status }) => status);
+const outcomes = (replies: Reply[]) => replies.map(({ outcome }) => outcome);
 
 async function untilAborted({ signal }: Delivery): Promise<void> {
   if (!signal.aborted) await once(signal, "abort");
@@ -57,7 +56,7 @@ describe("channel.json", { timeout: 30_000 }, () => {
           assert.equal(replies.length, step.replies.length);
           for (const expected of step.replies) {
             const reply = replies.find((candidate) => candidate.reply === expected.reply);
-            assert.partialDeepStrictEqual({ ...reply, lines: reply?.body?.split("\n").slice(0, -1).sort() }, expected);
+            assert.partialDeepStrictEqual({ ...reply, lines: reply?.message?.split("\n").slice(0, -1).sort() }, expected);
           }
         }
       }
@@ -68,7 +67,7 @@ describe("channel.json", { timeout: 30_000 }, () => {
 test("an outcome is written before the next handler begins", async () => {
   const Quick = async () => void (await Promise.all([Promise.resolve()]));
   const child = connect(application({ Quick, Next: () => `${child.replies.length} written` }));
-  assert.equal((await child.exchange(task(1, "Quick") + task(2, "Next"), 2))[1]?.body, "1 written");
+  assert.equal((await child.exchange(task(1, "Quick") + task(2, "Next"), 2))[1]?.message, "1 written");
 });
 
 test("the handlers of a dead child are aborted, and hold their task and key until they end", async () => {
@@ -80,10 +79,10 @@ test("the handlers of a dead child are aborted, and hold their task and key unti
   await dead.exchange(task(1, "T") + event(2) + 'probe {"call":3}\n', 1);
   await dead.exchange(task(4, "T"), 0);
   dead.channel.close();
-  assert.deepEqual(statuses(await next.exchange(task(1, "T") + event(2) + 'cancel {"call":3,"id":"1"}\n' + event(4, { listener: "other" }), 4)), [429, 429, 204, 204]);
+  assert.deepEqual(outcomes(await next.exchange(task(1, "T") + event(2) + 'cancel {"call":3,"id":"1"}\n' + event(4, { listener: "other" }), 4)), ["running", "running", "done", "done"]);
   assert.deepEqual(signals.map(({ aborted }) => aborted), [true, true]);
   gate.emit("open");
-  assert.deepEqual(statuses(await next.exchange(task(5, "T", 1) + event(6), 2)), [204, 204]);
+  assert.deepEqual(outcomes(await next.exchange(task(5, "T", 1) + event(6), 2)), ["done", "done"]);
   assert.deepEqual(dead.replies, []);
 });
 
@@ -98,16 +97,22 @@ test("a call that is abandoned while the loop is blocked does not start", async 
   };
   const child = connect(application({ T: record, Block }, { view: { allTypes: record } }));
   const abandonedAtOnce = task(1, "T") + event(2) + 'abandon {"call":1}\nabandon {"call":2}\n';
-  const replies = await child.exchange(abandonedAtOnce + task(3, "Block") + task(4, "T") + event(5) + task(6, "T"), 2);
-  assert.deepEqual(replies.map(({ reply }) => reply), [3, 6]);
+  const replies = await child.exchange(abandonedAtOnce + task(3, "Block") + task(4, "T") + event(5) + task(6, "T"), 6);
+  assert.deepEqual(outcomes(replies), ["unstarted", "unstarted", "done", "unstarted", "unstarted", "done"]);
   assert.deepEqual(started, ["6"]);
+});
+
+test("a probe does not wait for the queued calls", () => {
+  const child = connect(application({ T: () => undefined }));
+  child.channel.push(Buffer.from(task(1, "T") + 'probe {"call":2}\n'));
+  assert.deepEqual(child.replies, [{ reply: 2, outcome: "done", message: "T\n" }]);
 });
 
 test("an interruption concerns only tasks", async () => {
   const { exchange } = connect(application({ T: untilAborted }, { view: { handlers: { Wait: untilAborted, Next: () => undefined } } }));
-  await exchange(task(1, "T") + event(2, { type: "Wait" }) + 'probe {"call":3}\n', 1);
+  await exchange(task(1, "T") + event(2, { type: "Wait" }) + 'cancel {"call":3,"id":"none"}\n', 1);
   const replies = await exchange("interrupt\n" + task(4, "T") + event(5, { type: "Next", key: "other" }), 3);
-  assert.deepEqual(replies.map(({ reply, headers }) => [reply, headers?.["outrider-refusal"]]), [[1, "interrupted"], [4, "interrupted"], [5, undefined]]);
+  assert.deepEqual(replies.map(({ reply, outcome }) => [reply, outcome]), [[1, "interrupted"], [4, "interrupted"], [5, "done"]]);
 });
 
 test("a long or unreadable exception gets a reply", async () => {
@@ -115,8 +120,8 @@ test("a long or unreadable exception gets a reply", async () => {
   revoke();
   const { exchange } = connect(application({ Long: () => new Error("é".repeat(1 << 20)), Unreadable: () => Promise.reject(proxy) }));
   const replies = await exchange(task(1, "Long") + task(2, "Unreadable"), 2);
-  assert.deepEqual(statuses(replies), [500, 500]);
-  assert.ok(Buffer.byteLength(replies[0]?.body ?? "") <= 1 << 20);
+  assert.deepEqual(outcomes(replies), ["threw", "threw"]);
+  assert.ok(Buffer.byteLength(replies[0]?.message ?? "") <= 1 << 20);
 });
 
 test("a listener receives the event's properties", async () => {

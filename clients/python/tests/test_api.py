@@ -124,9 +124,9 @@ def test_answer(case):
     for body in case["body"], case["body"].encode():
         outcome = api_outcome(case["status"], case["headers"], body)
         assert type(outcome) is KINDS[case["outcome"]]
-        headers = reply_to(_interpret(None, outcome)).headers
-        assert (headers.get("retry-after"), headers.get("outrider-delay")) == (case.get("retryAfter"), None)
-        assert headers.get("outrider-ambiguous") == ("1" if case.get("ambiguous") else None)
+        reply = reply_to(_interpret(None, outcome))
+        assert (reply.retry_after, reply.delay) == (case.get("retryAfter"), None)
+        assert reply.ambiguous == case.get("ambiguous")
         assert str(outcome) == case.get("message", str(outcome))
 
 

@@ -107,8 +107,7 @@ def test_exchange(case, size, is_async):
             replies = {reply["reply"]: reply for reply in (child.reply() for _ in step["replies"])}
             for expected in step["replies"]:
                 reply = replies[expected["reply"]]
-                reply["lines"] = sorted(reply.get("body", "").splitlines())
-                reply["headers"] = {name: reply["headers"].get(name) for name in expected.get("headers", ())}
+                reply["lines"] = sorted(reply.get("message", "").splitlines())
                 assert {name: reply[name] for name in expected} == expected
 
 
@@ -135,14 +134,14 @@ def test_interrupt_concerns_only_tasks_and_one_child():
         child.event(2)
         assert all(started.acquire(timeout=PATIENCE) for _ in range(2))
         child.send(b"interrupt \n")
-        assert child.reply()["headers"] == {"outrider-refusal": "interrupted", "outrider-cost": "40.0"}
+        assert child.reply().items() >= {"outcome": "interrupted", "cost": 40}.items()
         child.task(3, "Quick")
-        assert child.reply()["headers"] == {"outrider-refusal": "interrupted"}
+        assert child.reply()["outcome"] == "interrupted"
         release.set()
-        assert child.reply() == {"reply": 2, "status": 204}
+        assert child.reply() == {"reply": 2, "outcome": "done"}
         successor = FakeChild(channel)
         successor.task(1, "Quick")
-        assert successor.reply()["status"] == 204
+        assert successor.reply()["outcome"] == "done"
         successor.end()
 
 
@@ -162,11 +161,11 @@ def test_running_work_outlives_its_child(rest):
         second = FakeChild(channel)
         second.task(1, "T")
         second.event(2, id="next")
-        assert [second.reply()["status"] for _ in range(2)] == [429, 429]
+        assert [second.reply()["outcome"] for _ in range(2)] == ["running", "running"]
         release.set()
         assert {first.reply()["reply"] for _ in range(2)} == {1, 2}
         second.event(3)
-        assert second.reply() == {"reply": 3, "status": 204}
+        assert second.reply() == {"reply": 3, "outcome": "done"}
         second.end()
 
 
@@ -198,8 +197,25 @@ def test_blocked_loop_delays_no_other_outcome_and_an_abandoned_call_does_not_sta
         child.task(4, "Thread", "c")
         assert {child.reply()["reply"] for _ in range(2)} == {1, 4}
         release.set()
-        assert [child.reply()["status"] for _ in range(3)] == [204, 500, 500]
+        assert [child.reply()["outcome"] for _ in range(3)] == ["done", "unstarted", "unstarted"]
     assert events == []
+
+
+def test_probe_passes_through_the_loop():
+    tasks, started, release = Tasks(), threading.Event(), threading.Event()
+
+    @tasks.handler("Block")
+    async def block():
+        started.set()
+        release.wait(PATIENCE)
+
+    with connect(tasks) as (child, _):
+        child.task(1, "Block", "a")
+        assert started.wait(PATIENCE)
+        child.send(b'probe {"call":2}\ncancel {"call":3,"id":"none"}\n')
+        assert child.reply()["reply"] == 3
+        release.set()
+        assert [child.reply()["reply"] for _ in range(2)] == [1, 2]
 
 
 class Unprintable(Exception):
@@ -234,7 +250,7 @@ def test_every_error_gets_a_reply(error, is_async):
         for number in 1, 2:
             child.task(number, "T")
             reply = child.reply()
-            assert (reply["status"], len(reply["body"].encode()) <= 1 << 20) == (500, True)
+            assert (reply["outcome"], len(reply["message"].encode()) <= 1 << 20) == ("threw", True)
 
 
 @pytest.mark.parametrize("ends_by", ["idling", "close"])
@@ -252,7 +268,7 @@ def test_thread_is_reused_and_then_closes_its_django_connection(postgres, monkey
     with connect(tasks) as (child, _):
         for number in range(20):
             child.task(number, "T")
-            assert child.reply()["status"] == 204
+            assert child.reply()["outcome"] == "done"
         ((thread, opened),) = seen
         thread.join(PATIENCE if ends_by == "idling" else 0)
         assert opened.closed == (ends_by == "idling")
@@ -270,7 +286,7 @@ def test_listener_gets_the_context_and_the_trace():
     members |= {"attempt": 2, "max_attempts": 3, "headers": {"Tenant": "café"}}
     with connect(None, listeners) as (child, _):
         child.event(1, created_at="2027-01-02T03:04:05.123456789Z", **members)
-        assert child.reply()["status"] == 204
+        assert child.reply()["outcome"] == "done"
     created = datetime(2027, 1, 2, 3, 4, 5, 123456, UTC)
     expected = EventContext(listener="view", id="e1", type="T", key="k", created_at=created, **members)
     assert seen == [{}, expected, TRACE.split("-")[1]]

@@ -24,6 +24,7 @@ import (
 	"github.com/outrider-dev/outrider/admin"
 	"github.com/outrider-dev/outrider/internal/app/embedded"
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -80,15 +81,15 @@ func (c *embeddedChild) serve(output *bufio.Reader, replies *json.Encoder, tasks
 			continue
 		}
 		_, _ = output.Discard(int(call.Size)) // The next read reports an error.
-		reply := channel.Reply{Call: call.Call, Status: http.StatusOK}
+		reply := channel.Reply{Call: call.Call, Outcome: taskcall.Outcome{Kind: taskcall.Done}}
 		switch {
 		case kind == "task" && c.hanging.Load():
 			continue
 		case kind == "cancel":
-			reply.Status = http.StatusNotFound
+			reply.Kind = taskcall.NoHandler
 		case kind == "probe":
 			for _, h := range tasks.Handlers {
-				reply.Body += h.Type + "\n"
+				reply.Message += h.Type + "\n"
 			}
 		}
 		_ = replies.Encode(reply) // Some children are killed.

@@ -13,12 +13,16 @@ import (
 func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 	if src.IsTasks() {
 		for _, w := range c.WorkersOf(src.Name) {
+			target := "the application"
+			if w.HasEndpoint() {
+				target = c.visibleTarget(redact.URL(w.URL.String()))
+			}
 			types := w.Types
 			if len(types) == 0 {
 				types = []TaskType{{}}
 			}
 			for _, t := range types {
-				all = append(all, ops.DeliverySettings{Destination: w.Name, Type: t.Name, Target: cmp.Or(w.ReportedTarget, c.visibleTarget(redact.URL(w.URL.String()))),
+				all = append(all, ops.DeliverySettings{Destination: w.Name, Type: t.Name, Target: target,
 					Timeout: fmt.Sprint("timeout: ", cmp.Or(t.Timeout, w.Timeout)), OnFailed: t.OnFailed})
 			}
 		}

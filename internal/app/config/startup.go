@@ -70,7 +70,7 @@ func (c *Config) Check(d Drivers, p Purpose) ([]Warning, error) {
 	}
 	for i, w := range c.Workers {
 		w.HTTP.TLS = nil // relayFiles has checked it
-		if w.Handlers == nil {
+		if w.HasEndpoint() {
 			k.driverError(fmt.Sprintf("workers[%d].http", i), d.Worker(w))
 		}
 	}

@@ -2,10 +2,12 @@ package config
 
 import (
 	"cmp"
-	"net/http"
+	"context"
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/route"
 	"github.com/outrider-dev/outrider/rowstore"
 )
@@ -88,11 +90,31 @@ type Worker struct {
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers `json:"-"`
 
-	// Transport carries the requests in embedded mode, in place of connections to URL.
-	Transport http.RoundTripper `json:"-"`
+	// Parent replaces URL and HTTP in embedded mode.
+	Parent Parent `json:"-"`
+}
 
-	// ReportedTarget replaces URL in diagnoses, if each process has its own.
-	ReportedTarget string `json:"-"`
+// Parent is the application of an embedded child. Unlike an endpoint, it is one known process.
+type Parent interface {
+	taskcall.Transport
+	// AwaitHandler asks the handler of a task that has timed out to stop. It reports whether that has ended before the context.
+	AwaitHandler(context.Context, *outrider.Record) bool
+}
+
+// HasEndpoint reports whether the worker reaches its handlers over the network.
+func (w Worker) HasEndpoint() bool { return w.Handlers == nil && w.Parent == nil }
+
+// Calls returns the settings of the worker's calls. table is the mapping of its source, and can be nil.
+func (w Worker) Calls(table *rowstore.Table) taskcall.Config {
+	c := taskcall.Config{Timeout: w.Timeout, Timeouts: map[string]time.Duration{}}
+	c.SendIDs = table != nil && table.Payload == "" && !table.NoPayload
+	if table != nil && table.Set() == rowstore.OutboxTasks.Set() {
+		c.UniqueIn = w.Source
+	}
+	for _, t := range w.Types {
+		c.Timeouts[t.Name] = t.Timeout
+	}
+	return c
 }
 
 // TaskBackoff configures exponential backoff for tasks. Random jitter adds 10% to 50% to each delay.

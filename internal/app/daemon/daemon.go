@@ -61,6 +61,10 @@ type Options struct {
 	// InterruptHandlers is worker.Config.Interrupt. Optional.
 	InterruptHandlers func() bool
 
+	// Parent, if set, is the application of an embedded child. While it does not respond, the relays that
+	// serve its listeners leave their keys to other instances.
+	Parent Parent
+
 	// AwaitAddresses lets the daemon start although another process has its listen or admin.listen
 	// address, as when several processes of a web server share one file. It takes the address once it is free.
 	AwaitAddresses bool
@@ -133,7 +137,7 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 			err = errors.Join(err, d.Close(ctx))
 		}
 	}()
-	if err := d.openSources(ctx, o.Config); err != nil {
+	if err := d.openSources(ctx, o.Config, o.Parent); err != nil {
 		return nil, err
 	}
 	sinks, err := d.openSinks(ctx, o)
@@ -175,12 +179,15 @@ func New(ctx context.Context, o Options) (_ *Daemon, err error) {
 }
 
 // openSources opens the sources side by side. It is an error if none can be.
-func (d *Daemon) openSources(ctx context.Context, c *config.Config) error {
+func (d *Daemon) openSources(ctx context.Context, c *config.Config, parent Parent) error {
 	tables := c.WithTaskTables(c.Sources...)
 	errs := make([]error, len(tables))
 	var wg sync.WaitGroup
 	for i, conf := range tables {
 		s := &source{conf: conf, log: d.log.With("source", conf.Label()), settings: c.DeliverySettings(conf), maxAttempts: c.MaxAttemptsOf(conf)}
+		if callsParent(c, conf) {
+			s.parent = parent
+		}
 		d.sources = append(d.sources, s)
 		if conf.IsTasks() {
 			d.workerCleanups.add("source "+conf.Name, s.close)

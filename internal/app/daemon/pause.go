@@ -13,7 +13,11 @@ import (
 
 // runRelay runs r, pausing the destinations that an operator has paused.
 func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
-	refresh := func(report *pauses.Report) { report.RenewalLimit = r.Health().RenewalLimit }
+	defer s.followParent(ctx, r)()
+	refresh := func(report *pauses.Report) {
+		report.RenewalLimit = r.Health().RenewalLimit
+		report.Unresponsive = s.unresponsive()
+	}
 	return s.withPauses(ctx, pauses.Report{Name: r.Health().Name, Refresh: refresh}, r.SetPaused, func(service *drivers.Service) error {
 		background := connpool.As(ctx, connpool.Background)
 		stop := service.RecordMatches(background, s.settings, r.Health)
@@ -35,7 +39,10 @@ func (s *source) runRelay(ctx context.Context, r *relay.Relay) error {
 // runPool is runRelay for task workers.
 func (s *source) runPool(ctx context.Context, pool *worker.Pool) error {
 	self := pauses.Report{Name: s.engine.Name, Worker: true, Serves: []string{pool.Health().Destinations[0].Name}}
-	self.Refresh = func(report *pauses.Report) { report.SchedulesUnread = pool.InterceptedWorkers() }
+	self.Refresh = func(report *pauses.Report) {
+		report.SchedulesUnread = pool.InterceptedWorkers()
+		report.Unresponsive = s.unresponsive()
+	}
 	var limits []pauses.Limits
 	for _, e := range s.workers.config.Endpoints {
 		self.Serves = append(self.Serves, e.Name)

@@ -33,6 +33,7 @@ type source struct {
 	gauges  *databaseGauges // nil: none
 	engine  relay.Config    // all but the store
 	workers sourceWorkers
+	parent  Parent // nil unless the source has listeners, or handlers in embedded mode
 	// settings are reported to operators.
 	settings []ops.DeliverySettings
 	// destinations and listeners are empty for a task table.

@@ -26,7 +26,7 @@ type sourceWorkers struct {
 	retired *atomic.Bool
 }
 
-// openWorkers creates the workers' HTTP clients and adds them to sinks.
+// openWorkers adds the workers' transports to sinks.
 func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]sink.Sink) error {
 	for _, s := range d.sources {
 		if !s.conf.IsTasks() {
@@ -35,23 +35,23 @@ func (d *Daemon) openWorkers(ctx context.Context, o Options, sinks map[string]si
 		s.workers.retired = &d.retired
 		s.workers.config = worker.Config{Relay: o.Config.Relay, Process: o.process, Stop: o.StopWorkers, Interrupt: o.InterruptHandlers, Logger: s.log}
 		for _, w := range o.Config.WorkersOf(s.conf.Name) {
-			if w.Handlers != nil {
-				s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w)})
-				continue
+			e := worker.Endpoint{Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w), Transport: w.Parent}
+			if w.HasEndpoint() {
+				client, err := drivers.OpenTaskSink(w, s.conf.Table)
+				if err == nil && o.Strict {
+					err = drivers.CheckSink(ctx, client)
+				}
+				if err != nil {
+					return outrider.WithHint(&SourceError{w.Source, fmt.Errorf("worker %s: %w", w.Name, err)}, outrider.Hint(err))
+				}
+				d.workerCleanups.add("worker "+w.Name, client.Close)
+				e.Transport = client
+				e.DeclaredSchedules = client.Schedules
 			}
-			client, err := drivers.OpenTaskSink(w, s.conf.Table)
-			if err == nil && o.Strict {
-				err = drivers.CheckSink(ctx, client)
+			if e.Transport != nil {
+				sinks[w.Name] = e.Transport
 			}
-			if err != nil {
-				return outrider.WithHint(&SourceError{w.Source, fmt.Errorf("worker %s: %w", w.Name, err)}, outrider.Hint(err))
-			}
-			d.workerCleanups.add("worker "+w.Name, client.Close)
-			sinks[w.Name] = client
-			s.workers.config.Endpoints = append(s.workers.config.Endpoints, worker.Endpoint{
-				Worker: w, FixedPolls: o.Config.FixedWorkerPolls(w),
-				Probe: client.Probe, HandledTypes: client.HandledTypes, DeclaredSchedules: client.Schedules, Cancel: client.Cancel,
-			})
+			s.workers.config.Endpoints = append(s.workers.config.Endpoints, e)
 		}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/app/config"
+	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/store"
@@ -22,7 +24,7 @@ func workerChecks(workers []config.Worker, st store.SQLStore) (checks []ops.Chec
 		}
 		checks = append(checks, ops.Check{Name: "worker " + w.Name, Run: func(ctx context.Context) ([]ops.Finding, error) {
 			pending, err := pendingTypes(ctx, st, w)
-			findings := checkEndpoint(ctx, w, pending)
+			findings := checkApplication(ctx, w, pending)
 			for i := range findings {
 				findings[i].Destination = w.Name
 			}
@@ -47,7 +49,10 @@ func pendingTypes(ctx context.Context, st store.SQLStore, w config.Worker) (type
 	return slices.Compact(types), err
 }
 
-func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (findings []ops.Finding) {
+func checkApplication(ctx context.Context, w config.Worker, pending []string) []ops.Finding {
+	if w.Parent != nil {
+		return checkHandlers(ctx, w, w.Parent, pending)
+	}
 	client, err := OpenTaskSink(w, nil)
 	if err == nil {
 		defer client.Close(ctx) //nolint:errcheck // it only closes idle connections
@@ -56,25 +61,30 @@ func checkEndpoint(ctx context.Context, w config.Worker, pending []string) (find
 	if err != nil {
 		return []ops.Finding{ops.ErrorFinding("destination-unavailable", err)}
 	}
-	findings = checkEndpointSchedules(ctx, w, client)
+	return append(checkEndpointSchedules(ctx, w, client), checkHandlers(ctx, w, client, pending)...)
+}
+
+// checkHandlers compares the application's handlers with the pending types and with the worker's settings.
+func checkHandlers(ctx context.Context, w config.Worker, client taskcall.Transport, pending []string) (findings []ops.Finding) {
 	var handled []string
+	var err error
 	_, oneURL := w.URL.Constant()
 	if oneURL {
 		if handled, err = client.HandledTypes(ctx, &outrider.Record{}); err != nil {
-			return append(findings, probeFinding(err))
+			return append(findings, probeFinding(w, err))
 		}
 		findings = append(findings, unusedFailureHandlers(w, handled, handled)...)
 	}
 	for _, name := range pending {
 		if !oneURL {
 			if handled, err = client.HandledTypes(ctx, &outrider.Record{Event: outrider.Event{Type: name}}); err != nil {
-				return append(findings, probeFinding(fmt.Errorf("type %q: %w", name, err)))
+				return append(findings, probeFinding(w, fmt.Errorf("type %q: %w", name, err)))
 			}
 			findings = append(findings, unusedFailureHandlers(w, handled, []string{name})...)
 		}
 		if !slices.Contains(handled, name) {
 			findings = append(findings, ops.Finding{Code: "type-unserved", Type: name,
-				Message: fmt.Sprintf("tasks of the type %q are pending, and the endpoint has no handler for it", name),
+				Message: fmt.Sprintf("tasks of the type %q are pending, and the application has no handler for it", name),
 				Fix:     "deploy the handler; until then, the tasks wait and use no attempts"})
 		}
 	}
@@ -86,15 +96,17 @@ func unusedFailureHandlers(w config.Worker, handled, types []string) (findings [
 	for _, name := range types {
 		if w.IgnoresFailureHandler(name, handled) {
 			findings = append(findings, ops.Finding{Code: "failure-handler-missing", Type: name,
-				Message: fmt.Sprintf("the endpoint has a failure handler for the type %q, which never runs, because the worker lacks on_failed", name),
+				Message: fmt.Sprintf("the application has a failure handler for the type %q, which never runs, because the worker lacks on_failed", name),
 				Fix:     fmt.Sprintf("list the type among the worker's types as {name: %q, on_failed: true}", name)})
 		}
 	}
 	return findings
 }
 
-func probeFinding(err error) ops.Finding {
+func probeFinding(w config.Worker, err error) ops.Finding {
 	switch {
+	case w.Parent != nil:
+		return ops.Finding{Code: "probe-unanswered", Message: "the handlers were not checked: " + err.Error(), Fix: cause.UnresponsiveFix}
 	case errors.Is(err, httpsink.ErrProbeRejected):
 		return ops.Finding{Code: "destination-unavailable", Message: err.Error(),
 			Fix: "give the worker's http.secrets and the application the same secret, and check both clocks"}

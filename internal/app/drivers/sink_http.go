@@ -3,7 +3,6 @@ package drivers
 import (
 	"context"
 	"net/netip"
-	"time"
 
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/app/config"
@@ -76,13 +75,7 @@ func OpenTaskSink(w config.Worker, table *rowstore.Table) (*httpsink.TaskSink, e
 	if err != nil {
 		return nil, err
 	}
-	c := httpsink.TaskConfig{Config: base, Timeouts: map[string]time.Duration{}, Unavailable: w.HTTP.Unavailable, AcceptPages: !w.HTTP.RejectPages, Transport: w.Transport}
-	c.SendIDs = table != nil && table.Payload == "" && !table.NoPayload
-	if table != nil && table.Set() == rowstore.OutboxTasks.Set() {
-		c.UniqueIn = w.Source
-	}
-	for _, t := range w.Types {
-		c.Timeouts[t.Name] = t.Timeout
-	}
-	return httpsink.NewTaskSink(c)
+	calls := w.Calls(table)
+	return httpsink.NewTaskSink(httpsink.TaskConfig{Config: base, Timeouts: calls.Timeouts, SendIDs: calls.SendIDs, UniqueIn: calls.UniqueIn,
+		Unavailable: w.HTTP.Unavailable, AcceptPages: !w.HTTP.RejectPages})
 }

@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider"
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 )
 
 // awaitOnce runs a child until it has answered one wait, and returns its output.
-func awaitOnce(t *testing.T, s Settings, handle func(*instance, parentCall) channel.Reply) (output string) {
+func awaitOnce(t *testing.T, s Settings, handle func(*instance, parentCall) taskcall.Outcome) (output string) {
 	t.Helper()
-	in := runInProcess(t, s, databaseWait, handle)
+	in := runInProcess(t, s, func(*child) {}, handle)
 	in.send(request{AwaitMillis: 60_000})
 	in.await("settled")
 	in.stop()
@@ -39,9 +39,9 @@ func TestWaitCountsAttemptsAsProductionDoes(t *testing.T) {
 				t.Fatal(err)
 			}
 			attempts := make(chan string, 10_000)
-			fail := func(_ *instance, c parentCall) channel.Reply {
+			fail := func(_ *instance, c parentCall) taskcall.Outcome {
 				attempts <- c.Headers["outrider-attempt"]
-				return channel.Reply{Status: 500, Body: "the handler threw an exception: no disk"}
+				return taskcall.Outcome{Kind: taskcall.Threw, Message: "no disk"}
 			}
 			output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{},
 				Properties: map[string]string{"worker.max-attempts": "3", "worker.retry-delay": "1h"},
@@ -72,7 +72,7 @@ func TestWaitIncludesBatchesAndFailureTasks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	complete := func(*instance, parentCall) channel.Reply { return channel.Reply{Status: 204} }
+	complete := func(*instance, parentCall) taskcall.Outcome { return taskcall.Outcome{Kind: taskcall.Done} }
 	output := awaitOnce(t, Settings{Mode: modeTest, DSN: dsn, CreateTables: true, Tasks: &Tasks{}}, complete)
 	var done, open string
 	err = db.QueryRowContext(t.Context(), `select (select string_agg(task_type, ' ' order by task_type) from outbox_tasks

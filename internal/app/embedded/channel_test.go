@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -17,9 +17,9 @@ func jobSettings() Settings {
 func TestOutcomesFlowAfterAStop(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "postgres")
-	in := s.launch(jobSettings(), func(in *instance, c parentCall) channel.Reply {
+	in := s.launch(jobSettings(), func(in *instance, c parentCall) taskcall.Outcome {
 		in.send(request{Stop: true})
-		return channel.Reply{Status: 200, Headers: map[string]string{"outrider-result-in": "body"}, Body: "done for " + c.Headers["tenant"]}
+		return taskcall.Outcome{Kind: taskcall.Done, Message: "done for " + c.Headers["tenant"]}
 	})
 	in.await("ready ")
 	s.exec(`insert into outbox_tasks (task_type, headers) values ('Job', '{"Tenant": "café"}')`)
@@ -30,7 +30,7 @@ func TestOutcomesFlowAfterAStop(t *testing.T) {
 func TestDeathOfTheParentLosesOnlyStartedTasks(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "postgres")
-	in := s.launch(jobSettings(), func(in *instance, _ parentCall) channel.Reply { return in.die() })
+	in := s.launch(jobSettings(), func(in *instance, _ parentCall) taskcall.Outcome { return in.die() })
 	in.await("ready ")
 	s.exec(`insert into outbox_tasks (task_type) values ('Job'), ('Job'), ('Job')`)
 	in.awaitEnd(true)
@@ -47,7 +47,10 @@ func TestDoctorProbesThroughTheChannel(t *testing.T) {
 	s, settings, directory := newShop(t, "postgres"), jobSettings(), t.TempDir()
 	settings.Launcher = &LauncherSettings{Directory: directory, Name: "shop"}
 	settings.Listeners = []Listener{{Name: "view"}}
-	in := s.launch(settings, func(*instance, parentCall) channel.Reply { return channel.Reply{Status: 200, Body: "Other\n"} })
+	in := s.launch(settings, func(*instance, parentCall) taskcall.Outcome {
+		return taskcall.Outcome{Kind: taskcall.Done, Message: "Other\n"}
+	})
+	in.handlesProbes.Store(true)
 	in.await("ready ")
 	s.exec(`insert into outbox_tasks (task_type, available_at) values ('Job', now() + interval '1 hour')`)
 	testkit.Until(t, "doctor reports the type that the probe lacks", func() bool {
@@ -58,4 +61,24 @@ func TestDoctorProbesThroughTheChannel(t *testing.T) {
 		return strings.Contains(string(output), "type-unserved")
 	})
 	in.shutDown()
+}
+
+func TestErrorNamesTheTypeAndNoEndpoint(t *testing.T) {
+	t.Parallel()
+	s, settings := newShop(t, "postgres"), jobSettings()
+	settings.Tasks.Handlers[0].MaxAttempts = new(1)
+	in := s.launch(settings, func(*instance, parentCall) taskcall.Outcome {
+		return taskcall.Outcome{Kind: taskcall.Retry, Message: "the API answered 500"}
+	})
+	in.await("ready ")
+	s.exec(`insert into outbox_tasks (task_type) values ('Job'), ('Job')`)
+	s.awaitOutput("2 Job tasks have failed: the handler reported an error: the API answered 500", "status")
+	failures := s.operate("failures", "--tasks")
+	in.shutDown()
+	if !strings.Contains(failures, " Job\n") || strings.Contains(failures+s.operate("show", "1")+in.text(), " endpoint") {
+		t.Errorf("got:\n%s\n%s", failures, in.text())
+	}
+	if strings.Contains(in.text(), "answered 500") {
+		t.Errorf("the child has logged the handler's text:\n%s", in.text())
+	}
 }

@@ -48,6 +48,7 @@ type child struct {
 	crashed       chan struct{}       // closed if the parent has died while a listener was running
 	elsewhere     map[string][]string // see drivers.StartupMigration
 	waitUntil     time.Time           // see awaitDatabase
+	probeLimit    time.Duration       // see watchParent
 	ready         sync.Once
 }
 
@@ -59,7 +60,7 @@ func Run(ctx context.Context, in io.Reader, out io.Writer, version string) (ok b
 func newChild(out io.Writer, version string) *child {
 	parent := channel.New(out)
 	return &child{version: version, channel: parent, out: &output{w: parent}, tasksStopped: make(chan struct{}), crashed: make(chan struct{}),
-		waitUntil: time.Now().Add(databaseWait)}
+		waitUntil: time.Now().Add(databaseWait), probeLimit: probeLimit}
 }
 
 func (c *child) runAndReport(ctx context.Context, in io.Reader) (ok bool) {
@@ -220,6 +221,7 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 			c.out.send("signals", "")
 		}
 		c.reportReady(c.stopLimit())
+		c.watchParent(ctx)
 		(&awaiter{child: c, daemon: supervisor, events: events, scopes: map[*drivers.Service]string{}, earlier: map[rowKey]bool{}}).serve(ctx, awaits)
 	}()
 	return c.runUntilCrash(ctx, supervisor)
@@ -257,6 +259,7 @@ func (c *child) start(ctx context.Context, text string, events *recorder, comman
 
 	options := daemon.Options{Config: c.config, Logger: c.log, Stdout: writerFunc(func(line string) { c.out.send("info", line) }), Version: c.version}
 	options.StopWorkers = c.tasksStopped
+	options.Parent = c.channel
 	options.AwaitAddresses = true
 	options.InterruptHandlers = func() bool { return c.interrupt(ctx) }
 	if s.Mode == modeTest {

@@ -12,9 +12,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -63,11 +65,11 @@ func (s *shop) publish(events ...string) {
 }
 
 // accept records an event as LISTENER:KEY/TYPE.
-func (s *shop) accept(c parentCall) channel.Reply {
+func (s *shop) accept(c parentCall) taskcall.Outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.effects = append(s.effects, c.Listener+":"+c.AggregateID+"/"+c.Type)
-	return channel.Reply{Status: 204}
+	return taskcall.Outcome{Kind: taskcall.Done}
 }
 
 // awaitEffects waits until the effects that have a prefix are exactly want, without that prefix.
@@ -120,10 +122,12 @@ type instance struct {
 	*parent
 	encoder *json.Encoder
 	sending sync.Mutex
+	// handlesProbes passes probes to the function of the calls. By default, the instance answers them itself.
+	handlesProbes atomic.Bool
 }
 
-// launch does not wait for the child. Its parent sends no reply to a call for which handle returns no status.
-func (s *shop) launch(settings Settings, handle func(*instance, parentCall) channel.Reply) *instance {
+// launch does not wait for the child. Its parent sends no reply to a call for which handle returns no outcome.
+func (s *shop) launch(settings Settings, handle func(*instance, parentCall) taskcall.Outcome) *instance {
 	s.t.Helper()
 	cmd := exec.CommandContext(s.t.Context(), testkit.Program(s.t), "embedded")
 	input, inputErr := cmd.StdinPipe()
@@ -153,7 +157,7 @@ func (s *shop) launch(settings Settings, handle func(*instance, parentCall) chan
 // start returns a ready instance whose listeners accept every event.
 func (s *shop) start(listeners ...Listener) *instance {
 	s.t.Helper()
-	in := s.launch(Settings{Listeners: listeners}, func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+	in := s.launch(Settings{Listeners: listeners}, func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) })
 	in.await("ready ")
 	return in
 }
@@ -171,7 +175,7 @@ func (s *shop) refuses(settings Settings, phrases ...string) (output string) {
 	return in.text()
 }
 
-func (in *instance) read(output *bufio.Reader, handle func(*instance, parentCall) channel.Reply) {
+func (in *instance) read(output *bufio.Reader, handle func(*instance, parentCall) taskcall.Outcome) {
 	for {
 		line, err := output.ReadString('\n')
 		if err != nil {
@@ -187,9 +191,12 @@ func (in *instance) read(output *bufio.Reader, handle func(*instance, parentCall
 			return
 		}
 		go func() {
-			if reply := handle(in, c); reply.Status != 0 {
-				reply.Call = c.Call
-				in.send(reply)
+			outcome := taskcall.Outcome{Kind: taskcall.Done}
+			if kind != "probe" || in.handlesProbes.Load() {
+				outcome = handle(in, c)
+			}
+			if outcome.Kind != "" {
+				in.send(channel.Reply{Call: c.Call, Outcome: outcome})
 			}
 		}()
 	}
@@ -208,7 +215,7 @@ func (in *instance) shutDown() {
 }
 
 // die is what the child sees of its parent's death.
-func (in *instance) die() channel.Reply {
+func (in *instance) die() taskcall.Outcome {
 	_ = in.input.Close() // it can be closed already
-	return channel.Reply{}
+	return taskcall.Outcome{}
 }

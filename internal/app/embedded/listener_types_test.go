@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -132,7 +132,7 @@ func TestCanceledReplayOfAnAddedTypeIsNotRepeated(t *testing.T) {
 	s.exclude("1")
 	old.shutDown()
 	in := s.launch(Settings{Listeners: []Listener{viewWithPaid("earliest")}, FileText: "sources: [{name: main, operations: {approval: {verbs: [replay]}}}]"},
-		func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+		func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) })
 	var id string
 	testkit.Eventually(t, func() error {
 		return s.db.QueryRowContext(t.Context(), `select id from outbox_operations where state = 'awaiting_approval'`).Scan(&id)
@@ -155,9 +155,9 @@ func TestExcludedEventsWaitForAFailedOneOfTheirKey(t *testing.T) {
 		create function count_search() returns trigger language plpgsql as $$begin perform nextval('searches'); return null; end$$;
 		create trigger searches after insert on outbox_operations execute function count_search()`)
 	var repaired atomic.Bool
-	in := s.launch(Settings{Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) channel.Reply {
+	in := s.launch(Settings{Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) taskcall.Outcome {
 		if c.AggregateID == "1" && !repaired.Load() {
-			return channel.Reply{Status: 422, Body: "no such order"}
+			return taskcall.Outcome{Kind: taskcall.Fail, Message: "no such order"}
 		}
 		return s.accept(c)
 	})
@@ -195,7 +195,7 @@ func TestExcludedEventsWithMaskingAndRetention(t *testing.T) {
 	inShops(t, testkit.Variants(t, "postgres", "mysql", "mariadb"), func(t *testing.T, s *shop) {
 		address, token := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t)), access.NewToken()
 		file := fmt.Sprintf(strings.Replace(operatedShop, "published: 1s", "published: 24h", 1), address, access.HashToken(token))
-		accept := func(_ *instance, c parentCall) channel.Reply { return s.accept(c) }
+		accept := func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) }
 		s.start(viewWithPaid("earliest")).shutDown()
 		narrow := s.launch(Settings{Listeners: []Listener{oldView}, FileText: file}, accept)
 		narrow.await("ready ")
@@ -235,7 +235,7 @@ func TestExcludedEventsOfSeveralReplaysKeepTheirOrder(t *testing.T) {
 	var mu sync.Mutex
 	steps, arrived := map[string]int{}, atomic.Int64{}
 	settings := Settings{Listeners: []Listener{viewWithPaid("earliest")}, FileText: "sources: [{name: main, operations: {rate: 5000}}]"}
-	in := s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+	in := s.launch(settings, func(_ *instance, c parentCall) taskcall.Outcome {
 		mu.Lock()
 		defer mu.Unlock()
 		if want := strconv.Itoa(steps[c.AggregateID]); c.Headers["step"] != want {
@@ -243,7 +243,7 @@ func TestExcludedEventsOfSeveralReplaysKeepTheirOrder(t *testing.T) {
 		}
 		steps[c.AggregateID]++
 		arrived.Add(1)
-		return channel.Reply{Status: 204}
+		return taskcall.Outcome{Kind: taskcall.Done}
 	})
 	for seen := int64(0); seen < keys*perKey; seen = arrived.Load() {
 		testkit.Until(t, "further events", func() bool { return arrived.Load() > seen })
@@ -266,7 +266,7 @@ func TestFirstRecordingFollowsOnlyASettingForAddedTypes(t *testing.T) {
 			s.exclude("1")
 			old.shutDown()
 			s.operate("migrate", "up", "--set", "ops")
-			in := s.launch(Settings{Client: client, Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+			in := s.launch(Settings{Client: client, Listeners: []Listener{viewWithPaid("earliest")}}, func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) })
 			if client == "python" {
 				in.await("recorded for the first time")
 			}
@@ -282,7 +282,7 @@ func TestInstancesStartTogetherOnANewDatabase(t *testing.T) {
 	bothShops(t, func(t *testing.T, s *shop) {
 		s.operate("migrate", "up", "--to", "2") // another instance has come this far
 		settings := Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}}
-		accept := func(_ *instance, c parentCall) channel.Reply { return s.accept(c) }
+		accept := func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) }
 		s.publish("1/Placed")
 		instances := []*instance{s.launch(settings, accept), s.launch(settings, accept)}
 		s.operate("migrate", "up")
@@ -339,7 +339,7 @@ func TestNewListenerTakesItsStartFromItsMethods(t *testing.T) {
 	s.awaitEffects("view:", "1/Placed")
 	s.refuses(mail(), "mail is new beside view", `from_="now"`)
 	s.refuses(mail(TypeFrom{placed, "earliest"}, TypeFrom{paid, "now"}), "do not agree")
-	in := s.launch(mail(TypeFrom{paid, "now"}), func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+	in := s.launch(mail(TypeFrom{paid, "now"}), func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) })
 	in.await("ready ")
 	s.publish("1/Paid")
 	s.awaitEffects("mail:", "1/Paid")

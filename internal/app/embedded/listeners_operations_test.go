@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/outrider-dev/outrider/admin/access"
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 )
@@ -54,9 +54,9 @@ func TestListenersWithMaskingRedriveAndRetention(t *testing.T) {
 		var repaired atomic.Bool
 		address, token := fmt.Sprint("127.0.0.1:", testdb.AssignedPort(t)), access.NewToken()
 		settings := Settings{Listeners: []Listener{{Name: "view"}, {Name: "mail"}}, FileText: fmt.Sprintf(operatedShop, address, access.HashToken(token))}
-		in := s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+		in := s.launch(settings, func(_ *instance, c parentCall) taskcall.Outcome {
 			if c.Listener == "mail" && c.Type == "Placed" && !repaired.Load() {
-				return channel.Reply{Status: 422, Body: "no mailbox for kim@shop.example"}
+				return taskcall.Outcome{Kind: taskcall.Fail, Message: "no mailbox for kim@shop.example"}
 			}
 			return s.accept(c)
 		})
@@ -94,10 +94,10 @@ func TestListenerOutlastsAnOutageOfTheDatabase(t *testing.T) {
 		s.dsn = address.String()
 		var first atomic.Bool
 		settings := Settings{Listeners: []Listener{{Name: "view"}}, FileText: "relay: {lease_ttl: 3s, grace: 1s}"}
-		in := s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+		in := s.launch(settings, func(_ *instance, c parentCall) taskcall.Outcome {
 			if first.CompareAndSwap(false, true) {
 				proxy.SetDown(true)
-				return channel.Reply{}
+				return taskcall.Outcome{}
 			}
 			return s.accept(c)
 		})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/config"
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/route"
@@ -60,9 +60,9 @@ func TestListenersAreDestinations(t *testing.T) {
 		var repaired atomic.Bool
 		settings := Settings{Listeners: []Listener{{Name: "view", Types: []string{"Placed", "Paid"}}, {Name: "mail", Types: []string{"Paid"}}},
 			Properties: map[string]string{"destinations.view.retry.max-attempts": "2", "destinations.view.retry.base": "10ms"}}
-		in := s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+		in := s.launch(settings, func(_ *instance, c parentCall) taskcall.Outcome {
 			if c.Type == "Placed" && c.AggregateID == "1" && !repaired.Load() {
-				return channel.Reply{Status: 500, Body: fmt.Sprint("attempt ", c.Attempt, " with password=hunter2")}
+				return taskcall.Outcome{Kind: taskcall.Retry, Message: fmt.Sprint("attempt ", c.Attempt, " with password=hunter2")}
 			}
 			return s.accept(c)
 		})
@@ -133,15 +133,15 @@ func TestOnlyAFailureOfAListenerUsesAnAttempt(t *testing.T) {
 	var calls atomic.Int64
 	settings := Settings{Listeners: []Listener{{Name: "view"}}, Options: Options{ShutdownWait: "10ms"},
 		Properties: map[string]string{"destinations.view.retry.base": "10ms"}}
-	in := s.launch(settings, func(in *instance, _ parentCall) channel.Reply {
+	in := s.launch(settings, func(in *instance, _ parentCall) taskcall.Outcome {
 		switch calls.Add(1) {
 		case 1:
-			return channel.Reply{Status: 429, Headers: map[string]string{"outrider-wait": "task"}}
+			return taskcall.Outcome{Kind: taskcall.Snooze}
 		case 2:
-			return channel.Reply{Status: 429, Headers: map[string]string{"outrider-refusal": "running"}}
+			return taskcall.Outcome{Kind: taskcall.Running}
 		}
 		in.send(request{Stop: true})
-		return channel.Reply{}
+		return taskcall.Outcome{}
 	})
 	in.await("ready ")
 	s.publish("1/Placed", "1/Paid")
@@ -150,9 +150,9 @@ func TestOnlyAFailureOfAListenerUsesAnAttempt(t *testing.T) {
 	in.lacks(`"attempt":2`)
 
 	settings.Properties["destinations.view.listener.timeout"] = "1s"
-	in = s.launch(settings, func(_ *instance, c parentCall) channel.Reply {
+	in = s.launch(settings, func(_ *instance, c parentCall) taskcall.Outcome {
 		if c.Type == "Placed" && c.Attempt == 1 {
-			return channel.Reply{}
+			return taskcall.Outcome{}
 		}
 		c.Type += fmt.Sprint(c.Attempt)
 		return s.accept(c)
@@ -169,7 +169,7 @@ func TestEventThatKillsTheApplicationFails(t *testing.T) {
 		settings := Settings{Listeners: []Listener{{Name: "view"}}, FileText: "relay: {max_starts: 1, lease_ttl: 3s, grace: 1s}",
 			Properties: map[string]string{"destinations.view.slow-after": "1ms"}}
 		for range 6 {
-			in := s.launch(settings, func(in *instance, c parentCall) channel.Reply {
+			in := s.launch(settings, func(in *instance, c parentCall) taskcall.Outcome {
 				if c.Type == "Fatal" {
 					time.Sleep(100 * time.Millisecond) // the relay must still count the crash after slow_after
 					return in.die()
@@ -201,7 +201,7 @@ func TestListenersOfAnAdoptedTable(t *testing.T) {
 	file := table + "destinations: [{name: view}]"
 	s.refuses(Settings{Listeners: []Listener{{Name: "mail"}, view}, FileText: file}, "mail is new beside view")
 
-	in := s.launch(Settings{Listeners: []Listener{{Name: "mail", From: "now"}, view}, FileText: file}, func(_ *instance, c parentCall) channel.Reply { return s.accept(c) })
+	in := s.launch(Settings{Listeners: []Listener{{Name: "mail", From: "now"}, view}, FileText: file}, func(_ *instance, c parentCall) taskcall.Outcome { return s.accept(c) })
 	in.await("ready ")
 	s.exec(`insert into shop_outbox (order_id, kind, payload) values ('1', 'Paid', '{}')`)
 	s.awaitEffects("view:", "1/Placed", "1/Paid")
@@ -225,9 +225,9 @@ func TestFailedEventOfAnEarlierTestBlocksNoKey(t *testing.T) {
 	t.Parallel()
 	eachShop(t, func(t *testing.T, s *shop) {
 		for _, eventType := range []string{"Invalid", "Placed"} {
-			in := s.launch(Settings{Mode: modeTest, Listeners: []Listener{{Name: "view"}}}, func(_ *instance, c parentCall) channel.Reply {
+			in := s.launch(Settings{Mode: modeTest, Listeners: []Listener{{Name: "view"}}}, func(_ *instance, c parentCall) taskcall.Outcome {
 				if c.Type == "Invalid" {
-					return channel.Reply{Status: 422, Body: "no such order"}
+					return taskcall.Outcome{Kind: taskcall.Fail, Message: "no such order"}
 				}
 				return s.accept(c)
 			})

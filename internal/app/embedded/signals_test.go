@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 )
 
@@ -71,7 +71,7 @@ func TestSignalsDeliverWithoutPolls(t *testing.T) {
 			settings := Settings{Tasks: &Tasks{Handlers: []Handler{{Type: "Job"}}}, Properties: map[string]string{signalsProperty: "true"},
 				FileText: `{sources: [{name: s, ` + c.block + `busy_poll: 1m, idle_poll: 10m}}],
   relay: {safety_poll: 1h, due_poll: 1h}, workers: [{name: w, poll: 1h}], destinations: [{name: d, log: {}}]}`}
-			in := s.launch(settings, func(_ *instance, call parentCall) channel.Reply { return s.accept(call) })
+			in := s.launch(settings, func(_ *instance, call parentCall) taskcall.Outcome { return s.accept(call) })
 			in.await("signals \n")
 			tables, sent := slices.Repeat([]string{"tasks", "events"}, 8), 0
 			testkit.Until(t, "each row is delivered before the next is written", func() bool { // polls would need eight minutes

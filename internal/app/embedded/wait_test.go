@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/app/embedded/channel"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -39,19 +39,19 @@ func startChild(t *testing.T, s Settings, wait time.Duration) *parent {
 	t.Helper()
 	s.Tasks = &Tasks{Handlers: []Handler{{Type: "Job"}}}
 	s.CreateTables = true
-	return runInProcess(t, s, wait, func(*instance, parentCall) channel.Reply {
-		return channel.Reply{Status: 422, Body: "no such site"}
+	return runInProcess(t, s, func(c *child) { c.waitUntil = time.Now().Add(wait) }, func(*instance, parentCall) taskcall.Outcome {
+		return taskcall.Outcome{Kind: taskcall.Fail, Message: "no such site"}
 	}).parent
 }
 
 // runInProcess is like shop.launch, but runs the child in the test's process, and does not change the settings.
-func runInProcess(t *testing.T, s Settings, wait time.Duration, handle func(*instance, parentCall) channel.Reply) *instance {
+func runInProcess(t *testing.T, s Settings, adjust func(*child), handle func(*instance, parentCall) taskcall.Outcome) *instance {
 	t.Helper()
 	input, pipe := io.Pipe()
 	output, out := io.Pipe()
 	in := &instance{parent: &parent{t: t, input: pipe, ended: make(chan struct{})}, encoder: json.NewEncoder(pipe)}
 	c := newChild(out, "")
-	c.waitUntil = time.Now().Add(wait)
+	adjust(c)
 	go func() {
 		in.ok = c.runAndReport(t.Context(), input)
 		_ = errors.Join(input.Close(), out.Close()) // Closing a pipe cannot fail.
@@ -320,7 +320,7 @@ func TestRejectionIsReportedWithoutAnEndpoint(t *testing.T) {
 	}
 	p.await(`error="the handler rejected the task: [masked]`)
 	testkit.Eventually(t, func() error {
-		const stored = "%the endpoint returned 422 %: the handler rejected the task: no such site%"
+		const stored = "refused: the handler rejected the task: no such site"
 		return db.QueryRowContext(t.Context(), "select 1 from outbox_tasks where status = 'FAILED' and error like $1", stored).Scan(new(int))
 	})
 }

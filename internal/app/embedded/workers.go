@@ -66,14 +66,15 @@ func (s Settings) taskURL() string {
 
 // connectWorkers completes the workers that call the parent.
 func (c *child) connectWorkers() {
+	tables := c.config.WithTaskTables(c.config.Sources...)
 	for i := range c.config.Workers {
 		w := &c.config.Workers[i]
 		if w.URL.String() != channelURL {
 			continue
 		}
-		w.ReportedTarget = "the application"
 		w.EndpointSchedules = false // the parent has sent them
-		w.Transport = c.channel
+		source := slices.IndexFunc(tables, func(s config.Source) bool { return s.IsTasks() && s.Name == w.Source })
+		w.Parent = c.channel.Tasks(w.Calls(tables[source].Table))
 	}
 }
 

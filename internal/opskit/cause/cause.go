@@ -33,7 +33,17 @@ const (
 	NotMapped        = "capture could not map this event: "
 	MissingField     = "the event has no "
 	ConnectionLost   = "connection lost before the response"
-	StillRunning     = "the endpoint is still running an earlier attempt"
+	StillRunning     = "the application is still running an earlier attempt"
+	// FormerStillRunning is what workers up to 0.10.0 store for StillRunning.
+	FormerStillRunning = "the endpoint is still running an earlier attempt"
+	// NotStarted precedes the reason why an embedded application has not called a handler or a listener.
+	NotStarted = "the application did not start the handler"
+)
+
+// Unresponsive describes an application that does not answer its embedded child, and UnresponsiveFix is the remedy.
+const (
+	Unresponsive    = "the application does not respond"
+	UnresponsiveFix = "find what blocks the application or its event loop, or restart it"
 )
 
 // Interrupted is the stored message of a task that a shutdown has interrupted. Its class is sink.ClassStopped.
@@ -54,18 +64,20 @@ const HTMLPage = " with an HTML page"
 // AlsoToProbe follows the status in the error of a task that has not reached its endpoint.
 const AlsoToProbe = " to both the task and the probe"
 
-// HandlerThrew begins the body with which the clients report an exception.
-const HandlerThrew = "the handler threw an exception"
-
-// HandlerRejected precedes the body of a 422 response in embedded mode, where only a client can have sent it.
-const HandlerRejected = "the handler rejected the task"
+// These precede the text of a handler, which can quote the payload.
+const (
+	// HandlerThrew also begins the body with which the clients' endpoints report an exception.
+	HandlerThrew    = "the handler threw an exception"
+	HandlerRejected = "the handler rejected the task"
+	HandlerReported = "the handler reported an error"
+)
 
 // handlerStatus also matches a message whose numbers are replaced by #.
-var handlerStatus = regexp.MustCompile(`^(?:[a-z_]+: )?` + HTTPStatus + `[^:]*: (` + HandlerThrew + `|` + HandlerRejected + `)`)
+var handlerStatus = regexp.MustCompile(`^(?:[a-z_]+: )?(?:` + HTTPStatus + `[^:]*: )?(` + HandlerThrew + `|` + HandlerRejected + `|` + HandlerReported + `)`)
 
-// handlerOutcome returns HandlerThrew or HandlerRejected if a displayed message begins with it, or else "".
+// handlerOutcome returns the phrase for a handler's failure with which a displayed message begins, or else "".
 func handlerOutcome(displayed string) string {
-	for _, outcome := range []string{HandlerThrew, HandlerRejected} {
+	for _, outcome := range []string{HandlerThrew, HandlerRejected, HandlerReported} {
 		if strings.HasPrefix(displayed, outcome) {
 			return outcome
 		}
@@ -73,7 +85,10 @@ func handlerOutcome(displayed string) string {
 	return ""
 }
 
-// Display returns a message for people. A handler's exception or rejection is shown without the HTTP
+// IsHandlerFailure reports whether a message shows that a handler has run and failed.
+func IsHandlerFailure(message string) bool { return handlerStatus.MatchString(message) }
+
+// Display returns a message for people. A handler's failure is shown without the HTTP
 // status that carried it, and without a class before that.
 func Display(message string) string {
 	if at := handlerStatus.FindStringSubmatchIndex(message); at != nil {
@@ -103,7 +118,7 @@ const (
 	maxSummaryBytes = 300
 )
 
-// Summary returns the underlying error of a message in one short line. It omits an HTTP
+// Summary returns the underlying error of a message in one short line. It omits a handler's text and an HTTP
 // response body, which can quote the payload. Other errors can still contain personal data.
 func Summary(message string) string {
 	limit := maxSummaryBytes
@@ -111,6 +126,8 @@ func Summary(message string) string {
 	switch outcome := handlerOutcome(Display(message)); {
 	case outcome != "":
 		return outcome
+	case strings.HasPrefix(message, HandlerDeferred):
+		return HandlerDeferred
 	case malformed >= 0 && (status < 0 || malformed < status):
 		return httpMalformed
 	case status >= 0:

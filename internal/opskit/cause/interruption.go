@@ -19,7 +19,7 @@ func IsInterrupted(class, message string) bool {
 
 // IsStillRunning reports whether a stored error records that a task was deferred because an earlier handler still ran.
 func IsStillRunning(class, message string) bool {
-	return class == Deferred && strings.HasPrefix(message, StillRunning)
+	return class == Deferred && (strings.HasPrefix(message, StillRunning) || strings.HasPrefix(message, FormerStillRunning))
 }
 
 // Interruption describes a stored error that is one of these two, and thus no failure. It returns "" for any other.

@@ -54,6 +54,8 @@ type Report struct {
 	Refused *Refusal `json:"refused,omitempty"`
 	// RenewalLimit is that of relay.Health.
 	RenewalLimit string `json:"renewal_limit,omitempty"`
+	// Unresponsive reports that the process is an embedded child whose application does not answer its probe.
+	Unresponsive bool `json:"unresponsive,omitempty"`
 	// SchedulesUnread names the workers whose probe for schedules is answered by middleware.
 	SchedulesUnread []string `json:"schedules_unread,omitempty"`
 

@@ -22,7 +22,7 @@ func Guard(log *slog.Logger, message, id string, handler func() error) (err erro
 		if err != nil {
 			p = fmt.Sprintf("cannot read the handler's error of type %T: %v", err, p)
 		}
-		var logged any = errtext.Logged(fmt.Sprint(p))
+		var logged any = errtext.Own(fmt.Sprint(p))
 		if fault, ok := p.(runtime.Error); ok { // it names only types, indexes and lengths
 			logged = fault.Error()
 		}

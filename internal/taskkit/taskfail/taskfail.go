@@ -22,7 +22,7 @@ const MinDelay = 100 * time.Millisecond
 const ResendInterval = 3 * time.Second
 
 // ErrInterrupted is httpsink.ErrTaskInterrupted.
-var ErrInterrupted = errors.New("the endpoint has interrupted the handler, because it is shutting down")
+var ErrInterrupted = errors.New("the application has interrupted the handler, because it is shutting down")
 
 // ErrRunning is httpsink.ErrTaskRunning.
 var ErrRunning = errors.New(cause.StillRunning + ", which was interrupted or has exceeded timeout")
@@ -77,6 +77,8 @@ type Failure struct {
 	Unanswered bool
 	// Timeout is how long a handler can continue without its worker. Default: the timeout of the task's type.
 	Timeout time.Duration
+	// FromSink reports that the error is that of a sink's result, and not of the program's own code.
+	FromSink bool
 	// Refusal is set for the kind Refused.
 	Refusal *refusal.Refusal
 }
@@ -96,7 +98,7 @@ var errNoReason = errors.New("unspecified error")
 
 // OfResult converts the result of a task that a sink has not delivered.
 func OfResult(r sink.Result) *Failure {
-	f := &Failure{Kind: Retry, Err: r.Err, Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter, Unanswered: r.Status == sink.Unknown}
+	f := &Failure{Kind: Retry, Err: r.Err, Class: cmp.Or(r.Class, sink.ClassOther), After: r.RetryAfter, Unanswered: r.Status == sink.Unknown, FromSink: true}
 	switch wait, stated := errors.AsType[WaitError](r.Err); {
 	case stated:
 		f.Kind = wait.Kind

@@ -100,3 +100,13 @@ func TestRowStoreImportsFollowTheGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestChannelKnowsNoHTTP(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"internal/app/embedded/channel", "internal/taskkit/taskcall", "internal/sinkkit/headerfield"} {
+		imports := packages(t)[name].Imports
+		if len(imports) == 0 || slices.ContainsFunc(imports, func(path string) bool { return strings.Contains(path, "/http") }) {
+			t.Errorf("%s imports %v", name, imports)
+		}
+	}
+}

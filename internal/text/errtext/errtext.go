@@ -47,7 +47,8 @@ func IsRechecked(class string) bool {
 // phrases name faults of networks, TLS and brokers.
 var phrases = []string{
 	Erased, ExpressionFailed, ExpressionNull, cause.HandlerThrew, cause.HandlerRejected, "the endpoint sent a malformed or incomplete HTTP response",
-	cause.Interrupted, cause.CanceledInFlight, cause.StillRunning, cause.HandlerDeferred,
+	cause.Interrupted, cause.CanceledInFlight, cause.StillRunning, cause.FormerStillRunning, cause.HandlerDeferred,
+	cause.HandlerReported, cause.NotStarted, cause.Unresponsive,
 	"connection refused", "connection reset", "broken pipe", "no such host", "no route to host", "network is unreachable",
 	"connection lost before the response", "connection lost before the publisher confirm", "connection lost before the acknowledgment",
 	"i/o timeout", "context deadline exceeded", "timed out", "unexpected EOF",

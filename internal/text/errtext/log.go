@@ -8,12 +8,19 @@ import (
 	"strings"
 
 	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/text/redact"
 	"github.com/outrider-dev/outrider/route"
 )
 
 // Logged marks the text of a delivery error in a log record. The text can quote a payload, and
 // erasure does not reach logs, so every handler receives only its summary. See WithDetails.
 type Logged string
+
+// Own is Logged for an error that a function of this process has returned. A logger from InApplication has its whole text.
+type Own string
+
+// LogValue implements slog.LogValuer.
+func (o Own) LogValue() slog.Value { return Logged(o).LogValue() }
 
 // loggedCauses are fixed texts that an operator needs in a log, besides the phrases of Summary.
 var loggedCauses = []string{
@@ -85,31 +92,65 @@ func WithDetails(log *slog.Logger) *slog.Logger {
 	if _, decided := log.Handler().(detailHandler); decided {
 		return log
 	}
-	return slog.New(detailHandler{log.Handler(), true})
+	return slog.New(detailHandler{Handler: log.Handler(), details: true})
 }
 
 // WithoutDetails returns a logger that has only the summaries at every level.
 func WithoutDetails(log *slog.Logger) *slog.Logger {
-	return slog.New(detailHandler{log.Handler(), false})
+	return slog.New(detailHandler{Handler: log.Handler()})
+}
+
+// InApplication returns a logger for the handlers of a Go program, whose errors belong in its log like those of
+// its other code. It logs Own attributes whole, unless log is derived from WithoutDetails.
+func InApplication(log *slog.Logger) *slog.Logger {
+	h, decided := log.Handler().(detailHandler)
+	if !decided {
+		h = detailHandler{Handler: log.Handler(), details: true}
+	}
+	h.own = true
+	return slog.New(h)
+}
+
+// ForWorker is InApplication for a logger that has no policy yet. It returns any other unchanged.
+func ForWorker(log *slog.Logger) *slog.Logger {
+	if _, decided := log.Handler().(detailHandler); decided {
+		return log
+	}
+	return InApplication(log)
 }
 
 type detailHandler struct {
 	slog.Handler
-	details bool
+	details, own bool
 }
 
 func (h detailHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return detailHandler{h.Handler.WithAttrs(attrs), h.details}
+	return detailHandler{h.Handler.WithAttrs(attrs), h.details, h.own}
 }
 
 func (h detailHandler) WithGroup(name string) slog.Handler {
-	return detailHandler{h.Handler.WithGroup(name), h.details}
+	return detailHandler{h.Handler.WithGroup(name), h.details, h.own}
+}
+
+// resolveOwn replaces each Own attribute with its text, or with a Logged one.
+func (h detailHandler) resolveOwn(r slog.Record) slog.Record {
+	resolved := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
+	for attr := range r.Attrs {
+		if text, ok := attr.Value.Any().(Own); ok && h.own {
+			attr.Value = slog.StringValue(redact.Text(string(text)))
+		} else if ok {
+			attr.Value = slog.AnyValue(Logged(text))
+		}
+		resolved.AddAttrs(attr)
+	}
+	return resolved
 }
 
 func (h detailHandler) Handle(ctx context.Context, r slog.Record) error {
 	if !h.details {
 		return h.Handler.Handle(ctx, r)
 	}
+	r = h.resolveOwn(r)
 	whole, differs := slog.NewRecord(r.Time, slog.LevelDebug, "whole error of the previous record", r.PC), false
 	for attr := range r.Attrs {
 		if text, ok := attr.Value.Any().(Logged); ok && logSummary(string(text)) != string(text) {

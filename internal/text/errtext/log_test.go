@@ -54,3 +54,22 @@ func TestSummarySaysWhereTheWholeErrorIs(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnErrorsAreWholeOnlyInTheApplication(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy func(*slog.Logger) *slog.Logger
+		whole  bool
+	}{
+		"no policy":           {func(l *slog.Logger) *slog.Logger { return l }, false},
+		"worker":              {ForWorker, true},
+		"worker of a relay":   {func(l *slog.Logger) *slog.Logger { return ForWorker(WithDetails(l)) }, false},
+		"worker of a service": {func(l *slog.Logger) *slog.Logger { return ForWorker(InApplication(WithDetails(l))) }, true},
+		"masking rules":       {func(l *slog.Logger) *slog.Logger { return ForWorker(InApplication(WithoutDetails(l))) }, false},
+	} {
+		var out strings.Builder
+		c.policy(slog.New(slog.NewTextHandler(&out, nil))).With("id", 1).Warn("failed", "error", Own("smtp: 451 token=hunter2"), "response", Logged("kim"))
+		if text := out.String(); strings.Contains(text, "smtp: 451") != c.whole || strings.Contains(text, "kim") || strings.Contains(text, "hunter2") {
+			t.Errorf("%s: %s", name, text)
+		}
+	}
+}

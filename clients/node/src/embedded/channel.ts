@@ -2,7 +2,7 @@ import { Cancellation } from "../cancellation.js";
 import type { TaskDispatcher } from "../dispatch.js";
 import type { Reply } from "../exchange.js";
 import { tooLarge } from "../invoke.js";
-import { INTERRUPTED, Interruption, textResponse } from "../outcome.js";
+import { DONE, INTERRUPTED, Interruption, reply } from "../outcome.js";
 import type { EventDispatcher } from "./listeners.js";
 import { CallQueue } from "./queue.js";
 import { type Call, MessageReader } from "./reader.js";
@@ -14,8 +14,9 @@ export interface Application {
   maxBodyBytes: number;
 }
 
-const UNREPORTABLE = textResponse(500, "the handler threw an exception that could not be reported");
-const EXPIRED = textResponse(503, "the call was not started, because its deadline has passed");
+const UNREPORTABLE = reply("threw", "it could not be reported");
+const GIVEN_UP = reply("unstarted", "Outrider had stopped waiting for the call");
+const NOT_RUNNING: Reply = { outcome: "no_handler" };
 
 /** Answers the calls of one child. It writes each reply at once, and starts no call that the child has given up. */
 export class Channel {
@@ -34,6 +35,7 @@ export class Channel {
     this.reader = new MessageReader(application.maxBodyBytes, {
       call: (call, payload) => {
         if (call.kind === "abandon") this.abandon(call.call);
+        else if (call.kind === "probe") this.answer(call, payload); // It must not wait for the queue, which a busy application can take long to empty.
         else this.queue.add(call, payload);
       },
       line: (kind, text) => {
@@ -60,7 +62,7 @@ export class Channel {
   }
 
   private abandon(call: number): void {
-    this.queue.remove(call);
+    if (this.queue.remove(call)) this.reply({ call }, GIVEN_UP);
     this.unanswered.get(call)?.cancellation.abort();
   }
 
@@ -74,17 +76,17 @@ export class Channel {
   private answer(call: Call, payload: Buffer | undefined): void {
     if (this.closed || call.kind === "abandon") return;
     const { tasks, events, maxBodyBytes } = this.application;
-    if (call.kind === "probe") this.reply(call, textResponse(200, tasks.listTypes()));
-    else if (call.kind === "cancel") this.reply(call, tasks.cancel(call.id));
+    if (call.kind === "probe") this.reply(call, reply("done", tasks.listTypes()));
+    else if (call.kind === "cancel") this.reply(call, tasks.cancel(call.id) ? DONE : NOT_RUNNING);
     else if (call.kind === "task" && !this.acceptsTasks) this.reply(call, INTERRUPTED);
-    else if (call.deadline && call.deadline <= Date.now()) this.reply(call, EXPIRED);
+    else if (call.deadline && call.deadline <= Date.now()) this.reply(call, GIVEN_UP);
     else if (!payload) this.reply(call, tooLarge(maxBodyBytes));
     else {
       const cancellation = new Cancellation();
       this.unanswered.set(call.call, { kind: call.kind, cancellation });
       (call.kind === "task" ? tasks.run(call.headers, payload, cancellation) : events.run(call, payload, cancellation)).then(
-        (reply) => {
-          this.reply(call, reply);
+        (ended) => {
+          this.reply(call, ended);
         },
         // The logger, or a property of the thrown value, can throw too.
         () => {
@@ -94,8 +96,8 @@ export class Channel {
     }
   }
 
-  private reply({ call }: Call, { status, headers, body }: Reply): void {
+  private reply({ call }: Pick<Call, "call">, members: Reply): void {
     this.unanswered.delete(call);
-    if (!this.closed) this.write(`${JSON.stringify({ reply: call, status, headers, body })}\n`);
+    if (!this.closed) this.write(`${JSON.stringify({ reply: call, ...members })}\n`);
   }
 }

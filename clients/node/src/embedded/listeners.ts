@@ -3,7 +3,7 @@ import { invalidOption } from "../config.js";
 import type { HeaderFields, Reply } from "../exchange.js";
 import { checkEventHandler, type Delivery, type Handler } from "../handler.js";
 import { invoke, type OnError } from "../invoke.js";
-import { NO_CONTENT, stillRunning, textResponse } from "../outcome.js";
+import { DONE, reply } from "../outcome.js";
 import { JSON_TYPE, type Received } from "../payload.js";
 
 /** The default for a type that maps event types to payload types, such as `{ OrderPlaced: { total: number } }`. */
@@ -88,16 +88,16 @@ export class EventDispatcher {
     const { listener: name, id, type = "", key } = event;
     const listener = this.listeners.get(name);
     const handler = listener?.allTypes ?? listener?.handlers.get(type);
-    if (!listener || !handler) return textResponse(404, `the listener ${name} has no handler for the event type ${type}`);
+    if (!listener || !handler) return reply("no_handler", `the listener ${name} has no handler for the event type ${type}`);
     const entry = key ? `key ${key}` : `id ${id}`;
-    if (listener.running.has(entry)) return stillRunning("the listener is still running for this event, or for another one with its key");
+    if (listener.running.has(entry)) return reply("running", "the listener is still running for this event, or for another one with its key");
     listener.running.add(entry);
     try {
       const onError: OnError = (error) => {
         this.onError(error, name);
       };
-      const reply = await invoke(handler, { id, headers: headersOf(event), body, cancellation }, detailsOf(event), onError);
-      return reply.status === 200 ? NO_CONTENT : reply; // an event has no result
+      const ended = await invoke(handler, { id, headers: headersOf(event), body, cancellation }, detailsOf(event), onError);
+      return ended.outcome === "done" ? DONE : ended; // an event has no result
     } finally {
       listener.running.delete(entry);
     }

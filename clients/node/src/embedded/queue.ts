@@ -23,8 +23,9 @@ export class CallQueue {
     setImmediate(this.beginNext);
   }
 
-  remove(call: number): void {
-    this.waiting.delete(call);
+  /** Returns false if the call has already begun. */
+  remove(call: number): boolean {
+    return this.waiting.delete(call);
   }
 
   private readonly beginNext = (): void => {

@@ -2,7 +2,7 @@ import { Cancellation } from "../cancellation.js";
 import { configure } from "../config.js";
 import { TaskDispatcher } from "../dispatch.js";
 import { OutriderError } from "../errors.js";
-import { type HeaderFields, toResponse } from "../exchange.js";
+import type { HeaderFields, Reply } from "../exchange.js";
 import { FAILURE_SUFFIX, formatFailure, type TaskFailure } from "../failure.js";
 import type { TaskHandlers } from "../handler.js";
 import { isHeaderName, isHeaderValue } from "../header.js";
@@ -17,7 +17,14 @@ export type TaskOutcome =
   | { outcome: "complete"; result?: string; cost?: number }
   | { outcome: "retry" | "defer" | "fail"; message: string; afterMs?: number; retryAfter?: string; wait?: "task" | "type"; cost?: number };
 
-const OUTCOMES: Partial<Record<number, "retry" | "defer" | "fail">> = { 422: "fail", 429: "defer", 500: "retry" };
+const FAILURES: Partial<Record<Reply["outcome"], { outcome: "retry" | "defer" | "fail"; wait?: "task" | "type" }>> = {
+  threw: { outcome: "retry" },
+  retry: { outcome: "retry" },
+  fail: { outcome: "fail" },
+  defer: { outcome: "defer" },
+  snooze: { outcome: "defer", wait: "task" },
+  hold: { outcome: "defer", wait: "type" },
+};
 
 /**
  * Runs the handler of a task once, through the same code as a worker's request. Throws if the type has no handler.
@@ -34,9 +41,8 @@ export async function runTask<Tasks = AnyTasks>(handlers: TaskHandlers<Tasks>, t
   const dispatcher = new TaskDispatcher(handlers as TaskHandlers, onError);
   const headers = headersOf(stored, attempt, maxAttempts ?? dispatcher.routes.get(stored.type)?.maxAttempts);
   const body = Buffer.from(stored.body.length === 0 && stored.payload === undefined ? "{}" : stored.body);
-  const response = toResponse(await dispatcher.run(headers, body, new Cancellation()));
-  const cost = response.headers.get("outrider-cost");
-  return { ...(await outcomeOf(response)), ...thrown, ...(cost !== null && { cost: Number(cost) }) };
+  const reply = await dispatcher.run(headers, body, new Cancellation());
+  return { ...outcomeOf(reply), ...thrown, ...(reply.cost !== undefined && { cost: reply.cost }) };
 }
 
 /** Returns the task that a worker enqueues when `task` fails. Pass it to `runTask` to call the failure handler. By default, the work may have run. */
@@ -51,17 +57,11 @@ function toStored(task: NewTask | StoredTask): StoredTask {
   return "body" in task ? task : storedTask(new RowBuilder(configure({ maxPayload: Infinity }), "task", 0).task(task));
 }
 
-async function outcomeOf(response: Response): Promise<TaskOutcome> {
-  if (response.ok) {
-    const result = await response.text();
-    return result === "" ? { outcome: "complete" } : { outcome: "complete", result };
-  }
-  const message = await response.text();
-  const outcome = OUTCOMES[response.status];
-  if (!outcome) throw new OutriderError(`outrider: ${message}`);
-  const [seconds, retryAfter, wait] = ["outrider-delay", "retry-after", "outrider-wait"].map((name) => response.headers.get(name));
-  const delay = seconds ? { afterMs: Number(seconds) * 1000 } : retryAfter && { retryAfter };
-  return { outcome, message, ...delay, ...((wait === "task" || wait === "type") && { wait }) };
+function outcomeOf({ outcome, message = "", delay, retry_after: retryAfter }: Reply): TaskOutcome {
+  if (outcome === "done") return message === "" ? { outcome: "complete" } : { outcome: "complete", result: message };
+  const failure = FAILURES[outcome];
+  if (!failure) throw new OutriderError(`outrider: ${message}`);
+  return { ...failure, message, ...(delay !== undefined && { afterMs: delay * 1000 }), ...(retryAfter !== undefined && { retryAfter }) };
 }
 
 function headersOf(task: StoredTask, attempt: number, maxAttempts: number | undefined): HeaderFields {

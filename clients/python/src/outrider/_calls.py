@@ -11,14 +11,13 @@ from typing import Any, cast
 from . import _django_connections
 from ._dispatcher import RunningTask
 from ._event_dispatcher import RunningEvent
-from ._handlers import Outcome, Retry
+from ._handlers import Retry
 from ._loops import Wait
-from ._replies import HANDLER_THREW, Reply
+from ._replies import GIVEN_UP, INTERRUPTED, Reply
 
 _log = logging.getLogger("outrider")
 
 _AFTER_DEADLINE = 0.1  # seconds, so that the worker records a timeout, not the cancellation
-_NOT_STARTED = Outcome("retry", "the handler was interrupted before it started", error=Retry(""))
 
 
 class Call:
@@ -40,11 +39,12 @@ class Call:
 
     def run(self, wait: Wait) -> None:
         """Run the handler in this thread. The caller must then call finish."""
-        work, outcome = self.work, _NOT_STARTED
+        work = self.work
         try:
             with _django_connections.as_request():
-                if self._may_start():
-                    outcome = work.handler.run(work.request, lambda awaitable: wait(self._guard(awaitable)))
+                if not self._may_start():
+                    return
+                outcome = work.handler.run(work.request, lambda awaitable: wait(self._guard(awaitable)))
             self._reply = work.reply(outcome)
         except BaseException as error:
             self.fail(error)
@@ -57,11 +57,14 @@ class Call:
     def fail(self, error: BaseException) -> None:
         """Record an error that did not become an outcome. Its text is not used, because str can be what failed."""
         _log.error("%s raised an exception", self.work.request._name(), exc_info=error)
-        self._reply = Reply(500, HANDLER_THREW + type(error).__name__)
+        self._reply = Reply("threw", type(error).__name__)
 
     def finish(self) -> None:
         self.work.end()
-        self._send(self, self._reply or self.work.reply(_NOT_STARTED))
+        self._send(self, self._reply or self._unstarted())
+
+    def _unstarted(self) -> Reply:
+        return INTERRUPTED if self._interrupted and isinstance(self.work, RunningTask) else GIVEN_UP
 
     def abandon(self) -> None:
         """Keep the handler from starting. A running listener is interrupted, whereas a running task continues."""
@@ -88,8 +91,10 @@ class Call:
     async def _run_async(self) -> None:
         work = self.work
         try:
-            outcome = await work.handler.run_async(work.request, self._guard) if self._may_start() else _NOT_STARTED
-            self._reply = work.reply(outcome)
+            if self._may_start():
+                self._reply = work.reply(await work.handler.run_async(work.request, self._guard))
+            else:
+                self._reply = self._unstarted()
         except BaseException as error:
             self.fail(error)
             if _is_ctrl_c(error):

@@ -5,6 +5,7 @@ import json
 import math
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from io import BufferedIOBase
 from typing import Any
@@ -14,13 +15,13 @@ from ._dispatcher import RunningTask, TaskDispatcher
 from ._event_dispatcher import EventDispatcher, RunningEvent
 from ._listeners import Listeners
 from ._loops import Wait, wait_on
-from ._replies import DONE, INTERRUPTED, Reply, too_large
+from ._replies import DONE, GIVEN_UP, INTERRUPTED, Reply, too_large
 from ._tasks import Tasks
 from ._threads import Threads
 
 _KINDS = {b"task", b"event", b"cancel", b"probe", b"abandon"}
 _SKIP = 64 << 10  # bytes of a refused payload that are read at once
-_EXPIRED = Reply(503, "the call was not started, because its deadline has passed")
+_NOT_RUNNING = Reply("no_handler")
 
 _from_json = json.JSONDecoder().decode
 _to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
@@ -28,8 +29,8 @@ _to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 def _encode(number: int, reply: Reply) -> bytes:
     if reply is DONE:
-        return b'{"reply":%d,"status":204}\n' % number
-    members = {"reply": number, "status": reply.status, "headers": reply.headers, "body": reply.body}
+        return b'{"reply":%d,"outcome":"done"}\n' % number
+    members = {"reply": number} | {name: value for name, value in reply._asdict().items() if value is not None}
     return _to_json(members).encode(errors="replace") + b"\n"
 
 
@@ -105,6 +106,9 @@ class Channel:
                     if abandoned := unanswered.get(number):
                         abandoned.abandon()
                     continue
+                if kind == b"probe":
+                    self._answer_probe(partial(write, _encode(number, Reply("done", self._tasks.list_types()))))
+                    continue
                 answer = self._answer(kind, message, output, interrupted)
                 if isinstance(answer, Reply):
                     write(_encode(number, answer))
@@ -124,19 +128,26 @@ class Channel:
         self._interrupt_tasks()
         self._threads.close()
 
+    def _answer_probe(self, answer: Callable[[], None]) -> None:
+        """Answer on the loop of the async handlers, if there are any, so that the child notices if it is blocked."""
+        groups = self._tasks.handlers, *self._events.handlers.values()
+        if self._loop and any(handler.is_async for group in groups for handler in group.values()):
+            with suppress(RuntimeError):  # The loop has closed, so the child must take no more work.
+                self._loop.call_soon_threadsafe(answer)
+        else:
+            answer()
+
     def _answer(
         self, kind: bytes, message: dict[str, Any], output: BufferedIOBase, interrupted: bool
     ) -> Reply | RunningTask | RunningEvent:
-        if kind == b"probe":
-            return self._tasks.probe()
         if kind == b"cancel":
-            return self._tasks.cancel(message["id"])
+            return DONE if self._tasks.cancel(message["id"]) else _NOT_RUNNING
         limit = (self._events if kind == b"event" else self._tasks).max_body
         payload = _read_payload(output, message.get("size", 0), limit)
         if payload is None:
             return too_large(limit)
         if _deadline_of(message) <= time.time():
-            return _EXPIRED
+            return GIVEN_UP
         if kind == b"event":
             return self._events.admit(message, payload)
         return INTERRUPTED if interrupted else self._tasks.admit(message["headers"], payload)

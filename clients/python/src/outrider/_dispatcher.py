@@ -7,7 +7,7 @@ from urllib.parse import unquote
 
 from ._failures import parse_failure
 from ._handlers import Handler, Outcome, TaskRequest
-from ._replies import DONE, Reply, reply_to, still_running
+from ._replies import Reply, reply_to
 from ._running import RunningTasks
 
 _log = logging.getLogger("outrider")
@@ -28,25 +28,25 @@ class TaskDispatcher:
         self._running = RunningTasks()
         self._warned_types: set[str] = set()
 
-    def probe(self) -> Reply:
-        return Reply(200, "".join(f"{task_type}\n" for task_type in self.handlers))
+    def list_types(self) -> str:
+        """Return the answer to a probe."""
+        return "".join(f"{task_type}\n" for task_type in self.handlers)
 
-    def cancel(self, task_id: str) -> Reply:
-        request = self._running.get(task_id)
-        if request is None:
-            return Reply(404, "this task is not running in this process")
-        object.__setattr__(request, "canceled", True)  # the request is read-only for the handler
-        return DONE
+    def cancel(self, task_id: str) -> bool:
+        """Signal the handler of a task. Return False if that is not running in this process."""
+        if request := self._running.get(task_id):
+            object.__setattr__(request, "canceled", True)  # the request is read-only for the handler
+        return request is not None
 
     def admit(self, headers: Mapping[str, str], body: bytes) -> Reply | RunningTask:
         """Refuse a task, or mark it as running. In that case, the caller must run its handler and then end it."""
         task_type = headers.get("outrider-type", "")
         handler = self.handlers.get(task_type)
         if handler is None:
-            return Reply(503, f'no handler is registered for the task type "{task_type}"')
+            return Reply("no_handler", f'no handler is registered for the task type "{task_type}"')
         failure = None
         if handler.failure_of and not (failure := parse_failure(headers.get("outrider-failure", ""))):
-            return Reply(422, f'"{task_type}" is a failure task, but the request has no valid header Outrider-Failure')
+            return Reply("fail", f'"{task_type}" is a failure task, but has no valid header Outrider-Failure')
         unique_key = unquote(headers.get("outrider-aggregate-id-encoded", "")) or headers.get("outrider-aggregate-id")
         attempt = _number(headers.get("outrider-attempt", "")[:18], 18)
         deadline = _number(headers.get("outrider-deadline", ""), 14)
@@ -70,7 +70,7 @@ class TaskDispatcher:
                 "max_attempts=%d of the handler for %s has no effect; %s", handler.max_attempts, task_type, advice
             )
         if not self._running.start(request):
-            return still_running("an earlier attempt of this task, or a task with its unique key, is still running")
+            return Reply("running", "an earlier attempt of this task, or a task with its unique key, is still running")
         return RunningTask(handler, request, self._running)
 
 

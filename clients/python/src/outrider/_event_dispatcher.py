@@ -7,7 +7,7 @@ from typing import Any
 from ._events import EventContext
 from ._handlers import Handler, Outcome
 from ._listeners import EVERY_TYPE, Listeners
-from ._replies import DONE, Reply, reply_to, still_running
+from ._replies import DONE, Reply, reply_to
 from ._rows import DEFAULT_CONTENT_TYPE
 
 
@@ -19,7 +19,7 @@ class EventDispatcher:
     """
 
     def __init__(self, listeners: Listeners) -> None:
-        self._handlers = {name: dict(listener.handlers) for name, listener in listeners._by_name.items()}
+        self.handlers = {name: dict(listener.handlers) for name, listener in listeners._by_name.items()}
         self.max_body = listeners._max_body
         self._running: set[tuple[str, str | None, str | None]] = set()
 
@@ -41,13 +41,13 @@ class EventDispatcher:
             attempt=call.get("attempt", 1),
             max_attempts=call.get("max_attempts"),
         )
-        handlers = self._handlers.get(event.listener, {})
+        handlers = self.handlers.get(event.listener, {})
         handler = handlers.get(event.type) or handlers.get(EVERY_TYPE)
         if handler is None:
-            return Reply(404, f'the listener "{event.listener}" has no function for the type "{event.type}"')
+            return Reply("no_handler", f'the listener "{event.listener}" has no function for the type "{event.type}"')
         mark = event.listener, event.key, None if event.key else event.id
         if mark in self._running:
-            return still_running("the listener is still running for this event, or for an earlier one with its key")
+            return Reply("running", "the listener is still running for this event, or for an earlier one with its key")
         self._running.add(mark)
         return RunningEvent(handler, event, lambda: self._running.remove(mark))
 

@@ -81,11 +81,12 @@ func (c *Failures) write(t *selection.Table, w io.Writer, r ops.FailureReport) {
 		fmt.Fprintln(w)
 	}
 	for i, g := range r.Groups {
-		output.Table(w, append([][]string{
-			{strconv.Itoa(i + 1), "example", errorLine("row "+g.Row+": "+cause.Display(g.Message), 500)},
-			{"", "advice", g.Advice.Text},
-			{"", "select", "--where " + output.Quote(g.Where)},
-		}, c.contentRemedies(t, g, r)...)...)
+		rows := [][]string{{strconv.Itoa(i + 1), "example", errorLine("row "+g.Row+": "+cause.Display(g.Message), 500)}}
+		if t.Noun() == "task" && len(g.Types) > 0 {
+			rows = append(rows, []string{"", "type", output.Line(g.TypesText(), 200)})
+		}
+		rows = append(rows, []string{"", "advice", g.Advice.Text}, []string{"", "select", "--where " + output.Quote(g.Where)})
+		output.Table(w, append(rows, c.contentRemedies(t, g, r)...)...)
 	}
 	if r.Omitted > 0 {
 		fmt.Fprintf(w, "%s FAILED in total; %s omitted by --limit\n", output.Count(r.Total), output.Plural(r.Omitted, "group", "groups"))

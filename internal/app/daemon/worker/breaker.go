@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
 	"github.com/outrider-dev/outrider/sink"
@@ -39,8 +40,9 @@ func (f *fault) updated(err error) *fault {
 // error, it allows no claim until a probe succeeds. Refusals, such as a proxy's 502, hold back
 // only their task type, which task.Worker decides.
 type breaker struct {
-	probe func(context.Context) error
-	log   *slog.Logger
+	transport taskcall.Transport // nil for Go handlers
+	local     bool               // a probe costs nothing, so one precedes every claim
+	log       *slog.Logger
 
 	mu        sync.Mutex
 	connected bool // a probe has succeeded since the last connection error
@@ -54,12 +56,12 @@ func (b *breaker) wait(ctx context.Context) time.Duration {
 	b.mu.Lock()
 	wait, connected := max(0, time.Until(b.retryAt)), b.connected
 	b.mu.Unlock()
-	if wait > 0 || connected || b.probe == nil {
+	if wait > 0 || connected && !b.local || b.transport == nil {
 		return wait
 	}
 	ctx, cancel := context.WithTimeout(ctx, ctxtime.Limit(probeTimeout))
 	defer cancel()
-	err := b.probe(ctx)
+	err := b.transport.Probe(ctx)
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -91,14 +93,14 @@ func (b *breaker) record(r sink.Result) {
 
 func (b *breaker) open(err error) {
 	if b.down == nil {
-		b.log.Warn("the endpoint is unavailable; tasks wait and use no attempts", "error", errtext.Logged(err.Error()), errtext.Unreachable(err.Error()), "hint", outrider.Hint(err))
+		b.log.Warn("the application is unavailable; tasks wait and use no attempts", "error", errtext.Logged(err.Error()), errtext.Unreachable(err.Error()), "hint", outrider.Hint(err))
 	}
 	b.down, b.retryAt = b.down.updated(err), time.Now().Add(probeInterval)
 }
 
 func (b *breaker) close() {
 	if b.down != nil {
-		b.log.Info("the endpoint is available again", "after", time.Since(b.down.since).Round(time.Millisecond))
+		b.log.Info("the application is available again", "after", time.Since(b.down.since).Round(time.Millisecond))
 	}
 	b.down, b.retryAt = nil, time.Time{}
 }

@@ -1,6 +1,7 @@
 package worker_test
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -13,10 +14,27 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/app/daemon/worker"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/store"
 )
+
+// parent is an embedded application whose overdue handlers end when ended is closed.
+type parent struct {
+	taskcall.Transport
+	ended chan struct{}
+}
+
+func (p parent) AwaitHandler(ctx context.Context, _ *outrider.Record) bool {
+	select {
+	case <-p.ended:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
 
 func TestFailureTaskWaitsForTheHandler(t *testing.T) {
 	t.Parallel()
@@ -27,19 +45,16 @@ func TestFailureTaskWaitsForTheHandler(t *testing.T) {
 			_, err := q.db.ExecContext(t.Context(), `insert into outbox_tasks (task_type, unique_key, batch) values ('A', '42', 'up/é')`)
 			q.must(err)
 			var running atomic.Bool
-			var asked atomic.Int64
+			ended := make(chan struct{})
 			var failure store.TaskFailure
 			q.configure = func(c *worker.Config) {
 				if c.Endpoints[0].Types[0].Timeout = testkit.Patience; embedded { // only the request times out early
-					c.Endpoints[0].Transport = http.DefaultTransport
+					c.Endpoints[0].Parent = parent{c.Endpoints[0].Transport, ended}
 				}
 			}
 			running.Store(true)
 			q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {
 				switch {
-				case r.Header.Get("Outrider-Cancel") != "" && running.Load():
-					asked.Add(1)
-					w.WriteHeader(http.StatusNoContent)
 				case r.Method != http.MethodPost:
 					w.WriteHeader(http.StatusNotFound)
 				case r.Header.Get("Outrider-Batch") == "up/%C3%A9":
@@ -57,8 +72,8 @@ func TestFailureTaskWaitsForTheHandler(t *testing.T) {
 			if !embedded {
 				return
 			}
-			testkit.Until(t, "the worker has asked twice", func() bool { return asked.Load() > 1 })
 			running.Store(false)
+			close(ended)
 			q.await(1, `task_type = 'A.failed' and status = 'DONE' and done_at < created_at + 10e6`)
 			if failure.Key != "42" || failure.Batch != "up/é" || failure.Class != "timeout" || !failure.MayHaveRun {
 				t.Errorf("got %+v", failure)
@@ -86,7 +101,7 @@ func TestFailureTaskAfterALostConnection(t *testing.T) {
 			t.Parallel()
 			q := newQueue(t, "A")
 			if c.embedded {
-				q.configure = func(c *worker.Config) { c.Endpoints[0].Transport = http.DefaultTransport }
+				q.configure = func(c *worker.Config) { c.Endpoints[0].Parent = parent{Transport: c.Endpoints[0].Transport} }
 			}
 			var requests atomic.Int64
 			q.start(q.serve(func(w http.ResponseWriter, r *http.Request) {

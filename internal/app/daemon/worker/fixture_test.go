@@ -92,8 +92,7 @@ func (q queue) start(url string, settings ...string) (pool *worker.Pool, stop fu
 			URLs: route.Rules{{To: w.URL}}, Secrets: []string{"whsec_" + base64.StdEncoding.EncodeToString([]byte(signingKey))},
 			Timeout: w.Timeout, Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}})
 		q.must(err)
-		c.Endpoints = append(c.Endpoints, worker.Endpoint{Worker: w, Sink: client, Probe: client.Probe, HandledTypes: client.HandledTypes,
-			DeclaredSchedules: client.Schedules, Cancel: client.Cancel})
+		c.Endpoints = append(c.Endpoints, worker.Endpoint{Worker: w, Sink: client, Transport: client, DeclaredSchedules: client.Schedules})
 	}
 	if q.configure != nil {
 		q.configure(&c)

@@ -98,7 +98,7 @@ func TestStoredOutcomes(t *testing.T) {
 		{"530", respond(530), "", "PENDING 0 10m [] deferred: the endpoint returned 530"},
 		{"503 after a crash", respond(503), crashed, "PENDING 2 10m [] unreachable: connection lost"},
 		{"no response", http.HandlerFunc(die), "", "PENDING 1 10m [] unreachable: connection lost"},
-		{"still running", respond(409, "Outrider-Refusal", "running"), grouped, "PENDING 0 0m [slot unstarted] deferred: the endpoint is still running"},
+		{"still running", respond(409, "Outrider-Refusal", "running"), grouped, "PENDING 0 0m [slot unstarted] deferred: the application is still running"},
 		{"interrupted", respond(503, "Outrider-Refusal", "interrupted"), last, "PENDING 2 0m [interrupted] stopped: interrupted by a shutdown"},
 
 		{"nil", nil, "", "DONE 1 0m [] -"},

@@ -15,6 +15,7 @@ import (
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/opskit/cause"
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 	"github.com/outrider-dev/outrider/internal/timing/idle"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -30,22 +31,12 @@ type Endpoint struct {
 	config.Worker
 	// FixedPolls do not slow down while the source has no work.
 	FixedPolls []idle.Poll
-	Sink       sink.Sink
-	// Probe checks that the application accepts connections. Sink and the functions are nil with Handlers.
-	Probe func(context.Context) error
-	// HandledTypes is httpsink.TaskSink.HandledTypes.
-	HandledTypes func(context.Context, *outrider.Record) ([]string, error)
-	// Cancel is httpsink.TaskSink.Cancel.
-	Cancel func(context.Context, *outrider.Record) error
+	// Transport is nil with Handlers. Tasks go through Sink, which is Transport with any tracing.
+	Transport taskcall.Transport
+	Sink      sink.Sink
 	// DeclaredSchedules is httpsink.TaskSink.Schedules. It is used only with EndpointSchedules.
 	DeclaredSchedules func(ctx context.Context, taskType string) ([]httpsink.Schedule, error)
 }
-
-// isEmbedded reports whether the handlers run in the parent of this process.
-func (e Endpoint) isEmbedded() bool { return e.Transport != nil }
-
-// isRemote reports whether the handlers run in an application that this worker reaches over the network.
-func (e Endpoint) isRemote() bool { return e.Handlers == nil && !e.isEmbedded() }
 
 // Table is a rowstore.Store, or a driver that embeds one.
 type Table interface {

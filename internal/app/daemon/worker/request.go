@@ -21,7 +21,7 @@ var errCanceledUnseen = errors.New("the task was canceled after its worker had s
 // cancelInterrupted signals the handler that an earlier worker has started. The task keeps its group's slot
 // while the endpoint finds that handler, and is then discarded.
 func (w *worker) cancelInterrupted(ctx context.Context, t *store.Task) error {
-	if w.Cancel(ctx, t.Record) == nil {
+	if w.Transport.Cancel(ctx, t.Record) == nil {
 		return w.stillRunning(t, errCanceledUnseen)
 	}
 	return &taskfail.Failure{Kind: taskfail.Defer, Err: errCanceledUnseen, After: taskfail.MinDelay}
@@ -39,7 +39,7 @@ func (w *worker) send(ctx context.Context, t *store.Task) (result sink.Result) {
 			abort()
 			return
 		}
-		for w.Cancel != nil && w.Cancel(request, t.Record) != nil {
+		for w.Transport.Cancel(request, t.Record) != nil {
 			if !ctxtime.Sleep(request, cancelRetry) {
 				return
 			}

@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/httpsink"
 	"github.com/outrider-dev/outrider/internal/app/config"
-	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/refusal"
 	"github.com/outrider-dev/outrider/internal/taskkit/taskfail"
+	"github.com/outrider-dev/outrider/internal/text/errtext"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
 	"github.com/outrider-dev/outrider/store"
@@ -31,20 +28,23 @@ type worker struct {
 	Endpoint
 	pool      *Pool
 	claims    *claims
+	route     routeRefusal
 	scheduler *task.Worker
 	log       *slog.Logger
 }
 
 func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Worker) (w *worker, err error) {
 	w = &worker{Endpoint: e, pool: p, log: p.cfg.Logger.With("worker", e.Name)}
-	w.claims = &claims{Tasks: tasks, retryDelay: e.RetryDelay, signalsCancel: e.Cancel != nil, breaker: &breaker{probe: e.Probe, log: w.log}}
+	w.claims = &claims{Tasks: tasks, retryDelay: e.RetryDelay, signalsCancel: e.Transport != nil}
+	w.claims.breaker = &breaker{transport: e.Transport, local: e.Parent != nil, log: w.log}
 	w.claims.gateway = &gatewayErrors{concurrency: e.Concurrency, tasks: map[string]gatewayHistory{}}
 	w.claims.timeoutOf = w.timeoutOf
-	w.claims.remote = e.isRemote()
+	w.claims.remote = e.HasEndpoint()
 	w.claims.schedules = &declarations{endpoint: e}
 	margin := timeoutMargin
 	if e.Handlers != nil {
 		margin = 0
+		w.log = errtext.InApplication(w.log)
 	}
 	c := task.Config{
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
@@ -84,7 +84,8 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	if t.Canceled {
 		return w.cancelInterrupted(ctx, t)
 	}
-	r := w.checkRoute(ctx, t, w.sendDetectingCrashes(ctx, t))
+	began := time.Now()
+	r := w.checkRoute(ctx, t, began, w.sendDetectingCrashes(ctx, t))
 	if r.Status != sink.Delivered && w.pool.canceled.Err() != nil {
 		return &taskfail.Failure{Kind: taskfail.Abandoned, Err: r.Err, Timeout: w.timeoutOf(t), Unanswered: w.mayContinue(r)}
 	}
@@ -101,7 +102,7 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 	case r.Status == sink.Delivered:
 		return task.Result(ctx, r.Receipt)
 	}
-	f := taskfail.OfResult(w.attributeRejection(r))
+	f := taskfail.OfResult(r)
 	f.Unanswered = w.mayContinue(r)
 	if r.Status == sink.Retry {
 		f.Kind = taskfail.ErrorResponse
@@ -112,46 +113,13 @@ func (w *worker) handle(ctx context.Context, t *store.Task) error {
 // mayContinue reports whether the handler of a request can still be running. A connection can be lost at any proxy,
 // whereas the channel of embedded mode ends only with the application.
 func (w *worker) mayContinue(r sink.Result) bool {
-	return r.Status == sink.Unknown && (r.Class == sink.ClassTimeout || w.isRemote())
-}
-
-// attributeRejection marks a 422 response in embedded mode, so that reports do not mention an endpoint that the user has never seen.
-func (w *worker) attributeRejection(r sink.Result) sink.Result {
-	if w.isEmbedded() && taskfail.ResponseOf(r.Err).Status == http.StatusUnprocessableEntity {
-		status, body, _ := strings.Cut(r.Err.Error(), ": ")
-		r.Err = errors.New(strings.TrimSuffix(status+": "+cause.HandlerRejected+": "+body, ": "))
-	}
-	return r
-}
-
-// checkRoute gives a 405, or a 400 with an HTML page, the result of a 404 if the probe gets the same response.
-// The framework then refuses the route or host, whatever the task.
-func (w *worker) checkRoute(ctx context.Context, t *store.Task, r sink.Result) sink.Result {
-	response := taskfail.ResponseOf(r.Err)
-	if response.Status != http.StatusMethodNotAllowed && !response.MayRefuseHost() {
-		return r
-	}
-	if _, err := w.probe(ctx, t); taskfail.ResponseOf(err) != response {
-		return r
-	}
-	r.Status, r.Class = sink.Retry, sink.ClassNoTarget
-	r.Err = fmt.Errorf(cause.HTTPStatus+"%d"+cause.AlsoToProbe+": %s", response.Status, strings.TrimPrefix(r.Err.Error(), cause.HTTPStatus))
-	return r
-}
-
-// hasWrongURL reports whether a response is 404 or a redirect, and no probe shows that the endpoint works.
-func (w *worker) hasWrongURL(ctx context.Context, t *store.Task, r sink.Result) bool {
-	if r.Status != sink.Retry || r.Class != sink.ClassNoTarget || r.MayHaveArrived {
-		return false
-	}
-	handled, _ := w.probe(ctx, t) // empty after an error
-	return !slices.Contains(handled, t.Type)
+	return r.Status == sink.Unknown && (r.Class == sink.ClassTimeout || w.HasEndpoint())
 }
 
 func (w *worker) probe(ctx context.Context, t *store.Task) (handled []string, _ error) {
 	ctx, done := w.pool.begin(ctx)
 	defer done()
-	return w.HandledTypes(ctx, t.Record)
+	return w.Transport.HandledTypes(ctx, t.Record)
 }
 
 // refusesType probes the endpoint, and reports whether it lacks the handler of a task or rejects

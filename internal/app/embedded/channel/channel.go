@@ -2,7 +2,7 @@
 // package embedded specifies the messages.
 //
 // channel.go matches replies with calls, and writer.go writes the child's output. tasks.go and
-// listener.go connect workers and relays to a Channel.
+// listener.go connect workers and relays to a Channel, and watch.go detects a parent that hangs.
 package channel
 
 import (
@@ -15,17 +15,25 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/internal/taskkit/taskcall"
 )
 
 // ErrClosed is the error of every call after the parent has died.
 var ErrClosed = errors.New("the application has ended")
 
-// Reply is the parent's answer to a call. It has the parts of a response to a task request.
+// Reply is the parent's answer to a call.
 type Reply struct {
-	Call    uint64            `json:"reply"`
-	Status  int               `json:"status"`
-	Headers map[string]string `json:"headers"`
-	Body    string            `json:"body"`
+	Call uint64 `json:"reply"`
+	taskcall.Outcome
+}
+
+// request is a call before it has a number.
+type request struct {
+	kind    string
+	object  []byte    // JSON, to which the call's line adds the members call, size and deadline
+	payload []byte    // nil if the kind has none
+	startBy time.Time // the member deadline, unless it is zero
 }
 
 // Channel is the connection to the parent. It is safe for concurrent use.
@@ -33,15 +41,16 @@ type Channel struct {
 	*Writer
 	closed    chan struct{}
 	closeOnce sync.Once
+	watch     watch
 
 	mu      sync.Mutex
 	last    uint64
-	waiting map[uint64]chan Reply
+	waiting map[uint64]chan taskcall.Outcome
 }
 
 // New returns a Channel that writes to out until Writer.Finish is called.
 func New(out io.Writer) *Channel {
-	return &Channel{Writer: newWriter(out), closed: make(chan struct{}), waiting: map[uint64]chan Reply{}}
+	return &Channel{Writer: newWriter(out), closed: make(chan struct{}), watch: watch{changed: make(chan struct{})}, waiting: map[uint64]chan taskcall.Outcome{}}
 }
 
 // Receive passes a line of the parent to its call. It returns false if the line is not a reply.
@@ -54,7 +63,7 @@ func (c *Channel) Receive(line []byte) (isReply bool, _ error) {
 		return true, fmt.Errorf("read a reply of the application: %w", err)
 	}
 	if replies := c.remove(r.Call); replies != nil {
-		replies <- r
+		replies <- r.Outcome
 	}
 	return true, nil
 }
@@ -70,48 +79,51 @@ func (c *Channel) Close() {
 // Closed returns a channel that Close closes.
 func (c *Channel) Closed() <-chan struct{} { return c.closed }
 
-// call sends a message, and waits for its reply. object is JSON, to which call adds the
-// members call, size and deadline. After an error, written reports whether the parent may have received the message.
-func (c *Channel) call(ctx context.Context, kind string, object, payload []byte) (_ Reply, written bool, err error) {
+// call sends a request, and waits for its outcome. After an error, late is nil if the parent cannot have
+// received the request. Otherwise it gets the outcome when the parent replies.
+func (c *Channel) call(ctx context.Context, r request) (_ taskcall.Outcome, late <-chan taskcall.Outcome, err error) {
 	id, replies := c.add()
-	deadline, _ := ctx.Deadline()
-	m := &message{line: callLine(kind, id, deadline, payload, object), payload: payload, isCall: true}
+	m := &message{line: r.line(id), payload: r.payload, isCall: true}
 	c.enqueue(m)
 	select {
-	case r := <-replies:
-		return r, true, nil
+	case outcome := <-replies:
+		return outcome, nil, nil
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-c.closed:
 		err = ErrClosed
 	}
-	if c.remove(id) == nil { // the reply has arrived at the same moment
-		return <-replies, true, nil
+	if c.withdraw(m) {
+		c.remove(id)
+		return taskcall.Outcome{}, nil, err
 	}
-	if written = !c.withdraw(m); written && !errors.Is(err, ErrClosed) {
+	if len(replies) > 0 { // The reply has arrived at the same moment.
+		return <-replies, nil, nil
+	}
+	if !errors.Is(err, ErrClosed) {
 		c.enqueue(&message{line: fmt.Appendf(nil, "abandon {\"call\":%d}\n", id)})
 	}
-	return Reply{}, written, err
+	return taskcall.Outcome{}, replies, err
 }
 
-// callLine returns the first line of a call. It has a size unless payload is nil, and a deadline unless that is zero.
-func callLine(kind string, id uint64, deadline time.Time, payload, object []byte) []byte {
-	line := append(make([]byte, 0, len(object)+96), kind...)
+// line returns the first line of a call.
+func (r request) line(id uint64) []byte {
+	line := append(make([]byte, 0, len(r.object)+96), r.kind...)
 	line = strconv.AppendUint(append(line, ` {"call":`...), id, 10)
-	if payload != nil {
-		line = strconv.AppendInt(append(line, `,"size":`...), int64(len(payload)), 10)
+	if r.payload != nil {
+		line = strconv.AppendInt(append(line, `,"size":`...), int64(len(r.payload)), 10)
 	}
-	if !deadline.IsZero() {
-		line = strconv.AppendInt(append(line, `,"deadline":`...), deadline.UnixMilli(), 10)
+	if !r.startBy.IsZero() {
+		line = strconv.AppendInt(append(line, `,"deadline":`...), r.startBy.UnixMilli(), 10)
 	}
-	if len(object) > len("{}") {
+	if len(r.object) > len("{}") {
 		line = append(line, ',')
 	}
-	return append(append(line, object[1:]...), '\n')
+	return append(append(line, r.object[1:]...), '\n')
 }
 
-func (c *Channel) add() (id uint64, replies chan Reply) {
-	replies = make(chan Reply, 1)
+func (c *Channel) add() (id uint64, replies chan taskcall.Outcome) {
+	replies = make(chan taskcall.Outcome, 1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last++
@@ -119,8 +131,8 @@ func (c *Channel) add() (id uint64, replies chan Reply) {
 	return c.last, replies
 }
 
-// remove returns nil if the call has already ended.
-func (c *Channel) remove(id uint64) chan Reply {
+// remove returns nil if the call has already been answered.
+func (c *Channel) remove(id uint64) chan taskcall.Outcome {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	replies := c.waiting[id]

@@ -18,7 +18,9 @@ func TestBlockedParentDelaysNeitherTimeoutsNorTheLog(t *testing.T) {
 		c := New(out)
 		for i, want := range []bool{true, false} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			_, written, err := c.call(ctx, "task", fmt.Appendf(nil, `{"n":%d}`, i), []byte("a\nb"))
+			deadline, _ := ctx.Deadline()
+			_, late, err := c.call(ctx, request{kind: "task", object: fmt.Appendf(nil, `{"n":%d}`, i), payload: []byte("a\nb"), startBy: deadline})
+			written := late != nil
 			if cancel(); written != want || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("call %d: written is %t, with %v", i, written, err)
 			}

@@ -1,29 +1,20 @@
 package channel
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"strings"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/internal/sinkkit/fanout"
-	"github.com/outrider-dev/outrider/internal/text/redact"
-	"github.com/outrider-dev/outrider/internal/timing/backoff"
 	"github.com/outrider-dev/outrider/sink"
 )
-
-// maxError is how much of a listener's error is stored.
-const maxError = 900
 
 var (
 	errNotStarted  = errors.New("the event was not passed to the listener in time")
 	errInterrupted = errors.New("the listener was interrupted")
-	errKeyBusy     = errors.New("the listener is still running for an event with this key")
 )
 
 // ListenerConfig sets up a Listener.
@@ -115,49 +106,20 @@ func (l *Listener) deliver(ctx context.Context, m sink.Message) sink.Result {
 	if err != nil {
 		return sink.Result{Status: sink.Reject, Class: sink.ClassInvalid, Err: err}
 	}
-	reply, written, err := l.channel.call(limited, "event", object, payload)
+	deadline, _ := limited.Deadline()
+	outcome, late, err := l.channel.call(limited, request{kind: "event", object: object, payload: payload, startBy: l.channel.watch.startBy(deadline)})
 	switch {
 	case err == nil:
-		return resultOf(reply)
-	case written && errors.Is(err, ErrClosed):
+		return outcome.ForEvent(time.Now())
+	case late == nil:
+		return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
+	case errors.Is(err, ErrClosed):
 		l.config.Crashed()
 		select {}
-	case written && ctx.Err() != nil:
+	case ctx.Err() != nil:
 		return sink.Result{Status: sink.Unknown, Class: sink.ClassStopped, Err: errInterrupted}
-	case written:
-		return attemptFailed(sink.ClassTimeout, 0, fmt.Errorf(cause.ListenerTimedOut+"(listener.timeout: %v)", l.config.Timeout))
 	}
-	return sink.Result{Status: sink.NotSent, Class: sink.ClassStopped, Err: errNotStarted}
-}
-
-func resultOf(r Reply) sink.Result {
-	if r.Status == http.StatusOK || r.Status == http.StatusNoContent {
-		return sink.Result{Status: sink.Delivered}
-	}
-	text := strings.ReplaceAll(strings.TrimSpace(r.Body), "\x00", "?")
-	err := errors.New(cause.OmitMiddle(redact.Text(cmp.Or(text, "the listener gave no reason")), maxError))
-	switch r.Status {
-	case http.StatusUnprocessableEntity:
-		return sink.Result{Status: sink.Reject, Class: sink.ClassRefused, MayHaveArrived: true, Err: err}
-	case http.StatusRequestEntityTooLarge:
-		return sink.Result{Status: sink.Reject, Class: sink.ClassOversize, Err: err}
-	case http.StatusNotFound:
-		return sink.Result{Status: sink.Retry, Class: sink.ClassNoTarget, Err: err}
-	case http.StatusTooManyRequests:
-		if r.Headers["outrider-refusal"] == "running" {
-			return sink.Result{Status: sink.NotSent, Class: sink.ClassHeld, Err: errKeyBusy}
-		}
-		return sink.Result{Status: sink.Retry, Class: sink.ClassThrottled, RetryAfter: delayOf(r), Part: r.Headers["outrider-wait"] != "type", Err: err}
-	}
-	return attemptFailed(sink.ClassOther, delayOf(r), err)
-}
-
-// attemptFailed always has a delay, because the relay would otherwise repeat the event at once, as it does for a broker.
-func attemptFailed(class sink.Class, delay time.Duration, err error) sink.Result {
-	return sink.Result{Status: sink.Retry, Class: class, RetryAfter: max(delay, time.Nanosecond), MayHaveArrived: true, Err: err}
-}
-
-// delayOf returns the delay that a listener has asked for, up to one hour.
-func delayOf(r Reply) time.Duration {
-	return backoff.RetryAfter(r.Headers["retry-after"], time.Now())
+	// Without a delay, the relay would repeat the event at once, as it does for a broker.
+	return sink.Result{Status: sink.Retry, Class: sink.ClassTimeout, RetryAfter: time.Nanosecond, MayHaveArrived: true,
+		Err: fmt.Errorf(cause.ListenerTimedOut+"(listener.timeout: %v)", l.config.Timeout)}
 }

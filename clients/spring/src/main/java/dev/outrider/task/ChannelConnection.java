@@ -17,8 +17,7 @@ import org.springframework.scheduling.concurrent.CustomizableThreadFactory;
  * the child's slots limit the number of threads that do. Applications do not use this class.
  */
 public final class ChannelConnection {
-  private static final TaskResponse EXPIRED =
-      TaskResponse.refusal(503, "the call was not started, because its deadline has passed");
+  private static final Reply NOT_RUNNING = new Reply(Reply.Kind.NO_HANDLER, "");
 
   private final TaskDispatcher tasks;
   private final EventDispatcher events;
@@ -63,21 +62,21 @@ public final class ChannelConnection {
     long size = call.number("size");
     if (size > maxBody) {
       output.skip(size);
-      reply(number, TaskResponse.tooLarge(maxBody));
+      reply(number, Reply.tooLarge(maxBody));
       return;
     }
     byte[] body = output.readBytes((int) size);
     long deadline = call.number("deadline");
     if (deadline > 0 && deadline <= System.currentTimeMillis()) { // as after a pause of the JVM
-      reply(number, EXPIRED);
+      reply(number, Reply.GIVEN_UP);
       return;
     }
     switch (kind) {
       case "task" ->
           tasks.run(call.headers(), body, threads).thenAccept(response -> reply(number, response));
       case "event" -> deliver(number, new ReceivedEvent(call, body));
-      case "cancel" -> reply(number, tasks.cancel(call.text("id")));
-      case "probe" -> reply(number, new TaskResponse(200, Map.of(), tasks.listTypes()));
+      case "cancel" -> reply(number, tasks.cancel(call.text("id")) ? Reply.DONE : NOT_RUNNING);
+      case "probe" -> reply(number, new Reply(Reply.Kind.DONE, tasks.listTypes()));
       default -> abandon(number);
     }
   }
@@ -98,8 +97,8 @@ public final class ChannelConnection {
     }
   }
 
-  private void reply(long number, TaskResponse response) {
-    replies.accept(response.asReplyTo(number));
+  private void reply(long number, Reply response) {
+    replies.accept(response.toLine(number));
   }
 
   /** Abandons the calls of a child that has ended. */

@@ -5,7 +5,6 @@ import dev.outrider.PayloadCodec;
 import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationRegistry;
 import io.micrometer.observation.transport.ReceiverContext;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -21,8 +20,8 @@ import org.apache.commons.logging.LogFactory;
  */
 final class EventDispatcher {
   private static final Log LOG = LogFactory.getLog(OutboxListener.class);
-  private static final TaskResponse RUNNING = new TaskResponse(
-      429, Map.of("Outrider-Refusal", "running"), "the listener is still running for this key");
+  private static final Reply RUNNING =
+      new Reply(Reply.Kind.RUNNING, "the listener is still running for this key");
 
   private record Slot(String listener, String key, String idWithoutKey) {}
 
@@ -38,10 +37,10 @@ final class EventDispatcher {
   }
 
   /** Admits or refuses an event on the calling thread, and runs its method with the executor. */
-  CompletableFuture<TaskResponse> run(ReceivedEvent event, Executor executor) {
+  CompletableFuture<Reply> run(ReceivedEvent event, Executor executor) {
     Listener.Receiver receiver = listeners.receiverOf(event.listener(), event.type());
     if (receiver == null) {
-      return CompletableFuture.completedFuture(TaskResponse.refusal(404, "the listener "
+      return CompletableFuture.completedFuture(new Reply(Reply.Kind.NO_HANDLER, "the listener "
           + event.listener() + " has no method for the type \"" + event.type() + "\""));
     }
     var slot = new Slot(event.listener(), event.key(), event.key().isEmpty() ? event.id() : "");
@@ -51,12 +50,13 @@ final class EventDispatcher {
     return Attempts.start(executor, () -> attempt(receiver, event), () -> running.remove(slot));
   }
 
-  private TaskResponse attempt(Listener.Receiver receiver, ReceivedEvent event) {
+  private Reply attempt(Listener.Receiver receiver, ReceivedEvent event) {
     TaskOutcome outcome;
     try {
-      outcome = event.enter()
-          ? ObservedAttempt.run(observation(event), () -> runAndLog(receiver, event))
-          : TaskOutcome.retry("it had not started");
+      if (!event.enter()) {
+        return Reply.GIVEN_UP;
+      }
+      outcome = ObservedAttempt.run(observation(event), () -> runAndLog(receiver, event));
     } finally {
       event.leave();
     }
@@ -64,7 +64,7 @@ final class EventDispatcher {
       LOG.info(event + " ended after a timeout, a shutdown or the end of the child process, so its"
           + " outcome is ignored: " + outcome.kind() + " " + outcome.message());
     }
-    return TaskResponse.of(outcome);
+    return Reply.of(outcome);
   }
 
   private TaskOutcome runAndLog(Listener.Receiver receiver, ReceivedEvent event) {

@@ -7,6 +7,11 @@ import org.jspecify.annotations.Nullable;
 
 /** The tasks whose handlers run in this process. It decides whether another task can start. */
 final class RunningTasks {
+  private static final Reply RUNNING = new Reply(Reply.Kind.RUNNING,
+      "an earlier attempt of this task, or a task with its unique key, is still running");
+  private static final Reply STOPPING =
+      new Reply(Reply.Kind.UNSTARTED, "the application is shutting down");
+
   private record Attempt(TaskContext task, String unique) {
     boolean holds(String key) {
       return unique.equals(key) && task.deadline().map(Instant.now()::isBefore).orElse(true);
@@ -23,17 +28,17 @@ final class RunningTasks {
    *
    * @return null, or the refusal of a task that must not start
    */
-  synchronized @Nullable TaskResponse admit(TaskContext task) {
+  synchronized @Nullable Reply admit(TaskContext task) {
     String unique = task.headers().getOrDefault("Outrider-Unique", "");
     if (byId.containsKey(task.id())
         || !unique.isEmpty() && byId.values().stream().anyMatch(other -> other.holds(unique))) {
-      return TaskResponse.RUNNING;
+      return RUNNING;
     }
     if (draining) {
-      return TaskResponse.STOPPING;
+      return STOPPING;
     }
     if (interrupted) {
-      return TaskResponse.INTERRUPTED; // the request was in flight during the interrupt
+      return Reply.INTERRUPTED; // the request was in flight during the interrupt
     }
     byId.put(task.id(), new Attempt(task, unique));
     return null;

@@ -38,20 +38,20 @@ final class TaskDispatcher {
    *
    * @param headers the decoded headers, with names in any case
    */
-  CompletableFuture<TaskResponse> run(Map<String, String> headers, byte[] body, Executor executor) {
+  CompletableFuture<Reply> run(Map<String, String> headers, byte[] body, Executor executor) {
     TaskContext task = contextOf(headers);
-    TaskResponse refusal = handlers.types().contains(task.type())
+    Reply refusal = handlers.types().contains(task.type())
         ? running.admit(task)
-        : TaskResponse.refusal(503, TaskHandlers.describeMissing(task.type()));
+        : new Reply(Reply.Kind.NO_HANDLER, TaskHandlers.describeMissing(task.type()));
     return refusal != null
         ? CompletableFuture.completedFuture(refusal)
         : Attempts.start(executor, () -> attempt(task, body), () -> running.remove(task))
-            .thenApply(response -> response.withCost(task.reportedCost()));
+            .thenApply(reply -> reply.withCost(task.reportedCost()));
   }
 
-  private TaskResponse attempt(TaskContext task, byte[] body) {
+  private Reply attempt(TaskContext task, byte[] body) {
     if (!running.enter(task)) {
-      return TaskResponse.INTERRUPTED;
+      return Reply.INTERRUPTED;
     }
     var interrupted = new AtomicBoolean();
     TaskOutcome outcome;
@@ -69,12 +69,12 @@ final class TaskDispatcher {
     }
     if (interrupted.get()) {
       LOG.info(task + " was interrupted by the shutdown, and will run again: " + outcome.message());
-      return TaskResponse.INTERRUPTED;
+      return Reply.INTERRUPTED;
     }
     task.deadline().filter(Instant.now()::isAfter).ifPresent(deadline -> LOG.warn(task
         + " ended after its deadline of " + deadline + ", when the worker stops waiting for the"
         + " outcome; raise the worker's timeout (in embedded mode, outrider.worker.timeout)"));
-    return TaskResponse.of(outcome);
+    return Reply.of(outcome);
   }
 
   /** Continues the trace of the code that enqueued the task. */
@@ -89,13 +89,13 @@ final class TaskDispatcher {
     }, observations).lowCardinalityKeyValue("type", task.type());
   }
 
-  TaskResponse cancel(String id) {
+  /** Signals the handler of a task. Returns false if that is not running in this process. */
+  boolean cancel(String id) {
     TaskContext task = running.find(id);
-    if (task == null) {
-      return TaskResponse.refusal(404, "this task is not running in this process");
+    if (task != null) {
+      task.cancel();
     }
-    task.cancel();
-    return TaskResponse.NO_CONTENT;
+    return task != null;
   }
 
   /** Returns the body of the answer to a probe. */

@@ -51,14 +51,14 @@ final class TaskProtocol {
     boolean announced = length.matches("[0-9]{1,18}") && Long.parseLong(length) > maxBody;
     byte[] body = announced ? new byte[0] : content.readNBytes(maxBody + 1);
     if (announced || body.length > maxBody) {
-      return TaskResponse.tooLarge(maxBody);
+      return TaskResponse.of(Reply.tooLarge(maxBody));
     }
     try {
       signatures.verifyTask(headers::get, body);
     } catch (InvalidSignatureException e) {
       return TaskResponse.refusal(401, e.getMessage());
     }
-    return dispatcher.run(decode(headers), body, Runnable::run).join();
+    return TaskResponse.of(dispatcher.run(decode(headers), body, Runnable::run).join());
   }
 
   private TaskResponse answerProbe(Map<String, String> headers) {
@@ -83,7 +83,9 @@ final class TaskProtocol {
     } catch (InvalidSignatureException e) {
       return TaskResponse.refusal(401, e.getMessage());
     }
-    return dispatcher.cancel(WebhookVerifier.decode(headers.get("Webhook-Id")));
+    return dispatcher.cancel(WebhookVerifier.decode(headers.get("Webhook-Id")))
+        ? TaskResponse.of(Reply.DONE)
+        : TaskResponse.refusal(404, "this task is not running in this process");
   }
 
   static Map<String, String> decode(Map<String, String> received) {

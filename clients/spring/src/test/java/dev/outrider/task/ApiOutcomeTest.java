@@ -46,7 +46,7 @@ class ApiOutcomeTest {
   private static void check(JsonNode vector, TaskOutcome outcome) {
     assertThat(outcome.isHoldType() ? "hold" : outcome.kind() == TaskOutcome.Kind.RETRY ? "attempt" : outcome.kind() == TaskOutcome.Kind.FAIL ? "fail" : "")
         .as("%s", outcome).isEqualTo(vector.get("outcome").asText());
-    assertThat(TaskResponse.of(outcome).headers().get("Outrider-Ambiguous")).isEqualTo(vector.has("ambiguous") ? "1" : null);
+    assertThat(TaskResponse.of(Reply.of(outcome)).headers().get("Outrider-Ambiguous")).isEqualTo(vector.has("ambiguous") ? "1" : null);
     assertThat(outcome.retryAfter()).isEqualTo(vector.path("retryAfter").asText(null));
     assertThat(outcome.message()).isEqualTo(vector.path("message").asText(outcome.message())).doesNotContain("key=secret");
   }

@@ -167,8 +167,7 @@ class ChannelTest {
         JsonNode reply = replies.get(expected.get("reply"));
         expected.forEachEntry((name, value) -> {
           switch (name) {
-            case "headers" -> assertThat(reply.path(name).properties()).containsAll(value.properties());
-            case "lines" -> assertThat(reply.get("body").asText().lines().sorted()).isEqualTo(value.valueStream().map(JsonNode::asText).toList());
+            case "lines" -> assertThat(reply.get("message").asText().lines().sorted()).isEqualTo(value.valueStream().map(JsonNode::asText).toList());
             default -> assertThat(reply.get(name)).isEqualTo(value);
           }
         });
@@ -229,12 +228,12 @@ class ChannelTest {
     for (String call : List.of(task("Block", ""), event("Accept"))) {
       assertThat(second.call(call).at("/headers/outrider-refusal").asText()).isEqualTo("running");
     }
-    assertThat(second.call("cancel {\"call\":3,\"id\":\"t\"}\n").get("status").asInt()).isEqualTo(204);
+    assertThat(second.call("cancel {\"call\":3,\"id\":\"t\"}\n").get("outcome").asText()).isEqualTo("done");
     methods.release.release();
     first.reply();
     first.reply();
     assertThat(second.replies).isEmpty();
-    assertThat(second.call(event("Accept")).get("status").asInt()).isEqualTo(204);
+    assertThat(second.call(event("Accept")).get("outcome").asText()).isEqualTo("done");
   }
 
   @Test
@@ -245,8 +244,8 @@ class ChannelTest {
     methods.started.acquire();
     channel.interruptTasks();
     assertThat(child.reply().at("/headers/outrider-refusal").asText()).isEqualTo("interrupted");
-    assertThat(child.call(event("Accept").replace("\"call\":2", "\"call\":3")).get("status").asInt()).isEqualTo(429);
-    assertThat(child.call("abandon {\"call\":2}\n").get("status").asInt()).isEqualTo(500);
+    assertThat(child.call(event("Accept").replace("\"call\":2", "\"call\":3")).get("outcome").asText()).isEqualTo("running");
+    assertThat(child.call("abandon {\"call\":2}\n").get("outcome").asText()).isEqualTo("threw");
   }
 
   @Test
@@ -262,9 +261,9 @@ class ChannelTest {
         throw new StackOverflowError();
       }
     }));
-    assertThat(child.call(task("Echo", "error")).get("body").asText().getBytes(UTF_8).length).isBetween(1 << 19, 1 << 20);
+    assertThat(child.call(task("Echo", "error")).get("message").asText().getBytes(UTF_8).length).isBetween(1 << 19, 1 << 20);
     for (int attempt = 0; attempt < 2; attempt++) {
-      assertThat(child.call(event("Accept")).get("body").asText()).contains("StackOverflowError");
+      assertThat(child.call(event("Accept")).get("message").asText()).contains("StackOverflowError");
     }
   }
 }

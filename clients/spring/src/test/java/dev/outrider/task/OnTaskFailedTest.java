@@ -112,7 +112,7 @@ class OnTaskFailedTest {
   }
 
   private int statusFor(Map<String, String> headers) {
-    return TaskResponse.of(handlers.run(new TaskContext("2", "Charge.failed", "1", 1, headers))).status();
+    return TaskResponse.of(Reply.of(handlers.run(new TaskContext("2", "Charge.failed", "1", 1, headers)))).status();
   }
 
   static Stream<Arguments> invalidHandlers() {

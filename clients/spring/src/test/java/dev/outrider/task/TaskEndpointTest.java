@@ -223,7 +223,7 @@ class TaskEndpointTest {
     assertThat(hold).isEqualTo(TaskOutcome.holdType("x").retryAfter("7"))
         .isNotEqualTo(TaskOutcome.snooze("x").retryAfter("7"));
     var thrown = TaskException.of(hold).outcome();
-    assertThat(TaskResponse.of(thrown)).isEqualTo(TaskResponse.of(hold));
+    assertThat(TaskResponse.of(Reply.of(thrown))).isEqualTo(TaskResponse.of(Reply.of(hold)));
     assertThat(thrown).returns(true, TaskOutcome::isHoldType).returns(false, TaskOutcome::isSnooze);
     assertThat(thrown.retryAfter()).isEqualTo("7");
     assertThat(TaskOutcome.snooze("x").isSnooze()).isTrue();
@@ -233,7 +233,7 @@ class TaskEndpointTest {
 
   @Test
   void resultIsTruncatedToOneMebibyte() {
-    var response = TaskResponse.of(TaskOutcome.complete("x" + "😀".repeat(1 << 18)));
+    var response = TaskResponse.of(Reply.of(TaskOutcome.complete("x" + "😀".repeat(1 << 18))));
     assertThat(response.bytes().length).isEqualTo((1 << 20) - 3);
     assertThat(response.body()).endsWith("😀 [truncated]");
   }

@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Test;
 
 class TaskResponseTest {
   private static String body(Throwable thrown) {
-    return TaskResponse.of(TaskOutcome.retry(thrown.toString()).causedBy(thrown)).body();
+    return TaskResponse.of(Reply.of(TaskOutcome.retry(thrown.toString()).causedBy(thrown))).body();
   }
 
   @Test
@@ -30,6 +30,6 @@ class TaskResponseTest {
 
   @Test
   void keepsTheMessageThatAHandlerHasChosen() {
-    assertThat(TaskResponse.of(TaskOutcome.retry("busy")).body()).isEqualTo("busy");
+    assertThat(TaskResponse.of(Reply.of(TaskOutcome.retry("busy"))).body()).isEqualTo("busy");
   }
 }
