@@ -36,7 +36,7 @@ func TestRedriveOfAGroupSelectsItsMembers(t *testing.T) {
 			sizes = append(sizes, fmt.Sprint(g.Count.N, "/", p.Events))
 		}
 		equal(f, "counted and selected", strings.Join(sizes, " "), "3/3 2/2 1/1")
-		f.wantText("the headline", b.reasons(f.Context(), "failed-events")[0].Message, "6 tasks have failed, 3 of them with one error: refused: status code 401")
+		f.wantText("the headline", b.reasons(f.Context(), "failed-events")[0].Message, "6 mail tasks have failed, 3 of them with one error: refused: status code 401")
 	})
 }
 

@@ -39,14 +39,14 @@ describe("embedded mode", { skip: missing("postgres"), timeout: 180_000 }, () =>
 
   test("a failure handler waits for a handler that has timed out", async (t) => {
     const cancel = t.mock.method(TaskDispatcher.prototype, "cancel");
-    const polls = () => cancel.mock.calls.map(({ result }) => result?.status);
+    const signaled = () => cancel.mock.calls.map(({ result }) => result);
     const gate = new EventEmitter();
     const failures: unknown[] = [];
     const Overdue = withFailureHandler(() => once(gate, "open"), ({ failure }) => failures.push([failure.errorClass, failure.mayHaveRun]));
     await run(t, { handlers: { Overdue }, timeoutMs: 3000, maxAttempts: 1, concurrency: 2 });
     await enqueue("Overdue");
-    await until(t, () => polls().length >= 2);
-    assert.deepEqual([polls().slice(0, 2), failures], [[204, 204], []]);
+    await until(t, () => signaled().length > 0);
+    assert.deepEqual([signaled(), failures], [[true], []]);
     gate.emit("open");
     await until(t, () => failures.length > 0);
     assert.deepEqual(failures, [["timeout", true]]);

@@ -143,7 +143,7 @@ func TestFailedTaskShowsItsUniqueKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := func(args ...string) string { return mustRun(t, append(args, "--db", "sqlite:"+path, "--tasks")...) }
-	wantTexts(t, run("status"), "2 tasks have failed (1 holds a unique key, so new tasks with it are dropped)", "one at a time")
+	wantTexts(t, run("status"), "2 Sync tasks have failed (1 holds a unique key, so new tasks with it are dropped)", "one at a time")
 	wantTexts(t, run("failures"), "a task may crash", "outrider retry 1 ")
 	wantTexts(t, run("redrive", "--where", "key:acme", "--dry-run"), "  acme  ")
 	for _, selection := range [][]string{{"--key", "acme"}, {"--where", "key:acme"}, {"--where", "key:ac*"}, {"--key", "acme", "--reverse"}} {

@@ -124,7 +124,7 @@ func TestStoredOutcomes(t *testing.T) {
 		{"sink is unavailable", sent(sink.NotSent, sink.ClassAuth, cause), "", "PENDING 0 10m [] deferred: cause"},
 		{"sink stops after sending", sent(sink.Unknown, sink.ClassStopped, cause), "", "PENDING 1 10m [] stopped: cause"},
 		{"sink stops before sending", sent(sink.NotSent, sink.ClassStopped, cause), "", "PENDING 0 10m [slot unstarted] stopped: cause"},
-		{"sink is still running it", sent(sink.Retry, sink.ClassThrottled, httpsink.ErrTaskRunning), grouped, "PENDING 0 0m [slot unstarted] deferred: the endpoint is still"},
+		{"sink is still running it", sent(sink.Retry, sink.ClassThrottled, httpsink.ErrTaskRunning), grouped, "PENDING 0 0m [slot unstarted] deferred: the application is still"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
