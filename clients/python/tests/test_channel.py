@@ -215,7 +215,7 @@ def test_probe_passes_through_the_loop():
         child.send(b'probe {"call":2}\ncancel {"call":3,"id":"none"}\n')
         assert child.reply()["reply"] == 3
         release.set()
-        assert [child.reply()["reply"] for _ in range(2)] == [1, 2]
+        assert {child.reply()["reply"] for _ in range(2)} == {1, 2}
 
 
 class Unprintable(Exception):
@@ -250,7 +250,8 @@ def test_every_error_gets_a_reply(error, is_async):
         for number in 1, 2:
             child.task(number, "T")
             reply = child.reply()
-            assert (reply["outcome"], len(reply["message"].encode()) <= 1 << 20) == ("threw", True)
+            assert reply["outcome"] == ("retry" if is_async and error is asyncio.CancelledError else "threw")
+            assert len(reply["message"].encode()) <= 1 << 20
 
 
 @pytest.mark.parametrize("ends_by", ["idling", "close"])

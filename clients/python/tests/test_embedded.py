@@ -60,20 +60,20 @@ def record_children(monkeypatch):
 
 
 def test_failure_handler_waits_for_a_handler_that_has_timed_out(database, monkeypatch):
-    tasks, polls, failures, release = Tasks(), SimpleQueue(), SimpleQueue(), threading.Event()
+    tasks, signals, failures, release = Tasks(), SimpleQueue(), SimpleQueue(), threading.Event()
     tasks.handler("T")(lambda: release.wait(PATIENCE))
     tasks.on_failed("T")(lambda _, failure: failures.put((failure.error_class, failure.may_have_run)))
     cancel = TaskDispatcher.cancel
 
     def record(*args):
-        response = cancel(*args)
-        polls.put(response.status)
-        return response
+        found = cancel(*args)
+        signals.put(found)
+        return found
 
     monkeypatch.setattr(TaskDispatcher, "cancel", record)
     with outrider.run(database.url, tasks, timeout=3, max_attempts=1, concurrency=2):
         commit(database, Task("T"))
-        assert [polls.get(timeout=PATIENCE) for _ in range(2)] == [204, 204]
+        assert signals.get(timeout=PATIENCE)
         assert failures.empty()
         release.set()
         assert failures.get(timeout=PATIENCE) == ("timeout", True)

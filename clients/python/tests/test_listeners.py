@@ -210,7 +210,7 @@ def test_key_waits_for_a_function_whose_child_was_killed(database, config, monke
 
     def release_after_refusal(*args):
         answer = admit(*args)
-        if getattr(answer, "status", None) == 429:
+        if getattr(answer, "outcome", None) == "running":
             release.set()
         return answer
 
