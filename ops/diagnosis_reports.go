@@ -25,8 +25,8 @@ func (q *Queries) checkReports(ctx context.Context, status store.Status) (findin
 		}
 		if p.report.Unresponsive && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Code == "application-unresponsive" && f.Relay == p.Name }) {
 			findings = append(findings, Finding{Code: "application-unresponsive", Relay: p.Name,
-				Message: fmt.Sprintf("the application of %s does not respond, so that instance takes no new work, and leaves it to the others", p.Name)}.
-				remedy(cause.UnresponsiveFix+"; work resumes when it responds", "outrider status"))
+				Message: fmt.Sprintf("the application of %s does not respond, so that instance takes no new work", p.Name)}.
+				remedy(cause.UnresponsiveFix+"; work resumes when it responds; to check", "outrider status"))
 		}
 		if limit := p.report.RenewalLimit; limit != "" {
 			key, _, _ := strings.Cut(limit, ":")

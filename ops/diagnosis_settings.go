@@ -102,7 +102,7 @@ func (s settingsInUse) locate(a Advice, destination, rowType string) Advice {
 	} else {
 		a.Limit = ""
 	}
-	if a.Target = alternatives(targets); a.Target != "" && a.Category != "data" && a.Category != "mixed" {
+	if a.Target = alternatives(targets); a.Target != "" && a.Target != TargetApplication && a.Category != "data" && a.Category != "mixed" {
 		a.Text += cmp.Or(s.otherTargetSentence(destination, rowType), " The configured target is now "+a.Target+".")
 		if !strings.Contains(a.Target, " ") { // of several, the one that fails is unknown
 			a.Remedy += " (now " + a.Target + ")"
@@ -176,3 +176,6 @@ func differences(ctx context.Context, a, b processSettings) string {
 	}
 	return strings.Join(texts, "; ")
 }
+
+// TargetApplication is the DeliverySettings.Target of handlers that run in the application. Advice omits it, because it cannot be wrong.
+const TargetApplication = "the application"

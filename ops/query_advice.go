@@ -159,9 +159,9 @@ func adviceFor(e *store.Entry) Advice {
 	case class == sink.ClassTimeout:
 		return advise("transient", "skip what the receiver has done; for the rest, raise the timeout", "No response arrived in time, and the receiver may have done the work. "+
 			"Check that first, and discard what it has done. For the rest, raise the timeout or make the receiver faster"+then).withCode(adviceTimeout)
-	case class == sink.ClassUnreachable && e.Task != nil && cause.IsHandlerFailure(e.Message):
+	case class == sink.ClassUnreachable && cause.IsHandlerFailure(e.Message):
 		return advise("transient", "correct the cause of the handler's error", "The handler has failed. Correct the cause that the error shows"+then)
-	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500") || e.Message == cause.HandlerThrew):
+	case class == sink.ClassUnreachable && (e.Task != nil || strings.HasPrefix(e.Message, cause.HTTPStatus+"500")):
 		return advise("transient", "fix the handler, or restore the application", "The handler has failed, or the application is down. Correct the cause that the error shows"+then)
 	case class == sink.ClassUnreachable:
 		return advise("transient", "restore the destination, or the connection to it", "The destination is down or fails. Restore it, or the connection to it"+then)

@@ -13,7 +13,7 @@ import (
 func (c *Config) DeliverySettings(src Source) (all []ops.DeliverySettings) {
 	if src.IsTasks() {
 		for _, w := range c.WorkersOf(src.Name) {
-			target := "the application"
+			target := ops.TargetApplication
 			if w.HasEndpoint() {
 				target = c.visibleTarget(redact.URL(w.URL.String()))
 			}

@@ -30,14 +30,15 @@ record TaskResponse(int status, Map<String, String> headers, String body) {
   }
 
   private static Map<String, String> headersOf(Reply reply) {
-    var headers = new HashMap<String, String>(switch (reply.kind()) {
+    Map<String, String> stated = switch (reply.kind()) {
       case DONE -> reply.message().isEmpty() ? Map.of() : Map.of("Outrider-Result-In", "body");
       case SNOOZE -> Map.of(WaitHeaders.WAIT, "task");
       case HOLD -> Map.of(WaitHeaders.WAIT, "type");
       case RUNNING -> Map.of("Outrider-Refusal", "running");
       case INTERRUPTED -> Map.of("Outrider-Refusal", "interrupted");
       default -> Map.of();
-    });
+    };
+    var headers = new HashMap<>(stated);
     if (reply.delay() > 0) {
       headers.put(WaitHeaders.RETRY_AFTER, Long.toString(reply.delay()));
       headers.put("Outrider-Delay", Long.toString(reply.delay()));
