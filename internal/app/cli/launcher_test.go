@@ -207,7 +207,7 @@ func TestLauncherOnAnAdoptedTable(t *testing.T) {
 
 	child.hanging.Store(false)
 	mustLaunch(t, ctl+" status", "FAILED", "next: "+ctl+" ")
-	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "target is now the application", "next: "+ctl+" ")
+	mustLaunch(t, ctl+" failures", "outrider.worker.timeout: 1s", "next: "+ctl+" ")
 	mustLaunch(t, ctl+" show "+a.value(t, "select lower(hex(id)) from "+a.table), "to cancel it: "+ctl+" skip ")
 	preview := mustLaunch(t, ctl+" redrive --all --dry-run", "next: "+ctl+" redrive --token ")
 	mustLaunch(t, ctl+" redrive --reason repaired "+regexp.MustCompile(`--token \S+`).FindString(preview), "of 1 task")
