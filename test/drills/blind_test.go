@@ -135,7 +135,7 @@ func (d *drill) resolveBlindly(cause string, repair func()) {
 	if first := doctor.find(`^(?:CRITICAL|WARNING) ([\w-]+)`); first != "delivery-failing" {
 		d.t.Fatalf("the first finding is %s", first)
 	}
-	diagnosis := d.status().prints(`\A(source .*\n)?(at least )?\d+ (events? for orders|tasks?) .*` + cause).follow().prints(cause)
+	diagnosis := d.status().prints(`\A(source .*\n)?(at least )?\d+ (events? for orders|(\w+ )?tasks?) .*` + cause).follow().prints(cause)
 	if list := regexp.MustCompile(`(?m)^  list +(outrider .*)$`).FindStringSubmatch(diagnosis.output()); list != nil {
 		d.startExactly(list[1]).exits(0).prints("PENDING|PUBLISHING|Queued|Retrying|Running").omits("FAILED|Failed")
 	}

@@ -72,7 +72,7 @@ func typeUnserved(d *drill) {
 	d.awaitOutput("status", "(?s)returned 500.*BREACHED")
 
 	d.wantCause("type-unserved", "1", "2 tasks have the type OrderShipped, which no known worker lists")
-	d.status().prints("1 task (is|has been) failing").omits("[23] tasks (are|have been) failing")
+	d.status().prints("1 OrderPlaced task (is|has been) failing").omits("[23] .*tasks.* (are|have been) failing")
 	d.run("outrider explain 1").omits("returned 500|waits to be claimed")
 }
 

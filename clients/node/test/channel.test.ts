@@ -76,7 +76,7 @@ test("the handlers of a dead child are aborted, and hold their task and key unti
   const T = ({ signal }: Delivery) => signals.push(signal) > 2 || once(gate, "open");
   const app = application({ T }, { view: { allTypes: T }, other: { allTypes: () => undefined } });
   const [dead, next] = [connect(app), connect(app)];
-  await dead.exchange(task(1, "T") + event(2) + 'probe {"call":3}\n', 1);
+  await dead.exchange(task(1, "T") + event(2) + 'cancel {"call":3,"id":"none"}\n', 1);
   await dead.exchange(task(4, "T"), 0);
   dead.channel.close();
   assert.deepEqual(outcomes(await next.exchange(task(1, "T") + event(2) + 'cancel {"call":3,"id":"1"}\n' + event(4, { listener: "other" }), 4)), ["running", "running", "done", "done"]);
