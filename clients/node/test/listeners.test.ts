@@ -149,7 +149,7 @@ for (const [server, name] of [["postgres", "pg"], ["mysql", "mysql2"]] as const)
       let refused = false;
       const input = children[1]?.stdin ?? assert.fail();
       const write = input.write.bind(input);
-      t.mock.method(input, "write", (line: string) => ((refused ||= line.includes('"outrider-refusal":"running"')), write(line)));
+      t.mock.method(input, "write", (line: string) => ((refused ||= line.includes('"outcome":"running"')), write(line)));
       await until(t, () => refused);
       gate.emit("open");
       await until(t, () => seen.includes("a2"));
