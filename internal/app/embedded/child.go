@@ -187,6 +187,7 @@ func (c *child) serve(ctx context.Context, s Settings, text string) error {
 		c.adaptMessages(s)
 	}
 	c.warnOfOtherBrokers()
+	c.warnOfSmallPool()
 	var running atomic.Pointer[daemon.Supervisor] // nil until the sources are open
 	commands := private.NewServer(func() http.Handler {
 		if supervisor := running.Load(); supervisor != nil {

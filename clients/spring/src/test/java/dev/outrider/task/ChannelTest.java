@@ -226,7 +226,7 @@ class ChannelTest {
 
     var second = new FakeChild(channel);
     for (String call : List.of(task("Block", ""), event("Accept"))) {
-      assertThat(second.call(call).at("/headers/outrider-refusal").asText()).isEqualTo("running");
+      assertThat(second.call(call).get("outcome").asText()).isEqualTo("running");
     }
     assertThat(second.call("cancel {\"call\":3,\"id\":\"t\"}\n").get("outcome").asText()).isEqualTo("done");
     methods.release.release();
@@ -243,7 +243,7 @@ class ChannelTest {
     child.write(task("Block", "") + event("Wait"), 100);
     methods.started.acquire();
     channel.interruptTasks();
-    assertThat(child.reply().at("/headers/outrider-refusal").asText()).isEqualTo("interrupted");
+    assertThat(child.reply().get("outcome").asText()).isEqualTo("interrupted");
     assertThat(child.call(event("Accept").replace("\"call\":2", "\"call\":3")).get("outcome").asText()).isEqualTo("running");
     assertThat(child.call("abandon {\"call\":2}\n").get("outcome").asText()).isEqualTo("threw");
   }

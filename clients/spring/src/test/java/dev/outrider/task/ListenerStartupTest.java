@@ -54,8 +54,8 @@ class ListenerStartupTest {
   void selectsTheMostSpecificMethod() {
     OutboxListeners listeners = listeners(new Valid());
     assertThat(listeners.entries()).containsExactly(
-        Map.of("name", "audit", "types", List.of(), "type_from", List.of()),
-        Map.of("name", "view", "types", List.of("Order", "Paid", "Placed"), "type_from", List.of(Map.of("types", List.of("Paid"), "from", "now"))));
+        Map.of("name", "audit", "holds_connection", false, "types", List.of(), "type_from", List.of()),
+        Map.of("name", "view", "holds_connection", false, "types", List.of("Order", "Paid", "Placed"), "type_from", List.of(Map.of("types", List.of("Paid"), "from", "now"))));
     assertThat(listeners.receiverOf("view", "Paid").method().toString()).endsWith(".paid");
     assertThat(listeners.receiverOf("view", "Placed").method().payloadType()).isEqualTo(Placed.class);
     assertThat(listeners.receiverOf("audit", "Paid").method().payloadType()).isEqualTo(Paid.class);
