@@ -1,5 +1,7 @@
 package relay
 
+import "time"
+
 // drainState tracks the lease manager's commands. A worker drains before its lease is
 // split, merged or released: it starts no claims and settles those that it has. A shutdown
 // that takes too long escalates, first to canceling the sink calls, then to abandoning them.
@@ -10,6 +12,8 @@ type drainState struct {
 	reported   bool  // the manager knows that it has drained
 	canceled   bool  // the relay causes the failures from now on, so they cost nothing
 	abandoning bool
+
+	since time.Duration // when the latest drain command arrived
 }
 
 func (d *drainState) apply(c command) {

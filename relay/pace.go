@@ -10,6 +10,8 @@ import (
 const (
 	// claimDuration is how long the delivery of a claim should take at a slow destination.
 	claimDuration = 4 * time.Second
+	// handoverWait is how long a draining lease continues to start the messages of its claims.
+	handoverWait = time.Second
 	// paceInterval is the shortest time over which the rate of a claim is measured.
 	paceInterval = time.Second
 	// minRounds extends claimDuration to a number of response times, because concurrency drops at the end of a claim.
@@ -164,6 +166,31 @@ func (p *pace) shrink(cl *activeClaim, fits claimLimit) {
 		p.limits[store.Fresh].records, p.limits[store.Due].records = fits.records, fits.records
 		p.claims.forgetLargerThan(2 * fits.records)
 	}
+	p.giveBack(cl)
+}
+
+// handOver ends the claims of a lease that has been draining for another relay since some time, and
+// returns when to call it again. A claim can have several rounds left, for which that relay would wait.
+func (p *pace) handOver(since, now time.Duration) (recheckAt time.Duration) {
+	if p.dest.orderedInFlight {
+		return 0
+	}
+	if now < since+handoverWait {
+		return since + handoverWait
+	}
+	for _, cl := range p.claims.all() {
+		switch {
+		case cl.stage == stageSettled: // Its detached records can still wait for a slot of the sink.
+			p.calls.recall(cl)
+		case cl.stage == stageStarted && cl.sent && cl.unresolved > 0:
+			p.giveBack(cl)
+		}
+	}
+	return 0
+}
+
+// giveBack returns the unsent rest of a claim to the store. Its requests in flight finish.
+func (p *pace) giveBack(cl *activeClaim) {
 	if cl.exclusive() {
 		return
 	}

@@ -152,6 +152,8 @@ func (w *worker) receive() {
 			w.late.resume(w.lease.Lanes)
 			w.fetches.request(store.Fresh)
 			w.fetches.request(store.Due)
+		case c.drain != 0:
+			w.drain.since = w.relay.now()
 		case c.cancel:
 			w.cancelSends()
 		}

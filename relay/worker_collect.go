@@ -28,6 +28,9 @@ func (w *worker) bypassStalls() {
 	w.alarm.set(w.calls.reportSlow(now))
 	w.alarm.set(w.slow.moveCallsToBackground(now))
 	w.alarm.set(w.pace.check(now))
+	if w.drain.draining && !w.drain.leaving {
+		w.alarm.set(w.pace.handOver(w.drain.since, now))
+	}
 	for _, cl := range w.claims.heads() {
 		if cl != nil {
 			w.alarm.set(w.slow.detachSlow(cl, now))
