@@ -169,8 +169,8 @@ func (p *pace) shrink(cl *activeClaim, fits claimLimit) {
 	p.giveBack(cl)
 }
 
-// handOver ends the claims of a lease that has been draining for another relay since some time, and
-// returns when to call it again. A claim can have several rounds left, for which that relay would wait.
+// handOver shortens the drain before a split or a merge, which began at since. At a slow destination, a claim
+// can need many more seconds, so after handoverWait it starts no further message. It returns when to call it again.
 func (p *pace) handOver(since, now time.Duration) (recheckAt time.Duration) {
 	if p.dest.orderedInFlight {
 		return 0
