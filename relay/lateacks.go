@@ -20,6 +20,9 @@ type lateAcks struct {
 	results map[string]lateResult // by row
 	search  reconciliation
 	unsent  []*outrider.Record // for store.CommitParams.Unsent, oldest first
+
+	// hiddenUntil is the time before which the store can withhold such a record, because the worker has postponed it.
+	hiddenUntil time.Duration
 }
 
 type lateResult struct {
@@ -44,6 +47,8 @@ const (
 	maxLateResults    = 10_000 // further records are sent twice
 	maxReconcilePages = 100
 	reconcileRetries  = 4
+	// settleMargin covers the time until a postponement is committed, from which the store counts its delay.
+	settleMargin = 250 * time.Millisecond
 )
 
 func newLateAcks() *lateAcks { return &lateAcks{results: map[string]lateResult{}} }

@@ -264,7 +264,14 @@ func (r *resolver) giveBack(cl *activeClaim, i int) {
 		cl.setState(i, recUnsent)
 		return
 	}
-	r.deferRecord(cl, i, time.Duration(i)*giveBackSpacing, sink.ClassHeld, nil)
+	r.postpone(cl, i, time.Duration(i)*giveBackSpacing)
+}
+
+// postpone has an unsent record wait in the store for a short time. An earlier call can have
+// delivered the record, or still deliver it, so a reconciliation must outlast the delay.
+func (r *resolver) postpone(cl *activeClaim, i int, delay time.Duration) {
+	r.late.hiddenUntil = max(r.late.hiddenUntil, r.dest.relay.now()+delay+settleMargin)
+	r.deferRecord(cl, i, delay, sink.ClassHeld, nil)
 }
 
 // fail marks a record as failed.

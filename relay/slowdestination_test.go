@@ -81,6 +81,38 @@ func TestSlowDestinationAndARelayThatStops(t *testing.T) {
 	}
 }
 
+// A record that arrives late can be postponed in the store at the time of the handover.
+func TestHandoverAtAnyTimeRepeatsNothing(t *testing.T) {
+	for at := time.Second; at < 4*time.Second; at += 250 * time.Millisecond {
+		for _, joins := range []bool{false, true} {
+			inWorld(t, memsink.Config{NoOrderInFlight: true, Decide: func(ctx context.Context, _ sink.Message) sink.Result {
+				sleep(ctx, 1500*time.Millisecond)
+				return memsink.Deliver
+			}}, func(w *world) {
+				first := w.start()
+				time.Sleep(time.Second)
+				ids := w.add(many(36, 12)...)
+				time.Sleep(100 * time.Millisecond)
+				ids = append(ids, w.add(many(36, 12)...)...)
+				time.Sleep(at)
+				if !joins {
+					first.end()
+				}
+				second := w.start()
+				time.Sleep(30 * time.Second)
+				w.mustBe(store.Published, ids...)
+				if n := w.sink.Len(); n != len(ids) {
+					t.Errorf("after %v, joins %v: %d messages of %d events", at, joins, n, len(ids))
+				}
+				if joins {
+					first.end()
+				}
+				second.end()
+			})
+		}
+	}
+}
+
 // So does one that stops at any moment, with others in front of those that got through, and
 // one whose destination has gone away since.
 func TestSlowDestinationAndAStopAtAnyTime(t *testing.T) {

@@ -156,7 +156,7 @@ func (p *slowPolicy) deferPausedKeys(cl *activeClaim, now time.Duration) (rechec
 		}
 	}
 	for i := range p.keys.unblockedUnsent(cl) {
-		p.resolver.deferRecord(cl, i, p.dest.SlowAfter, sink.ClassHeld, nil)
+		p.resolver.postpone(cl, i, p.dest.SlowAfter)
 	}
 	return 0
 }

@@ -91,7 +91,7 @@ func (w *worker) reconcile() bool {
 	if !w.mustReconcile() {
 		return false
 	}
-	dueAt := w.fetches.nextDuePoll()
+	dueAt := max(w.fetches.nextDuePoll(), w.late.hiddenUntil)
 	switch step, kind := w.late.nextStep(w.relay.now(), dueAt); step {
 	case reconcileFetch:
 		return w.startFetch(kind)
