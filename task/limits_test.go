@@ -157,10 +157,10 @@ func TestWaitsNameTheStoresLimit(t *testing.T) {
 		want    Wait
 		claims  int // the most in a minute
 	}{
-		{store.ReachedLimit{Limit: store.LimitConcurrency}, 0, Wait{Type: "a", Limit: LimitSharedConcurrency}, 61},
-		{store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}, 0, Wait{Type: "a", Limit: LimitSharedConcurrency, OfType: true}, 61},
-		{store.ReachedLimit{Limit: store.LimitCost}, 500 * time.Millisecond, Wait{Type: "a", Limit: LimitCost}, 121},
-		{store.ReachedLimit{Limit: store.LimitGroupEvery}, time.Hour, Wait{Type: "a", Limit: LimitGroupRate, OfType: true}, 61},
+		{store.ReachedLimit{Limit: store.LimitConcurrency}, 0, Wait{Type: "a", Reason: store.WaitSharedConcurrency}, 61},
+		{store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}, 0, Wait{Type: "a", Reason: store.WaitSharedConcurrency, OfType: true}, 61},
+		{store.ReachedLimit{Limit: store.LimitCost}, 500 * time.Millisecond, Wait{Type: "a", Reason: store.WaitCost}, 121},
+		{store.ReachedLimit{Limit: store.LimitGroupEvery}, time.Hour, Wait{Type: "a", Reason: store.WaitGroupRate, OfType: true}, 61},
 	} {
 		q := newLimiterQueue(0)
 		q.reached, q.wait = c.reached, c.wait

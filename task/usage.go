@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -37,7 +39,7 @@ func (w *Worker) Usage() Usage {
 	}
 	tasks, _ := w.remaining()
 	full := func(wait Wait) bool {
-		return wait.Limit == LimitConcurrency && !wait.OfType || wait.Limit == LimitSharedConcurrency && !wait.OfType && tasks[""] > 0
+		return wait.Reason == store.WaitConcurrency && !wait.OfType || wait.Reason == store.WaitSharedConcurrency && !wait.OfType && tasks[""] > 0
 	}
 	u.Stalled = longest > 0 && quiet > stallTime+stallFactor*longest+w.cfg.Every && slices.ContainsFunc(w.Waits(), full)
 	return u

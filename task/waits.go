@@ -7,32 +7,14 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Limit names a field of Config or Type.
-type Limit string
-
-// The limits that can delay a task.
-const (
-	LimitConcurrency      Limit = "Concurrency"
-	LimitGroupConcurrency Limit = "GroupConcurrency"
-	LimitRate             Limit = "Rate"
-	LimitSharedRate       Limit = "SharedRate"
-	LimitEvery            Limit = "Every"
-
-	LimitSharedConcurrency Limit = "SharedConcurrency"
-	LimitGroupRate         Limit = "GroupRate"
-	LimitCost              Limit = "Cost"
-)
-
-// Wait is a limit that would delay the next task of a type. It does not imply that there is such a task.
-// LimitGroupConcurrency only reports that a task of the type is running, so that its group can be full.
-// LimitGroupRate reports that a recent claim found no group whose start was due. It does not delay a task without a group.
+// Wait is the reason why the next task of a type would not start now. It does not imply that there is such a task.
 type Wait struct {
 	// Type is empty for Config.Do.
-	Type  string
-	Limit Limit
-	// OfType reports that the limit is a field of Type instead of Config.
+	Type   string
+	Reason store.WaitReason
+	// OfType reports that the reason is a limit of the Type, and not of the Config.
 	OfType bool
-	// Until is the time of the next start under LimitCost, unless a report changes it.
+	// Until is the time of the next start under store.WaitCost, unless a reported cost changes it. Otherwise it is zero.
 	Until time.Time
 }
 
@@ -54,13 +36,13 @@ func (r reachedLimit) current() Wait {
 }
 
 // storeLimits has the settings from which the limits of a claim come.
-var storeLimits = map[store.TaskLimit]Limit{store.LimitConcurrency: LimitSharedConcurrency, store.LimitGroupEvery: LimitGroupRate, store.LimitCost: LimitCost}
+var storeLimits = map[store.TaskLimit]store.WaitReason{store.LimitConcurrency: store.WaitSharedConcurrency, store.LimitGroupEvery: store.WaitGroupRate, store.LimitCost: store.WaitCost}
 
 // noteLimit records the limit that a claim has reached.
 func (s *scheduler) noteLimit(k *kind, wait store.TakeWait) {
 	reached := wait.Reached
 	ofWorker := reached.Limit == store.LimitCost || reached.Limit == store.LimitConcurrency && reached.Index == 0 && s.cfg.SharedConcurrency > 0 && !k.ofFailures
-	k.reached = reachedLimit{Wait{Type: k.name, Limit: storeLimits[reached.Limit], OfType: !ofWorker}, time.Now().Add(wait.For + rateMemory)}
+	k.reached = reachedLimit{Wait{Type: k.name, Reason: storeLimits[reached.Limit], OfType: !ofWorker}, time.Now().Add(wait.For + rateMemory)}
 	if reached.For > 0 {
 		k.reached.Until = time.Now().Add(reached.For)
 	}
@@ -92,24 +74,21 @@ func (s *scheduler) publishWaits() {
 	for _, k := range s.queue.kinds {
 		count := &s.queue.slots.kinds[k.index].count
 		own, stored := count.claims()+count[offered], k.reached.current()
-		if k.GroupConcurrency > 0 && own > 0 {
-			waits = append(waits, Wait{Type: k.name, Limit: LimitGroupConcurrency, OfType: true})
-		}
-		if stored.Limit != "" {
+		if stored.Reason != "" {
 			waits = append(waits, stored)
 		}
 		// A task that waits for its start or for Every has a slot too, so concurrency comes last.
 		switch rate := slices.IndexFunc(k.pacers, func(p *pacer) bool { return time.Until(p.reached) > 0 }); {
-		case stored.Limit == LimitSharedConcurrency, stored.Limit == LimitCost:
+		case stored.Reason == store.WaitSharedConcurrency, stored.Reason == store.WaitCost:
 		case rate >= 0 && k.pacers[rate].shared:
-			waits = append(waits, Wait{Type: k.name, Limit: LimitSharedRate, OfType: k.pacers[rate].ofType})
+			waits = append(waits, Wait{Type: k.name, Reason: store.WaitRate, OfType: k.pacers[rate].ofType})
 		case rate >= 0:
-			waits = append(waits, Wait{Type: k.name, Limit: LimitRate})
+			waits = append(waits, Wait{Type: k.name, Reason: store.WaitInstanceRate})
 		case own < k.Concurrency && total.claims()+total[offered] < s.cfg.Concurrency:
 		case total[resting] > 0:
-			waits = append(waits, Wait{Type: k.name, Limit: LimitEvery})
+			waits = append(waits, Wait{Type: k.name, Reason: store.WaitEvery})
 		default:
-			waits = append(waits, Wait{Type: k.name, Limit: LimitConcurrency, OfType: own >= k.Concurrency && k.Concurrency < s.cfg.Concurrency})
+			waits = append(waits, Wait{Type: k.name, Reason: store.WaitConcurrency, OfType: own >= k.Concurrency && k.Concurrency < s.cfg.Concurrency})
 		}
 	}
 	s.waits.Store(&waits)

@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/internal/text/words"
 	"github.com/outrider-dev/outrider/relay"
+	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -27,22 +28,20 @@ func (w *worker) waits() (waits []relay.Wait) {
 			concurrency, shared, rate = t.Concurrency, t.SharedConcurrency, t.Rate
 		}
 		out := relay.Wait{Kind: relay.WaitSetting, Worker: w.Name, Type: t.Name, Priority: t.Priority, OfType: reached.OfType, Until: reached.Until}
-		switch reached.Limit {
-		case task.LimitConcurrency:
+		switch reached.Reason {
+		case store.WaitConcurrency:
 			out.Kind, out.Setting, out.Value = relay.WaitSlots, "concurrency", fmt.Sprint(concurrency)
-		case task.LimitGroupConcurrency:
-			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitGroup, "group_concurrency", fmt.Sprint(t.GroupConcurrency), true
-		case task.LimitSharedConcurrency:
+		case store.WaitSharedConcurrency:
 			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitSlots, "shared_concurrency", fmt.Sprint(shared), true
-		case task.LimitGroupRate: // with this kind, older releases also apply it only to tasks with a group
+		case store.WaitGroupRate: // with this kind, older releases also apply it only to tasks with a group
 			out.Kind, out.Setting, out.Value, out.Shared = relay.WaitGroup, "group_rate", t.GroupRate.String(), true
-		case task.LimitCost:
+		case store.WaitCost:
 			out.Setting, out.Value, out.Shared = "cost.rate", config.Rate(w.Cost.Rate).String(), true
-		case task.LimitSharedRate:
+		case store.WaitRate:
 			out.Setting, out.Value, out.Shared = "rate", rate.String(), true
-		case task.LimitRate:
+		case store.WaitInstanceRate:
 			out.Setting, out.Value = "instance_rate", w.InstanceRate.String()
-		case task.LimitEvery:
+		case store.WaitEvery:
 			out.Setting, out.Value = "every", words.Setting(w.Every)
 		}
 		waits = append(waits, out)
@@ -74,11 +73,11 @@ func (p *Pool) Usage() (all []pauses.Usage) {
 // A diagnosis learns from the waits which types can hold the slots.
 func (w *worker) reachedLimits() []task.Wait {
 	reached := w.scheduler.Waits()
-	if !slices.ContainsFunc(reached, func(r task.Wait) bool { return r.Limit == task.LimitSharedConcurrency && !r.OfType }) {
+	if !slices.ContainsFunc(reached, func(r task.Wait) bool { return r.Reason == store.WaitSharedConcurrency && !r.OfType }) {
 		return reached
 	}
 	for _, t := range w.Types {
-		if full := (task.Wait{Type: t.Name, Limit: task.LimitSharedConcurrency}); !slices.Contains(reached, full) {
+		if full := (task.Wait{Type: t.Name, Reason: store.WaitSharedConcurrency}); !slices.Contains(reached, full) {
 			reached = append(reached, full)
 		}
 	}
