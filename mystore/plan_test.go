@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -200,7 +201,7 @@ func TestPlansOfTasks(t *testing.T) {
 			}
 			read := mystore.RowsRead(t, s, func() {
 				for range 2 * few {
-					if x, _, err := q.Take(t.Context(), store.TakeParams{}); err != nil || len(x) == 0 {
+					if x, _, err := onetype.Take(t.Context(), q, onetype.Params{}); err != nil || len(x) == 0 {
 						t.Fatalf("took %v, %v", x, err)
 					}
 				}
@@ -239,7 +240,7 @@ func TestPlansOfOutboxTasks(t *testing.T) {
 		for _, name := range []string{"plain", "grouped"} {
 			read := mystore.RowsRead(t, s, func() {
 				for range claims {
-					if x, _, err := q.Take(t.Context(), store.TakeParams{Type: name, Size: 2}); err != nil || len(x) == 0 {
+					if x, _, err := onetype.Take(t.Context(), q, onetype.Params{Type: name, Size: 2}); err != nil || len(x) == 0 {
 						t.Fatalf("took %v, %v", x, err)
 					}
 				}

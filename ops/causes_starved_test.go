@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -72,7 +73,7 @@ func TestStarvedRetryRunsWithTheAdvisedClaimOrder(t *testing.T) {
 			equal(f, "the store has tasks", ok, true)
 			queue, err := jobs.Tasks(f.Context(), "tasks", time.Minute)
 			f.check(err)
-			claimed, _, err := queue.Take(f.Context(), store.TakeParams{})
+			claimed, _, err := onetype.Take(f.Context(), queue, onetype.Params{})
 			f.check(err)
 			equal(f, "the first task", claimed[0].Row, "1")
 		})

@@ -120,10 +120,12 @@ func (s *singleTask) rejected() bool {
 	return s.outcome.Err != nil && taskfail.Of(s.outcome.Err).Kind == taskfail.Reject
 }
 
-func (s *singleTask) Take(context.Context, store.TakeParams) ([]*store.Task, store.TakeWait, error) {
-	claimed := s.unclaimed
+// Take gives the task to the first type, because the worker of a test has only the task's own.
+func (s *singleTask) Take(_ context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	results := make([]store.TakeResult, len(p.Types))
+	results[0].Tasks = s.unclaimed
 	s.unclaimed = nil
-	return claimed, store.TakeWait{}, nil
+	return results, nil
 }
 
 func (*singleTask) Renew(context.Context, *store.Task) (time.Time, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/doctest"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -289,7 +290,7 @@ func TestBatchEndsOnceForConcurrentWorkers(t *testing.T) {
 			worker := k.db.tasks(k.T, rowstore.OutboxTasks, 0)
 			ending.Go(func() {
 				for ctx := context.WithoutCancel(k.Context()); ; {
-					tasks, _, err := worker.Take(ctx, store.TakeParams{Type: "chunk"})
+					tasks, _, err := onetype.Take(ctx, worker, onetype.Params{Type: "chunk"})
 					if len(tasks) == 0 {
 						return
 					}

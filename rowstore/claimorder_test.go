@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/outrider-dev/outrider/store"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 )
 
 // A table whose owners take tasks in another order has them taken in that.
@@ -68,7 +68,7 @@ func TestClaimOrderWithSeveralWorkers(t *testing.T) {
 		for range 8 {
 			workers.Go(func() {
 				for range 20 {
-					x, _, err := takeOne(context.Background(), q, store.TakeParams{})
+					x, _, err := takeOne(context.Background(), q, onetype.Params{})
 					if err != nil || x == nil {
 						t.Errorf("nothing is taken, and hundreds wait: %v", err)
 						return

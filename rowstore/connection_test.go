@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -75,7 +76,7 @@ func TestReadOnlyConnectionsAreDiscarded(t *testing.T) {
 				return other.Leave(ctx)
 			},
 			"renew lease": func() error { _, err := ses.Renew(ctx, nil); return err },
-			"take task":   func() error { _, _, err := q.Take(ctx, store.TakeParams{Type: "other"}); return err },
+			"take task":   func() error { _, _, err := onetype.Take(ctx, q, onetype.Params{Type: "other"}); return err },
 			"renew task":  func() error { _, err := q.Renew(ctx, running); return err },
 		} {
 			t.Run(name, func(t *testing.T) {

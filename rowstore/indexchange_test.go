@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -63,7 +64,7 @@ func TestWorkerContinuesAfterAnIndexChange(t *testing.T) {
 	afterEachIndexChange(t, func(t *testing.T, db *database) func() (string, error) {
 		q := db.tasks(t, guarded(true), time.Hour)
 		return func() (string, error) {
-			task, _, err := takeOne(t.Context(), q, store.TakeParams{})
+			task, _, err := takeOne(t.Context(), q, onetype.Params{})
 			if task == nil {
 				return "", err
 			}
@@ -83,7 +84,7 @@ func TestPrioritiesApplyAfterTheReadyIndexChanges(t *testing.T) {
 			q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 			expectRows(t, claimAll(t, q, 1, 0), "")
 			db.exec(t, `alter table outbox_tasks `+fmt.Sprintf(change, `outbox_tasks_ready_idx`))
-			_, _, _ = q.Take(t.Context(), store.TakeParams{}) // one call may fail
+			_, _, _ = onetype.Take(t.Context(), q, onetype.Params{}) // one call may fail
 			db.addGrouped(t, 0, "a")
 			db.addGrouped(t, 5, "b")
 			expectRows(t, claimAll(t, q, 1, 0), "2 1")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -246,7 +247,7 @@ func TestSharedRate(t *testing.T) {
 			q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 			workers.Go(func() {
 				for {
-					x, later, err := takeOne(context.Background(), q, store.TakeParams{Type: "site", Rates: rates})
+					x, later, err := takeOne(context.Background(), q, onetype.Params{Type: "site", Rates: rates})
 					if err != nil {
 						t.Error(err)
 						return
@@ -277,7 +278,7 @@ func TestSharedRate(t *testing.T) {
 		if other := db.text(t, `select next_at from outbox_task_rates where name = 'site'`); last <= other {
 			t.Errorf("the next turn is at %s, and at %s by a faster rate", last, other)
 		}
-		if x, _, err := db.tasks(t, rowstore.OutboxTasks, time.Hour).Take(context.Background(), store.TakeParams{Type: "mail", Rates: rates}); x != nil || err != nil {
+		if x, _, err := onetype.Take(context.Background(), db.tasks(t, rowstore.OutboxTasks, time.Hour), onetype.Params{Type: "mail", Rates: rates}); x != nil || err != nil {
 			t.Errorf("took %v, %v", x, err)
 		}
 		if is := db.text(t, `select next_at from outbox_task_rates where name = ''`); is != last {
@@ -291,7 +292,7 @@ func TestTurnThatIsFarOff(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		add(t, o, db, 2, outrider.Task{Type: "site"}, outrider.Task{Type: "site"})
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
-		p := store.TakeParams{Type: "site", Rates: []store.Rate{{Name: "slow", Every: time.Minute}}}
+		p := onetype.Params{Type: "site", Rates: []store.Rate{{Name: "slow", Every: time.Minute}}}
 		if x, _, err := takeOne(context.Background(), q, p); x == nil || err != nil {
 			t.Fatalf("took %v, %v", x, err)
 		}
@@ -352,7 +353,7 @@ func TestSharedRateIsCorrected(t *testing.T) {
 		add(t, o, db, 2, outrider.Task{Type: "site"}, outrider.Task{Type: "site"})
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, every := range []time.Duration{time.Hour, 100 * time.Millisecond} {
-			x, later, err := takeOne(context.Background(), q, store.TakeParams{Type: "site", Rates: []store.Rate{{Every: every}}})
+			x, later, err := takeOne(context.Background(), q, onetype.Params{Type: "site", Rates: []store.Rate{{Every: every}}})
 			if err != nil || later > 2*time.Second || x == nil && later == 0 {
 				t.Errorf("with one each %v: %v, %v, %v", every, x, later, err)
 			}

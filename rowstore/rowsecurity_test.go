@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -176,7 +177,7 @@ func TestRowSecurityEnabledWhileWorking(t *testing.T) {
 	db, _ := withRelayRole(t)
 	q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 	db.exec(t, `alter table outbox_tasks enable row level security; create policy reader on outbox_tasks for select using (true)`)
-	awaitResult(t, rowstore.ErrRowSecurity, func() error { _, _, err := q.Take(t.Context(), store.TakeParams{}); return err })
+	awaitResult(t, rowstore.ErrRowSecurity, func() error { _, _, err := onetype.Take(t.Context(), q, onetype.Params{}); return err })
 	db.exec(t, `create policy writer on outbox_tasks for update using (true); insert into outbox_tasks (task_type) values ('mail')`)
 	if take(t, q) == nil {
 		t.Error("no task after the policy was added")

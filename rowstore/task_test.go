@@ -16,6 +16,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/memsink"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sink"
@@ -96,7 +97,7 @@ func (db *database) tasks(t testing.TB, table rowstore.Table, rest time.Duration
 
 func take(t testing.TB, q store.Tasks, of ...string) *store.Task {
 	t.Helper()
-	x, _, err := takeOne(context.Background(), q, store.TakeParams{Type: strings.Join(of, "")})
+	x, _, err := takeOne(context.Background(), q, onetype.Params{Type: strings.Join(of, "")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -519,7 +520,7 @@ func TestWorkersDie(t *testing.T) {
 			q := db.tasks(t, table, time.Millisecond)
 			workers.Go(func() {
 				for {
-					x, _, err := takeOne(ctx, q, store.TakeParams{})
+					x, _, err := takeOne(ctx, q, onetype.Params{})
 					if err != nil {
 						t.Error(err)
 						return

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -19,7 +20,7 @@ import (
 // takeBatch claims n tasks in one transaction.
 func takeBatch(t *testing.T, q store.Tasks, n int) []*store.Task {
 	t.Helper()
-	tasks, _, err := q.Take(t.Context(), store.TakeParams{Size: n})
+	tasks, _, err := onetype.Take(t.Context(), q, onetype.Params{Size: n})
 	if err != nil || len(tasks) == 0 {
 		t.Fatalf("claimed nothing: %v", err)
 	}
@@ -27,8 +28,8 @@ func takeBatch(t *testing.T, q store.Tasks, n int) []*store.Task {
 }
 
 // takeOne returns the first task of a claim, or the wait.
-func takeOne(ctx context.Context, q store.Tasks, p store.TakeParams) (*store.Task, time.Duration, error) {
-	tasks, wait, err := q.Take(ctx, p)
+func takeOne(ctx context.Context, q store.Tasks, p onetype.Params) (*store.Task, time.Duration, error) {
+	tasks, wait, err := onetype.Take(ctx, q, p)
 	if len(tasks) == 0 {
 		return nil, wait.For, err
 	}
@@ -125,14 +126,16 @@ type quota struct {
 	left int
 }
 
-func (q *quota) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+func (q *quota) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	if q.left == 0 {
-		return nil, store.TakeWait{}, nil
+		return make([]store.TakeResult, len(p.Types)), nil
 	}
 	p.Size = min(p.Size, q.left)
-	tasks, wait, err := q.Tasks.Take(ctx, p)
-	q.left -= len(tasks)
-	return tasks, wait, err
+	results, err := q.Tasks.Take(ctx, p)
+	for _, result := range results {
+		q.left -= len(result.Tasks)
+	}
+	return results, err
 }
 
 func runWorker(t *testing.T, q store.Tasks) {
@@ -177,11 +180,11 @@ func TestResultsFitTheCharacterSet(t *testing.T) {
 			p.exec(t, `delete from jobs`)
 			p.exec(t, `alter table jobs modify result varchar(20) charset `+charset)
 			p.insert(t, "jobs", 2, `'', null`)
-			q, batch := p.tasks(t, jobTable(), time.Hour), store.TakeParams{Size: 2}
+			q, batch := p.tasks(t, jobTable(), time.Hour), onetype.Params{Size: 2}
 			for i, x := range takeBatch(t, q, 2) {
 				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Message: fmt.Sprint("é한😀", i)}})
 			}
-			if _, _, err := q.Take(t.Context(), batch); err != nil {
+			if _, _, err := onetype.Take(t.Context(), q, batch); err != nil {
 				t.Fatal(err)
 			}
 			p.expectColumn(t, `select group_concat(coalesce(result, status) order by id) from jobs`, want+"0,"+want+"1")

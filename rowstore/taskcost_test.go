@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // costing returns the parameters for tasks of the type a that cost 600 each.
-func costing(perSecond float64) store.TakeParams {
-	return store.TakeParams{Type: "a", Cost: store.Rate{Name: "ai", Every: time.Duration(600 / perSecond * float64(time.Second)), PerSecond: perSecond}}
+func costing(perSecond float64) onetype.Params {
+	return onetype.Params{Type: "a", Cost: store.Rate{Name: "ai", Every: time.Duration(600 / perSecond * float64(time.Second)), PerSecond: perSecond}}
 }
 
 // expectDebt checks the time until the next start under costing. The test itself can have paid some of it.
@@ -29,9 +30,9 @@ func TestDebtIsPaidAtTheHighestRateOfTheWorkers(t *testing.T) {
 		expectLimited(t, slow, costing(0.25), "1", "")
 		db.expectDebt(t, 40*time.Minute)
 		for range 3 {
-			expectLimited(t, fast, costing(2.5), "", store.LimitCost)
+			expectLimited(t, fast, costing(2.5), "", store.WaitCost)
 			db.expectDebt(t, 4*time.Minute)
-			expectLimited(t, slow, costing(0.25), "", store.LimitCost)
+			expectLimited(t, slow, costing(0.25), "", store.WaitCost)
 			db.expectDebt(t, 4*time.Minute)
 		}
 		noError(t, slow.AdjustCost(t.Context(), "ai", -20*time.Minute)) // half of its estimate
@@ -51,7 +52,7 @@ func TestDebtOfAnUnknownRateIsNotConverted(t *testing.T) {
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
 		expectLimited(t, q, costing(1), "1", "")
 		db.exec(t, `delete from outbox_task_rates where source like 'cost charges%'`) // A debt from before release 0.10.0 has no charge.
-		expectLimited(t, q, costing(100), "", store.LimitCost)
+		expectLimited(t, q, costing(100), "", store.WaitCost)
 		db.expectDebt(t, 10*time.Minute)
 		_, err := db.open(t, rowstore.OutboxTasks).(store.Operator).Retry(t.Context(), store.Target{ID: "2"})
 		noError(t, err)
@@ -77,7 +78,7 @@ func TestRetryForgivesNoOrdinaryCharge(t *testing.T) {
 		noError(t, q.AdjustCost(t.Context(), "ai", 30*time.Minute))
 		noError(t, q.End(t.Context(), claimed[0], store.Outcome{State: store.Failed, Attempts: 1}))
 		retry("1", 40*time.Minute) // it had failed
-		expectLimited(t, q, costing(2), "", store.LimitCost)
+		expectLimited(t, q, costing(2), "", store.WaitCost)
 		retry("2", 5*time.Minute) // only the estimate remains, at the raised rate
 		retry("2", 5*time.Minute)
 	}, "Postgres", "MySQL", "SQLite")

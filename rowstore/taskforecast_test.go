@@ -12,9 +12,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-func claimsOf(types ...string) (claims []store.TakeParams) {
+func claimsOf(types ...string) (claims []store.TypeParams) {
 	for _, name := range types {
-		claims = append(claims, store.TakeParams{Type: name})
+		claims = append(claims, store.TypeParams{Type: name})
 	}
 	return claims
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -42,7 +43,7 @@ func (db *database) taskTime(fromNow time.Duration) string {
 func claimAll(t *testing.T, q store.Tasks, size, groupLimit int) (tasks []*store.Task) {
 	t.Helper()
 	for {
-		claimed, _, err := q.Take(t.Context(), store.TakeParams{Type: "sync", GroupLimit: groupLimit, MaxAttempts: 5, Size: size})
+		claimed, _, err := onetype.Take(t.Context(), q, onetype.Params{Type: "sync", GroupLimit: groupLimit, MaxAttempts: 5, Size: size})
 		if err != nil {
 			t.Error(err)
 		}
@@ -98,14 +99,14 @@ func TestGroupsTakeTurns(t *testing.T) {
 	})
 }
 
-// A search for a higher type claims nothing; see store.TakeParams.YieldTo.
+// A search for a higher type claims nothing; see onetype.Params.YieldTo.
 func TestOnlyAClaimEndsAGroupsTurn(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 		db.addGrouped(t, 0, "c b a")
 		db.exec(t, `insert into outbox_tasks (task_type) values ('low')`)
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
-		_, _, err := q.Take(t.Context(), store.TakeParams{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []store.TakeParams{{Type: "sync"}}})
+		_, _, err := onetype.Take(t.Context(), q, onetype.Params{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []onetype.Params{{Type: "sync"}}})
 		noError(t, err)
 		expectRows(t, claimAll(t, q, 1, 0), "1 2 3")
 	})
@@ -176,8 +177,8 @@ func TestSuccessFreesItsGroupsSlotInTheSameClaim(t *testing.T) {
 		db.addGrouped(t, 0, "a a a a a")
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, x := range claimAll(t, q, 5, 2) {
-			batch := store.TakeParams{Type: "sync", GroupLimit: 2, Size: 5, Successes: []*store.TaskSuccess{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
-			_, _, err := q.Take(t.Context(), batch)
+			batch := onetype.Params{Type: "sync", GroupLimit: 2, Size: 5, Successes: []*store.TaskSuccess{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
+			_, _, err := onetype.Take(t.Context(), q, batch)
 			noError(t, err)
 		}
 		db.expectColumn(t, `select status from outbox_tasks order by id`, "DONE DONE RUNNING RUNNING PENDING")

@@ -12,18 +12,20 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // expectLimited claims once, and checks the rows, or the limit if there are none.
-func expectLimited(t *testing.T, q store.Tasks, p store.TakeParams, rows string, reached store.TaskLimit) (tasks []*store.Task, wait time.Duration) {
+func expectLimited(t *testing.T, q store.Tasks, p onetype.Params, rows string, reached store.WaitReason) (tasks []*store.Task, wait time.Duration) {
 	t.Helper()
 	p.Size = 10
-	tasks, why, err := q.Take(t.Context(), p)
+	tasks, why, err := onetype.Take(t.Context(), q, p)
 	noError(t, err)
-	if expectRows(t, tasks, rows); why.Reached.Limit != reached {
-		t.Fatalf("the claim has reached %+v, want %q", why.Reached, reached)
+	expectRows(t, tasks, rows)
+	if len(tasks) == 0 && why.Reason != reached {
+		t.Fatalf("the claim has reached %+v, want %q", why, reached)
 	}
 	return tasks, why.For
 }
@@ -42,15 +44,15 @@ func TestSharedSlotsCountTheWorkersTypes(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		addOfTypes(t, o, db, 3, "a", "b", "other")
 		q, worker := db.tasks(t, rowstore.OutboxTasks, 0), slotsOf("", 3, "a", "b")
-		a := store.TakeParams{Type: "a", Concurrency: []store.TaskConcurrency{worker, slotsOf("a", 2, "a")}}
-		b := store.TakeParams{Type: "b", Concurrency: []store.TaskConcurrency{worker}}
-		expectLimited(t, q, store.TakeParams{Type: "other"}, "7 8 9", "")
+		a := onetype.Params{Type: "a", Concurrency: []store.TaskConcurrency{worker, slotsOf("a", 2, "a")}}
+		b := onetype.Params{Type: "b", Concurrency: []store.TaskConcurrency{worker}}
+		expectLimited(t, q, onetype.Params{Type: "other"}, "7 8 9", "")
 		running, _ := expectLimited(t, q, a, "1 2", "")
-		if _, why, _ := q.Take(t.Context(), a); why.Reached != (store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}) {
+		if _, why, _ := onetype.Take(t.Context(), q, a); why != (store.TakeWait{Reason: store.WaitSharedConcurrency, OfType: true}) {
 			t.Error("the claim does not name the type's limit")
 		}
 		expectLimited(t, q, b, "4", "")
-		expectLimited(t, q, b, "", store.LimitConcurrency)
+		expectLimited(t, q, b, "", store.WaitSharedConcurrency)
 
 		b.Successes = []*store.TaskSuccess{{Task: running[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
 		expectLimited(t, q, b, "5", "")
@@ -68,7 +70,7 @@ func TestSharedSlotsHoldAcrossWorkers(t *testing.T) {
 			q := db.tasks(t, rowstore.OutboxTasks, 0)
 			workers.Go(func() {
 				for done.Load() < total && !t.Failed() {
-					x, _, err := takeOne(t.Context(), q, store.TakeParams{Concurrency: []store.TaskConcurrency{slotsOf("", limit)}})
+					x, _, err := takeOne(t.Context(), q, onetype.Params{Concurrency: []store.TaskConcurrency{slotsOf("", limit)}})
 					if x == nil {
 						noError(t, err)
 						continue
@@ -92,12 +94,12 @@ func TestCrashedAndInterruptedTasksKeepTheirSharedSlots(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		addOfTypes(t, o, db, 3, "low", "high")
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
-		p := store.TakeParams{Type: "low", Concurrency: []store.TaskConcurrency{slotsOf("", 1)}}
+		p := onetype.Params{Type: "low", Concurrency: []store.TaskConcurrency{slotsOf("", 1)}}
 		claimed, _ := expectLimited(t, q, p, "1", "")
 		noError(t, q.End(t.Context(), claimed[0], store.Outcome{State: store.Waiting, Interrupted: true, KeepSlot: time.Hour}))
-		expectLimited(t, q, store.TakeParams{Type: "high", Concurrency: p.Concurrency}, "", store.LimitConcurrency)
+		expectLimited(t, q, onetype.Params{Type: "high", Concurrency: p.Concurrency}, "", store.WaitSharedConcurrency)
 
-		p.YieldTo = []store.TakeParams{{Type: "high"}} // a higher type must not prevent the end of the task
+		p.YieldTo = []onetype.Params{{Type: "high"}} // a higher type must not prevent the end of the task
 		expectLimited(t, q, p, "1", "")
 		db.expireClaims(t)
 		claimed, _ = expectLimited(t, q, p, "1", "")
@@ -117,14 +119,14 @@ func TestAdoptedTableCountsOnlyUnexpiredClaims(t *testing.T) {
 	t.Parallel()
 	onProxiedTasks(t, []string{"Postgres", "MySQL"}, func(t *testing.T, p *proxiedTasks) {
 		p.insert(t, "jobs", 5, `'', null`)
-		q, params := p.tasks(t, jobTable(), 0), store.TakeParams{Type: "mail", Concurrency: []store.TaskConcurrency{slotsOf("", 2, "mail", "site")}}
+		q, params := p.tasks(t, jobTable(), 0), onetype.Params{Type: "mail", Concurrency: []store.TaskConcurrency{slotsOf("", 2, "mail", "site")}}
 		claimed, _ := expectLimited(t, q, params, "1 2", "")
-		expectLimited(t, q, params, "", store.LimitConcurrency)
+		expectLimited(t, q, params, "", store.WaitSharedConcurrency)
 		p.exec(t, `update jobs set claimed_at = '2020-01-01', task_type = 'site' where id = 1`) // this worker would recover a mail first
 		expectLimited(t, q, params, "3", "")
 
 		params.Successes = []*store.TaskSuccess{{Task: claimed[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
-		expectLimited(t, q, params, "", store.LimitConcurrency) // the expired claim had no slot to free
+		expectLimited(t, q, params, "", store.WaitSharedConcurrency) // the expired claim had no slot to free
 	})
 }
 
@@ -132,14 +134,14 @@ func TestClaimDoesNotYieldToATypeAtItsOwnLimit(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
-		for i, high := range []store.TakeParams{
+		for i, high := range []onetype.Params{
 			{Type: "slots", Concurrency: []store.TaskConcurrency{slotsOf("slots", 1, "slots")}},
 			{Type: "cost", Cost: store.Rate{Every: time.Hour}},
 			{Type: "groups", GroupEvery: time.Hour},
 		} {
 			add(t, o, db, 3, outrider.Task{Type: high.Type, Group: "a"}, outrider.Task{Type: high.Type, Group: "a"}, outrider.Task{Type: "low"})
-			low := store.TakeParams{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []store.TakeParams{high}}
-			expectLimited(t, q, low, "", "")
+			low := onetype.Params{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []onetype.Params{high}}
+			expectLimited(t, q, low, "", store.WaitPriority)
 			expectLimited(t, q, high, strconv.Itoa(3*i+1), "")
 			expectLimited(t, q, low, strconv.Itoa(3*i+3), "")
 		}
@@ -150,9 +152,9 @@ func TestReportsMoveTheNextStartOfACost(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		addOfTypes(t, o, db, 9, "a")
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "a", Cost: store.Rate{Name: "ai", Every: 10 * time.Minute}}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "a", Cost: store.Rate{Name: "ai", Every: 10 * time.Minute}}
 		expectLimited(t, q, p, "1", "")
-		if _, wait := expectLimited(t, q, p, "", store.LimitCost); wait <= 0 || wait > time.Second {
+		if _, wait := expectLimited(t, q, p, "", store.WaitCost); wait <= 0 || wait > time.Second {
 			t.Errorf("the worker would not notice a refund for %v", wait)
 		}
 		before := db.nextStart(t, "ai")
@@ -172,7 +174,7 @@ func TestReportsMoveTheNextStartOfACost(t *testing.T) {
 			noError(t, q.AdjustCost(t.Context(), "ai", 40*time.Minute))
 		}
 		db.shiftRates(t, 59*time.Minute)
-		expectLimited(t, q, p, "", store.LimitCost)
+		expectLimited(t, q, p, "", store.WaitCost)
 		db.shiftRates(t, time.Minute+time.Second)
 		expectLimited(t, q, p, "3", "")
 	}, "Postgres", "MySQL", "SQLite")
@@ -182,10 +184,10 @@ func TestRefundsAllowABurstButIdlenessDoesNot(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		addOfTypes(t, o, db, 9, "a")
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "a", Cost: store.Rate{Every: time.Minute}}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "a", Cost: store.Rate{Every: time.Minute}}
 		expectLimited(t, q, p, "1", "")
 		testkit.Until(t, "a claim that follows a refund at once", func() bool {
-			expectLimited(t, q, p, "", store.LimitCost)
+			expectLimited(t, q, p, "", store.WaitCost)
 			noError(t, q.AdjustCost(t.Context(), "", -time.Hour))
 			tasks, _ := claimRated(t, q, p, 5)
 			if len(tasks) > 2 {
@@ -204,19 +206,19 @@ func TestLowerTypeDoesNotDelayTheNextStartOfAHigherOne(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		shared := store.Rate{Name: "worker", Every: time.Hour}
-		for _, high := range []store.TakeParams{
+		for _, high := range []onetype.Params{
 			{Type: "rated", Rates: []store.Rate{{Name: "rated", Every: 90 * time.Minute}}},
 			{Type: "grouped", GroupEvery: 90 * time.Minute},
 		} {
 			db.exec(t, `delete from outbox_task_rates`)
 			add(t, o, db, 3, outrider.Task{Type: high.Type, Group: "a"}, outrider.Task{Type: high.Type, Group: "a"}, outrider.Task{Type: "low"})
-			q, low := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "low", Rates: []store.Rate{shared}, YieldTo: []store.TakeParams{high}}
+			q, low := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "low", Rates: []store.Rate{shared}, YieldTo: []onetype.Params{high}}
 			high.Rates = append([]store.Rate{shared}, high.Rates...)
 			if tasks, _ := claimRated(t, q, high, 1); len(tasks) != 1 {
 				t.Fatalf("%s has not started", high.Type)
 			}
 			db.shiftRates(t, time.Hour)
-			expectLimited(t, q, low, "", "")
+			expectLimited(t, q, low, "", store.WaitPriority)
 			low.Rates[0].Every = 20 * time.Minute
 			if tasks, _ := claimRated(t, q, low, 1); len(tasks) != 1 {
 				t.Errorf("the lower type yields a start that ends before %s can start", high.Type)
@@ -230,8 +232,8 @@ func TestRetryEndsTheDebtOfItsWorker(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		addOfTypes(t, o, db, 2, "a", "b", "exempt")
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
-		a := store.TakeParams{Type: "a", Cost: store.Rate{Name: "first", Every: time.Minute}}
-		b := store.TakeParams{Type: "b", Cost: store.Rate{Name: "second", Every: time.Minute}}
+		a := onetype.Params{Type: "a", Cost: store.Rate{Name: "first", Every: time.Minute}}
+		b := onetype.Params{Type: "b", Cost: store.Rate{Name: "second", Every: time.Minute}}
 		expectLimited(t, q, a, "1", "")
 		expectLimited(t, q, b, "3", "")
 		noError(t, q.AdjustCost(t.Context(), "first", time.Hour))
@@ -244,9 +246,9 @@ func TestRetryEndsTheDebtOfItsWorker(t *testing.T) {
 			noError(t, err)
 		}
 		retry("5")
-		expectLimited(t, q, a, "", store.LimitCost)
+		expectLimited(t, q, a, "", store.WaitCost)
 		retry("2")
-		expectLimited(t, q, b, "", store.LimitCost)
+		expectLimited(t, q, b, "", store.WaitCost)
 		expectLimited(t, q, a, "2", "")
 	})
 }
@@ -255,17 +257,17 @@ func TestGroupIsClaimedOnceItsStartIsDue(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
 		db.addGrouped(t, 0, "a a a b b - -")
 		db.exec(t, `insert into outbox_tasks (task_type, group_key, priority) values ('sync', 'a ', -1), ('sync', 'c', -1)`)
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "sync", GroupEvery: time.Hour}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "sync", GroupEvery: time.Hour}
 		claimed, _ := expectLimited(t, q, p, "4 1 6 7", "")
 		expectLimited(t, q, p, "9", "")
-		if _, wait := expectLimited(t, q, p, "", store.LimitGroupEvery); wait < 50*time.Minute || wait > time.Hour {
+		if _, wait := expectLimited(t, q, p, "", store.WaitGroupRate); wait < 50*time.Minute || wait > time.Hour {
 			t.Errorf("the next start is in %v", wait)
 		}
 		noError(t, q.End(t.Context(), claimed[0], store.Outcome{State: store.Pending, Unstarted: true}))
 		expectLimited(t, q, p, "4", "") // a released task returns its start
 
 		p.GroupEvery = time.Minute // a raised rate applies after one of its intervals
-		expectLimited(t, q, p, "", store.LimitGroupEvery)
+		expectLimited(t, q, p, "", store.WaitGroupRate)
 		db.shiftRates(t, time.Minute)
 		expectLimited(t, q, p, "2 5", "")
 	})
@@ -275,13 +277,13 @@ func TestGroupsHoldAndRateAreDistinct(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 		db.addGrouped(t, 0, "a a")
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "sync", GroupEvery: time.Minute}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "sync", GroupEvery: time.Minute}
 		claimed, _ := expectLimited(t, q, p, "1", "")
 		noError(t, q.End(t.Context(), claimed[0], store.Outcome{State: store.Waiting, Deferred: true, Class: "throttled", Due: time.Hour, GroupHold: time.Hour}))
 		if n, err := db.open(t, rowstore.OutboxTasks).(store.Operator).Retry(t.Context(), store.Target{ID: "1"}); n != 1 {
 			t.Fatal(n, err)
 		}
-		expectLimited(t, q, p, "", store.LimitGroupEvery)
+		expectLimited(t, q, p, "", store.WaitGroupRate)
 		db.shiftRates(t, time.Minute)
 		expectLimited(t, q, p, "1", "")
 	})
@@ -291,13 +293,13 @@ func TestRecoveredTaskCountsTowardItsGroupsRate(t *testing.T) {
 	t.Parallel()
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 		db.addGrouped(t, 0, "a a")
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "sync", GroupEvery: time.Hour}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "sync", GroupEvery: time.Hour}
 		expectLimited(t, q, p, "1", "")
 		db.expireClaims(t)
 		db.shiftRates(t, 40*time.Minute)
 		expectLimited(t, q, p, "1", "")
 		db.shiftRates(t, 40*time.Minute)
-		expectLimited(t, q, p, "", store.LimitGroupEvery)
+		expectLimited(t, q, p, "", store.WaitGroupRate)
 	})
 }
 
@@ -309,7 +311,7 @@ func TestClaimsContinueAfterThousandsOfWaitingGroups(t *testing.T) {
 			values = append(values, fmt.Sprintf(`('sync', 'g%04d')`, i%groups))
 		}
 		db.exec(t, `insert into outbox_tasks (task_type, group_key) values `+strings.Join(values, `,`))
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "sync", GroupEvery: time.Hour}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "sync", GroupEvery: time.Hour}
 		started := map[string]int{}
 		for len(started) < groups {
 			tasks, _ := claimRated(t, q, p, 400)

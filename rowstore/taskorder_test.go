@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -17,7 +18,7 @@ type taskBacklog struct {
 	*database
 	t      *testing.T
 	q      *rowstore.Tasks
-	params store.TakeParams
+	params onetype.Params
 	size   int
 	group  string
 	clock  time.Duration // how long ago the last task became due
@@ -36,7 +37,7 @@ func onBacklogs(t *testing.T, f func(b *taskBacklog)) {
 		for _, v := range variants {
 			db.exec(t, `delete from outbox_tasks`)
 			t.Run(fmt.Sprintf("%+v", v), func(t *testing.T) {
-				f(&taskBacklog{db, t, db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: v.taskType}, v.size, v.group, time.Hour})
+				f(&taskBacklog{db, t, db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: v.taskType}, v.size, v.group, time.Hour})
 			})
 		}
 	})
@@ -74,7 +75,7 @@ func (b *taskBacklog) add(kinds string) string {
 func (b *taskBacklog) claim() []*store.Task {
 	b.t.Helper()
 	b.params.Size = b.size
-	tasks, _, err := b.q.Take(b.t.Context(), b.params)
+	tasks, _, err := onetype.Take(b.t.Context(), b.q, b.params)
 	if err != nil || len(tasks) == 0 {
 		b.t.Fatalf("claimed nothing: %v", err)
 	}

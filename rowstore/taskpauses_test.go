@@ -11,6 +11,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -74,7 +75,7 @@ func TestTakeLeavesOutTypes(t *testing.T) {
 		add(t, o, db, 3, outrider.Task{Type: "a"}, outrider.Task{Type: "b'"}, outrider.Task{Type: "c"})
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, want := range []string{"c", ""} {
-			got, _, err := takeOne(t.Context(), q, store.TakeParams{Except: []string{"a", "b'"}})
+			got, _, err := takeOne(t.Context(), q, onetype.Params{Except: []string{"a", "b'"}})
 			if err != nil || (got == nil) != (want == "") || got != nil && got.Type != want {
 				t.Fatalf("got %+v, %v; want type %q", got, err, want)
 			}

@@ -8,15 +8,16 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // claimRated returns the tasks of one claim, or the wait.
-func claimRated(t *testing.T, q store.Tasks, p store.TakeParams, size int) ([]*store.Task, time.Duration) {
+func claimRated(t *testing.T, q store.Tasks, p onetype.Params, size int) ([]*store.Task, time.Duration) {
 	t.Helper()
 	p.Size = size
-	tasks, wait, err := q.Take(t.Context(), p)
+	tasks, wait, err := onetype.Take(t.Context(), q, p)
 	noError(t, err)
 	return tasks, wait.For
 }
@@ -42,7 +43,7 @@ func TestClaimReservesConsecutiveStarts(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, o *outrider.Outbox) {
 		const every = 100 * time.Millisecond
 		addOfTypes(t, o, db, 20, "site")
-		tasks, _ := claimRated(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), store.TakeParams{Type: "site", Rates: []store.Rate{{Every: every}}}, 20)
+		tasks, _ := claimRated(t, db.tasks(t, rowstore.OutboxTasks, time.Hour), onetype.Params{Type: "site", Rates: []store.Rate{{Every: every}}}, 20)
 		if len(tasks) != 11 {
 			t.Errorf("claimed %d tasks, want those of one second", len(tasks))
 		}
@@ -61,7 +62,7 @@ func TestReleasedStartsReturnUnlessALaterOneIsReserved(t *testing.T) {
 		const every = 100 * time.Millisecond
 		addOfTypes(t, o, db, 8, "site")
 		q, other := db.tasks(t, rowstore.OutboxTasks, time.Hour), db.tasks(t, rowstore.OutboxTasks, time.Hour)
-		p := store.TakeParams{Type: "site", Rates: []store.Rate{{Name: "worker", Every: every}, {Name: "site", Every: every}}}
+		p := onetype.Params{Type: "site", Rates: []store.Rate{{Name: "worker", Every: every}, {Name: "site", Every: every}}}
 		release := func(x *store.Task, returned time.Duration) {
 			t.Helper()
 			worker, site := db.nextStart(t, "worker"), db.nextStart(t, "site")
@@ -97,7 +98,7 @@ func TestRaisedRateAppliesAtOnce(t *testing.T) {
 				q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 				for _, every := range []time.Duration{time.Hour, 100 * time.Millisecond} {
 					testkit.Until(t, "a task is claimed", func() bool {
-						tasks, wait := claimRated(t, q, store.TakeParams{Type: "site", Rates: rates(store.Rate{Name: "changed", Every: every})}, 2)
+						tasks, wait := claimRated(t, q, onetype.Params{Type: "site", Rates: rates(store.Rate{Name: "changed", Every: every})}, 2)
 						if wait > time.Second {
 							t.Fatalf("the wait is %v", wait)
 						}
@@ -115,8 +116,8 @@ func TestOtherTypesUseTheStartsBetweenThoseOfASlowType(t *testing.T) {
 		const every = 100 * time.Millisecond
 		addOfTypes(t, o, db, 10, "slow", "fast")
 		q, worker := db.tasks(t, rowstore.OutboxTasks, time.Hour), store.Rate{Name: "worker", Every: every}
-		fast := store.TakeParams{Type: "fast", Rates: []store.Rate{worker}}
-		slow, _ := claimRated(t, q, store.TakeParams{Type: "slow", Rates: []store.Rate{worker, {Name: "slow", Every: 5 * every}}}, 10)
+		fast := onetype.Params{Type: "fast", Rates: []store.Rate{worker}}
+		slow, _ := claimRated(t, q, onetype.Params{Type: "slow", Rates: []store.Rate{worker, {Name: "slow", Every: 5 * every}}}, 10)
 		reserved := db.nextStart(t, "worker")
 		between, _ := claimRated(t, q, fast, 10)
 		if len(slow) != 3 || len(between) < 4 || !between[len(between)-1].Start.Before(slow[2].Start) || db.nextStart(t, "worker") != reserved {
@@ -131,7 +132,7 @@ func TestClaimEndsBeforeATaskThatIsNotAdmitted(t *testing.T) {
 		addOfTypes(t, o, db, 5, "site")
 		db.exec(t, `update outbox_tasks set attempts = 2 where id = 3`)
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
-		p := store.TakeParams{Type: "site", Admit: func(_ int, x *store.Task) bool { return x.Attempts != 3 }}
+		p := onetype.Params{Type: "site", Admit: func(_ int, x *store.Task) bool { return x.Attempts != 3 }}
 		for _, want := range []int{2, 0} {
 			if tasks, _ := claimRated(t, q, p, 5); len(tasks) != want {
 				t.Errorf("claimed %d tasks, want %d", len(tasks), want)

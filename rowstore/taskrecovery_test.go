@@ -6,6 +6,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -98,25 +99,25 @@ func TestClaimYieldsOnlyToATypeThatWaitsForTheSharedRate(t *testing.T) {
 	onTasks(t, func(t *testing.T, db *database, _ *outrider.Outbox) {
 		q := db.tasks(t, rowstore.OutboxTasks, 0)
 		db.exec(t, `insert into outbox_tasks (task_type) values ('low'), ('low'), ('low'), ('low')`)
-		low := func(want bool, higher store.TakeParams) {
+		low := func(want bool, higher onetype.Params) {
 			t.Helper()
 			higher.Type = "sync"
-			x, wait, err := takeOne(t.Context(), q, store.TakeParams{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []store.TakeParams{higher}})
+			x, wait, err := takeOne(t.Context(), q, onetype.Params{Type: "low", Rates: []store.Rate{{Every: time.Microsecond}}, YieldTo: []onetype.Params{higher}})
 			if err != nil || (x != nil) != want || !want && wait == 0 {
 				t.Fatalf("claimed %v, and waits %v: %v", x, wait, err)
 			}
 		}
-		low(true, store.TakeParams{}) // no higher task exists
+		low(true, onetype.Params{}) // no higher task exists
 		db.addGrouped(t, 0, "a a a")
 		own := []store.Rate{{Name: "sync", Every: time.Hour}}
-		low(false, store.TakeParams{Rates: own, GroupLimit: 1})
-		first, _, err := takeOne(t.Context(), q, store.TakeParams{Type: "sync", Rates: own})
+		low(false, onetype.Params{Rates: own, GroupLimit: 1})
+		first, _, err := takeOne(t.Context(), q, onetype.Params{Type: "sync", Rates: own})
 		noError(t, err)
-		low(true, store.TakeParams{Rates: own})
-		low(true, store.TakeParams{GroupLimit: 1})
-		low(false, store.TakeParams{GroupLimit: 2})
+		low(true, onetype.Params{Rates: own})
+		low(true, onetype.Params{GroupLimit: 1})
+		low(false, onetype.Params{GroupLimit: 2})
 		noError(t, q.End(t.Context(), first, store.Outcome{State: store.Waiting, Hold: time.Hour}))
-		low(true, store.TakeParams{})
+		low(true, onetype.Params{})
 	})
 }
 
@@ -127,11 +128,11 @@ func TestClaimRecordsSuccesses(t *testing.T) {
 		// exchange offers all tasks, and returns those that remain claimed.
 		exchange := func(tasks []*store.Task, want string) (claimed []*store.Task) {
 			t.Helper()
-			batch := store.TakeParams{Size: len(tasks)}
+			batch := onetype.Params{Size: len(tasks)}
 			for _, x := range tasks {
 				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 			}
-			next, _, err := q.Take(t.Context(), batch)
+			next, _, err := onetype.Take(t.Context(), q, batch)
 			noError(t, err)
 			for _, s := range batch.Successes {
 				if !s.Recorded {

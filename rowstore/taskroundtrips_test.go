@@ -12,6 +12,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/rowstore"
@@ -73,26 +74,26 @@ func (p *proxiedTasks) insert(t *testing.T, table string, n int, values string) 
 func TestRoundTripsPerClaim(t *testing.T) {
 	t.Parallel()
 	const plain, past, size = `'', null`, `'', '20200101'`, 5 // a past time, both as a date and as microseconds
-	typed := store.TakeParams{Type: "mail"}
-	limited := store.TakeParams{Type: "mail", Concurrency: []store.TaskConcurrency{{Limit: size}}, Cost: store.Rate{Every: time.Microsecond}}
+	typed := onetype.Params{Type: "mail"}
+	limited := onetype.Params{Type: "mail", Concurrency: []store.TaskConcurrency{{Limit: size}}, Cost: store.Rate{Every: time.Microsecond}}
 	cases := []struct {
 		name   string
 		table  rowstore.Table
 		values string
-		params store.TakeParams
+		params onetype.Params
 		want   int
 	}{
 		{"one type", rowstore.OutboxTasks, plain, typed, 2},
-		{"any type", rowstore.OutboxTasks, plain, store.TakeParams{}, 2},
+		{"any type", rowstore.OutboxTasks, plain, onetype.Params{}, 2},
 		{"delayed", rowstore.OutboxTasks, past, typed, 3},
-		{"delayed, any type", rowstore.OutboxTasks, past, store.TakeParams{}, 3},
-		{"shared rate", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Name: "mail", Every: time.Microsecond}}}, 2},
-		{"two rates", rowstore.OutboxTasks, plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}, {Name: "mail", Every: time.Microsecond}}}, 2},
-		{"adopted, rate", jobTable(), plain, store.TakeParams{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}}}, 3},
-		{"one group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size}, 3},
+		{"delayed, any type", rowstore.OutboxTasks, past, onetype.Params{}, 3},
+		{"shared rate", rowstore.OutboxTasks, plain, onetype.Params{Type: "mail", Rates: []store.Rate{{Name: "mail", Every: time.Microsecond}}}, 2},
+		{"two rates", rowstore.OutboxTasks, plain, onetype.Params{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}, {Name: "mail", Every: time.Microsecond}}}, 2},
+		{"adopted, rate", jobTable(), plain, onetype.Params{Type: "mail", Rates: []store.Rate{{Every: time.Microsecond}}}, 3},
+		{"one group", rowstore.OutboxTasks, `'a', null`, onetype.Params{Type: "mail", GroupLimit: size}, 3},
 		{"shared slots and cost", rowstore.OutboxTasks, plain, limited, 2},
 		{"adopted, shared slots and cost", jobTable(), plain, limited, 3},
-		{"rate of a group", rowstore.OutboxTasks, `'a', null`, store.TakeParams{Type: "mail", GroupLimit: size, GroupEvery: time.Microsecond}, 4},
+		{"rate of a group", rowstore.OutboxTasks, `'a', null`, onetype.Params{Type: "mail", GroupLimit: size, GroupEvery: time.Microsecond}, 4},
 		{"adopted", jobTable(), plain, typed, 3},
 		{"adopted, delayed", jobTable(), past, typed, 4},
 		{"adopted, without claimed_by", jobTable(func(m *rowstore.Table) { m.ClaimedBy = "" }), plain, typed, 3},
@@ -111,7 +112,7 @@ func TestRoundTripsPerClaim(t *testing.T) {
 				p.insert(t, c.table.Name, n, c.values)
 				c.params.Size, c.params.Successes = n, successes
 				before := p.proxy.RoundTrips()
-				claimed, _, err := q.Take(t.Context(), c.params)
+				claimed, _, err := onetype.Take(t.Context(), q, c.params)
 				counts = append(counts, p.proxy.RoundTrips()-before)
 				if err != nil || len(claimed) != n || slices.ContainsFunc(successes, func(s *store.TaskSuccess) bool { return !s.Recorded }) {
 					t.Fatalf("%s: claimed %d tasks: %v", c.name, len(claimed), err)
@@ -140,7 +141,7 @@ func TestRoundTripsPerClaimOfGroups(t *testing.T) {
 	onProxiedTasks(t, testkit.Form(servers, append(servers, "PgBouncer", "MariaDB")), func(t *testing.T, p *proxiedTasks) {
 		for _, l := range loads {
 			p.exec(t, `delete from outbox_tasks`)
-			q, params := p.distant.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "mail", GroupLimit: l.limit}
+			q, params := p.distant.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "mail", GroupLimit: l.limit}
 			var values []string
 			for i := range l.groups * l.tasks {
 				values = append(values, fmt.Sprintf(`('mail', 'g%d', 0, 'PENDING')`, i%l.groups))
@@ -154,7 +155,7 @@ func TestRoundTripsPerClaimOfGroups(t *testing.T) {
 			for range 8 {
 				params.Size, params.Successes = l.batch, successes
 				before := p.proxy.RoundTrips()
-				claimed, _, err := q.Take(t.Context(), params)
+				claimed, _, err := onetype.Take(t.Context(), q, params)
 				counts = append(counts, p.proxy.RoundTrips()-before)
 				if err != nil || len(claimed) != l.batch {
 					t.Fatalf("%+v: claimed %d tasks: %v", l, len(claimed), err)
@@ -266,7 +267,7 @@ func TestClaimWithAnAmbiguousCommit(t *testing.T) {
 		q := p.distant.tasks(t, rowstore.OutboxTasks, 0)
 		success := &store.TaskSuccess{Task: take(t, q), Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: "the result"}}
 		p.proxy.LoseAnswer(func(request []byte) bool { return strings.Contains(string(request), "the result") })
-		if _, _, err := q.Take(t.Context(), store.TakeParams{Successes: []*store.TaskSuccess{success}}); err == nil || success.Recorded {
+		if _, _, err := onetype.Take(t.Context(), q, onetype.Params{Successes: []*store.TaskSuccess{success}}); err == nil || success.Recorded {
 			t.Fatalf("recorded is %v without a response: %v", success.Recorded, err)
 		}
 		if err := q.End(t.Context(), success.Task, success.Outcome); err != nil {

@@ -60,13 +60,13 @@ func (q *Tasks) Features() store.TaskFeatures {
 }
 
 // Take implements store.Tasks.
-func (q *Tasks) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+func (q *Tasks) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	return q.queue.Take(ctx, p)
 }
 
 // Forecast implements store.Tasks.
-func (q *Tasks) Forecast(ctx context.Context, claims []store.TakeParams, within time.Duration) map[string]bool {
-	return q.queue.Forecast(ctx, claims, within)
+func (q *Tasks) Forecast(ctx context.Context, types []store.TypeParams, within time.Duration) map[string]bool {
+	return q.queue.Forecast(ctx, types, within)
 }
 
 // Watch implements store.Watcher. It polls for new tasks, at an interval between BusyPoll and twice IdlePoll

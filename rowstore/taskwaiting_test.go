@@ -9,6 +9,7 @@ import (
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 )
@@ -21,7 +22,7 @@ type waitingGroups struct {
 	counter *faults.Counter // nil on SQLite
 }
 
-var hourlyGroups = store.TakeParams{Type: "sync", GroupEvery: time.Hour}
+var hourlyGroups = onetype.Params{Type: "sync", GroupEvery: time.Hour}
 
 // newWaitingGroups adds two tasks to each of the groups g1, g2 and so on.
 func newWaitingGroups(t *testing.T, db *database, groups int) *waitingGroups {
@@ -51,7 +52,7 @@ func newWaitingGroups(t *testing.T, db *database, groups int) *waitingGroups {
 func (w *waitingGroups) settle() {
 	w.t.Helper()
 	testkit.Until(w.t, "a long wait", func() bool {
-		_, wait := expectLimited(w.t, w.queue, hourlyGroups, "", store.LimitGroupEvery)
+		_, wait := expectLimited(w.t, w.queue, hourlyGroups, "", store.WaitGroupRate)
 		return wait > time.Minute
 	})
 }
@@ -171,7 +172,7 @@ func TestClaimsReadNoBacklogUnderTheStatisticsOfAnEmptyQueue(t *testing.T) {
 	x.exec(t, `vacuum analyze`)
 	x.exec(t, fmt.Sprintf(`insert into outbox_tasks (task_type, group_key) select 'sync', 'g' || i %% 2 from generate_series(1, %d) i`, backlog))
 	read := x.readsOf(t, func(p idleProcess) {
-		params := store.TakeParams{Type: "sync", GroupLimit: 5, GroupEvery: time.Hour}
+		params := onetype.Params{Type: "sync", GroupLimit: 5, GroupEvery: time.Hour}
 		for range 6 {
 			claimRated(t, p.tasks, params, 5)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
@@ -29,7 +30,7 @@ func TestExtraAttemptIsCountedWhenItStarts(t *testing.T) {
 			claim := func(attempt int, uncounted bool) *store.Task {
 				t.Helper()
 				p.exec(t, `update `+table.Name+` set claimed_at = '20200101' where status = 'RUNNING'`)
-				x, _, err := takeOne(t.Context(), q, store.TakeParams{MaxAttempts: 1})
+				x, _, err := takeOne(t.Context(), q, onetype.Params{MaxAttempts: 1})
 				if err != nil || x == nil || x.Attempts != attempt || x.Uncounted != uncounted {
 					t.Fatalf("%s: claimed %+v, want attempt %d: %v", name, x, attempt, err)
 				}
@@ -65,7 +66,7 @@ func TestGroupRateCountsFromThePacedStart(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
 		db.addGrouped(t, 0, "a a b b")
 		q, began := db.tasks(t, rowstore.OutboxTasks, 0), time.Now()
-		p := store.TakeParams{Type: "sync", GroupEvery: time.Hour, Pace: store.Pace{After: 800 * time.Millisecond, Every: 100 * time.Millisecond}}
+		p := onetype.Params{Type: "sync", GroupEvery: time.Hour, Pace: store.Pace{After: 800 * time.Millisecond, Every: 100 * time.Millisecond}}
 		tasks, _ := claimRated(t, q, p, 4)
 		if len(tasks) != 2 {
 			t.Fatalf("claimed %d tasks of two groups", len(tasks))
@@ -73,7 +74,7 @@ func TestGroupRateCountsFromThePacedStart(t *testing.T) {
 		if tasks[0].Start.Sub(began) < 799*time.Millisecond || tasks[1].Start.Sub(tasks[0].Start) != p.Pace.Every {
 			t.Errorf("the tasks start after %v and %v", tasks[0].Start.Sub(began), tasks[1].Start.Sub(began))
 		}
-		_, wait := expectLimited(t, q, p, "", store.LimitGroupEvery)
+		_, wait := expectLimited(t, q, p, "", store.WaitGroupRate)
 		if gap := time.Now().Add(wait).Sub(began.Add(p.Pace.After)); gap < time.Hour-50*time.Millisecond {
 			t.Errorf("the group's next start is %v after its last", gap)
 		}
@@ -83,7 +84,7 @@ func TestGroupRateCountsFromThePacedStart(t *testing.T) {
 func TestClaimReservesNoStartBeyondItsHorizon(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
 		db.addGrouped(t, 0, "- - - -")
-		p := store.TakeParams{Type: "sync", Rates: []store.Rate{{Every: 300 * time.Millisecond}}, Ahead: 100 * time.Millisecond}
+		p := onetype.Params{Type: "sync", Rates: []store.Rate{{Every: 300 * time.Millisecond}}, Ahead: 100 * time.Millisecond}
 		expectLimited(t, db.tasks(t, rowstore.OutboxTasks, 0), p, "1", "")
 	})
 }
@@ -137,7 +138,7 @@ func TestReportFreesOnlyTheSlotOfItsClaim(t *testing.T) {
 	onProxiedTasks(t, []string{"Postgres", "MySQL"}, func(t *testing.T, p *proxiedTasks) {
 		for _, table := range []rowstore.Table{rowstore.OutboxTasks, jobTable(func(m *rowstore.Table) { m.ClaimedBy = "" })} {
 			p.insert(t, table.Name, 3, `'', null`)
-			q, params := p.tasks(t, table, 0), store.TakeParams{Type: "mail", Concurrency: []store.TaskConcurrency{slotsOf("", 1)}}
+			q, params := p.tasks(t, table, 0), onetype.Params{Type: "mail", Concurrency: []store.TaskConcurrency{slotsOf("", 1)}}
 			first, _ := expectLimited(t, q, params, "1", "")
 			noError(t, q.ReportTroubles(t.Context(), map[*store.Task]store.TaskTrouble{first[0]: {Kind: store.TroubleUnrecorded, SlotFreed: true}}, time.Hour))
 			second, _ := expectLimited(t, q, params, "2", "")
@@ -147,7 +148,7 @@ func TestReportFreesOnlyTheSlotOfItsClaim(t *testing.T) {
 				p.exec(t, `update jobs set status = 'FAILED' where id = 3`) // it would go first
 			}
 			expectLimited(t, q, params, "1", "")
-			expectLimited(t, p.tasks(t, table, 0), params, "", store.LimitConcurrency)
+			expectLimited(t, p.tasks(t, table, 0), params, "", store.WaitSharedConcurrency)
 		}
 	})
 }
@@ -156,12 +157,12 @@ func TestReportFreesOnlyTheSlotOfItsClaim(t *testing.T) {
 func TestRecoveryKeepsTheSharedLimit(t *testing.T) {
 	onAllTasks(t, func(t *testing.T, db *database) {
 		db.addGrouped(t, 0, "- - - - - -")
-		q, p := db.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Type: "sync", Concurrency: []store.TaskConcurrency{slotsOf("", 2)}}
+		q, p := db.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Type: "sync", Concurrency: []store.TaskConcurrency{slotsOf("", 2)}}
 		takeBatch(t, q, 5)
 		db.exec(t, `update outbox_tasks set claimed_at = `+db.taskTime(-time.Hour)+` where status = 'RUNNING'`)
 		first, _ := expectLimited(t, q, p, "1", "")
 		expectLimited(t, q, p, "2", "")
-		expectLimited(t, q, p, "", store.LimitConcurrency)
+		expectLimited(t, q, p, "", store.WaitSharedConcurrency)
 		p.Successes = []*store.TaskSuccess{{Task: first[0], Outcome: store.Outcome{State: store.Published, Attempts: 2}}}
 		expectLimited(t, q, p, "3", "")
 	})
@@ -172,12 +173,12 @@ func TestLargeClaimIsRecordedWhole(t *testing.T) {
 	const size = 101
 	onProxiedTasks(t, testkit.Variants(t, serverKinds...), func(t *testing.T, p *proxiedTasks) {
 		p.insert(t, "outbox_tasks", 3*size, `'', null`)
-		q, params := p.tasks(t, rowstore.OutboxTasks, 0), store.TakeParams{Size: size, AnyOrder: true}
+		q, params := p.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Size: size, AnyOrder: true}
 		for _, x := range takeBatch(t, q, size) {
 			params.Successes = append(params.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 		}
 		tx := p.lockTasks(t, 1)
-		tasks, _, err := q.Take(t.Context(), params)
+		tasks, _, err := onetype.Take(t.Context(), q, params)
 		noError(t, tx.Rollback())
 		if err != nil || len(tasks) != size-1 || params.Successes[0].Recorded {
 			t.Fatalf("claimed %d tasks beside one locked success: %v", len(tasks), err)

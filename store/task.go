@@ -26,14 +26,14 @@ type Tasks interface {
 	// Features describes what the table can store.
 	Features() TaskFeatures
 
-	// Take records p.Successes and claims up to p.Size tasks, in the order of their starts. If it returns no
-	// task, the wait says whether a limit is the cause, and when to ask again. The caller must end each task.
-	Take(ctx context.Context, p TakeParams) ([]*Task, TakeWait, error)
+	// Take records p.Successes and claims up to p.Size tasks. It returns a result for each of p.Types, which can
+	// be missing after an error. The caller must end each task, including any that come with an error.
+	Take(ctx context.Context, p TakeParams) ([]TakeResult, error)
 
 	// Forecast reports with one query whether each of some types has a task to claim or to recover, regardless
 	// of limits and holds. It also counts the tasks that become due within a time of at most a minute.
 	// A type that is missing from the result is unknown, and its claim shows whether there is an error.
-	Forecast(ctx context.Context, claims []TakeParams, within time.Duration) map[string]bool
+	Forecast(ctx context.Context, types []TypeParams, within time.Duration) map[string]bool
 
 	// CountAttempt stores the attempt of a task that is Uncounted. Call it just before the handler.
 	// ErrRowRejected means that the table allows no further attempt, for example by a constraint.

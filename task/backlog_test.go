@@ -48,8 +48,8 @@ type handlerStart struct {
 
 func (*backlogQueue) Features() store.TaskFeatures { return store.TaskFeatures{Native: true} }
 
-func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) (tasks []*store.Task, wait store.TakeWait, _ error) {
-	from := time.Now().Add(p.Pace.After)
+func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	began := time.Now()
 	time.Sleep(claimLatency)
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -58,38 +58,68 @@ func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) (tasks []*sto
 		s.Recorded = true
 		delete(q.claimed, s.Task.ID)
 	}
-	now, size := time.Now(), p.Size
-	if p.Singly(p.Type) {
-		size = 1
+	results, total := nothing(p), 0
+	for before := -1; total > before; {
+		before = total
+		for i, one := range p.Types {
+			r := &results[i]
+			switch {
+			case r.Wait != store.TakeWait{}:
+			case total >= min(p.Size, one.Room), len(r.Tasks) >= one.Size, len(r.Tasks) > 0 && p.Singly(one.Type):
+				r.Wait.Reason = store.WaitConcurrency
+			default:
+				total += q.takeNext(one, began, p.Ahead, total, r)
+			}
+		}
 	}
+	for i, r := range results {
+		if n := len(r.Tasks); n > 0 && r.Tasks[n-1].Start.After(time.Now()) {
+			results[i].Wait = rateOf(p.Types[i])
+		}
+	}
+	return results, nil
+}
+
+// rateOf returns the slowest rate of a type.
+func rateOf(p store.TypeParams) store.TakeWait {
+	if len(p.Rates) == 0 || p.Pace.Every > p.Rates[0].Every {
+		return store.TakeWait{Reason: store.WaitInstanceRate}
+	}
+	return store.TakeWait{Reason: store.WaitRate, OfType: p.Type != "" && p.Rates[0].Name == p.Type}
+}
+
+// takeNext adds a task to a result and returns 1, or else sets its wait.
+func (q *backlogQueue) takeNext(p store.TypeParams, began time.Time, ahead time.Duration, index int, r *store.TakeResult) int {
 	for _, limit := range p.Concurrency {
-		if size = min(size, limit.Limit-len(q.claimed)); size <= 0 {
-			wait.Reached.Limit = store.LimitConcurrency
+		if len(q.claimed) >= limit.Limit {
+			r.Wait.Reason = store.WaitSharedConcurrency
+			return 0
 		}
 	}
-	for i := range size {
-		start := later(now, from)
-		if len(p.Rates) > 0 {
-			start = later(start, q.nextAt[p.Rates[0].Name])
-		}
-		if early := start.Sub(now) - p.Ahead; early > 0 {
-			wait.For = early
-			break
-		}
-		t := q.next(p.Type)
-		if p.Admit != nil && !p.Admit(i, t) {
-			q.returned = append(q.returned, t)
-			break
-		}
-		if len(p.Rates) > 0 {
-			q.nextAt[p.Rates[0].Name] = start.Add(p.Rates[0].Every)
-		}
-		t.Start, t.Until = start, now.Add(time.Hour)
-		q.claimed[t.ID] = now
-		q.most = max(q.most, len(q.claimed))
-		tasks = append(tasks, t)
+	now := time.Now()
+	start := later(now, began.Add(p.Pace.After))
+	if len(p.Rates) > 0 {
+		start = later(start, q.nextAt[p.Rates[0].Name])
 	}
-	return tasks, wait, nil
+	if early := start.Sub(now) - ahead; early > 0 {
+		r.Wait = rateOf(p)
+		r.Wait.For = early
+		return 0
+	}
+	t := q.next(p.Type)
+	if p.Admit != nil && !p.Admit(index, t) {
+		q.returned = append(q.returned, t)
+		r.Wait.Reason = store.WaitConcurrency
+		return 0
+	}
+	if len(p.Rates) > 0 {
+		q.nextAt[p.Rates[0].Name] = start.Add(p.Rates[0].Every)
+	}
+	t.Start, t.Until = start, now.Add(time.Hour)
+	q.claimed[t.ID] = now
+	q.most = max(q.most, len(q.claimed))
+	r.Tasks = append(r.Tasks, t)
+	return 1
 }
 
 func (q *backlogQueue) StopRequests(_ context.Context, tasks []*store.Task) ([]*store.Task, error) {

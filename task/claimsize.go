@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -11,17 +13,23 @@ const (
 	minClaimWindow, usualClaimWindow, maxClaimWindow = 50 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond
 	// A task can be claimed up to maxHorizon before its start, or up to minHorizon if that would waste a shared slot.
 	minHorizon, maxHorizon = 100 * time.Millisecond, time.Second
-	// A type without tasks lets the types with successes go first for as long as idleClaims claims take, but at most for maxIdle.
-	idleClaims, maxIdle = 20, 250 * time.Millisecond
+	// For maxIdle after a claim has found no task of a type, that type keeps no slots from the others.
+	maxIdle = 250 * time.Millisecond
 )
 
-// situation is all that the size of a claim depends on. Its methods read no clock, take no lock and change nothing.
+// situation is all that the size of a claim depends on. Its methods read no clock and take no lock, and only summarize changes it.
 type situation struct {
 	cfg       *Config
 	now       time.Time
 	claimTook time.Duration // the duration of the last claim
 	total     census
 	kinds     []kindState // in the order of their turns
+
+	// pacesExactly reports that a task which waits for Config.Rate would also occupy a limit of other workers, or would start later
+	// than its shared rate expects. All types then use a short window, because one with a longer window would take every start.
+	pacesExactly bool
+	// slotsForPrefetch are the slots that remain beside the claims of the kinds that do not prefetch.
+	slotsForPrefetch int
 }
 
 // kindState is a kind at the time of a situation.
@@ -32,67 +40,132 @@ type kindState struct {
 	held       bool      // its handler has an outage, or is throttled
 	probing    bool      // its tasks are claimed singly, to test whether that has ended
 	prefetches bool      // its tasks are claimed before they have slots; see situation.prefetches
+
+	// leaves is how many slots it must leave to the kinds of its own or a higher priority. A task that is claimed ahead
+	// leaves each its share. Other tasks leave it only to the types with a rate.
+	leaves keptSlots
+}
+
+// keptSlots are the unused parts of the shares of some kinds; see situation.shareOf.
+type keptSlots struct{ all, withRate int }
+
+// summarize computes the sums over all kinds, so that the plan for each takes constant time.
+func (s *situation) summarize() {
+	s.slotsForPrefetch = s.cfg.Concurrency
+	for i := range s.kinds {
+		k := &s.kinds[i]
+		if !k.prefetches {
+			s.slotsForPrefetch -= k.count.claims()
+		}
+		if s.cfg.Rate > 0 && (s.cfg.SharedRate > 0 || k.SharedRate > s.cfg.Rate || k.countsClaims()) {
+			s.pacesExactly = true
+		}
+	}
+	var sum keptSlots
+	upTo := map[int]keptSlots{} // the sum for a priority and all higher ones
+	own := make([]keptSlots, len(s.kinds))
+	for i := range s.kinds {
+		k := &s.kinds[i]
+		own[i].all = max(0, s.shareOf(k)-k.count.claims())
+		if k.SharedRate > 0 && k.idleAt.IsZero() {
+			own[i].withRate = own[i].all
+		}
+		sum.all += own[i].all
+		sum.withRate += own[i].withRate
+		upTo[k.Priority] = sum
+	}
+	for i := range s.kinds {
+		kept := upTo[s.kinds[i].Priority]
+		s.kinds[i].leaves = keptSlots{kept.all - own[i].all, kept.withRate - own[i].withRate}
+	}
+}
+
+// bound is the most tasks that a limit allows, and the reason why a further task would then wait.
+type bound struct {
+	tasks int
+	wait  Wait
+}
+
+func (b *bound) lower(tasks int, wait Wait) {
+	if tasks < b.tasks {
+		*b = bound{tasks, wait}
+	}
 }
 
 // claimPlan is the decision about one kind.
 type claimPlan struct {
-	size  int // the most tasks to claim; if it is 0, the kind is not asked
-	ahead int // how many claims beyond its slots the worker can then hold
+	size  bound // of the tasks of this kind; if it allows none, the kind is not asked
+	room  bound // of the tasks of all kinds, up to the last of this one
+	ahead int   // how many claims beyond its slots the worker can then hold
 
 	retryAt time.Time // when the size can change without an event, or zero
-	rate    *backlog  // the rate for which the kind waits, or nil
 	full    bool      // the kind may have tasks, but the worker has no room for them
 	kept    bool      // the size is smaller because other kinds keep slots
 }
 
-// claimSize decides how many tasks to claim of the kind at index i. full lists the earlier kinds whose plans were full.
+// claimSize decides how many tasks to claim of a kind. full lists the earlier kinds whose plans were full.
 //
 // A claim costs a transaction, so it should be large. But a claimed task is hidden from other workers, and a crash uses
-// its attempt, so a claim takes only what can start soon. The size is the least of these:
+// its attempt, so a claim takes only what can start soon. The type's own limits bound the number of its tasks:
 //
-//   - What remains of the type's Concurrency. Nothing remains while the type is held, or the store has told it to wait.
-//   - Under each rate, the starts of one claim window, once the waiting tasks are about to run out.
-//   - The worker's free slots, without those that other types keep; see shareOf.
-//   - An equal part of the slots, if types of the same priority follow in this round.
+//   - What remains of its Concurrency. Nothing remains while the type is held, or the store has told it to wait.
+//   - Under its rate, the starts of one claim window, once the waiting tasks are about to run out.
 //
-// For example, a worker with 10 slots runs 4 tasks, and has two types of the same priority. The first type gets 5 tasks, although
-// 6 slots are free. If it has a rate of 10/s, it gets 2, and its next claim comes when these have nearly started.
-func (s *situation) claimSize(i int, full []*kindState) claimPlan {
-	k := &s.kinds[i]
-	plan := claimPlan{ahead: s.ahead(k)}
-	room := k.Concurrency + plan.ahead - k.count.claims()
-	if room <= 0 || k.held {
-		return plan
+// The worker's limits bound the tasks of all types in the claim together:
+//
+//   - The free slots, without those that other types keep; see shareOf.
+//   - Under each of the worker's rates, the starts of one claim window.
+//
+// For example, a worker with 10 slots runs 4 tasks, and has two types of the same priority. If both have a backlog, each gets
+// 3 tasks. If the first has a rate of 10/s, it gets 2 and the second 4, and it gets more when these 2 have nearly started.
+func (s *situation) claimSize(k *kindState, full []*kindState) claimPlan {
+	if k.held {
+		return claimPlan{size: bound{wait: Wait{Reason: store.WaitHeld, OfType: true}}}
 	}
-	for rate, b := range k.backlogs {
+	plan := claimPlan{ahead: s.ahead(k), room: bound{tasks: math.MaxInt}}
+	plan.size = bound{k.Concurrency + plan.ahead - k.count.claims(), s.slotsWait(k, k.Concurrency < s.cfg.Concurrency)}
+	if plan.size.tasks <= 0 {
+		return claimPlan{size: bound{wait: plan.size.wait}}
+	}
+	for _, b := range k.backlogs {
 		window, lead := s.pacing(k, b)
 		if b.needed >= lead {
-			return claimPlan{rate: &k.backlogs[rate], retryAt: s.now.Add(max(b.first, b.needed-lead, time.Millisecond))}
+			return claimPlan{size: bound{wait: b.pacer.wait()}, retryAt: s.now.Add(max(b.first, b.needed-lead, time.Millisecond))}
 		}
-		room = min(room, 1+int((window-1)/max(1, b.pacer.every)))
-	}
-	if slices.ContainsFunc(full, k.follows) {
-		return plan
-	}
-	if k.notBefore.After(s.now) {
-		return claimPlan{retryAt: k.notBefore}
+		starts := 1 + int((window-1)/max(1, b.pacer.every))
+		if b.pacer.ofType {
+			plan.size.lower(starts, b.pacer.wait())
+		} else {
+			plan.room.lower(starts, b.pacer.wait())
+		}
 	}
 	free, kept := s.freeFor(k, plan.ahead)
-	switch plan.kept = kept > 0; {
+	noSlot := bound{wait: s.slotsWait(k, false)}
+	switch {
+	case k.notBefore.After(s.now):
+		return claimPlan{size: bound{wait: k.postponed}, retryAt: k.notBefore}
+	case slices.ContainsFunc(full, k.follows):
+		return claimPlan{size: noSlot}
 	case free <= 0 && s.recentlyIdle(k): // it must not keep other types from the next free slot yet
-		plan.retryAt = k.idleAt.Add(maxIdle)
+		return claimPlan{size: noSlot, kept: kept > 0, retryAt: k.idleAt.Add(maxIdle)}
 	case free <= 0:
-		plan.full = true
-	case s.givesWay(k):
-		plan.retryAt = s.now
-	default:
-		sharing := 1
-		for i+sharing < len(s.kinds) && s.kinds[i+sharing].Priority == k.Priority {
-			sharing++
-		}
-		plan.size = min(room, free, max(1, (s.cfg.Concurrency+plan.ahead)/sharing))
+		return claimPlan{size: noSlot, kept: kept > 0, full: true}
 	}
+	plan.kept = kept > 0
+	plan.room.lower(free, noSlot.wait)
 	return plan
+}
+
+// slotsWait returns the reason of a kind that gets no slot, of its own or of the worker. A task
+// that waits for its start or for Config.Every occupies a slot too, and its wait is then the cause.
+func (s *situation) slotsWait(k *kindState, ofType bool) Wait {
+	switch {
+	case k.delayedBy.Reason != "" && (k.count[paced] > 0 || !ofType && !k.delayedBy.OfType && s.total[paced] > 0):
+		return k.delayedBy
+	case s.total[resting] > 0:
+		return Wait{Reason: store.WaitEvery}
+	}
+	return Wait{Reason: store.WaitConcurrency, OfType: ofType}
 }
 
 // follows reports whether a kind must wait for one whose turn came first, but which had no room.
@@ -101,14 +174,6 @@ func (k *kindState) follows(first *kindState) bool {
 }
 
 func (s *situation) recentlyIdle(k *kindState) bool { return s.now.Sub(k.idleAt) < maxIdle }
-
-// givesWay reports whether the claim of a kind would probably record the successes without claiming
-// anything, whereas that of another kind with the same priority would do both.
-func (s *situation) givesWay(k *kindState) bool {
-	return s.now.Sub(k.idleAt) < min(idleClaims*s.claimTook, maxIdle) && slices.ContainsFunc(s.kinds, func(other kindState) bool {
-		return other.count[offered] > 0 && other.Priority == k.Priority && other.idleAt.IsZero()
-	})
-}
 
 // horizon returns how long before its start under a shared rate a task can be claimed.
 //
@@ -130,7 +195,7 @@ func (s *situation) horizon() time.Duration {
 // are slow, because the next claim must end before the waiting tasks have started.
 func (s *situation) pacing(k *kindState, b backlog) (window, lead time.Duration) {
 	p := b.pacer
-	exact := s.pacesExactly() && (p.ofType || !p.shared)
+	exact := s.pacesExactly && (p.ofType || !p.shared)
 	switch window = usualClaimWindow; {
 	case exact:
 		window = minClaimWindow
@@ -148,33 +213,14 @@ func (s *situation) pacing(k *kindState, b backlog) (window, lead time.Duration)
 	return window, window
 }
 
-// pacesExactly reports whether a task that waits for Config.Rate would also occupy a limit of other workers, or would start later
-// than its shared rate expects. All types then use a short window, because one with a longer window would take every start.
-func (s *situation) pacesExactly() bool {
-	return s.cfg.Rate > 0 && slices.ContainsFunc(s.kinds, func(k kindState) bool {
-		return s.cfg.SharedRate > 0 || k.SharedRate > s.cfg.Rate || k.countsClaims()
-	})
-}
-
 // ahead returns how many claims beyond its slots the worker can hold after a claim of a kind: as many as
 // will probably start in half of maxSlotWait.
 func (s *situation) ahead(k *kindState) int {
 	if !k.prefetches || k.probing {
 		return 0
 	}
-	slots := max(0, min(s.slotsForPrefetch()-s.keptFrom(k, true), k.Concurrency))
+	slots := max(0, min(s.slotsForPrefetch-k.leaves.all, k.Concurrency))
 	return int(min(float64(s.cfg.Prefetch), float64(slots)*float64(maxSlotWait/2)/float64(k.took)))
-}
-
-// slotsForPrefetch returns the slots that remain beside the claims of the kinds that do not prefetch.
-func (s *situation) slotsForPrefetch() int {
-	slots := s.cfg.Concurrency
-	for i := range s.kinds {
-		if k := &s.kinds[i]; !k.prefetches {
-			slots -= k.count.claims()
-		}
-	}
-	return slots
 }
 
 // freeSlots returns how many further tasks of a kind would get a slot at once.
@@ -182,29 +228,20 @@ func (s *situation) freeSlots(k *kindState) int {
 	return min(s.cfg.Concurrency-s.total.occupied(), k.Concurrency-k.count.occupied())
 }
 
-// freeFor returns how many tasks of a kind the worker can accept, and how many slots it keeps for other kinds instead.
-// A kind always gets an equal share, and one with fast handlers keeps none, because it soon frees its slots.
+// freeFor returns how many tasks the worker can accept from a claim with a kind, and how many slots it keeps for other kinds
+// instead. A kind always gets an equal share, and one with fast handlers keeps none, because it soon frees its slots.
 func (s *situation) freeFor(k *kindState, ahead int) (free, kept int) {
 	free = s.cfg.Concurrency + ahead - s.total.claims()
+	leaves := k.leaves.all
 	if ahead == 0 {
-		free = min(s.slotsForPrefetch(), s.freeSlots(k), free+s.cfg.Prefetch)
+		free = min(s.slotsForPrefetch, s.cfg.Concurrency-s.total.occupied(), free+s.cfg.Prefetch)
+		leaves = k.leaves.withRate
 	}
 	if slow := k.took == 0 || k.took > minClaimWindow; slow || ahead > 0 {
 		own := max(0, s.equalShare()-k.count.claims())
-		kept = min(s.keptFrom(k, ahead > 0), max(0, free-own))
+		kept = min(leaves, max(0, free-own))
 	}
 	return free - kept, kept
-}
-
-// keptFrom returns how many slots a kind must leave to the others. A task that is claimed ahead leaves each its share.
-// Other tasks leave it only to the types with a rate.
-func (s *situation) keptFrom(k *kindState, ahead bool) (n int) {
-	for i := range s.kinds {
-		if other := &s.kinds[i]; k.respects(other.kind) && (ahead || other.SharedRate > 0 && other.idleAt.IsZero()) {
-			n += max(0, s.shareOf(other)-other.count.claims())
-		}
-	}
-	return n
 }
 
 // shareOf returns how many slots a kind can expect although it has not claimed tasks for them.

@@ -11,18 +11,17 @@ func TestClaimSize(t *testing.T) {
 		change func(s *situation, k *kindState)
 		want   int
 	}{
-		"an equal part for the first of two types": {func(*situation, *kindState) {}, 5},
-		"all free slots for a higher type":         {func(_ *situation, k *kindState) { k.Priority = 1 }, 6},
-		"the rest of the type's concurrency":       {func(_ *situation, k *kindState) { k.Concurrency = 7 }, 3},
-		"one window of a rate":                     {func(_ *situation, k *kindState) { k.backlogs = []backlog{{pacer: tenth}} }, 2},
+		"all free slots":                     {func(*situation, *kindState) {}, 6},
+		"the rest of the type's concurrency": {func(_ *situation, k *kindState) { k.Concurrency = 7 }, 3},
+		"one window of a rate":               {func(_ *situation, k *kindState) { k.backlogs = []backlog{{pacer: tenth}} }, 2},
 		"nothing while enough tasks wait": {func(_ *situation, k *kindState) {
 			k.backlogs = []backlog{{pacer: tenth, tasks: 2, needed: 200 * time.Millisecond}}
 		}, 0},
 		"nothing while the type is held":       {func(_ *situation, k *kindState) { k.held = true }, 0},
 		"nothing before the store's wait ends": {func(_ *situation, k *kindState) { k.notBefore = now.Add(1) }, 0},
 		"an unrecorded outcome counts":         {func(s *situation, _ *kindState) { s.total[recording], s.kinds[1].count[recording] = 4, 4 }, 2},
-		"a success that it records does not":   {func(s *situation, _ *kindState) { s.total[offered], s.kinds[1].count[offered] = 4, 4 }, 5},
-		"a blocked outcome does not":           {func(s *situation, _ *kindState) { s.total[blocked], s.kinds[1].count[blocked] = 4, 4 }, 5},
+		"a success that it records does not":   {func(s *situation, _ *kindState) { s.total[offered], s.kinds[1].count[offered] = 4, 4 }, 6},
+		"a blocked outcome does not":           {func(s *situation, _ *kindState) { s.total[blocked], s.kinds[1].count[blocked] = 4, 4 }, 6},
 		"prefetch adds to the slots": {func(s *situation, k *kindState) {
 			s.cfg.Prefetch, k.prefetches, k.took, k.Priority = 20, true, time.Millisecond, 1
 		}, 26},
@@ -31,8 +30,10 @@ func TestClaimSize(t *testing.T) {
 			{kind: &kind{Type: Type{Concurrency: 10}}, kindSlots: kindSlots{count: census{running: 4}}},
 			{kind: &kind{Type: Type{Concurrency: 10}}},
 		}}
-		if c.change(&s, &s.kinds[0]); s.claimSize(0, nil).size != c.want {
-			t.Errorf("%s: got %+v, want a size of %d", name, s.claimSize(0, nil), c.want)
+		c.change(&s, &s.kinds[0])
+		s.summarize()
+		if plan := s.claimSize(&s.kinds[0], nil); min(plan.size.tasks, plan.room.tasks) != c.want {
+			t.Errorf("%s: got %+v, want a size of %d", name, plan, c.want)
 		}
 	}
 }

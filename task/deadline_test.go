@@ -12,12 +12,12 @@ import (
 // process was paused.
 type lateQueue struct{ *queue }
 
-func (q lateQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
-	t, wait, err := q.queue.Take(ctx, p)
-	if len(t) > 0 {
+func (q lateQueue) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	results, err := q.queue.Take(ctx, p)
+	if t := results[0].Tasks; len(t) > 0 {
 		time.Sleep(time.Until(t[0].Until))
 	}
-	return t, wait, err
+	return results, err
 }
 
 func TestHandlerDoesNotStartAfterClaimExpiry(t *testing.T) {

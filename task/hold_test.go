@@ -31,23 +31,23 @@ func (*heldQueue) Features() store.TaskFeatures {
 	return store.TaskFeatures{Delays: true, SharedHolds: true, RetryDelay: 30 * time.Second}
 }
 
-func (q *heldQueue) Take(_ context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+func (q *heldQueue) Take(_ context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
 	if now.Before(q.until) || len(p.Successes) >= p.Size {
-		return nil, store.TakeWait{}, nil
+		return nothing(p), nil
 	}
 	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(now) && !slices.Contains(p.Except, t.Type) })
 	if i < 0 {
-		return nil, store.TakeWait{}, nil
+		return nothing(p), nil
 	}
 	t := *q.waiting[i]
 	t.Record = new(*t.Record)
 	t.Attempts++
 	t.Group, t.Until = t.ID, time.Now().Add(1000*time.Hour)
 	q.due[t.ID] = t.Until
-	return []*store.Task{&t}, store.TakeWait{}, nil
+	return []store.TakeResult{{Tasks: []*store.Task{&t}}}, nil
 }
 
 func (q *heldQueue) End(_ context.Context, t *store.Task, o store.Outcome) error {

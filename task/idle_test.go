@@ -22,18 +22,18 @@ type timedQueue struct {
 	forecasts, claims, schedules int
 }
 
-func (q *timedQueue) Forecast(_ context.Context, _ []store.TakeParams, within time.Duration) map[string]bool {
+func (q *timedQueue) Forecast(_ context.Context, _ []store.TypeParams, within time.Duration) map[string]bool {
 	q.counting.Lock()
 	defer q.counting.Unlock()
 	q.forecasts++
 	return map[string]bool{"a": false, "b": len(q.waiting) > 0 && time.Until(q.due) <= within, "c": false}
 }
 
-func (q *timedQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+func (q *timedQueue) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	q.counting.Lock()
 	defer q.counting.Unlock()
 	if q.claims++; time.Until(q.due) > 0 {
-		return nil, store.TakeWait{}, nil
+		return nothing(p), nil
 	}
 	return q.queue.Take(ctx, p)
 }

@@ -9,12 +9,15 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
+// With manySlots, tasks start in so quick a succession that their order within a claim cannot be observed.
+const manySlots = 64
+
 // kind is an entry of Config.Types, or Config.Do.
 type kind struct {
 	// New sets these fields, which then never change.
 	Type
 	name   string           // empty for Config.Do
-	limits store.TakeParams // the type and its shared limits, with which each claim begins
+	limits store.TypeParams // the type and its shared limits, with which each claim begins
 	// ofFailures reports that the kind runs failure tasks. They do not call the provider, so the worker's rates, cost and
 	// shared concurrency do not apply to them.
 	ofFailures bool
@@ -25,17 +28,21 @@ type kind struct {
 	pacers []*pacer
 
 	// These fields have what the last claim has shown. Only the scheduler's goroutine uses them.
-	notBefore  time.Time    // a claim before this time would be empty, because of a rate, a cost or an error
-	idleAt     time.Time    // when a claim or forecast last found nothing; zero if the last claim found a task
-	failing    bool         // the last claim has returned an error
-	prefetchAt time.Time    // it does not prefetch before this time, because its next task cannot wait for a slot
-	reached    reachedLimit // the shared limit that has left a claim empty
+	notBefore  time.Time // a claim before this time would be empty, because of a rate, a cost or an error
+	postponed  Wait      // the reason for notBefore
+	delayedBy  Wait      // the rate that has delayed the start of its latest task, if any
+	idleAt     time.Time // when a claim or forecast last found nothing; zero if the last claim found a task
+	alone      bool      // the last claim has returned an error, so the next one has no other kind
+	failing    bool      // the last claim has returned an error, although it had no other kind
+	prefetchAt time.Time // it does not prefetch before this time, because its next task cannot wait for a slot
+	wait       Wait      // why its next task would not start; see scheduler.publishWaits
 }
 
 // setLimits gives a kind the limits that its claims pass to the store. The worker's precede the type's.
 func (k *kind) setLimits(cfg *Config) error {
 	p := &k.limits
-	p.Type, p.GroupLimit = k.name, k.GroupConcurrency
+	p.Type, p.GroupLimit, p.MaxAttempts = k.name, k.GroupConcurrency, k.MaxAttempts
+	p.AnyOrder = min(k.Concurrency, cfg.Concurrency) >= manySlots
 	if k.GroupRate > 0 {
 		p.GroupEvery = each(k.GroupRate)
 	}
@@ -75,8 +82,8 @@ func (k *kind) countsClaims() bool {
 	return len(k.limits.Concurrency) > 0 || k.GroupConcurrency > 0 || k.GroupRate > 0 || k.charged()
 }
 
-// yieldTo returns the entry of store.TakeParams.YieldTo for a higher kind, unless k shares no limit with it.
-func (w *Worker) yieldTo(k, higher *kind) (p store.TakeParams, shares bool) {
+// yieldTo returns the entry of store.TypeParams.YieldTo for a higher kind, unless k shares no limit with it.
+func (w *Worker) yieldTo(k, higher *kind) (p store.TypeParams, shares bool) {
 	if p = higher.limits; k.ofFailures || higher.ofFailures {
 		return p, false
 	}

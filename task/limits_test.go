@@ -18,12 +18,11 @@ import (
 // limiterQueue has some tasks, and reports a limit once they are claimed.
 type limiterQueue struct {
 	backlogQueue
-	tasks   int
-	reached store.ReachedLimit
-	wait    time.Duration
-	adjust  func(ctx context.Context, by time.Duration) error
+	tasks  int
+	wait   store.TakeWait
+	adjust func(ctx context.Context, by time.Duration) error
 
-	params   []store.TakeParams
+	params   []store.TypeParams
 	adjusted time.Duration
 }
 
@@ -31,15 +30,23 @@ func newLimiterQueue(tasks int) *limiterQueue {
 	return &limiterQueue{tasks: tasks, backlogQueue: backlogQueue{claimed: map[string]time.Time{}}}
 }
 
-func (q *limiterQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+func (q *limiterQueue) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	q.mu.Lock()
-	q.params = append(q.params, p)
+	q.params = append(q.params, p.Types...)
 	p.Size = min(p.Size, q.tasks-q.made)
-	p.Concurrency = nil
+	p.Types = slices.Clone(p.Types)
+	for i := range p.Types {
+		p.Types[i].Concurrency = nil
+	}
 	p.Singly = func(string) bool { return false }
 	q.mu.Unlock()
-	tasks, _, err := q.backlogQueue.Take(ctx, p)
-	return tasks, store.TakeWait{For: q.wait, Reached: q.reached}, err
+	results, err := q.backlogQueue.Take(ctx, p)
+	for i := range results {
+		if len(results[i].Tasks) == 0 {
+			results[i].Wait = q.wait
+		}
+	}
+	return results, err
 }
 
 func (q *limiterQueue) AdjustCost(ctx context.Context, _ string, by time.Duration) error {
@@ -152,18 +159,17 @@ func TestStopAppliesTheLastReports(t *testing.T) {
 
 func TestWaitsNameTheStoresLimit(t *testing.T) {
 	for _, c := range []struct {
-		reached store.ReachedLimit
-		wait    time.Duration
+		reached store.TakeWait
 		want    Wait
 		claims  int // the most in a minute
 	}{
-		{store.ReachedLimit{Limit: store.LimitConcurrency}, 0, Wait{Type: "a", Reason: store.WaitSharedConcurrency}, 61},
-		{store.ReachedLimit{Limit: store.LimitConcurrency, Index: 1}, 0, Wait{Type: "a", Reason: store.WaitSharedConcurrency, OfType: true}, 61},
-		{store.ReachedLimit{Limit: store.LimitCost}, 500 * time.Millisecond, Wait{Type: "a", Reason: store.WaitCost}, 121},
-		{store.ReachedLimit{Limit: store.LimitGroupEvery}, time.Hour, Wait{Type: "a", Reason: store.WaitGroupRate, OfType: true}, 61},
+		{store.TakeWait{Reason: store.WaitSharedConcurrency}, Wait{Type: "a", Reason: store.WaitSharedConcurrency}, 61},
+		{store.TakeWait{Reason: store.WaitSharedConcurrency, OfType: true}, Wait{Type: "a", Reason: store.WaitSharedConcurrency, OfType: true}, 61},
+		{store.TakeWait{Reason: store.WaitCost, For: 500 * time.Millisecond}, Wait{Type: "a", Reason: store.WaitCost}, 121},
+		{store.TakeWait{Reason: store.WaitGroupRate, OfType: true, For: time.Hour}, Wait{Type: "a", Reason: store.WaitGroupRate, OfType: true}, 61},
 	} {
 		q := newLimiterQueue(0)
-		q.reached, q.wait = c.reached, c.wait
+		q.wait = c.reached
 		types := map[string]Type{"a": {Do: reports(nil), SharedConcurrency: 1, GroupRate: 1}}
 		q.run(t, Config{Types: types, SharedConcurrency: 2, Cost: Cost{Rate: 1, Estimate: 1}}, func(w *Worker) {
 			if waits := w.Waits(); !slices.Equal(waits, []Wait{c.want}) {
@@ -241,7 +247,7 @@ func TestNewRefusesLimitsThatWouldNotHold(t *testing.T) {
 
 func TestLongDebtIsLoggedOnce(t *testing.T) {
 	q := newLimiterQueue(0)
-	q.reached, q.wait = store.ReachedLimit{Limit: store.LimitCost, For: time.Hour}, time.Second
+	q.wait = store.TakeWait{Reason: store.WaitCost, Debt: time.Hour, For: time.Second}
 	log := q.run(t, Config{Do: reports(nil), Cost: Cost{Rate: 1, Estimate: 1}}, func(w *Worker) {
 		if waits := w.Waits(); len(waits) != 1 || time.Until(waits[0].Until) < 59*time.Minute {
 			t.Errorf("the waits are %+v", waits)
@@ -254,7 +260,7 @@ func TestLongDebtIsLoggedOnce(t *testing.T) {
 
 func TestRefundEndsTheWaitForTheCost(t *testing.T) {
 	q := newLimiterQueue(1)
-	q.reached, q.wait = store.ReachedLimit{Limit: store.LimitCost}, time.Hour
+	q.wait = store.TakeWait{Reason: store.WaitCost, For: time.Hour}
 	q.run(t, Config{Concurrency: 2, Cost: Cost{Rate: 1, Estimate: 1}, Do: func(ctx context.Context, _ *store.Task) error {
 		time.Sleep(time.Second)
 		return ReportCost(ctx, 0)

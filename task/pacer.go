@@ -1,6 +1,10 @@
 package task
 
-import "time"
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
 
 // maxCatchUp is how late a start can be without delaying the following ones. It limits the burst after the process has stalled.
 const maxCatchUp = 30 * time.Millisecond
@@ -18,9 +22,14 @@ type pacer struct {
 	// The mutex of the startQueue guards these fields.
 	next time.Time // no task can start before this time
 	last *job      // the job that has set next, unless it has returned its start
+}
 
-	// reached is the time until which Waits names the rate. Only the scheduler's goroutine uses it.
-	reached time.Time
+// wait returns the reason of a task that waits for this rate.
+func (p *pacer) wait() Wait {
+	if p.shared {
+		return Wait{Reason: store.WaitRate, OfType: p.ofType}
+	}
+	return Wait{Reason: store.WaitInstanceRate}
 }
 
 // setPacers gives each kind the pacers of its own rate, of Config.SharedRate and of Config.Rate, in this order.

@@ -24,7 +24,7 @@ func (k *kind) canWait(t *store.Task) bool {
 	return !suspect(t) && t.Attempts < cmp.Or(t.MaxAttempts, k.MaxAttempts)
 }
 
-// admit returns the store.TakeParams.Admit of a claim. It refuses a task that cannot wait, unless a slot is free for it.
+// admit returns the store.TypeParams.Admit of a claim. It refuses a task that cannot wait, unless a slot is free for it.
 // The kind then stops prefetching for a moment, so that the task gets its turn.
 func (k *kind) admit(freeSlots int) func(int, *store.Task) bool {
 	return func(index int, t *store.Task) bool {

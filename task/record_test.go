@@ -19,7 +19,7 @@ type lockedQueue struct {
 	unrecorded int
 }
 
-func (q *lockedQueue) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+func (q *lockedQueue) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	if tasks := p.Unrecorded(); len(tasks) == 1 && time.Now().After(tasks[0].Until) {
 		q.unrecorded++
 	}

@@ -2,7 +2,6 @@ package task
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -10,17 +9,11 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-const (
-	// groupSearchPause is for how many times its duration a search that has found no due group is not repeated.
-	groupSearchPause = 4
-	// With manySlots, tasks start in so quick a succession that their order within a claim cannot be observed.
-	manySlots = 64
-	// longDebt is the debt, besides one estimate, from which a worker warns.
-	longDebt = time.Minute
-)
-
-// round asks the kinds for tasks in the order of their turns, until a claim finds some. claimSize decides how many each may
-// have. The round carries that out, and remembers in the kind why a claim was empty, so that it does not repeat a claim that would be empty.
+// round asks for tasks, one priority after another, until a claim finds some. One claim has all kinds of its priority that
+// have room. claimSize decides how many tasks each may get, and the store divides the claim among those that have tasks.
+// The round remembers in each kind why it got no more, so that it does not repeat a claim that would be empty.
+//
+// A kind has a claim of its own in an adopted table, and after a claim with it has failed, so that it stops no other kind.
 type round struct {
 	*scheduler
 	seen    situation
@@ -32,6 +25,17 @@ type round struct {
 	// jitter varies the waits for a shared rate, so that it is not always the same worker that asks first.
 	// It is the same for all kinds, so that they keep their order.
 	jitter time.Duration
+	// costNoted is set once waitForCost has postponed all charged kinds.
+	costNoted bool
+	// replan is set if a claim has shown that the plans rested on a wrong assumption. Another round then follows at once.
+	replan bool
+}
+
+// request is the part of a claim for one kind.
+type request struct {
+	*kindState
+	plan              claimPlan
+	plannedPrefetchAt time.Time // kind.prefetchAt before the claim
 }
 
 // claim adds the tasks of one claim to the queue. If there may be no more, it returns when to try again.
@@ -45,7 +49,9 @@ func (s *scheduler) claim(ctx context.Context) (wait time.Duration, claimed bool
 	r.look()
 	r.jitter = rand.N(r.seen.horizon() / 10) //nolint:gosec // it needs no secrecy
 	claimed = r.askAll(ctx)
-	if r.answer(); s.cfg.Prefetch > 0 {
+	s.polls.endRound(claimed)
+	r.answer()
+	if s.cfg.Prefetch > 0 {
 		s.queue.change(r.keepShares)
 	}
 	return time.Until(r.retryAt), claimed
@@ -74,212 +80,128 @@ func (r *round) keepShares() {
 
 func (r *round) retryIn(d time.Duration) { r.retryAt = sooner(r.retryAt, time.Now().Add(d)) }
 
+// claims returns the indexes of the kinds in each claim that the round can make, in order.
+func (r *round) claims() (claims [][]int) {
+	var together []int
+	for i, k := range r.kinds {
+		if k.alone || !r.features.Native {
+			claims = append(claims, []int{i})
+		} else {
+			together = append(together, i)
+		}
+		if last := i+1 == len(r.kinds) || r.kinds[i+1].Priority != k.Priority; last && len(together) > 0 {
+			claims = append(claims, together)
+			together = nil
+		}
+	}
+	return claims
+}
+
 func (r *round) askAll(ctx context.Context) (claimed bool) {
 	var full []*kindState
 	var kept bool
-	for i := 0; i < len(r.kinds) && ctx.Err() == nil; i++ {
-		k, plan := &r.seen.kinds[i], r.seen.claimSize(i, full)
-		if kept = kept || plan.kept; !plan.retryAt.IsZero() {
-			r.retryAt = sooner(r.retryAt, plan.retryAt)
+	claims := r.claims()
+	for i := 0; i < len(claims) && ctx.Err() == nil; i++ {
+		var requests []request
+		following := r.following(claims[i], claims[i+1:])
+		for _, index := range claims[i] {
+			k := &r.seen.kinds[index]
+			plan := r.seen.claimSize(k, full)
+			kept = kept || plan.kept
+			if !plan.retryAt.IsZero() {
+				r.retryAt = sooner(r.retryAt, plan.retryAt)
+			}
+			if plan.full {
+				full = append(full, k)
+			}
+			if plan.size.tasks == 0 {
+				k.wait = plan.size.wait
+				continue
+			}
+			plan.room.lower(max(1, (r.cfg.Concurrency+plan.ahead)/(1+following)), Wait{})
+			requests = append(requests, request{k, plan, k.prefetchAt})
 		}
-		switch {
-		case plan.full:
-			full = append(full, k)
-		case plan.rate != nil && plan.rate.tasks == 0:
-			plan.rate.pacer.delayed(plan.rate.needed)
-		case plan.size == 0:
-		case r.offers == nil && !r.polls.mayHaveTasks(k.kind, r.forecast):
-			r.foundNothing(k.kind)
-		default:
-			if kept && k.SharedRate > 0 && k.idleAt.IsZero() { // its share ends if it has no task
-				r.retryIn(0)
-			}
-			if claimed, ends := r.ask(ctx, i, plan); ends {
-				return claimed
-			}
-			if r.look() { // a kind that the round has passed may have room now
-				r.retryIn(0)
-			}
+		requests = r.withoutIdle(requests, claims, i)
+		if len(requests) == 0 {
+			continue
+		}
+		if kept && slices.ContainsFunc(requests, func(q request) bool { return q.SharedRate > 0 && q.idleAt.IsZero() }) {
+			r.retryIn(0) // the share of that kind ends if it has no task
+		}
+		if claimed := r.ask(ctx, requests); claimed || r.replan {
+			return claimed
+		}
+		if r.look() { // a kind that the round has passed may have room now
+			r.retryIn(0)
 		}
 	}
 	return false
 }
 
+// following returns how many later claims have the same priority as one. It must leave each an equal part of the slots.
+func (r *round) following(claim []int, later [][]int) (n int) {
+	for n < len(later) && r.kinds[later[n][0]].Priority == r.kinds[claim[0]].Priority {
+		n++
+	}
+	return n
+}
+
+// withoutIdle returns the requests of claim i. If none of its kinds had a task, it keeps only those for which the forecast
+// shows one. It saves that query if the claim is needed anyway: to record the successes, or after a wake-up that can concern no other claim.
+func (r *round) withoutIdle(requests []request, claims [][]int, i int) []request {
+	if len(requests) == 0 {
+		return nil
+	}
+	if r.polls.announced() && len(claims) == 1 || slices.ContainsFunc(requests, func(q request) bool { return q.expectsTasks() }) {
+		return requests
+	}
+	expectsTasks := func(claim []int) bool {
+		return slices.ContainsFunc(claim, func(index int) bool { return r.kinds[index].expectsTasks() })
+	}
+	if r.offers != nil && !slices.ContainsFunc(claims[i+1:], expectsTasks) {
+		return requests
+	}
+	return slices.DeleteFunc(requests, func(q request) bool {
+		idle := !r.polls.mayHaveTasks(q.kind, r.forecast)
+		if idle {
+			r.foundNothing(q.kind)
+		}
+		return idle
+	})
+}
+
+// expectsTasks reports whether the next claim of a kind is likely to find a task, or must show that an error has ended.
+func (k *kind) expectsTasks() bool { return k.idleAt.IsZero() || k.alone }
+
+// forecast asks for the kinds that had no task.
 func (r *round) forecast(within time.Duration) map[string]bool {
 	ctx, cancel := context.WithTimeout(r.claiming, storeTimeout)
 	defer cancel()
-	claims := make([]store.TakeParams, len(r.kinds))
-	for i, k := range r.queue.kinds {
-		claims[i] = k.limits
+	var types []store.TypeParams
+	for _, k := range r.queue.kinds {
+		if !k.expectsTasks() {
+			types = append(types, k.limits)
+		}
 	}
-	return r.cfg.Tasks.Forecast(ctx, claims, within)
+	return r.cfg.Tasks.Forecast(ctx, types, within)
 }
 
-// ask claims tasks of the kind at index i. It ends the round if it finds some, or if the plan rested on a wrong assumption.
-func (r *round) ask(ctx context.Context, i int, plan claimPlan) (claimed, ends bool) {
-	k := &r.seen.kinds[i]
-	p, began, prefetchAt := r.params(k, plan), time.Now(), k.prefetchAt
+// ask makes a claim, and reports whether it has found tasks.
+func (r *round) ask(ctx context.Context, requests []request) (claimed bool) {
+	p, began := r.params(requests), time.Now()
 	taking, cancel := context.WithTimeout(r.claiming, storeTimeout)
-	tasks, wait, err := r.cfg.Tasks.Take(taking, p) //nolint:contextcheck // see scheduler.claiming
+	results, err := r.cfg.Tasks.Take(taking, p) //nolint:contextcheck // see scheduler.claiming
 	cancel()
 	r.claimTook.Store(int64(time.Since(began)))
-	r.logAvailability(ctx, k.kind, err)
-	// The plan was wrong if a success still has its slot, or if kind.admit has met a task that cannot be prefetched.
-	replan := !r.answer() || k.prefetchAt != prefetchAt
-	switch {
-	case err != nil: // it may concern only this type
-		r.postpone(k.kind, r.cfg.Poll)
-	case len(tasks) > 0:
-		r.noteStarts(k, tasks, p)
-		r.enqueue(k.kind, tasks, plan)
-		r.endTurn(i)
-		return true, true
-	case k.prefetchAt != prefetchAt:
-		k.idleAt = time.Time{}
-	case wait.Reached.Limit != "":
-		r.waitForLimit(k.kind, wait)
-	case wait.For > 0:
-		k.slowestSharedRate().delayed(wait.For)
-		r.postpone(k.kind, r.varied(wait.For))
-	case !replan:
-		r.foundNothing(k.kind)
+	r.replan = !r.answer() // a success that is not recorded still has its slot
+	claimed = r.enqueue(requests, results)
+	if err != nil {
+		r.failed(ctx, requests, err)
+	} else {
+		r.noteResults(ctx, requests, results)
 	}
-	if replan {
+	if r.replan {
 		r.retryIn(0)
 	}
-	return false, replan
-}
-
-func (r *round) params(k *kindState, plan claimPlan) store.TakeParams {
-	p := k.limits
-	p.Size, p.Ahead, p.Pace, p.MaxAttempts = plan.size, r.seen.horizon(), k.pace(), k.MaxAttempts
-	p.Except, p.Singly, p.Unrecorded = slices.Sorted(maps.Keys(r.held)), r.refusals.Paced, r.unrecorded
-	p.NoRecovery, p.AnyOrder = r.noRecovery, min(k.Concurrency, r.cfg.Concurrency) >= manySlots
-	if r.offers != nil {
-		p.Successes = r.offers.successes
-	}
-	if r.seen.total[blocked] > 0 {
-		p.ExceptGroups = r.queue.blockedGroups()
-	}
-	if k.canPrefetch(&r.cfg) {
-		p.Admit = k.admit(r.seen.freeSlots(k))
-	}
-	for _, higher := range r.seen.kinds {
-		if higher.Priority <= k.Priority || higher.failing || higher.held || higher.count.claims() >= higher.Concurrency {
-			continue
-		}
-		if other, shares := r.yieldTo(k.kind, higher.kind); shares {
-			p.YieldTo = append(p.YieldTo, other)
-		}
-	}
-	return p
-}
-
-// pace returns when Config.Rate lets further tasks of a kind start. A type with its own rate goes before the tasks that wait.
-func (k *kindState) pace() store.Pace {
-	if len(k.backlogs) == 0 || k.backlogs[len(k.backlogs)-1].pacer.shared {
-		return store.Pace{}
-	}
-	b := k.backlogs[len(k.backlogs)-1]
-	if k.SharedRate > 0 {
-		b.free = b.needed - time.Duration(b.tasks)*b.pacer.every
-	}
-	return store.Pace{After: b.free, Every: b.pacer.every}
-}
-
-func (r *round) enqueue(k *kind, tasks []*store.Task, plan claimPlan) {
-	jobs := make([]*job, len(tasks))
-	for i, t := range tasks {
-		jobs[i] = newJob(t, k, r.cfg.Tasks)
-		jobs[i].prefetched = plan.ahead > 0 && k.canWait(t)
-	}
-	jobs[0].probe = r.refusals.Paced(jobs[0].Type)
-	r.refusals.Claimed(jobs[0].Type)
-	r.usage.claimed()
-	k.idleAt = time.Time{}
-	r.queue.add(jobs)
-}
-
-// noteStarts records which rate has delayed the last task of a claim, and when the store can offer enough further starts.
-func (r *round) noteStarts(k *kindState, tasks []*store.Task, p store.TakeParams) {
-	last, paced := tasks[len(tasks)-1].Start, r.seen.now.Add(p.Pace.After+time.Duration(len(tasks)-1)*p.Pace.Every)
-	if last.Sub(paced) > time.Since(r.seen.now) {
-		k.slowestSharedRate().delayed(time.Until(last))
-	} else if p.Pace.Every > 0 {
-		k.pacers[len(k.pacers)-1].delayed(time.Until(paced))
-	}
-	if len(k.limits.Rates) > 0 {
-		k.notBefore = last.Add(p.Ahead/5 + r.jitter - p.Ahead)
-	}
-}
-
-func (r *round) foundNothing(k *kind) {
-	k.idleAt, k.reached = time.Now(), reachedLimit{}
-	r.retryIn(r.polls.foundNothing(k))
-}
-
-func (r *round) postpone(k *kind, d time.Duration) {
-	k.notBefore = time.Now().Add(d)
-	r.retryIn(d)
-}
-
-// varied adds the jitter to a long wait.
-func (r *round) varied(wait time.Duration) time.Duration {
-	if wait <= r.seen.horizon()/10 {
-		return wait
-	}
-	return wait + r.jitter
-}
-
-// waitForLimit follows a claim that a shared limit has left empty. A slot can become free, and a task
-// of another group can arrive, at any time, so the kind is asked again like one without tasks.
-func (r *round) waitForLimit(k *kind, wait store.TakeWait) {
-	if k.idleAt = time.Now(); wait.Reached.Limit == store.LimitCost {
-		r.waitForCost(k, wait)
-		return
-	}
-	if poll := r.polls.foundNothing(k); wait.For == 0 || wait.For > poll {
-		wait.For = poll
-	}
-	if wait.Reached.Limit == store.LimitGroupEvery {
-		k.notBefore = time.Now().Add(min(wait.For, groupSearchPause*time.Duration(r.claimTook.Load())))
-	}
-	r.noteLimit(k, wait)
-	r.retryIn(wait.For)
-}
-
-// waitForCost postpones all charged kinds to the same time, so that they keep their order.
-func (r *round) waitForCost(k *kind, wait store.TakeWait) {
-	if debt := wait.Reached.For; debt > longDebt+k.limits.Cost.Every && time.Until(k.reached.current().Until) < longDebt/2 {
-		r.cfg.Logger.Warn("reported costs delay the next task", "for", debt.Round(time.Second), "hint", "if a report was wrong, retry a waiting task")
-	}
-	wait.For = r.varied(wait.For)
-	until := time.Now().Add(wait.For)
-	for _, other := range r.kinds {
-		if other.charged() {
-			other.notBefore = later(other.notBefore, until)
-			r.noteLimit(other, wait)
-		}
-	}
-	r.retryIn(wait.For)
-}
-
-// endTurn moves the kind at index i behind the others of its priority.
-func (s *scheduler) endTurn(i int) {
-	for ; i+1 < len(s.kinds) && s.kinds[i+1].Priority == s.kinds[i].Priority; i++ {
-		s.kinds[i], s.kinds[i+1] = s.kinds[i+1], s.kinds[i]
-	}
-}
-
-// logAvailability logs when the claims of a kind begin to fail, and when they succeed again.
-func (s *scheduler) logAvailability(ctx context.Context, k *kind, err error) {
-	switch {
-	case ctx.Err() != nil:
-		return
-	case err != nil && !k.failing:
-		s.cfg.Logger.Warn("cannot claim tasks; retrying", "type", k.name, "error", err)
-	case err == nil && k.failing:
-		s.cfg.Logger.Info("task claiming resumed", "type", k.name)
-	}
-	k.failing = err != nil
+	return claimed
 }

@@ -1,7 +1,6 @@
 package task
 
 import (
-	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -22,12 +21,12 @@ import (
 //  2. The worker asks for no task of this type: the type is held, has all its slots, has enough tasks waiting for a rate, or
 //     other types go first. See claimSize.
 //  3. The worker has not asked since the task became due, or the forecast did not show it yet. See idlePolls.
-//  4. The store has given the claim other tasks or none: one of the shared limits in kind.limits is reached, a type with a
-//     higher priority needs it, the task's group is held or blocked, or other tasks go first. See round.ask.
+//  4. The store has given the claim other tasks or none: the application is down, one of the shared limits in kind.limits is
+//     reached, a type with a higher priority needs it, the task's group is held or full, or other tasks go first. See round.ask.
 //     The task of a crashed worker is due when its claim has expired, and then goes before the others of its type.
 //  5. The task is claimed, and waits for a slot or for its start. See startQueue.
 //
-// Worker.Waits reports the limits among these reasons.
+// Each of the steps 1, 2 and 4 returns its reason as a Wait, and Worker.Waits reports the latest one for each type.
 type scheduler struct {
 	*Worker
 	queue *startQueue
@@ -82,7 +81,6 @@ func (s *scheduler) run(ctx context.Context) {
 			s.polls.source.End()
 		}
 		poll.Reset(s.fillSlots(ctx))
-		s.publishWaits()
 	}
 	s.stopping.Store(true)
 	for s.declineOffers(); s.queue.unsettled() > 0; s.declineOffers() {
@@ -95,16 +93,33 @@ func (s *scheduler) run(ctx context.Context) {
 func (s *scheduler) fillSlots(ctx context.Context) time.Duration {
 	for {
 		s.gather()
-		var alone time.Duration
-		s.queue.change(func() { alone = s.queue.suspects.claimPause() })
-		if alone > 0 || !s.countReplaced() || ctx.Err() != nil || s.paused.Load() {
+		if reason, wait := s.suspension(); reason != "" || ctx.Err() != nil {
 			s.declineOffers()
-			return cmp.Or(alone, s.cfg.Poll)
+			s.suspend(reason)
+			s.publishWaits()
+			return wait
 		}
-		if wait, claimed := s.claim(ctx); !claimed {
+		wait, claimed := s.claim(ctx)
+		s.publishWaits()
+		if !claimed {
 			return wait
 		}
 	}
+}
+
+// suspension returns why the worker may claim no task of any type, or an empty reason, and when that can change without an event.
+func (s *scheduler) suspension() (store.WaitReason, time.Duration) {
+	var alone time.Duration
+	s.queue.change(func() { alone = s.queue.suspects.claimPause() })
+	switch mayClaim := s.countReplaced(); {
+	case s.paused.Load():
+		return store.WaitPaused, s.cfg.Poll
+	case alone > 0:
+		return store.WaitIsolation, alone
+	case !mayClaim:
+		return store.WaitReload, s.cfg.Poll
+	}
+	return "", s.cfg.Poll
 }
 
 // gather waits for the tasks that are about to end, so that one claim fills their slots.
@@ -149,6 +164,7 @@ func (s *scheduler) situation(held map[string]time.Duration) situation {
 		state.prefetches = seen.prefetches(state)
 		state.probing = state.prefetches && s.refusals.Paced(k.name)
 	}
+	seen.summarize()
 	return seen
 }
 
@@ -158,9 +174,6 @@ func (s *scheduler) endWaitsForRefunds() {
 	for _, k := range s.kinds {
 		if start && len(k.limits.Rates) > 0 || cost && k.charged() {
 			k.notBefore = time.Time{}
-		}
-		for i := 0; start && i < len(k.pacers); i++ {
-			k.pacers[i].reached = time.Time{}
 		}
 	}
 }

@@ -15,12 +15,12 @@ type slowClaims struct {
 	delay time.Duration
 }
 
-func (s slowClaims) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
-	t, wait, err := s.queue.Take(ctx, p)
+func (s slowClaims) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	results, err := s.queue.Take(ctx, p)
 	if !pause(ctx, s.delay) {
-		return nil, store.TakeWait{}, ctx.Err()
+		return nil, ctx.Err()
 	}
-	return t, wait, err
+	return results, err
 }
 
 func TestStopLetsAClaimFinish(t *testing.T) {

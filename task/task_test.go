@@ -39,28 +39,41 @@ func (q *queue) add(ids ...string) {
 	}
 }
 
-func (q *queue) Take(_ context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
+// nothing is the result of an empty claim.
+func nothing(p store.TakeParams) []store.TakeResult { return make([]store.TakeResult, len(p.Types)) }
+
+// Take claims one task, of the first type that has any. It leaves the successes to End.
+func (q *queue) Take(_ context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.take != nil {
 		if err := q.take(); err != nil {
-			return nil, store.TakeWait{}, err
+			return nil, err
 		}
 	}
-	if p.Type != "" && p.Type == q.failing {
-		return nil, store.TakeWait{}, errors.New("a row that cannot be read")
+	if slices.ContainsFunc(p.Types, func(one store.TypeParams) bool { return one.Type != "" && one.Type == q.failing }) {
+		return nil, errors.New("a row that cannot be read")
 	}
-	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool {
-		return (p.Type == "" || t.Type == p.Type) && (!t.Again || !p.NoRecovery)
-	})
-	if i < 0 || len(p.Successes) >= p.Size { // it leaves them to End
-		return nil, store.TakeWait{}, nil
+	results := slices.Repeat([]store.TakeResult{{Wait: store.TakeWait{Reason: store.WaitConcurrency}}}, len(p.Types))
+	for index, one := range p.Types {
+		if len(p.Successes) >= min(one.Size, p.Size) {
+			continue
+		}
+		i := slices.IndexFunc(q.waiting, func(t *store.Task) bool {
+			return (one.Type == "" || t.Type == one.Type) && (!t.Again || !p.NoRecovery)
+		})
+		if i < 0 {
+			results[index] = store.TakeResult{}
+			continue
+		}
+		t := *q.waiting[i]
+		q.waiting = slices.Delete(q.waiting, i, i+1)
+		t.Attempts++
+		t.Start, t.Until = time.Now(), time.Now().Add(time.Minute)
+		results[index].Tasks = []*store.Task{&t}
+		break
 	}
-	t := *q.waiting[i]
-	q.waiting = slices.Delete(q.waiting, i, i+1)
-	t.Attempts++
-	t.Start, t.Until = time.Now(), time.Now().Add(time.Minute)
-	return []*store.Task{&t}, store.TakeWait{}, nil
+	return results, nil
 }
 
 func (q *queue) Renew(_ context.Context, t *store.Task) (time.Time, error) {

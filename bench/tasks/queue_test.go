@@ -19,6 +19,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/pgstore"
@@ -145,7 +146,7 @@ func (d *database) holdFirstGroup() {
 	d.check(err)
 	tasks, err := table.Tasks(d.Context(), "tasks", time.Minute)
 	d.check(err)
-	first, _, err := tasks.Take(d.Context(), store.TakeParams{Type: "job"})
+	first, _, err := onetype.Take(d.Context(), tasks, onetype.Params{Type: "job"})
 	d.check(err)
 	d.check(tasks.End(d.Context(), first[0], store.Outcome{State: store.Waiting, GroupHold: time.Hour}))
 	d.check(table.Close())

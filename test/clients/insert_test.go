@@ -13,6 +13,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/internal/testkit/patient"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/memsink"
@@ -205,7 +206,7 @@ func consumeTasks(t *testing.T, db database) (next func(*testing.T) string) {
 		t.Fatal(err)
 	}
 	return func(t *testing.T) string {
-		tasks, _, err := queue.Take(t.Context(), store.TakeParams{})
+		tasks, _, err := onetype.Take(t.Context(), queue, onetype.Params{})
 		if len(tasks) == 0 {
 			t.Fatalf("no task: %v", err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit/faults"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
 	"github.com/outrider-dev/outrider/migrate"
 	"github.com/outrider-dev/outrider/mystore"
@@ -37,7 +38,7 @@ func TestVersionAloneDoesNotSettleATaskOnAnotherServer(t *testing.T) {
 	claim := func(on *server) (task *store.Task) {
 		on.admin.Run("insert into jobs () values ()")
 		await(t, func() (err error) {
-			tasks, _, err := queue.Take(ctx, store.TakeParams{})
+			tasks, _, err := onetype.Take(ctx, queue, onetype.Params{})
 			if len(tasks) == 0 {
 				return errors.Join(errors.New("no task is due"), err)
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/testkit"
+	"github.com/outrider-dev/outrider/internal/testkit/onetype"
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/store"
@@ -141,7 +142,7 @@ func (w *batchWalk) replace() {
 }
 
 func (w *batchWalk) claim() {
-	tasks, _, err := oneOf(w.rand, w.workers...).Take(w.db.ctx, store.TakeParams{Type: oneOf(w.rand, memberType, memberType, followerType, failureType), Size: 3})
+	tasks, _, err := onetype.Take(w.db.ctx, oneOf(w.rand, w.workers...), onetype.Params{Type: oneOf(w.rand, memberType, memberType, followerType, failureType), Size: 3})
 	w.check(err)
 	for _, t := range tasks {
 		if w.note("claim", t.Row, t.BatchCanceled); t.Batch != "" && w.batches[t.Batch].canceled && !w.batches[t.Batch].followed && !t.BatchCanceled {

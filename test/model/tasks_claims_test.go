@@ -11,33 +11,37 @@ import (
 	"github.com/outrider-dev/outrider/task"
 )
 
-// take returns all tasks that one call claims.
-func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Task, wait store.TakeWait, err error) {
-	refused, sent := false, p
-	if p.Admit != nil {
-		sent.Admit = func(index int, t *store.Task) bool {
-			refused = !p.Admit(index, t)
-			return !refused
+// take makes one claim, and checks its result.
+func (m *taskModel) take(in *instance, p store.TakeParams) (results []store.TakeResult, err error) {
+	refused, sent := make([]bool, len(p.Types)), p
+	sent.Types = slices.Clone(p.Types)
+	for i, one := range p.Types {
+		if one.Admit != nil {
+			sent.Types[i].Admit = func(index int, t *store.Task) bool {
+				refused[i] = !one.Admit(index, t)
+				return !refused[i]
+			}
 		}
 	}
 	at, onRates := m.onRateClock(func() {
-		sent.Rates = m.sinceLastShift(p.Rates)
-		claimed, wait, err = in.queue.Take(m.db.ctx, sent)
+		for i, one := range p.Types {
+			sent.Types[i].Rates = m.sinceLastShift(one.Rates)
+		}
+		results, err = in.queue.Take(m.db.ctx, sent)
 	})
 	m.must(err)
 	stored := m.read()
-	free := p.Size
+	unrecorded := 0
 	for _, s := range p.Successes {
 		if r := m.claimedRow(s.Task); !s.Recorded {
-			free--
+			unrecorded++
 		} else if m.checkFence("a success", r, nil); r != nil {
 			m.settle(r, s.Outcome, false, at)
 		}
 	}
+	claimed := tasksOf(results)
 	m.releaseExpired(stored, claimed, at)
-	if other := m.startable(highType, at); len(claimed) > 0 && p.Type == lowType && m.sharesLimit() && other != nil && (!claimed[0].Again || !m.hasSharedSlots(lowType)) {
-		m.violate("T7: row %s took a shared limit from %v", claimed[0].Row, other)
-	}
+	m.checkPriority(claimed, at)
 	for _, t := range claimed {
 		m.claim(in, t, at)
 		m.checkGroupRate(t, onRates)
@@ -46,29 +50,84 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (claimed []*store.Tas
 		m.checkOrder(t, at)
 		m.checkTurn(t, at)
 	}
-	if len(claimed) > 0 {
-		m.planStarts(in, p, claimed, onRates)
-		m.checkRates(p.Rates, claimed, onRates)
-		m.checkCost(p.Type, len(claimed), onRates)
-	} else if r := m.startable(p.Type, at); r != nil && wait.For == 0 && free > 0 && !refused {
-		m.violate("T1: a claim found nothing, although %v can start", r)
+	m.checkLimits(in, p, results, onRates)
+	for i, result := range results {
+		if refused[i] {
+			m.counts.refused++
+		} else if len(result.Tasks) == 0 {
+			m.checkEmpty(p, results, i, unrecorded, at)
+		}
 	}
 	if n := len(m.claimsOf(in)); n > m.concurrency+m.prefetch {
 		m.violate("T2: a worker has %d claims", n)
 	} else if n > m.concurrency {
 		m.counts.prefetched += min(len(claimed), n-m.concurrency)
 	}
-	if limit := wait.Reached.Limit; limit != "" {
-		m.counts.reached[limit]++
-	}
-	if refused {
-		m.counts.refused++
-	}
 	m.compare("T1", stored)
-	return claimed, wait, err
+	return results, err
 }
 
-func (m *taskModel) forecast(in *instance, claims []store.TakeParams, within time.Duration) (forecast map[string]bool) {
+func hasTasks(result store.TakeResult) bool { return len(result.Tasks) > 0 }
+
+func tasksOf(results []store.TakeResult) (tasks []*store.Task) {
+	for _, result := range results {
+		tasks = append(tasks, result.Tasks...)
+	}
+	return tasks
+}
+
+// checkPriority checks that no task takes a shared limit from a higher type. A recovered task keeps the slot that it has.
+func (m *taskModel) checkPriority(claimed []*store.Task, at span) {
+	for _, t := range claimed {
+		if priorityOf(t.Type) > 0 || !m.sharesLimit(t.Type) || t.Again && m.hasSharedSlots(t.Type) {
+			continue
+		}
+		for _, higher := range []string{highType, highPeer} {
+			if other := m.startable(higher, at); other != nil {
+				m.violate("T7: row %s took a shared limit from %v", t.Row, other)
+			}
+		}
+	}
+}
+
+// checkLimits checks the starts and charges of all types of a claim.
+func (m *taskModel) checkLimits(in *instance, p store.TakeParams, results []store.TakeResult, at span) {
+	served := 0
+	for _, recovery := range []bool{true, false} {
+		for i, result := range results {
+			if !hasTasks(result) || result.Tasks[0].Again != recovery {
+				continue
+			}
+			m.planStarts(in, p.Ahead, p.Types[i], result.Tasks, at)
+			m.checkRates(p.Types[i].Rates, result.Tasks, at)
+			m.checkCost(p.Types[i].Type, len(result.Tasks), at)
+			served++
+		}
+	}
+	if served > 1 {
+		m.counts.mixed++
+	}
+}
+
+// checkEmpty checks that the type at index i has a reason to get no task. If that is the size of the claim, no later type has overtaken it.
+func (m *taskModel) checkEmpty(p store.TakeParams, results []store.TakeResult, i, unrecorded int, at span) {
+	one, wait := p.Types[i], results[i].Wait
+	switch wait.Reason {
+	case store.WaitConcurrency:
+		if min(one.Size, one.Room) > unrecorded && one.Room >= p.Size && slices.ContainsFunc(results[i+1:], hasTasks) {
+			m.violate("T1: the type %s has not had its turn", one.Type)
+		}
+		return
+	case store.WaitSharedConcurrency, store.WaitGroupRate, store.WaitCost:
+		m.counts.reached[wait.Reason]++
+	default:
+	}
+	if r := m.startable(one.Type, at); r != nil && wait.For == 0 {
+		m.violate("T1: a claim found nothing, although %v can start", r)
+	}
+}
+
+func (m *taskModel) forecast(in *instance, claims []store.TypeParams, within time.Duration) (forecast map[string]bool) {
 	at, _ := m.onRateClock(func() { forecast = in.queue.Forecast(m.db.ctx, claims, within) })
 	for taskType, due := range forecast {
 		if r := m.startable(taskType, at); r != nil && !due {

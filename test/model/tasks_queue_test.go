@@ -14,11 +14,12 @@ type queueCounts struct {
 	prefetched int // claims beyond concurrency
 	refused    int // claims that ended before a task that must not wait for a slot
 	reserved   int // starts after the first of a claim
+	mixed      int // claims with tasks of several types
 	released   int
 	debtsEnded int
-	stopped    int                     // releases after a request to stop
-	spaced     map[limitSet]int        // handlers that started less than one and a half intervals after another
-	reached    map[store.TaskLimit]int // claims that a limit has left empty
+	stopped    int                      // releases after a request to stop
+	spaced     map[limitSet]int         // handlers that started less than one and a half intervals after another
+	reached    map[store.WaitReason]int // claims that a limit has left empty
 }
 
 func (m *taskModel) claimsOf(in *instance) []*taskRow {

@@ -34,8 +34,8 @@ type timedStart struct {
 }
 
 // planStarts checks that a claim has followed the worker's pace and horizon. at is by the clock of the rates.
-func (m *taskModel) planStarts(in *instance, p store.TakeParams, claimed []*store.Task, at span) {
-	in.horizon = max(in.horizon, p.Ahead) // a claim can fill a gap that an earlier one has left
+func (m *taskModel) planStarts(in *instance, ahead time.Duration, p store.TypeParams, claimed []*store.Task, at span) {
+	in.horizon = max(in.horizon, ahead) // a claim can fill a gap that an earlier one has left
 	var shared time.Duration
 	for _, rate := range p.Rates {
 		shared = max(shared, rate.Every)

@@ -33,7 +33,7 @@ func TestTasks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			parallelIfLong(t)
 			db := openTaskDB(t, dialect)
-			total := queueCounts{reached: map[store.TaskLimit]int{}, spaced: map[limitSet]int{}}
+			total := queueCounts{reached: map[store.WaitReason]int{}, spaced: map[limitSet]int{}}
 			for seed := *firstTaskSeed; seed < *firstTaskSeed+seeds; seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) { walkTasks(t, db, uint64(seed), &total) })
 			}
@@ -41,7 +41,7 @@ func TestTasks(t *testing.T) {
 			if t.Failed() || total.walks < limitCycle && (*firstTaskSeed != 1 || total.walks < len(shortFormLimits)) {
 				return
 			}
-			if min(total.prefetched, total.reserved, total.released) == 0 || total.walks >= limitCycle && total.stopped == 0 {
+			if min(total.prefetched, total.reserved, total.released, total.mixed) == 0 || total.walks >= limitCycle && total.stopped == 0 {
 				t.Error("the walks have not used all functions of the queue")
 			}
 			if len(total.reached) < 3 || len(total.spaced) < 4 {
@@ -54,12 +54,23 @@ func TestTasks(t *testing.T) {
 const (
 	taskSteps, backlogSteps = 60, 45
 	highType, lowType       = "High", "Low"
-	taskKeep                = time.Minute
+	// Each peer has the priority of one of these types, and no limit of its own apart from those of groups.
+	highPeer, lowPeer = "HighPeer", "LowPeer"
+	taskKeep          = time.Minute
 	// minBacklog is the number of new tasks of each type to which a walk with a backlog returns.
-	minBacklog = 6
+	minBacklog = 3
 	// rushRounds is how often the handlers end during a rush.
 	rushRounds = 9
 )
+
+var taskTypes = []string{highType, highPeer, lowType, lowPeer}
+
+func priorityOf(taskType string) int {
+	if taskType == highType || taskType == highPeer {
+		return 1
+	}
+	return 0
+}
 
 // taskSetup is the configuration that all workers of a walk share.
 type taskSetup struct {
@@ -103,9 +114,9 @@ func (s taskSetup) scaled(d time.Duration) time.Duration {
 
 func (s taskSetup) retryDelay() time.Duration { return s.scaled(20 * time.Second) }
 
-// groupLimitOf exempts one type under a backlog, because a type with a limit is not prefetched.
+// groupLimitOf exempts the higher types under a backlog, because a type with a limit is not prefetched.
 func (s taskSetup) groupLimitOf(taskType string) int {
-	if s.backlog && taskType == highType {
+	if s.backlog && priorityOf(taskType) > 0 {
 		return 0
 	}
 	return s.groupLimit
@@ -115,8 +126,10 @@ func (s taskSetup) hasRate(taskType string) bool {
 	return s.sharedRate || s.instanceEvery > 0 || s.lowRate && taskType == lowType
 }
 
-// sharesLimit reports whether the low type can use what the high one needs.
-func (s taskSetup) sharesLimit() bool { return s.sharedRate || s.workerSlots > 0 || s.lowCharge > 0 }
+// sharesLimit reports whether a low type can use what the high ones need.
+func (s taskSetup) sharesLimit(taskType string) bool {
+	return s.sharedRate || s.workerSlots > 0 || s.chargeOf(taskType) > 0
+}
 
 func walkTasks(t *testing.T, db *taskDB, seed uint64, counts *queueCounts) {
 	t.Helper()
@@ -186,7 +199,7 @@ func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values
 
 func (w *taskWalk) newTask(keys ...string) outrider.Task {
 	return outrider.Task{
-		Type: oneOf(w.rand, highType, lowType), Unique: oneOf(w.rand, keys...), Group: oneOf(w.rand, "", "acme", "acme", "globex"),
+		Type: oneOf(w.rand, taskTypes...), Unique: oneOf(w.rand, keys...), Group: oneOf(w.rand, "", "acme", "acme", "globex"),
 		Priority: oneOf(w.rand, 0, 0, 1), Delay: w.scaled(oneOf(w.rand, 0, 0, 0, 40*time.Second, 200*time.Second)),
 	}
 }
@@ -214,7 +227,7 @@ func (w *taskWalk) enqueue() {
 
 // refill adds tasks that are due. They have no priority, and most have no group unless groups have a limit, so that their order is defined.
 func (w *taskWalk) refill() {
-	for _, taskType := range []string{highType, lowType} {
+	for _, taskType := range taskTypes {
 		due := w.rowsWhere(func(r *taskRow) bool { return r.Type == taskType && r.status == pendingTask && !r.timed })
 		for range minBacklog - len(due) {
 			t := outrider.Task{Type: taskType, Group: oneOf(w.rand, "", "", "", "acme")}

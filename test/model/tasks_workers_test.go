@@ -97,7 +97,8 @@ func (w *taskWalk) startInstance() *instance {
 		c.Rate = 1 / w.instanceEvery.Seconds()
 	}
 	w.configure(&c, &high, &low)
-	c.Types = map[string]task.Type{highType: high, lowType: low}
+	peer := task.Type{Do: in.handle, GroupConcurrency: low.GroupConcurrency, GroupRate: low.GroupRate}
+	c.Types = map[string]task.Type{highType: high, highPeer: high, lowType: low, lowPeer: peer}
 	var err error
 	if in.worker, err = task.New(c); err != nil {
 		panic(err)
@@ -128,24 +129,24 @@ func (in *instance) call(f func() error) error {
 
 // Take is slow at times under a limit that the types share, so that the claims of several instances interleave.
 // Under an instance's rate, a slow claim also makes the worker claim its next tasks further ahead.
-func (in *instance) Take(_ context.Context, p store.TakeParams) (claimed []*store.Task, wait store.TakeWait, err error) {
-	if (in.walk.sharesLimit() || in.walk.instanceEvery > 0) && in.latency.IntN(3) == 0 {
+func (in *instance) Take(_ context.Context, p store.TakeParams) (results []store.TakeResult, err error) {
+	if (in.walk.sharesLimit(lowPeer) || in.walk.instanceEvery > 0) && in.latency.IntN(3) == 0 {
 		latency := in.walk.scaled(oneOf(in.latency, 2*time.Second, 5*time.Second))
 		in.walk.outside.look(func() { in.slowestClaim = max(in.slowestClaim, latency) })
 		synctestSleep(latency)
 	}
 	now := time.Now()
 	err = in.call(func() (err error) {
-		claimed, wait, err = in.walk.take(in, p)
-		for _, c := range claimed {
+		results, err = in.walk.take(in, p)
+		for _, c := range tasksOf(results) {
 			c.Start, c.Until = now.Add(time.Until(c.Start)), now.Add(time.Until(c.Until))
 		}
 		return err
 	})
-	return claimed, wait, err
+	return results, err
 }
 
-func (in *instance) Forecast(_ context.Context, claims []store.TakeParams, within time.Duration) (due map[string]bool) {
+func (in *instance) Forecast(_ context.Context, claims []store.TypeParams, within time.Duration) (due map[string]bool) {
 	_ = in.call(func() error { // after a crash, all types are unknown
 		due = in.walk.forecast(in, claims, within)
 		return nil

@@ -22,12 +22,12 @@ func (Queue) Features() store.TaskFeatures { return store.TaskFeatures{Delays: t
 func (Queue) Watch(context.Context, func()) error { return nil }
 
 // Take finds no task, and records no success.
-func (Queue) Take(context.Context, store.TakeParams) ([]*store.Task, store.TakeWait, error) {
-	return nil, store.TakeWait{}, nil
+func (Queue) Take(_ context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	return make([]store.TakeResult, len(p.Types)), nil
 }
 
 // Forecast leaves all types unknown, so a worker calls Take.
-func (Queue) Forecast(context.Context, []store.TakeParams, time.Duration) map[string]bool { return nil }
+func (Queue) Forecast(context.Context, []store.TypeParams, time.Duration) map[string]bool { return nil }
 
 // CountAttempt does nothing.
 func (Queue) CountAttempt(context.Context, *store.Task) error { return nil }

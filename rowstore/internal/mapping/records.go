@@ -227,8 +227,11 @@ func (r *Records) Reader(number int64, extra ...any) *Reader {
 // Also adds the destinations of further columns.
 func (s *Reader) Also(dest ...any) { s.dest = append(s.dest, dest...) }
 
+// RowScanner is the current row of a query, such as that of *sql.Rows.
+type RowScanner interface{ Scan(dest ...any) error }
+
 // Scan reads the current row.
-func (s *Reader) Scan(rows *sql.Rows, out *Row) error {
+func (s *Reader) Scan(rows RowScanner, out *Row) error {
 	if err := rows.Scan(s.dest...); err != nil {
 		if out.Unreadable, err = s.scanReadable(rows, err); err != nil {
 			return err
@@ -336,7 +339,7 @@ func (s *Reader) text(column string, v sql.NullString) string {
 // scanReadable scans a row again after Scan failed with cause. Numbers and times that cannot
 // be converted are read as zero, and unreadable names such a column. If another column is at
 // fault, err is cause.
-func (s *Reader) scanReadable(rows *sql.Rows, cause error) (unreadable, err error) {
+func (s *Reader) scanReadable(rows RowScanner, cause error) (unreadable, err error) {
 	t := s.table
 	s.created, s.available, s.next, s.version, s.attempts = sql.NullInt64{}, sql.NullInt64{}, sql.NullInt64{}, 0, 0
 	names := map[any]string{&s.created: t.CreatedAt, &s.available: t.AvailableAt, &s.next: t.NextAttempt, &s.version: t.Version, &s.attempts: t.Attempts,

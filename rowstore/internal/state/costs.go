@@ -13,7 +13,7 @@ import (
 // registered is the duration of a row that never ends.
 const registered = 100 * 365 * 24 * time.Hour
 
-// Costs has a row of {rates} for each store.TakeParams.Cost, with the time until which its starts and reports have used it.
+// Costs has a row of {rates} for each store.TypeParams.Cost, with the time until which its starts and reports have used it.
 //
 // That time stands for an amount only together with a rate, which the latest Charge names. A worker with a higher rate
 // converts the time: ten minutes of debt at 50 per minute become one minute at 500. A worker with a lower rate never

@@ -125,6 +125,9 @@ func (h Holds) Set(t *Tx, times map[string]int64) error {
 	return err
 }
 
+// SetRates is Holds.Set for the rows of any source.
+func SetRates(t *Tx, source string, times map[string]int64) error { return Holds{source}.Set(t, times) }
+
 // DeleteEnded deletes some rows whose time has passed, which would otherwise accumulate with the names of groups. It
 // reports whether there can be more, and needs no transaction.
 func (h Holds) DeleteEnded(t *Tx) (more bool, _ error) {

@@ -3,6 +3,7 @@ package tasks
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
@@ -28,54 +29,47 @@ type claimer struct {
 	watcher    *watch.Watcher
 	readsHolds bool
 	contention contention
+	history    sharedMap[string, typeHistory]
 	keySweep   keySweep
 }
 
-// take is Take in one transaction.
-func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
-	p.Size = max(p.Size, 1)
+// take is Take in one transaction. It leaves out the types whose groups are all known to wait for their rate.
+func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	r := claimRun{claimer: c, p: p, began: time.Now()}
-	if err := c.maintain(ctx, p); err != nil {
-		return nil, store.TakeWait{}, err
+	if err := c.maintain(ctx, p.Types); err != nil {
+		return nil, err
 	}
-	if wait, err := c.knownWait(ctx, p); wait != (store.TakeWait{}) || err != nil {
-		c.watcher.Claimed(0, false)
-		c.contention.end(p.Type)
-		return nil, wait, err
+	waits, err := c.groupsWait(ctx, p)
+	if err != nil {
+		return nil, err
 	}
-	if err := r.run(ctx); err != nil {
-		return nil, store.TakeWait{}, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
+	r.p.Types = slices.DeleteFunc(slices.Clone(p.Types), func(one store.TypeParams) bool { return waits[one.Type] > 0 })
+	if len(r.p.Types)+len(p.Successes) > 0 {
+		if err := r.run(ctx); err != nil {
+			c.fair.types.failed()
+			return nil, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))
+		}
 	}
-	c.watcher.Claimed(0, len(r.claims) == min(p.Size, maxBatch))
-	if r.contended {
-		return nil, store.TakeWait{For: c.contention.delay(p.Type)}, nil
+	c.watcher.Claimed(0, len(r.claims()) == min(p.Size, maxBatch))
+	results, asked := make([]store.TakeResult, len(p.Types)), r.types
+	for i, one := range p.Types {
+		if wait := waits[one.Type]; wait > 0 {
+			c.contention.end(one.Type)
+			results[i].Wait = store.TakeWait{Reason: store.WaitGroupRate, OfType: true, For: wait}
+			continue
+		}
+		results[i] = asked[0].result()
+		asked = asked[1:]
 	}
-	if c.contention.end(p.Type); len(r.claims) > 0 {
-		return r.tasks(), store.TakeWait{}, nil
-	}
-	if r.wait == 0 && len(p.Successes) > 0 && c.o.Where.Selected() != `` {
-		r.wait = time.Millisecond // the search has not seen the successes, on which the mapping's condition can depend
-	}
-	return nil, store.TakeWait{For: r.wait, Reached: r.limits.reached}, nil
-}
-
-// knownWait returns the result of a claim that a limit would leave empty, or else the zero value. It takes no lock.
-func (c *claimer) knownWait(ctx context.Context, p store.TakeParams) (wait store.TakeWait, err error) {
-	if wait.Reached = c.shared.fullSlots(ctx, p); wait.Reached.Limit != "" {
-		return wait, nil
-	}
-	if wait.For, err = c.groupsWait(ctx, p); wait.For > 0 {
-		wait.Reached.Limit = store.LimitGroupEvery
-	}
-	return wait, err
+	return results, nil
 }
 
 // maintain does the periodic work of a table, because workers have no other occasion for it. It usually runs no statement.
-func (c *claimer) maintain(ctx context.Context, claims ...store.TakeParams) error {
+func (c *claimer) maintain(ctx context.Context, types []store.TypeParams) error {
 	if err := c.o.FindSilentFailures(ctx, recheckInterval, c.o.Type); err != nil {
 		return fmt.Errorf("rowstore: evaluate the SQL that selects tasks: %w", err)
 	}
-	for _, p := range claims {
+	for _, p := range types {
 		if err := c.shared.maintain(ctx, p); err != nil {
 			return fmt.Errorf("rowstore: claim a task: %w", err)
 		}

@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -16,12 +15,13 @@ import (
 // claimRun is one call of Take. Its transaction has these steps:
 //
 //  1. Lock the rows of the successes and of the shared limits, and record the successes.
-//  2. Let the limits plan the starts, and search for as many tasks.
-//  3. Drop the tasks whose starts a higher type needs, and those that the worker does not admit.
-//  4. Charge the limits, and mark the rows as claimed.
+//  2. Search all types, and divide the claim among those that have tasks; see contenders.
+//  3. Read the tasks, and drop those that the worker does not admit.
+//  4. For one type after another, give the tasks their starts and charge the limits.
+//  5. Mark the rows as claimed.
 //
-// No step waits for a lock, so a frozen worker delays no other. If the database rejects a row, the transaction
-// isolates that row instead of claiming anything, and the run begins again.
+// No step waits for a lock, so a frozen worker delays no other. A type whose limit another claim has locked is left out. If
+// the database rejects a row, the transaction isolates that row instead of claiming anything, and the run begins again.
 type claimRun struct {
 	*claimer
 	p     store.TakeParams
@@ -32,14 +32,10 @@ type claimRun struct {
 
 // claimResult is the state of one transaction of a claimRun.
 type claimResult struct {
-	t      *claimTx
-	limits *claimLimits
-	found  selection
-	claims []*claim
-	wait   time.Duration // if there are no claims; see store.TakeWait
-
-	isolated  bool // it has isolated a row instead
-	contended bool // another claim has locked a limit, or this one yields
+	t        *claimTx
+	types    []*typeClaim // one for each of store.TakeParams.Types
+	paced    []pacedStart // see workerPace
+	isolated bool         // it has isolated a row instead
 }
 
 func (r *claimRun) run(ctx context.Context) error {
@@ -47,7 +43,7 @@ func (r *claimRun) run(ctx context.Context) error {
 		successes := exchange{recorder: r.recorder, successes: r.p.Successes}
 		err := r.isolation.write(ctx, func(tx *state.Tx) error { return r.transact(tx, &successes) })
 		successes.ended(ctx, err)
-		if missing, ok := errors.AsType[missingRateError](err); ok {
+		if missing, ok := errors.AsType[missingRatesError](err); ok {
 			if err = r.o.DB.Read(ctx, missing.create); err == nil {
 				continue
 			}
@@ -64,173 +60,229 @@ func (r *claimRun) run(ctx context.Context) error {
 	}
 }
 
-func (r *claimRun) transact(tx *state.Tx, successes *exchange) (err error) {
-	t := &claimTx{Tx: tx, unrecorded: r.p.Unrecorded, prefetched: map[string]any{}, rooms: map[string]*groupRooms{}}
+func (r *claimRun) transact(tx *state.Tx, successes *exchange) error {
+	t := newClaimTx(tx, r.o)
+	t.unrecorded = r.p.Unrecorded
 	r.claimResult = claimResult{t: t}
+	turns := make(contenders, len(r.p.Types))
+	for i, p := range r.p.Types {
+		r.types = append(r.types, r.newTypeClaim(p))
+		turns[i] = &r.types[i].contender
+	}
 	if err := successes.lock(tx); err != nil {
 		return err
 	}
-	if r.limits, err = r.shared.lock(t, r.p); err != nil {
-		return err
-	}
-	r.limits.all = append(r.limits.all, &workerPace{from: r.began.Add(r.p.Pace.After), ahead: r.p.Ahead})
-	if err := r.prefetch(t, r.p, r.limits, min(r.p.Size, maxBatch)); err != nil {
+	if err := r.prefetch(turns); err != nil {
 		return err
 	}
 	unrecorded, err := successes.write(t)
-	if r.isolated = r.isolation.classifyRejected(tx); r.isolated || err != nil || unrecorded >= r.p.Size {
+	r.isolated = r.isolation.classifyRejected(tx)
+	if r.isolated || err != nil || unrecorded >= r.p.Size {
 		return err
 	}
-	err = r.claimNext(min(r.p.Size-unrecorded, maxBatch))
-	if r.contended = errors.Is(err, errContended); r.contended {
-		r.claims = nil
-		return nil // the search may have promoted tasks of other types
+	for _, c := range turns {
+		c.size -= unrecorded
+		c.room -= unrecorded
 	}
-	return err
-}
-
-// claimNext claims up to n tasks: as many as the limits allow, the search finds, and the worker admits.
-func (r *claimRun) claimNext(n int) error {
-	allowed, ok := r.allowedTypes(r.t, r.p)
-	if !ok {
-		return nil
-	}
-	starts, err := r.findTasks(allowed, n)
-	if err != nil || len(starts) == 0 {
-		return err
-	}
-	if err = r.choose(allowed, starts); err == nil && len(r.claims) > 0 {
-		err = r.write(starts)
-	}
-	if len(r.t.Rejected.Rows) > 0 {
+	err = r.claimNext(turns, min(r.p.Size-unrecorded, maxBatch))
+	if len(t.Rejected.Rows) > 0 {
 		return state.ErrRestart
 	}
 	if err != nil {
 		return err
 	}
-	return r.contents.afterClaim(r.t.Tx, r.claims)
+	return r.contents.afterClaim(tx, r.claims())
 }
 
-// findTasks locks up to n tasks, and returns a start for each that can be claimed.
-func (r *claimRun) findTasks(allowed filter, n int) (starts []int64, err error) {
-	if starts, r.wait, err = r.limits.plan(r.t, n); err != nil || len(starts) == 0 {
-		return nil, err
+// prefetch takes the first round trip. It reads the holds, together with what the searches will probably need.
+func (r *claimRun) prefetch(turns contenders) error {
+	t := r.t
+	if err := forbidSorting(t.Tx, r.o.Mapping); err != nil {
+		return err
 	}
-	if r.found, err = r.findSelected(r.t, r.limits.restrict(allowed), len(starts)); err != nil {
-		return nil, err
+	if r.readsHolds {
+		if err := r.o.Holds.Queue(t.Tx, &t.held); err != nil {
+			return err
+		}
 	}
-	if starts = starts[:len(r.found.keys)]; len(starts) == 0 {
-		r.wait = r.limits.foundNothing(r.t)
+	if r.o.NativeTasks && r.isolation.none.Load() {
+		r.fair.index.due(nil).prefetch(t, maxBatch)
 	}
-	if r.found.again {
-		r.wait = time.Millisecond
+	turns.guess(min(r.p.Size, maxBatch))
+	for _, c := range r.types {
+		if c.share > 0 {
+			c.prefetch()
+		}
 	}
-	// An expired claim already has a shared slot, which only the end of the task can free for a higher type.
-	if len(starts) == 0 || r.found.expired && len(r.p.Concurrency) > 0 {
-		return starts, nil
-	}
-	return r.yield(r.t, r.p, starts)
+	return t.receive()
 }
 
-// choose reads the tasks that were found, numbers their attempts, and keeps those before the first that the worker refuses.
-func (r *claimRun) choose(allowed filter, starts []int64) error {
-	claims, err := r.read(r.t, r.found)
+// claimNext claims up to n tasks: as many as the limits allow, the searches find, and the worker admits.
+func (r *claimRun) claimNext(turns contenders, n int) error {
+	if err := r.prepareSearch(r.t); err != nil {
+		return err
+	}
+	order, err := turns.lock(r.t, n)
 	if err != nil {
 		return err
 	}
-	if claims, err = r.stillAllowed(r.t.Tx, claims, allowed); err != nil {
+	candidates, err := r.readSelected()
+	if err != nil {
 		return err
 	}
-	for i, c := range claims[:min(len(claims), len(starts))] {
-		r.countAttempt(c)
-		if c.start = r.limits.local(max(starts[i], starts[0]+int64(i)*r.p.Pace.Every.Microseconds())); r.p.Admit != nil && !r.p.Admit(i, r.task(c)) {
+	r.admit(order, candidates)
+	if err := r.reserve(); err != nil {
+		return err
+	}
+	if err := missingRates(r.t); err != nil {
+		return err
+	}
+	if err := writeRates(r.t); err != nil {
+		return err
+	}
+	return r.write()
+}
+
+// readSelected returns the tasks of each type's share. Those that their searches have already read need no query for each type.
+func (r *claimRun) readSelected() ([][]*claim, error) {
+	var all selection
+	for _, c := range r.types {
+		c.divided()
+		if c.selected.claims != nil {
+			all.keys = append(all.keys, c.selected.keys...)
+			all.claims = append(all.claims, c.selected.claims...)
+		}
+	}
+	claims, err := r.read(r.t, all)
+	byKey := make(map[mapping.SortKey]*claim, len(claims))
+	for _, claimed := range claims {
+		byKey[claimed.row.Key] = claimed
+	}
+	ofType := make([][]*claim, len(r.types))
+	for i, c := range r.types {
+		if err != nil {
 			break
 		}
-		r.claims = claims[:i+1]
+		if c.selected.claims == nil {
+			ofType[i], err = r.readAllowed(r.t, c.selected, c.allowed)
+			continue
+		}
+		for _, key := range c.selected.keys {
+			if claimed := byKey[key]; claimed != nil {
+				ofType[i] = append(ofType[i], claimed)
+			}
+		}
+	}
+	return ofType, err
+}
+
+// admit numbers the attempts in the order of the turns. It keeps the tasks of a type until the worker refuses one.
+func (r *claimRun) admit(order []int, candidates [][]*claim) {
+	admitted := 0
+	for _, i := range order {
+		if len(candidates[i]) == 0 {
+			continue
+		}
+		c, next := r.types[i], candidates[i][0]
+		candidates[i] = candidates[i][1:]
+		c.countAttempt(next)
+		if c.Admit != nil && !c.Admit(admitted, c.task(next)) {
+			candidates[i] = nil
+			continue
+		}
+		c.claims = append(c.claims, next)
+		admitted++
+	}
+}
+
+// reserve applies the limits to the admitted tasks. A recovery goes first, because it inherits a slot.
+func (r *claimRun) reserve() error {
+	for _, recovery := range []bool{true, false} {
+		for _, c := range r.types {
+			if len(c.claims) == 0 || c.selected.expired != recovery {
+				continue
+			}
+			if err := c.reserve(); errors.Is(err, errContended) {
+				c.omit(err)
+			} else if err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
 
-// countAttempt numbers the attempt that a claim begins, and decides what the attempts column must hold.
-//
-// If the column counts failures, an expired claim is one. An attempt beyond the limit is a task's extra run: it has crashed
-// during its last attempt, or is pending although it has reached its own limit. The column then keeps its value until
-// CountAttempt, so that a crash while the task waits for its start does not use the extra run.
-func (r *claimRun) countAttempt(c *claim) {
-	attempts, limit := &c.row.Record.Attempts, c.row.MaxAttempts
-	c.attemptsAtClaim = *attempts
-	if *attempts++; r.found.expired {
-		limit = cmp.Or(limit, r.p.MaxAttempts)
+// claims returns those of all types.
+func (r *claimRun) claims() (all []*claim) {
+	for _, c := range r.types {
+		all = append(all, c.claims...)
 	}
-	if c.attemptsAtStart = *attempts; !r.o.CountsClaims() {
-		if r.found.expired {
-			*attempts++
-		}
-		c.attemptsAtStart = *attempts - 1
-	}
-	if limit == 0 || *attempts <= limit {
-		c.attemptsAtClaim = c.attemptsAtStart
-	}
+	return all
 }
 
-// write charges the limits, and marks the rows as claimed.
-func (r *claimRun) write(starts []int64) error {
-	if err := r.limits.reserve(r.t, r.claims, starts); err != nil {
+// claimedValues are those that differ between the rows of a claim. Rows with equal values share a statement.
+type claimedValues struct {
+	attempts, maxAttempts int
+	canceled              bool
+}
+
+// write marks the rows as claimed.
+func (r *claimRun) write() error {
+	o, tx, all := r.o, r.t.Tx, r.claims()
+	if len(all) == 0 {
+		return nil
+	}
+	if err := readFailedTasks(tx, o, all); err != nil {
 		return err
 	}
-	if err := readFailedTasks(r.t.Tx, r.o, r.claims); err != nil {
-		return err
-	}
-	if r.found.expired {
-		if err := r.recovery.resume(r.t.Tx, r.claims[0], r.found.stored); err != nil {
-			return err
-		}
-	}
-	r.fair.claimed(r.claims)
-	o, byAttempts := r.o, map[int][]mapping.SortKey{}
 	var owner any = state.Owner(rand.Int64N(1e10)) //nolint:gosec // a fence needs no secrecy; it has at most 20 characters
-	for _, c := range r.claims {
-		c.fence, byAttempts[c.attemptsAtClaim] = owner, append(byAttempts[c.attemptsAtClaim], c.row.Key)
-	}
-	for attempts, keys := range byAttempts {
-		change := o.Rows.Change().Status(store.InHand).Now(o.ClaimedAt).Attempts(attempts).Set(o.ClaimedBy, `?`, owner)
-		if !r.found.stored.canceled {
-			r.attempts.addStart(change, r.p.MaxAttempts)
+	rows := map[claimedValues][]mapping.SortKey{}
+	for _, c := range r.types {
+		if c.selected.expired && len(c.claims) > 0 {
+			if err := r.recovery.resume(tx, c.claims[0], c.selected.stored); err != nil {
+				return err
+			}
 		}
-		if err := o.Rows.Update(r.t.Tx, keys, change, `1 = 1`); err != nil {
+		r.fair.claimed(c.claims, c.Type == "")
+		for _, claimed := range c.claims {
+			claimed.fence = owner
+			values := claimedValues{claimed.attemptsAtClaim, c.MaxAttempts, c.selected.stored.canceled}
+			rows[values] = append(rows[values], claimed.row.Key)
+		}
+	}
+	for values, keys := range rows {
+		change := o.Rows.Change().Status(store.InHand).Now(o.ClaimedAt).Attempts(values.attempts).Set(o.ClaimedBy, `?`, owner)
+		if !values.canceled {
+			r.attempts.addStart(change, values.maxAttempts)
+		}
+		if err := o.Rows.Update(tx, keys, change, `1 = 1`); err != nil {
 			return err
 		}
 	}
 	if o.ClaimedBy != "" {
-		return queueInCanceledBatch(r.t.Tx, o, r.claims, func(c *claim) { c.batchCanceled = true })
+		return queueInCanceledBatch(tx, o, all, func(c *claim) { c.batchCanceled = true })
 	}
-	return r.owners.queueFences(r.t.Tx, r.claims)
+	return r.owners.queueFences(tx, all)
 }
 
 // dropSkipped removes and isolates the tasks whose claims a trigger has skipped. Each claim would otherwise return them.
 func (r *claimRun) dropSkipped(ctx context.Context) error {
-	if !slices.ContainsFunc(r.claims, r.contents.claimSkipped) {
+	skipped := slices.DeleteFunc(r.claims(), func(c *claim) bool { return !r.contents.claimSkipped(c) })
+	if len(skipped) == 0 {
 		return nil
 	}
-	skipped := slices.DeleteFunc(slices.Clone(r.claims), func(c *claim) bool { return !r.contents.claimSkipped(c) })
-	r.claims, r.wait = slices.DeleteFunc(r.claims, r.contents.claimSkipped), time.Millisecond
-	if err := r.isolation.isolateSkipped(ctx, keysOf(skipped)); len(r.claims) == 0 {
-		return err
+	for _, c := range r.types {
+		if len(c.claims) == 0 {
+			continue
+		}
+		c.claims = slices.DeleteFunc(c.claims, r.contents.claimSkipped)
+		if len(c.claims) == 0 {
+			c.wait = searchAgain
+		}
 	}
-	return nil // the other tasks are claimed, and the next claim meets the skipped rows again
-}
-
-func (r *claimRun) tasks() []*store.Task {
-	tasks := make([]*store.Task, len(r.claims))
-	for i, c := range r.claims {
-		tasks[i] = r.task(c)
+	err := r.isolation.isolateSkipped(ctx, keysOf(skipped))
+	if len(r.claims()) > 0 {
+		return nil // the other tasks are claimed, and the next claim meets the skipped rows again
 	}
-	return tasks
-}
-
-func (r *claimRun) task(c *claim) *store.Task {
-	return &store.Task{Record: &c.row.Record, Group: c.group, Batch: c.batch, BatchCanceled: c.batchCanceled, Failure: c.failure,
-		Again: r.found.expired, Canceled: r.found.stored.canceled, Deferred: c.deferred,
-		LostConnection: c.lostConnection, Uncounted: c.attemptsAtClaim != c.attemptsAtStart, MaxAttempts: c.row.MaxAttempts,
-		Start: c.start, Until: r.began.Add(r.o.StuckAfter), Driver: c}
+	return err
 }

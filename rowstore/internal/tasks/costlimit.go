@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"errors"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/state"
@@ -21,33 +20,40 @@ const (
 // and so that as few starts as possible precede a report.
 type costLimit struct {
 	*sharedLimits
-	row       rateLock
+	row       *rateLock
 	charge    int64
 	perSecond float64
-	latest    state.Charge
-	paid      int64 // the time from which this claim is charged
+	latest    *state.Charge // the types of a claim share it
+	paid      int64         // the time from which this claim is charged
 }
 
-func (l *costLimit) lock(t *claimTx) error {
-	return errors.Join(l.row.queue(t.Tx), l.o.Costs.QueueCharge(t.Tx, l.row.name, &l.latest))
+func (l *costLimit) lock(t *claimTx) {
+	type key struct{ cost string }
+	l.row.queue(t)
+	l.latest = sharedIn(t, key{l.row.name}, func() *state.Charge {
+		latest := &state.Charge{}
+		t.afterLocks(func() error { return l.o.Costs.QueueCharge(t.Tx, l.row.name, latest) })
+		return latest
+	})
 }
 
 func (l *costLimit) narrow(t *claimTx, a *allowance) error {
-	err := l.row.checkWithin(t.Tx, store.MaxCostDebt.Microseconds()+claimAhead)
+	err := l.row.checkWithin(t, store.MaxCostDebt.Microseconds()+claimAhead)
 	if err == nil && l.latest.Below(l.perSecond) {
-		l.row.next, l.latest, err = l.o.Costs.Raise(t.Tx, l.row.name, l.perSecond)
+		l.row.next, *l.latest, err = l.o.Costs.Raise(t.Tx, l.row.name, l.perSecond)
 	}
 	if err != nil {
 		return err
 	}
 	now := l.row.now
-	if l.paid = l.usableFrom(); l.paid > now {
+	l.paid = l.usableFrom()
+	if l.paid > now {
 		l.waited.set(l.row.name, now)
-		a.tasks, a.reached = 0, store.ReachedLimit{Limit: store.LimitCost, For: time.Duration(l.paid-now) * time.Microsecond}
-		a.wait = min(a.reached.For, maxCostWait)
+		debt := time.Duration(l.paid-now) * time.Microsecond
+		a.limit(0, store.TakeWait{Reason: store.WaitCost, For: min(debt, maxCostWait), Debt: debt})
 		return nil
 	}
-	a.tasks = min(a.tasks, int(1+(now+costBatch-l.paid)/l.charge))
+	a.limit(int(1+(now+costBatch-l.paid)/l.charge), store.TakeWait{Reason: store.WaitCost})
 	return nil
 }
 
@@ -66,5 +72,8 @@ func (l *costLimit) usableFrom() int64 {
 
 func (l *costLimit) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	charge := state.Charge{PerSecond: l.perSecond, Until: l.paid + int64(len(claims))*l.charge}
-	return errors.Join(l.row.write(t.Tx, charge.Until), l.o.Costs.ReplaceCharge(t.Tx, l.row.name, l.latest, charge))
+	previous := *l.latest
+	*l.latest = charge
+	l.row.advance(t, charge.Until)
+	return l.o.Costs.ReplaceCharge(t.Tx, l.row.name, previous, charge)
 }

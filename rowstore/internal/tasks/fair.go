@@ -1,6 +1,8 @@
 package tasks
 
 import (
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -59,10 +61,12 @@ func forbidSorting(t *state.Tx, m *mapping.Mapping) error {
 
 // prefetch sends the queries that next will probably need after the promotion.
 func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
+	t.predicted[allowed.onlyType] = true
 	if f.recoversFirst(allowed) { // these queries read all running tasks
 		f.urgent(allowed).prefetch(t, 1)
 	}
-	if f.drained.get(allowed.onlyType) {
+	drained := f.drained.get(allowed.onlyType)
+	if drained {
 		f.finder.expired(allowed).prefetch(t, 1)
 	}
 	ofType := func(allowed filter, n int) {
@@ -70,7 +74,7 @@ func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 		if f.groups.expected(allowed.onlyType) {
 			f.groups.prefetch(f.index.of(t, allowed), allowed, n)
 		} else {
-			f.head.prefetch(f.index.of(t, allowed), n)
+			f.head.prefetch(f.index.of(t, allowed), n, drained)
 		}
 	}
 	if allowed.onlyType != "" {
@@ -80,16 +84,29 @@ func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 	}
 }
 
+// prefetchDue sends the queries of anyDue.
+func (f *fairFinder) prefetchDue(t *claimTx, allowed filter) {
+	f.index.of(t, allowed).highestPriority(math.MaxInt16).prefetch(t, 1)
+	f.finder.expired(allowed).prefetch(t, 1)
+}
+
+// anyDue reports whether a type has a ready task or an expired claim, regardless of its limits.
+func (f *fairFinder) anyDue(t *claimTx, allowed filter) (bool, error) {
+	f.prefetchDue(t, allowed)
+	ready, err := f.index.of(t, allowed).highestPriority(math.MaxInt16).first(t, 1)
+	if err != nil || len(ready) > 0 || t.promoted == maxBatch {
+		return true, err
+	}
+	expired, err := f.finder.expired(allowed).first(t, 1)
+	return len(expired) > 0, err
+}
+
 // next is like finder.next. No turn ends until claimed is called.
 func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err error) {
-	promoted, err := f.index.promote(t, allowed.isolated)
-	if err != nil {
-		return s, err
-	}
-	t.promoted = promoted > 0
-	if t.Pipelined() && len(t.prefetched) == 0 {
+	if t.Pipelined() && !t.predicted[allowed.onlyType] {
 		f.prefetch(t, allowed, n)
 	}
+	delete(t.predicted, allowed.onlyType)
 	recoversFirst := f.recoversFirst(allowed)
 	if recoversFirst {
 		s, err = f.lockExpired(t, allowed, f.urgent(allowed))
@@ -100,7 +117,7 @@ func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err e
 	if err == nil && len(s.keys) == 0 && (!recoversFirst || allowed.keepsSlots) {
 		s, err = f.lockExpired(t, allowed, f.finder.expired(allowed))
 	}
-	s.again = promoted == maxBatch
+	s.again = t.promoted == maxBatch
 	f.drained.set(allowed.onlyType, len(s.keys) == 0)
 	return s, err
 }
@@ -132,7 +149,7 @@ func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims lookup[mappi
 	return selection{keys: expired, expired: len(expired) > 0}, err
 }
 
-// lockReady locks up to n tasks of one type. If the filter allows several, they take turns.
+// lockReady locks up to n ready tasks. If the filter allows several types, they take turns.
 func (f *fairFinder) lockReady(t *claimTx, allowed filter, n int) (selection, error) {
 	search := func(allowed filter, n int) (selection, error) {
 		claims, err := f.lockOfType(t, allowed, n)
@@ -158,14 +175,21 @@ func (f *fairFinder) lockOfType(t *claimTx, allowed filter, n int) ([]*claim, er
 }
 
 // claimed ends the turns that some tasks have used. They must be the first of those that a search has returned.
-func (f *fairFinder) claimed(claims []*claim) {
+// anyType reports that the search has chosen their types.
+func (f *fairFinder) claimed(claims []*claim, anyType bool) {
 	if len(claims) == 0 || !claims[0].inTurn {
 		return
 	}
-	for _, c := range claims {
+	var served []string // the type with the latest turn is first
+	for _, c := range slices.Backward(claims) {
 		f.order.forget(c)
+		if !slices.Contains(served, c.storedType) {
+			served = append(served, c.storedType)
+			f.groups.last.set(lane{c.storedType, c.priority}, c.turnEnds)
+		}
 	}
-	last := claims[len(claims)-1]
-	f.types.claimed(last.storedType)
-	f.groups.last.set(lane{last.storedType, last.priority}, last.turnEnds)
+	if anyType {
+		slices.Reverse(served)
+		f.types.claimed(served)
+	}
 }

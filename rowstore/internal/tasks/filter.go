@@ -48,12 +48,12 @@ func constantType(s *mapping.Spec) (name string, ok bool) {
 	return name, ok || s.Type == ""
 }
 
-// typeFilter returns the filter for the types in p. ok is false if no task of the table can match.
-func typeFilter(s *mapping.Spec, p store.TakeParams) (f filter, ok bool) {
+// typeFilter returns the filter for a type, or for all but some if it has no name. ok is false if no task of the table can match.
+func typeFilter(s *mapping.Spec, p store.TypeParams, except []string) (f filter, ok bool) {
 	if name, constant := constantType(s); constant {
-		return filter{}, (p.Type == "" || p.Type == name) && !slices.Contains(p.Except, name)
+		return filter{}, (p.Type == "" || p.Type == name) && !slices.Contains(except, name)
 	}
-	return filter{onlyType: p.Type, exceptTypes: p.Except, keepsSlots: p.GroupLimit > 0 || len(p.Concurrency) > 0}, true
+	return filter{onlyType: p.Type, exceptTypes: except, keepsSlots: p.GroupLimit > 0 || len(p.Concurrency) > 0}, true
 }
 
 // where returns the filter as conditions that each begin with " and ".

@@ -16,9 +16,9 @@ const typesPerForecast = 200
 
 // Forecast implements store.Tasks. It takes no locks. Types also remain unknown on a read-only server, where the
 // error of a claim replaces the connections.
-func (c *claimer) Forecast(ctx context.Context, claims []store.TakeParams, within time.Duration) map[string]bool {
+func (c *claimer) Forecast(ctx context.Context, claims []store.TypeParams, within time.Duration) map[string]bool {
 	c.watcher.Claimed(0, false)
-	if err := c.maintain(ctx, claims...); err != nil {
+	if err := c.maintain(ctx, claims); err != nil {
 		return nil
 	}
 	forecast, finder := map[string]bool{}, c.finder.after(within)
@@ -50,7 +50,7 @@ func (c *claimer) Forecast(ctx context.Context, claims []store.TakeParams, withi
 // searches returns the parts after FROM of queries that together find every task that a claim
 // of a type could take or recover.
 func (c *claimer) searches(f *finder, taskType string) (searches []string, args []any) {
-	allowed, ok := typeFilter(c.o.Spec, store.TakeParams{Type: taskType})
+	allowed, ok := typeFilter(c.o.Spec, store.TypeParams{Type: taskType}, nil)
 	var ranges []indexRange
 	switch {
 	case !ok:

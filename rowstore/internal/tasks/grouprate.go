@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
@@ -24,7 +25,7 @@ const (
 
 // groupRate spaces the starts in each group. A group has a row of {rates} with its next start, unless that has passed.
 type groupRate struct {
-	*groupLock
+	groupLock
 	o        *state.Outbox
 	taskType string
 	every    int64
@@ -34,6 +35,15 @@ type groupRate struct {
 	next map[string]int64 // by state.GroupName, for the groups that read was called for
 	// lowered reports that read has lowered a time. The other groups then probably need that too.
 	lowered bool
+	// leftGroups reports that the search has left some groups to the next claim.
+	leftGroups bool
+}
+
+// leaveGroups sets leftGroups. l can be nil.
+func (l *groupRate) leaveGroups() {
+	if l != nil {
+		l.leftGroups = true
+	}
 }
 
 func (l *groupRate) name(group string) string { return state.GroupName(l.taskType, group) }
@@ -53,7 +63,7 @@ func (l *groupRate) read(t *claimTx, groups []string) error {
 	if err := l.fetch(t, names); err != nil {
 		return err
 	}
-	if err := l.check(t.Tx); err != nil {
+	if err := l.check(t); err != nil {
 		return err
 	}
 	lowered := map[string]int64{} // they were written under a slower rate, or by another clock
@@ -66,17 +76,44 @@ func (l *groupRate) read(t *claimTx, groups []string) error {
 	return l.o.GroupRates.Set(t.Tx, lowered)
 }
 
+// fetch locks the groups of the type, and then reads the rows of some of them.
 func (l *groupRate) fetch(t *claimTx, names []string) error {
-	if err := l.acquire(t); err != nil {
+	l.queue(t)
+	read := queueGroupStarts(t, names)
+	if err := read.wait(t); err != nil {
 		return err
 	}
-	if err := l.o.GroupRates.QueueTimes(t.Tx, names, l.next); err != nil {
-		return err
+	for _, name := range names {
+		l.next[name] = read.next[name]
 	}
-	if err := t.Queue(func(r *sql.Rows) error { return r.Scan(&l.now) }, `select `+t.Now()); err != nil {
-		return err
-	}
-	return t.receive()
+	l.now = read.now
+	return nil
+}
+
+// groupStarts has the next starts of the groups that all types read in one round trip.
+type groupStarts struct {
+	queued
+	names []string
+	next  map[string]int64
+	now   int64
+}
+
+func queueGroupStarts(t *claimTx, names []string) *groupStarts {
+	type key struct{ round int }
+	read := sharedIn(t, key{t.rounds}, func() *groupStarts {
+		read := &groupStarts{queued: queued{t.rounds}, next: map[string]int64{}}
+		t.afterLocks(func() error {
+			for chunk := range slices.Chunk(read.names, maxBatch) {
+				if err := t.o.GroupRates.QueueTimes(t.Tx, chunk, read.next); err != nil {
+					return err
+				}
+			}
+			return t.Queue(func(r *sql.Rows) error { return r.Scan(&read.now) }, `select `+t.Now())
+		})
+		return read
+	})
+	read.names = append(read.names, names...)
+	return read
 }
 
 // room returns the number of a group's starts that are due.
@@ -120,10 +157,9 @@ func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 			l.survey.recheck(groupKey{c.priority, c.group})
 		})
 	}
-	if err := l.certify(t.Tx); err != nil {
-		return err
-	}
-	return l.o.GroupRates.Set(t.Tx, written)
+	l.certify(t)
+	maps.Copy(rateWrites(t).of(l.o.GroupRates.Source()), written)
+	return nil
 }
 
 // pruneGroupRates deletes some rows of any type whose time has passed, if that is due. After an error, it waits for the next interval.

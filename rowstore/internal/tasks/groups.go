@@ -17,38 +17,28 @@ type groupLimits struct {
 
 // groupLock keeps other workers from claiming grouped tasks of a type until the transaction ends. It is taken only
 // once a search meets groups, so that it delays no other task.
-type groupLock struct {
-	rateLock
-	queued bool
-}
+type groupLock struct{ *rateLock }
 
-func (l *groupLock) acquire(t *claimTx) error {
-	if l.queued {
-		return nil
-	}
-	l.queued = true
-	return l.queue(t.Tx)
-}
-
-func (*groupLock) lock(*claimTx) error               { return nil }
-func (*groupLock) narrow(*claimTx, *allowance) error { return nil }
+func (groupLock) lock(*claimTx)                     {}
+func (groupLock) narrow(*claimTx, *allowance) error { return nil }
 
 // groupSlots limits the running tasks of each group.
 type groupSlots struct {
-	*groupLock
+	groupLock
 	limit   int
 	tasks   runningTasks
+	counted *result[runningTask]
 	running map[string]int
 }
 
-func (l *groupSlots) prefetch(t *claimTx) error {
-	err := l.acquire(t)
-	l.tasks.prefetch(t)
-	return err
+// queueCount locks the groups of the type, and then counts their running tasks.
+func (l *groupSlots) queueCount(t *claimTx) {
+	l.queue(t)
+	l.counted = l.tasks.queue(t)
 }
 
 func (l *groupSlots) read(t *claimTx) error {
-	tasks, err := l.tasks.read(t)
+	tasks, err := l.tasks.read(t, l.counted)
 	if err != nil {
 		return err
 	}
@@ -56,7 +46,7 @@ func (l *groupSlots) read(t *claimTx) error {
 	for _, task := range tasks {
 		l.running[state.GroupOf(task.group)]++
 	}
-	return l.check(t.Tx)
+	return l.check(t)
 }
 
 func (l *groupSlots) room(group string) int { return max(0, l.limit-l.running[group]) }
@@ -65,17 +55,23 @@ func (l *groupSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	for _, c := range claims {
 		c.slot.limited = state.GroupOf(c.group) != ""
 	}
-	return l.certify(t.Tx)
+	l.certify(t)
+	return nil
 }
 
 // groupRooms has the number of tasks that each group of one type can start, under its hold and its limits.
 type groupRooms struct {
-	queued
 	groupLimits
 	taskType string
-	held     map[string]time.Duration // by state.GroupName
+	held     *groupHolds
 	except   []store.TaskGroup
 	taken    map[string]bool // within one priority
+}
+
+// groupHolds has the holds of all groups, which a transaction reads once.
+type groupHolds struct {
+	queued
+	remaining map[string]time.Duration // by state.GroupName
 }
 
 // queueRooms sends the queries for the groups of a type with the next round trip, unless it has done so before.
@@ -83,9 +79,14 @@ func queueRooms(t *claimTx, o *state.Outbox, allowed filter) *groupRooms {
 	if r := t.rooms[allowed.onlyType]; r != nil {
 		return r
 	}
-	r := &groupRooms{queued: queued{round: t.rounds}, groupLimits: allowed.groups, taskType: allowed.onlyType, except: allowed.exceptGroups}
-	if r.err = o.GroupHolds.Queue(t.Tx, &r.held); r.err == nil && r.slots != nil {
-		r.err = r.slots.prefetch(t)
+	r := &groupRooms{groupLimits: allowed.groups, taskType: allowed.onlyType, except: allowed.exceptGroups}
+	r.held = sharedIn(t, "holds of groups", func() *groupHolds {
+		holds := &groupHolds{queued: queued{t.rounds}}
+		t.afterLocks(func() error { return o.GroupHolds.Queue(t.Tx, &holds.remaining) })
+		return holds
+	})
+	if r.slots != nil {
+		r.slots.queueCount(t)
 	}
 	t.rooms[allowed.onlyType] = r
 	return r
@@ -94,7 +95,7 @@ func queueRooms(t *claimTx, o *state.Outbox, allowed filter) *groupRooms {
 // read waits for the results of queueRooms. The next search queues them again.
 func (r *groupRooms) read(t *claimTx) error {
 	delete(t.rooms, r.taskType)
-	if err := r.wait(t); err != nil || r.slots == nil {
+	if err := r.held.wait(t); err != nil || r.slots == nil {
 		return err
 	}
 	return r.slots.read(t)
@@ -114,7 +115,7 @@ func (r *groupRooms) take(group string) int {
 	switch group = state.GroupOf(group); {
 	case group == "":
 		return room
-	case r.taken[group], r.held[state.GroupName(r.taskType, group)] > 0, slices.Contains(r.except, store.TaskGroup{Type: r.taskType, Group: group}):
+	case r.taken[group], r.held.remaining[state.GroupName(r.taskType, group)] > 0, slices.Contains(r.except, store.TaskGroup{Type: r.taskType, Group: group}):
 		return 0
 	}
 	if r.slots != nil {
@@ -132,7 +133,7 @@ func (r *groupRooms) blocked() (n int, exact bool) {
 	if r.rate != nil {
 		return maxWaitingGroups, false
 	}
-	n = len(r.held) + len(r.except)
+	n = len(r.held.remaining) + len(r.except)
 	if r.slots != nil {
 		for group := range r.slots.running {
 			if r.slots.room(group) == 0 {

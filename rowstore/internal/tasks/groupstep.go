@@ -25,12 +25,15 @@ const (
 
 // surveyStep has the statements of one step of a groupSurvey.
 type surveyStep struct {
-	tasks  readyTasks
-	finder *finder
-	every  time.Duration
-	due    []groupKey
-	at     surveyPosition // run advances it
+	survey  *groupSurvey
+	tasks   readyTasks
+	finder  *finder
+	every   time.Duration
+	due     []groupKey
+	from    surveyPosition
+	records bool // the claim records a success of this type, so it cannot omit the type
 
+	at        surveyPosition         // where run has ended
 	starts    map[groupKey]time.Time // of the groups that run has read
 	claimable bool                   // one of these is due, or there is other work
 }
@@ -63,21 +66,27 @@ func (s *surveyStep) query(limit int) (query string, args []any) {
 		from (` + strings.Join(parts, ` union all `) + `) parts group by part, priority, group_key order by part, priority desc, group_key desc`, args
 }
 
-// read runs the step. Only PostgreSQL needs a transaction, for forbidSorting.
-func (s *surveyStep) read(ctx context.Context) error {
-	o, at := s.tasks.o, s.at
+// readSteps runs the steps of some types together. Only PostgreSQL needs a transaction, for forbidSorting.
+func readSteps(ctx context.Context, o *state.Outbox, steps []*surveyStep) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	run := func(tx *state.Tx) error {
+		t := newClaimTx(tx, o)
+		return t.together(len(steps), func(i int) error { return steps[i].run(t) })
+	}
 	if o.Kind() == outrider.Postgres {
-		err := o.DB.WritePipelined(ctx, func(t *state.Tx) error { return errors.Join(forbidSorting(t, o.Mapping), s.run(t)) })
+		err := o.DB.WritePipelined(ctx, func(t *state.Tx) error { return errors.Join(forbidSorting(t, o.Mapping), run(t)) })
 		if !errors.Is(err, sqldb.ErrNotPipelined) {
 			return err
 		}
 	}
-	s.at = at
-	return o.DB.Read(ctx, s.run)
+	return o.DB.Read(ctx, run)
 }
 
 // run reads the groups, and then their next starts.
-func (s *surveyStep) run(t *state.Tx) error {
+func (s *surveyStep) run(t *claimTx) error {
+	s.at = s.from
 	limit, next := surveyRows, s.at
 	if next.laps > 0 {
 		limit = hurriedRows
@@ -87,7 +96,7 @@ func (s *surveyStep) run(t *state.Tx) error {
 	var now int64
 	var rows [otherWork + 1]int
 	names := map[groupKey]string{}
-	err := t.Rows(func(r *sql.Rows) error {
+	err := t.Queue(func(r *sql.Rows) error {
 		var part, n int
 		var key groupKey
 		if err := r.Scan(&part, &key.priority, &key.group, &n, &now, &next.newest, &next.changes); err != nil {
@@ -101,6 +110,9 @@ func (s *surveyStep) run(t *state.Tx) error {
 		}
 		return nil
 	}, query, args...)
+	if err == nil {
+		err = t.receive()
+	}
 	if next.after == indexStart {
 		next.laps = max(0, next.laps-1)
 	}
@@ -115,15 +127,15 @@ func (s *surveyStep) run(t *state.Tx) error {
 }
 
 // readStarts reads the rows of some groups. now is the database's time.
-func (s *surveyStep) readStarts(t *state.Tx, names map[groupKey]string, now int64) (err error) {
+func (s *surveyStep) readStarts(t *claimTx, names map[groupKey]string, now int64) (err error) {
 	readAt, times := time.Now(), map[string]int64{}
 	for chunk := range slices.Chunk(slices.Collect(maps.Values(names)), maxBatch) {
 		if err == nil {
-			err = s.tasks.o.GroupRates.QueueTimes(t, chunk, times)
+			err = s.tasks.o.GroupRates.QueueTimes(t.Tx, chunk, times)
 		}
 	}
 	if err == nil {
-		err = t.Flush()
+		err = t.receive()
 	}
 	s.starts = map[groupKey]time.Time{}
 	for key, name := range names {

@@ -128,7 +128,7 @@ func (s *groupSurvey) end(step *surveyStep) bool {
 }
 
 // surveys reports whether a step of the survey precedes the next claim of a type.
-func (c *claimer) surveys(p store.TakeParams) bool {
+func (c *claimer) surveys(p store.TypeParams) bool {
 	if p.GroupEvery == 0 {
 		return false
 	}
@@ -138,26 +138,38 @@ func (c *claimer) surveys(p store.TakeParams) bool {
 	return s.wanted
 }
 
-// groupsWait takes a step of the survey, if that is wanted. It returns 0 if the claim is needed, and otherwise when to ask again.
-func (c *claimer) groupsWait(ctx context.Context, p store.TakeParams) (time.Duration, error) {
-	if !c.surveys(p) {
-		return 0, nil
+// groupsWait takes a step of each survey that is wanted. It returns when to ask again for the types that need no claim.
+func (c *claimer) groupsWait(ctx context.Context, p store.TakeParams) (map[string]time.Duration, error) {
+	waits := map[string]time.Duration{}
+	var steps []*surveyStep
+	for _, one := range p.Types {
+		if !c.surveys(one) {
+			continue
+		}
+		s := c.shared.surveyOf(one)
+		step := &surveyStep{survey: s, tasks: c.fair.index.of(nil, filter{onlyType: one.Type}), finder: c.finder, every: one.GroupEvery, due: s.due()}
+		step.records = recordsAny(p.Successes, []string{one.Type})
+		var rest time.Duration
+		step.from, rest = s.begin()
+		if rest > 0 && len(step.due) == 0 && !step.records {
+			waits[one.Type] = min(rest, s.want())
+			continue
+		}
+		steps = append(steps, step)
 	}
-	s, records := c.shared.surveyOf(p), len(p.Successes) > 0
-	due := s.due()
-	at, rest := s.begin()
-	if rest > 0 && len(due) == 0 && !records {
-		return min(rest, s.want()), nil
+	if err := readSteps(dbserver.Trust(ctx, dbserver.TrustWhileIdle), c.o, steps); err != nil {
+		return nil, fmt.Errorf("rowstore: read the waiting groups: %w", err)
 	}
-	step := &surveyStep{tasks: c.fair.index.of(nil, filter{onlyType: p.Type}), finder: c.finder, every: p.GroupEvery, at: at, due: due}
-	if err := step.read(dbserver.Trust(ctx, dbserver.TrustWhileIdle)); err != nil {
-		return 0, fmt.Errorf("rowstore: read the waiting groups: %w", err)
+	for _, step := range steps {
+		s := step.survey
+		if !s.end(step) || step.records {
+			continue
+		}
+		wait := s.want()
+		if len(s.due()) > 0 { // more groups were due than one step reads
+			wait = time.Millisecond
+		}
+		waits[step.tasks.taskType] = wait
 	}
-	if !s.end(step) || records {
-		return 0, nil
-	}
-	if wait := s.want(); len(s.due()) == 0 {
-		return wait, nil
-	}
-	return time.Millisecond, nil // more groups were due than one step reads
+	return waits, nil
 }

@@ -25,6 +25,7 @@ type groupTurns struct {
 
 	last   sharedMap[lane, string]    // the group whose turn it was
 	visits sharedMap[string, []visit] // of the last search of a type; empty unless it met a group
+	ready  sharedMap[string, bool]    // whether that search has met any ready task
 }
 
 // visit describes the search of one priority. It predicts the queries of the next search.
@@ -44,6 +45,9 @@ func (v visit) listSize(n int) int {
 
 // expected reports whether a type probably has groups.
 func (g *groupTurns) expected(taskType string) bool { return len(g.visits.get(taskType)) > 0 }
+
+// met reports whether the last search of a type has met groups with ready tasks, even if none of them could start.
+func (g *groupTurns) met(taskType string) bool { return g.expected(taskType) && g.ready.get(taskType) }
 
 func (g *groupTurns) prefetch(r readyTasks, allowed filter, n int) {
 	if r.t.Pipelined() {
@@ -82,12 +86,13 @@ func (g *groupTurns) lock(r readyTasks, allowed filter, n int) (claims []*claim,
 			return nil, err
 		}
 		if len(claims) == 0 && !round.complete { // the next claim continues the round
-			r.t.leftGroups = true
+			rooms.rate.leaveGroups()
 			g.last.set(lane{r.taskType, highest[0]}, round.after)
 		}
 		grouped = grouped || slices.ContainsFunc(round.turns, func(x *turn) bool { return x.group != "" })
 		visits, limit = append(visits, round.summary()), highest[0]-1
 	}
+	g.ready.set(r.taskType, len(visits) > 0)
 	if grouped {
 		g.visits.set(r.taskType, visits)
 	} else if len(visits) > 0 {

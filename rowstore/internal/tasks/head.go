@@ -14,11 +14,12 @@ type headRanges struct {
 	noUntimed, hasTimed bool
 }
 
-func (s *headSearch) prefetch(r readyTasks, n int) {
+// prefetch sends the queries of lock. A type that was drained will probably not fill its share, so one query suffices.
+func (s *headSearch) prefetch(r readyTasks, n int, drained bool) {
 	r.head().prefetch(r.t, n)
 	switch last := s.last.get(r.taskType); {
-	case last.noUntimed:
-	case last.hasTimed, r.t.promoted:
+	case last.noUntimed, drained && n > 1 && r.t.promoted == 0:
+	case last.hasTimed, r.t.promoted > 0:
 		r.timedHead(last.priority).prefetch(r.t, n)
 	default:
 		r.anyTimed(last.priority).prefetch(r.t, 1)
@@ -53,7 +54,7 @@ func (s *headSearch) lock(r readyTasks, n int) (claims []*claim, grouped bool, _
 
 // lockTimed uses a cheaper query first, unless it expects to find tasks.
 func (s *headSearch) lockTimed(r readyTasks, priority, n int) ([]*claim, error) {
-	if !s.last.get(r.taskType).hasTimed && !r.t.promoted {
+	if !s.last.get(r.taskType).hasTimed && r.t.promoted == 0 {
 		if found, err := r.anyTimed(priority).first(r.t, 1); err != nil || len(found) == 0 {
 			return nil, err
 		}

@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -12,38 +11,48 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// limit is one limit that all workers share, during one claim. A claim calls the methods in this order.
+// limit is one limit that all workers share, during the claim of one type. A claim calls the methods in this order.
 type limit interface {
-	// lock queues the statements whose results narrow needs. The caller receives them.
-	lock(t *claimTx) error
-	// narrow reduces what the claim can take. It returns errContended if another claim has locked the limit.
+	// lock queues the statements whose results narrow needs.
+	lock(t *claimTx)
+	// narrow reduces what the type can take, and can be called again. It returns errContended if another claim has locked the limit.
 	narrow(t *claimTx, a *allowance) error
 	// reserve records that some tasks use the first of the planned starts.
 	reserve(t *claimTx, claims []*claim, starts []int64) error
 }
 
-// allowance is what the limits allow one claim.
+// allowance is what the limits allow one type.
 type allowance struct {
-	tasks        int
-	onlyRecovery bool               // the task must have an expired claim, whose slot it inherits
-	reached      store.ReachedLimit // why tasks is 0, or onlyRecovery is set
-	wait         time.Duration      // if tasks is 0, and the time is known
+	tasks int
+	bound store.TakeWait // the limit that has determined tasks, if any
+	full  store.TakeWait // a limit that has no free slot, if any
 
 	calendar calendar
-	gaps     *sharedRate // the rate whose unused periods the calendar can fill, or nil
-	readAt   time.Time   // calendar.now, by the clock of this process
+	readAt   time.Time // calendar.now, by the clock of this process
 }
+
+// limit allows at most n tasks.
+func (a *allowance) limit(n int, reason store.TakeWait) {
+	if n <= a.tasks {
+		a.tasks, a.bound = n, reason
+	}
+}
+
+// onlyRecovery reports whether the task must have an expired claim, whose slot it inherits.
+func (a *allowance) onlyRecovery() bool { return a.full.Reason != "" }
 
 // local converts a start to the clock of this process.
 func (a *allowance) local(start int64) time.Time {
 	return a.readAt.Add(time.Duration(start-a.calendar.now) * time.Microsecond)
 }
 
-// claimLimits is the step of a claim that decides how many tasks start, and when. Without limits, all start at once.
+// claimLimits is the step of a claim that decides how many tasks of a type start, and when. Without limits, all start at once.
 type claimLimits struct {
 	allowance
 	taskType string
 	all      []limit
+	rates    []startLimit // those of all that space the starts
+	first    *firstRate   // nil without a shared rate
 	groups   groupLimits
 }
 
@@ -62,10 +71,18 @@ type sharedLimits struct {
 	prunedAt   atomic.Pointer[time.Time]
 }
 
-// lock returns the limits of a claim, and queues their locks.
-func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error) {
+// hasSharedLimits reports whether the claim of a type needs to lock a limit.
+func hasSharedLimits(p store.TypeParams) bool {
+	return len(p.Rates)+len(p.Concurrency)+p.GroupLimit > 0 || p.GroupEvery+p.Cost.Every > 0
+}
+
+// lock returns the limits of a type, and queues their locks.
+func (s *sharedLimits) lock(t *claimTx, p store.TypeParams) *claimLimits {
 	c := &claimLimits{taskType: p.Type}
-	groups := &groupLock{rateLock: rateLock{source: "groups of " + s.o.Source, name: p.Type}}
+	if !hasSharedLimits(p) {
+		return c
+	}
+	groups := groupLock{rateLockOf(t, "groups of "+s.o.Source, p.Type)}
 	if p.GroupEvery > 0 { // it must be first, because its reserve can return errContended
 		c.groups.rate = &groupRate{o: s.o, groupLock: groups, taskType: p.Type, every: storekit.CeilMicros(p.GroupEvery),
 			survey: s.surveyOf(p), next: map[string]int64{}}
@@ -75,12 +92,12 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 		c.groups.slots = &groupSlots{groupLock: groups, limit: p.GroupLimit, tasks: runningTasks{s, []string{p.Type}, true}}
 		c.all = append(c.all, c.groups.slots)
 	}
-	for i := range p.Concurrency {
-		c.all = append(c.all, s.slots(p, i))
+	for _, l := range p.Concurrency {
+		c.all = append(c.all, &sharedSlots{row: rateLockOf(t, "slots of "+s.o.Source, l.Name), taskType: p.Type, TaskConcurrency: l, shared: s})
 	}
 	if p.Cost.Every > 0 {
 		s.costRates.set(p.Cost.Name, p.Cost.PerSecond)
-		c.all = append(c.all, &costLimit{sharedLimits: s, row: rateLock{source: s.o.Costs.Source(), name: p.Cost.Name},
+		c.all = append(c.all, &costLimit{sharedLimits: s, row: rateLockOf(t, s.o.Costs.Source(), p.Cost.Name),
 			charge: storekit.CeilMicros(p.Cost.Every), perSecond: p.Cost.PerSecond})
 	}
 	owners := []string{p.Type}
@@ -89,28 +106,42 @@ func (s *sharedLimits) lock(t *claimTx, p store.TakeParams) (*claimLimits, error
 	}
 	for i, r := range p.Rates {
 		s.rates.m.LoadOrStore(r, &sharedRate{o: s.o, name: r.Name, every: storekit.CeilMicros(r.Every)})
-		rate := rateLimit{rate: s.rates.get(r), row: rateLock{source: s.o.Source, name: r.Name}, owners: owners}
+		rate := rateLimit{rate: s.rates.get(r), row: rateLockOf(t, s.o.Source, r.Name), owners: owners}
 		if i == 0 {
-			c.all = append(c.all, &firstRate{rate, &c.calendar})
+			c.first = &firstRate{rate, &c.calendar}
+			c.addRate(c.first)
 		} else {
-			c.all = append(c.all, &rate)
+			c.addRate(&rate)
 		}
 	}
-	var err error
 	for _, l := range c.all {
-		err = errors.Join(err, l.lock(t))
+		l.lock(t)
 	}
-	return c, err
+	return c
 }
 
-func (s *sharedLimits) surveyOf(p store.TakeParams) *groupSurvey {
+func (c *claimLimits) addRate(l startLimit) {
+	c.all = append(c.all, l)
+	c.rates = append(c.rates, l)
+}
+
+// addPace adds the worker's own rate, which must follow the shared ones.
+func (c *claimLimits) addPace(pace *workerPace) {
+	if pace.Every > 0 {
+		c.addRate(pace)
+	} else {
+		c.all = append(c.all, pace)
+	}
+}
+
+func (s *sharedLimits) surveyOf(p store.TypeParams) *groupSurvey {
 	key := store.Rate{Name: p.Type, Every: p.GroupEvery}
 	s.surveys.m.LoadOrStore(key, &groupSurvey{})
 	return s.surveys.get(key)
 }
 
 // maintain does the work for the limits of a type that must not delay other workers' claims.
-func (s *sharedLimits) maintain(ctx context.Context, p store.TakeParams) error {
+func (s *sharedLimits) maintain(ctx context.Context, p store.TypeParams) error {
 	if p.GroupEvery > 0 {
 		s.pruneGroupRates(ctx)
 	}
@@ -132,42 +163,69 @@ func (c *claimLimits) narrow(t *claimTx, n int) (err error) {
 	return err
 }
 
-// plan returns the starts of up to n tasks, or else how long the limits allow none, if that is known.
-func (c *claimLimits) plan(t *claimTx, n int) (starts []int64, wait time.Duration, _ error) {
+// plan returns the starts of up to n tasks, or else why the limits allow none.
+func (c *claimLimits) plan(t *claimTx, n int) (starts []int64, wait store.TakeWait, _ error) {
 	if err := c.narrow(t, n); err != nil || c.tasks == 0 {
-		return nil, c.wait, err
+		return nil, c.bound, err
 	}
-	if rate := c.gaps; rate != nil {
-		unused, owners := rate.borrow()
-		c.calendar.unused, c.calendar.aligned = unused, !slices.Contains(owners, c.taskType)
-		t.onCommit(func() { rate.keep(c.calendar.now, c.calendar.unused...) }) // after an error, they are lost instead
+	if c.first != nil {
+		gaps := c.first.gaps(t)
+		c.calendar.unused = slices.Clone(gaps.unused)
+		c.calendar.aligned = !slices.Contains(gaps.owners, c.taskType)
 	}
 	starts, micros := c.calendar.plan(c.tasks)
-	return starts, time.Duration(micros) * time.Microsecond, nil
+	if len(starts) == 0 {
+		wait = c.slowestRate()
+		wait.For = time.Duration(micros) * time.Microsecond
+	}
+	return starts, wait, nil
+}
+
+// slowestRate returns the rate under which the next start is latest.
+func (c *claimLimits) slowestRate() (slowest store.TakeWait) {
+	var latest int64
+	for i, rate := range c.rates {
+		if next, wait := rate.nextStart(&c.allowance); i == 0 || next > latest {
+			latest, slowest = next, wait
+		}
+	}
+	return slowest
+}
+
+// reached follows reserve. It returns the limit that has delayed the last of the tasks, or that allows no further one.
+func (c *claimLimits) reached(claims []*claim) store.TakeWait {
+	switch {
+	case len(claims) == c.tasks && c.bound.Reason != "":
+		return c.bound
+	case claims[len(claims)-1].start.After(c.readAt):
+		return c.slowestRate()
+	}
+	return store.TakeWait{}
 }
 
 // restrict returns the filter for the search. The limits of groups apply there, because it must find other groups instead.
 func (c *claimLimits) restrict(allowed filter) filter {
-	allowed.groups, allowed.onlyRecovery = c.groups, c.onlyRecovery
+	allowed.groups, allowed.onlyRecovery = c.groups, c.onlyRecovery()
 	return allowed
 }
 
-// foundNothing follows a search without a result. It returns when a waiting group can start, if one has caused that.
-func (c *claimLimits) foundNothing(t *claimTx) time.Duration {
-	due := c.groups.rate.firstDue()
-	if due == never {
-		return 0
-	}
-	c.reached = store.ReachedLimit{Limit: store.LimitGroupEvery}
+// foundNothing follows a search without a result. It returns the limit that has caused that, if there is one.
+func (c *claimLimits) foundNothing() store.TakeWait {
 	rate := c.groups.rate
-	wait, others := time.Duration(due-rate.now)*time.Microsecond, rate.survey.want()
-	switch {
-	case !t.leftGroups:
-		return wait
-	case rate.lowered:
-		return surveyPause
+	due := rate.firstDue()
+	if due == never {
+		return c.full
 	}
-	return min(wait, others)
+	wait := store.TakeWait{Reason: store.WaitGroupRate, OfType: true, For: time.Duration(due-rate.now) * time.Microsecond}
+	others := rate.survey.want()
+	switch {
+	case !rate.leftGroups:
+	case rate.lowered:
+		wait.For = surveyPause
+	default:
+		wait.For = min(wait.For, others)
+	}
+	return wait
 }
 
 // reserve gives the first of the planned starts to some tasks. After errContended, it has written nothing.

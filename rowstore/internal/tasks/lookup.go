@@ -4,69 +4,25 @@ import (
 	"database/sql"
 	"fmt"
 	"slices"
-	"time"
+	"strconv"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/mapping"
-	"github.com/outrider-dev/outrider/rowstore/internal/state"
-	"github.com/outrider-dev/outrider/store"
 )
 
-// claimTx is the transaction of a claim. Each query of a search depends on the results of those before
-// it, but is usually predictable. With a pipeline, the claim prefetches these queries in one round trip. The
-// search then makes the same decisions as without one. A wrong prediction only locks rows until the commit.
-type claimTx struct {
-	*state.Tx
-	unrecorded func() []*store.Task     // see store.TakeParams; it can be nil
-	held       map[string]time.Duration // the holds of types
-	lastFlag   []byte                   // see state.Flags.QueueLast
-	prefetched map[string]any           // a *result for each lookup that the search has not yet used
-	rooms      map[string]*groupRooms   // the same for the groups of each type
-	recorded   []*claim                 // the successes that the transaction has written
-	promoted   bool                     // the search has made tasks ready
-	leftGroups bool                     // the search has left groups to the next claim
-	rounds     int                      // the calls of receive
-	committed  []func()
-}
-
-// onCommit registers a change to the memory of this process.
-func (t *claimTx) onCommit(f func()) { t.committed = append(t.committed, f) }
-
-// receive waits for the results of all queued queries.
-func (t *claimTx) receive() error {
-	t.rounds++
-	return t.Flush()
-}
-
-// forget discards the prefetched results. Call it after a write that can make a task claimable.
-func (t *claimTx) forget() {
-	clear(t.prefetched)
-	clear(t.rooms)
-}
-
-func (t *claimTx) unrecordedKeys() (keys []mapping.SortKey) {
-	if t.unrecorded == nil {
-		return nil
-	}
-	for _, task := range t.unrecorded() {
-		if c, err := claimOf(task); err == nil {
-			keys = append(keys, c.row.Key)
-		}
-	}
-	return keys
-}
-
-// lookup is a query of a search.
+// lookup is a query of a search. Lookups with the same text must scan their rows in the same way; see batch.
 type lookup[T any] struct {
 	query string // its last placeholder is the limit
 	args  []any
-	scan  func(*sql.Rows) (T, error)
-	after func() error // queues a statement that must follow the query; it can be nil
+	scan  func(mapping.RowScanner) (T, error)
+
+	locksLimit bool // it precedes the other queries of its round trip
+	locksTasks bool // it locks and reads tasks, so the flags must be read after it
 	// statements queues several statements in place of the query, which then only identifies the lookup. It can be nil.
 	statements func(scan func(*sql.Rows) error, limit int) error
 }
 
-func scanValue[T any](rows *sql.Rows) (value T, err error) {
-	err = rows.Scan(&value)
+func scanValue[T any](row mapping.RowScanner) (value T, err error) {
+	err = row.Scan(&value)
 	return value, err
 }
 
@@ -74,59 +30,79 @@ func scanValue[T any](rows *sql.Rows) (value T, err error) {
 func keyLookup(m *mapping.Mapping, from string, args []any) lookup[mapping.SortKey] {
 	scanner := m.Keys.Scanner()
 	dest := scanner.Dest()
-	return lookup[mapping.SortKey]{query: `select ` + m.Keys.Columns() + ` from ` + from, args: args, scan: func(rows *sql.Rows) (mapping.SortKey, error) {
-		err := rows.Scan(dest...)
+	return lookup[mapping.SortKey]{query: `select ` + m.Keys.Columns() + ` from ` + from, args: args, scan: func(row mapping.RowScanner) (mapping.SortKey, error) {
+		err := row.Scan(dest...)
 		return scanner.Key(), err
 	}}
 }
 
 // queued is a query whose result arrives when its round ends.
-type queued struct {
-	round int
-	err   error
-}
+type queued struct{ round int }
 
 // wait takes a round trip unless the result has arrived.
-func (q *queued) wait(t *claimTx) error {
-	if q.err == nil && q.round == t.rounds {
-		q.err = t.receive()
+func (q queued) wait(t *claimTx) error {
+	if q.round == t.rounds {
+		return t.receive()
 	}
-	return q.err
+	return t.failed
 }
 
 // result has the rows of a lookup.
 type result[T any] struct {
 	queued
-	rows  []T
+	args  []any // including the limit
 	limit int
+	rows  []T
 }
 
-func (l lookup[T]) key() string { return fmt.Sprintf("%s %#v", l.query, l.args) }
+// lookupKey identifies a lookup, whatever its limit.
+type lookupKey struct{ query, args string }
 
+func (l lookup[T]) key() lookupKey {
+	var args []byte
+	for _, arg := range l.args {
+		switch arg := arg.(type) {
+		case string:
+			args = append(strconv.AppendInt(args, int64(len(arg)), 10), ':')
+			args = append(args, arg...)
+		case int:
+			args = append(strconv.AppendInt(args, int64(arg), 10), ' ')
+		default:
+			args = fmt.Appendf(args, "%#v ", arg)
+		}
+	}
+	return lookupKey{l.query, string(args)}
+}
+
+// queue sends the query with the next round trip.
 func (l lookup[T]) queue(t *claimTx, limit int) *result[T] {
-	r := &result[T]{queued: queued{round: t.rounds}, limit: limit}
-	scan := func(rows *sql.Rows) error {
+	r := &result[T]{queued: queued{t.rounds}, args: append(slices.Clip(l.args), limit), limit: limit}
+	t.next.locksTasks = t.next.locksTasks || l.locksTasks
+	if l.statements != nil {
+		t.afterLocks(func() error { return l.statements(l.scanInto(r), limit) })
+		return r
+	}
+	b := batchOf(t, l)
+	b.members = append(b.members, r)
+	return r
+}
+
+// scanInto returns the function that adds a row to a result.
+func (l lookup[T]) scanInto(r *result[T]) func(*sql.Rows) error {
+	return func(rows *sql.Rows) error {
 		row, err := l.scan(rows)
 		r.rows = append(r.rows, row)
 		return err
 	}
-	if l.statements != nil {
-		r.err = l.statements(scan, limit)
-	} else {
-		r.err = t.Queue(scan, l.query, append(slices.Clip(l.args), limit)...)
-	}
-	if r.err == nil && l.after != nil {
-		r.err = l.after()
-	}
-	return r
 }
 
-// prefetch sends the query with the next round trip. Without a pipeline, it does nothing.
+// prefetch is queue for a later call of first. Without a pipeline, it does nothing.
 func (l lookup[T]) prefetch(t *claimTx, limit int) {
 	if !t.Pipelined() {
 		return
 	}
-	if key := l.key(); t.prefetched[key] == nil {
+	key := l.key()
+	if r, ok := t.prefetched[key].(*result[T]); !ok || r.limit < limit {
 		t.prefetched[key] = l.queue(t, limit)
 	}
 }

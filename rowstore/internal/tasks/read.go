@@ -41,9 +41,9 @@ func newTaskReader(o *state.Outbox) *taskReader {
 	return r
 }
 
-func (r *taskReader) scan(rows *sql.Rows) (*claim, error) {
+func (r *taskReader) scan(row mapping.RowScanner) (*claim, error) {
 	c := &claim{}
-	err := r.Scan(rows, &c.row)
+	err := r.Scan(row, &c.row)
 	lastError := state.StoredText(r.m, r.m.Error, r.lastError.String)
 	c.group, c.priority, c.batch = r.group, r.priority, r.batch.String
 	if r.failure != nil && json.Unmarshal(r.failure, &c.failure) != nil {
@@ -74,13 +74,15 @@ func lockingFirst(t *claimTx, o *state.Outbox, from string, args []any) lookup[*
 
 // readingLocked reads the tasks that a query locks. from is the part that follows FROM.
 func readingLocked(t *claimTx, o *state.Outbox, from string, args []any) lookup[*claim] {
-	reader := newTaskReader(o)
-	return lookup[*claim]{query: `select ` + reader.Columns + ` from ` + from, args: append([]any{mapping.AnySize}, args...), scan: reader.scan,
-		after: func() error { return o.Flags.QueueLast(t.Tx, &t.lastFlag) }}
+	reader := sharedIn(t, "reader", func() *taskReader { return newTaskReader(o) })
+	return lookup[*claim]{query: `select ` + reader.Columns + ` from ` + from, args: append([]any{mapping.AnySize}, args...), scan: reader.scan, locksTasks: true}
 }
 
 // read returns the selected tasks in order, and applies their overrides. It rejects those that are unreadable.
 func (c *claimer) read(t *claimTx, found selection) (claims []*claim, err error) {
+	if len(found.keys) == 0 {
+		return nil, nil
+	}
 	o, claims, lastFlag := c.o, found.claims, mapping.SortKey(t.lastFlag)
 	if claims == nil {
 		if claims, lastFlag, err = c.readByKey(t.Tx, found.keys); err != nil {

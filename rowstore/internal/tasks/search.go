@@ -18,34 +18,48 @@ type selection struct {
 	again   bool        // another search can find more at once
 }
 
-// prefetch reads the holds, together with what the search will probably need.
-func (c *claimer) prefetch(t *claimTx, p store.TakeParams, limits *claimLimits, n int) error {
-	if c.readsHolds {
-		if err := c.o.Holds.Queue(t.Tx, &t.held); err != nil {
-			return err
-		}
-	}
-	if err := forbidSorting(t.Tx, c.o.Mapping); err != nil {
-		return err
-	}
-	allowed, ok := c.allowedTypes(t, p)
-	switch allowed = limits.restrict(allowed); {
-	case !ok, !t.Pipelined(), !c.isolation.none.Load():
+// prefetchSearch queues what the search of a type will probably need.
+func (c *claimer) prefetchSearch(t *claimTx, allowed filter, n int) {
+	switch {
+	case !t.Pipelined(), !c.isolation.none.Load():
 	case c.o.NativeTasks:
-		c.fair.index.due(nil).prefetch(t, maxBatch)
 		c.fair.prefetch(t, allowed, n)
 	default:
 		c.finder.prefetch(t, allowed, n)
 	}
-	return t.receive()
 }
 
-// allowedTypes is typeFilter without the types that are held.
-func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams) (allowed filter, ok bool) {
-	p.Except = slices.AppendSeq(slices.Clip(p.Except), maps.Keys(t.held))
-	allowed, ok = typeFilter(c.o.Spec, p)
+// prepareSearch does what the searches of all types need: it lists the isolated tasks, and makes the due ones ready.
+func (c *claimer) prepareSearch(t *claimTx) (err error) {
+	if !c.isolation.none.Load() || t.Rejected.Searching {
+		err = c.listIsolated(t)
+	}
+	if err == nil && c.o.NativeTasks {
+		t.promoted, err = c.fair.index.promote(t, t.isolated)
+	}
+	return err
+}
+
+// listIsolated reads the isolated tasks, once in a transaction.
+func (c *claimer) listIsolated(t *claimTx) (err error) {
+	if t.isolatedKnown {
+		return nil
+	}
+	t.isolatedKnown = true
+	t.isolated, err = c.isolation.list(t.Tx)
+	return err
+}
+
+// allowedTypes returns the filter for one type of a claim. ok is false if the type is held, or the table cannot have it.
+func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams, one store.TypeParams) (allowed filter, ok bool) {
+	except := p.Except
+	if len(t.held) > 0 {
+		except = slices.AppendSeq(slices.Clip(except), maps.Keys(t.held))
+	}
+	allowed, ok = typeFilter(c.o.Spec, one, except)
 	allowed.recoversCanceled, allowed.singly, allowed.noRecovery, allowed.exceptGroups = p.RecoversCanceled, p.Singly, p.NoRecovery, p.ExceptGroups
-	return allowed, ok && (p.Type == "" || t.held[p.Type] == 0)
+	allowed.isolated = t.isolated
+	return allowed, ok && (one.Type == "" || t.held[one.Type] == 0)
 }
 
 // findSelected is find, except that it ends an expired claim instead of returning it if the attempt
@@ -67,19 +81,23 @@ func (c *claimer) findSelected(t *claimTx, allowed filter, n int) (found selecti
 			return found, err
 		}
 		t.forget()
+		if err := c.prepareSearch(t); err != nil { // the row may need to be promoted
+			return selection{}, err
+		}
 	}
 }
 
 // find is search without the isolated tasks, and without those whose outcome the worker has yet to record.
+// It excludes them only if it must, because that changes the text of the queries.
 func (c *claimer) find(t *claimTx, allowed filter, n int) (found selection, err error) {
-	if c.isolation.none.Load() && !t.Rejected.Searching {
-		if found, err = c.search(t, allowed, n); err != nil || !found.expired {
-			return found, err
-		}
+	allowed.isolated = t.isolated
+	if found, err = c.search(t, allowed, n); err != nil || !found.expired {
+		return found, err
 	}
-	if allowed.isolated, err = c.isolation.list(t.Tx); err != nil {
+	if err = c.listIsolated(t); err != nil {
 		return selection{}, err
 	}
+	allowed.isolated = t.isolated
 	allowed.unrecorded = t.unrecordedKeys()
 	t.forget() // a prefetched claim can be that of a success
 	return c.search(t, allowed, n)
@@ -98,15 +116,20 @@ func (c *claimer) search(t *claimTx, allowed filter, n int) (found selection, er
 
 func (c *claimer) takesTurns(allowed filter) bool { return c.o.NativeTasks && allowed.onlyType == "" }
 
-// stillAllowed returns those of some tasks that can be claimed. One may have been selected only
+// readAllowed reads the selected tasks, and returns those that can be claimed. One may have been selected only
 // because SQL failed on it before the application corrected it.
-func (c *claimer) stillAllowed(t *state.Tx, claims []*claim, allowed filter) ([]*claim, error) {
+func (c *claimer) readAllowed(t *claimTx, found selection, allowed filter) ([]*claim, error) {
+	claims, err := c.read(t, found)
+	if err != nil {
+		return nil, err
+	}
+	allowed.isolated = nil
 	m := c.o.Mapping
 	where, args := allowed.where(m)
 	if len(claims) == 0 || !mapping.IsExpression(m.Type) || where == `` {
 		return claims, nil
 	}
 	in, ids := m.Keys.In(keysOf(claims))
-	keys, err := m.Keys.Select(t, m.ByID+` where `+in+where, append(ids, args...)...)
+	keys, err := m.Keys.Select(t.Tx, m.ByID+` where `+in+where, append(ids, args...)...)
 	return slices.DeleteFunc(claims, func(c *claim) bool { return !slices.Contains(keys, c.row.Key) }), err
 }

@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"context"
 	"database/sql"
 	"math"
 	"slices"
@@ -20,77 +19,105 @@ const freedSlotsInterval = 250 * time.Millisecond
 //
 // A row whose handler has ended stays claimed while the application locks it. Its worker reports that, and the row is then not counted.
 type sharedSlots struct {
-	row          rateLock
-	index, limit int
-	tasks        runningTasks
-	free         int // set by narrow
+	row      *rateLock
+	taskType string
+	slots    *slotCount // set by lock
+	store.TaskConcurrency
+	shared *sharedLimits
 }
 
-func (l *sharedSlots) lock(t *claimTx) error {
-	err := l.row.queue(t.Tx)
-	l.tasks.prefetch(t)
-	return err
+func (l *sharedSlots) lock(t *claimTx) {
+	l.row.queue(t)
+	l.slots = l.shared.queueCount(t, l.TaskConcurrency, true)
 }
 
-// count returns the number of free slots, and whether a claim is useless.
-//
-// Without a free slot, a claim can still recover an expired one, which passes on its own. More claims than the limit
-// can expire, because a crashed worker also leaves those whose slots it had freed. Their recovery waits for the live ones.
-func (l *sharedSlots) count(t *claimTx) (free int, full bool, _ error) {
-	running, err := l.tasks.read(t)
-	if err == nil && len(running) >= l.limit {
-		err = l.tasks.freed.refresh(t, l.tasks.o)
+func (l *sharedSlots) narrow(t *claimTx, a *allowance) error {
+	err := l.slots.count(t)
+	reached := l.slots.reached(l.taskType)
+	if l.slots.free <= 0 {
+		a.full = reached
 	}
-	running = slices.DeleteFunc(running, l.tasks.freed.has)
-	free = l.limit - len(running)
-	l.tasks.filled.set(l.row.name, free <= 0)
-	live := slices.DeleteFunc(running, func(task runningTask) bool { return task.expired })
-	return free, len(live) >= l.limit, err
-}
-
-func (l *sharedSlots) narrow(t *claimTx, a *allowance) (err error) {
-	var full bool
-	if l.free, full, err = l.count(t); l.free <= 0 {
-		a.reached, a.onlyRecovery = store.ReachedLimit{Limit: store.LimitConcurrency, Index: l.index}, true
-	}
-	if err != nil || full { // a claim that would take nothing must not repeat its attempt to lock the limit
-		a.tasks = 0
+	if err != nil || l.slots.full { // a claim that would take nothing must not repeat its attempt to lock the limit
+		a.limit(0, reached)
 		return err
 	}
-	a.tasks = min(a.tasks, max(l.free, 1))
-	return l.row.check(t.Tx)
+	a.limit(max(l.slots.free, 1), reached)
+	return l.row.check(t)
 }
 
 func (l *sharedSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	for _, c := range claims {
-		c.slot.limited = l.tasks.o.NativeTasks
+		c.slot.limited = l.shared.o.NativeTasks
 	}
-	l.tasks.filled.set(l.row.name, len(claims) >= l.free)
-	return l.row.certify(t.Tx)
+	l.slots.free -= len(claims)
+	l.shared.filled.set(l.Name, l.slots.free <= 0)
+	l.row.certify(t)
+	return nil
 }
 
-func (s *sharedLimits) slots(p store.TakeParams, i int) *sharedSlots {
-	l := p.Concurrency[i]
-	return &sharedSlots{row: rateLock{source: "slots of " + s.o.Source, name: l.Name}, index: i, limit: l.Limit, tasks: runningTasks{s, l.Types, false}}
+// slotCount is the use of one limit on slots. The types of a claim share it.
+type slotCount struct {
+	store.TaskConcurrency
+	tasks   runningTasks
+	running *result[runningTask]
+
+	counted bool
+	free    int
+	// full reports that a claim is useless. Without a free slot, it can still recover an expired claim, which passes on its own.
+	// More claims than the limit can expire, because a crashed worker also leaves those whose slots it had freed. Their
+	// recovery waits for the live ones.
+	full bool
 }
 
-// fullSlots returns a limit that certainly leaves a claim empty, or the zero value. It counts again only those that were full,
-// and takes no lock. Workers that wait for a slot would otherwise keep the lock from the one that has a slot to fill.
-func (s *sharedLimits) fullSlots(ctx context.Context, p store.TakeParams) store.ReachedLimit {
-	for i, l := range p.Concurrency {
-		if len(p.Successes) > 0 || !s.filled.get(l.Name) {
-			continue
-		}
-		var full bool
-		err := s.o.DB.Read(ctx, func(t *state.Tx) (err error) {
-			_, full, err = s.slots(p, i).count(&claimTx{Tx: t})
-			return err
-		})
-		if full && err == nil { // the claim reports an error
-			return store.ReachedLimit{Limit: store.LimitConcurrency, Index: i}
+// queueCount sends the query for the use of a limit, once under its lock and once without.
+func (s *sharedLimits) queueCount(t *claimTx, l store.TaskConcurrency, locked bool) *slotCount {
+	type key struct {
+		name         string
+		types, limit int
+		locked       bool
+	}
+	return sharedIn(t, key{l.Name, len(l.Types), l.Limit, locked}, func() *slotCount {
+		tasks := runningTasks{s, l.Types, false}
+		return &slotCount{TaskConcurrency: l, tasks: tasks, running: tasks.queue(t)}
+	})
+}
+
+// count sets free and full.
+func (c *slotCount) count(t *claimTx) error {
+	if err := c.running.wait(t); err != nil || c.counted {
+		return err
+	}
+	c.counted = true
+	running, err := c.tasks.read(t, c.running)
+	if err == nil && len(running) >= c.Limit {
+		err = c.tasks.freed.refresh(t, c.tasks.o)
+	}
+	running = slices.DeleteFunc(running, c.tasks.freed.has)
+	c.free = c.Limit - len(running)
+	c.tasks.filled.set(c.Name, c.free <= 0)
+	live := slices.DeleteFunc(running, func(task runningTask) bool { return task.expired })
+	c.full = len(live) >= c.Limit
+	return err
+}
+
+// reached returns the wait of a type that gets no further slot.
+func (c *slotCount) reached(taskType string) store.TakeWait {
+	return store.TakeWait{Reason: store.WaitSharedConcurrency, OfType: taskType != "" && c.Name == taskType}
+}
+
+// recount queues a count without a lock for each limit of a type that was full, unless a success frees one of its slots.
+func (s *sharedLimits) recount(t *claimTx, p store.TypeParams, successes []*store.TaskSuccess) (counts []*slotCount) {
+	for _, l := range p.Concurrency {
+		if s.filled.get(l.Name) && !recordsAny(successes, l.Types) {
+			counts = append(counts, s.queueCount(t, l, false))
 		}
 	}
-	return store.ReachedLimit{}
+	return counts
+}
+
+// recordsAny reports whether a success has one of some types. An empty list stands for all types.
+func recordsAny(successes []*store.TaskSuccess, types []string) bool {
+	return slices.ContainsFunc(successes, func(s *store.TaskSuccess) bool { return len(types) == 0 || slices.Contains(types, s.Task.Type) })
 }
 
 // freedSlots remembers the claims whose slots are free although their rows are still claimed. A handler
@@ -148,25 +175,27 @@ func (r runningTasks) lookup() lookup[runningTask] {
 	dest := scanner.Dest(&task.group, &task.fence, &task.expired)
 	return lookup[runningTask]{query: `select ` + m.Keys.Columns() + `, ` + group + `, ` + ownership{m: m}.fence() + `, case when ` + expired + ` then 1 else 0 end
 		from ` + m.ByStatus + ` where ` + claimedRange(m, m.Where) + where + ` limit ?`, args: args,
-		scan: func(rows *sql.Rows) (runningTask, error) {
-			err := rows.Scan(dest...)
+		scan: func(row mapping.RowScanner) (runningTask, error) {
+			err := row.Scan(dest...)
 			task.id = m.Keys.IDKey(scanner.Key())
 			return task, err
 		}}
 }
 
-func (r runningTasks) prefetch(t *claimTx) { r.lookup().prefetch(t, math.MaxInt32) }
+// queue sends the query with the next round trip.
+func (r runningTasks) queue(t *claimTx) *result[runningTask] {
+	return r.lookup().queue(t, math.MaxInt32)
+}
 
-// read omits the isolated tasks, and the successes that the transaction has written since prefetch.
-func (r runningTasks) read(t *claimTx) ([]runningTask, error) {
-	tasks, err := r.lookup().first(t, math.MaxInt32)
-	var isolated []mapping.SortKey
-	if err == nil && !r.isolation.none.Load() {
-		isolated, err = r.isolation.list(t.Tx)
-	}
-	ended := map[mapping.SortKey]bool{}
-	for _, key := range append(keysOf(t.recorded), isolated...) {
-		ended[r.o.Keys.IDKey(key)] = true
-	}
-	return slices.DeleteFunc(tasks, func(task runningTask) bool { return ended[task.id] }), err
+// read returns the result of queue, without the isolated tasks and the successes that the transaction has written.
+func (r runningTasks) read(t *claimTx, running *result[runningTask]) ([]runningTask, error) {
+	err := running.wait(t)
+	ended := sharedIn(t, "ended tasks", func() *map[mapping.SortKey]bool {
+		ended := map[mapping.SortKey]bool{}
+		for _, key := range append(keysOf(t.recorded), t.isolated...) {
+			ended[r.o.Keys.IDKey(key)] = true
+		}
+		return &ended
+	})
+	return slices.DeleteFunc(running.rows, func(task runningTask) bool { return (*ended)[task.id] }), err
 }

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,43 +11,91 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// A claim is split into at most maxParts, each with at least minPart successes.
-const maxParts, minPart = 2, 32
+// minPart is the least number of successes in each half of a claim that is split.
+const minPart = 32
 
 // Take implements store.Tasks.
 //
 // A worker with short handlers spends most of its time waiting for its claim, in which one process of the database updates two
-// rows for each task. A large claim is therefore split into concurrent transactions, each with a part of the successes and
-// of the slots. That is only possible without shared limits, which one claim at a time can lock, and only if the worker accepts
-// the tasks in any order, because any part can lock the first ones.
-func (c *claimer) Take(ctx context.Context, p store.TakeParams) ([]*store.Task, store.TakeWait, error) {
-	n := min(min(len(p.Successes), p.Size)/minPart, maxParts)
-	limited := len(p.Rates)+len(p.Concurrency)+p.GroupLimit > 0 || p.GroupEvery+p.Cost.Every+p.Pace.Every > 0
-	if n < 2 || !p.AnyOrder || limited || p.Singly != nil && p.Singly(p.Type) || c.o.Kind() == outrider.SQLite {
+// rows for each task. A large claim is therefore split into two concurrent transactions, each with half of the successes and
+// of the slots. The first has all types, and the second has those with a backlog.
+func (c *claimer) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	p.Size = max(p.Size, 1)
+	half := min(len(p.Successes), p.Size) / 2
+	if half < minPart || c.o.Kind() == outrider.SQLite {
 		return c.take(ctx, p)
 	}
-	size := min(len(p.Successes), p.Size) / n
-	tasks, waits, errs := make([][]*store.Task, n), make([]store.TakeWait, n), make([]error, n)
-	var parts sync.WaitGroup
+	busy := c.splittable(p, p.Size-half)
+	if len(busy) == 0 {
+		return c.take(ctx, p)
+	}
+	first, second := split(p, busy, half)
+	var more []store.TakeResult
+	var secondErr error
+	var running sync.WaitGroup
+	running.Go(func() { more, secondErr = c.take(ctx, second) })
+	results, err := c.take(ctx, first)
+	running.Wait()
+	if err != nil {
+		results = make([]store.TakeResult, len(p.Types))
+	}
+	for i, result := range more {
+		all := &results[busy[i]]
+		all.Tasks = append(all.Tasks, result.Tasks...)
+		all.Wait = cmp.Or(all.Wait, result.Wait)
+	}
+	return results, errors.Join(err, secondErr)
+}
+
+// splittable returns the indexes of the types with a backlog, or nil if one of them must be claimed in one transaction.
+// That is so with a shared limit, which one claim at a time can lock, and if the worker needs the tasks in order,
+// because either transaction can lock the first ones.
+func (c *claimer) splittable(p store.TakeParams, firstSize int) (busy []int) {
+	for i, one := range p.Types {
+		if !c.history.get(one.Type).busy {
+			continue
+		}
+		singly := p.Singly != nil && p.Singly(one.Type)
+		small := cmp.Or(one.Size, p.Size) < 2 || cmp.Or(one.Room, p.Size) <= firstSize
+		if !one.AnyOrder || hasSharedLimits(one) || one.Pace.Every > 0 || singly || small {
+			return nil
+		}
+		busy = append(busy, i)
+	}
+	return busy
+}
+
+// split divides a claim. The tasks of the second part count as following those of the first, which alone can recover a task.
+func split(p store.TakeParams, busy []int, half int) (first, second store.TakeParams) {
+	first, second = p, p
+	first.Size, first.Successes = p.Size-half, p.Successes[half:]
+	first.Types = slices.Clone(p.Types)
+	second.Size, second.Successes = half, p.Successes[:half]
+	second.Types = nil
+	second.NoRecovery = true
 	var admitting sync.Mutex
-	for i := range n {
-		part := p
-		part.Size, part.Successes = p.Size-i*size, p.Successes[i*size:]
-		if i < n-1 { // the last part has the rest, and only it recovers an expired claim
-			part.Size, part.Successes, part.NoRecovery = size, part.Successes[:size], true
-		}
-		if p.Admit != nil {
-			part.Admit = func(index int, t *store.Task) bool {
-				admitting.Lock()
-				defer admitting.Unlock()
-				return p.Admit(i*size+index, t)
-			}
-		}
-		parts.Go(func() { tasks[i], waits[i], errs[i] = c.take(ctx, part) })
+	for i := range first.Types {
+		first.Types[i].Admit = admitAfter(0, &admitting, p.Types[i].Admit)
 	}
-	parts.Wait()
-	if all := slices.Concat(tasks...); len(all) > 0 {
-		return all, store.TakeWait{}, nil // the next claim reports an error that persists
+	for _, i := range busy {
+		one, size := p.Types[i], cmp.Or(p.Types[i].Size, p.Size)
+		one.Size = min(size/2, half)
+		one.Room = cmp.Or(one.Room, p.Size) - first.Size
+		one.Admit = admitAfter(first.Size, &admitting, one.Admit)
+		first.Types[i].Size = size - one.Size
+		second.Types = append(second.Types, one)
 	}
-	return nil, waits[n-1], errors.Join(errs...)
+	return first, second
+}
+
+// admitAfter adapts store.TypeParams.Admit to a part of a claim that follows some tasks.
+func admitAfter(tasks int, mu *sync.Mutex, admit func(int, *store.Task) bool) func(int, *store.Task) bool {
+	if admit == nil {
+		return nil
+	}
+	return func(index int, t *store.Task) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return admit(tasks+index, t)
+	}
 }

@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -14,16 +13,17 @@ const (
 	typeListAge = 250 * time.Millisecond
 )
 
-// typeTurns chooses the type for a claim of outbox_tasks that names none. The indexes begin with
+// typeTurns chooses the types for a claim of outbox_tasks that names none. The indexes begin with
 // the type, so one query for all types would sort the backlog.
 type typeTurns struct {
 	mu       sync.Mutex
 	queue    []string // types that had tasks, in the order of their turns
 	last     *string  // the type whose turn it was
 	listedAt time.Time
+	alone    int // after an error, the number of searches that still have only one type
 }
 
-// prefetch sends the queries with which lock will probably list the types, and calls ofType for the first.
+// prefetch sends the queries with which lock will probably list the types, and calls ofType for those that it will search.
 func (r *typeTurns) prefetch(t *claimTx, from string, allowed filter, n int, ofType func(filter, int)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -37,22 +37,35 @@ func (r *typeTurns) prefetch(t *claimTx, from string, allowed filter, n int, ofT
 			typeAfter(from, &name).prefetch(t, 1)
 		}
 	}
-	if len(known) > 0 && !slices.Contains(allowed.exceptTypes, known[0]) {
-		ofType(allowed.only(known[0]), share(n, len(known)))
+	names, turns := r.contenders(known, allowed, n)
+	turns.guess(n)
+	for i, c := range turns {
+		if c.share > 0 {
+			ofType(allowed.only(names[i]), c.share)
+		}
 	}
 }
 
-func share(n, types int) int { return (n + types - 1) / types }
+// contenders returns those of some types that the next search has.
+func (r *typeTurns) contenders(known []string, allowed filter, n int) (names []string, turns contenders) {
+	names = slices.DeleteFunc(slices.Clone(known), func(name string) bool { return slices.Contains(allowed.exceptTypes, name) })
+	if r.alone > 0 {
+		names = names[:min(1, len(names))]
+	}
+	for _, name := range names {
+		turns = append(turns, &contender{size: allowed.limit(name, n), room: n, busy: true})
+	}
+	return names, turns
+}
 
-// lock searches one type after another, until it finds tasks. Each type gets a share of n. from is
-// the part of a query from the table to the end of a condition, and selects the candidates.
+// lock searches the listed types, and lists them again if none has a task. from is the part of a query from
+// the table to the end of a condition, and selects the candidates.
 func (r *typeTurns) lock(t *claimTx, from string, allowed filter, n int, search func(filter, int) (selection, error)) (selection, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.listedAt) > typeListAge {
 		r.queue = nil
 	}
-	var contended error
 	for listed := false; len(r.queue) > 0 || !listed; {
 		if len(r.queue) == 0 {
 			if err := r.list(t, from); err != nil {
@@ -61,36 +74,62 @@ func (r *typeTurns) lock(t *claimTx, from string, allowed filter, n int, search 
 			listed = true
 			continue
 		}
-		if name := r.queue[0]; !slices.Contains(allowed.exceptTypes, name) {
-			switch found, err := search(allowed.only(name), allowed.limit(name, share(n, len(r.queue)))); {
-			case errors.Is(err, errContended):
-				contended = err
-			case err != nil:
-				r.pass()
-				return found, err
-			case len(found.keys) > 0:
-				return found, nil
-			}
+		if found, err := r.lockListed(t, allowed, n, search); err != nil || len(found.keys) > 0 {
+			return found, err
 		}
-		r.pass()
 	}
-	return selection{}, contended
+	return selection{}, nil
 }
 
-// claimed ends the turn of the type that lock has found.
-func (r *typeTurns) claimed(name string) {
+// lockListed returns the tasks in the order of their turns. It removes the types that have none from the queue.
+func (r *typeTurns) lockListed(t *claimTx, allowed filter, n int, search func(filter, int) (selection, error)) (all selection, _ error) {
+	names, turns := r.contenders(r.queue, allowed, n)
+	found := make([][]*claim, len(names))
+	for i, c := range turns {
+		c.search = func(n int) (int, error) {
+			s, err := search(allowed.only(names[i]), n)
+			found[i] = s.claims
+			return len(s.claims), err
+		}
+	}
+	order, err := turns.lock(t, n)
+	if err != nil && len(names) == 1 { // the next search begins with another type
+		r.queue = slices.DeleteFunc(r.queue, func(name string) bool { return name == names[0] })
+		r.last = &names[0]
+	}
+	if err != nil {
+		return selection{}, err
+	}
+	for _, i := range order {
+		all.claims = append(all.claims, found[i][0])
+		found[i] = found[i][1:]
+	}
+	all.keys = keysOf(all.claims)
+	r.alone = max(0, r.alone-1)
+	r.queue = slices.DeleteFunc(r.queue, func(name string) bool {
+		i := slices.Index(names, name)
+		ended := i >= 0 && turns[i].asked > 0 && turns[i].found == 0 || slices.Contains(allowed.exceptTypes, name)
+		if ended && len(order) == 0 {
+			r.last = &name
+		}
+		return ended
+	})
+	return all, nil
+}
+
+// claimed moves some types to the end of the queue, in the order of their last turns.
+func (r *typeTurns) claimed(names []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.queue) > 0 && r.queue[0] == name {
-		r.pass()
-		r.queue = append(r.queue, name)
-	}
+	r.queue = append(slices.DeleteFunc(r.queue, func(name string) bool { return slices.Contains(names, name) }), names...)
+	r.last = &names[len(names)-1]
 }
 
-// pass removes the first type from the queue.
-func (r *typeTurns) pass() {
-	name := r.queue[0]
-	r.queue, r.last = r.queue[1:], &name
+// failed follows the error of a claim. It can concern only one type, so each of the listed ones is then searched alone.
+func (r *typeTurns) failed() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.alone = maxListedTypes
 }
 
 // list reads one index entry per type. It begins after the last turn, and continues with the first name.

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,34 +31,39 @@ type claims struct {
 	applyPause func(paused bool) // nil until the scheduler runs
 }
 
-// Take implements store.Tasks.
-func (c *claims) Take(ctx context.Context, p store.TakeParams) (tasks []*store.Task, wait store.TakeWait, err error) {
-	defer func() {
-		if err == nil {
-			c.failing.Store(nil)
-		} else {
-			c.failing.Store(c.failing.Load().updated(err))
-		}
-	}()
-	if wait.For = c.breaker.wait(ctx); wait.For > 0 {
-		return nil, wait, nil
+// Take implements store.Tasks. While the application is down, it claims nothing and returns that as the reason.
+func (c *claims) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	if wait := c.breaker.wait(ctx); wait > 0 {
+		c.failing.Store(nil)
+		outage := store.TakeResult{Wait: store.TakeWait{Reason: store.WaitOutage, For: wait}}
+		return slices.Repeat([]store.TakeResult{outage}, len(p.Types)), nil
 	}
 	p.RecoversCanceled = c.signalsCancel
-	if admit := p.Admit; admit != nil {
-		p.Admit = func(index int, t *store.Task) bool {
-			t.BadGateway = c.gateway.suspects(t.ID)
-			return admit(index, t)
+	p.Types = slices.Clone(p.Types)
+	for i := range p.Types {
+		if admit := p.Types[i].Admit; admit != nil {
+			p.Types[i].Admit = func(index int, t *store.Task) bool {
+				t.BadGateway = c.gateway.suspects(t.ID)
+				return admit(index, t)
+			}
 		}
 	}
-	tasks, wait, err = c.Tasks.Take(ctx, p)
-	for _, t := range tasks {
-		t.BadGateway = c.gateway.suspects(t.ID)
+	results, err := c.Tasks.Take(ctx, p)
+	for _, result := range results {
+		for _, t := range result.Tasks {
+			t.BadGateway = c.gateway.suspects(t.ID)
+		}
 	}
-	return tasks, wait, err
+	if err == nil {
+		c.failing.Store(nil)
+	} else {
+		c.failing.Store(c.failing.Load().updated(err))
+	}
+	return results, err
 }
 
 // Forecast implements store.Tasks. While the endpoint is unavailable, it leaves all types to Take, which returns the wait.
-func (c *claims) Forecast(ctx context.Context, types []store.TakeParams, within time.Duration) map[string]bool {
+func (c *claims) Forecast(ctx context.Context, types []store.TypeParams, within time.Duration) map[string]bool {
 	if c.breaker.wait(ctx) > 0 {
 		return nil
 	}
