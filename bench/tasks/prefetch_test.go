@@ -3,7 +3,6 @@ package tasks
 import (
 	"flag"
 	"testing"
-	"time"
 
 	"github.com/outrider-dev/outrider"
 )
@@ -19,10 +18,6 @@ func BenchmarkPrefetch(b *testing.B) {
 		compareDrains(d.B, d.goHandlers("go"), d.river())
 		d.ReportMetric(float64(d.worker.Prefetch), "prefetch")
 	}
-	b.Run("Slow", func(b *testing.B) {
-		d := newDatabase(b, outrider.Postgres)
-		d.concurrency, d.backlog, d.handlerTime = 10, 1000, 20*time.Millisecond
-		run(d)
-	})
-	b.Run("Empty", func(b *testing.B) { run(newDatabase(b, outrider.Postgres)) })
+	b.Run("Slow", func(b *testing.B) { run(newSlowDatabase(b)) })
+	b.Run("Empty", func(b *testing.B) { run(newDatabaseWithTypes(b, outrider.Postgres, usualTypes)) })
 }

@@ -3,6 +3,7 @@ package tasks
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -54,7 +56,12 @@ type database struct {
 	concurrency int
 	backlog     int // tasks of a drain
 	handlerTime time.Duration
+	types       int            // among which the tasks are spread evenly
 	idleTypes   int            // that have a Go handler, but no tasks
+	bulkTime    time.Duration  // of the type bulk, whose tasks a measurement does not count; 0: there is no such type
+	groups      int            // of each type
+	each        task.Type      // the limits of each type
+	failsOnce   float64        // the part of the tasks whose first attempt fails
 	worker      service.Worker // further settings for Go handlers
 }
 
@@ -64,7 +71,7 @@ func newDatabase(b *testing.B, dialect outrider.Dialect) *database {
 		create = testdb.MySQL
 	}
 	direct := create(b)
-	d := &database{B: b, dialect: dialect, dsn: faults.Distant(b, direct), concurrency: 200, backlog: 30_000}
+	d := &database{B: b, dialect: dialect, dsn: faults.Distant(b, direct), concurrency: 200, backlog: 30_000, types: 1}
 	d.pool, d.application = d.open(direct), d.open(d.dsn)
 	for _, set := range []migrate.Set{migrate.Stream, migrate.Tasks} {
 		_, err := migrate.Up(b.Context(), d.pool, migrate.Options{Dialect: dialect, Set: set})
@@ -97,30 +104,44 @@ func (d *database) exec(statements ...string) {
 	}
 }
 
-// series returns a FROM item with n rows.
+// series returns a FROM item with n rows, which its column i numbers.
 func (d *database) series(n int) string {
 	if d.dialect == outrider.Postgres {
-		return fmt.Sprintf(`generate_series(1, %d)`, n)
+		return fmt.Sprintf(`generate_series(1, %d) series (i)`, n)
 	}
-	return fmt.Sprintf(`(with recursive s (i) as (select 1 union all select i + 1 from s where i < 1000) select 1 from s a, s b limit %d) series`, n)
+	return fmt.Sprintf(`(with recursive s (i) as (select 1 union all select i + 1 from s where i < 1000) select (b.i - 1) * 1000 + a.i as i from s a, s b limit %d) series`, n)
+}
+
+// typeName returns the name of one of the types that have tasks.
+func typeName(i int) string {
+	if i == 0 {
+		return "job"
+	}
+	return fmt.Sprint("job", i)
 }
 
 // nativeQueue has the statements for outbox_tasks. It keeps the rows that exist when it is called.
 func (d *database) nativeQueue(name string, start func(handle func()) (stop func())) queue {
 	var kept int64
 	d.check(d.pool.QueryRowContext(d.Context(), `select coalesce(max(id), 0) from outbox_tasks`).Scan(&kept))
-	const insert = `insert into outbox_tasks (task_type, payload) select 'job', '{"n": 1}'`
+	var enqueued int
 	return queue{name: name, db: d, start: start,
 		enqueue: func() {
-			_, err := d.application.ExecContext(d.Context(), insert)
+			enqueued++
+			_, err := d.application.ExecContext(d.Context(), `insert into outbox_tasks (task_type, payload) values ('`+typeName(enqueued%d.types)+`', '{"n": 1}')`)
 			d.check(err)
 		},
-		unfinished: fmt.Sprintf(`select count(*) from outbox_tasks where task_type = 'job' and status in ('PENDING', 'RUNNING') and available_at is null and id > %d`, kept),
+		unfinished: fmt.Sprintf(`select count(*) from outbox_tasks where status in ('PENDING', 'RUNNING') and id > %d`, kept),
 		fill: func(n int) {
 			if kept == 0 {
 				d.exec(`truncate outbox_tasks`)
 			}
-			d.exec(insert + ` from ` + d.series(n))
+			group := `''`
+			if d.groups > 0 {
+				group = fmt.Sprintf(`concat('g', floor(i / %d) %% %d)`, d.types, d.groups)
+			}
+			d.exec(fmt.Sprintf(`insert into outbox_tasks (task_type, group_key, payload)
+				select case i %% %[1]d when 0 then 'job' else concat('job', i %% %[1]d) end, %[2]s, '{"n": 1}' from %[3]s`, d.types, group, d.series(n)))
 			d.analyze("outbox_tasks")
 		}}
 }
@@ -164,9 +185,27 @@ func (d *database) runService(config service.Config) (stop func()) {
 	})
 }
 
+var errFirstAttempt = errors.New("the first attempt fails")
+
+// fails reports whether the first attempt of a row fails.
+func (d *database) fails(id int64) bool { return float64(id%97) < d.failsOnce*97 }
+
 func (d *database) goHandlers(name string) queue {
 	return d.nativeQueue(name, func(handle func()) func() {
-		types := map[string]task.Type{"job": {Do: func(context.Context, *store.Task) error { handle(); return nil }}}
+		each, types := d.each, map[string]task.Type{}
+		each.Do = func(_ context.Context, t *store.Task) error {
+			if id, _ := strconv.ParseInt(t.Row, 10, 64); t.Attempts == 1 && d.fails(id) {
+				return errFirstAttempt
+			}
+			handle()
+			return nil
+		}
+		for i := range d.types {
+			types[typeName(i)] = each
+		}
+		if d.bulkTime > 0 {
+			types["bulk"] = task.Type{Do: func(context.Context, *store.Task) error { time.Sleep(d.bulkTime); return nil }}
+		}
 		for i := range d.idleTypes {
 			types[fmt.Sprint("idle", i)] = types["job"]
 		}

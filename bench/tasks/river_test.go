@@ -38,7 +38,7 @@ func (d *database) river() queue {
 	d.check(err)
 	inserter, err := river.NewClient(driver, &river.Config{FetchCooldown: fetchCooldown, Logger: logger})
 	d.check(err)
-	return queue{name: "river", db: d, unfinished: `select count(*) from river_job where state in ('available', 'running')`,
+	return queue{name: "river", db: d, unfinished: `select count(*) from river_job where state in ('available', 'running', 'retryable')`,
 		fill: func(n int) {
 			d.exec(`truncate river_job`, `insert into river_job (kind, args, max_attempts) select 'job', '{"n": 1}', 5 from `+d.series(n),
 				`vacuum analyze river_job`, `checkpoint`)
@@ -49,7 +49,13 @@ func (d *database) river() queue {
 		},
 		start: func(handle func()) func() {
 			workers := river.NewWorkers()
-			river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[job]) error { handle(); return nil }))
+			river.AddWorker(workers, river.WorkFunc(func(_ context.Context, j *river.Job[job]) error {
+				if j.Attempt == 1 && d.fails(j.ID) {
+					return errFirstAttempt
+				}
+				handle()
+				return nil
+			}))
 			client, err := river.NewClient(driver, &river.Config{FetchCooldown: fetchCooldown, FetchPollInterval: fetchPollInterval, Workers: workers, Logger: logger,
 				Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: d.concurrency}}})
 			d.check(err)

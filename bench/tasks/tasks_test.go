@@ -104,24 +104,31 @@ func (q queue) latency() float64 {
 	return median(delays[warmUp:])
 }
 
-// BenchmarkRiver compares Go handlers with River's.
+// newSlowDatabase is for handlers that wait, as for an API.
+func newSlowDatabase(b *testing.B) *database {
+	d := newDatabaseWithTypes(b, outrider.Postgres, usualTypes)
+	d.concurrency, d.backlog, d.handlerTime = 20, 2000, 20*time.Millisecond
+	return d
+}
+
+// BenchmarkRiver compares Go handlers of 20 types with River's, whose claims do not depend on the type.
 func BenchmarkRiver(b *testing.B) {
-	slow := func(idleTypes int) func(*testing.B) {
-		return func(b *testing.B) {
-			d := newDatabase(b, outrider.Postgres)
-			d.concurrency, d.backlog, d.handlerTime, d.idleTypes = 10, 1000, 20*time.Millisecond, idleTypes
-			compareDrains(b, d.goHandlers("go"), d.river())
-		}
-	}
-	b.Run("Slow", slow(0))
-	b.Run("Types", slow(5))
+	b.Run("Slow", func(b *testing.B) {
+		d := newSlowDatabase(b)
+		compareDrains(b, d.goHandlers("go"), d.river())
+	})
 	empty := func(b *testing.B) {
-		d := newDatabase(b, outrider.Postgres)
+		d := newDatabaseWithTypes(b, outrider.Postgres, usualTypes)
 		compareDrains(b, d.goHandlers("go"), d.river())
 	}
 	b.Run("Empty", empty)
+	b.Run("Retries", func(b *testing.B) {
+		d := newDatabaseWithTypes(b, outrider.Postgres, usualTypes)
+		d.failsOnce, d.worker.RetryDelay = 0.3, time.Second // River's first delay
+		compareDrains(b, d.goHandlers("go"), d.river())
+	})
 	b.Run("Latency", func(b *testing.B) {
-		d := newDatabase(b, outrider.Postgres)
+		d := newDatabaseWithTypes(b, outrider.Postgres, usualTypes)
 		compareQueues(b, "p50-ms", queue.latency, d.goHandlers("go"), d.river())
 	})
 	b.Run("Loopback", func(b *testing.B) {

@@ -29,6 +29,7 @@ type claimTx struct {
 	recorded   []*claim                 // the successes that the transaction has written
 	promoted   int                      // the tasks that it has made ready
 	recovering bool                     // a type has found an expired claim
+	freedSlot  bool                     // it has ended an expired claim after the slots were counted
 	committed  []func()
 
 	isolatedKnown bool

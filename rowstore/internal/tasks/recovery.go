@@ -46,7 +46,6 @@ func (r recovery) endObsolete(t *state.Tx, key mapping.SortKey, discard bool) (s
 
 // resume prepares the claim that succeeds an expired one.
 func (r recovery) resume(t *state.Tx, c *claim, stored storedClaim) error {
-	c.slot.recovered = true
 	c.slot.until, _ = stored.interrupted()
 	change := r.o.Rows.Change()
 	if err := r.addCrash(t, c, stored, change); err != nil || change.Empty() {

@@ -65,9 +65,8 @@ func (c *claimer) allowedTypes(t *claimTx, p store.TakeParams, one store.TypePar
 // findSelected is find, except that it ends an expired claim instead of returning it if the attempt
 // must not be repeated. The row can then match as a pending one.
 func (c *claimer) findSelected(t *claimTx, allowed filter, n int) (found selection, err error) {
-	for ended := false; ; ended = true {
+	for {
 		if found, err = c.find(t, allowed, n); err != nil || !found.expired {
-			found.again = found.again || ended && allowed.onlyRecovery // a slot has become free
 			return found, err
 		}
 		unchanged, err := t.Expect(0, func() (err error) {
@@ -80,6 +79,7 @@ func (c *claimer) findSelected(t *claimTx, allowed filter, n int) (found selecti
 		case err != nil, unchanged:
 			return found, err
 		}
+		t.freedSlot = true
 		t.forget()
 		if err := c.prepareSearch(t); err != nil { // the row may need to be promoted
 			return selection{}, err

@@ -48,8 +48,10 @@ func (l *sharedSlots) narrow(t *claimTx, a *allowance) error {
 func (l *sharedSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 	for _, c := range claims {
 		c.slot.limited = l.shared.o.NativeTasks
+		if !c.slot.limited || !c.slot.recovered { // otherwise its expired claim was counted
+			l.slots.free--
+		}
 	}
-	l.slots.free -= len(claims)
 	l.shared.filled.set(l.Name, l.slots.free <= 0)
 	l.row.certify(t)
 	return nil

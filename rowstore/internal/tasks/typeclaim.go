@@ -191,6 +191,7 @@ func (c *typeClaim) reserve() error {
 	}
 	c.claims = admitted[:len(starts)]
 	for i, claimed := range c.claims {
+		claimed.slot.recovered = c.selected.expired
 		claimed.start = limits.local(max(starts[i], starts[0]+int64(i)*c.Pace.Every.Microseconds()))
 	}
 	if err := limits.reserve(t, c.claims, starts); err != nil {
@@ -226,6 +227,9 @@ func (c *typeClaim) result() store.TakeResult {
 	result := store.TakeResult{Wait: c.wait}
 	for _, claimed := range c.claims {
 		result.Tasks = append(result.Tasks, c.task(claimed))
+	}
+	if len(c.claims) == 0 && c.wait.Reason == store.WaitSharedConcurrency && r.t.freedSlot {
+		result.Wait = searchAgain
 	}
 	if len(c.claims) == 0 && c.wait.For == 0 && len(r.p.Successes) > 0 && r.o.Where.Selected() != `` {
 		result.Wait.For = searchAgain.For // the search has not seen the successes, on which the mapping's condition can depend
