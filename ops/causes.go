@@ -46,14 +46,15 @@ type CauseReport struct {
 	Starved []Finding `json:"starved,omitempty"`
 	// Delivering lists the destinations that have recently delivered more than is in flight, but less than is pending.
 	Delivering []string `json:"delivering,omitempty"`
-	// Limits has what undelivered events or tasks wait for, whether or not they are late.
+	// Limits has what undelivered events or tasks wait for, whether or not they are late. For tasks, it also
+	// has the workers' other reasons, such as an outage.
 	Limits []Finding `json:"limits,omitempty"`
 	// Unmeasured is why Limits can be incomplete, with the remedy.
 	Unmeasured string `json:"unmeasured,omitempty"`
 	// NoWorker reports that no worker is running, so the tasks of Causes are not retried.
 	NoWorker bool `json:"no_worker,omitempty"`
 
-	tasks *taskLimits
+	tasks *taskWaits
 }
 
 // Cause is an error that delays events. FAILED events are not included; see Queries.Failures.
@@ -168,6 +169,7 @@ func (q *Queries) Causes(ctx context.Context, r CausesRequest) (CauseReport, err
 func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesRequest) (CauseReport, error) {
 	report := CauseReport{Causes: []Cause{}}
 	var processes *processReports
+	var running []process
 	var settings settingsInUse
 	for _, d := range status.Destinations {
 		if undeliveredEvents(d) == 0 || r.Destination != "" && r.Destination != d.Name {
@@ -175,7 +177,8 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		}
 		if processes == nil {
 			processes = q.readProcessReports(ctx)
-			settings = q.settings(ctx, status)
+			running, _ = q.service.processes(ctx, status.Relays) // processes.err has the cause of an error
+			settings = q.settingsOf(status, running)
 		}
 		c := causeCollector{queries: q, backlog: d, tasks: q.cfg.Tasks || status.Workers, now: processes.now,
 			hidesResponses: q.cfg.hidesResponses(ctx), settings: settings, reporters: map[*Cause][]string{}}
@@ -184,15 +187,19 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 			err = c.addReported(ctx, processes)
 		}
 		var limits []Finding
-		if waits := processes.waits(d.Name); c.tasks {
-			report.tasks = &taskLimits{waits: waits, running: c.running, held: d.HeldGroups, now: c.now, newFirst: d.NewFirst, overdue: c.overdueTasks(ctx)}
-			limits = report.tasks.findings(c.pending, c.partial, d.Name)
+		report.Unmeasured = processes.unmeasured()
+		if c.tasks {
+			report.tasks = c.newTaskWaits(ctx, newReportedWorkers(running, processes, d.Name))
+			limits = report.tasks.findings(c.pending, c.partial)
+			if report.tasks.workers.reportWaits() {
+				report.Unmeasured = ""
+			}
 		} else if err == nil {
-			limits, err = c.eventLimits(ctx, waits)
+			limits, err = c.eventLimits(ctx, processes.waits(d.Name))
 		}
 		causes := c.finish(processes, report.tasks)
 		limits = c.withAgeFinding(limits, processes, status.ClockAdvice)
-		report.Limits, report.Unmeasured = append(report.Limits, convertAll(limits, Finding.completed)...), processes.unmeasured()
+		report.Limits = append(report.Limits, convertAll(limits, Finding.completed)...)
 		if err != nil {
 			return CauseReport{Causes: []Cause{}}, fmt.Errorf("find the current errors of destination %s: %w", d.Name, err)
 		}
@@ -207,7 +214,7 @@ func (q *Queries) CausesOf(ctx context.Context, status store.Status, r CausesReq
 		if published > d.Publishing.N && published < d.Pending.N {
 			report.Delivering = append(report.Delivering, d.Name)
 		}
-		if unknown, ok := c.unknown(ctx, processes); ok {
+		if unknown, ok := c.unknown(ctx, processes, report.Limits); ok {
 			report.Unknown = append(report.Unknown, unknown)
 		}
 	}
@@ -400,7 +407,7 @@ func (c *Cause) occurred(first, last time.Time) {
 	}
 }
 
-func (c *causeCollector) finish(processes *processReports, limits *taskLimits) []Cause {
+func (c *causeCollector) finish(processes *processReports, limits *taskWaits) []Cause {
 	all := convertAll(c.causes, func(group *Cause) Cause {
 		out := *group
 		out.Destination, out.Events.Estimate = c.backlog.Name, out.Events.Estimate || c.partial

@@ -8,12 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/outrider-dev/outrider/ops/internal/timeseries"
 	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // waits returns what the processes of a destination have recently waited for, the newest sample first.
-func (r *processReports) waits(destination string) (waits []relay.Wait) {
+func (r *processReports) waits(destination string) (waits []timeseries.Wait) {
 	for _, s := range r.samples {
 		if r.now.Sub(s.End) < s.TTL/2 { // the process may have been killed since
 			waits = append(waits, s.Destinations[destination].Waits...)
@@ -36,10 +37,11 @@ func (r *processReports) unmeasured() string {
 }
 
 // eventLimits describes the waits of a destination's relays.
-func (c *causeCollector) eventLimits(ctx context.Context, waits []relay.Wait) (findings []Finding, _ error) {
+func (c *causeCollector) eventLimits(ctx context.Context, waits []timeseries.Wait) (findings []Finding, _ error) {
 	d := c.backlog
 	subject := rowsText(d.Pending.Add(d.Publishing).Add(d.Waiting), d.Name, false, "waits", "wait")
-	for _, w := range waits {
+	for _, sampled := range waits {
+		w := sampled.Wait
 		f, command := Finding{Code: "limit-reached", Destination: d.Name, Limit: settingOf(w)}, listUndelivered(d.Name)
 		var action string
 		switch w.Kind {
@@ -132,7 +134,8 @@ func settingOf(w relay.Wait) string {
 	return w.Setting + ": " + w.Value
 }
 
-// limitOfEntry returns the limit that delays an event or task. head is the entry itself, or the one that blocks its key.
+// limitOfEntry returns the limit that delays an event, or the reason for which a task waits.
+// head is the entry itself, or the one that blocks its key.
 func (o Overview) limitOfEntry(e, head store.Entry) []Finding {
 	if e.Task != nil && e.State == store.Pending && o.Causes.tasks != nil {
 		return o.Causes.tasks.finding(e, "tasks"+ofType(e.Type)+" wait")

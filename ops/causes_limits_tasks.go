@@ -1,77 +1,149 @@
 package ops
 
 import (
+	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/outrider-dev/outrider/internal/text/words"
-	"github.com/outrider-dev/outrider/relay"
 	"github.com/outrider-dev/outrider/store"
 )
 
-// unknownGroup stands for a group that has no running task and no hold.
-const unknownGroup = "\x00"
+const (
+	// unknownGroup stands for a group that has no running task and no hold.
+	unknownGroup = "\x00"
+	// slowPoll is the polling interval from which it can explain a delay.
+	slowPoll = 5 * time.Second
+)
 
-// taskLimits finds the limit that delays a pending task, from the workers' waits and the running tasks.
-type taskLimits struct {
-	waits    []relay.Wait
-	running  []store.Entry
-	overdue  map[string]bool // by row; see overdueTasks
-	held     []store.GroupHold
-	now      time.Time
-	newFirst *store.NewTasksFirst
+// taskWaits explains why due tasks have not started.
+//
+// The reason for each type comes from its workers. taskWaits adds only what the rows show: which tasks are due, which
+// groups are full or held, and which running tasks occupy the slots. A reason alone does not imply that a task waits.
+type taskWaits struct {
+	workers reportedWorkers
+	backlog store.DestinationStatus
+	running []store.Entry
+	inGroup map[taskGroup]int // the number of running tasks
+	overdue map[string]bool   // by row; see overdueTasks
+	now     time.Time         // by the database's clock
 }
 
-// findings has one for each type and limit. The one with the oldest task is first.
-func (l *taskLimits) findings(pending []store.Entry, partial bool, destination string) (findings []Finding) {
-	queues, seen := map[[3]string][]store.Entry{}, map[string]bool{}
-	var order [][3]string
+// taskGroup identifies a group, whose name is unique only within a type.
+type taskGroup struct{ taskType, name string }
+
+// newTaskWaits combines the tasks that the collector has read with the reports of their workers.
+func (c *causeCollector) newTaskWaits(ctx context.Context, workers reportedWorkers) *taskWaits {
+	l := &taskWaits{workers: workers, backlog: c.backlog, running: c.running, inGroup: map[taskGroup]int{}, overdue: c.overdueTasks(ctx), now: c.now}
+	for _, e := range c.running {
+		l.inGroup[taskGroup{e.Type, e.Task.Group}]++
+	}
+	return l
+}
+
+// waitOf returns the reason for which a due task waits, if one is known. A full group precedes the other limits,
+// because the task would not start if they were raised.
+func (l *taskWaits) waitOf(e store.Entry) (taskWait, bool) {
+	group := e.Task.Group
+	held := slices.ContainsFunc(l.backlog.HeldGroups, func(h store.GroupHold) bool { return h.Type == e.Type && h.Group == group })
+	instances := l.workers.instancesFor(e.Type)
+	wait, reported := chooseWait(instances, group != "" && !held)
+	if len(instances) == 0 || reported && !wait.isLimit() {
+		return wait, reported
+	}
+	if limit := instances[0].GroupConcurrency; group != "" && limit > 0 && l.inGroup[taskGroup{e.Type, group}] >= limit {
+		return taskWait{store.ReportedWait{Reason: waitGroupConcurrency}, instances[0]}, true
+	}
+	pollsSoon := func(x instance) bool { return x.state.Poll < slowPoll }
+	if !reported && !held && !slices.ContainsFunc(instances, pollsSoon) {
+		return taskWait{store.ReportedWait{Reason: waitPoll}, instances[0]}, true
+	}
+	return wait, reported
+}
+
+// waitingTasksKey identifies the tasks that one finding describes. group is set only if that group is full.
+type waitingTasksKey struct {
+	taskType, group string
+	reason          store.WaitReason
+}
+
+// keyOf returns the key of a due task, or false if no reason is known for it.
+func (l *taskWaits) keyOf(e store.Entry) (waitingTasksKey, bool) {
+	w, ok := l.waitOf(e)
+	key := waitingTasksKey{taskType: e.Type, reason: w.Reason}
+	if w.Reason == waitGroupConcurrency {
+		key.group = e.Task.Group
+	}
+	return key, ok
+}
+
+// findings has one for each type and reason, and for up to maxListedGroups full groups. The one with the oldest task
+// is first. partial reports that pending has only some of the due tasks.
+func (l *taskWaits) findings(pending []store.Entry, partial bool) (findings []Finding) {
+	tasks := map[waitingTasksKey][]store.Entry{}
+	var order []waitingTasksKey
+	fullGroups := 0
 	for _, e := range pending {
-		w, _ := l.waitOf(e)
-		key := [3]string{e.Type, w.Setting}
-		if limitsGroupSlots(w) {
-			key[2] = e.Task.Group
-		} else {
-			seen[e.Type] = true
+		key, ok := l.keyOf(e)
+		if !ok {
+			continue
 		}
-		if queues[key] = append(queues[key], e); len(queues[key]) == 1 {
+		tasks[key] = append(tasks[key], e)
+		if len(tasks[key]) > 1 {
+			continue
+		}
+		if key.group != "" {
+			fullGroups++
+		}
+		if key.group == "" || fullGroups <= maxListedGroups {
 			order = append(order, key)
 		}
 	}
-	for _, key := range order[:min(len(order), maxListedGroups)] {
-		typed := ofType(key[0])
-		first := queues[key][0]
-		if key[1] == "group_rate" && !slices.ContainsFunc(queues[key], func(e store.Entry) bool { return e.Task.Group != first.Task.Group }) {
+	for _, key := range order {
+		first := tasks[key][0]
+		typed := ofType(key.taskType)
+		inOtherGroup := func(e store.Entry) bool { return e.Task.Group != first.Task.Group }
+		if key.reason == store.WaitGroupRate && !slices.ContainsFunc(tasks[key], inOtherGroup) {
 			typed += fmt.Sprintf(" in group %q", first.Task.Group)
 		}
-		findings = append(findings, l.finding(first, rowsText(store.Count{N: int64(len(queues[key])), Estimate: partial}, "", true, typed+" waits", typed+" wait"))...)
+		n := store.Count{N: int64(len(tasks[key])), Estimate: partial}
+		findings = append(findings, l.finding(first, rowsText(n, "", true, typed+" waits", typed+" wait"))...)
 	}
-	for _, w := range l.waits { // the search can have ended before the first task of a type
-		if partial && w.Type != "" && !limitsGroupSlots(w) && !seen[w.Type] {
-			unseen := store.Entry{Destination: destination, Type: w.Type, Task: &store.TaskDetails{}}
-			if w.Kind == relay.WaitGroup {
-				unseen.Task.Group = unknownGroup
-			}
-			findings = append(findings, l.finding(unseen, "tasks"+ofType(w.Type)+" wait")...)
+	if partial {
+		findings = append(findings, l.findingsOfUnreadTasks(order)...)
+	}
+	return findings
+}
+
+// findingsOfUnreadTasks describes the types that have due tasks according to the status, but are not listed yet,
+// because the search has ended before their first task.
+func (l *taskWaits) findingsOfUnreadTasks(listed []waitingTasksKey) (findings []Finding) {
+	for _, q := range l.backlog.Queues {
+		e := store.Entry{Destination: l.backlog.Name, Type: q.Type, Task: &store.TaskDetails{Group: q.Group, Priority: q.Priority}}
+		if q.Rest {
+			e.Task.Group = unknownGroup
+		}
+		if key, ok := l.keyOf(e); ok && !slices.Contains(listed, key) && (key.group == "" || len(listed) < maxListedGroups) {
+			listed = append(listed, key)
+			findings = append(findings, l.finding(e, "tasks"+ofType(q.Type)+" wait")...)
 		}
 	}
 	return findings
 }
 
 // queuedAdvice returns the advice for a cause whose tasks only wait for a limit; see Cause.Queued. l is nil for events.
-func (l *taskLimits) queuedAdvice(c Cause, processes *processReports) (Advice, bool) {
+func (l *taskWaits) queuedAdvice(c Cause, processes *processReports) (Advice, bool) {
 	if l == nil || c.due == nil || c.Waiting > 0 || c.Outage || c.Ended {
 		return Advice{}, false
 	}
 	limit := l.finding(*c.due, "")
-	if len(limit) == 0 || !processes.deliveredSince(c, nil) {
+	if !hasCode(limit, "limit-reached") || !processes.deliveredSince(c, nil) {
 		return Advice{}, false
 	}
 	remedy := limit[0].Remedy
-	if l.newFirst != nil {
-		remedy += "; retries wait for all new tasks, unless you " + claimOrderRemedy(l.newFirst)
+	if l.backlog.NewFirst != nil {
+		remedy += "; retries wait for all new tasks, unless you " + claimOrderRemedy(l.backlog.NewFirst)
 	}
 	return Advice{Category: "transient", Limit: limit[0].Limit, Remedy: "wait, or " + remedy,
 		Text: "The retry is due, and other tasks have succeeded since this error. Wait, or " + remedy + "."}, true
@@ -84,114 +156,98 @@ func ofType(name string) string {
 	return " of type " + name
 }
 
-// waitOf returns the wait that applies to a task, and the tasks that hold its slots. A full group takes precedence.
-func (l *taskLimits) waitOf(e store.Entry) (found relay.Wait, holders []store.Entry) {
-	for _, w := range l.waits {
-		group := limitsGroupSlots(w)
-		if !l.canDelay(w, e) || !group && found.Kind != "" {
-			continue
-		}
-		var running []store.Entry
-		for _, r := range l.running {
-			competes := r.Type == e.Type || !w.OfType && l.waitIn(w.Worker, r.Type) >= 0
-			if competes && (w.Kind == relay.WaitSlots || group && r.Task.Group == e.Task.Group) {
-				running = append(running, r)
-			}
-		}
-		if limit, _ := strconv.Atoi(w.Value); !group {
-			found, holders = w, running
-		} else if len(running) >= limit {
-			return w, running
-		}
-	}
-	return found, holders
-}
-
-// limitsGroupSlots distinguishes group_concurrency from group_rate, which delays all groups alike.
-func limitsGroupSlots(w relay.Wait) bool {
-	return w.Kind == relay.WaitGroup && w.Setting != "group_rate"
-}
-
-// canDelay reports whether a wait concerns the type and the group of a task.
-func (l *taskLimits) canDelay(w relay.Wait, e store.Entry) bool {
-	switch {
-	case w.Type != "" && w.Type != e.Type:
-		return false
-	case w.Kind != relay.WaitGroup:
-		return true
-	}
-	isHeld := func(h store.GroupHold) bool { return h.Type == e.Type && h.Group == e.Task.Group }
-	return e.Task.Group != "" && (limitsGroupSlots(w) || !slices.ContainsFunc(l.held, isHeld))
-}
-
-// waitIn returns the index of a worker's wait for a type, or -1. A full worker has one for each of its types.
-func (l *taskLimits) waitIn(worker, taskType string) int {
-	return slices.IndexFunc(l.waits, func(w relay.Wait) bool { return w.Worker == worker && (w.Type == "" || w.Type == taskType) })
-}
-
-// finding describes the limit of a task, if it has one. subject is the start of the message.
-func (l *taskLimits) finding(e store.Entry, subject string) []Finding {
-	w, holders := l.waitOf(e)
-	if w.Kind == "" {
+// finding describes the reason for which a due task waits, if one is known. subject is the start of the message.
+func (l *taskWaits) finding(e store.Entry, subject string) []Finding {
+	w, ok := l.waitOf(e)
+	if !ok {
 		return nil
 	}
-	f := Finding{Code: "limit-reached", Destination: e.Destination, Type: e.Type, Limit: settingOf(w), Since: jsonTime(e.WaitingSince())}
-	verb, owner, scope, more := "raise", "worker "+w.Worker, "per process", ", or add workers"
-	limit := f.Limit
-	if w.OfType {
-		owner = "type " + w.Type
+	f := Finding{Destination: e.Destination, Type: e.Type, Since: jsonTime(e.WaitingSince()), WaitReason: w.Reason}
+	if !w.isLimit() {
+		return []Finding{w.describeObstacle(f, subject)}
 	}
-	if w.Shared {
-		scope, more = "across all workers", "; more workers do not help"
+	if w.Reason == waitGroupConcurrency {
+		f.Group = e.Task.Group
 	}
-	switch w.Setting {
-	case "group_concurrency":
-		f.Group, scope = e.Task.Group, fmt.Sprintf("in group %q", e.Task.Group)
-	case "group_rate":
-		scope = "per group"
-	case "every":
-		verb, limit = "lower the setting", "the setting "+limit
-	case "poll":
-		verb, limit, more = "lower the setting", "the setting "+limit, ""
-	}
-	f.Message = fmt.Sprintf("%s on %s %s", subject, limit, scope)
-	action := fmt.Sprintf("%s %s of %s", verb, w.Setting, owner)
+	f = w.describeLimit(f, subject)
 	if w.Until.Sub(l.now) > store.MinCostDebt {
-		f.Until, f.Message = jsonTime(w.Until), f.Message+"; the next task starts "+words.Relative(w.Until)
-		return []Finding{f.remedy("wait, or if a reported cost was wrong, end the debt with outrider retry ID on a waiting task", "outrider list --state pending")}
+		f.Until = jsonTime(w.Until)
+		f.Message += "; the next task starts " + words.Relative(w.Until)
+		f = f.remedy("wait, or if a reported cost was wrong, end the debt with outrider retry ID on a waiting task", f.Next)
+	} else if holders := l.slotHolders(w, e); len(holders) > 0 {
+		f = l.describeHolders(f, w, e, holders)
 	}
-	if len(holders) == 0 {
-		return []Finding{f.remedy(action+more, "outrider list --state pending")}
-	}
+	return []Finding{f}
+}
 
-	start := func(r store.Entry) time.Time { since, _ := runningSince(r); return since }
-	slices.SortFunc(holders, func(a, b store.Entry) int { return start(a).Compare(start(b)) })
-	first, command := holders[0], "outrider list --state running"
+// slotHolders returns the running tasks that occupy the slots for which a task waits, the oldest first.
+// It returns none unless the reason is a limit on concurrency.
+func (l *taskWaits) slotHolders(w taskWait, e store.Entry) (holders []store.Entry) {
+	for _, r := range l.running {
+		var holds bool
+		switch w.Reason {
+		case waitGroupConcurrency:
+			holds = r.Type == e.Type && r.Task.Group == e.Task.Group
+		case store.WaitConcurrency, store.WaitSharedConcurrency:
+			_, sameWorker := l.limitsIn(w.by.owner, r.Type)
+			holds = r.Type == e.Type || !w.OfType && sameWorker
+		}
+		if holds {
+			holders = append(holders, r)
+		}
+	}
+	slices.SortFunc(holders, func(a, b store.Entry) int { return startOf(a).Compare(startOf(b)) })
+	return holders
+}
+
+// limitsIn returns the limits with which a worker runs a type, or false if it does not run that type.
+func (l *taskWaits) limitsIn(owner, taskType string) (store.TaskLimits, bool) {
+	for _, p := range l.workers {
+		if x, ok := p.instanceFor(taskType); ok && x.owner == owner {
+			return x.TaskLimits, true
+		}
+	}
+	return store.TaskLimits{}, false
+}
+
+// startOf returns the earliest time at which a running task can have started.
+func startOf(e store.Entry) time.Time {
+	since, _ := runningSince(e)
+	return since
+}
+
+// describeHolders adds to a finding what occupies the slots, and replaces its advice: higher priorities, one other
+// type, or tasks that are all overdue.
+func (l *taskWaits) describeHolders(f Finding, w taskWait, e store.Entry, holders []store.Entry) Finding {
+	first := holders[0]
 	stalled := l.overdue[holders[len(holders)-1].Row]
 	sameType := len(slices.DeleteFunc(slices.Clone(holders), func(r store.Entry) bool { return r.Type != first.Type }))
 	crowded := first.Type != e.Type && 2*sameType > len(holders) && (sameType > 1 || !stalled)
+	shared := w.Reason != store.WaitConcurrency
+	limitsOfFirst, _ := l.limitsIn(w.by.owner, first.Type)
+	action := w.action()
 	switch {
-	case crowded && l.waits[l.waitIn(w.Worker, first.Type)].Priority > w.Priority, !crowded && !stalled && first.Task.Priority > e.Task.Priority:
+	case crowded && limitsOfFirst.Priority > w.by.Priority, !crowded && !stalled && first.Task.Priority > e.Task.Priority:
 		f.Message += ", behind higher priorities" + ofType(first.Type)
 	case crowded:
 		f.Message += fmt.Sprintf("; type %s has %d of %d running tasks", first.Type, sameType, len(holders))
 	case stalled:
-		f.Message += fmt.Sprintf("; task %s has held a slot for %v", first.Row, l.now.Sub(start(first)).Truncate(time.Second))
+		f.Message += fmt.Sprintf("; task %s has held a slot for %v", first.Row, l.now.Sub(startOf(first)).Truncate(time.Second))
 		hangs := "if task " + first.Row + " hangs"
-		if w.Shared {
+		if shared {
 			hangs = "if its worker has crashed, wait until the claim expires; " + hangs
 		}
 		if cancelable(first) {
-			return []Finding{f.remedy(hangs+", cancel it; otherwise "+action, cancelCommand(first))}
+			return f.remedy(hangs+", cancel it; otherwise "+action, cancelCommand(first))
 		}
-		return []Finding{f.remedy(hangs+", restart its handler; otherwise "+action, rowCommand("show", first.Row))}
+		return f.remedy(hangs+", restart its handler; otherwise "+action, rowCommand("show", first.Row))
 	}
 	if crowded {
 		separator := ", "
-		if w.Shared {
+		if shared {
 			separator = ", or "
 		}
-		action = "limit the " + w.Setting + " of type " + first.Type + separator + "raise that of " + owner
+		action = "limit the " + w.key() + " of type " + first.Type + separator + "raise that of " + w.owner()
 	}
-	return []Finding{f.remedy(action+more, command)}
+	return f.remedy(action+limitTexts[w.Reason].more, "outrider list --state running")
 }

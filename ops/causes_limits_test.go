@@ -14,7 +14,7 @@ import (
 
 // sample replaces the samples of a table with one of a running process.
 func (f *fixture) sample(table, fields string) {
-	f.exec(`delete from outbox_samples`)
+	f.exec(`delete from outbox_samples where tier = 0`)
 	f.exec(fmt.Sprintf(`insert into outbox_samples values ('%s', 0, %d, 1, '{"span":1,"ttl":%d,%s}')`,
 		table, time.Now().UnixMicro(), time.Hour, fields))
 }
@@ -75,8 +75,8 @@ func TestTypeThatHoldsAllSlotsIsNamedWithoutAnSLA(t *testing.T) {
 		}
 		f.exec(`update outbox_tasks set task_type = 'export', claimed_at = ` + f.taskTimeAgo(0) + `, started_at = ` + f.taskTimeAgo(time.Minute))
 		f.exec(`update outbox_tasks set task_type = 'mail', status = 'PENDING', created_at = ` + created + ` where id = 3`)
-		const full = `{"kind":"slots","setting":"concurrency","value":"2","worker":"app","type":`
-		f.sample("outbox_tasks", `"destinations":{"tasks":{"waits":[`+full+`"export"},`+full+`"mail"}]}}`)
+		f.reportWorkers(workerReport(store.ReportedWait{Reason: store.WaitConcurrency},
+			store.TaskLimits{Type: "export", WorkerConcurrency: 2}, store.TaskLimits{Type: "mail", WorkerConcurrency: 2}))
 
 		limit := f.reason(b.service, "limit-reached")
 		equal(f, "the message", limit.Message, "1 task of type mail waits on concurrency: 2 per process; type export has 2 of 2 running tasks")
@@ -108,9 +108,8 @@ func TestGroupRateHasOneFindingForItsType(t *testing.T) {
 		f.exec(`update outbox_tasks set status = 'PENDING' where id > 1`)
 		f.exec(`update outbox_tasks set group_key = '' where id = 2`)
 		f.exec(`update outbox_tasks set group_key = 'g1' where id = 3`)
-		const wait = `{"kind":"group","shared":true,"worker":"app","type":"sync","of_type":true,"setting":`
-		f.sample("outbox_tasks", `"destinations":{"tasks":{"waits":[`+
-			wait+`"group_rate","value":"1/h"},`+wait+`"group_concurrency","value":"1"}]}}`)
+		f.reportWorkers(workerReport(store.ReportedWait{Reason: store.WaitGroupRate, OfType: true},
+			store.TaskLimits{Type: "sync", GroupConcurrency: 1, GroupRate: 1.0 / 3600}))
 
 		status := store.Status{Destinations: []store.DestinationStatus{{Name: "tasks", Pending: store.Count{N: 29},
 			HeldGroups: []store.GroupHold{{Type: "sync", Group: "g4", Remaining: time.Hour}}}}}

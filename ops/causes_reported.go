@@ -143,15 +143,18 @@ func (c *causeCollector) causeFor(class, message, id string) (found *Cause) {
 }
 
 // unknown reports that events are late while a process that can hold their errors records none.
-func (c *causeCollector) unknown(ctx context.Context, processes *processReports) (UnknownCause, bool) {
+// waits has the findings for the reasons that workers report.
+func (c *causeCollector) unknown(ctx context.Context, processes *processReports, waits []Finding) (UnknownCause, bool) {
 	d, reporting := c.backlog, processes.serving(c.backlog.Name)
 	process, what, silent := "relay", "events for "+d.Name, d.Publishing.N > d.Stuck.N && reporting < leaseOwners(d)
 	if c.tasks { // only a worker that cannot connect leaves no error with a task
 		process, what = "worker", "tasks"
 		silent = len(c.queries.cfg.Workers) > 0 && d.Pending.N > int64(len(c.unserved)) && d.Publishing.N == 0 && reporting == 0 && len(c.causes) == 0
 	}
+	outage := slices.ContainsFunc(waits, func(f Finding) bool { return f.WaitReason == store.WaitOutage })
+	explained := !outage && slices.ContainsFunc(waits, func(f Finding) bool { return f.WaitReason != "" })
 	recent := d.OldestPending > 0 && d.OldestPending < unexplainedAge // 0: the table has no creation times
-	if !silent || recent || c.paused(ctx) {
+	if !silent || explained || recent || c.paused(ctx) {
 		return UnknownCause{}, false
 	}
 	u := UnknownCause{Destination: d.Name, Reason: "why " + what + " are waiting is unknown, because ", Fix: "read the " + process + "s' logs"}
@@ -164,6 +167,9 @@ func (c *causeCollector) unknown(ctx context.Context, processes *processReports)
 		if sqldb.IsDenied(processes.err) {
 			u.Fix += ", or grant this role SELECT on outbox_samples"
 		}
+	case outage:
+		u.Reason = "tasks are waiting because the application is unavailable, but no worker has recorded the error"
+		u.Fix = "read the worker's log, and check that metrics.sample_every is not off"
 	case c.tasks:
 		u.Reason = "tasks are waiting, none is running, and no worker reports"
 		u.Fix = "start a worker; if one is running, read its log, and check that metrics.sample_every is not off"

@@ -18,7 +18,7 @@ var reasonOrder = []string{
 	"privileges-missing", "old-transaction", "updates-slow", "renewals-slow", "application-unresponsive", "database-failing", "", "gap-limit", "rows-missed",
 	"relay-absent", "worker-absent", "destination-paused", "destination-renamed", "destination-unserved", "type-unserved",
 	"other-publisher", "pause-unconfirmed", "relays-differ", "task-suspected", "retries-starved", "delivery-failing", "breaker-open", "type-held", "group-held", "times-in-future", "cause-unknown",
-	"outcome-unrecorded", "handler-overdue", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
+	"outcome-unrecorded", "handler-overdue", "host-backlog", "key-busy", "limit-reached", "worker-waiting", "receiver-slow",
 	"operation-stopped", "rows-isolated", "unmapped-status", "failed-events", "batch-stuck", "stuck-publishing", "keys-blocked", "task-running-long",
 	"connections-refused", "relay-stopped", "capture-inactive", "capture-lag", "check-failed", "sla-exceeded", "failure-handler-missing", "endpoint-schedules-unread", "schedule-failing", "schedule-overdue",
 	"task-snoozing-long", "tasks-interrupted", "schedule-paused", "schedule-undeclared", "schedule-skipping", "events-young", "published-elsewhere", "ids-repeated", "table-unserved", "rows-uncommitted",

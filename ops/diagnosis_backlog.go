@@ -252,7 +252,8 @@ func (o Overview) delays(f Finding, d DestinationStatus, rowType string) bool {
 func (o Overview) limitOf(age SLAAge, otherCause string) (Finding, bool) {
 	for _, f := range o.Causes.Limits {
 		late := f.Type == age.Type || f.Type == "" || age.Type == "" && !f.Since.IsZero() && time.Since(f.Since).Seconds() > age.MaxAgeSeconds
-		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "retries-starved" || otherCause == "delivery-failing" && f.Code != "receiver-slow" ||
+		repeatsError := f.Code == "receiver-slow" || f.Code == "worker-waiting"
+		independent := otherCause == "" || otherCause == "task-running-long" || otherCause == "retries-starved" || otherCause == "delivery-failing" && !repeatsError ||
 			otherCause == "keys-blocked" && isRelayRate(f) || // an event that waits for the rate blocks its key
 			f.Type != "" && slices.Contains([]string{"stuck-publishing", "rows-isolated", "unmapped-status"}, otherCause) // these delay no other task
 		if f.Destination == age.Destination && late && independent && f.Code != "host-backlog" { // errorReasons has that
@@ -288,6 +289,9 @@ func (o Overview) unknownDelay(d DestinationStatus, rowType string) string {
 		if f.Code == "task-snoozing-long" && f.concerns(rowType) { // after a failed attempt, a snoozed task counts as waiting
 			return "check what the handler of the snoozing task waits for"
 		}
+	}
+	if o.Status.Tasks {
+		return cmp.Or(o.Causes.Unmeasured, "the cause is unknown, because the workers report no error and no reason to wait (docs/runbook/task-not-started.md)")
 	}
 	return cmp.Or(o.Causes.Unmeasured, "the cause is unknown, because the latest samples show no error and no limit")
 }

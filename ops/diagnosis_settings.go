@@ -45,8 +45,13 @@ type processSettings struct {
 
 // settings needs no ops tables. Without them, or the privilege to read them, it uses the configuration.
 func (q *Queries) settings(ctx context.Context, status store.Status) settingsInUse {
-	s := settingsInUse{tasks: q.cfg.Tasks || status.Workers, complete: true, configured: q.cfg.Settings}
 	processes, _ := q.service.processes(ctx, status.Relays)
+	return q.settingsOf(status, processes)
+}
+
+// settingsOf is settings for a caller that has already read the processes.
+func (q *Queries) settingsOf(status store.Status, processes []process) settingsInUse {
+	s := settingsInUse{tasks: q.cfg.Tasks || status.Workers, complete: true, configured: q.cfg.Settings}
 	for _, p := range processes {
 		if p.report == nil || len(p.report.Settings) == 0 {
 			s.complete = false

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/outrider-dev/outrider/store"
 )
 
 func TestMissingWorkerPrecedesEarlierErrors(t *testing.T) {
@@ -35,8 +37,7 @@ func TestOnlyAnOverdueCallGetsAdviceToCancel(t *testing.T) {
 		b := stagedTasks(f)
 		b.addRunning(1)
 		b.addTask("mail", "PENDING", 0, "", 0)
-		f.sample("outbox_tasks", `"destinations":{"tasks":{"waits":[`+
-			`{"kind":"slots","shared":true,"setting":"shared_concurrency","value":"1","worker":"app","type":"mail"}]}}`)
+		f.reportWorkers(workerReport(store.ReportedWait{Reason: store.WaitSharedConcurrency}, store.TaskLimits{Type: "mail", WorkerSharedConcurrency: 1}))
 		for age, overdue := range map[time.Duration]bool{10 * time.Second: false, time.Hour: true} {
 			f.exec(`update outbox_tasks set claimed_at = ` + f.taskTime(time.Now().Add(time.Hour)) + `, started_at = ` + f.taskTimeAgo(age) + ` where id = 1`)
 			x := b.explanation(f.Context(), "2")

@@ -46,7 +46,7 @@ var findingCodes = map[Severity][]string{
 		"adopted-not-except", "adopted-no-payload", "adopted-large-object", "adopted-column-unfit", "adopted-unused-columns",
 		"adopted-delivered-pending", "adopted-new-tasks-delayed", "adopted-retries-excluded", "adopted-due-never",
 		"aws-refresh-failing", "outcome-unrecorded", "handler-overdue", "task-suspected",
-		"other-publisher", "host-backlog", "key-busy", "limit-reached", "receiver-slow",
+		"other-publisher", "host-backlog", "key-busy", "limit-reached", "worker-waiting", "receiver-slow",
 		"schedules-unavailable", "endpoint-schedule-invalid", "endpoint-schedules-unread", "events-missed",
 	},
 	SeverityInfo: {

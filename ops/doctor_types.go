@@ -1,6 +1,10 @@
 package ops
 
-import "time"
+import (
+	"time"
+
+	"github.com/outrider-dev/outrider/store"
+)
 
 // Severity ranks findings.
 type Severity string
@@ -42,6 +46,9 @@ type Finding struct {
 	Limit  string    `json:"limit,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
 	Until  time.Time `json:"until,omitzero"`
+
+	// WaitReason is set if the finding describes a reason that a task worker has reported.
+	WaitReason store.WaitReason `json:"wait_reason,omitempty"`
 }
 
 // DoctorRequest modifies Doctor.Diagnose.

@@ -218,8 +218,13 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 		found = append(found, Finding{Code: "destination-unserved", Destination: e.Destination, Next: "outrider status",
 			Message: fmt.Sprintf("no running relay holds lane %d of %s", lane, e.Destination), Fix: "a takeover may be in progress"})
 	}
-	if len(found) == 0 || e.Task != nil && len(found) == 1 && found[0].Code == "delivery-failing" { // a due retry also waits for its turn
-		found = append(x.overview.limitOfEntry(e, *failing), found...)
+	if len(found) == 0 {
+		found = x.overview.limitOfEntry(e, *failing)
+	} else if e.Task != nil && len(found) == 1 && found[0].Code == "delivery-failing" {
+		// A due retry also waits for its turn. An outage or a hold, however, is the effect of that error.
+		if limit := x.overview.limitOfEntry(e, *failing); hasCode(limit, "limit-reached") {
+			found = append(limit, found...)
+		}
 	}
 	return append(x.overview.troublesOf(e), found...), nil
 }

@@ -33,6 +33,9 @@ func TestEstimatesSayWhatIsKnown(t *testing.T) {
 		"table paused":   {report: measured + `,"applied":{"tasks":1}`, want: "no estimate: the worker is paused"},
 		"other paused":   {report: measured + `,"applied":{"other":1}`, want: "in about 2m00s"},
 		"stalled":        {report: limits + `}],` + usage + `,"stalled":true}]`, want: "no estimate: the running tasks take much longer"},
+		"outage":         {report: limits + `}],` + usage + `,"waits":[{"reason":"outage"}]}]`, want: ", no estimate: the application is unavailable"},
+		"reload":         {report: limits + `}],` + usage + `,"waits":[{"reason":"reload"}]}]`, want: "concurrency: 2, in about 2m00s"},
+		"reported limit": {report: limits + `}],"usage":[{"worker":"w","waits":[{"reason":"concurrency"}]}]`, want: "concurrency: 2, no estimate"},
 		"minimum":        {report: measured, tasks: store.Count{N: 60, Estimate: true}, want: "in at least 2m00s"},
 		"sampled":        {report: measured, tasks: store.Count{N: 60, Estimate: true, Approximate: true}, want: "in roughly 2m00s"},
 		"type held":      {report: measured, backlog: store.DestinationStatus{HeldTypes: map[string]time.Duration{"A": time.Minute}}, want: "the type is held for 1m00s"},
@@ -45,10 +48,11 @@ func TestEstimatesSayWhatIsKnown(t *testing.T) {
 		c.backlog.Name, c.backlog.Queues = "tasks", []store.TaskQueue{{Type: "A", Group: "g", Tasks: c.tasks}}
 		w := &queueWorkers{backlog: c.backlog, samples: &processReports{}, limits: map[[2]string]*drain.Limit{}}
 		if c.report != "" {
-			w.reports = []*pauses.Report{{}}
-			if err := json.Unmarshal([]byte("{"+c.report+"}"), w.reports[0]); err != nil {
+			report := &pauses.Report{Release: "0.11.0"}
+			if err := json.Unmarshal([]byte("{"+c.report+"}"), report); err != nil {
 				t.Fatal(name, err)
 			}
+			w.workers = newReportedWorkers([]process{{report: report}}, w.samples, "tasks")
 		}
 		backlogs := typeBacklogs(c.backlog, w)
 		drain.Run(flowsOf(backlogs))

@@ -159,7 +159,10 @@ func (s *sampler) measure(destinations []store.DestinationStatus, health relay.H
 		if d.Circuit != relay.CircuitClosed.String() {
 			m.Breaker = timeseries.Breaker{State: d.Circuit, Down: d.Down, Error: cause.Summary(d.Error)}
 		}
-		m.Failures, m.Waits = sampledFailures(d.Failures), d.Waits[:min(len(d.Waits), maxSampledWaits)]
+		m.Failures = sampledFailures(d.Failures)
+		for _, w := range d.Waits[:min(len(d.Waits), maxSampledWaits)] {
+			m.Waits = append(m.Waits, timeseries.Wait{Wait: w})
+		}
 		measurements[d.Name] = m
 	}
 	return measurements

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/outrider-dev/outrider/internal/opskit/pauses"
+	"github.com/outrider-dev/outrider/store"
 )
 
 // Worker is a process that runs tasks.
@@ -47,6 +47,6 @@ type TaskLimits struct {
 func (p *Pauses) Workers(ctx context.Context) ([]Worker, error) {
 	all, err := p.processes(ctx, nil)
 	return convertAll(all, func(p process) Worker {
-		return Worker{p.Process, time.Now().Add(-p.report.Age), convertAll(p.report.Limits, func(l pauses.Limits) TaskLimits { return TaskLimits(l) })}
+		return Worker{p.Process, time.Now().Add(-p.report.Age), convertAll(p.report.Limits, func(l store.TaskLimits) TaskLimits { return TaskLimits(l) })}
 	}), err
 }

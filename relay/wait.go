@@ -2,7 +2,7 @@ package relay
 
 import "time"
 
-// WaitKind is what undelivered events or tasks wait for.
+// WaitKind is what undelivered events wait for.
 type WaitKind string
 
 // The values of WaitKind.
@@ -12,19 +12,15 @@ const (
 	WaitReceiver WaitKind = "receiver" // responses, while no limit is reached
 	WaitRelay    WaitKind = "relay"    // the relay itself, or its database
 	WaitHost     WaitKind = "host"     // the backlog of one of several hosts, which has reached a limit that they share
-	WaitSlots    WaitKind = "slots"    // running tasks, which fill a concurrency limit
-	WaitGroup    WaitKind = "group"    // running tasks of the same group, if that is full; or the rate of a group
 )
 
-// Wait describes what has limited a relay or a task worker during the last seconds. It does not
+// Wait describes what has limited a relay during the last seconds. It does not
 // imply that work is late. Its JSON form is stored in samples.
 type Wait struct {
 	Kind WaitKind `json:"kind"`
 	// Setting is the configuration key of the limit, if there is one, and Value its value.
-	// Shared reports that it limits all processes together.
 	Setting string `json:"setting,omitempty"`
 	Value   string `json:"value,omitempty"`
-	Shared  bool   `json:"shared,omitempty"`
 
 	// Host is the host of a WaitHost. Latency is then 0 if the events wait for that host's rate.
 	Host string `json:"host,omitempty"`
@@ -41,15 +37,6 @@ type Wait struct {
 	PerSecond float64 `json:"per_second,omitempty"`
 	// Replays reports that a bulk operation has released most of the claimed events.
 	Replays bool `json:"replays,omitempty"`
-
-	// Worker, Type and Priority describe the tasks that wait. An empty Type stands for all types.
-	// OfType reports that Setting belongs to the type instead of the worker.
-	Worker   string `json:"worker,omitempty"`
-	Type     string `json:"type,omitempty"`
-	Priority int    `json:"priority,omitempty"`
-	OfType   bool   `json:"of_type,omitempty"`
-	// Until is the end of a cost's debt.
-	Until time.Time `json:"until,omitzero"`
 }
 
 // Limits describes the limits that a destination's sink applies, so that Health can name them.

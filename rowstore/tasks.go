@@ -145,8 +145,8 @@ func (q *Tasks) Warnings(ctx context.Context) ([]string, error) { return q.queue
 
 // FollowPause calls apply every second with whether an operator has paused the destination that was
 // passed to Store.Tasks, until stop is called or ctx ends. It returns after the first successful
-// read, or at once if the ops tables are absent or the role cannot read them. A task.Worker calls
-// it when it runs.
-func (q *Tasks) FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func()) {
-	return q.queue.FollowPause(ctx, log, apply)
+// read, or at once if the ops tables are absent or the role cannot read them. Meanwhile it publishes
+// the report in those tables. A task.Worker calls it when it runs.
+func (q *Tasks) FollowPause(ctx context.Context, log *slog.Logger, report store.WorkerReport, apply func(paused bool)) (stop func()) {
+	return q.queue.FollowPause(ctx, log, report, apply)
 }

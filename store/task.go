@@ -71,7 +71,8 @@ type Tasks interface {
 	Warnings(ctx context.Context) ([]string, error)
 
 	// FollowPause calls apply with whether an operator has paused the workers, until stop is called or ctx ends.
-	FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func())
+	// Meanwhile it publishes the caller's report for operators.
+	FollowPause(ctx context.Context, log *slog.Logger, report WorkerReport, apply func(paused bool)) (stop func())
 
 	// ValidateSchedule checks the name and the rule of a schedule.
 	ValidateSchedule(s Schedule) error

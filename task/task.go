@@ -268,12 +268,14 @@ func each(rate float64) time.Duration {
 // shortens neither pauses nor rates.
 func (w *Worker) Wake() { signal(w.wake) }
 
-// Run does tasks until ctx ends, and those in hand have. While the database is away it asks
-// again and again. It may be called once at a time.
+// Run claims and runs tasks until ctx ends, and returns when the running tasks have ended too; see Config.Grace.
+// While the database is unavailable, it keeps retrying. Do not call it again before it has returned.
 //
-// It starts no task while an operator has paused the table's destination; see rowstore.Tasks.FollowPause.
+// If the database has the ops tables, Run publishes the worker's Report there, and starts no task while an
+// operator has paused the table's destination; see rowstore.Tasks.FollowPause.
 func (w *Worker) Run(ctx context.Context) {
-	defer w.cfg.Tasks.FollowPause(w.withSettings(ctx), w.cfg.Logger, w.setPaused)()
+	stopReporting := w.cfg.Tasks.FollowPause(ctx, w.cfg.Logger, w.Report(), w.setPaused)
+	defer stopReporting()
 	claiming, release := withGrace(ctx, cmp.Or(w.cfg.Shutdown, ctx), w.cfg.Grace)
 	defer release()
 	s := newScheduler(ctx, claiming, w)

@@ -13,44 +13,43 @@ import (
 const (
 	// usageMemory is about how many of the latest attempts determine a mean.
 	usageMemory = 200
-	// Usage follows a mean after usageInterval, or once that has changed by usageChange. A process writes its report after each change.
+	// The reported usage follows a mean after usageInterval, or once that has changed by the share usageChange.
+	// This keeps a worker with a steady load from writing its report more often.
 	usageInterval, usageChange = 15 * time.Second, 0.1
-	maxUsageTypes              = 100
+	// maxUsageTypes bounds the report of a worker that runs all types.
+	maxUsageTypes = 1000
 	// A full worker is stalled if no task has started or ended for stallTime plus stallFactor times the longest mean.
 	stallTime, stallFactor = 10 * time.Second, 5
 )
 
-// Usage is what the recent attempts of a worker have used of its limits. Operators' estimates of a backlog's end depend on it.
-type Usage struct {
-	// Slot is the mean time for which an attempt occupies a slot, without Config.Every. Cost is its
-	// mean cost under Config.Cost. Each has up to 100 types, which have had an attempt.
-	Slot map[string]time.Duration
-	Cost map[string]float64
-	// Stalled reports that all slots are taken by tasks that have run for much longer than that.
-	Stalled bool
+// usage has the mean slot time and the mean cost of the recent attempts, by type; see store.WorkerState.
+type usage struct {
+	slot map[string]time.Duration
+	cost map[string]float64
 }
 
-// Usage returns the means of up to 15 seconds ago. It can be called while Run is running.
-func (w *Worker) Usage() Usage {
-	u, quiet := w.usage.read()
+// isStalled reports whether all slots are taken by tasks that have run for much longer than earlier ones.
+// quiet is the time since a task last started or ended.
+func (w *Worker) isStalled(used usage, quiet time.Duration, waits []Wait) bool {
 	var longest time.Duration
-	for _, d := range u.Slot {
+	for _, d := range used.slot {
 		longest = max(longest, d)
 	}
-	tasks, _ := w.remaining()
-	full := func(wait Wait) bool {
-		return wait.Reason == store.WaitConcurrency && !wait.OfType || wait.Reason == store.WaitSharedConcurrency && !wait.OfType && tasks[""] > 0
+	if longest == 0 || quiet <= stallTime+stallFactor*longest+w.cfg.Every {
+		return false
 	}
-	u.Stalled = longest > 0 && quiet > stallTime+stallFactor*longest+w.cfg.Every && slices.ContainsFunc(w.Waits(), full)
-	return u
+	tasks, _ := w.remaining()
+	return slices.ContainsFunc(waits, func(wait Wait) bool {
+		return !wait.OfType && (wait.Reason == store.WaitConcurrency || wait.Reason == store.WaitSharedConcurrency && tasks[""] > 0)
+	})
 }
 
-// usageMeter computes a Usage. It is safe for concurrent use.
+// usageMeter computes the usage of a worker. It is safe for concurrent use.
 type usageMeter struct {
 	mu          sync.Mutex
 	slot, cost  means // New creates them
 	activeAt    time.Time
-	published   Usage
+	published   usage
 	publishedAt time.Time // zero if the next read must publish the means
 }
 
@@ -98,18 +97,19 @@ func (u *usageMeter) add(to means, taskType string, value float64) {
 	to[taskType] = x
 }
 
-// read also returns for how long no task has started or ended.
-func (u *usageMeter) read() (Usage, time.Duration) {
+// read returns the means of up to usageInterval ago, and for how long no task has started or ended.
+func (u *usageMeter) read() (usage, time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if time.Since(u.publishedAt) >= usageInterval {
-		u.published, u.publishedAt = Usage{Slot: map[string]time.Duration{}, Cost: map[string]float64{}}, time.Now()
+		u.published = usage{slot: map[string]time.Duration{}, cost: map[string]float64{}}
+		u.publishedAt = time.Now()
 		for name, m := range u.slot {
-			u.published.Slot[name] = time.Duration(m.value)
+			u.published.slot[name] = time.Duration(m.value)
 		}
 		for name, m := range u.cost {
-			u.published.Cost[name] = m.value
+			u.published.cost[name] = m.value
 		}
 	}
-	return Usage{Slot: maps.Clone(u.published.Slot), Cost: maps.Clone(u.published.Cost)}, time.Since(u.activeAt)
+	return usage{slot: maps.Clone(u.published.slot), cost: maps.Clone(u.published.cost)}, time.Since(u.activeAt)
 }

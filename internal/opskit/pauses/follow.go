@@ -31,10 +31,11 @@ type follower struct {
 	refresh  func(*Report)
 	reporter *reporter
 
-	report   Report
-	reported bool
-	readable bool // the last read succeeded
-	warned   bool
+	report    Report // the last one that was published
+	reported  bool
+	statesDue time.Time // when a change of only Report.States can be published
+	readable  bool      // the last read succeeded
+	warned    bool
 }
 
 // Follow passes the paused names to apply every second, and reports the process as self, until
@@ -45,8 +46,6 @@ type follower struct {
 func (t Table) Follow(ctx context.Context, self Report, log *slog.Logger, apply func(names []string)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	self.Name, self.Version, self.Release = cmp.Or(self.Name, processName()), buildinfo.Version(), buildinfo.Release
-	self.Settings, _ = ctx.Value(settingsKey{}).([]Settings)
-	self.Limits, _ = ctx.Value(limitsKey{}).([]Limits)
 	f := &follower{table: t, log: log, apply: apply, refresh: self.Refresh, reporter: newReporter(t, log), report: self}
 	f.report.Refresh = nil // reports with a function are never equal
 	var running sync.WaitGroup
@@ -112,17 +111,35 @@ func (f *follower) poll(ctx context.Context) error {
 		f.apply(slices.Sorted(maps.Keys(next.Applied)))
 	}
 	next.Refused = f.refusal()
-	if usage, ok := ctx.Value(usageKey{}).(func() []Usage); ok {
-		next.Usage = usage()
-	}
 	if f.refresh != nil {
 		f.refresh(&next)
 	}
-	if !f.reported || !reflect.DeepEqual(next, f.report) {
-		f.report, f.reported = next, true
-		f.reporter.change(next)
-	}
+	f.publish(next)
 	return err
+}
+
+// stateEvery is the shortest interval between two reports that differ only in the states of the workers.
+const stateEvery = 5 * time.Second
+
+// publish passes a report to the reporter if it has changed.
+//
+// The states of busy workers can differ at each poll, so such a change waits for stateEvery. Any other change is written
+// at once, because an operator's command can be waiting for it. The next change of the states then does not wait
+// either: it is usually the effect of that change, as when a worker has started or has been resumed.
+func (f *follower) publish(next Report) {
+	withOldStates := next
+	withOldStates.States = f.report.States
+	switch {
+	case !f.reported || !reflect.DeepEqual(withOldStates, f.report):
+		f.statesDue = time.Time{}
+	case time.Now().Before(f.statesDue) || reflect.DeepEqual(next.States, f.report.States):
+		return
+	default:
+		f.statesDue = time.Now().Add(stateEvery)
+	}
+	f.report = next
+	f.reported = true
+	f.reporter.change(next)
 }
 
 // refusalAge is how long a refused connection is reported. A process that still needs one tries again sooner.

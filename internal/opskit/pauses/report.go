@@ -11,6 +11,7 @@ import (
 
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/timing/ctxtime"
+	"github.com/outrider-dev/outrider/store"
 )
 
 const (
@@ -47,9 +48,9 @@ type Report struct {
 	// Settings is empty if the process does not report them.
 	Settings []Settings `json:"settings,omitempty"`
 	// Limits is empty for a relay, and for a worker that does not report them.
-	Limits []Limits `json:"limits,omitempty"`
-	// Usage has one element for each worker of the process that reports it.
-	Usage []Usage `json:"usage,omitempty"`
+	Limits []store.TaskLimits `json:"limits,omitempty"`
+	// States has the waits and the usage of each worker of the process.
+	States []store.WorkerState `json:"usage,omitempty"`
 	// Refused is set if the server has recently refused a connection because of a limit.
 	Refused *Refusal `json:"refused,omitempty"`
 	// RenewalLimit is that of relay.Health.
@@ -80,12 +81,17 @@ type Settings struct {
 	OnFailed    bool   `json:"on_failed,omitempty"`
 }
 
-type settingsKey struct{}
-
-// WithSettings makes Follow report settings. A task worker calls Follow through its queue, whose
-// methods cannot have more parameters.
-func WithSettings(ctx context.Context, settings []Settings) context.Context {
-	return context.WithValue(ctx, settingsKey{}, settings)
+// ReportOfWorker returns the report of a process whose only worker has no name, and follows the pauses of a destination.
+func ReportOfWorker(destination string, worker store.WorkerReport) Report {
+	r := Report{Worker: true, Serves: []string{destination}}
+	for _, t := range worker.Types {
+		r.Settings = append(r.Settings, Settings{Type: t.Limits.Type, Timeout: "Timeout: " + t.Timeout.String(), OnFailed: t.OnFailed})
+		r.Limits = append(r.Limits, t.Limits)
+	}
+	if worker.State != nil {
+		r.Refresh = func(next *Report) { next.States = []store.WorkerState{worker.State()} }
+	}
+	return r
 }
 
 // Confirms reports whether the process has applied this pause, and not only an earlier one.

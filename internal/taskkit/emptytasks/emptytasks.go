@@ -58,7 +58,9 @@ func (Queue) ReportTroubles(context.Context, map[*store.Task]store.TaskTrouble, 
 func (Queue) Warnings(context.Context) ([]string, error) { return nil, nil }
 
 // FollowPause never pauses the worker.
-func (Queue) FollowPause(context.Context, *slog.Logger, func(bool)) (stop func()) { return func() {} }
+func (Queue) FollowPause(context.Context, *slog.Logger, store.WorkerReport, func(bool)) (stop func()) {
+	return func() {}
+}
 
 // ValidateSchedule accepts every schedule.
 func (Queue) ValidateSchedule(store.Schedule) error { return nil }

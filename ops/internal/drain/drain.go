@@ -1,4 +1,5 @@
-// Package drain estimates when the tasks of a backlog will have started, and which limit delays them.
+// Package drain estimates when the tasks of a backlog will have started, and which limit will delay them longest.
+// The reason for which they wait now comes from their workers instead.
 //
 // It follows the workers' rules, but treats tasks as a continuous flow. Types with a higher priority go first, and
 // those of one priority take turns. Within a type, the same holds for the groups. Whenever a group has no more

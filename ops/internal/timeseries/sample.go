@@ -44,10 +44,23 @@ type Measurement struct {
 
 	Breaker Breaker `json:"breaker,omitzero"`
 	// Failures and Waits are omitted from summaries, which are kept longer.
-	Failures []Failure    `json:"failures,omitempty"`
-	Waits    []relay.Wait `json:"waits,omitempty"`
+	Failures []Failure `json:"failures,omitempty"`
+	Waits    []Wait    `json:"waits,omitempty"`
 	// SLAs has the configured maximum age by event type, and under "" for all others.
 	SLAs map[string]time.Duration `json:"slas,omitempty"`
+}
+
+// Wait is what has limited a relay. A task worker of 0.10.0 records its limits here too, with the further fields.
+// Later workers have their waits in the report of their process.
+type Wait struct {
+	relay.Wait
+	// Worker and Type describe the tasks that wait. An empty Type stands for all types.
+	Worker string `json:"worker,omitempty"`
+	Type   string `json:"type,omitempty"`
+	// OfType reports that Setting belongs to the type instead of the worker.
+	OfType bool `json:"of_type,omitempty"`
+	// Until is the end of a cost's debt.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // Backlog describes the undelivered events. All relays observe the same backlog.

@@ -155,10 +155,10 @@ func (q *Queue) Warnings(ctx context.Context) ([]string, error) {
 
 // FollowPause calls apply every second with whether an operator has paused the destination, until
 // stop is called or ctx ends. It returns after the first successful read, or at once if the ops
-// tables are absent or the role cannot read them.
-func (q *Queue) FollowPause(ctx context.Context, log *slog.Logger, apply func(paused bool)) (stop func()) {
+// tables are absent or the role cannot read them. Meanwhile it publishes the report.
+func (q *Queue) FollowPause(ctx context.Context, log *slog.Logger, report store.WorkerReport, apply func(paused bool)) (stop func()) {
 	table := pauses.Table{DB: q.o.Background.Pool, Dialect: q.o.Kind(), Name: q.o.ConfiguredName}
-	self := pauses.Report{Worker: true, Serves: []string{q.destination}}
+	self := pauses.ReportOfWorker(q.destination, report)
 	return table.Follow(ctx, self, log, func(names []string) { apply(slices.Contains(names, q.destination)) })
 }
 

@@ -140,7 +140,7 @@ func withoutRepeatedWarnings(s ops.SourceStatus) ops.SourceStatus {
 
 // inOwnField lists the reasons that are not also warnings in JSON, because other fields report them.
 var inOwnField = []string{"relay-stopped", "delivery-failing", "breaker-open", "cause-unknown", "failed-events", "keys-blocked", "sla-exceeded", "rows-discarded", "events-filtered",
-	"key-busy", "limit-reached", "receiver-slow", "published-elsewhere", "ids-repeated", "events-young", "table-unserved", "rows-uncommitted",
+	"key-busy", "limit-reached", "worker-waiting", "receiver-slow", "published-elsewhere", "ids-repeated", "events-young", "table-unserved", "rows-uncommitted",
 	"schedule-undeclared", "tasks-interrupted", "matches-differed", "type-excluded", "replay-running", "task-snoozing-long", "host-backlog"}
 
 func (t statusOfTable) view(label string) sourceView {

@@ -82,7 +82,7 @@ func (c *claims) End(ctx context.Context, t *store.Task, o store.Outcome) error 
 }
 
 // FollowPause overrides the embedded method, because the Pool follows the pauses of all its workers.
-func (c *claims) FollowPause(_ context.Context, _ *slog.Logger, apply func(bool)) (stop func()) {
+func (c *claims) FollowPause(_ context.Context, _ *slog.Logger, _ store.WorkerReport, apply func(bool)) (stop func()) {
 	c.pausing.Lock()
 	defer c.pausing.Unlock()
 	c.applyPause = apply

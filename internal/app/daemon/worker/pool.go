@@ -139,7 +139,6 @@ func (p *Pool) Health() relay.Health {
 	}
 	for _, w := range p.workers {
 		d.Paused = d.Paused && w.claims.paused.Load()
-		d.Waits = append(d.Waits, w.waits()...)
 		if f := w.outage(); f != nil {
 			d.Circuit, d.Down, d.Error = relay.CircuitOpen.String(), time.Since(f.since), "worker "+w.Name+": "+f.err.Error()
 		}
