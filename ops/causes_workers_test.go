@@ -112,6 +112,29 @@ func TestOnlyTypesWithDueTasksHaveAReason(t *testing.T) {
 	})
 }
 
+func TestManyTypesWithOneReasonAreCounted(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		var limits []store.TaskLimits
+		var slas []ops.SLA
+		for i := range 8 {
+			name := fmt.Sprint("type", i)
+			b.addLateTask(name)
+			limits = append(limits, store.TaskLimits{Type: name, WorkerRate: 1})
+			slas = append(slas, ops.SLA{Destination: "tasks", Type: name, MaxAge: time.Minute})
+		}
+		f.reportWorkers(workerReport(store.ReportedWait{Reason: store.WaitRate}, limits...))
+		var err error
+		b.service, err = ops.NewService(ops.ServiceConfig{Store: b.events, DB: f.db, Dialect: f.dialect, Table: b.table, Tasks: true, SLAs: slas})
+		f.check(err)
+		found := b.reasons(f.Context(), "limit-reached")
+		equal(f, "the findings", len(found), 8)
+		equal(f, "the cause of the fifth", found[4].Because, "")
+		f.wantText("the summary of the fifth", found[4].Summary, "3 more types wait for the same reason")
+		equal(f, "the cause of the sixth", found[5].Because, "limit-reached")
+	})
+}
+
 // The report and the samples have the form that 0.10.0 writes.
 func TestWaitsOfThePreviousReleaseAreRead(t *testing.T) {
 	eachDatabase(t, func(f *fixture) {

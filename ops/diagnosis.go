@@ -63,6 +63,7 @@ func (o Overview) allReasons() []Finding {
 	slices.SortStableFunc(reasons, CompareReasons)
 	reasons = append(reasons, o.lateReasons(omitUnfounded(reasons))...)
 	slices.SortStableFunc(reasons, CompareReasons)
+	foldRepeatedWaits(reasons)
 	for i, f := range reasons {
 		if j := slices.IndexFunc(reasons, f.followsFrom); j >= 0 {
 			f.Because = reasons[j].Code

@@ -50,6 +50,31 @@ func heldGroupReasons(d DestinationStatus) (reasons []Finding) {
 	return reasons
 }
 
+// maxTypesOfWait is the number of types that a brief report names for one reason.
+const maxTypesOfWait = 5
+
+// foldRepeatedWaits turns the findings of further types into details, if many types wait for the same reason and have
+// the same remedy. A full worker can otherwise fill a report with hundreds of them.
+func foldRepeatedWaits(reasons []Finding) {
+	same := map[[2]string][]*Finding{}
+	for i := range reasons {
+		if f := &reasons[i]; f.WaitReason != "" {
+			key := [2]string{f.Limit, f.Remedy}
+			same[key] = append(same[key], f)
+		}
+	}
+	for _, all := range same {
+		if len(all) <= maxTypesOfWait+1 { // a count is no shorter than one further type
+			continue
+		}
+		last, others := all[maxTypesOfWait-1], all[maxTypesOfWait:]
+		last.Summary = fmt.Sprintf("%s; %d more types wait for the same reason", last.Message, len(others))
+		for _, f := range others {
+			f.Because = f.Code
+		}
+	}
+}
+
 func (g HeldGroup) finding(destination string) Finding {
 	return Finding{Code: "group-held", Destination: destination, Type: g.Type, Group: g.Group, Until: g.Until, Message: fmt.Sprintf(
 		"tasks of type %s in group %q are held because their handler is throttled, and resume %s", g.Type, g.Group, words.Relative(g.Until))}
