@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"github.com/outrider-dev/outrider/internal/app/config"
 	"github.com/outrider-dev/outrider/internal/app/drivers"
 	"github.com/outrider-dev/outrider/rowstore"
-	"github.com/outrider-dev/outrider/store"
 	"github.com/outrider-dev/outrider/task"
 )
 
@@ -36,7 +34,7 @@ type Config struct {
 	Schema string
 
 	// Table maps an existing table of Database, which is read instead of the native tables. It
-	// serves either one destination or Tasks.
+	// serves either one destination or task handlers.
 	Table *rowstore.Table
 
 	// Retention is how long finished events and tasks stay in Database, at least 1 s. Pending and
@@ -59,10 +57,15 @@ type Config struct {
 	// A type's zero fields take their values from Worker.
 	Tasks map[string]task.Type
 
-	// Worker sets the limits for all Tasks.
+	// Worker sets the limits for all Tasks. Together they are the short form of Workers with one element.
 	Worker Worker
 
-	// WrapHandler is applied once to each handler of Tasks, for example to add logging or outriderotel.ContinueTrace.
+	// Workers run task types independently of each other, each with its own slots, limits, retries,
+	// SLA and pause. They share the connections and the console. Their names must differ, and a type
+	// can belong to only one of them. Workers cannot be combined with Tasks or Worker.
+	Workers []Worker
+
+	// WrapHandler is applied once to each task handler, for example to add logging or outriderotel.ContinueTrace.
 	// Its result must pass on the context that it gets, or one derived from it. Default: none.
 	WrapHandler func(task.Handler) task.Handler
 
@@ -96,57 +99,6 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// AnyTask is the key of Config.Tasks for a handler of all task types, such as those of an adopted
-// table without a type. It must be the only key, and only its Do can be set.
-const AnyTask = ""
-
-// Worker sets the limits of Config.Tasks. A zero field takes its value from the file's worker of
-// the same name, which must have no url, or else has the default.
-type Worker struct {
-	// Name identifies the worker in logs and commands. Default: "tasks".
-	Name string
-
-	// Concurrency is the number of tasks that this process runs at once. Default: 1.
-	Concurrency int
-
-	// SharedConcurrency is the number of tasks that run at once in all processes. Default: no limit.
-	SharedConcurrency int
-
-	// Prefetch is the number of claims that this process can hold beyond Concurrency. A crash also
-	// uses an attempt of each; see task.Config. It cannot be combined with Every. Default: 0.
-	Prefetch int
-
-	// Every is a fixed delay after each task, in each concurrency slot. Default: none.
-	Every time.Duration
-
-	// Rate limits the tasks that start per second in this process, and SharedRate those that
-	// start in all processes. Default: no limit.
-	Rate, SharedRate float64
-
-	// Cost limits what the tasks use together in all processes, such as tokens. Both of its fields
-	// are required; see task.ReportCost. Default: no limit.
-	Cost task.Cost
-
-	// Timeout limits one attempt. Default: one hour; on an adopted table without ClaimedBy, just under StuckAfter.
-	Timeout time.Duration
-
-	// RetryDelay is the delay after a failed attempt. Default: 30 s.
-	RetryDelay time.Duration
-
-	// Backoff increases the delay after each failed attempt. If one of its fields is set, Base
-	// defaults to RetryDelay, and Cap to one hour.
-	Backoff task.Backoff
-
-	// MaxAttempts is the number of attempts after which a task is marked FAILED. Default: 5.
-	MaxAttempts int
-
-	// Poll is the polling interval while no task is due. Default: 250 ms.
-	Poll time.Duration
-
-	// SLA is the longest time that a due task should wait. Status and the metrics report a breach. Default: 5 min.
-	SLA time.Duration
-}
-
 const minTokenLength = 16
 
 // parse combines the fields and the file.
@@ -177,7 +129,7 @@ func (c Config) validate() error {
 		return errors.New("Config.Database is empty; set it to a URL such as postgres://user@host:5432/name")
 	case c.Database == "" && (c.Schema != "" || c.Table != nil || c.Retention != 0 || c.InboxRetention != 0):
 		return errors.New("Config.Schema, Table, Retention and InboxRetention require Config.Database; for the file's sources, use their keys")
-	case len(c.Destinations)+len(c.Tasks) == 0 && c.InboxRetention == 0 && !hasFile:
+	case len(c.Destinations)+len(c.Tasks)+len(c.Workers) == 0 && c.InboxRetention == 0 && !hasFile:
 		return errors.New("Config.Destinations and Config.Tasks are both empty; to only enqueue, use outrider.New")
 	case c.Retention != 0 && c.Retention < time.Second:
 		return fmt.Errorf("Config.Retention is %v; expected at least 1s", c.Retention)
@@ -187,8 +139,6 @@ func (c Config) validate() error {
 		return fmt.Errorf("Config.AdminToken has fewer than %d characters; generate one with: outrider access token", minTokenLength)
 	case c.Outbox.Schema != "" || c.Outbox.Table != "" || c.Outbox.Tasks != "":
 		return errors.New("Config.Outbox.Schema, Table and Tasks must be empty, because the service reads the source's tables; see Config.Schema")
-	case len(c.Tasks) == 0 && c.Worker != Worker{}:
-		return errors.New("Config.Worker requires Config.Tasks")
 	}
 	return nil
 }
@@ -205,9 +155,7 @@ func (c Config) program() (p config.Program, err error) {
 		}
 		p.Destinations = append(p.Destinations, dest)
 	}
-	if len(c.Tasks) > 0 {
-		p.Worker, err = c.worker()
-	}
+	p.Workers, err = c.workers()
 	return p, err
 }
 
@@ -222,56 +170,6 @@ func (c Config) access() *access.Config {
 		return nil
 	}
 	return &a
-}
-
-func (c Config) worker() (*config.Worker, error) {
-	limits := c.Worker
-	w := &config.Worker{
-		Name: cmp.Or(limits.Name, "tasks"), Handlers: config.TaskHandlers{}, Concurrency: limits.Concurrency, Prefetch: limits.Prefetch, Every: limits.Every,
-		InstanceRate: config.Rate{PerSecond: limits.Rate}, Rate: config.Rate{PerSecond: limits.SharedRate}, Timeout: limits.Timeout,
-		RetryDelay: limits.RetryDelay, MaxAttempts: limits.MaxAttempts, Poll: limits.Poll, SharedConcurrency: limits.SharedConcurrency,
-	}
-	if cost := limits.Cost; cost != (task.Cost{}) {
-		w.Cost = &config.WorkerCost{Rate: config.CostRate{PerSecond: cost.Rate}, Estimate: config.Amount(cost.Estimate)}
-	}
-	if limits.SLA != 0 {
-		w.SLA = &config.SLA{MaxAge: limits.SLA}
-	}
-	if b := limits.Backoff; b != (task.Backoff{}) {
-		w.Backoff = &config.TaskBackoff{Base: b.Base, Cap: b.Cap}
-	}
-	types := maps.Clone(c.Tasks)
-	for name, t := range c.Tasks {
-		if failures := types[name+store.FailureSuffix]; t.OnFailed != nil && name != AnyTask {
-			failures.Do = t.OnFailed
-			types[name+store.FailureSuffix] = failures
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(types)) {
-		t := types[name]
-		if t.Do != nil && c.WrapHandler != nil {
-			if t.Do = c.WrapHandler(t.Do); t.Do == nil {
-				return nil, errors.New("Config.WrapHandler has returned nil")
-			}
-		}
-		w.Handlers[name] = t.Do
-		typed := config.TaskType{
-			Name: name, Priority: t.Priority, Concurrency: t.Concurrency, Rate: config.Rate{PerSecond: t.SharedRate}, Timeout: t.Timeout, MaxAttempts: t.MaxAttempts,
-			GroupConcurrency: t.GroupConcurrency, GroupRate: config.Rate{PerSecond: t.GroupRate}, SharedConcurrency: t.SharedConcurrency, OnFailed: t.OnFailed != nil,
-		}
-		if t.CostEstimate != nil {
-			typed.Cost = &config.TypeCost{Estimate: config.Amount(*t.CostEstimate)}
-		}
-		switch {
-		case t.Do == nil:
-			return nil, fmt.Errorf("Config.Tasks[%q].Do is nil", name)
-		case name != AnyTask:
-			w.Types = append(w.Types, typed)
-		case len(c.Tasks) > 1 || typed != config.TaskType{}:
-			return nil, errors.New("Config.Tasks[AnyTask] must be the only entry and have only Do; set its limits in Config.Worker")
-		}
-	}
-	return w, c.addSchedules(w)
 }
 
 func (c Config) newOutbox(src config.Source) (*outrider.Outbox, error) {

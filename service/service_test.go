@@ -102,6 +102,7 @@ func ignoreTask(context.Context, *store.Task) error   { return nil }
 var (
 	anyDestination = []service.Destination{{Name: "index", Func: ignoreEvent}}
 	anyTasks       = map[string]task.Type{"Mail": {Do: ignoreTask}}
+	otherTasks     = map[string]task.Type{"Import": {Do: ignoreTask}}
 )
 
 func get(h http.Handler, path, token string) *httptest.ResponseRecorder {
@@ -308,6 +309,14 @@ func TestInvalidConfigurationCreatesNothing(t *testing.T) {
 		"workers[0].types[0].group_rate": {Tasks: map[string]task.Type{"A": {Do: func(context.Context, *store.Task) error { return nil }, GroupRate: -1}}},
 		"workers[0].prefetch":            {Tasks: anyTasks, Worker: service.Worker{Prefetch: 1, Every: time.Second}},
 		"workers[0].instance_rate":       {Tasks: anyTasks, Worker: service.Worker{Rate: -1}},
+		"cannot be combined with Config": {Tasks: anyTasks, Workers: []service.Worker{{Name: "a", Tasks: otherTasks}}},
+		"Config.Worker.Tasks is set":     {Tasks: anyTasks, Worker: service.Worker{Tasks: otherTasks}},
+		"Config.Worker requires":         {Destinations: anyDestination, Worker: service.Worker{Concurrency: 2}},
+		"Workers[1].Tasks is empty":      {Workers: []service.Worker{{Tasks: anyTasks}, {Name: "b"}}},
+		`are both named "tasks"`:         {Workers: []service.Worker{{Tasks: anyTasks}, {Name: "tasks", Tasks: otherTasks}}},
+		`already listed by worker "a"`:   {Workers: []service.Worker{{Name: "a", Tasks: anyTasks}, {Name: "b", Tasks: anyTasks}}},
+		"has several workers":            {Workers: []service.Worker{{Name: "a", Tasks: anyTasks}, {Tasks: map[string]task.Type{service.AnyTask: {Do: ignoreTask}}}}},
+		"workers[0].name":                {Workers: []service.Worker{{Name: "*", Tasks: anyTasks}}},
 		"at least 1s":                    {Tasks: anyTasks, Retention: 7},
 		"InboxRetention is":              {InboxRetention: 7},
 		"has a mysql block":              {Tasks: anyTasks, YAML: []byte("sources: [{mysql: {}}]")},

@@ -19,8 +19,8 @@ import (
 type Program struct {
 	Source       *ProgramSource
 	Destinations []ProgramDestination
-	// Worker has Handlers. Its zero fields keep the file's value or the default.
-	Worker *Worker
+	// Workers have Handlers and distinct names. Their zero fields keep the file's value or the default.
+	Workers []Worker
 	// Access replaces the file's authentication settings.
 	Access *access.Config
 	Prefix string
@@ -40,14 +40,14 @@ func (p Program) apply(d *decoder, c *Config) {
 	c.inProgram = true
 	m := merger{d, c}
 	if p.Source != nil {
-		m.source(*p.Source, len(p.Destinations)+len(c.Destinations) > 0, p.Worker != nil || len(c.Workers) > 0)
+		m.source(*p.Source, len(p.Destinations)+len(c.Destinations) > 0, len(p.Workers)+len(c.Workers) > 0)
 	}
 	inFile := len(c.Destinations)
 	for _, dest := range p.Destinations {
 		m.destination(dest, inFile)
 	}
-	if p.Worker != nil {
-		m.worker(*p.Worker)
+	for _, w := range p.Workers {
+		m.worker(w)
 	}
 	m.endpoints(p.Access, p.Prefix)
 }
