@@ -28,6 +28,15 @@ func (b Backoff) delay(attempt int) time.Duration {
 	return backoff.Jitter(backoff.Doubled(b.Base, b.Cap, attempt-1))
 }
 
+// delayAfter returns the delay that Backoff and RetryPolicy require after a task's failed attempt, or 0 without them.
+func (cfg *Config) delayAfter(t *store.Task) time.Duration {
+	delay := cfg.Backoff.delay(t.Attempts)
+	if cfg.RetryPolicy != nil {
+		delay = max(delay, cfg.RetryPolicy(t.Type, t.Attempts))
+	}
+	return delay
+}
+
 func (b Backoff) validate(table store.TaskFeatures) error {
 	if b == (Backoff{}) {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// attemptRule decides whether a failure uses an attempt. One that does waits for Config.Backoff at least.
+// attemptRule decides whether a failure uses an attempt. One that does waits for Config.Backoff and Config.RetryPolicy at least.
 type attemptRule int
 
 const (
@@ -150,7 +150,7 @@ func (w *Worker) failed(ctx context.Context, j *job, err error, f *taskfail.Fail
 	case rule.attempt == attemptFinal, j.LastAttempt():
 		o.State = store.Failed
 	default:
-		o.Due = max(o.Due, w.cfg.Backoff.delay(j.Attempts))
+		o.Due = max(o.Due, w.cfg.delayAfter(j.Task))
 	}
 	return o
 }

@@ -146,6 +146,11 @@ type Config struct {
 	// Backoff increases the delay after each failed attempt. Default: the constant retry delay of Tasks.
 	Backoff Backoff
 
+	// RetryPolicy returns the delay after a failed attempt of a task type. Attempts are counted from 1.
+	// The retry delay of Tasks, Backoff and RetryAfter remain minimums. It is called concurrently, and
+	// not for a Snooze or Postpone that uses no attempt. Default: none.
+	RetryPolicy func(taskType string, attempt int) time.Duration
+
 	// MaxPostponements is how often one task can be postponed while other tasks complete. Each
 	// further Postpone uses an attempt. Those within one retry delay count as one.
 	// Default: 20; negative: no limit.
