@@ -112,6 +112,7 @@ func (m merger) worker(p Worker) {
 		w.Backoff = cmp.Or(w.Backoff, new(defaults[TaskBackoff]()))
 		m.overlay(w.Backoff, *p.Backoff, path+".backoff")
 	}
+	w.constantDelay = p.RetryDelay != 0 || p.MaxAttempts != 0
 	p.SLA = m.sla(w.SLA, p.SLA, path+".sla")
 	p.Types, p.Backoff, p.Schedules = nil, nil, append(w.Schedules, p.Schedules...)
 	m.overlay(w, p, path)

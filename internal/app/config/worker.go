@@ -60,14 +60,16 @@ type Worker struct {
 	// [Timeout](tasks.md#timeouts) for one attempt, from connecting to the end of the response.
 	Timeout time.Duration `yaml:"timeout" means:"1h; on an adopted table without claimed_by, just under stuck_after" min:"10ms" max:"24h"`
 
-	// Delay after a failed attempt, unless `backoff` is set, and after a deferral without
-	// `Retry-After`.
+	// Constant delay after a failed attempt, unless `backoff` is set, and after a deferral without `Retry-After`.
+	// In `outbox_tasks`, if none of `retry_delay`, `backoff` and `max_attempts` is set, the
+	// [delays after failed attempts](tasks.md#attempts) are 30s, 2m, 8m and 30m.
 	RetryDelay time.Duration `yaml:"retry_delay" default:"30s" min:"10ms" max:"7d"`
 
 	// Exponential backoff after failed attempts, as in `{base: 10s, cap: 1h}`.
-	Backoff *TaskBackoff `yaml:"backoff" means:"a constant retry_delay"`
+	Backoff *TaskBackoff `yaml:"backoff" means:"see retry_delay"`
 
-	// Number of attempts after which a task is marked FAILED.
+	// Number of attempts after which a task is marked FAILED. If it is set, the delay between them is
+	// `retry_delay` or `backoff`.
 	MaxAttempts int `yaml:"max_attempts" default:"5" min:"1" max:"1000000"`
 
 	// Longest time that a task should wait to be completed. `event_types` lists task types.
@@ -86,6 +88,10 @@ type Worker struct {
 
 	// ExpectsSchedules reports that EndpointSchedules is true in the file, and not only by default.
 	ExpectsSchedules bool `json:"-"`
+
+	// constantDelay reports that defaultRetryDelays do not apply, because RetryDelay or MaxAttempts
+	// is set, or the table is adopted.
+	constantDelay bool
 
 	// Handlers replace URL and HTTP in a Go program.
 	Handlers TaskHandlers `json:"-"`
@@ -178,7 +184,8 @@ type TaskType struct {
 	// Timeout for one attempt.
 	Timeout time.Duration `yaml:"timeout" means:"the worker's" min:"10ms" max:"24h"`
 
-	// Number of attempts after which a task is marked FAILED.
+	// Number of attempts after which a task is marked FAILED. If it is set, the delay between them is
+	// the worker's `retry_delay` or `backoff`.
 	MaxAttempts int `yaml:"max_attempts" means:"the worker's" min:"1" max:"1000000"`
 
 	// When a task of this type becomes FAILED, enqueue a task of the type `NAME.failed` for its failure handler. This

@@ -66,6 +66,7 @@ func (k *checker) workers(names map[string]bool) {
 			}
 		}
 		w.Timeout, w.Poll = cmp.Or(w.Timeout, defaultTimeout(adopted)), cmp.Or(w.Poll, taskfail.DefaultPoll)
+		w.constantDelay = w.constantDelay || adopted != nil || k.setsRetries(path)
 		tasks.failureTypes(path, w, adopted != nil)
 		tasks.types(path, *w)
 		schedules.worker(path, w, adopted != nil)

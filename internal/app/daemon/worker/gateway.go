@@ -106,7 +106,8 @@ func (w *worker) sendDetectingCrashes(ctx context.Context, t *store.Task) sink.R
 	if wasUp {
 		h.crashes++
 	}
-	h.expires = time.Now().Add(maxSpread*w.RetryDelay + w.timeoutOf(t) + time.Minute)
+	longestDelay := max(maxSpread*w.RetryDelay, w.DefaultDelayAfter(t.Type, t.Attempts))
+	h.expires = time.Now().Add(longestDelay + w.timeoutOf(t) + time.Minute)
 	gateway.put(t.ID, h)
 	w.reportGateway(ctx, t, h)
 	if !wasUp || !t.BadGateway || h.crashes < refusal.Allowance(r.Class) { // the first 502 had no probe

@@ -50,7 +50,7 @@ func newWorker(p *Pool, e Endpoint, tasks *rowstore.Tasks, replaces []*task.Work
 		Tasks: w.claims, Types: map[string]task.Type{}, Concurrency: e.Concurrency, Prefetch: e.Prefetch, Every: e.Every, Poll: e.Poll,
 		Rate: e.InstanceRate.PerSecond, SharedRate: e.Rate.PerSecond, MaxAttempts: e.MaxAttempts, SharedConcurrency: e.SharedConcurrency,
 		Timeout: e.Timeout + margin, Grace: p.cfg.Relay.SoftTimeout + InterruptWait() + timeoutMargin, Ended: w.ended, Logger: w.log,
-		Shutdown: p.canceled, Replaces: replaces,
+		Shutdown: p.canceled, Replaces: replaces, RetryPolicy: e.DefaultDelayAfter,
 	}
 	if e.Backoff != nil {
 		c.Backoff = task.Backoff{Base: e.FirstRetryDelay(), Cap: e.Backoff.Cap}
