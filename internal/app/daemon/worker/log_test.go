@@ -56,3 +56,21 @@ func TestOnlyTheProgramsOwnErrorIsLoggedWhole(t *testing.T) {
 		})
 	}
 }
+
+func TestEachWorkerLogsItsSettingsOnce(t *testing.T) {
+	t.Parallel()
+	q := newQueue(t, "A", "A", "C")
+	var log strings.Builder // the handler serializes the writes
+	q.configure = func(c *worker.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
+	_, stop := q.start(q.serve(respond(200)), "types: [A, {name: B, max_attempts: 3}]", "types: [C], concurrency: 4, rate: 100/m, backoff: {base: 1s}, sla: {max_age: 1m}")
+	q.await(3, `status = 'DONE'`)
+	stop()
+	for _, want := range []string{
+		`msg="worker started" worker=w0 concurrency=1 timeout=1h max_attempts=5 retry_delay=30s,2m,8m,30m sla=5m types="A, B (max_attempts=3 retry_delay=30s)"`,
+		`msg="worker started" worker=w1 concurrency=4 timeout=1h max_attempts=5 retry_delay="1s, doubling up to 1h" sla=1m rate=100/m types=C`,
+	} {
+		if strings.Count(log.String(), want) != 1 {
+			t.Errorf("want one record with %s in:\n%s", want, &log)
+		}
+	}
+}

@@ -38,6 +38,7 @@ func (p *Pool) runWorkers(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for _, w := range p.workers {
+		w.logSettings()
 		running.Go(func() { w.scheduler.Run(idle.Fix(ctx, w.FixedPolls...)) })
 		running.Go(func() { w.claims.schedules.followEndpoint(ctx, w.log) })
 	}
