@@ -183,6 +183,7 @@ func (c *causeCollector) overdueTasks(ctx context.Context) map[string]bool {
 }
 
 // runLimit returns the SLA of a task's type.
-func runLimit(limits map[string]slaLimits, e store.Entry) time.Duration {
-	return cmp.Or(limits[e.Destination][e.Type], limits[e.Destination][""], DefaultMaxAge)
+func runLimit(index slaIndex, e store.Entry) time.Duration {
+	limits := index.of(e.Destination)
+	return cmp.Or(limits[e.Type], limits[""], DefaultMaxAge)
 }

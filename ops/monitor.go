@@ -12,7 +12,7 @@ type Monitor struct {
 	cfg   ServiceConfig
 	db    *opsdb.DB
 	audit *AuditLog
-	slas  map[string]slaLimits // by destination
+	slas  slaIndex
 }
 
 // DefaultMaxAge is the SLA of a destination that has no other.
@@ -21,7 +21,7 @@ const DefaultMaxAge = 5 * time.Minute
 // SLA is the longest time that an event should wait for delivery. Exceeding it is
 // reported, and does not affect delivery.
 type SLA struct {
-	// Destination is the name of a destination. Required.
+	// Destination is the name of a destination. Required. A task table has one queue, to which any name refers.
 	Destination string
 	// Type is an event type, or empty for all types without an SLA of their own.
 	Type string

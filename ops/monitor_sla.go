@@ -17,8 +17,23 @@ const maxBacklogPages = 10
 // slaLimits has a destination's maximum age by event type, and under "" for all other types.
 type slaLimits map[string]time.Duration
 
-func indexSLAs(slas []SLA) (map[string]slaLimits, error) {
-	index := map[string]slaLimits{}
+// slaIndex has the limits by destination. Those of a task table are under anyQueue, because the name
+// of its queue depends on the worker that started first.
+type slaIndex map[string]slaLimits
+
+const anyQueue = ""
+
+// of returns the limits of a destination or queue, or nil if it has none.
+func (x slaIndex) of(destination string) slaLimits {
+	if limits, ok := x[destination]; ok {
+		return limits
+	}
+	return x[anyQueue]
+}
+
+// indexSLAs checks the configured SLAs, and returns their index.
+func indexSLAs(slas []SLA, tasks bool) (slaIndex, error) {
+	index := slaIndex{}
 	for i, s := range slas {
 		switch {
 		case s.Destination == "" || s.MaxAge <= 0:
@@ -30,7 +45,14 @@ func indexSLAs(slas []SLA) (map[string]slaLimits, error) {
 		}
 		index[s.Destination][s.Type] = s.MaxAge
 	}
-	return index, nil
+	if !tasks || len(slas) == 0 {
+		return index, nil
+	}
+	limits := slaLimits{}
+	for _, s := range slas {
+		limits[s.Type] = s.MaxAge
+	}
+	return slaIndex{anyQueue: limits}, nil
 }
 
 // SLA compares the age of undelivered events with their SLAs. It works without
@@ -48,7 +70,7 @@ func (m *Monitor) SLAOf(ctx context.Context, status store.Status) (SLAReport, er
 	report := SLAReport{Ages: []SLAAge{}}
 	limits := m.effectiveSLAs(ctx)
 	for _, d := range status.Destinations {
-		ages, err := m.slaAges(ctx, d, limits[d.Name])
+		ages, err := m.slaAges(ctx, d, limits.of(d.Name))
 		if err != nil {
 			return SLAReport{}, fmt.Errorf("find the oldest events of destination %s: %w", d.Name, err)
 		}
@@ -66,12 +88,15 @@ func (m *Monitor) inspectStore(ctx context.Context) (store.Status, error) {
 }
 
 // effectiveSLAs completes the configured SLAs with those that relays recorded last.
-func (m *Monitor) effectiveSLAs(ctx context.Context) map[string]slaLimits {
+func (m *Monitor) effectiveSLAs(ctx context.Context) slaIndex {
 	samples, err := m.latestSamples(ctx)
 	if err != nil { // a role that can only read events still gets a report
 		m.cfg.Logger.Debug("cannot read the SLAs that relays recorded", "error", err)
 	}
-	limits := map[string]slaLimits{}
+	if m.cfg.Tasks {
+		return slaIndex{anyQueue: combineTaskSLAs(m.slas[anyQueue], samples)}
+	}
+	limits := slaIndex{}
 	for _, s := range slices.Backward(samples) {
 		for name, measured := range s.Destinations {
 			limits[name] = measured.SLAs

@@ -151,7 +151,7 @@ func (s *sampler) measure(destinations []store.DestinationStatus, health relay.H
 	for _, d := range health.Destinations {
 		m := s.of(d.Name).take()
 		m.LastDelivery = s.of(d.Name).lastDelivery(now)
-		m.Backlog, m.FailedRows, m.SLAs = backlogs[d.Name], failed[d.Name], s.monitor.slas[d.Name]
+		m.Backlog, m.FailedRows, m.SLAs = backlogs[d.Name], failed[d.Name], s.monitor.slas.of(d.Name)
 		before, wasExact := previous[d.Name]
 		if after, isExact := s.backlogs[d.Name]; wasExact && isExact {
 			m.Growth = new(after - before)

@@ -60,7 +60,8 @@ type ServiceConfig struct {
 	Source string
 
 	// SLAs limit the age of undelivered events. A destination without any has those
-	// that its relays recorded last, or DefaultMaxAge.
+	// that its relays recorded last, or DefaultMaxAge. Those of tasks are combined with the
+	// SLAs that running workers have recorded for other types.
 	SLAs []SLA
 
 	// Matches has the relay.Destination.Match of each destination that has one. A preview
@@ -139,7 +140,7 @@ func NewService(c ServiceConfig) (*Service, error) {
 	s.Operations = &Operations{cfg: c, db: db, queries: s.Queries, audit: s.AuditLog}
 	s.Monitor = &Monitor{cfg: c, db: db, audit: s.AuditLog}
 	s.Pauses = &Pauses{cfg: c, db: db, queries: s.Queries, audit: s.AuditLog}
-	if s.slas, err = indexSLAs(c.SLAs); err != nil {
+	if s.slas, err = indexSLAs(c.SLAs, c.Tasks); err != nil {
 		return nil, err
 	}
 	return s, nil

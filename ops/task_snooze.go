@@ -64,7 +64,7 @@ func (q *Queries) checkSnoozes(ctx context.Context, s store.Status) ([]Finding, 
 	}
 	limits := q.service.effectiveSLAs(ctx)
 	sla := func(e store.Scanned) time.Duration {
-		return cmp.Or(limits[e.Destination][e.Type], limits[e.Destination][""], DefaultMaxAge)
+		return runLimit(limits, e.Entry)
 	}
 	since := func(e store.Scanned) time.Time { return cmp.Or(e.Task.Snooze.Since, e.WaitingSince()) }
 	// The time after the last snooze can be a wait for a worker, or one long delay that is intended.

@@ -118,11 +118,16 @@ func describeDestinations(cfg *ops.ServiceConfig, destinations []config.Destinat
 }
 
 // describeWorkers gives cfg the names and SLAs of a task table's workers.
+//
+// The types that no worker lists must not be overlooked, so they get the longest SLA. If a worker has
+// no SLA, they share the default with its types instead.
 func describeWorkers(cfg *ops.ServiceConfig, workers []config.Worker) {
 	limits := map[string]time.Duration{} // by task type; "" is for all others
+	allHaveSLAs := true
 	for _, w := range workers {
 		cfg.Workers = append(cfg.Workers, w.Name)
 		if w.SLA == nil {
+			allHaveSLAs = false
 			continue
 		}
 		if len(w.Types) == 0 {
@@ -135,15 +140,10 @@ func describeWorkers(cfg *ops.ServiceConfig, workers []config.Worker) {
 			limits[t.Type] = t.MaxAge
 		}
 	}
-	if _, ok := limits[""]; !ok && len(limits) > 0 { // a type that no worker lists must not be overlooked
+	if limits[""] == 0 && len(limits) > 0 && allHaveSLAs {
 		limits[""] = slices.Max(slices.Collect(maps.Values(limits)))
 	}
-	// The queue's name depends on which of the workers existed when it was registered.
-	queues := append([]string{worker.SharedQueue}, cfg.Workers...)
-	slices.Sort(queues)
-	for _, queue := range slices.Compact(queues) {
-		for taskType, maxAge := range limits {
-			cfg.SLAs = append(cfg.SLAs, ops.SLA{Destination: queue, Type: taskType, MaxAge: maxAge})
-		}
+	for taskType, maxAge := range limits {
+		cfg.SLAs = append(cfg.SLAs, ops.SLA{Destination: worker.SharedQueue, Type: taskType, MaxAge: maxAge})
 	}
 }
